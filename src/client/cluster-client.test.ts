@@ -47,7 +47,7 @@ class Cluster {
         brokers: [1, 2].map((nodeId) => ({ nodeId, host: 'b', port: nodeId })),
         topics: [{ errorCode: 0, name: 't', partitions: partitions() }],
       }),
-      initProducerId: () => ({ throttleTimeMs: 0, errorCode: 0, producerId: (this.nextProducerId += 1), producerEpoch: 0 }),
+      initProducerId: () => ({ errorCode: 0, producerId: (this.nextProducerId += 1), producerEpoch: 0 }),
       createTopics: (request) => {
         this.created += 1
         return { topics: request.topics.map(({ name }) => ({ name, errorCode: ErrorCode.TOPIC_ALREADY_EXISTS, errorMessage: null })) }

@@ -18,7 +18,7 @@ export function notController(command: ControllerCommand): ControllerReply {
 /** Fails a whole request. APIs without a top-level error code get the error on each item. */
 export function failedReply(command: ApiCommand, error: ErrorName, message: string): ApiReply {
   const outcome = refused(error, message)
-  const code = { throttleTimeMs: 0, errorCode: ErrorCode[error] }
+  const code = { errorCode: ErrorCode[error] }
   switch (command.api) {
     case 'createTopics':
       return { api: command.api, response: { topics: command.request.topics.map(({ name }) => ({ name, ...outcome })) } }
@@ -30,30 +30,30 @@ export function failedReply(command: ApiCommand, error: ErrorName, message: stri
     case 'createPartitions':
       return {
         api: command.api,
-        response: { throttleTimeMs: 0, results: command.request.topics.map(({ name }) => ({ name, ...outcome })) },
+        response: { results: command.request.topics.map(({ name }) => ({ name, ...outcome })) },
       }
     case 'alterConfigs':
     case 'incrementalAlterConfigs': {
       const responses = command.request.resources.map(({ resourceType, resourceName }) => ({ ...outcome, resourceType, resourceName }))
-      return { api: command.api, response: { throttleTimeMs: 0, responses } }
+      return { api: command.api, response: { responses } }
     }
     case 'electLeaders':
       return { api: command.api, response: electionsRefused(command, outcome) }
     case 'alterPartitionReassignments':
-      return { api: command.api, response: { throttleTimeMs: 0, ...outcome, responses: [] } }
+      return { api: command.api, response: { ...outcome, responses: [] } }
     case 'listPartitionReassignments':
-      return { api: command.api, response: { throttleTimeMs: 0, ...outcome, topics: [] } }
+      return { api: command.api, response: { ...outcome, topics: [] } }
     case 'alterPartition':
       return { api: command.api, response: { ...code, topics: [] } }
     case 'updateFeatures':
-      return { api: command.api, response: { throttleTimeMs: 0, ...outcome, results: [] } }
+      return { api: command.api, response: { ...outcome, results: [] } }
     case 'brokerRegistration':
       return { api: command.api, response: code }
     case 'brokerHeartbeat':
       return { api: command.api, response: { ...code, shouldShutDown: false } }
     case 'unregisterBroker':
     case 'controllerRegistration':
-      return { api: command.api, response: { throttleTimeMs: 0, ...outcome } }
+      return { api: command.api, response: outcome }
     case 'assignReplicasToDirs':
       return { api: command.api, response: { ...code, directories: [] } }
     case 'allocateProducerIds':
@@ -68,10 +68,10 @@ function electionsRefused(
   { request, context }: ApiCommand & { readonly api: 'electLeaders' },
   outcome: Outcome,
 ): ControllerResponse<'electLeaders'> {
-  if (context.version > 0) return { throttleTimeMs: 0, errorCode: outcome.errorCode, replicaElectionResults: [] }
+  if (context.version > 0) return { errorCode: outcome.errorCode, replicaElectionResults: [] }
   const replicaElectionResults = (request.topicPartitions ?? []).map(({ topic, partitions }) => ({
     topic,
     partitionResult: partitions.map((partitionId) => ({ partitionId, ...outcome })),
   }))
-  return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, replicaElectionResults }
+  return { errorCode: ErrorCode.NONE, replicaElectionResults }
 }

@@ -39,7 +39,7 @@ function refusedApi(command: ApiCommand, errorCode: ErrorCode): ApiReply {
     case 'leaveGroup':
       return { api: 'leaveGroup', response: { errorCode, members: [] } }
     case 'consumerGroupHeartbeat':
-      return { api: 'consumerGroupHeartbeat', response: { throttleTimeMs: 0, errorCode, memberEpoch: 0, heartbeatIntervalMs: 0 } }
+      return { api: 'consumerGroupHeartbeat', response: { errorCode, memberEpoch: 0, heartbeatIntervalMs: 0 } }
     default:
       return refusedItems(command, errorCode)
   }
@@ -64,11 +64,11 @@ function refusedItems(command: ItemsCommand, errorCode: ErrorCode): ApiReply {
       return { api: 'offsetFetch', response: { groups } }
     }
     case 'offsetDelete':
-      return { api: 'offsetDelete', response: { errorCode, throttleTimeMs: 0, topics: [] } }
+      return { api: 'offsetDelete', response: { errorCode, topics: [] } }
     case 'deleteGroups':
       return {
         api: 'deleteGroups',
-        response: { throttleTimeMs: 0, results: command.request.groupsNames.map((groupId) => ({ groupId, errorCode })) },
+        response: { results: command.request.groupsNames.map((groupId) => ({ groupId, errorCode })) },
       }
     case 'listGroups':
       return { api: 'listGroups', response: { errorCode, groups: [] } }
@@ -93,7 +93,7 @@ function refusedItems(command: ItemsCommand, errorCode: ErrorCode): ApiReply {
         assignorName: '',
         members: [],
       }))
-      return { api: 'consumerGroupDescribe', response: { throttleTimeMs: 0, groups } }
+      return { api: 'consumerGroupDescribe', response: { groups } }
     }
   }
 }

@@ -22,7 +22,6 @@ export function describeControllersHandler(deps: Deps): Handler<'describeCluster
   return ({ endpointType }, context) => {
     const { clusterId } = deps
     const failed = (errorCode: ErrorCode, errorMessage: string): ResponseDraftOf<'describeCluster'> => ({
-      throttleTimeMs: 0,
       errorCode,
       errorMessage,
       endpointType,
@@ -46,6 +45,6 @@ export function describeControllersHandler(deps: Deps): Handler<'describeCluster
     })
     const leaderId = deps.quorum.leader.id
     const controllerId = brokers.some((it) => it.brokerId === leaderId) ? leaderId : NO_NODE
-    return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, errorMessage: null, endpointType, clusterId, controllerId, brokers }
+    return { errorCode: ErrorCode.NONE, errorMessage: null, endpointType, clusterId, controllerId, brokers }
   }
 }

@@ -182,10 +182,10 @@ function fetchResponse(
 
 async function fetchSnapshot(node: MetadataLogServer, request: RequestOf<'fetchSnapshot'>): Promise<ResponseDraftOf<'fetchSnapshot'>> {
   const errorCode = clusterError(node, request.clusterId)
-  if (errorCode !== ErrorCode.NONE) return { throttleTimeMs: 0, errorCode, topics: [] }
+  if (errorCode !== ErrorCode.NONE) return { errorCode, topics: [] }
   const topics = request.topics.map(({ name, partitions }) => ({ topicName: name, partitions }))
   const requested = onlyPartition(topics, (it) => it.partition)
-  if (requested === null) return { throttleTimeMs: 0, errorCode: ErrorCode.INVALID_REQUEST, topics: [] }
+  if (requested === null) return { errorCode: ErrorCode.INVALID_REQUEST, topics: [] }
   const snapshotId = { offset: requested.snapshotId.endOffset, epoch: requested.snapshotId.epoch }
   const replica = { id: request.replicaId, directoryId: requested.replicaDirectoryId }
   const { position } = requested
@@ -202,7 +202,7 @@ async function fetchSnapshot(node: MetadataLogServer, request: RequestOf<'fetchS
     position,
     unalignedRecords: chunk?.bytes ?? noBytes,
   }
-  return { throttleTimeMs: 0, errorCode, topics: [{ name: metadataTopic, partitions: [partition] }], nodeEndpoints: endpoints(node, reply) }
+  return { errorCode, topics: [{ name: metadataTopic, partitions: [partition] }], nodeEndpoints: endpoints(node, reply) }
 }
 
 /** Version 2 adds the replicas' directory ids and the voters' endpoints. */

@@ -20,10 +20,9 @@ export function voterHandlers(quorum: VoterAdmin): Pick<Handlers, 'addRaftVoter'
       const { timeoutMs, ackWhenCommitted } = request
       const endpoints = endpointsOf(request.listeners)
       const change = { kind: 'addVoter', voter: keyOf(request), endpoints, timeoutMs, ackWhenCommitted } as const
-      return { throttleTimeMs: 0, ...(checkVoter(quorum, request) ?? checkEndpoints(quorum, endpoints) ?? (await submit(quorum, change))) }
+      return checkVoter(quorum, request) ?? checkEndpoints(quorum, endpoints) ?? (await submit(quorum, change))
     },
     removeRaftVoter: async (request) => ({
-      throttleTimeMs: 0,
       ...(checkVoter(quorum, request) ?? (await submit(quorum, { kind: 'removeVoter', voter: keyOf(request) }))),
     }),
     updateRaftVoter: async (request) => {
@@ -35,7 +34,7 @@ export function voterHandlers(quorum: VoterAdmin): Pick<Handlers, 'addRaftVoter'
         (min < 0 || max < min ? invalid('The range of kraft.version is invalid.') : null) ??
         (await submit(quorum, { kind: 'updateVoter', epoch: request.currentLeaderEpoch, voter }))
       const { id, epoch, endpoint } = quorum.leader
-      return { throttleTimeMs: 0, errorCode, currentLeader: { leaderId: id, leaderEpoch: epoch, host: '', port: 0, ...endpoint } }
+      return { errorCode, currentLeader: { leaderId: id, leaderEpoch: epoch, host: '', port: 0, ...endpoint } }
     },
   }
 }
@@ -85,7 +84,7 @@ export function withKraftVersion(quorum: VoterAdmin, updateFeatures: Handler<'up
       if (typeof validated === 'symbol' || validated.errorCode !== ErrorCode.NONE) return validated
       const outcome = await submit(quorum, { kind: 'upgrade', kraftVersion: update.maxVersionLevel, validateOnly: request.validateOnly })
       const errorCode = outcome.errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER ? ErrorCode.NOT_CONTROLLER : outcome.errorCode
-      if (errorCode !== ErrorCode.NONE) return { throttleTimeMs: 0, ...outcome, errorCode, results: [] }
+      if (errorCode !== ErrorCode.NONE) return { ...outcome, errorCode, results: [] }
     }
     const response = await updateFeatures({ ...request, featureUpdates: request.featureUpdates.filter((it) => it !== update) }, context)
     if (typeof response === 'symbol' || response.errorCode !== ErrorCode.NONE || context.apiVersion > 1) return response

@@ -40,6 +40,6 @@ export function apiVersionsHandler(kind: ListenerKind, table: () => HandlerTable
     const known = features()
     // A feature that starts at 0 breaks clients that know versions up to 3 (KAFKA-17492).
     const supported = known.supportedFeatures?.filter((it) => context.apiVersion >= 4 || (it.minVersion ?? 0) > 0) ?? []
-    return { errorCode: ErrorCode.NONE, apiKeys, throttleTimeMs: 0, ...known, supportedFeatures: supported }
+    return { errorCode: ErrorCode.NONE, apiKeys, ...known, supportedFeatures: supported }
   }
 }

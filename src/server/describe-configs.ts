@@ -32,7 +32,6 @@ type Found = { readonly configs: readonly DescribedConfig[] } | { readonly error
  */
 export function describeConfigsHandler(node: DescribedNode): Handler<'describeConfigs'> {
   return (request, context) => ({
-    throttleTimeMs: 0,
     results: request.resources.map((resource) => {
       const found = describeResource(node, resource)
       const { resourceType, resourceName } = resource

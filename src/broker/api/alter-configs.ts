@@ -28,7 +28,7 @@ export function incrementalAlterConfigsHandler(broker: BrokerContext): Handler<'
       resources.length === 0
         ? []
         : resultsOf(await forward(broker, apis.incrementalAlterConfigs, { ...request, resources }, context), resources)
-    return { throttleTimeMs: 0, responses: assembled(request.resources, refusals, results) }
+    return { responses: assembled(request.resources, refusals, results) }
   }
 }
 
@@ -38,7 +38,7 @@ export function alterConfigsHandler(broker: BrokerContext): Handler<'alterConfig
     const resources = request.resources.filter((resource) => !refusals.has(resource))
     const results: readonly Result[] =
       resources.length === 0 ? [] : resultsOf(await forward(broker, apis.alterConfigs, { ...request, resources }, context), resources)
-    return { throttleTimeMs: 0, responses: assembled(request.resources, refusals, results) }
+    return { responses: assembled(request.resources, refusals, results) }
   }
 }
 

@@ -19,6 +19,6 @@ export function alterReplicaLogDirsHandler(broker: BrokerContext): Handler<'alte
           results.push({ partitionIndex, errorCode: await broker.moveReplica(name, partitionIndex, path) })
       }
     }
-    return { throttleTimeMs: 0, results: [...byTopic].map(([topicName, partitions]) => ({ topicName, partitions })) }
+    return { results: [...byTopic].map(([topicName, partitions]) => ({ topicName, partitions })) }
   }
 }

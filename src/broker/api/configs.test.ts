@@ -132,7 +132,7 @@ function stubAcceptingController(fake: FakeBroker): void {
   fake.stub = (_api, _version, request) => {
     const { resources } = request as unknown as RequestOf<'incrementalAlterConfigs'>
     const responses = resources.map(({ resourceType, resourceName }) => ({ errorCode: 0, errorMessage: null, resourceType, resourceName }))
-    return { throttleTimeMs: 0, responses: responses.reverse() }
+    return { responses: responses.reverse() }
   }
 }
 

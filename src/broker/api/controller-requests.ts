@@ -49,7 +49,7 @@ export function failureMessage(error: ErrorCode): string {
 }
 
 function topLevelError(errorCode: ErrorCode) {
-  return { throttleTimeMs: 0, errorCode, errorMessage: failureMessage(errorCode), topics: [] }
+  return { errorCode, errorMessage: failureMessage(errorCode), topics: [] }
 }
 
 function createTopicsFailed(request: RequestOf<'createTopics'>, errorCode: ErrorCode): ResponseDraftOf<'createTopics'> {
@@ -65,7 +65,7 @@ function deleteTopicsFailed(request: RequestOf<'deleteTopics'>, errorCode: Error
 
 function createPartitionsFailed(request: RequestOf<'createPartitions'>, errorCode: ErrorCode): ResponseDraftOf<'createPartitions'> {
   const results = request.topics.map(({ name }) => ({ name, errorCode, errorMessage: failureMessage(errorCode) }))
-  return { throttleTimeMs: 0, results }
+  return { results }
 }
 
 /** Version 0 has no top-level error code. */
@@ -75,7 +75,7 @@ function electLeadersFailed(request: RequestOf<'electLeaders'>, errorCode: Error
     topic,
     partitionResult: partitions.map((partitionId) => ({ partitionId, errorCode, errorMessage })),
   }))
-  return { throttleTimeMs: 0, ...(version >= 1 ? { errorCode } : {}), replicaElectionResults }
+  return { ...(version >= 1 ? { errorCode } : {}), replicaElectionResults }
 }
 
 function alterReassignmentsFailed(
@@ -87,5 +87,5 @@ function alterReassignmentsFailed(
     name,
     partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode, errorMessage })),
   }))
-  return { throttleTimeMs: 0, errorCode, errorMessage, responses }
+  return { errorCode, errorMessage, responses }
 }

@@ -24,7 +24,7 @@ export function deleteRecordsHandler(broker: BrokerContext): Handler<'deleteReco
     const topics = request.topics.map(async ({ name, partitions }): Promise<TopicResult> => {
       return { name, partitions: await Promise.all(partitions.map(async (it) => await deleteFrom(broker, name, it, deadline))) }
     })
-    return { throttleTimeMs: 0, topics: await Promise.all(topics) }
+    return { topics: await Promise.all(topics) }
   }
 }
 

@@ -20,7 +20,6 @@ export function describeClusterHandler(broker: BrokerContext): Handler<'describe
     const alive = all.filter((it) => !it.fenced)
     const withFenced = context.apiVersion >= 2
     return {
-      throttleTimeMs: 0,
       errorCode: ErrorCode.NONE,
       errorMessage: null,
       ...(context.apiVersion >= 1 ? { endpointType: endpointTypeBroker } : {}),
@@ -39,5 +38,5 @@ export function describeClusterHandler(broker: BrokerContext): Handler<'describe
 }
 
 function failed(errorCode: ErrorCode, errorMessage: string, endpointType: number): ResponseDraftOf<'describeCluster'> {
-  return { throttleTimeMs: 0, errorCode, errorMessage, endpointType, clusterId: '', brokers: [] }
+  return { errorCode, errorMessage, endpointType, clusterId: '', brokers: [] }
 }

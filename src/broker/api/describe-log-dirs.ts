@@ -22,7 +22,7 @@ export function describeLogDirsHandler(broker: BrokerContext): Handler<'describe
       ? cordonedLogDirsOf(mergeLayers(broker.layers), broker.config.logDirs)
       : []
     const results = broker.directories.map((directory) => resultOf(directory, wanted, cordoned.includes(directory.path)))
-    return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, results }
+    return { errorCode: ErrorCode.NONE, results }
   }
 }
 

@@ -9,7 +9,6 @@ type Result = NonNullable<TopicResult['partitions']>[number]
 /** DescribeProducers (61, KIP-664): the idempotent producers in a partition's producer state. Followers respond too. */
 export function describeProducersHandler(broker: BrokerContext): Handler<'describeProducers'> {
   return (request) => ({
-    throttleTimeMs: 0,
     topics: request.topics.map(({ name, partitionIndexes }) => ({
       name,
       partitions: partitionIndexes.map((index) => resultOf(broker, name, index)),

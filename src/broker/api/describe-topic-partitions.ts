@@ -16,7 +16,7 @@ type Cursor = { readonly topicName: string; readonly partitionIndex: number }
 export function describeTopicPartitionsHandler(broker: BrokerContext): Handler<'describeTopicPartitions'> {
   return (request, context) => {
     if (!isCursorValid(request)) {
-      return { throttleTimeMs: 0, topics: request.topics.map(({ name }) => absentEntry(name, ErrorCode.INVALID_REQUEST)), nextCursor: null }
+      return { topics: request.topics.map(({ name }) => absentEntry(name, ErrorCode.INVALID_REQUEST)), nextCursor: null }
     }
     const all = request.topics.length === 0
     const names = wantedNames(broker, request)
@@ -27,7 +27,7 @@ export function describeTopicPartitionsHandler(broker: BrokerContext): Handler<'
       const from = cursor !== null && cursor.topicName === name ? cursor.partitionIndex : 0
       if (!page.add(name, from, all)) break
     }
-    return { throttleTimeMs: 0, topics: page.topics, nextCursor: page.nextCursor }
+    return { topics: page.topics, nextCursor: page.nextCursor }
   }
 }
 

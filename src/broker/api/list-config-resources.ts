@@ -18,12 +18,12 @@ export function listConfigResourcesHandler(broker: BrokerContext): Handler<'list
     const requested = context.apiVersion === 0 ? [ResourceType.CLIENT_METRICS] : [...new Set(request.resourceTypes)]
     const types = requested.length === 0 ? listable : requested
     if (types.some((type) => !listable.includes(type))) {
-      return { throttleTimeMs: 0, errorCode: ErrorCode.UNSUPPORTED_VERSION, configResources: [] }
+      return { errorCode: ErrorCode.UNSUPPORTED_VERSION, configResources: [] }
     }
     const named = types.flatMap((resourceType) =>
       namesOf(broker, resourceType, context.connection.listenerName).map((resourceName) => ({ resourceName, resourceType })),
     )
-    return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, configResources: named }
+    return { errorCode: ErrorCode.NONE, configResources: named }
   }
 }
 

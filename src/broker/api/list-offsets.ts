@@ -53,7 +53,7 @@ export function listOffsetsHandler(broker: BrokerContext): Handler<'listOffsets'
       )
       return { name: topic.name, partitions: await Promise.all(partitions) }
     })
-    return { throttleTimeMs: 0, topics: await Promise.all(topics) }
+    return { topics: await Promise.all(topics) }
   }
 }
 

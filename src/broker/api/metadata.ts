@@ -30,7 +30,6 @@ export function metadataHandler(broker: BrokerContext, topicCreator: AutoTopicCr
     const topics = wantedTopics(broker, request, context, topicCreator)
     const includesClusterOperations = version >= 8 && version <= 10 && request.includeClusterAuthorizedOperations
     return {
-      throttleTimeMs: 0,
       brokers: alive.map(({ nodeId, host, port, rack }) => ({ nodeId, host, port, rack })),
       clusterId: broker.clusterId,
       controllerId: advertisedController(alive, broker.entropy.uint32()),

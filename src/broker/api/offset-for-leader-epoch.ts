@@ -10,7 +10,6 @@ type Result = NonNullable<TopicResult['partitions']>[number]
 /** OffsetForLeaderEpoch (23), versions 2–4: the end offset of an epoch in the leader's log (KIP-101, KIP-279), or (-1, -1) if unknown. */
 export function offsetForLeaderEpochHandler(broker: BrokerContext): Handler<'offsetForLeaderEpoch'> {
   return (request) => ({
-    throttleTimeMs: 0,
     topics: request.topics.map(({ topic, partitions }) => ({ topic, partitions: partitions.map((it) => endOf(broker, topic, it)) })),
   })
 }

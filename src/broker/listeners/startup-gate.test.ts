@@ -9,7 +9,7 @@ test('early requests are handled in order when the gate opens; later requests ar
   const { describeCluster } = gate.guard({
     describeCluster: (_request, context) => {
       seen.push(context.correlationId)
-      return { throttleTimeMs: 0, errorCode: 0, clusterId: 'c', controllerId: 1, brokers: [] }
+      return { errorCode: 0, clusterId: 'c', controllerId: 1, brokers: [] }
     },
   })
   assert.ok(describeCluster !== undefined)

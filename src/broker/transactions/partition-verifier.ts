@@ -165,11 +165,11 @@ export class PartitionVerifier {
   }
 
   private async exchange(coordinator: NodeId, entries: readonly Entry[]): Promise<AddPartitionsToTxnResponseDraft> {
-    if (coordinator === NO_NODE) return { throttleTimeMs: 0, errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE }
+    if (coordinator === NO_NODE) return { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE }
     try {
       return await this.deps.send(coordinator, requestOf(entries))
     } catch (error) {
-      if (error instanceof PeerError) return { throttleTimeMs: 0, errorCode: ErrorCode.NETWORK_EXCEPTION }
+      if (error instanceof PeerError) return { errorCode: ErrorCode.NETWORK_EXCEPTION }
       throw error
     }
   }

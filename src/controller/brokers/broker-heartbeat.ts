@@ -29,7 +29,7 @@ type BrokerPhase = 'fenced' | 'unfenced' | 'controlled shutdown' | 'shut down'
 export function brokerHeartbeat(state: ControllerState, now: Millis, request: Request, out: RecordBatch): Response {
   const broker = state.image.brokers.byId(request.brokerId)
   if (broker === undefined || broker.epoch !== request.brokerEpoch)
-    return { throttleTimeMs: 0, errorCode: ErrorCode.STALE_BROKER_EPOCH, shouldShutDown: false }
+    return { errorCode: ErrorCode.STALE_BROKER_EPOCH, shouldShutDown: false }
   state.sessions.touch(now, broker.id, broker.epoch, request.currentMetadataOffset)
   const from = phaseOf(broker)
   onDirectories(state, broker, request, out)
@@ -40,7 +40,6 @@ export function brokerHeartbeat(state: ControllerState, now: Millis, request: Re
   if (to === 'controlled shutdown') recordShutdownOffset(state, broker, out)
   if (to === 'shut down') state.sessions.forget(broker.id)
   return {
-    throttleTimeMs: 0,
     errorCode: ErrorCode.NONE,
     isCaughtUp: isCaughtUp(state, broker, request),
     isFenced: to === 'fenced' || to === 'shut down',

@@ -25,7 +25,7 @@ type Response = ControllerResponse<'brokerRegistration'>
 export function registerBroker(state: ControllerState, now: Millis, request: Request, context: RequestContext, out: RecordBatch): Response {
   const existing = state.image.brokers.byId(request.brokerId)
   const error = refusal(state, now, request, existing)
-  if (error !== null) return { throttleTimeMs: 0, errorCode: ErrorCode[error] }
+  if (error !== null) return { errorCode: ErrorCode[error] }
   const same = existing !== undefined && existing.incarnationId === request.incarnationId ? existing : undefined
   const epoch = same?.epoch ?? state.nextOffset
   const version = state.image.metadataVersion
@@ -52,7 +52,7 @@ export function registerBroker(state: ControllerState, now: Millis, request: Req
     removeAfterDataLoss(state, request.brokerId, lost, out)
   }
   state.sessions.touch(now, request.brokerId, epoch, -1)
-  return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, brokerEpoch: epoch }
+  return { errorCode: ErrorCode.NONE, brokerEpoch: epoch }
 }
 
 /**

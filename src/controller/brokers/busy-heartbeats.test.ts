@@ -33,7 +33,7 @@ function setUp() {
 
 test("an active broker's heartbeat gets a response while a large decision is in progress", () => {
   const { beat } = setUp()
-  assert.deepEqual(beat(1)?.response, { throttleTimeMs: 0, errorCode: 0, isCaughtUp: true, isFenced: false, shouldShutDown: false })
+  assert.deepEqual(beat(1)?.response, { errorCode: 0, isCaughtUp: true, isFenced: false, shouldShutDown: false })
 })
 
 test('a heartbeat waits for a large decision if it changes state or the decision changes a broker', () => {

@@ -14,10 +14,10 @@ export function unregisterBroker(
 ): ControllerResponse<'unregisterBroker'> {
   const broker = state.image.brokers.byId(brokerId)
   if (broker === undefined) {
-    return { throttleTimeMs: 0, ...refused('BROKER_ID_NOT_REGISTERED', `Broker ID ${brokerId} is not currently registered`) }
+    return refused('BROKER_ID_NOT_REGISTERED', `Broker ID ${brokerId} is not currently registered`)
   }
   removeFromIsrs(state, brokerId, state.index.inIsrOf(brokerId), out)
   out.add('unregisterBroker', { brokerId, brokerEpoch: broker.epoch })
   state.sessions.forget(brokerId)
-  return { throttleTimeMs: 0, ...done }
+  return done
 }

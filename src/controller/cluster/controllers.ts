@@ -15,14 +15,13 @@ export function registerController(
   const { metadataVersion } = state.image
   if (!hasControllerRegistration(metadataVersion)) {
     return {
-      throttleTimeMs: 0,
       ...refused('UNSUPPORTED_VERSION', 'The current MetadataVersion is too old to support controller registrations.'),
     }
   }
   const range = request.features.find((feature) => feature.name === METADATA_VERSION)
   if (range === undefined || metadataVersion < range.minSupportedVersion || metadataVersion > range.maxSupportedVersion) {
     const message = `Unable to register because the controller does not support finalized version ${metadataVersion} of ${METADATA_VERSION}.`
-    return { throttleTimeMs: 0, ...refused('UNSUPPORTED_VERSION', message) }
+    return refused('UNSUPPORTED_VERSION', message)
   }
   if (state.image.controllers.byId(request.controllerId)?.incarnationId !== request.incarnationId) {
     out.add('registerController', {
@@ -37,5 +36,5 @@ export function registerController(
       })),
     })
   }
-  return { throttleTimeMs: 0, ...done }
+  return done
 }

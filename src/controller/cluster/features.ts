@@ -34,11 +34,11 @@ export function updateFeatures(state: ControllerState, request: Request, context
     if (feature === ELR_VERSION) onElrLevelChange(state, maxVersionLevel, out)
   }
   const results = context.version <= 1 ? named.map((feature) => ({ feature, errorCode: ErrorCode.NONE, errorMessage: null })) : []
-  return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, errorMessage: null, results }
+  return { errorCode: ErrorCode.NONE, errorMessage: null, results }
 }
 
 function failed(outcome: Outcome): Response {
-  return { throttleTimeMs: 0, ...outcome, results: [] }
+  return { ...outcome, results: [] }
 }
 
 function upgradeTypeOf(update: Update, context: RequestContext): number {

@@ -25,7 +25,7 @@ export function incrementalAlterConfigs(
   const responses = eachResource(request.resources, ({ resource, configs }) =>
     alter(state, resource, (before) => applyOperations(state, resource, before, configs), request.validateOnly, context, out),
   )
-  return { throttleTimeMs: 0, responses }
+  return { responses }
 }
 
 /** AlterConfigs (33) v0–2 replaces a resource's configs: keys missing from the request are removed. */
@@ -33,7 +33,7 @@ export function alterConfigs(state: ControllerState, request: LegacyRequest, con
   const responses = eachResource(request.resources, ({ resource, configs }) =>
     alter(state, resource, () => replaceAll(configs), request.validateOnly, context, out),
   )
-  return { throttleTimeMs: 0, responses }
+  return { responses }
 }
 
 interface Requested<C> {

@@ -30,7 +30,7 @@ interface Member {
 export function alterPartition(state: ControllerState, request: Request, context: RequestContext, out: RecordBatch): Response {
   const broker = state.image.brokers.byId(request.brokerId)
   if (broker === undefined || broker.epoch !== request.brokerEpoch) {
-    return { throttleTimeMs: 0, errorCode: ErrorCode.STALE_BROKER_EPOCH, topics: [] }
+    return { errorCode: ErrorCode.STALE_BROKER_EPOCH, topics: [] }
   }
   const seen = new Set<string>()
   const topics = request.topics.map(({ topicId, partitions }) => {
@@ -47,7 +47,7 @@ export function alterPartition(state: ControllerState, request: Request, context
       }),
     }
   })
-  return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, topics }
+  return { errorCode: ErrorCode.NONE, topics }
 }
 
 function failed({ partitionIndex }: Requested, error: ErrorName): Result {

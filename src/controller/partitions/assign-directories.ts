@@ -42,11 +42,11 @@ export function assignReplicasToDirs(state: ControllerState, request: Request, o
       }
     }),
   }))
-  return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, directories }
+  return { errorCode: ErrorCode.NONE, directories }
 }
 
 function failedRequest(errorCode: ErrorCode): Response {
-  return { throttleTimeMs: 0, errorCode, directories: [] }
+  return { errorCode, directories: [] }
 }
 
 function assign(

@@ -18,11 +18,11 @@ const UNCLEAN = 1
 /** ElectLeaders (43) v0–2; v0 has only preferred elections. Null topics select, and return, only the partitions that need an election. */
 export function electLeaders(state: ControllerState, request: Request, context: RequestContext, out: RecordBatch): Response {
   const type = context.version === 0 ? PREFERRED : request.electionType
-  if (type !== PREFERRED && type !== UNCLEAN) return { throttleTimeMs: 0, errorCode: ErrorCode.INVALID_REQUEST, replicaElectionResults: [] }
+  if (type !== PREFERRED && type !== UNCLEAN) return { errorCode: ErrorCode.INVALID_REQUEST, replicaElectionResults: [] }
   const kind = type === PREFERRED ? 'preferred' : 'any'
   const replicaElectionResults =
     request.topicPartitions === null ? electAll(state, kind, out) : electNamed(state, kind, request.topicPartitions, out)
-  return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, replicaElectionResults }
+  return { errorCode: ErrorCode.NONE, replicaElectionResults }
 }
 
 type Results = Response['replicaElectionResults']

@@ -33,7 +33,7 @@ export function alterPartitionReassignments(state: ControllerState, request: Alt
     }),
   }))
   const { allowReplicationFactorChange } = request
-  return { throttleTimeMs: 0, allowReplicationFactorChange, errorCode: ErrorCode.NONE, errorMessage: null, responses }
+  return { allowReplicationFactorChange, errorCode: ErrorCode.NONE, errorMessage: null, responses }
 }
 
 function alterOne(
@@ -107,7 +107,7 @@ export function listPartitionReassignments(state: ControllerState, request: List
     const partitions = topic === undefined ? [] : partitionIndexes.flatMap((index) => ongoing(topic, index))
     return partitions.length === 0 ? [] : [{ name, partitions }]
   })
-  return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, errorMessage: null, topics }
+  return { errorCode: ErrorCode.NONE, errorMessage: null, topics }
 }
 
 function movingByTopic(state: ControllerState): readonly { readonly name: string; readonly partitionIndexes: readonly number[] }[] {

@@ -22,7 +22,7 @@ export function createPartitions(state: ControllerState, request: Request, out: 
     left -= out.size - before
     return { name: topic.name, ...outcome }
   })
-  return { throttleTimeMs: 0, results }
+  return { results }
 }
 
 function grow(state: ControllerState, requested: Topic, partitionsLeft: number, validateOnly: boolean, out: RecordBatch): Outcome {

@@ -16,7 +16,7 @@ const consumerMemberType = 1
 /** ConsumerGroupDescribe. A classic group gets GROUP_ID_NOT_FOUND. */
 export function consumerGroupDescribe(state: GroupsState, result: ResultBuilder, command: TicketedCommand<'consumerGroupDescribe'>): void {
   const groups = command.request.groupIds.map((groupId) => describe(state, groupId))
-  result.respond(command.ticket, { api: 'consumerGroupDescribe', response: { throttleTimeMs: 0, groups } })
+  result.respond(command.ticket, { api: 'consumerGroupDescribe', response: { groups } })
 }
 
 function describe(state: GroupsState, groupId: string): DescribedGroup {

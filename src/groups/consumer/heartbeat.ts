@@ -114,7 +114,6 @@ function successResponse(
   assigned: OwnedPartitions | null,
 ): Response {
   return {
-    throttleTimeMs: 0,
     errorCode: ErrorCode.NONE,
     memberId,
     memberEpoch,
@@ -138,9 +137,9 @@ function leave(state: GroupsState, result: ResultBuilder, request: GroupRequest<
   if (isRefusal(member)) return member
   if (memberEpoch === staticLeaveEpoch) leaveTemporarily(state, result, group, member)
   else fenceMembers(state, result, group, new Set([member.memberId]))
-  return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, memberId, memberEpoch, heartbeatIntervalMs: 0 }
+  return { errorCode: ErrorCode.NONE, memberId, memberEpoch, heartbeatIntervalMs: 0 }
 }
 
 function errorResponse({ error, message: errorMessage }: Refusal): Response {
-  return { throttleTimeMs: 0, errorCode: ErrorCode[error], errorMessage, memberEpoch: 0, heartbeatIntervalMs: 0 }
+  return { errorCode: ErrorCode[error], errorMessage, memberEpoch: 0, heartbeatIntervalMs: 0 }
 }

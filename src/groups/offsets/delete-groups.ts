@@ -12,7 +12,7 @@ import { offsetTombstonesOf } from './tombstones.ts'
 export function deleteGroups(state: GroupsState, result: ResultBuilder, { ticket, request }: TicketedCommand<'deleteGroups'>): void {
   const space = new BatchSpace(state.deps.settings.recordBatchBytesMax)
   const results = [...new Set(request.groupsNames)].map((groupId) => ({ groupId, errorCode: deleteGroup(state, result, space, groupId) }))
-  result.respond(ticket, { api: 'deleteGroups', response: { throttleTimeMs: 0, results } })
+  result.respond(ticket, { api: 'deleteGroups', response: { results } })
 }
 
 function deleteGroup(state: GroupsState, result: ResultBuilder, space: BatchSpace, groupId: string): ErrorCode {

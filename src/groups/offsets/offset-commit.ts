@@ -66,7 +66,7 @@ export function txnOffsetCommit(
 }
 
 export function txnOffsetCommitResponse({ topics }: GroupRequest<'txnOffsetCommit'>, errorOf: ErrorOf): GroupResponse<'txnOffsetCommit'> {
-  return { throttleTimeMs: 0, topics: topics.map(({ name, partitions }) => ({ name, partitions: resultsOf(partitions, errorOf) })) }
+  return { topics: topics.map(({ name, partitions }) => ({ name, partitions: resultsOf(partitions, errorOf) })) }
 }
 
 interface CommitPlan {

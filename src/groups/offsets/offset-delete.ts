@@ -18,7 +18,7 @@ export function offsetDelete(state: GroupsState, result: ResultBuilder, { ticket
   const group = state.groups.get(groupId)
   const error = groupId === '' ? ErrorCode.INVALID_GROUP_ID : (group?.offsetDeleteError() ?? ErrorCode.GROUP_ID_NOT_FOUND)
   const respond = (errorCode: ErrorCode, topics: Response['topics']): void =>
-    result.respond(ticket, { api: 'offsetDelete', response: { errorCode, throttleTimeMs: 0, topics } })
+    result.respond(ticket, { api: 'offsetDelete', response: { errorCode, topics } })
   if (group === undefined || error !== ErrorCode.NONE) return respond(error, [])
 
   const records: GroupRecord[] = []

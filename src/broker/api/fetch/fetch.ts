@@ -396,7 +396,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
     const overdue = this.superseded ? undefined : offsetsOf
     const { errorCode, sessionId, responses } = this.session.respond(results, this.deps.clock.mono(), overdue)
     this.hold(-this.heldBytes)
-    return { throttleTimeMs: 0, errorCode, sessionId, responses, nodeEndpoints: this.hints.endpoints() }
+    return { errorCode, sessionId, responses, nodeEndpoints: this.hints.endpoints() }
   }
 }
 

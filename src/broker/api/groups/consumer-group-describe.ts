@@ -12,7 +12,7 @@ type Described = NonNullable<ResponseDraftOf<'consumerGroupDescribe'>['groups']>
 export function consumerGroupDescribeHandler(broker: GroupHandlersContext): Handler<'consumerGroupDescribe'> {
   return async (request, context) => {
     if (!hasConsumerProtocol(broker)) {
-      return { throttleTimeMs: 0, groups: request.groupIds.map((groupId) => failed(groupId, ErrorCode.UNSUPPORTED_VERSION)) }
+      return { groups: request.groupIds.map((groupId) => failed(groupId, ErrorCode.UNSUPPORTED_VERSION)) }
     }
     const named = request.groupIds.filter(isGroupId)
     const found = await byPartition(broker.groups, named, async (first, groupIds) => {
@@ -21,7 +21,7 @@ export function consumerGroupDescribeHandler(broker: GroupHandlersContext): Hand
     })
     const byName = new Map(found.map((it) => [it.groupId, it]))
     const groups = request.groupIds.map((groupId) => byName.get(groupId) ?? failed(groupId, ErrorCode.INVALID_GROUP_ID))
-    return { throttleTimeMs: 0, groups: groups.map((it) => withOperations(it, request.includeAuthorizedOperations)) }
+    return { groups: groups.map((it) => withOperations(it, request.includeAuthorizedOperations)) }
   }
 }
 

@@ -8,7 +8,7 @@ import type { GroupHandlersContext } from './context.ts'
 export function consumerGroupHeartbeatHandler(broker: GroupHandlersContext): Handler<'consumerGroupHeartbeat'> {
   return async (request, context) => {
     if (!hasConsumerProtocol(broker)) {
-      return { throttleTimeMs: 0, errorCode: ErrorCode.UNSUPPORTED_VERSION, memberEpoch: 0, heartbeatIntervalMs: 0 }
+      return { errorCode: ErrorCode.UNSUPPORTED_VERSION, memberEpoch: 0, heartbeatIntervalMs: 0 }
     }
     return await broker.groups.submit(request.groupId, groupCommand('consumerGroupHeartbeat', request, context))
   }

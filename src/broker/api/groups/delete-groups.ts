@@ -10,6 +10,6 @@ export function deleteGroupsHandler(broker: GroupHandlersContext): Handler<'dele
       const response = await broker.groups.submit(first, groupCommand('deleteGroups', { groupsNames }, context))
       return response.results
     })
-    return { throttleTimeMs: 0, results }
+    return { results }
   }
 }

@@ -17,6 +17,6 @@ export function describeGroupsHandler(broker: GroupHandlersContext): Handler<'de
       const authorizedOperations = includesOperations && group.errorCode === ErrorCode.NONE ? groupOperations : operationsOmitted
       return { ...group, authorizedOperations }
     })
-    return { throttleTimeMs: 0, groups }
+    return { groups }
   }
 }

@@ -37,8 +37,8 @@ export function findCoordinatorHandler(broker: GroupHandlersContext, topicCreato
   const deps: Deps = { broker, topicCreator, nextUpgradeWarning: -Infinity }
   return (request, context) => {
     const find = (key: string): Found => findByType(deps, request.keyType, key, context)
-    if (context.apiVersion < firstVersionWithKeys) return { throttleTimeMs: 0, ...withNoneMessage(find(request.key)) }
-    return { throttleTimeMs: 0, coordinators: request.coordinatorKeys.map((key) => ({ key, ...find(key) })) }
+    if (context.apiVersion < firstVersionWithKeys) return withNoneMessage(find(request.key))
+    return { coordinators: request.coordinatorKeys.map((key) => ({ key, ...find(key) })) }
   }
 }
 

@@ -177,7 +177,7 @@ describe('the consumer protocol', () => {
     groups.stub = (command) => {
       assert.ok(command.api === 'consumerGroupDescribe')
       const known = { groupState: 'Stable', groupEpoch: 1, assignmentEpoch: 1, assignorName: 'range', members: [] }
-      return { throttleTimeMs: 0, groups: command.request.groupIds.map((groupId) => ({ errorCode: 0, groupId, ...known })) }
+      return { groups: command.request.groupIds.map((groupId) => ({ errorCode: 0, groupId, ...known })) }
     }
     const found = await described(handlers, ['aaaaa', '', 'bb', 'a', 'bb'], true)
     assert.deepEqual(
@@ -223,7 +223,7 @@ describe('DescribeGroups, DeleteGroups, ListGroups', () => {
     const { groups, handlers } = setUp()
     groups.stub = (command) => {
       assert.ok(command.api === 'deleteGroups')
-      return { throttleTimeMs: 0, results: command.request.groupsNames.map((groupId) => ({ groupId, errorCode: 0 })) }
+      return { results: command.request.groupsNames.map((groupId) => ({ groupId, errorCode: 0 })) }
     }
     const request = { groupsNames: ['b', 'aa', 'b'] }
     const response = roundTrip(apis.deleteGroups, 2, await handlers.deleteGroups?.(request, contextOf(2)))

@@ -14,8 +14,8 @@ export function listGroupsHandler(broker: GroupHandlersContext): Handler<'listGr
   return async (request, context) => {
     const responses = await broker.groups.submitToAll(groupCommand('listGroups', request, context))
     const failure = responses.find((it) => it.errorCode !== ErrorCode.NONE)?.errorCode
-    if (failure !== undefined) return { throttleTimeMs: 0, errorCode: retriable(failure), groups: [] }
-    return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, groups: responses.flatMap((it) => it.groups ?? []) }
+    if (failure !== undefined) return { errorCode: retriable(failure), groups: [] }
+    return { errorCode: ErrorCode.NONE, groups: responses.flatMap((it) => it.groups ?? []) }
   }
 }
 

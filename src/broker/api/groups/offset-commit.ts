@@ -31,9 +31,9 @@ export function offsetCommitHandler(broker: GroupHandlersContext): Handler<'offs
     const topics = validated.flatMap(({ image, known: partitions }) =>
       image === undefined || partitions.length === 0 ? [] : [{ name: image.name, topicId: image.id, partitions }],
     )
-    if (topics.length === 0) return { throttleTimeMs: 0, topics: refused }
+    if (topics.length === 0) return { topics: refused }
     const response = await broker.groups.submit(request.groupId, groupCommand('offsetCommit', { ...request, topics }, context))
-    return { throttleTimeMs: 0, topics: merged([...refused, ...withIds(response.topics, topics)], byId) }
+    return { topics: merged([...refused, ...withIds(response.topics, topics)], byId) }
   }
 }
 

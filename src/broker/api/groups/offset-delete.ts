@@ -16,10 +16,10 @@ export function offsetDeleteHandler(broker: GroupHandlersContext): Handler<'offs
     const exists = (name: string, index: number): boolean => hasPartition(broker, name, index)
     const refused = picked(request.topics, (name, index) => !exists(name, index)).map(refusal)
     const topics = picked(request.topics, exists)
-    if (!isGroupId(request.groupId)) return { errorCode: ErrorCode.INVALID_GROUP_ID, throttleTimeMs: 0, topics: [] }
+    if (!isGroupId(request.groupId)) return { errorCode: ErrorCode.INVALID_GROUP_ID, topics: [] }
     const response = await broker.groups.submit(request.groupId, groupCommand('offsetDelete', { ...request, topics }, context))
     if (response.errorCode !== ErrorCode.NONE) return { ...response, topics: [] }
-    return { errorCode: ErrorCode.NONE, throttleTimeMs: 0, topics: merged([...refused, ...response.topics]) }
+    return { errorCode: ErrorCode.NONE, topics: merged([...refused, ...response.topics]) }
   }
 }
 

@@ -24,7 +24,7 @@ export function offsetFetchHandler(broker: GroupHandlersContext): Handler<'offse
     const version = context.apiVersion
     if (version >= firstVersionWithGroups) {
       const groups = await Promise.all(request.groups.map((group) => fetchGroup(broker, request, group, context)))
-      return { throttleTimeMs: 0, groups }
+      return { groups }
     }
     const group = singleGroup(request)
     return withoutGroups(await fetchGroup(broker, request, group, context), group, version)
@@ -41,7 +41,7 @@ function withoutGroups(result: ResponseGroup, group: RequestGroup, version: numb
   const failed = errorCode !== ErrorCode.NONE
   const returned = failed && version < firstVersionWithGroupError ? group.topics?.map((it) => failedTopic(it, errorCode)) : result.topics
   const topics = (returned ?? []).map(({ name = '', partitions = [] }) => ({ name, partitions }))
-  return { throttleTimeMs: 0, errorCode, topics }
+  return { errorCode, topics }
 }
 
 function failedTopic({ name, topicId, partitionIndexes }: RequestTopic, errorCode: number): ResponseTopic {

@@ -234,7 +234,6 @@ describe('OffsetDelete', () => {
     const fixture = setUp()
     fixture.groups.stub = () => ({
       errorCode: 0,
-      throttleTimeMs: 0,
       topics: [{ name: 't', partitions: [{ partitionIndex: 0, errorCode: 0 }] }],
     })
     const response = await remove(fixture, 'g')
@@ -255,7 +254,7 @@ describe('OffsetDelete', () => {
 
   test('a group error replaces the partition results', async () => {
     const fixture = setUp()
-    fixture.groups.stub = () => ({ errorCode: GROUP_ID_NOT_FOUND, throttleTimeMs: 0, topics: [] })
+    fixture.groups.stub = () => ({ errorCode: GROUP_ID_NOT_FOUND, topics: [] })
     const response = await remove(fixture, 'g')
     assert.deepEqual([response.errorCode, response.topics], [GROUP_ID_NOT_FOUND, []])
     assert.equal((await remove(fixture, '')).errorCode, INVALID_GROUP_ID)

@@ -44,7 +44,7 @@ export function txnOffsetCommitHandler(broker: GroupHandlersContext): Handler<'t
     const known = withPartitions(request, true)
     if (known.topics.length === 0) return refused
     const { topics } = await commit(broker, known, context)
-    return { throttleTimeMs: 0, topics: merged([...refused.topics, ...topics], context.apiVersion) }
+    return { topics: merged([...refused.topics, ...topics], context.apiVersion) }
   }
 }
 

@@ -296,7 +296,7 @@ class ProduceOperation implements BatchSource {
   }
 
   private response(): ResponseDraftOf<'produce'> {
-    return { responses: this.topics, throttleTimeMs: 0, nodeEndpoints: this.hints.endpoints() }
+    return { responses: this.topics, nodeEndpoints: this.hints.endpoints() }
   }
 
   /** Returns null if the validation needs more than one slice. */

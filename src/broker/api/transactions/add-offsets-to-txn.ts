@@ -14,6 +14,6 @@ export function addOffsetsToTxnHandler(coordinator: TransactionCoordinatorPort, 
       producerEpoch,
       offsetsPartition,
     })
-    return { throttleTimeMs: 0, errorCode }
+    return { errorCode }
   }
 }

@@ -1,5 +1,5 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
-import type { AddPartitionsToTxnRequest, AddPartitionsToTxnResponse } from '../../../protocol/messages/add-partitions-to-txn.ts'
+import type { AddPartitionsToTxnRequest, AddPartitionsToTxnResponseDraft } from '../../../protocol/messages/add-partitions-to-txn.ts'
 import type { Handler } from '../../../server/handlers.ts'
 import type { TransactionCoordinatorPort } from './context.ts'
 
@@ -21,7 +21,7 @@ export function addPartitionsToTxnHandler(coordinator: TransactionCoordinatorPor
       verifyOnly: false,
       topics: request.v3AndBelowTopics,
     })
-    return { throttleTimeMs: 0, resultsByTopicV3AndBelow: topicResults }
+    return { resultsByTopicV3AndBelow: topicResults }
   }
 }
 
@@ -30,9 +30,9 @@ export async function addPartitionsToTxn(
   coordinator: TransactionCoordinatorPort,
   transactions: Transactions,
   version: number,
-): Promise<AddPartitionsToTxnResponse> {
+): Promise<AddPartitionsToTxnResponseDraft> {
   const resultsByTransaction = await Promise.all(transactions.map((it) => addPartitions(coordinator, version, it)))
-  return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, resultsByTransaction, resultsByTopicV3AndBelow: [] }
+  return { errorCode: ErrorCode.NONE, resultsByTransaction, resultsByTopicV3AndBelow: [] }
 }
 
 async function addPartitions(coordinator: TransactionCoordinatorPort, version: number, transaction: Transactions[number]) {

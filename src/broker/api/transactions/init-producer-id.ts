@@ -20,16 +20,16 @@ export function initProducerIdHandler(
       return id instanceof Promise ? id.then(toResponse) : toResponse(id)
     }
     if (brokerWithoutTransactions(broker.image) !== undefined) return failed(ErrorCode.COORDINATOR_NOT_AVAILABLE)
-    return coordinator.submit({ ...request, api: 'initProducerId', version, transactionalId }).then((it) => ({ throttleTimeMs: 0, ...it }))
+    return coordinator.submit({ ...request, api: 'initProducerId', version, transactionalId })
   }
 }
 
 /** Clients retry on COORDINATOR_LOAD_IN_PROGRESS (RPCProducerIdManager.generateProducerId). */
 function toResponse(id: number | null): ResponseDraftOf<'initProducerId'> {
   if (id === null) return failed(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
-  return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, producerId: id, producerEpoch: 0 }
+  return { errorCode: ErrorCode.NONE, producerId: id, producerEpoch: 0 }
 }
 
 function failed(errorCode: ErrorCode): ResponseDraftOf<'initProducerId'> {
-  return { throttleTimeMs: 0, errorCode, producerId: -1, producerEpoch: -1 }
+  return { errorCode, producerId: -1, producerEpoch: -1 }
 }

@@ -16,9 +16,8 @@ export function listTransactionsHandler(coordinator: TransactionCoordinatorPort)
       transactionalIdPattern,
     })
     const failure = listings.find((it) => it.errorCode !== ErrorCode.NONE)?.errorCode
-    if (failure !== undefined) return { throttleTimeMs: 0, errorCode: retriable(failure), unknownStateFilters: [], transactionStates: [] }
+    if (failure !== undefined) return { errorCode: retriable(failure), unknownStateFilters: [], transactionStates: [] }
     return {
-      throttleTimeMs: 0,
       errorCode: ErrorCode.NONE,
       unknownStateFilters: listings[0]?.unknownStateFilters ?? [],
       transactionStates: listings.flatMap((it) => it.transactionStates),
