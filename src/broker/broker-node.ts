@@ -230,7 +230,7 @@ export class BrokerNode {
 
   private createHandlers(): HandlerTable {
     const { ports, options, identity, directories, view, settings, wakeQueue } = this.context
-    const { hosted, sessions, moves, longAppends, appendQueues } = this.replicas
+    const { hosted, sessions, leaderThrottle, moves, longAppends, appendQueues } = this.replicas
     const { channel, lifecycle } = this.metadataManager
     return brokerTable({
       ports,
@@ -240,6 +240,7 @@ export class BrokerNode {
       wakeQueue,
       hosted,
       sessions,
+      leaderThrottle,
       moves,
       longAppends,
       appendQueues,

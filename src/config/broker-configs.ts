@@ -37,16 +37,12 @@ export const brokerConfigs: ReadonlyMap<string, ConfigKey> = byName([
 
 /** Broker keys that can only be set dynamically (QuotaConfig.brokerQuotaConfigs). */
 export const dynamicOnlyBrokerConfigs: ReadonlyMap<string, ConfigKey> = byName(
-  ['leader.replication.throttled.rate', 'follower.replication.throttled.rate', 'replica.alter.log.dirs.io.max.bytes.per.second'].map(
-    (name) =>
-      long(name, '9223372036854775807', 'medium', {
-        mode: 'cluster-wide',
-        valid: atLeast(0),
-        ...(name === 'replica.alter.log.dirs.io.max.bytes.per.second'
-          ? { does: 'Maximum total rate, in bytes per second, of replica moves between log directories.' }
-          : {}),
-      }),
-  ),
+  Object.entries({
+    'leader.replication.throttled.rate':
+      'Maximum total rate, in bytes per second, at which a broker sends throttled replicas to followers.',
+    'follower.replication.throttled.rate': 'Maximum total rate, in bytes per second, at which a broker fetches throttled replicas.',
+    'replica.alter.log.dirs.io.max.bytes.per.second': 'Maximum total rate, in bytes per second, of replica moves between log directories.',
+  }).map(([name, does]) => long(name, '9223372036854775807', 'medium', { mode: 'cluster-wide', valid: atLeast(0), does })),
 )
 
 /** Indexes keys by name, in sorted order. */

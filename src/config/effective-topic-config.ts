@@ -22,7 +22,9 @@ export function topicConfigOf(topic: ConfigLayer, broker: ConfigLayer): TopicCon
     deleteRetentionMs: number('delete.retention.ms'),
     flushMessages: number('flush.messages'),
     flushMs: number('flush.ms'),
+    followerThrottledReplicas: asList(value('follower.replication.throttled.replicas')),
     indexIntervalBytes: number('index.interval.bytes'),
+    leaderThrottledReplicas: asList(value('leader.replication.throttled.replicas')),
     maxCompactionLagMs: number('max.compaction.lag.ms'),
     maxMessageBytes: number('max.message.bytes'),
     // Not clamped to the safe integers: record timestamps can be any int64, so a limit above 2^53 makes a difference.

@@ -5,7 +5,7 @@ import { listenerOverride } from './broker-configs.ts'
 const ignoredPerBroker: ReadonlySet<string> = new Set(['unclean.leader.election.enable'])
 
 /**
- * Whether a dynamic config changes Odradek's behaviour. The others are accepted, because Kafka's tools set them (replication throttles, for
+ * Whether a dynamic config changes Odradek's behaviour. The others are accepted, because Kafka's tools set them (thread counts, for
  * example), but they get a warning.
  */
 export function takesEffect(resource: { readonly type: number; readonly name: string }, name: string): boolean {

@@ -170,7 +170,9 @@ export interface TopicConfig {
   readonly deleteRetentionMs: Millis
   readonly flushMessages: number
   readonly flushMs: Millis
+  readonly followerThrottledReplicas: readonly string[]
   readonly indexIntervalBytes: number
+  readonly leaderThrottledReplicas: readonly string[]
   readonly maxCompactionLagMs: Millis
   readonly maxMessageBytes: number
   readonly messageTimestampAfterMaxMs: Millis

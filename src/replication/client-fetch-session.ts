@@ -138,7 +138,7 @@ export class ClientFetchSession {
         fetchOffset: partition.logEndOffset,
         lastFetchedEpoch: partition.lastEpoch,
         logStartOffset: partition.logStartOffset,
-        partitionMaxBytes,
+        partitionMaxBytes: partition.bytesMax ?? partitionMaxBytes,
       })
     }
     return Array.from(topics, ([topicId, ofTopic]) => ({ topicId, partitions: ofTopic }))

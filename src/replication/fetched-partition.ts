@@ -11,7 +11,9 @@ export class FetchedPartition {
   logEndOffset: Offset
   logStartOffset: Offset
   lastEpoch: Epoch
-  state: 'ready' | 'busy' | 'flushing' | 'delayed' | 'fenced' = 'ready'
+  state: 'ready' | 'busy' | 'flushing' | 'delayed' | 'throttled' | 'fenced' = 'ready'
+  /** Lowers `replica.fetch.max.bytes` for a throttled replica. */
+  bytesMax: number | null = null
   /** When a delayed partition becomes ready. */
   readyAt: Millis = -Infinity
   private isSent = false

@@ -83,6 +83,7 @@ export type FetchAction<Bytes extends BorrowedBytes = BorrowedBytes> =
  * Partition states:
  *   ready --append, truncate, …--> busy --positioned--> ready
  *   busy --flushing--> flushing --positioned--> ready
+ *   ready, busy or flushing --throttle--> throttled --positioned--> ready
  *   ready --retriable error, or follow() with a start time--> delayed --timeout--> ready
  *   ready --FENCED_LEADER_EPOCH--> fenced --follow() with a higher epoch--> ready
  *
@@ -99,6 +100,7 @@ export class ReplicaFetcher {
   /** While a partition is flushing, no request is sent before this time. */
   private heldBackUntil: Millis = -Infinity
   private fenced = 0
+  private throttled = 0
   private count = 0
   /** The number of the last request that received a response. */
   private lastCompleted = 0
@@ -188,13 +190,28 @@ export class ReplicaFetcher {
     this.pausedUntil = now + this.options.retryBackoffMs
   }
 
-  /** Completes an action, and reports the new position of the log. */
-  positioned(topicId: Uuid, partition: number, leaderEpoch: Epoch, position: LogPosition): void {
+  /** Completes an action, and reports the new position of the log. `bytesMax` limits the next fetch of a throttled replica. */
+  positioned(topicId: Uuid, partition: number, leaderEpoch: Epoch, position: LogPosition, bytesMax: number | null = null): void {
     const done = this.find(topicId, partition)
     if (done === undefined || done.leaderEpoch !== leaderEpoch) return
     this.leaveState(done)
     done.moveTo(position)
+    done.bytesMax = bytesMax
     this.session.change(done)
+  }
+
+  /** Completes an action for a replica that must wait for quota. The partition leaves the session until `positioned`. */
+  throttle(topicId: Uuid, partition: number, leaderEpoch: Epoch): void {
+    const found = this.find(topicId, partition)
+    if (found === undefined || found.leaderEpoch !== leaderEpoch) return
+    this.leaveState(found)
+    found.state = 'throttled'
+    this.throttled += 1
+    this.session.forget(found)
+  }
+
+  isThrottled(topicId: Uuid, partition: number): boolean {
+    return this.find(topicId, partition)?.state === 'throttled'
   }
 
   /**
@@ -251,7 +268,7 @@ export class ReplicaFetcher {
 
   private wantsRequest(): boolean {
     if (this.session.isWaiting) return this.session.hasChanges
-    return this.count - this.busy - this.flushingPartitions.size - this.delayed.size - this.fenced > 0
+    return this.count - this.busy - this.flushingPartitions.size - this.delayed.size - this.throttled - this.fenced > 0
   }
 
   private *readyPartitions(): Iterable<FetchedPartition> {
@@ -359,6 +376,7 @@ export class ReplicaFetcher {
     if (partition.state === 'busy') this.busy -= 1
     else if (partition.state === 'delayed') this.delayed.delete(partition)
     else if (partition.state === 'flushing') this.flushingPartitions.delete(partition)
+    else if (partition.state === 'throttled') this.throttled -= 1
     else if (partition.state === 'fenced') this.fenced -= 1
     assert(this.busy >= 0 && this.fenced >= 0, 'a partition left its state twice')
     partition.state = 'ready'

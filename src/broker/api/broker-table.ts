@@ -13,6 +13,7 @@ import type { BrokerLifecycle } from '../metadata/lifecycle.ts'
 import type { MetadataView } from '../metadata/metadata-view.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
+import type { LeaderThrottle } from '../replicas/leader-throttle.ts'
 import type { TopicSettingsCache } from '../replicas/topic-settings.ts'
 import type { WakeQueue } from '../replicas/wake-queue.ts'
 import type { MarkerWriter } from '../transactions/marker-writer.ts'
@@ -48,6 +49,7 @@ export interface BrokerParts {
   readonly settings: TopicSettingsCache
   readonly hosted: HostedPartitions
   readonly sessions: FetchSessions
+  readonly leaderThrottle: LeaderThrottle
   readonly channel: ControllerChannel
   readonly lifecycle: BrokerLifecycle
   readonly groups: GroupCoordinator
@@ -74,6 +76,7 @@ export function brokerTable(parts: BrokerParts): HandlerTable {
     wakeQueue,
     hosted,
     sessions,
+    leaderThrottle: parts.leaderThrottle,
     settings,
     deletedTopics: view.deletedTopics,
     longAppends: parts.longAppends,

@@ -19,9 +19,9 @@ import { ClusterWorld } from '../../sim/cluster-world.ts'
 import { consumerGroupConfigOf } from '../coordinators/group-settings.ts'
 
 const { config } = new ClusterWorld(1, 1).node(1)
-const candidates = ['2', '7000', '50000', '2000000', '0.25', 'true', 'false', 'compact', 'gzip', 'LogAppendTime', 'localhost:3']
+const candidates = ['*', '2', '7000', '50000', '2000000', '0.25', 'true', 'false', 'compact', 'gzip', 'LogAppendTime', 'localhost:3']
 /** Read by name from the merged layers, without a typed field. */
-const readByName = ['cordoned.log.dirs', 'replica.alter.log.dirs.io.max.bytes.per.second', 'unclean.leader.election.enable']
+const readByName = ['cordoned.log.dirs', ...dynamicOnlyBrokerConfigs.keys(), 'unclean.leader.election.enable']
 
 /** The code that could act on a setting. */
 const sources = ['broker', 'controller', 'groups', 'log']

@@ -16,6 +16,7 @@ import type { HostedPartition } from './hosted-partition.ts'
 import type { HostedPartitions } from './hosted-partitions.ts'
 import { type AppendQueues, discardWriteAhead, type LongAppendOptions, writeAhead } from '../api/produce/long-appends.ts'
 import { FetchLogger } from './fetch-logger.ts'
+import type { FollowerThrottle } from './follower-throttle.ts'
 import { leaderOffsets } from './leader-offsets.ts'
 
 export interface FetchLoopOptions extends ReplicaFetcherOptions {
@@ -28,6 +29,7 @@ export interface FetchLoopOptions extends ReplicaFetcherOptions {
 export interface FetchLoopDeps {
   readonly ports: Ports
   readonly hosted: HostedPartitions
+  readonly throttle: FollowerThrottle
   /** This broker's epoch, which followers send with each fetch (KIP-903). */
   brokerEpoch(): number
   /** The leader's inter-broker endpoint; undefined if the metadata has none. */
@@ -81,15 +83,17 @@ export class FetchLoop {
 
   follow(partition: HostedPartition, epoch: Epoch): void {
     this.followed.add(partition)
-    const { hosted, ports } = this.deps
+    const { hosted, ports, throttle } = this.deps
+    throttle.forget(partition)
     const from = hosted.isOpening ? Math.ceil(ports.clock.mono() / batchWindowMs) * batchWindowMs : undefined
     this.fetcher.follow({ topicId: partition.topicId, partition: partition.partition, leaderEpoch: epoch, ...positionOf(partition) }, from)
-    if (!partition.isDurable) this.updatePosition(partition, epoch)
+    if (!partition.isDurable || throttle.isThrottled(partition)) this.updatePosition(partition, epoch)
     this.scheduleFetches()
   }
 
   unfollow(partition: HostedPartition): void {
     this.followed.delete(partition)
+    this.deps.throttle.forget(partition)
     this.fetcher.unfollow(partition.topicId, partition.partition)
   }
 
@@ -237,6 +241,7 @@ export class FetchLoop {
         this.append(partition, action)
         return
       case 'advance':
+        this.deps.throttle.onFetched(partition, 0, action.highWatermark)
         this.onLeaderOffsets(partition, action)
         return
       case 'truncate': {
@@ -266,6 +271,7 @@ export class FetchLoop {
 
   private append(partition: HostedPartition, action: Extract<FetchAction, { type: 'append' }>): void {
     const outcome = partition.appendAsFollower(viewBytes(action.records), action.leaderEpoch)
+    this.deps.throttle.onFetched(partition, action.records.length, action.highWatermark)
     if (outcome.kind === 'refused') {
       this.logger.log(partition, `Failed to append records from leader ${this.leader}: ${outcome.message}`)
       this.fetcher.failed(this.deps.ports.clock.mono(), action.topicId, action.partition, action.leaderEpoch)
@@ -304,11 +310,27 @@ export class FetchLoop {
   /** Gives the fetcher the next fetch offset. That offset acknowledges all records below it, so it waits until the whole log is durable. */
   private updatePosition(partition: HostedPartition, leaderEpoch: Epoch): void {
     const { topicId, partition: index, log } = partition
-    if (partition.isDurable) return this.fetcher.positioned(topicId, index, leaderEpoch, positionOf(partition))
+    if (partition.isDurable) return this.resumeFetching(partition, leaderEpoch)
     if (!this.fetcher.flushing(this.deps.ports.clock.mono(), topicId, index, leaderEpoch)) return
     partition.awaitDurable(log.logEndOffset, (isDurable) => {
       // Meanwhile the replica may have changed epoch, become leader or been removed. The epoch identifies it to the fetcher.
       if (!isDurable || this.stopped || partition.replica.leaderEpoch !== leaderEpoch) return
+      this.updatePosition(partition, leaderEpoch)
+      this.scheduleFetches()
+    })
+  }
+
+  private resumeFetching(partition: HostedPartition, leaderEpoch: Epoch): void {
+    const { topicId, partition: index } = partition
+    const { throttle } = this.deps
+    const bytesMax = throttle.isThrottled(partition) ? this.acquireQuota(partition, leaderEpoch) : null
+    if (bytesMax === 0) this.fetcher.throttle(topicId, index, leaderEpoch)
+    else this.fetcher.positioned(topicId, index, leaderEpoch, positionOf(partition), bytesMax)
+  }
+
+  private acquireQuota(partition: HostedPartition, leaderEpoch: Epoch): number {
+    return this.deps.throttle.acquire(partition, this.options.partitionMaxBytes, () => {
+      if (!this.fetcher.isThrottled(partition.topicId, partition.partition)) return
       this.updatePosition(partition, leaderEpoch)
       this.scheduleFetches()
     })

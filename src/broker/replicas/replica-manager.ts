@@ -14,6 +14,8 @@ import { brokerView } from '../metadata/registration.ts'
 import type { HostedPartition, PartitionDeps } from './hosted-partition.ts'
 import { HostedPartitions } from './hosted-partitions.ts'
 import { AlterPartitionManager } from './alter-partition-manager.ts'
+import { FollowerThrottle } from './follower-throttle.ts'
+import { LeaderThrottle } from './leader-throttle.ts'
 import { IsrChangeLogger } from './isr-change-logger.ts'
 import { fetcherOptions, ReplicaFetcherManager } from './replica-fetcher-manager.ts'
 import { Quarantine } from './quarantine.ts'
@@ -34,11 +36,13 @@ export class ReplicaManager {
   readonly hosted: HostedPartitions
   readonly fetchers: ReplicaFetcherManager
   readonly sessions: FetchSessions
+  readonly leaderThrottle: LeaderThrottle
   readonly assignments: DirectoryAssignments
   readonly moves: ReplicaMoves
   readonly longAppends: LongAppendOptions
   /** Orders the long appends of producers, and the short appends and markers that arrive during them. */
   readonly appendQueues = new AppendQueues()
+  private readonly followerThrottle: FollowerThrottle
 
   constructor(context: BrokerContext, metadata: MetadataManager, events: ReplicaEvents) {
     const { ports, config, options, view, settings, directories } = context
@@ -81,10 +85,18 @@ export class ReplicaManager {
       onOutOfSpace: (directory) => events.onOutOfSpace(directory),
       onBurst: options.onBurst,
     })
+    this.leaderThrottle = new LeaderThrottle({
+      clock: ports.clock,
+      settings,
+      isAlive: (broker) => view.image.brokers.byId(broker)?.fenced === false,
+      wakeFollowers: ({ topicId, partition }) => this.sessions.touch(topicId, partition, 'appended'),
+    })
+    this.followerThrottle = new FollowerThrottle(ports.clock, settings)
     this.fetchers = new ReplicaFetcherManager(
       {
         ports,
         hosted: this.hosted,
+        throttle: this.followerThrottle,
         longAppends: this.longAppends,
         brokerEpoch,
         endpointOf: (leader) => view.interBrokerEndpoint(leader),
@@ -108,6 +120,8 @@ export class ReplicaManager {
   /** Returns the final high watermarks, for the checkpoint that is written when the log directories close. */
   stop(): ReadonlyMap<PartitionLog, Offset> {
     this.fetchers.stop()
+    this.leaderThrottle.stop()
+    this.followerThrottle.stop()
     this.assignments.stop()
     const highWatermarks = new Map<PartitionLog, Offset>()
     for (const partition of this.hosted.all()) highWatermarks.set(partition.log, partition.replica.highWatermark)

@@ -10,6 +10,10 @@ export interface TopicSettings {
   readonly log: LogConfig
   /** The level at which the leader recompresses batches to `compression.type`; undefined if that codec has no levels. */
   readonly compressionLevel: number | undefined
+  /** Whether `leader.replication.throttled.replicas` lists this broker's replica of the partition. */
+  readonly isLeaderThrottled: (partition: number) => boolean
+  /** The same for `follower.replication.throttled.replicas`. */
+  readonly isFollowerThrottled: (partition: number) => boolean
 }
 
 /** Caches the effective configuration of each topic until a configuration changes. All partitions of a topic share one object. */
@@ -17,6 +21,7 @@ export class TopicSettingsCache {
   private readonly currentImage: () => ClusterImage
   private readonly config: ServerConfig
   private readonly byTopic = new Map<string, TopicSettings>()
+  private readonly listeners: (() => void)[] = []
   private broker: ConfigLayer | null = null
 
   constructor(currentImage: () => ClusterImage, config: ServerConfig) {
@@ -28,7 +33,13 @@ export class TopicSettingsCache {
     let settings = this.byTopic.get(topic)
     if (settings === undefined) {
       const effective = topicConfigOf(this.currentImage().configs.ofTopic(topic), this.ofBroker())
-      settings = { topic: effective, log: logSettings(effective), compressionLevel: compressionLevelOf(effective) }
+      settings = {
+        topic: effective,
+        log: logSettings(effective),
+        compressionLevel: compressionLevelOf(effective),
+        isLeaderThrottled: listedPartitions(effective.leaderThrottledReplicas, this.config.nodeId),
+        isFollowerThrottled: listedPartitions(effective.followerThrottledReplicas, this.config.nodeId),
+      }
       this.byTopic.set(topic, settings)
     }
     return settings
@@ -50,16 +61,32 @@ export class TopicSettingsCache {
     }
   }
 
+  /** Calls `listener` after any topic's or broker's configuration has changed. */
+  onInvalidated(listener: () => void): void {
+    this.listeners.push(listener)
+  }
+
   /** A topic's configuration changed, or the topic was deleted. */
   invalidate(topic: string): void {
     this.byTopic.delete(topic)
+    for (const listener of this.listeners) listener()
   }
 
   /** A broker's configuration changed, which every topic may inherit. */
   invalidateAll(): void {
     this.byTopic.clear()
     this.broker = null
+    for (const listener of this.listeners) listener()
   }
+}
+
+/** `replicas` is `*`, or has entries of the form `partition:broker`. */
+function listedPartitions(replicas: readonly string[], brokerId: number): (partition: number) => boolean {
+  if (replicas.length === 0) return () => false
+  if (replicas.includes('*')) return () => true
+  const entries = replicas.map((replica) => replica.split(':').map(Number))
+  const partitions = new Set(entries.filter(([, broker]) => broker === brokerId).map(([partition]) => partition))
+  return (partition) => partitions.has(partition)
 }
 
 function compressionLevelOf({ compressionType, compressionGzipLevel, compressionZstdLevel }: TopicConfig): number | undefined {

@@ -30,10 +30,16 @@ export const topicRows: readonly ConfigKey[] = [
     does: 'Number of records appended to a log before it is flushed to disk.',
   }),
   long('flush.ms', longMax, 'medium', { valid: atLeast(0), does: 'Maximum time before appended records are flushed to disk.' }),
-  list('follower.replication.throttled.replicas', '', 'medium', { valid: { kind: 'throttledReplicas' } }),
+  list('follower.replication.throttled.replicas', '', 'medium', {
+    valid: { kind: 'throttledReplicas' },
+    does: 'Replicas to which `follower.replication.throttled.rate` applies, as `partition:broker` pairs, or `*` for all.',
+  }),
   int('index.interval.bytes', 4096, 'medium', { valid: atLeast(0), does: 'Bytes of log data between offset index entries.' }),
   int('internal.segment.bytes', null, 'medium', { internal: true }),
-  list('leader.replication.throttled.replicas', '', 'medium', { valid: { kind: 'throttledReplicas' } }),
+  list('leader.replication.throttled.replicas', '', 'medium', {
+    valid: { kind: 'throttledReplicas' },
+    does: 'Replicas to which `leader.replication.throttled.rate` applies, as `partition:broker` pairs, or `*` for all.',
+  }),
   long('local.retention.bytes', -2, 'medium', { valid: atLeast(-2) }),
   long('local.retention.ms', -2, 'medium', { valid: atLeast(-2) }),
   long('max.compaction.lag.ms', longMax, 'medium', {

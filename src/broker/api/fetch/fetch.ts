@@ -24,6 +24,7 @@ import { type ConsumerLocation, preferredReadReplica } from './preferred-read-re
 import type { TopicSettingsCache } from '../../replicas/topic-settings.ts'
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../../replicas/hosted-partitions.ts'
+import type { LeaderThrottle } from '../../replicas/leader-throttle.ts'
 import { LeaderHints } from '../leader-hints.ts'
 import type { Sleeper, WakeQueue } from '../../replicas/wake-queue.ts'
 
@@ -34,6 +35,7 @@ export interface FetchDeps {
   readonly hosted: HostedPartitions
   readonly sessions: FetchSessions
   readonly settings: TopicSettingsCache
+  readonly leaderThrottle: LeaderThrottle
   /** `fetch.max.bytes`: caps a response to a consumer. */
   readonly fetchMaxBytes: number
   /** `replica.fetch.response.max.bytes`: caps a response to a follower. */
@@ -328,13 +330,36 @@ class FetchOperation implements FetchWaiter, Sleeper {
     // Only consumers are limited by response memory, so slow consumers cannot stall replication. Each takes at most a quarter of what is
     // left.
     if (!isFollower(this.fetcher)) budget.narrow(Math.max(this.connection.responseMemory.responseBytesLeft / 4, responseBytesMin))
+    const bytesMax = this.bytesMaxOf(hosted, requested)
+    if (bytesMax === null) return found(requested, fetched(hosted, requested, this.fetcher, null))
     if (budget.isFull || isTooLittle)
       return found(requested, fetched(hosted, requested, this.fetcher, null), isTooLittle ? 0 : Infinity, true)
-    return this.readRecords(hosted, requested, end, budget)
+    return this.readRecords(hosted, requested, end, budget, bytesMax)
   }
 
-  private readRecords(hosted: HostedPartition, requested: SessionPartition, end: Offset, budget: ResponseBudget): Found | Promise<Found> {
-    const maxBytes = Math.max(0, Math.min(requested.partitionMaxBytes, budget.left))
+  /** The partition's size limit. Null if the follower is throttled; the throttle touches the partition when it may be read. */
+  private bytesMaxOf(hosted: HostedPartition, { fetchOffset, partitionMaxBytes }: SessionPartition): number | null {
+    if (!isFollower(this.fetcher)) return partitionMaxBytes
+    const allowance = this.deps.leaderThrottle.allowance(hosted, this.fetcher.replicaId, fetchOffset, partitionMaxBytes)
+    return allowance === 0 ? null : Math.min(allowance, partitionMaxBytes)
+  }
+
+  private recordReplicatedBytes(results: readonly PartitionResult[]): void {
+    for (const { partition, data } of results) {
+      const hosted = this.deps.hosted.get(partition.topicId, partition.partition)
+      const bytes = [data.records ?? []].flat().reduce((sum, piece) => sum + piece.length, 0)
+      if (hosted !== undefined && bytes > 0) this.deps.leaderThrottle.onSent(hosted, this.fetcher.replicaId, bytes)
+    }
+  }
+
+  private readRecords(
+    hosted: HostedPartition,
+    requested: SessionPartition,
+    end: Offset,
+    budget: ResponseBudget,
+    bytesMax: number,
+  ): Found | Promise<Found> {
+    const maxBytes = Math.max(0, Math.min(bytesMax, budget.left))
     const digest = (read: ReadOutcome): Found => {
       if (read.kind === 'out-of-range')
         return found(requested, withLogOffsets(hosted, withoutRecords(requested.partition, ErrorCode.OFFSET_OUT_OF_RANGE)))
@@ -392,6 +417,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
       const hosted = this.deps.hosted.get(requested.topicId, requested.partition)
       return hosted === undefined ? null : offsetsFor(hosted, requested, this.fetcher)
     }
+    if (this.deps.leaderThrottle.isLimited && isFollower(this.fetcher)) this.recordReplicatedBytes(results)
     // A follower may ignore the response to a superseded fetch, so overdue offsets are not sent in it.
     const overdue = this.superseded ? undefined : offsetsOf
     const { errorCode, sessionId, responses } = this.session.respond(results, this.deps.clock.mono(), overdue)

@@ -9,7 +9,7 @@ import type { DirectoryAssignments } from '../directory-assignments.ts'
 import type { Quarantine } from '../../replicas/quarantine.ts'
 import { type TaskFailureDeps, TaskFailures } from '../task-failures.ts'
 import type { TopicSettingsCache } from '../../replicas/topic-settings.ts'
-import { MoveThrottle, type MoveThrottleSettings } from './move-throttle.ts'
+import { MoveThrottle } from './move-throttle.ts'
 import { ReplicaMoves } from './replica-moves.ts'
 
 /** A move leaves twice the low watermark free in its target directory. */
@@ -34,7 +34,7 @@ export function createReplicaMoves(ports: Ports & TaskFailureDeps, config: Serve
     failures: new TaskFailures(ports, 'Moving the replica to another log directory'),
     directories,
     paths: config.logDirs,
-    throttle: new MoveThrottle(ports.clock, () => throttleSettings(settings, config.logDirs.length)),
+    throttle: new MoveThrottle(ports.clock, settings, config.logDirs.length),
     partition: (topic, partition) => broker.hosted().byName(topic, partition),
     exists: (topic, partition) => broker.image().topics.byName(topic)?.partitions[partition] !== undefined,
     isCordoned: (directory) => broker.isCordoned(directory),
@@ -59,12 +59,4 @@ function hasFreeSpace({ disk }: Ports, config: ServerConfig, { path }: LogDirect
     if (!(error instanceof DiskError)) throw error
     return false
   }
-}
-
-/** The defaults are Kafka's: one thread per directory and no rate limit. */
-function throttleSettings(settings: TopicSettingsCache, directories: number): MoveThrottleSettings {
-  const given = settings.ofBroker()
-  const threads = Number(given.get('num.replica.alter.log.dirs.threads') ?? directories)
-  const rate = Number(given.get('replica.alter.log.dirs.io.max.bytes.per.second') ?? Infinity)
-  return { concurrency: Math.max(1, threads), bytesPerSecond: Math.max(1, rate) }
 }

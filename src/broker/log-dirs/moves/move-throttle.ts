@@ -1,64 +1,68 @@
 import type { Clock } from '../../../base/ports.ts'
 import type { Millis } from '../../../base/units.ts'
+import { ReplicationQuota } from '../../replicas/replication-quota.ts'
+import type { TopicSettingsCache } from '../../replicas/topic-settings.ts'
 
-/** Long waits are split into steps of this length, so that a cancelled move ends promptly. */
-const waitMsMax: Millis = 200
-
-export interface MoveThrottleSettings {
-  /** `num.replica.alter.log.dirs.threads`: the number of copy steps that may run concurrently. */
-  readonly concurrency: number
-  /** `replica.alter.log.dirs.io.max.bytes.per.second`, shared by all moves. */
-  readonly bytesPerSecond: number
-}
-
-/** Limits the concurrency and total byte rate of a broker's moves. The settings are dynamic, so every call reads them again. */
+/** Limits the concurrency and total byte rate of a broker's moves. Both settings are dynamic. */
 export class MoveThrottle {
   private readonly clock: Clock
-  private readonly settings: () => MoveThrottleSettings
-  private readonly waiting: (() => void)[] = []
+  private readonly settings: TopicSettingsCache
+  private readonly directories: number
+  private readonly quota: ReplicationQuota<object>
+  /** Resumes each move that waits for quota. */
+  private readonly waitingForQuota = new Map<object, (isCancelled: boolean) => void>()
+  private readonly waitingForSlot: (() => void)[] = []
   private running = 0
-  /** The time at which the bytes copied so far are within the rate limit. */
-  private freeAt: Millis = 0
-  /** The limit under which `freeAt` was computed. */
-  private bytesPerSecond = Infinity
 
-  constructor(clock: Clock, settings: () => MoveThrottleSettings) {
+  constructor(clock: Clock, settings: TopicSettingsCache, directories: number) {
     this.clock = clock
     this.settings = settings
+    this.directories = directories
+    this.quota = new ReplicationQuota(clock, settings, 'replica.alter.log.dirs.io.max.bytes.per.second')
   }
 
-  /** Runs a copy step when a slot is free, in FIFO order. The step returns the number of bytes that it copied. */
-  async withSlot(step: () => Promise<number>): Promise<number> {
-    if (this.running >= this.settings().concurrency) await new Promise<void>((resolve) => void this.waiting.push(resolve))
+  /**
+   * Runs a copy step when the move has quota and a slot is free, in FIFO order. The step gets its size limit, and returns the number of
+   * bytes that it copied. Resolves with that number, or with 0 if the move is cancelled first.
+   */
+  async run(move: object, bytesMax: number, step: (bytesMax: number) => Promise<number>): Promise<number> {
+    const allowance = await this.waitForQuota(move, bytesMax)
+    if (allowance === 0) return 0
+    if (this.running >= this.concurrency) await new Promise<void>((resolve) => void this.waitingForSlot.push(resolve))
     else this.running += 1
     try {
-      const bytes = await step()
-      const delayMs = this.delayMs()
-      this.freeAt = this.clock.mono() + delayMs + (bytes * 1000) / this.bytesPerSecond
+      const bytes = await step(allowance)
+      this.quota.settle(move, bytes)
       return bytes
     } finally {
-      const next = this.waiting.shift()
+      const next = this.waitingForSlot.shift()
       if (next === undefined) this.running -= 1
       else next()
     }
   }
 
-  /** Waits until the bytes copied so far are within the rate limit. */
-  async waitForQuota(isEnded: () => boolean): Promise<void> {
-    do {
-      await this.pause(Math.min(waitMsMax, this.delayMs()))
-    } while (!isEnded() && this.delayMs() > 0)
-  }
-
-  /** The delay that built up under a low limit ends when the limit changes. */
-  private delayMs(): Millis {
-    const { bytesPerSecond } = this.settings()
-    if (bytesPerSecond !== this.bytesPerSecond) this.freeAt = 0
-    this.bytesPerSecond = bytesPerSecond
-    return Math.max(0, this.freeAt - this.clock.mono())
+  cancel(move: object): void {
+    this.quota.cancel(move)
+    this.waitingForQuota.get(move)?.(true)
   }
 
   pause(ms: Millis): Promise<void> {
     return new Promise((resolve) => void this.clock.after(ms, resolve))
+  }
+
+  /** Kafka's default is one thread per directory. */
+  private get concurrency(): number {
+    return Math.max(1, Number(this.settings.ofBroker().get('num.replica.alter.log.dirs.threads') ?? this.directories))
+  }
+
+  private async waitForQuota(move: object, bytesMax: number): Promise<number> {
+    const user = { bytesMax, isThrottled: () => true, wake: () => this.waitingForQuota.get(move)?.(false) }
+    for (;;) {
+      const allowance = this.quota.acquire(move, user)
+      if (allowance > 0) return allowance
+      const isCancelled = await new Promise<boolean>((resolve) => void this.waitingForQuota.set(move, resolve))
+      this.waitingForQuota.delete(move)
+      if (isCancelled) return 0
+    }
   }
 }

@@ -135,6 +135,7 @@ export class ReplicaMove {
   abandon(): void {
     if (this.state !== 'copying') return
     this.state = 'done'
+    this.deps.throttle.cancel(this)
     if (this.hasAnnounced) this.deps.reportDirectory(this.partition, this.partition.directory)
     this.hasAnnounced = false
     this.deps.onEnded(this, 'cancelled')
@@ -158,9 +159,11 @@ export class ReplicaMove {
     const { throttle } = this.deps
     if (this.target.isFull || !this.deps.hasFreeSpace(this.target, stepBytes)) return throttle.pause(outOfSpaceBackoffMs)
     if (!this.isPrepared) return this.prepare()
-    const bytes = await throttle.withSlot(() => (this.state === 'copying' ? this.copy.step(stepBytes) : Promise.resolve(0)))
+    const bytes = await throttle.run(this, stepBytes, (bytesMax) =>
+      this.state === 'copying' ? this.copy.step(bytesMax) : Promise.resolve(0),
+    )
     if (this.state !== 'copying') return
-    if (bytes > 0) return throttle.waitForQuota(() => this.state !== 'copying')
+    if (bytes > 0) return throttle.pause(0)
     if (!this.hasAnnounced) this.announce()
     if (this.isTargetInMetadata) await this.replaceLog()
     else await throttle.pause(waitPauseMs)
