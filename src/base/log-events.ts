@@ -22,6 +22,9 @@ export const logEvents = {
   'Connections and requests': {
     'accept-failed': 'A listener could not accept a connection.',
     'connection-refused': 'A new connection was closed at a limit. Look for leaking clients, or raise the named limit.',
+    'connection-throttled':
+      'New connections are delayed or closed because of a connection rate. Reuse connections, or raise the named rate.',
+    'client-throttled': 'A client exceeds a quota and is slowed down. Raise the named quota with kafka-configs if the load is intended.',
     'malformed-request': 'A connection was closed because of an invalid request. Check that the client uses PLAINTEXT.',
     'unsupported-request': 'A connection was closed because of an unsupported API or version.',
     'incomplete-frame': 'A connection was closed because a request arrived too slowly.',

@@ -3,6 +3,7 @@ import type { Addresses } from './addresses.ts'
 import { groupConfigsOf } from './group-configs.ts'
 import { transactionConfigsOf } from './transaction-configs.ts'
 import { parseConnectionOverrides } from './listeners.ts'
+import { quotaConfigsOf } from './quota-configs.ts'
 import type { ConfigLayer, Role, ServerConfig } from './server-config.ts'
 import type { ServerValues } from './server-values.ts'
 import { topicConfigOf } from './effective-topic-config.ts'
@@ -35,6 +36,7 @@ export function buildServerConfig(
     logDirs,
     metadataLogDir: values.text('metadata.log.dir') ?? logDirs[0] ?? '',
     maxConnectionsPerIpOverrides: overridesOf(values),
+    quotas: quotaConfigsOf(values, addresses.listeners),
     topicDefaults: topicConfigOf(noLayer, values.layer),
     ...groupConfigsOf(values),
     ...transactionConfigsOf(values),

@@ -1,5 +1,6 @@
 import { configKeyOf, isResourceType, ResourceType } from './alter.ts'
 import { listenerOverride } from './broker-configs.ts'
+import { connectionRateKey } from './quota-configs.ts'
 
 /** The controller decides on unclean elections, and reads only the topic's value and the cluster-wide default. */
 const ignoredPerBroker: ReadonlySet<string> = new Set(['unclean.leader.election.enable'])
@@ -15,5 +16,6 @@ export function takesEffect(resource: { readonly type: number; readonly name: st
   if (type !== ResourceType.BROKER) return true
   // Only the node's own file may name config providers.
   if (key.mode === 'read-only' || name === 'config.providers') return false
+  if (key.name === connectionRateKey) return true
   return listenerOverride(name) === undefined && (resource.name === '' || !ignoredPerBroker.has(name))
 }

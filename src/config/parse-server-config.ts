@@ -4,6 +4,7 @@ import { brokerConfigs, isPluginConfig, listenerOverride } from './broker-config
 import { crossCheck } from './cross-checks.ts'
 import { brokerKey, type BrokerLayers, mergeLayers, noLayer } from './layers.ts'
 import { buildServerConfig } from './build-server-config.ts'
+import { connectionRateKey } from './quota-configs.ts'
 import type { ConfigLayer, ConfigProblem, ParsedServerConfig, PropertyEntry, Role, ServerConfig } from './server-config.ts'
 import { ServerValues } from './server-values.ts'
 import { unusedKeyWarning, warnAboutSettings } from './setting-warnings.ts'
@@ -124,7 +125,7 @@ function checkEntry(entry: PropertyEntry, staticConfig: Map<string, string>, pro
     else warnings.push({ line, name, message: `is ignored: ${problem}` })
     return
   }
-  const unused = !key.acted || !brokerConfigs.has(name)
+  const unused = !key.acted || !(brokerConfigs.has(name) || key.name === connectionRateKey)
   if (unused) warnings.push({ line, name, message: unusedKeyWarning(name, value) ?? withoutEffect })
 }
 

@@ -2,6 +2,7 @@ import type { Millis, NodeId } from '../base/units.ts'
 import type { GroupConfigs } from './group-configs.ts'
 import type { TransactionConfigs } from './transaction-configs.ts'
 import type { HostPort, ListenerAddress, VoterAddress } from './listeners.ts'
+import type { QuotaConfigs } from './quota-configs.ts'
 
 export type Role = 'broker' | 'controller'
 
@@ -110,6 +111,7 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs, TransactionCo
   readonly maxConnectionsPerIp: number
   /** Limits by address. Other addresses get `maxConnectionsPerIp`. */
   readonly maxConnectionsPerIpOverrides: ReadonlyMap<string, number>
+  readonly quotas: QuotaConfigs
   /** -1 disables the timeout. */
   readonly connectionsMaxIdleMs: Millis
   /** -1 means no limit. */

@@ -60,8 +60,8 @@ export class Admission {
     this.options = options
   }
 
-  /** Calls `open` if the connection is admitted. Otherwise returns false, and the caller must close it. */
-  admit(remoteHost: string, open: () => AdmittedConnection): boolean {
+  /** Returns the result of `open` if the connection is admitted. Otherwise returns false, and the caller must close it. */
+  admit<Opened extends AdmittedConnection>(remoteHost: string, open: () => Opened): Opened | false {
     const { connectionsMax, connectionsPerIpMax, connectionsPerIpOverrides } = this.options.limits()
     const ipMax = connectionsPerIpOverrides.get(remoteHost) ?? connectionsPerIpMax
     const fromIp = this.perIp.get(remoteHost) ?? 0
@@ -78,7 +78,7 @@ export class Admission {
         refusal,
         deadline: this.ports.clock.after(identifyMsMax, () => this.evict(connection)),
       })
-    return true
+    return connection
   }
 
   /** `frame` is the first request, without its size prefix. Returns false if the connection has been closed. */

@@ -2,7 +2,7 @@ import type { BorrowedBytes } from '../base/borrowed.ts'
 import type { LogEvent } from '../base/log-events.ts'
 import { assert } from '../base/assert.ts'
 import type { ContainedErrors } from '../base/containment.ts'
-import type { Connection } from '../base/ports.ts'
+import type { Connection, Timer } from '../base/ports.ts'
 import { TurnoverMap } from '../base/turnover-map.ts'
 import type { Millis } from '../base/units.ts'
 import type { ListenerKind } from '../protocol/apis.ts'
@@ -18,6 +18,7 @@ import type { ListenerSecurity } from './listener-security.ts'
 import type { MemoryBudget } from './memory-budget.ts'
 import { type InFlightRequest, Pipeline } from './pipeline.ts'
 import type { RequestMetrics } from './request-metrics.ts'
+import type { NodeQuotas } from './throttling/request-throttle.ts'
 import type { TimeBudget } from './time-budget.ts'
 
 /** The listener's services for its connections. */
@@ -33,6 +34,7 @@ export interface ConnectionHost {
   readonly metrics: RequestMetrics
   readonly containedErrors: ContainedErrors
   now(): Millis
+  after(delayMs: Millis, run: () => void): Timer
   /** Calls the connection's `flush` at the end of the event-loop iteration. */
   flushLater(connection: ServerConnection): void
   /** Logs one line, subject to a rate limit. */
@@ -85,6 +87,7 @@ export class ServerConnection implements ConnectionContext {
   private taking = false
   /** The number of active `holdRequests` calls. */
   private holding = 0
+  private mute: { readonly until: Millis; readonly timer: Timer } | null = null
   private exempt = false
   private hasSentRequest = false
   private pausedAt: Millis | null = null
@@ -127,6 +130,10 @@ export class ServerConnection implements ConnectionContext {
     return this.host.memory
   }
 
+  get quotas(): NodeQuotas | undefined {
+    return this.host.security.quotas
+  }
+
   onClose(run: () => void): () => void {
     if (!this.isOpen) {
       run()
@@ -151,6 +158,19 @@ export class ServerConnection implements ConnectionContext {
       this.holding -= 1
       this.takeRequests()
     }
+  }
+
+  muteFor(durationMs: Millis): void {
+    const until = this.host.now() + durationMs
+    if (this.state !== 'open' || until <= (this.mute?.until ?? -Infinity)) return
+    this.mute?.timer.cancel()
+    const timer = this.host.after(durationMs, () => {
+      this.mute = null
+      if (this.chargedIncomplete > 0) this.host.memory.hasIncomplete(this, true)
+      this.lastActivity = this.host.now()
+      this.takeRequests()
+    })
+    this.mute = { until, timer }
   }
 
   exemptFromBudget(): void {
@@ -201,7 +221,7 @@ export class ServerConnection implements ConnectionContext {
   }
 
   private mayTake(): boolean {
-    if (this.state !== 'open' || this.holding > 0 || this.pipeline.isFull) return false
+    if (this.state !== 'open' || this.holding > 0 || this.mute !== null || this.pipeline.isFull) return false
     if (this.awaitsDrain || this.unsentBytes >= this.host.limits.pendingResponseBytesMax) return false
     if (this.isClient && (this.host.timeBudget.isSpent || this.pipeline.isFullForClient)) return false
     return this.exempt || this.host.memory.admits(this, this.assembler.claimedBytes)
@@ -218,6 +238,8 @@ export class ServerConnection implements ConnectionContext {
     } else {
       if (!this.exempt && !this.host.memory.admits(this, this.assembler.claimedBytes)) this.host.memory.onCapacity(this, this.resumeReading)
       if (this.isClient && this.host.timeBudget.isSpent) this.host.timeBudget.onRenewed(this.resumeReading)
+      // When memory is exhausted, other connections wait for the oldest partial request. That must not be a muted one.
+      if (this.mute !== null) this.host.memory.hasIncomplete(this, false)
       if (this.pausedAt !== null) return
       this.pausedAt = now
       this.connection.pause()
@@ -362,6 +384,7 @@ export class ServerConnection implements ConnectionContext {
   private closed(): void {
     if (this.state === 'closed') return
     this.state = 'closed'
+    this.mute?.timer.cancel()
     const { memory } = this.host
     memory.forget(this)
     memory.addIncomplete(-this.chargedIncomplete)
@@ -405,7 +428,7 @@ export class ServerConnection implements ConnectionContext {
         `Closed the connection ${from}: it is not reading its ${pending} bytes of responses, and response memory is exhausted.`,
       )
       this.destroy()
-    } else if (limits.idleMsMax >= 0 && this.pipeline.isEmpty && quiet > limits.idleMsMax) {
+    } else if (limits.idleMsMax >= 0 && this.pipeline.isEmpty && this.mute === null && this.holding === 0 && quiet > limits.idleMsMax) {
       this.destroy()
     }
   }

@@ -6,6 +6,7 @@ import type { Reader } from '../protocol/reader.ts'
 import type { Draft, Message, Schema } from '../protocol/schema.ts'
 import type { Principal } from '../security/principal.ts'
 import type { Millis } from '../base/units.ts'
+import type { NodeQuotas, RequestThrottle } from './throttling/request-throttle.ts'
 
 /** The response memory of all connections in a process. A large response counts from when it is built, and shrinks if little is left. */
 export interface ResponseMemory {
@@ -32,6 +33,7 @@ export interface ConnectionContext {
   readonly softwareName: string
   readonly softwareVersion: string
   readonly responseMemory: ResponseMemory
+  readonly quotas?: NodeQuotas | undefined
   /** Whether the peer can still receive a response. */
   readonly isOpen: boolean
   /** Calls `run` once when the connection closes for any reason, or immediately if it is closed. Returns a function that unregisters it. */
@@ -40,6 +42,8 @@ export interface ConnectionContext {
   setClientSoftware(name: string, version: string): void
   /** Blocks the connection's later requests until the returned function is called. For a request that yields and must not be overtaken. */
   holdRequests(): () => void
+  /** Dispatches no request for this time (KIP-219). Responses are still sent, and the time counts towards no timeout. */
+  muteFor(durationMs: Millis): void
   /**
    * Marks the connection as coming from another node, so that the process-wide budgets never pause it. Replication must not wait for memory
    * that only replication can free.
@@ -62,6 +66,8 @@ export interface RequestContext {
   readonly receivedAt: Millis
   /** A broker forwarded the request in an Envelope. */
   readonly isForwarded?: boolean
+  /** Absent unless the cluster has quotas. */
+  readonly throttle?: RequestThrottle
 }
 
 /** A handler returns this for a request that has no response (Produce with acks=0). */
@@ -131,10 +137,24 @@ function bind<Request extends Schema, Response extends Schema>(
 ): ServedApi {
   const frame = (response: HandlerResult<Draft<Response>>, context: RequestContext): Buffer[] | null =>
     response === noResponse ? null : writeResponse(api, context.apiVersion, context.correlationId, response)
+  const serveThrottled = (body: Reader, context: RequestContext, throttle: RequestThrottle): ReturnType<ServedApi['serve']> => {
+    const request = codec(api.request, context.apiVersion).read(body)
+    throttle.onDecoded(request, body.position + body.remaining)
+    const response = handler(request, { ...context, throttle })
+    throttle.onPaused()
+    const finish = (result: HandlerResult<Draft<Response>>): Buffer[] | null => {
+      const encoded = result === noResponse ? null : frame(throttle.complete(result), context)
+      if (encoded !== null) throttle.onEncoded(encoded)
+      return encoded
+    }
+    return response instanceof Promise ? response.then(finish) : finish(response)
+  }
   return {
     api,
     keepsBytes,
     serve(body, context) {
+      const throttle = context.connection.quotas?.begin(context)
+      if (throttle !== undefined) return serveThrottled(body, context, throttle)
       const response = handler(codec(api.request, context.apiVersion).read(body), context)
       return response instanceof Promise ? response.then((later) => frame(later, context)) : frame(response, context)
     },

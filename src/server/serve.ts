@@ -123,8 +123,13 @@ class ListeningServer implements Server, ConnectionHost {
     return this.ports.clock.mono()
   }
 
+  after(delayMs: Millis, run: () => void): Timer {
+    return this.ports.clock.after(delayMs, run)
+  }
+
   private take(connection: Connection): void {
-    if (this.closing === null && this.admission.admit(connection.remoteHost, () => this.adopt(connection))) return
+    const admitted = this.closing === null ? this.admission.admit(connection.remoteHost, () => this.adopt(connection)) : false
+    if (admitted !== false) return this.security.connectionRate?.onAccepted(admitted)
     connection.start({ onData: () => {}, onDrain: () => {}, onClose: () => {} })
     connection.destroy()
   }

@@ -59,6 +59,7 @@ export async function forward<Req extends Schema, Res extends Schema>(
       return { error: ErrorCode.UNKNOWN_SERVER_ERROR }
     }
     const response = readResponse(api, version, envelopeResponse.responseData).body
+    context.throttle?.onForwarded(response)
     const committedOffset = committedOffsetOf(envelopeResponse)
     // DescribeQuorum changes nothing, and operators use it to diagnose a broker that lags.
     if (committedOffset !== null && api.key !== apis.describeQuorum.key) await catchUp(broker, api.name, committedOffset, clientDeadline)

@@ -3,6 +3,8 @@ import type { HandlerTable } from '../../server/handlers.ts'
 import type { ConnectionLimits } from '../../server/limits.ts'
 import { MemoryBudget } from '../../server/memory-budget.ts'
 import { type Server, serve } from '../../server/serve.ts'
+import { ConnectionRates } from '../../server/throttling/connection-rates.ts'
+import { NodeQuotas } from '../../server/throttling/request-throttle.ts'
 import type { BrokerContext } from '../broker-context.ts'
 import { StartupGate } from './startup-gate.ts'
 
@@ -30,12 +32,21 @@ export class Listeners {
       memory: new MemoryBudget(queuedMaxRequestBytes > 0 ? queuedMaxRequestBytes : Number.MAX_SAFE_INTEGER, options.responseBytesMax),
       connectionLimits: () => connectionLimits(view.config),
     } as const
+    const quotas = new NodeQuotas({
+      clock: ports.clock,
+      log: ports.log,
+      configs: config.quotas,
+      image: () => view.image.quotas,
+      isNode: () => true,
+    })
+    const rates = new ConnectionRates(quotas, () => view.config.quotas.connectionRates)
+    const own = listeners.filter(({ name }) => !controllerListenerNames.includes(name))
     this.servers = await Promise.all(
-      listeners
-        .filter(({ name }) => !controllerListenerNames.includes(name))
-        .map(({ name, host, port }) =>
-          serve(ports, { host, port, listenerName: name, isInterBroker: name === interBrokerListenerName, ...shared }, table),
-        ),
+      own.map(({ name, host, port }) => {
+        const isInterBroker = name === interBrokerListenerName
+        const security = { quotas, connectionRate: rates.forListener(name, isInterBroker && own.length > 1) }
+        return serve(ports, { host, port, listenerName: name, isInterBroker, security, ...shared }, table)
+      }),
     )
   }
 

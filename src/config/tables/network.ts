@@ -24,7 +24,11 @@ export const networkRows: readonly ConfigKey[] = [
     mode: 'per-broker',
     does: 'Addresses to listen on, as a comma-separated list of `NAME://host:port`.',
   }),
-  int('max.connection.creation.rate', intMax, 'medium', { mode: 'cluster-wide', valid: atLeast(0) }),
+  int('max.connection.creation.rate', intMax, 'medium', {
+    mode: 'cluster-wide',
+    valid: atLeast(0),
+    does: 'New connections per second on a broker; further ones are delayed. With a listener prefix, an additional limit for that listener.',
+  }),
   int('max.connections', intMax, 'medium', {
     mode: 'cluster-wide',
     valid: atLeast(0),

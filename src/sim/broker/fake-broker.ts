@@ -244,6 +244,7 @@ export function contextOf(apiVersion: number, listenerName = 'PLAINTEXT'): Reque
       onClose: () => () => undefined,
       setClientSoftware: () => undefined,
       holdRequests: () => () => undefined,
+      muteFor: () => undefined,
       exemptFromBudget: () => undefined,
     },
     principal: anonymous,

@@ -76,6 +76,7 @@ export function fetchHandler(deps: FetchDeps): Handler<'fetch'> {
 class FetchOperation implements FetchWaiter, Sleeper {
   private readonly deps: FetchDeps
   private readonly connection: RequestContext['connection']
+  private readonly throttle: RequestContext['throttle']
   private readonly session: FetchContext
   private readonly fetcher: Fetcher
   private readonly hints: LeaderHints
@@ -108,6 +109,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
     const byReplicaState = context.apiVersion >= 15
     this.deps = deps
     this.connection = context.connection
+    this.throttle = context.throttle
     this.apiVersion = context.apiVersion
     const replicaId = byReplicaState ? request.replicaState.replicaId : request.replicaId
     this.fetcher = {
@@ -121,7 +123,8 @@ class FetchOperation implements FetchWaiter, Sleeper {
     this.location = mayRedirect ? { rack: request.rackId, listenerName: context.connection.listenerName } : null
     this.awaitsHighWatermark = selector !== null && isFollower(this.fetcher)
     this.deadline = now + Math.max(0, request.maxWaitMs)
-    this.bytesMax = Math.min(request.maxBytes, isFollower(this.fetcher) ? deps.replicaFetchMaxBytes : deps.fetchMaxBytes)
+    const configuredMax = isFollower(this.fetcher) ? deps.replicaFetchMaxBytes : deps.fetchMaxBytes
+    this.bytesMax = Math.min(request.maxBytes, configuredMax, this.throttle?.fetchBytesMax ?? Infinity)
     this.minBytes = Math.min(request.minBytes, this.bytesMax)
     this.hints = new LeaderHints(() => deps.image, context.connection.listenerName, {
       leaders: context.apiVersion >= firstVersionWithLeaders,
@@ -203,7 +206,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
       this.touched = false
       // If the session's next request has arrived, the new data belongs in its response.
       try {
-        if (!this.superseded) results = await this.collect()
+        if (!this.superseded) results = await this.collectAgain()
       } catch (error) {
         this.deps.wakeQueue.cancel(this)
         this.fail(error)
@@ -272,6 +275,14 @@ class FetchOperation implements FetchWaiter, Sleeper {
       results.push(read)
     }
     this.admitted = true
+    return results
+  }
+
+  /** The reads of a long poll count towards `request_percentage`, like its first one. */
+  private collectAgain(): readonly Found[] | Promise<readonly Found[]> {
+    this.throttle?.onResumed()
+    const results = this.collect()
+    this.throttle?.onPaused()
     return results
   }
 
@@ -413,6 +424,10 @@ class FetchOperation implements FetchWaiter, Sleeper {
   }
 
   private respond(results: readonly PartitionResult[]): FetchResponse {
+    if (this.throttle?.admitFetch(this.heldBytes) === false) {
+      this.hold(-this.heldBytes)
+      return this.session.throttled()
+    }
     const offsetsOf = (requested: SessionPartition): FetchedPartition | null => {
       const hosted = this.deps.hosted.get(requested.topicId, requested.partition)
       return hosted === undefined ? null : offsetsFor(hosted, requested, this.fetcher)
