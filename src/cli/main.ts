@@ -120,7 +120,12 @@ const formatCommand = storage
   .option('-s, --standalone', 'make this controller the only voter of a new dynamic quorum', false)
   .option('-I, --initial-controllers <id@host:port:directory-id,…>', 'the voters of a new dynamic quorum; must be the same on all of them')
   .option('-N, --no-initial-controllers', 'format a node that joins an existing dynamic quorum')
-  .addOption(listOption('-S, --add-scram <credential>', 'not supported: there is no SASL').default([], 'none'))
+  .addOption(
+    listOption(
+      '-S, --add-scram <credential>',
+      "initial SCRAM credential, as 'SCRAM-SHA-256=[name=alice,password=secret]'; other keys: iterations, salt, saltedpassword (repeatable)",
+    ).default([], 'none'),
+  )
   .action(async (options: FormatFlags) => {
     const { format } = await import('./storage-command.ts')
     format(options)

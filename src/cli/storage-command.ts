@@ -1,4 +1,3 @@
-import { exitCodes, StartProblem } from '../node/exit-codes.ts'
 import { failureOf } from '../node/failures.ts'
 import { describeLevels, featureDependencies, versionMapping } from '../node/feature-arguments.ts'
 import { downgradeBootstrap } from '../node/feature-check.ts'
@@ -29,12 +28,8 @@ export function randomUuid(): void {
 /** Like `kafka-storage format`. On failure, prints the error and exits with its status. */
 export function format(flags: FormatFlags): void {
   attempt(() => {
-    if (flags.addScram.length > 0) {
-      throw new StartProblem(
-        exitCodes.usage,
-        '--add-scram is not supported, because Odradek has no SASL. Nothing was formatted. Remove the flag.',
-      )
-    }
+    // No file with credentials may be readable by other users, even while it is being written.
+    if (flags.addScram.length > 0) process.umask(process.umask(0o077) | 0o007)
     const log = logLinesFromEnvironment()
     const config = loadServerConfig(flags.config, [], log)
     const done = formatStorage(systemPorts(log), config, {
@@ -49,6 +44,9 @@ export function format(flags: FormatFlags): void {
           : `${directory} is already formatted.\n`,
       )
     }
+    const isStored = done.some((it) => it.directory === config.metadataLogDir && it.what === 'formatted')
+    if (flags.addScram.length > 0 && !isStored)
+      process.stderr.write('--add-scram had no effect, because the metadata log directory was formatted before. Use kafka-configs.\n')
   })
 }
 

@@ -24,6 +24,9 @@ import { electLeaders, electUncleanLeaders, rebalanceLeaders } from './partition
 import { PartitionIndex } from './partitions/partition-index.ts'
 import { alterPartitionReassignments, listPartitionReassignments } from './partitions/reassignments.ts'
 import { notController } from './replies.ts'
+import { createAcls, deleteAcls } from './security/acls.ts'
+import { alterClientQuotas } from './security/client-quotas.ts'
+import { alterUserScramCredentials } from './security/scram-credentials.ts'
 import type { ControllerSettings } from './settings.ts'
 import { type ControllerState, RecordBatch } from './state.ts'
 import { createPartitions } from './topics/create-partitions.ts'
@@ -243,6 +246,14 @@ function handleAdmin(state: ControllerState, command: Exclude<ApiCommand, { read
       return { api, response: alterPartitionReassignments(state, command.request, out) }
     case 'listPartitionReassignments':
       return { api, response: listPartitionReassignments(state, command.request) }
+    case 'createAcls':
+      return { api, response: createAcls(state, command.request, out) }
+    case 'deleteAcls':
+      return { api, response: deleteAcls(state, command.request, out) }
+    case 'alterClientQuotas':
+      return { api, response: alterClientQuotas(state, command.request, out) }
+    case 'alterUserScramCredentials':
+      return { api, response: alterUserScramCredentials(state, command.request, out) }
     case 'updateFeatures':
       return { api, response: updateFeatures(state, command.request, command.context, out) }
     default:

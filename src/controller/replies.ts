@@ -2,6 +2,9 @@ import { unreachable } from '../base/assert.ts'
 import { ErrorCode, type ErrorName } from '../protocol/errors.ts'
 import type { ApiCommand, ApiReply, ControllerCommand, ControllerReply, ControllerResponse } from './commands.ts'
 import { type Outcome, refused } from './outcome.ts'
+import { createAclsFailed, deleteAclsFailed } from './security/acls.ts'
+import { alterClientQuotasFailed } from './security/client-quotas.ts'
+import { alterUserScramCredentialsFailed } from './security/scram-credentials.ts'
 
 /** The response of a node that is not, or has stopped being, the active controller. The command's outcome is unknown. */
 export function notController(command: ControllerCommand): ControllerReply {
@@ -47,6 +50,14 @@ export function failedReply(command: ApiCommand, error: ErrorName, message: stri
       return { api: command.api, response: { ...code, topics: [] } }
     case 'updateFeatures':
       return { api: command.api, response: { ...outcome, results: [] } }
+    case 'createAcls':
+      return { api: command.api, response: createAclsFailed(command.request, outcome) }
+    case 'deleteAcls':
+      return { api: command.api, response: deleteAclsFailed(command.request, outcome) }
+    case 'alterClientQuotas':
+      return { api: command.api, response: alterClientQuotasFailed(command.request, outcome) }
+    case 'alterUserScramCredentials':
+      return { api: command.api, response: alterUserScramCredentialsFailed(command.request, outcome) }
     case 'brokerRegistration':
       return { api: command.api, response: code }
     case 'brokerHeartbeat':

@@ -17,6 +17,8 @@ export interface ControllerSettings {
   readonly defaultPartitions: number
   /** `delete.topic.enable` */
   readonly deleteTopicEnable: boolean
+  /** Whether `authorizer.class.name` is set. */
+  readonly hasAuthorizer: boolean
   /** `auto.leader.rebalance.enable` */
   readonly leaderRebalanceEnable: boolean
   /** `leader.imbalance.check.interval.seconds`, in milliseconds */
@@ -36,6 +38,7 @@ export const defaultControllerSettings: Omit<ControllerSettings, 'nodeId' | 'clu
   defaultReplicationFactor: 1,
   defaultPartitions: 1,
   deleteTopicEnable: true,
+  hasAuthorizer: false,
   leaderRebalanceEnable: true,
   leaderRebalanceIntervalMs: 300_000,
   uncleanElectionIntervalMs: 300_000,
@@ -48,6 +51,12 @@ export const defaultControllerSettings: Omit<ControllerSettings, 'nodeId' | 'clu
 export const partitionsPerRequestMax = 10_000
 /** Records that one request may generate (QuorumController's max records per user operation). */
 export const recordsPerRequestMax = 10_000
+/** Bytes of the ACL, SCRAM or quota records of one request: the 8 MiB of a metadata batch, less its header. */
+export const recordBytesPerRequestMax = 8 * 1024 * 1024 - 1024
+/** Comparisons of a filter with an ACL in one DeleteAcls request. The controller handles nothing else meanwhile. */
+export const aclComparisonsPerRequestMax = 20_000_000
+/** ACLs that one DeleteAcls response may list. Overlapping filters list an ACL several times. */
+export const aclMatchesPerRequestMax = 100_000
 /** Leaders that one periodic round may move (ReplicationControlManager.MAX_ELECTIONS_PER_IMBALANCE). */
 export const electionsPerRoundMax = 1000
 /** Bytes of one configuration value (Short.MAX_VALUE: strings have 16-bit lengths in older versions). */

@@ -58,6 +58,11 @@ export function metadataVersionName(at: number): string {
   return metadataVersions.find((version) => version.level === at)?.name ?? String(at)
 }
 
+/** SCRAM credentials in the metadata log, from 3.5-IV2 (KIP-900). */
+export function hasScram(metadataVersion: number): boolean {
+  return metadataVersion >= 11
+}
+
 /** Partition records carry each replica's log directory (KIP-858). */
 export function hasDirectories(metadataVersion: number): boolean {
   return metadataVersion >= DIRECTORIES_SINCE

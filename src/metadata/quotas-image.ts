@@ -5,6 +5,14 @@ import type { ClientQuotaRecord } from './records/configs.ts'
 /** Pairs of an entity type (`user`, `client-id`, `ip`) and a name. A null name is the default entity. */
 export type QuotaEntity = ClientQuotaRecord['entity']
 
+export const quotaEntityTypes: readonly string[] = ['user', 'client-id', 'ip']
+
+/** Identifies an entity, whatever the order of its pairs. */
+export function quotaEntityKey(entity: QuotaEntity): string {
+  const parts = entity.map(({ entityType, entityName }) => [entityType, entityName] as const)
+  return JSON.stringify(parts.sort(([a], [b]) => (a < b ? -1 : 1)))
+}
+
 /** The client quotas in the metadata log. This class only stores them. */
 export class QuotasImage {
   private readonly entities = new Map<string, { readonly entity: QuotaEntity; readonly quotas: Map<string, number> }>()
@@ -13,9 +21,12 @@ export class QuotasImage {
     return this.entities.values()
   }
 
+  of(entity: QuotaEntity): ReadonlyMap<string, number> {
+    return this.entities.get(quotaEntityKey(entity))?.quotas ?? new Map()
+  }
+
   set(record: ClientQuotaRecord): void {
-    const parts = record.entity.map(({ entityType, entityName }) => [entityType, entityName] as const)
-    const key = JSON.stringify(parts.sort(([a], [b]) => (a < b ? -1 : 1)))
+    const key = quotaEntityKey(record.entity)
     let entry = this.entities.get(key)
     if (record.remove) {
       entry?.quotas.delete(record.key)

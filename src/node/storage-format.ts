@@ -10,6 +10,7 @@ import { exitCodes, StartProblem } from './exit-codes.ts'
 import { initialFeatures } from './feature-arguments.ts'
 import { hasDynamicQuorum, type InitialControllers, initialVoters } from './initial-controllers.ts'
 import { directoriesOf, metaPropertiesName, readIdentity } from './log-directories.ts'
+import { scramRecords } from './scram-arguments.ts'
 
 export type StoragePorts = Pick<Ports, 'clock' | 'disk' | 'entropy'>
 
@@ -21,6 +22,8 @@ export interface FormatOptions {
   readonly releaseVersion?: string | undefined
   /** `name=level`. These override the release's defaults. */
   readonly features?: readonly string[]
+  /** The first SCRAM credentials, such as `SCRAM-SHA-256=[name=alice,password=alice-secret]`. */
+  readonly addScram?: readonly string[]
   /** Required on a controller of a dynamic quorum. */
   readonly initialControllers?: InitialControllers | undefined
 }
@@ -42,6 +45,7 @@ export function formatStorage(ports: StoragePorts, config: ServerConfig, options
   checkClusterId(options.clusterId)
   const voters = initialVoters(entropy, config, options.initialControllers)
   const { release, levels } = initialFeatures(options.releaseVersion, options.features ?? [], hasDynamicQuorum(config))
+  const records = [...featureLevelRecords(levels), ...scramRecords(entropy, options.addScram ?? [], release.level)]
   const directories = directoriesOf(config)
   const fresh = directories.filter((directory) => isFresh(disk, directory, config, options))
   for (const directory of fresh) {
@@ -49,7 +53,7 @@ export function formatStorage(ports: StoragePorts, config: ServerConfig, options
     disk.makeDirectory(directory)
     const isMetadataDirectory = directory === config.metadataLogDir
     if (isMetadataDirectory) {
-      writeBootstrap(disk, directory, featureLevelRecords(levels), clock.wall())
+      writeBootstrap(disk, directory, records, clock.wall())
       writeInitialVoters(ports, directory, voters)
     }
     const voter = isMetadataDirectory ? voters.find((it) => it.id === config.nodeId) : undefined

@@ -43,3 +43,9 @@ export function addressText(bytes: Buffer): string | null {
 export function canonicalAddress(address: string): string {
   return addressText(addressBytes(address)) ?? address
 }
+
+/** Whether the text is an IPv4 address in four decimal parts, or an IPv6 address without brackets. */
+export function isIpAddress(text: string): boolean {
+  if (text.includes(':')) return /^[\da-f:.]+$/i.test(text) && URL.canParse(`http://[${text}]`)
+  return /^(\d{1,3}\.){3}\d{1,3}$/.test(text) && text.split('.').every((part) => Number(part) <= 255)
+}

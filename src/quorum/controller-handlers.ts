@@ -12,6 +12,9 @@ import { addressText } from '../protocol/inet-address.ts'
 import { within } from '../protocol/schema.ts'
 import { decodePrincipal } from '../security/principal.ts'
 import { apiVersionsHandler, type FeatureVersions } from '../server/api-versions.ts'
+import { delegationTokenHandlers } from '../server/delegation-tokens.ts'
+import { describeAclsHandler } from '../server/describe-acls.ts'
+import { describeUserScramCredentialsHandler } from '../server/describe-scram-credentials.ts'
 import { describeConfigsHandler } from '../server/describe-configs.ts'
 import { type ConnectionContext, type Handler, type Handlers, type HandlerTable, handlerTable } from '../server/handlers.ts'
 import { describedController } from './controller-config.ts'
@@ -43,6 +46,10 @@ const stateMachineApis: readonly ControllerApi[] = [
   'electLeaders',
   'alterPartitionReassignments',
   'listPartitionReassignments',
+  'createAcls',
+  'deleteAcls',
+  'alterClientQuotas',
+  'alterUserScramCredentials',
   'alterPartition',
   'brokerRegistration',
   'unregisterBroker',
@@ -62,6 +69,10 @@ const forwardable: ReadonlySet<number> = new Set(
     apis.electLeaders,
     apis.alterPartitionReassignments,
     apis.listPartitionReassignments,
+    apis.createAcls,
+    apis.deleteAcls,
+    apis.alterClientQuotas,
+    apis.alterUserScramCredentials,
     apis.updateFeatures,
     apis.unregisterBroker,
     apis.describeQuorum,
@@ -80,6 +91,9 @@ export function controllerHandlers(deps: ControllerHandlerDeps): HandlerTable {
     updateFeatures: withReleaseUpdates(deps, withKraftVersion(deps.quorum, stateMachineHandler(deps, 'updateFeatures'))),
     describeCluster: describeControllersHandler(deps),
     describeConfigs: describeConfigsHandler(describedController(deps.config, deps.image)),
+    describeAcls: describeAclsHandler(deps.image, Boolean(deps.config.staticConfig.get('authorizer.class.name')?.trim())),
+    describeUserScramCredentials: describeUserScramCredentialsHandler(deps.image),
+    ...delegationTokenHandlers,
     brokerHeartbeat: heartbeatHandler(deps),
     envelope: envelopeHandler(deps, () => table),
     apiVersions: apiVersionsHandler(

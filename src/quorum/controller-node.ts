@@ -20,6 +20,7 @@ import { type Server, serve } from '../server/serve.ts'
 import { readBootstrap } from './bootstrap.ts'
 import { BrokerWatch, type WatchedBroker } from './broker-watch.ts'
 import { controllerConnectionLimits } from './controller-config.ts'
+import { ControllerCredentials } from './controller-credentials.ts'
 import { controllerHandlers } from './controller-handlers.ts'
 import { ControllerRegistration } from './controller-registration.ts'
 import { ControllerSnapshots } from './controller-snapshots.ts'
@@ -68,6 +69,7 @@ export class ControllerNode {
   private readonly eventLog: ControllerEventLog
   private readonly registration: ControllerRegistration
   private readonly snapshots: ControllerSnapshots
+  private readonly credentials: ControllerCredentials
   private servers: readonly Server[] = []
   private timer: Timer | null = null
   private timerAt = NEVER
@@ -96,6 +98,7 @@ export class ControllerNode {
       heartbeatIntervalMs: config.brokerHeartbeatIntervalMs,
       defaultReplicationFactor: config.defaultReplicationFactor,
       defaultPartitions: config.numPartitions,
+      hasAuthorizer: Boolean(config.staticConfig.get('authorizer.class.name')?.trim()),
       deleteTopicEnable: config.deleteTopicEnable,
       leaderRebalanceEnable: config.autoLeaderRebalanceEnable,
       leaderRebalanceIntervalMs: config.leaderImbalanceCheckIntervalSeconds * 1000,
@@ -118,6 +121,7 @@ export class ControllerNode {
       image: () => this.image,
     })
     this.snapshots = new ControllerSnapshots(ports, config, this.quorum, this)
+    this.credentials = new ControllerCredentials(ports.disk, config.zookeeper === null ? config.metadataLogDir : null, this)
   }
 
   private createRaftNode(): RaftNode {
@@ -184,6 +188,7 @@ export class ControllerNode {
       onRejected: (endOffset, reason) => this.onRejected(endOffset, reason),
       onLeaderChange: (leader) => this.onLeaderChange(leader),
     })
+    if (this.options.config.zookeeper === null) this.credentials.onLogOpened(this.quorum)
     this.registration.start()
     this.ballast.start()
   }
@@ -243,6 +248,7 @@ export class ControllerNode {
   private onCommitted(batch: CommittedBatch): void {
     this.host.onCommitted(batch.baseOffset, batch.lastOffset, () => decoded(batch.values))
     this.eventLog.onCommitted(batch.lastOffset)
+    this.credentials.onCommitted(batch.lastOffset)
     this.armTimer()
     this.snapshots.onCommitted()
     this.options.onCommitted?.()

@@ -2,6 +2,9 @@ import type { DiskError, Ports } from '../../base/ports.ts'
 import type { DirectoryIdentity } from '../../log/log-directory.ts'
 import type { FetchSessions } from '../../replication/fetch-sessions.ts'
 import { apiVersionsHandler } from '../../server/api-versions.ts'
+import { delegationTokenHandlers } from '../../server/delegation-tokens.ts'
+import { describeAclsHandler } from '../../server/describe-acls.ts'
+import { describeUserScramCredentialsHandler } from '../../server/describe-scram-credentials.ts'
 import { describeConfigsHandler } from '../../server/describe-configs.ts'
 import { type Handlers, type HandlerTable, handlerTable } from '../../server/handlers.ts'
 import type { BrokerNodeOptions } from '../broker-options.ts'
@@ -24,6 +27,7 @@ import { AutoTopicCreator } from './auto-topics.ts'
 import type { ServedDirectory } from './context.ts'
 import { controllerRequests } from './controller-requests.ts'
 import { deleteRecordsHandler } from './delete-records.ts'
+import { describeClientQuotasHandler } from './describe-client-quotas.ts'
 import { describeClusterHandler } from './describe-cluster.ts'
 import { describeLogDirsHandler } from './describe-log-dirs.ts'
 import { describeProducersHandler } from './describe-producers.ts'
@@ -163,6 +167,10 @@ export function brokerHandlers(broker: GroupHandlersContext, table: () => Handle
     describeCluster: describeClusterHandler(broker),
     describeTopicPartitions: describeTopicPartitionsHandler(broker),
     describeConfigs: describeConfigsHandler(broker),
+    describeAcls: describeAclsHandler(() => broker.image, Boolean(broker.config.staticConfig.get('authorizer.class.name')?.trim())),
+    describeUserScramCredentials: describeUserScramCredentialsHandler(() => broker.image),
+    describeClientQuotas: describeClientQuotasHandler(() => broker.image),
+    ...delegationTokenHandlers,
     listConfigResources: listConfigResourcesHandler(broker),
     alterConfigs: alterConfigsHandler(broker),
     incrementalAlterConfigs: incrementalAlterConfigsHandler(broker),

@@ -1,3 +1,6 @@
+import { createAclsFailed, deleteAclsFailed } from '../../controller/security/acls.ts'
+import { alterClientQuotasFailed } from '../../controller/security/client-quotas.ts'
+import { alterUserScramCredentialsFailed } from '../../controller/security/scram-credentials.ts'
 import { type Api, apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Draft, Message, Schema } from '../../protocol/schema.ts'
@@ -8,11 +11,7 @@ import { forward } from './forwarding.ts'
 /** Limits the wait for a new voter to catch up. This broker's other requests to the controller queue behind it. */
 const addVoterWaitMsMax = 5_000
 
-/**
- * The APIs that the broker forwards unchanged to the controller: CreateTopics (19), DeleteTopics (20), CreatePartitions (37), ElectLeaders
- * (43), AlterPartitionReassignments (45), ListPartitionReassignments (46), DescribeQuorum (55), UpdateFeatures (57), UnregisterBroker (64),
- * AddRaftVoter (80) and RemoveRaftVoter (81). If forwarding fails, each item gets the error, as in Kafka's getErrorResponse.
- */
+/** The APIs that the broker forwards unchanged to the controller. If forwarding fails, each item gets the error, as in Kafka's getErrorResponse. */
 export function controllerRequests(broker: BrokerContext): Handlers {
   const addRaftVoter = forwardingHandler(broker, apis.addRaftVoter, (_, errorCode) => topLevelError(errorCode))
   return {
@@ -22,6 +21,14 @@ export function controllerRequests(broker: BrokerContext): Handlers {
     electLeaders: forwardingHandler(broker, apis.electLeaders, electLeadersFailed),
     alterPartitionReassignments: forwardingHandler(broker, apis.alterPartitionReassignments, alterReassignmentsFailed),
     listPartitionReassignments: forwardingHandler(broker, apis.listPartitionReassignments, (_, errorCode) => topLevelError(errorCode)),
+    createAcls: forwardingHandler(broker, apis.createAcls, (request, errorCode) => createAclsFailed(request, failure(errorCode))),
+    deleteAcls: forwardingHandler(broker, apis.deleteAcls, (request, errorCode) => deleteAclsFailed(request, failure(errorCode))),
+    alterClientQuotas: forwardingHandler(broker, apis.alterClientQuotas, (request, errorCode) =>
+      alterClientQuotasFailed(request, failure(errorCode)),
+    ),
+    alterUserScramCredentials: forwardingHandler(broker, apis.alterUserScramCredentials, (request, errorCode) =>
+      alterUserScramCredentialsFailed(request, failure(errorCode)),
+    ),
     describeQuorum: forwardingHandler(broker, apis.describeQuorum, (_, errorCode) => topLevelError(errorCode)),
     updateFeatures: forwardingHandler(broker, apis.updateFeatures, (_, errorCode) => topLevelError(errorCode)),
     unregisterBroker: forwardingHandler(broker, apis.unregisterBroker, (_, errorCode) => topLevelError(errorCode)),
@@ -48,8 +55,12 @@ export function failureMessage(error: ErrorCode): string {
     : 'The controller rejected the forwarded request.'
 }
 
+function failure(errorCode: ErrorCode) {
+  return { errorCode, errorMessage: failureMessage(errorCode) }
+}
+
 function topLevelError(errorCode: ErrorCode) {
-  return { errorCode, errorMessage: failureMessage(errorCode), topics: [] }
+  return { ...failure(errorCode), topics: [] }
 }
 
 function createTopicsFailed(request: RequestOf<'createTopics'>, errorCode: ErrorCode): ResponseDraftOf<'createTopics'> {

@@ -8,9 +8,9 @@ import { hasResultsPer } from './layout.ts'
 import type { RuleSpec } from './rule.ts'
 
 const allApis = Object.entries(apis) as [ApiName, Api][]
-/** By Kafka's name. */
+/** By Kafka's name. The SASL requests are part of connecting, and never reach a handler. */
 export const clientApis: ReadonlyMap<string, ApiName> = new Map(
-  allApis.filter(([, api]) => api.listeners.includes('broker')).map(([name, api]) => [api.name, name]),
+  allApis.filter(([, api]) => api.listeners.includes('broker') && !api.name.startsWith('Sasl')).map(([name, api]) => [api.name, name]),
 )
 export const errorNames = (Object.keys(ErrorCode) as ErrorName[]).filter((it) => it !== 'NONE')
 
