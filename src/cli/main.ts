@@ -189,7 +189,7 @@ function migration(name: string, description: string): Command {
 }
 
 migration('from-zookeeper', 'migrate this node from ZooKeeper mode (Odradek or Apache Kafka 3.x) to KRaft')
-  .option('--accept-unenforced', 'proceed even though migrated ACLs, SCRAM credentials or quotas will not be enforced', false)
+  .option('--accept-unenforced', 'proceed even though the cluster has ACLs and the new configuration has no authorizer', false)
   .action(async (options: FromZooKeeperFlags) => {
     const { migrateFromZooKeeper } = await import('./migrate-command.ts')
     await migrateFromZooKeeper(options)

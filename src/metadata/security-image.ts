@@ -26,6 +26,10 @@ export class SecurityImage {
     return this.entriesById.values()
   }
 
+  accessControlEntry(id: Uuid): AccessControlEntryRecord | undefined {
+    return this.entriesById.get(id)
+  }
+
   delegationToken(id: string): DelegationTokenRecord | undefined {
     return this.tokensById.get(id)
   }

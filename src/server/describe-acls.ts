@@ -1,7 +1,7 @@
 import { addTo } from '../base/grouped.ts'
 import type { ClusterImage } from '../metadata/image.ts'
 import { ErrorCode } from '../protocol/errors.ts'
-import { type AclBinding, filterProblem, matchesFilter } from '../security/acls/acl-filter.ts'
+import { type AclBinding, matchesFilter } from '../security/acls/acl-filter.ts'
 import type { Handler } from './handlers.ts'
 
 /** DescribeAcls (29), versions 1–3, on brokers and controllers. The response groups the node's own copy of the ACLs by resource pattern. */
@@ -9,8 +9,9 @@ export function describeAclsHandler(image: () => ClusterImage, hasAuthorizer: bo
   return (filter) => {
     if (!hasAuthorizer)
       return { errorCode: ErrorCode.SECURITY_DISABLED, errorMessage: 'No Authorizer is configured on the broker', resources: [] }
-    const problem = filterProblem(filter)
-    if (problem !== null) return { errorCode: ErrorCode.INVALID_REQUEST, errorMessage: problem, resources: [] }
+    // As in Kafka, only the code for UNKNOWN itself is an error. A code from a newer client matches nothing.
+    if ([filter.resourceTypeFilter, filter.patternTypeFilter, filter.operation, filter.permissionType].includes(0))
+      return { errorCode: ErrorCode.INVALID_REQUEST, errorMessage: 'DescribeAclsRequest contains UNKNOWN elements', resources: [] }
     const byPattern = new Map<string, AclBinding[]>()
     for (const acl of image().security.accessControlEntries()) {
       if (matchesFilter(filter, acl)) addTo(byPattern, `${acl.resourceType}:${acl.patternType}:${acl.resourceName}`, acl)

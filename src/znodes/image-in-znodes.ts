@@ -1,4 +1,4 @@
-import type { Epoch, NodeId } from '../base/units.ts'
+import type { Epoch, NodeId, Uuid } from '../base/units.ts'
 import { changedPartitions, type ClusterChanges } from '../metadata/changes.ts'
 import { ClusterImage } from '../metadata/image.ts'
 import { decodeRecord, encodeRecord } from '../metadata/record-frame.ts'
@@ -7,7 +7,7 @@ import { clusterRecords, planBroker, planControllers, planFeatures, planMigratio
 import { configRecords, planConfig } from './configs.ts'
 import { ZnodeError } from './json.ts'
 import { paths } from './paths.ts'
-import { planSecurity, securityRecords } from './security.ts'
+import { planAcls, planTokens, securityRecords } from './security.ts'
 import { extrasPath, partitionZnodes, topicPath, topicRecords, topicText } from './topics.ts'
 import { planUsers, userRecords } from './users.ts'
 import { inverseOf, type Znode, type ZnodeChange, ZnodePlan, type ZnodeTree } from './znode-tree.ts'
@@ -54,9 +54,13 @@ export class ImageInZnodes {
   /** Replays the records, and returns the resulting znode changes. */
   apply(records: readonly MetadataRecord[], controllerEpoch: Epoch): readonly ZnodeChange[] {
     const hadPending = this.pending.length > 0
+    // The records of a transaction take effect in the batch that ends it.
+    const candidates = [...this.pending, ...records]
     for (const record of records) this.replay(record)
     const plan = new ZnodePlan(this.tree)
-    this.plan(plan, this.image.takeChanges(), controllerEpoch)
+    const changes = this.image.takeChanges()
+    this.plan(plan, changes, controllerEpoch)
+    if (changes.quotasChanged || changes.securityChanged) this.planSecurity(plan, candidates)
     if (records.some((it) => it.type === 'zkMigrationState') || hadPending) planMigration(plan, this.image)
     if (hadPending || this.pending.length > 0) plan.replaceBelow(paths.transaction, this.pending.map(pendingZnode))
     return plan.finish()
@@ -81,9 +85,16 @@ export class ImageInZnodes {
     if (changes.controllersChanged) planControllers(plan, image)
     this.planTopics(plan, changes, controllerEpoch)
     for (const resource of changes.configs) planConfig(plan, image.configs, resource)
-    if (changes.quotasChanged || changes.securityChanged) planUsers(plan, image)
-    if (changes.securityChanged) planSecurity(plan, image)
     if (changes.producerIdsChanged) planProducerIds(plan, image)
+  }
+
+  private planSecurity(plan: ZnodePlan, records: readonly MetadataRecord[]): void {
+    const types = new Set(records.map((it) => it.type))
+    const aclIds = new Set<Uuid>()
+    for (const { type, message } of records) if (type === 'accessControlEntry' || type === 'removeAccessControlEntry') aclIds.add(message.id)
+    if (aclIds.size > 0) planAcls(plan, this.tree, this.image, aclIds)
+    if (types.has('clientQuota') || types.has('userScramCredential') || types.has('removeUserScramCredential')) planUsers(plan, this.image)
+    if (types.has('delegationToken') || types.has('removeDelegationToken')) planTokens(plan, this.image)
   }
 
   private planTopics(plan: ZnodePlan, changes: ClusterChanges, controllerEpoch: Epoch): void {

@@ -1,3 +1,4 @@
+import type { Uuid } from '../base/units.ts'
 import type { ClusterImage } from '../metadata/image.ts'
 import { METADATA_VERSION_LATEST } from '../metadata/metadata-version.ts'
 import { newRecord } from '../metadata/new-record.ts'
@@ -49,40 +50,54 @@ function isPlainPart(name: string): boolean {
   return name !== '' && name !== '.' && name !== '..' && !/[/\u0000-\u001f\u007f-\u009f\ud800-\uf8ff\ufff0-\uffff]/.test(name)
 }
 
-export function planSecurity(plan: ZnodePlan, image: ClusterImage): void {
-  const entries = [...image.security.accessControlEntries()]
-  plan.replaceBelow(
-    paths.acls,
-    entries.map((it) => [`${paths.acls}/${it.id}`, recordText(newRecord('accessControlEntry', METADATA_VERSION_LATEST, it))]),
-  )
-  planView(
-    plan,
-    paths.literalAcls,
-    entries.filter((it) => it.patternType === LITERAL),
-  )
-  planView(
-    plan,
-    paths.prefixedAcls,
-    entries.filter((it) => it.patternType === PREFIXED),
-  )
-  plan.replaceBelow(paths.tokens, tokenZnodes(image))
+/** A larger mirror is left out, so that it cannot exceed the default `jute.maxbuffer` and fail the write. About 5,000 ACLs fit. */
+const mirrorBytesMax = 512 * 1024
+const mirrorRoots: ReadonlyMap<number, string> = new Map([
+  [LITERAL, paths.literalAcls],
+  [PREFIXED, paths.prefixedAcls],
+])
+
+/** Plans the znodes of the ACLs with these ids, and the mirrors of their resources. Other ACLs are not encoded again. */
+export function planAcls(plan: ZnodePlan, tree: ZnodeTree, image: ClusterImage, ids: ReadonlySet<Uuid>): void {
+  const changed: AccessControlEntryRecord[] = []
+  for (const id of ids) {
+    const path = `${paths.acls}/${id}`
+    const before = tree.has(path) ? recordIn('accessControlEntry', path, tree.get(path) ?? '') : undefined
+    if (before?.type === 'accessControlEntry') changed.push(before.message)
+    const after = image.security.accessControlEntry(id)
+    if (after === undefined) plan.remove(path)
+    else {
+      plan.put(path, recordText(newRecord('accessControlEntry', METADATA_VERSION_LATEST, after)))
+      changed.push(after)
+    }
+  }
+  planMirrors(plan, image, changed)
 }
 
-function planView(plan: ZnodePlan, root: string, entries: readonly AccessControlEntryRecord[]): void {
-  const byPath = new Map<string, Map<string, object>>()
-  for (const entry of entries) {
-    const type = resourceNames.get(entry.resourceType)
-    const acl = aclOf(entry)
-    if (type === undefined || acl === null || !isPlainPart(entry.resourceName)) continue
-    const path = `${root}/${type}/${entry.resourceName}`
-    const acls = byPath.get(path) ?? new Map<string, object>()
-    byPath.set(path, acls.set(JSON.stringify(acl), acl))
+function planMirrors(plan: ZnodePlan, image: ClusterImage, changed: readonly AccessControlEntryRecord[]): void {
+  for (const root of mirrorRoots.values()) for (const type of resourceNames.values()) plan.put(`${root}/${type}`, '')
+  const names = new Set(changed.map((it) => it.resourceName))
+  const aclsByPath = new Map(changed.map((it) => [mirrorPath(it), new Set<string>()]))
+  for (const entry of image.security.accessControlEntries()) {
+    const acl = names.has(entry.resourceName) ? aclOf(entry) : null
+    if (acl !== null) aclsByPath.get(mirrorPath(entry))?.add(JSON.stringify(acl))
   }
-  plan.replaceBelow(
-    root,
-    [...resourceNames.values()].map((type) => [`${root}/${type}`, '']),
-  )
-  for (const [path, acls] of byPath) plan.put(path, JSON.stringify({ version: 1, acls: [...acls.values()] }))
+  for (const [path, acls] of aclsByPath) {
+    if (path === null) continue
+    const text = `{"version":1,"acls":[${[...acls].join(',')}]}`
+    if (acls.size === 0 || Buffer.byteLength(text) > mirrorBytesMax) plan.remove(path)
+    else plan.put(path, text)
+  }
+}
+
+/** Returns null if Kafka's layout has no path for the resource. */
+function mirrorPath({ resourceType, resourceName, patternType }: AccessControlEntryRecord): string | null {
+  const [root, type] = [mirrorRoots.get(patternType), resourceNames.get(resourceType)]
+  return root === undefined || type === undefined || !isPlainPart(resourceName) ? null : `${root}/${type}/${resourceName}`
+}
+
+export function planTokens(plan: ZnodePlan, image: ClusterImage): void {
+  plan.replaceBelow(paths.tokens, tokenZnodes(image))
 }
 
 /** Returns null if Kafka 3.9 cannot express the entry. */

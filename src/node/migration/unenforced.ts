@@ -1,16 +1,9 @@
+import type { ServerConfig } from '../../config/server-config.ts'
 import type { MetadataRecord } from '../../metadata/record-types.ts'
 
-/** The metadata records that Kafka enforces and this release does not. Remove an entry when its feature is implemented. */
-const unenforced = [
-  ['accessControlEntry', 'access control entries', 'all clients may perform all operations'],
-  ['userScramCredential', 'SCRAM credentials', 'clients are not authenticated'],
-  ['clientQuota', 'quotas', 'clients are not throttled'],
-] as const
-
-/** Returns one line for each kind of protection that the Kafka cluster uses and that would not be enforced here. */
-export function unenforcedIn(records: readonly MetadataRecord[]): readonly string[] {
-  return unenforced.flatMap(([type, what, then]) => {
-    const count = records.filter((it) => it.type === type).length
-    return count === 0 ? [] : [`${count} ${what}: ${then}`]
-  })
+/** Returns one line for each protection in the metadata that a node with this configuration would not enforce. */
+export function unenforcedIn(records: readonly MetadataRecord[], config: ServerConfig): readonly string[] {
+  const acls = records.filter((it) => it.type === 'accessControlEntry').length
+  if (acls === 0 || Boolean(config.staticConfig.get('authorizer.class.name')?.trim())) return []
+  return [`${acls} access control entries: all clients may perform all operations, because authorizer.class.name is not set`]
 }
