@@ -91,7 +91,8 @@ export class ImageInZnodes {
   private planSecurity(plan: ZnodePlan, records: readonly MetadataRecord[]): void {
     const types = new Set(records.map((it) => it.type))
     const aclIds = new Set<Uuid>()
-    for (const { type, message } of records) if (type === 'accessControlEntry' || type === 'removeAccessControlEntry') aclIds.add(message.id)
+    for (const { type, message } of records)
+      if (type === 'accessControlEntry' || type === 'removeAccessControlEntry') aclIds.add(message.id)
     if (aclIds.size > 0) planAcls(plan, this.tree, this.image, aclIds)
     if (types.has('clientQuota') || types.has('userScramCredential') || types.has('removeUserScramCredential')) planUsers(plan, this.image)
     if (types.has('delegationToken') || types.has('removeDelegationToken')) planTokens(plan, this.image)

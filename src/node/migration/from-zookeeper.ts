@@ -59,7 +59,9 @@ export async function fromZooKeeper(ports: Ports, options: FromZooKeeperOptions,
     const unenforced = unenforcedIn(cluster.records, config)
     printUnenforced(unenforced, print)
     if (unenforced.length > 0 && cluster.kind === 'Apache Kafka' && !acceptUnenforced)
-      obstacles.push('The protections listed above will not be enforced. Set authorizer.class.name, or pass --accept-unenforced to migrate anyway.')
+      obstacles.push(
+        'The protections listed above will not be enforced. Set authorizer.class.name, or pass --accept-unenforced to migrate anyway.',
+      )
     if (obstacles.length > 0)
       throw new StartProblem(exitCodes.failed, ['Nothing was changed:', ...obstacles.map((it) => `  ${it}`)].join('\n'))
     if (check) return print('The migration is possible. Nothing was changed.')
