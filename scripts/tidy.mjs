@@ -135,6 +135,7 @@ const ENTRIES = new Set([
   'cli/main.ts',
   'node/server-main.ts',
   'node/controller-thread.ts',
+  'node/tls/test-authority.ts',
 ])
 for (const file of sources) {
   const name = relative(src, file).replaceAll(sep, '/')

@@ -25,7 +25,11 @@ export const logEvents = {
     'connection-throttled':
       'New connections are delayed or closed because of a connection rate. Reuse connections, or raise the named rate.',
     'client-throttled': 'A client exceeds a quota and is slowed down. Raise the named quota with kafka-configs if the load is intended.',
-    'malformed-request': 'A connection was closed because of an invalid request. Check that the client uses PLAINTEXT.',
+    'malformed-request': 'A connection was closed because of an invalid request. Check its `security.protocol`.',
+    'tls-handshake-failed': 'A connection was closed during its TLS handshake. The line gives the cause.',
+    'tls-reloaded': 'New connections use a changed key store or trust store.',
+    'tls-reload-failed': 'A changed key store or trust store is unusable, so the previous one stays in use. Correct the named setting.',
+    'tls-certificate-expiring': "One of this node's certificates expires soon or has expired. Replace it.",
     'unsupported-request': 'A connection was closed because of an unsupported API or version.',
     'incomplete-frame': 'A connection was closed because a request arrived too slowly.',
     'stalled-reader': 'A connection was closed because it read no responses while response memory was exhausted.',

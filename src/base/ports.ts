@@ -1,6 +1,6 @@
 import type { BorrowedBytes } from './borrowed.ts'
 import type { LogEvent } from './log-events.ts'
-import type { TlsSettings } from './tls-settings.ts'
+import type { TlsChangeRules, TlsSettings } from './tls-settings.ts'
 import type { Millis, Timestamp, Uuid } from './units.ts'
 
 /**
@@ -15,6 +15,23 @@ export interface Ports {
   readonly log: Log
   /** Absent where descriptors are unlimited. */
   readonly connectionBudget?: ConnectionBudget
+  /** Absent where the network has no TLS. */
+  readonly tlsStores?: TlsStores
+}
+
+/**
+ * The certificates behind `network`, which reload when their files change. Callers of `listen` and `dial` always pass the `initial`
+ * settings, from the static configuration, and these identify the certificates here.
+ */
+export interface TlsStores {
+  /** Loads the certificates ahead of their first use. Rejects with TlsSettingError. */
+  load(initial: TlsSettings): Promise<void>
+  /** The reason why `next` cannot replace the loaded settings, or null. */
+  problemOf(initial: TlsSettings, next: TlsSettings, rules: TlsChangeRules): string | null
+  /** New connections use `next`. If it cannot be loaded, they keep the previous certificates, and the cause is logged. */
+  update(initial: TlsSettings, next: TlsSettings): void
+  /** The settings that new connections use. */
+  currentOf(initial: TlsSettings): TlsSettings
 }
 
 /** A `node` connection leads to or comes from another broker, a controller or ZooKeeper. */
@@ -240,6 +257,7 @@ export interface Connection {
   write(buffers: readonly Buffer[]): boolean
   /** Bytes passed to `write` that the kernel has not accepted yet. */
   pendingBytes(): number
+  /** A TLS connection still delivers the records that it has already read from the socket. */
   pause(): void
   resume(): void
   /** Sends the pending bytes, then closes. */

@@ -42,6 +42,36 @@ export function compileRegex(expression: string): Regex | InvalidRegex {
   return found
 }
 
+export interface Replacement extends Regex {
+  /** Replaces every match, like Java's `String.replaceAll`. */
+  replaceAll(text: string): string
+}
+
+/** `template` refers to groups as `$1` or `${name}`, and escapes with a backslash. A reference to a missing group is literal text. */
+export function compileReplacement(expression: string, template: string): Replacement | InvalidRegex {
+  const regex = compileRegex(expression)
+  if (isInvalid(regex)) return regex
+  const compiled = RE2JS.compile(expression)
+  const replaceAll = (text: string): string => {
+    const matcher = compiled.matcher(text)
+    const expand = (whole: string, escaped?: string, digits?: string, name?: string): string => {
+      if (name !== undefined) return Object.hasOwn(compiled.namedGroups(), name) ? (matcher.group(name) ?? '') : whole
+      if (digits === undefined) return escaped ?? whole
+      let length = digits.length
+      while (length > 0 && Number(digits.slice(0, length)) > compiled.groupCount()) length -= 1
+      return length === 0 ? whole : (matcher.group(Number(digits.slice(0, length))) ?? '') + digits.slice(length)
+    }
+    let out = ''
+    let end = 0
+    while (matcher.find()) {
+      out += text.slice(end, matcher.start()) + template.replace(/\\(.)|\$(\d+)|\$\{(\w+)\}/g, expand)
+      end = matcher.end()
+    }
+    return out + text.slice(end)
+  }
+  return { ...regex, replaceAll }
+}
+
 export function isInvalid(regex: Regex | InvalidRegex): regex is InvalidRegex {
   return 'description' in regex
 }

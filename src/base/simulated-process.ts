@@ -1,5 +1,18 @@
 import { copyBytes } from './borrowed.ts'
-import type { Clock, Connection, ConnectionEvents, Disk, Entropy, Listener, Log, Network, Ports, Timer } from './ports.ts'
+import type {
+  Clock,
+  Connection,
+  ConnectionEvents,
+  DialOptions,
+  ListenOptions,
+  Disk,
+  Entropy,
+  Listener,
+  Log,
+  Network,
+  Ports,
+  Timer,
+} from './ports.ts'
 import type { Millis } from './units.ts'
 
 export interface SimulatedWorld {
@@ -99,7 +112,7 @@ export class SimulatedProcess implements Clock, Network {
     this.world.clock.endOfIteration(() => this.dispatch(run))
   }
 
-  dial(host: string, port: number, options: { readonly timeoutMs: Millis }): Promise<Connection> {
+  dial(host: string, port: number, options: DialOptions): Promise<Connection> {
     return new Promise((resolve, reject) => {
       this.world.network.dial(host, port, options).then(
         (connection) => this.take(connection, resolve),
@@ -108,8 +121,8 @@ export class SimulatedProcess implements Clock, Network {
     })
   }
 
-  async listen(host: string, port: number, onConnection: (connection: Connection) => void): Promise<Listener> {
-    const inner = await this.world.network.listen(host, port, (connection) => this.take(connection, onConnection))
+  async listen(host: string, port: number, onConnection: (connection: Connection) => void, options?: ListenOptions): Promise<Listener> {
+    const inner = await this.world.network.listen(host, port, (connection) => this.take(connection, onConnection), options)
     const listener: Listener = {
       host: inner.host,
       port: inner.port,
@@ -157,6 +170,8 @@ class ProcessConnection implements Connection {
         const kept = this.process.isStopped ? copyBytes(bytes) : bytes
         dispatch(() => (this.isClosedLocally ? undefined : events.onData(kept)))
       },
+      onHandshake: (peerSubject) => dispatch(() => events.onHandshake?.(peerSubject)),
+      onHandshakeFailed: (cause) => dispatch(() => events.onHandshakeFailed?.(cause)),
       onDrain: () => dispatch(() => (this.isClosedLocally ? undefined : events.onDrain())),
       onClose: (code) => {
         this.onGone()

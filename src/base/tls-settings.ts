@@ -42,6 +42,16 @@ export interface TlsSettings {
   readonly clientAuth: ClientAuth
   /** For outgoing connections: the server's certificate must match the host that was dialled. */
   readonly checksHostName: boolean
+  /** The CA certificates in the key store are trusted too. */
+  readonly trustsOwnIssuers?: boolean
+}
+
+/** The restrictions on a dynamic change of TLS settings. */
+export interface TlsChangeRules {
+  readonly allowsDnChanges: boolean
+  readonly allowsSanChanges: boolean
+  /** Nodes connect to each other with these settings. */
+  readonly connectsNodes: boolean
 }
 
 /** The TLS settings cannot be used. The message starts with the name of the setting at fault, and contains no secret. */

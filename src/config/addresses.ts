@@ -93,11 +93,8 @@ function readListeners(
     return []
   }
   for (const listener of parsed.value) {
-    if (listener.protocol !== 'PLAINTEXT') {
-      report(
-        name,
-        `${listener.name} uses security protocol ${listener.protocol}, which is not supported; use PLAINTEXT, and only on a trusted network`,
-      )
+    if (listener.protocol !== 'PLAINTEXT' && listener.protocol !== 'SSL') {
+      report(name, `${listener.name} uses security protocol ${listener.protocol}, which is not supported; use SSL or PLAINTEXT`)
     }
   }
   return parsed.value

@@ -8,7 +8,7 @@ import { connectionRateKey } from './quota-configs.ts'
 import type { ConfigLayer, ConfigProblem, ParsedServerConfig, PropertyEntry, Role, ServerConfig } from './server-config.ts'
 import { ServerValues } from './server-values.ts'
 import { unusedKeyWarning, warnAboutSettings } from './setting-warnings.ts'
-import { checkTls } from './tls-configs.ts'
+import { checkTls, isListenerTlsKey } from './tls-configs.ts'
 import { parseAndExplain } from './typing-mistakes.ts'
 import { adviceFor } from './unknown-names.ts'
 import { validateValue } from './values.ts'
@@ -92,7 +92,8 @@ function collect(
       warnings.push({ line, name, message: `is set twice; this line overrides line ${earlier}` })
     }
     lines.set(name, line)
-    staticConfig.set(name, value)
+    // With a listener prefix, Kafka accepts this value in any case.
+    staticConfig.set(name, listenerOverride(name)?.name === 'ssl.client.auth' ? value.toLowerCase() : value)
   }
   if (staticConfig.has('process.roles') || !staticConfig.get('zookeeper.connect')) {
     const reason = staticConfig.has('process.roles') ? 'process.roles selects KRaft' : 'zookeeper.connect is not set'
@@ -118,14 +119,15 @@ function checkEntry(entry: PropertyEntry, staticConfig: Map<string, string>, pro
     return
   }
   const problem = validateValue(key, value)
+  const isTlsKey = isListenerTlsKey(staticConfig, name)
   if (problem !== null) {
     staticConfig.delete(name)
-    // KafkaConfig validates neither listener-prefixed nor dynamic-only keys.
-    if (brokerConfigs.has(name)) problems.push({ line, name, message: problem })
+    // KafkaConfig validates neither listener-prefixed nor dynamic-only keys, but ignoring a TLS key could drop protection.
+    if (brokerConfigs.has(name) || isTlsKey) problems.push({ line, name, message: problem })
     else warnings.push({ line, name, message: `is ignored: ${problem}` })
     return
   }
-  const unused = !key.acted || !(brokerConfigs.has(name) || key.name === connectionRateKey)
+  const unused = !key.acted || !(brokerConfigs.has(name) || isTlsKey || key.name === connectionRateKey)
   if (unused) warnings.push({ line, name, message: unusedKeyWarning(name, value) ?? withoutEffect })
 }
 

@@ -1,3 +1,4 @@
+import type { TlsSettings } from '../base/tls-settings.ts'
 import type { Millis, NodeId } from '../base/units.ts'
 import type { GroupConfigs } from './group-configs.ts'
 import type { TransactionConfigs } from './transaction-configs.ts'
@@ -33,26 +34,8 @@ export interface ZooKeeperConfig {
   /** `user:password`, or null if znodes have open ACLs. */
   readonly digest: string | null
   /** Null: plain TCP. */
-  readonly tls: ZooKeeperTls | null
+  readonly tls: TlsSettings | null
 }
-
-export interface ZooKeeperTls {
-  /** The client certificate and key, or null to present none. */
-  readonly keystore: TlsStore | null
-  /** Trusted CA certificates, or null to use those of Node.js. */
-  readonly truststore: TlsStore | null
-  readonly protocols: readonly TlsProtocol[]
-  /** Whether the server certificate must match the host in `zookeeper.connect`. */
-  readonly checksHosts: boolean
-}
-
-export interface TlsStore {
-  readonly type: 'PEM' | 'PKCS12'
-  readonly location: string
-  readonly password: string | null
-}
-
-export type TlsProtocol = 'TLSv1.2' | 'TLSv1.3'
 
 /**
  * The typed configuration of a node. Field names are Kafka's keys in camel case, with Kafka's units. Longs beyond the safe integer range

@@ -1,7 +1,10 @@
 import type { ClientAuth, InlineStore, Setting, StoreFile, StoreType, TlsProtocol, TlsSettings } from '../base/tls-settings.ts'
 import type { ReportProblem } from './addresses.ts'
+import { listenerOverride } from './broker-configs.ts'
+import { brokerText } from './layers.ts'
 import { ListenerValues } from './listener-values.ts'
-import type { SecurityProtocol } from './listeners.ts'
+import { parseProtocolMap, type SecurityProtocol } from './listeners.ts'
+import { parsePrincipalMapping } from './principal-mapping.ts'
 import type { ConfigLayer } from './server-config.ts'
 
 export interface NamedListener {
@@ -14,6 +17,14 @@ export const tlsProtocols: readonly TlsProtocol[] = ['TLSv1.2', 'TLSv1.3']
 
 export function usesTls(protocol: SecurityProtocol): boolean {
   return protocol === 'SSL' || protocol === 'SASL_SSL'
+}
+
+/** Whether `name` is an `ssl.*` key with the prefix of a listener that uses TLS. */
+export function isListenerTlsKey(layer: ConfigLayer, name: string): boolean {
+  const override = listenerOverride(name)
+  if (override?.name.startsWith('ssl.') !== true) return false
+  const protocols = parseProtocolMap(brokerText(layer, 'listener.security.protocol.map') ?? '')
+  return 'value' in protocols && usesTls(protocols.value.get(override.listener.toUpperCase()) ?? 'PLAINTEXT')
 }
 
 /**
@@ -127,6 +138,8 @@ export function checkTls(layer: ConfigLayer, listener: NamedListener, accepts: b
       report(values.sourceOf(name), `names ${value}, but Java classes and security providers cannot be loaded; remove it`)
     }
   }
+  const mapping = parsePrincipalMapping(values.text('ssl.principal.mapping.rules') ?? '')
+  if ('problem' in mapping) report(values.sourceOf('ssl.principal.mapping.rules'), mapping.problem)
   const algorithm = givenSetting(values, 'ssl.endpoint.identification.algorithm')
   if (algorithm !== null && !/^(?:https|ldaps?)$/i.test(algorithm.value)) {
     report(algorithm.name, `is ${algorithm.value}; use https, or an empty value to turn off host name verification`)

@@ -1,7 +1,9 @@
+import type { StoreFile, TlsSettings } from '../base/tls-settings.ts'
 import type { ReportProblem } from './addresses.ts'
-import type { TlsStore, ZooKeeperConfig, ZooKeeperTls } from './server-config.ts'
+import type { ZooKeeperConfig } from './server-config.ts'
 import type { ServerValues } from './server-values.ts'
 import { zookeeperRows } from './tables/zookeeper.ts'
+import { storeTypes, tlsProtocols } from './tls-configs.ts'
 
 const enable = 'zookeeper.ssl.client.enable'
 const socketName = 'zookeeper.clientCnxnSocket'
@@ -30,20 +32,31 @@ export function zookeeperOf(values: ServerValues): ZooKeeperConfig | null {
   }
 }
 
-function tlsOf(values: ServerValues): ZooKeeperTls {
+function tlsOf(values: ServerValues): TlsSettings {
+  const keystore = storeOf(values, 'keystore')
   return {
-    keystore: storeOf(values, 'keystore'),
+    owner: 'the ZooKeeper client',
+    keystore,
+    keyPassword: { name: 'zookeeper.ssl.keystore.password', value: values.text('zookeeper.ssl.keystore.password') },
     truststore: storeOf(values, 'truststore'),
-    protocols: protocolsOf(values).filter((it) => it === 'TLSv1.2' || it === 'TLSv1.3'),
-    checksHosts: values.text('zookeeper.ssl.endpoint.identification.algorithm') !== null,
+    protocols: tlsProtocols.filter((it) => protocolsOf(values).includes(it)),
+    cipherSuites: { name: 'zookeeper.ssl.cipher.suites', value: [] },
+    clientAuth: 'none',
+    checksHostName: values.text('zookeeper.ssl.endpoint.identification.algorithm') !== null,
+    trustsOwnIssuers: keystore?.type.value === 'PKCS12',
   }
 }
 
-function storeOf(values: ServerValues, kind: 'keystore' | 'truststore'): TlsStore | null {
-  const location = values.text(`zookeeper.ssl.${kind}.location`)
+function storeOf(values: ServerValues, kind: 'keystore' | 'truststore'): StoreFile | null {
+  const prefix = `zookeeper.ssl.${kind}`
+  const location = values.text(`${prefix}.location`)
   if (location === null) return null
-  const type = typeOf(values, kind, location) === 'PKCS12' ? 'PKCS12' : 'PEM'
-  return { type, location, password: values.text(`zookeeper.ssl.${kind}.password`) }
+  return {
+    kind: 'file',
+    type: { name: `${prefix}.type`, value: storeTypes.find((it) => it === typeOf(values, kind, location)) ?? 'PEM' },
+    location: { name: `${prefix}.location`, value: location },
+    password: { name: `${prefix}.password`, value: values.text(`${prefix}.password`) },
+  }
 }
 
 /** Without an explicit type, the file extension decides, as in ZooKeeper's KeyStoreFileType. */
@@ -102,11 +115,7 @@ function checkStore(values: ServerValues, kind: 'keystore' | 'truststore', repor
   if (location === null) return
   const name = `zookeeper.ssl.${kind}.type`
   const type = typeOf(values, kind, location)
-  if (type === 'PEM' || (type === 'PKCS12' && kind === 'keystore')) return
-  if (type === undefined) return report(name, `is not set and cannot be inferred from the extension of ${location}; set it to PEM`)
-  if (kind === 'keystore') {
-    const convert = `keytool -importkeystore -srckeystore ${location} -destkeystore keystore.p12 -deststoretype PKCS12`
-    return report(name, `is ${type}, which only Java can read; convert the keystore to PEM or PKCS12 (${convert})`)
-  }
-  report(name, `is ${type}; only PEM is supported (keytool -exportcert -rfc -keystore ${location} -alias … > truststore.pem)`)
+  const remedy = `use ${storeTypes.join(', ')}`
+  if (type === undefined) report(name, `is not set and cannot be inferred from the extension of ${location}; ${remedy}`)
+  else if (!storeTypes.some((it) => it === type)) report(name, `is ${type}, which is not supported; ${remedy}`)
 }

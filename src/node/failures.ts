@@ -1,4 +1,5 @@
 import { DiskError, NetworkError } from '../base/ports.ts'
+import { TlsSettingError } from '../base/tls-settings.ts'
 import { type ExitCode, exitCodes, StartProblem } from './exit-codes.ts'
 
 /** The reason that a node failed, in a form that can be sent between threads. */
@@ -21,6 +22,7 @@ const selfExplanatoryErrors: ReadonlySet<string> = new Set([
 /** Maps an error to the message for the operator and the exit status. */
 export function failureOf(error: unknown): Failure {
   if (error instanceof StartProblem) return { exitCode: error.exitCode, message: error.message }
+  if (error instanceof TlsSettingError) return { exitCode: exitCodes.usage, message: `${error.message}.` }
   // Matched by name, because the broker's modules are loaded only on a broker.
   if (error instanceof Error && error.name === 'DirectoryProblem') return { exitCode: exitCodes.directory, message: error.message }
   if (error instanceof NetworkError) return { exitCode: exitCodes.port, message: networkAdvice(error) }

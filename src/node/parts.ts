@@ -60,9 +60,10 @@ export async function clusterIdOfEnsemble(ports: Ports, zookeeper: ZooKeeperConf
   return clusterIdFor(withEnsemble, zookeeper, proposed)
 }
 
-/** Adds a TLS dialer if the ensemble needs one. Rejects with StartProblem if a keystore or truststore cannot be read. */
+/** Adds a TLS dialer if the ensemble needs one. Rejects with TlsSettingError if a keystore or truststore cannot be read. */
 async function withEnsembleDialer(ports: Ports, { tls }: ZooKeeperConfig): Promise<PortsWithEnsemble> {
   if (tls === null) return ports
   const { TlsDialer } = await import('./system/tls-dialer.ts')
-  return { ...ports, toEnsemble: new TlsDialer(ports.log, tls) }
+  await ports.tlsStores?.load(tls)
+  return { ...ports, toEnsemble: new TlsDialer(ports, tls) }
 }

@@ -16,6 +16,7 @@ import type { BrokerImage } from '../metadata/brokers-image.ts'
 import type { ClusterImage } from '../metadata/image.ts'
 import { decodeRecord, encodeRecord } from '../metadata/record-frame.ts'
 import type { MetadataRecord } from '../metadata/record-types.ts'
+import { followerOfTlsSettings, listenerTlsOf } from '../server/listener-tls.ts'
 import { type Server, serve } from '../server/serve.ts'
 import { readBootstrap } from './bootstrap.ts'
 import { BrokerWatch, type WatchedBroker } from './broker-watch.ts'
@@ -62,6 +63,7 @@ export class ControllerNode {
   readonly containedErrors: ContainedErrors
   private readonly ports: Ports
   private readonly options: ControllerNodeOptions
+  private readonly followTlsSettings: (image: ClusterImage) => void
   private readonly ballast: Ballast
   private readonly quorum: ControllerQuorum
   private readonly host: StateMachineHost<ControllerCommand, MetadataRecord, ControllerReply>
@@ -86,6 +88,7 @@ export class ControllerNode {
     this.options = options
     this.containedErrors = new ContainedErrors(ports.log)
     const { config, identity, rules } = options
+    this.followTlsSettings = followerOfTlsSettings(ports, config)
     this.ballast = new Ballast(ports, config.metadataLogDir, config.metadataBallastBytes)
     this.quorum = options.quorum ?? this.createRaftNode()
     this.quorum.brokerSessions?.onLost((broker) => this.fenceLost(broker))
@@ -178,7 +181,13 @@ export class ControllerNode {
     const connectionLimits = () => controllerConnectionLimits(this.options.config, this.image)
     const shared = { listenerKind: 'controller', connectionLimits, containedErrors: this.containedErrors } as const
     this.servers = await Promise.all(
-      own.map((it) => serve(this.ports, { host: it.host, port: it.port, listenerName: it.name, ...shared }, handlers)),
+      own.map((it) =>
+        serve(
+          this.ports,
+          { host: it.host, port: it.port, listenerName: it.name, tls: listenerTlsOf(this.options.config, it), ...shared },
+          handlers,
+        ),
+      ),
     )
     await this.quorum.start({
       onCommitted: (batch) => this.onCommitted(batch),
@@ -251,11 +260,13 @@ export class ControllerNode {
     this.credentials.onCommitted(batch.lastOffset)
     this.armTimer()
     this.snapshots.onCommitted()
+    this.followTlsSettings(this.image)
     this.options.onCommitted?.()
   }
 
   private onSnapshot(snapshot: MetadataSnapshot): void {
     this.host.onSnapshot(snapshot.endOffset, recordsOf(snapshot))
+    this.followTlsSettings(this.image)
   }
 
   private onLeader(epoch: Epoch): void {

@@ -9,17 +9,19 @@ import type { ListenerKind } from '../protocol/apis.ts'
 import { FrameAssembler } from '../protocol/frame-assembler.ts'
 import { canonicalAddress } from '../protocol/inet-address.ts'
 import { MalformedError } from '../protocol/reader.ts'
-import { anonymous, type Principal } from '../security/principal.ts'
+import { anonymous, type Principal, userPrincipal } from '../security/principal.ts'
 import type { Admission } from './admission.ts'
 import { dispatch, UnsupportedRequestError } from './dispatch.ts'
 import type { ResponseMemory, ConnectionContext, HandlerTable } from './handlers.ts'
 import type { ServerLimits } from './limits.ts'
 import type { ListenerSecurity } from './listener-security.ts'
+import type { ListenerTls } from './listener-tls.ts'
 import type { MemoryBudget } from './memory-budget.ts'
 import { type InFlightRequest, Pipeline } from './pipeline.ts'
 import type { RequestMetrics } from './request-metrics.ts'
 import type { NodeQuotas } from './throttling/request-throttle.ts'
 import type { TimeBudget } from './time-budget.ts'
+import { wrongProtocolOf } from './wrong-protocol.ts'
 
 /** The listener's services for its connections. */
 export interface ConnectionHost {
@@ -27,6 +29,7 @@ export interface ConnectionHost {
   readonly listenerKind: ListenerKind
   readonly limits: ServerLimits
   readonly admission: Admission
+  readonly tls: ListenerTls | undefined
   readonly security: ListenerSecurity
   readonly handlers: HandlerTable
   readonly memory: MemoryBudget
@@ -70,7 +73,7 @@ export class ServerConnection implements ConnectionContext {
   readonly localPort: number
   readonly listenerName: string
   readonly listenerKind: ListenerKind
-  principal: Principal
+  principal: Principal = anonymous
   softwareName = ''
   softwareVersion = ''
   private readonly host: ConnectionHost
@@ -89,6 +92,7 @@ export class ServerConnection implements ConnectionContext {
   private holding = 0
   private mute: { readonly until: Millis; readonly timer: Timer } | null = null
   private exempt = false
+  private hasSentBytes = false
   private hasSentRequest = false
   private pausedAt: Millis | null = null
   private incompleteSince: Millis = 0
@@ -106,7 +110,6 @@ export class ServerConnection implements ConnectionContext {
     this.id = id
     this.clientHost = connection.remoteHost
     this.canonicalHost = canonicalAddress(connection.remoteHost)
-    this.principal = host.security.initialPrincipal?.(connection) ?? anonymous
     this.clientPort = connection.remotePort
     this.localPort = connection.localPort
     this.listenerName = host.listenerName
@@ -117,6 +120,8 @@ export class ServerConnection implements ConnectionContext {
     connection.start({
       onData: (bytes) => this.onData(bytes),
       nextReadBuffer: () => (this.state === 'open' ? this.assembler.nextReadBuffer() : null),
+      onHandshake: (peerSubject) => this.onHandshake(peerSubject),
+      onHandshakeFailed: (cause) => this.onHandshakeFailed(cause),
       onDrain: () => this.onDrain(),
       onClose: () => this.closed(),
     })
@@ -182,8 +187,26 @@ export class ServerConnection implements ConnectionContext {
     return !this.exempt && this.listenerKind === 'broker'
   }
 
+  private onHandshake(peerSubject: string | null): void {
+    const userOf = this.host.tls?.userOf ?? null
+    if (userOf === null || peerSubject === null) return
+    const user = userOf(peerSubject)
+    if (user !== null) this.principal = userPrincipal(user)
+    else this.onHandshakeFailed(`no rule of ssl.principal.mapping.rules matches ${JSON.stringify(peerSubject)}`)
+  }
+
+  private onHandshakeFailed(cause: string): void {
+    const from = `${this.clientHost}:${this.clientPort} on ${this.listenerName}`
+    this.host.report('warn', 'tls-handshake-failed', `Failed authentication with ${from} (SSL handshake failed): ${cause}.`)
+    this.host.metrics.connectionsClosedForError += 1
+    this.destroy()
+  }
+
   private onData(bytes: BorrowedBytes): void {
     if (this.state !== 'open') return
+    const wrongProtocol = this.hasSentBytes ? null : wrongProtocolOf(bytes)
+    if (wrongProtocol !== null) return this.fail(new MalformedError(wrongProtocol))
+    this.hasSentBytes = true
     this.lastActivity = this.host.now()
     this.assembler.push(bytes)
     this.takeRequests()

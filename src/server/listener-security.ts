@@ -1,5 +1,3 @@
-import type { Connection } from '../base/ports.ts'
-import type { Principal } from '../security/principal.ts'
 import type { ListenerConnectionRate } from './throttling/connection-rates.ts'
 import type { NodeQuotas } from './throttling/request-throttle.ts'
 
@@ -7,6 +5,4 @@ import type { NodeQuotas } from './throttling/request-throttle.ts'
 export interface ListenerSecurity {
   readonly connectionRate?: ListenerConnectionRate
   readonly quotas?: NodeQuotas
-  /** The principal with which a connection starts, such as the subject of its certificate. By default, `User:ANONYMOUS`. */
-  readonly initialPrincipal?: (connection: Connection) => Principal
 }

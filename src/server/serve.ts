@@ -8,6 +8,7 @@ import { type ConnectionHost, ServerConnection } from './connection.ts'
 import type { HandlerTable } from './handlers.ts'
 import { type ConnectionLimits, defaultLimits, type ServerLimits } from './limits.ts'
 import type { ListenerSecurity } from './listener-security.ts'
+import type { ListenerTls } from './listener-tls.ts'
 import { MemoryBudget } from './memory-budget.ts'
 import { RequestMetrics } from './request-metrics.ts'
 import { TimeBudget } from './time-budget.ts'
@@ -23,6 +24,7 @@ export interface ServeOptions {
   /** Other brokers connect here. They always do on a controller listener. */
   readonly isInterBroker?: boolean
   readonly security?: ListenerSecurity
+  readonly tls?: ListenerTls | undefined
   readonly limits?: Partial<ServerLimits>
   /** For limits that can change while the listener is open; called for each new connection. Defaults to `limits`. */
   readonly connectionLimits?: () => ConnectionLimits
@@ -65,6 +67,7 @@ class ListeningServer implements Server, ConnectionHost {
   readonly listenerKind: ListenerKind
   readonly limits: ServerLimits
   readonly admission: Admission
+  readonly tls: ListenerTls | undefined
   readonly security: ListenerSecurity
   readonly handlers: HandlerTable
   readonly memory: MemoryBudget
@@ -95,6 +98,7 @@ class ListeningServer implements Server, ConnectionHost {
       onRefused: () => void (this.metrics.connectionsRefused += 1),
     })
     this.security = options.security ?? {}
+    this.tls = options.tls
     this.handlers = handlers
     this.memory = options.memory ?? new MemoryBudget()
     this.timeBudget = new TimeBudget(ports.clock, this.limits.iterationMsMax)
@@ -115,7 +119,9 @@ class ListeningServer implements Server, ConnectionHost {
   }
 
   async open(): Promise<void> {
-    this.listener = await this.ports.network.listen(this.address.host, this.address.port, (connection) => this.take(connection))
+    this.listener = await this.ports.network.listen(this.address.host, this.address.port, (connection) => this.take(connection), {
+      tls: this.tls?.settings,
+    })
     this.checkLater()
   }
 

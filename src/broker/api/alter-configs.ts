@@ -4,6 +4,7 @@ import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { brokerNameProblem } from '../../server/describe-configs.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../server/handlers.ts'
+import { tlsChangeProblem } from '../../server/listener-tls.ts'
 import type { BrokerContext } from './context.ts'
 import { failureMessage } from './controller-requests.ts'
 import { forward } from './forwarding.ts'
@@ -123,19 +124,23 @@ function incrementalRefusal(broker: BrokerContext, resource: IncrementalResource
     if (change.value === null) after.delete(name)
     else after.set(name, change.value)
   }
-  return brokerRefusal(broker, after, resourceName)
+  return brokerRefusal(broker, after, resource)
 }
 
 /** AlterConfigs replaces all configs of a resource, so the request alone is validated. */
 function legacyRefusal(broker: BrokerContext, resource: Resource): Refusal | null {
   const shape = shapeRefusal(broker, resource, () => false)
   if (shape !== null || resource.resourceType !== ResourceType.BROKER) return shape
-  return brokerRefusal(broker, new Map(resource.configs.map((it) => [it.name, it.value ?? ''])), resource.resourceName)
+  return brokerRefusal(broker, new Map(resource.configs.map((it) => [it.name, it.value ?? ''])), resource)
 }
 
-function brokerRefusal(broker: BrokerContext, after: ReadonlyMap<string, string>, resourceName: string): Refusal | null {
+function brokerRefusal(broker: BrokerContext, after: ReadonlyMap<string, string>, { resourceName, configs }: Resource): Refusal | null {
   const problem = validateBrokerConfigs(after, resourceName !== '')
   if (problem !== null) return invalidRequest(problem)
+  const altered = configs.map((it) => it.name)
+  const tlsProblem =
+    resourceName === '' ? null : tlsChangeProblem(broker.tlsStores, broker.config, broker.layers.dynamicBroker, after, altered)
+  if (tlsProblem !== null) return invalidRequest(tlsProblem)
   // A stored value that names a directory since removed from `log.dirs` must not block changes to other keys.
   const cordoned = after.get(CORDONED_LOG_DIRS)
   if (cordoned === broker.layers.dynamicBroker.get(CORDONED_LOG_DIRS)) return null

@@ -1,5 +1,5 @@
 import type { Int64 } from '../../base/int64.ts'
-import type { Clock, Entropy, Log } from '../../base/ports.ts'
+import type { Clock, Entropy, Log, TlsStores } from '../../base/ports.ts'
 import type { Epoch, Millis, NodeId, Offset, Uuid } from '../../base/units.ts'
 import type { BrokerLayers } from '../../config/layers.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
@@ -93,6 +93,7 @@ export interface BrokerContext {
   readonly clock: Clock
   readonly entropy: Entropy
   readonly log: Log
+  readonly tlsStores?: TlsStores | undefined
   readonly controller: ControllerRequests
   partition(topic: string, partition: number): ServedPartition | undefined
   readonly directories: readonly ServedDirectory[]

@@ -1,6 +1,7 @@
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { HandlerTable } from '../../server/handlers.ts'
 import type { ConnectionLimits } from '../../server/limits.ts'
+import { followerOfTlsSettings, listenerTlsOf, tlsListenersOf } from '../../server/listener-tls.ts'
 import { MemoryBudget } from '../../server/memory-budget.ts'
 import { type Server, serve } from '../../server/serve.ts'
 import { ConnectionRates } from '../../server/throttling/connection-rates.ts'
@@ -41,13 +42,29 @@ export class Listeners {
     })
     const rates = new ConnectionRates(quotas, () => view.config.quotas.connectionRates)
     const own = listeners.filter(({ name }) => !controllerListenerNames.includes(name))
+    await this.followTlsSettings()
     this.servers = await Promise.all(
-      own.map(({ name, host, port }) => {
+      own.map(({ name, protocol, host, port }) => {
         const isInterBroker = name === interBrokerListenerName
         const security = { quotas, connectionRate: rates.forListener(name, isInterBroker && own.length > 1) }
-        return serve(ports, { host, port, listenerName: name, isInterBroker, security, ...shared }, table)
+        return serve(
+          ports,
+          { host, port, listenerName: name, tls: listenerTlsOf(config, { name, protocol }), isInterBroker, security, ...shared },
+          table,
+        )
       }),
     )
+  }
+
+  /** Covers the controller listener too, because the broker connects to it. */
+  private async followTlsSettings(): Promise<void> {
+    const { ports, view } = this.context
+    const listeners = tlsListenersOf(view.config)
+    if (listeners.length === 0) return
+    for (const { initial } of listeners) await ports.tlsStores?.load(initial)
+    const follow = followerOfTlsSettings(ports, view.config)
+    follow(view.image)
+    view.subscribe(() => follow(view.image))
   }
 
   async stop(): Promise<void> {

@@ -27,18 +27,20 @@ export const zookeeperRows: readonly ConfigKey[] = [
     does: 'Accepted for compatibility with existing files. `org.apache.zookeeper.ClientCnxnSocketNIO` is rejected if TLS is enabled.',
   }),
   string('zookeeper.ssl.keystore.location', null, 'medium', {
-    does: 'Keystore with the client certificate and private key for ZooKeeper: a PEM file (chain and key) or a PKCS12 file.',
+    does: 'Keystore with the client certificate and private key for ZooKeeper.',
   }),
   password('zookeeper.ssl.keystore.password', null, 'medium', {
     does: 'Password of the key in `zookeeper.ssl.keystore.location`, if it is encrypted.',
   }),
-  string('zookeeper.ssl.keystore.type', null, 'medium', { does: '`PEM` or `PKCS12`. Defaults to the type implied by the file extension.' }),
-  string('zookeeper.ssl.truststore.location', null, 'medium', {
-    does: 'PEM file with the CA certificates trusted for ZooKeeper servers. Defaults to the CAs of Node.js.',
+  string('zookeeper.ssl.keystore.type', null, 'medium', {
+    does: '`JKS`, `PKCS12` or `PEM`. Defaults to the type implied by the file extension.',
   }),
-  password('zookeeper.ssl.truststore.password', null, 'medium', { does: 'Not needed for a PEM truststore.' }),
+  string('zookeeper.ssl.truststore.location', null, 'medium', {
+    does: 'Truststore with the CA certificates trusted for ZooKeeper servers. Defaults to the CAs of Node.js.',
+  }),
+  password('zookeeper.ssl.truststore.password', null, 'medium', { does: 'Password of a JKS or PKCS12 truststore.' }),
   string('zookeeper.ssl.truststore.type', null, 'medium', {
-    does: 'Only `PEM` is supported. Defaults to the type implied by the file extension.',
+    does: '`JKS`, `PKCS12` or `PEM`. Defaults to the type implied by the file extension.',
   }),
   string('zookeeper.ssl.protocol', 'TLSv1.2', 'low', {
     does: 'TLS version used if `zookeeper.ssl.enabled.protocols` is not set: `TLSv1.2` or `TLSv1.3`.',

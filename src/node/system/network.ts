@@ -1,13 +1,27 @@
 import { connect, createServer, type Socket } from 'node:net'
 import { assert } from '../../base/assert.ts'
-import { type Connection, type ConnectionBudget, type Listener, type Log, type Network, NetworkError } from '../../base/ports.ts'
+import {
+  type Connection,
+  type ConnectionBudget,
+  type DialOptions,
+  type Listener,
+  type ListenOptions,
+  type Log,
+  type Network,
+  NetworkError,
+  tlsFailedCode,
+} from '../../base/ports.ts'
+import type { TlsSettings } from '../../base/tls-settings.ts'
 import type { Millis } from '../../base/units.ts'
 import type { DescriptorShortage } from '../../log/descriptors/descriptor-shortage.ts'
+import type { TlsAcceptor } from '../tls/tls-acceptor.ts'
+import { SystemTlsStores } from '../tls/tls-stores.ts'
+import { SystemClock } from './clock.ts'
 import { SocketReader } from './socket-reader.ts'
 import { SendBuffers } from './send-buffers.ts'
-import { type Receiver, SocketConnection } from './socket-connection.ts'
+import type { RemoteAddress } from './socket-connection.ts'
+import { type SocketBuffers, SystemConnection } from './system-connection.ts'
 
-const smallBytesMax = 1_024
 const outOfDescriptorsCodes: ReadonlySet<string> = new Set(['EMFILE', 'ENFILE'])
 const lookupFailedCodes: ReadonlySet<string> = new Set(['ENOTFOUND', 'EAI_AGAIN', 'EBUSY'])
 /** TCP keep-alive eventually detects a dead peer machine, even on an idle connection. */
@@ -16,7 +30,7 @@ const keepAliveAfterMs: Millis = 10_000
  * For outgoing connections. A machine that rebooted after a power loss resets a stale connection only when it receives a packet on it.
  * Without early keep-alive probes, a caller waiting on a long-poll fetch would have to wait for its timeout.
  */
-export const dialledKeepAliveAfterMs: Millis = 1_000
+const dialledKeepAliveAfterMs: Millis = 1_000
 
 export interface SystemNetworkOptions {
   readonly backlog?: number
@@ -26,28 +40,57 @@ export interface SystemNetworkOptions {
   readonly descriptors?: DescriptorShortage
 }
 
-/** TCP through node:net. All connections share one receive buffer (`SocketReader`), and sent buffers are reused (`SendBuffers`). */
+export interface SystemListener extends Listener {
+  /** Later connections use TLS. Rejects with TlsSettingError. */
+  useTls(settings: TlsSettings): Promise<void>
+}
+
+/** TCP and TLS. All connections share one receive buffer (`SocketReader`), and sent buffers are reused (`SendBuffers`). */
 export class SystemNetwork implements Network {
+  readonly tlsStores: SystemTlsStores
   private readonly log: Log
+  private readonly clock = new SystemClock()
   private readonly backlog: number
-  private readonly buffers: SendBuffers
+  private readonly shared: SocketBuffers
   private readonly budget: ConnectionBudget | undefined
   private readonly descriptors: DescriptorShortage | undefined
-  private readonly reader = new SocketReader()
 
   /** `buffers` is shared with the disk whose data this network sends. */
   constructor(log: Log, { backlog = 511, buffers = new SendBuffers(), budget, descriptors }: SystemNetworkOptions = {}) {
     this.log = log
     this.backlog = backlog
-    this.buffers = buffers
+    this.shared = { reader: new SocketReader(), buffers }
+    this.tlsStores = new SystemTlsStores({ clock: this.clock, log })
     this.budget = budget
     this.descriptors = descriptors
   }
 
-  dial(host: string, port: number, options: { readonly timeoutMs: Millis }): Promise<Connection> {
+  async dial(host: string, port: number, { timeoutMs, tls }: DialOptions): Promise<Connection> {
+    const remote = { host, port }
+    if (tls === undefined) return new SystemConnection(await this.connect(remote, timeoutMs, true), remote, this.shared)
+    const [{ secureOutgoing }, credentials] = await Promise.all([
+      import('../tls/tls-connection.ts'),
+      this.tlsStores.credentialsOf(tls),
+    ]).catch((error: unknown) => {
+      throw new NetworkError(tlsFailedCode, `dial ${host}:${port}: ${error instanceof Error ? error.message : String(error)}`)
+    })
+    const deadline = this.clock.mono() + timeoutMs
+    const tcp = await this.connect(remote, timeoutMs, false)
+    return secureOutgoing(tcp, remote, credentials.current, Math.max(1, deadline - this.clock.mono()), this.shared)
+  }
+
+  /** Resolves with a paused socket. */
+  private connect({ host, port }: RemoteAddress, timeoutMs: Millis, isPlaintext: boolean): Promise<Socket> {
     return new Promise((resolve, reject) => {
-      const onread = this.reader.onReadOptions(() => socket)
-      const socket: Socket = connect({ host, port, noDelay: true, keepAlive: true, keepAliveInitialDelay: dialledKeepAliveAfterMs, onread })
+      const reading = isPlaintext ? { onread: this.shared.reader.onReadOptions(() => socket) } : {}
+      const socket: Socket = connect({
+        host,
+        port,
+        noDelay: true,
+        keepAlive: true,
+        keepAliveInitialDelay: dialledKeepAliveAfterMs,
+        ...reading,
+      })
       this.budget?.add('node', 1)
       socket.once('close', () => this.budget?.add('node', -1))
       const refuse = (error: Error): void => {
@@ -56,21 +99,31 @@ export class SystemNetwork implements Network {
         reject(this.maybeFreeDescriptors(networkError(error, `dial ${host}:${port}`)))
       }
       const timer = setTimeout(
-        () => refuse(new NetworkError('ETIMEDOUT', `dial ${host}:${port}: no connection within ${options.timeoutMs} ms`)),
-        options.timeoutMs,
+        () => refuse(new NetworkError('ETIMEDOUT', `dial ${host}:${port}: no connection within ${timeoutMs} ms`)),
+        timeoutMs,
       )
       timer.unref()
       socket.once('error', refuse)
       socket.once('connect', () => {
         clearTimeout(timer)
         socket.off('error', refuse)
-        socket.pause()
-        resolve(new SystemConnection(socket, { host, port }, this.reader, this.buffers))
+        resolve(socket.pause())
       })
     })
   }
 
-  listen(host: string, port: number, onConnection: (connection: Connection) => void): Promise<Listener> {
+  async listen(
+    host: string,
+    port: number,
+    onConnection: (connection: Connection) => void,
+    { tls }: ListenOptions = {},
+  ): Promise<SystemListener> {
+    let acceptor: TlsAcceptor | null = null
+    const useTls = async (settings: TlsSettings): Promise<void> => {
+      const [{ TlsAcceptor }, credentials] = await Promise.all([import('../tls/tls-acceptor.ts'), this.tlsStores.credentialsOf(settings)])
+      acceptor = new TlsAcceptor({ clock: this.clock, credentials, shared: this.shared })
+    }
+    if (tls !== undefined) await useTls(tls)
     return new Promise((resolve, reject) => {
       const options = { noDelay: true, keepAlive: true, keepAliveInitialDelay: keepAliveAfterMs, pauseOnConnect: true }
       const server = createServer(options, (socket) => {
@@ -78,7 +131,7 @@ export class SystemNetwork implements Network {
         // The peer reset the connection before it was accepted.
         if (remoteAddress === undefined || remotePort === undefined) return void socket.on('error', () => {}).destroy()
         const remote = { host: plainAddress(remoteAddress), port: remotePort }
-        onConnection(new SystemConnection(this.reader.adopt(socket), remote, this.reader, this.buffers))
+        onConnection(acceptor?.accept(socket, remote) ?? new SystemConnection(this.shared.reader.adopt(socket), remote, this.shared))
       })
       server.once('error', (error) => reject(networkError(error, `listen ${host}:${port}`)))
       server.listen({ ...(host === '' ? {} : { host }), port, backlog: this.backlog, exclusive: true }, () => {
@@ -94,7 +147,7 @@ export class SystemNetwork implements Network {
           server.close()
           return Promise.resolve()
         }
-        resolve({ host: address.address, port: address.port, close })
+        resolve({ host: address.address, port: address.port, close, useTls })
       })
     })
   }
@@ -115,44 +168,4 @@ function networkError(error: Error, action: string): NetworkError {
   if (error instanceof NetworkError) return error
   const code = (error as NodeJS.ErrnoException).code ?? 'EUNKNOWN'
   return new NetworkError(code, `${action}: ${error.message === '' ? code : error.message}`)
-}
-
-/** Concatenates runs of small buffers, which is cheaper than passing each through the stream. */
-function withSmallJoined(buffers: readonly Buffer[]): Buffer[] {
-  const pieces: Buffer[] = []
-  for (let at = 0; at < buffers.length;) {
-    let bytes = 0
-    let end = at
-    for (let next = buffers[end]; next !== undefined && next.length <= smallBytesMax; next = buffers[end]) {
-      bytes += next.length
-      end += 1
-    }
-    if (end - at > 1) pieces.push(Buffer.concat(buffers.slice(at, end), bytes))
-    else pieces.push(...buffers.slice(at, at + 1))
-    at = Math.max(end, at + 1)
-  }
-  return pieces
-}
-
-class SystemConnection extends SocketConnection {
-  private readonly reader: SocketReader
-  private readonly buffers: SendBuffers
-
-  constructor(socket: Socket, remote: { readonly host: string; readonly port: number }, reader: SocketReader, buffers: SendBuffers) {
-    super(socket, remote)
-    this.reader = reader
-    this.buffers = buffers
-  }
-
-  protected startReading(receiver: Receiver): void {
-    this.reader.start(this.socket, receiver)
-  }
-
-  /** A buffer that was not sent completely is left to the garbage collector. */
-  protected writeOut(buffers: readonly Buffer[]): void {
-    const pieces = withSmallJoined(buffers)
-    const pooled = pieces.filter((piece) => this.buffers.isTracked(piece))
-    if (pooled.length === 0) this.send(pieces)
-    else this.send(pieces, () => pooled.forEach((piece) => this.buffers.release(piece)))
-  }
 }

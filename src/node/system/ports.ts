@@ -21,7 +21,14 @@ export interface NodePorts extends SystemPorts {
 export function systemPorts(log: Log): SystemPorts {
   const buffers = new SendBuffers()
   const network = new SystemNetwork(log, { buffers })
-  return { clock: new SystemClock(), entropy: new SystemEntropy(), disk: new SystemDisk(buffers, log), network, log }
+  return {
+    clock: new SystemClock(),
+    entropy: new SystemEntropy(),
+    disk: new SystemDisk(buffers, log),
+    network,
+    tlsStores: network.tlsStores,
+    log,
+  }
 }
 
 /** The real ports for one thread of a node. `backlog` is the listen backlog of each listener. */
@@ -29,11 +36,13 @@ export function nodePorts(log: Log, budget: DescriptorBudget, backlog: number): 
   const buffers = new SendBuffers()
   const descriptors = systemDescriptors({ log, budget })
   limitDeletedFiles(budget.shares.deletedFiles)
+  const network = new SystemNetwork(log, { buffers, backlog, budget, descriptors })
   return {
     clock: new SystemClock(),
     entropy: new SystemEntropy(),
     disk: new SystemDisk(buffers, log, descriptors),
-    network: new SystemNetwork(log, { buffers, backlog, budget, descriptors }),
+    network,
+    tlsStores: network.tlsStores,
     log,
     connectionBudget: budget,
   }

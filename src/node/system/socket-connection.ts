@@ -6,6 +6,11 @@ import { longWriteBytes, SlicedWrites, writeTogether } from './sliced-writes.ts'
 /** The part of ConnectionEvents that receives data. */
 export type Receiver = Pick<ConnectionEvents, 'onData' | 'nextReadBuffer'>
 
+export interface RemoteAddress {
+  readonly host: string
+  readonly port: number
+}
+
 /** `write` returns false when this many bytes are unsent. */
 const unsentBytesMax = 65_536
 
@@ -15,6 +20,8 @@ export abstract class SocketConnection implements Connection {
   readonly remotePort: number
   readonly localPort: number
   protected readonly socket: Socket
+  /** Writes of this size or more are sliced. */
+  protected readonly longWriteBytes: number = longWriteBytes
   private events: ConnectionEvents | null = null
   /** Created by the first long write. */
   private sliced: SlicedWrites | null = null
@@ -22,7 +29,7 @@ export abstract class SocketConnection implements Connection {
   private code: string | null = null
   private awaitsDrain = false
 
-  constructor(socket: Socket, remote: { readonly host: string; readonly port: number }) {
+  constructor(socket: Socket, remote: RemoteAddress) {
     this.socket = socket
     this.remoteHost = remote.host
     this.remotePort = remote.port
@@ -51,7 +58,7 @@ export abstract class SocketConnection implements Connection {
   protected send(pieces: readonly Buffer[], onSent?: () => void): void {
     let bytes = 0
     for (const piece of pieces) bytes += piece.length
-    if (bytes < longWriteBytes && this.sliced?.isBusy !== true) return writeTogether(this.socket, pieces, onSent)
+    if (bytes < this.longWriteBytes && this.sliced?.isBusy !== true) return writeTogether(this.socket, pieces, onSent)
     this.sliced ??= new SlicedWrites(this.socket, () => (this.isEnding ? this.socket.end() : this.maybeReportDrain()))
     this.sliced.add(pieces, onSent)
   }

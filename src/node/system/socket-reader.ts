@@ -79,7 +79,27 @@ export class SocketReader {
     return socket
   }
 
-  /** Starts reading. The socket must come from `onReadOptions` or `adopt`. */
+  /**
+   * Makes a TLS socket decrypt into the shared buffer. Node ignores `onread` for a socket that wraps another, so this sets the same
+   * internal fields. If they look unfamiliar, or data has already arrived, the socket delivers `data` events.
+   */
+  attach(socket: Socket): void {
+    const handle: unknown = Reflect.get(socket, '_handle')
+    const useUserBuffer: unknown = typeof handle === 'object' && handle !== null ? Reflect.get(handle, 'useUserBuffer') : undefined
+    const symbols = Object.getOwnPropertySymbols(socket)
+    const [buffer, generator, callback] = ['kBuffer', 'kBufferGen', 'kBufferCb'].map((name) =>
+      symbols.find((it) => it.description === name),
+    )
+    if (typeof useUserBuffer !== 'function' || buffer === undefined || generator === undefined || callback === undefined) return
+    if (socket.readableLength > 0) return
+    const options = this.onReadOptions(() => socket)
+    Reflect.set(socket, buffer, this.buffer)
+    Reflect.set(socket, generator, options.buffer)
+    Reflect.set(socket, callback, Reflect.get(options, 'callback'))
+    useUserBuffer.call(handle, this.buffer)
+  }
+
+  /** Starts reading. The socket must have gone through `onReadOptions`, `adopt` or `attach`. */
   start(socket: Socket, receiver: Receiver): void {
     this.receivers.set(socket, receiver)
     socket.on('data', (bytes: Buffer) => receiver.onData(bytes))

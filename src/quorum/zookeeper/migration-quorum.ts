@@ -8,6 +8,7 @@ import { newRecord } from '../../metadata/new-record.ts'
 import { decodeRecord } from '../../metadata/record-frame.ts'
 import { apiVersionsHandler } from '../../server/api-versions.ts'
 import { type HandlerTable, handlerTable } from '../../server/handlers.ts'
+import { listenerTlsOf } from '../../server/listener-tls.ts'
 import { serve, type Server } from '../../server/serve.ts'
 import type { CommittedBatch, MetadataSnapshot, QuorumListener } from '../metadata-quorum.ts'
 import { raftHandlers } from '../raft-handlers.ts'
@@ -60,7 +61,13 @@ export class MigrationQuorum implements QuorumListener {
     const { listeners, controllerListenerNames } = this.config
     const own = listeners.filter((it) => controllerListenerNames.includes(it.name))
     this.servers = await Promise.all(
-      own.map((it) => serve(this.ports, { host: it.host, port: it.port, listenerName: it.name, listenerKind: 'controller' }, table)),
+      own.map((it) =>
+        serve(
+          this.ports,
+          { host: it.host, port: it.port, listenerName: it.name, tls: listenerTlsOf(this.config, it), listenerKind: 'controller' },
+          table,
+        ),
+      ),
     )
     await this.node.start(this)
   }

@@ -50,7 +50,7 @@ const markersWaitMsMax: Millis = 1_000
 export class ClusterHost {
   readonly brokerIds: readonly NodeId[]
   /** Real time and a network without faults, for clients. */
-  readonly clientPorts: Pick<Ports, 'clock' | 'entropy' | 'network'>
+  readonly clientPorts: Pick<Ports, 'clock' | 'entropy'> & { readonly network: SystemNetwork }
   private readonly options: HostOptions
   private readonly buffers = new SendBuffers()
   private readonly clock: ClusterClock
@@ -209,15 +209,19 @@ export class ClusterHost {
 
   /** Ends all nodes: with a controlled shutdown if their data is on disk, and at once otherwise. Idempotent. */
   close(): Promise<void> {
-    this.closing ??= this.shutDown()
+    this.closing ??= this.shutDown().finally(() => {
+      for (const { tlsStores } of [this.clientPorts.network, ...this.networks]) tlsStores.close()
+    })
     return this.closing
   }
 
   private async createNodes(): Promise<void> {
     const { options, clock } = this
-    const { entropy, network: system } = this.clientPorts
+    const { entropy } = this.clientPorts
     const layout = layoutOf(options.brokers, options.combined ?? false)
-    const bound = layout.map((it) => ({ ...it, network: new NodeNetwork(system, clock, this.networks) }))
+    // Each node has its own network, because each has its own certificates.
+    const systemOf = (id: NodeId): SystemNetwork => new SystemNetwork(this.logOf(`node ${id}`), { buffers: this.buffers })
+    const bound = layout.map((it) => ({ ...it, network: new NodeNetwork(systemOf(it.id), clock, this.networks) }))
     for (const { network, roles } of bound) for (const role of roles) await network.bind(role)
     const root = options.dataDir ?? ClusterStorage.memoryRoot
     const configured = bound.map((it) => ({ ...it, config: nodeConfig(it, bound, root, options.config ?? {}) }))

@@ -62,6 +62,8 @@ export class FaultyConnection implements Connection {
         const copy = copyBytes(bytes)
         this.receive(() => events.onData(copy))
       },
+      onHandshake: (peerSubject) => this.receive(() => events.onHandshake?.(peerSubject)),
+      onHandshakeFailed: (cause) => this.receive(() => events.onHandshakeFailed?.(cause)),
       onDrain: () => this.receive(() => events.onDrain()),
       onClose: (code) => {
         if (this.isClosed) return this.onGone()

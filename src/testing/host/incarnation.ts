@@ -99,7 +99,7 @@ export class Incarnation {
 
   private async start(): Promise<void> {
     const { config, entropy, log } = this.deps
-    const ports = this.process.ports({ disk: this.disk, entropy, log })
+    const ports = { ...this.process.ports({ disk: this.disk, entropy, log }), tlsStores: this.deps.network.tlsStores }
     const wrapHandlers = (handlers: Handlers): Handlers => this.deps.wrapHandlers(handlers, ports.clock)
     // A broker locks its directory itself.
     if (!config.processRoles.includes('broker')) lockDirectories((path) => this.disk.lock(path), config)

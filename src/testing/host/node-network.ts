@@ -1,8 +1,17 @@
 import { assert } from '../../base/assert.ts'
-import { type Clock, type Connection, type Listener, type Network, NetworkError } from '../../base/ports.ts'
+import {
+  type Clock,
+  type Connection,
+  type DialOptions,
+  type Listener,
+  type ListenOptions,
+  type Network,
+  NetworkError,
+} from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import type { Role } from '../../config/server-config.ts'
-import { SocketConnection } from '../../node/system/socket-connection.ts'
+import type { SystemListener, SystemNetwork } from '../../node/system/network.ts'
+import type { SystemTlsStores } from '../../node/tls/tls-stores.ts'
 import { type ConnectionFaults, FaultyConnection } from './faulty-connection.ts'
 
 export const loopback = '127.0.0.1'
@@ -14,7 +23,7 @@ interface Port {
   readonly role: Role
   readonly number: number
   /** Null while the port refuses connections. */
-  listener: Listener | null
+  listener: SystemListener | null
   onConnection: ((connection: Connection) => void) | null
 }
 
@@ -33,7 +42,7 @@ export interface NetworkFaults {
  *  - It dials only ports that its cluster holds. Another process may have taken the port of a dead broker.
  */
 export class NodeNetwork implements Network {
-  private readonly system: Network
+  private readonly system: SystemNetwork
   private readonly clock: Clock
   private readonly cluster: Set<NodeNetwork>
   private readonly ports = new Map<Role, Port>()
@@ -41,10 +50,14 @@ export class NodeNetwork implements Network {
   private current: NetworkFaults = { isIsolated: false, isPaused: false, latencyMs: 0 }
 
   /** Adds itself to `cluster`. */
-  constructor(system: Network, clock: Clock, cluster: Set<NodeNetwork>) {
+  constructor(system: SystemNetwork, clock: Clock, cluster: Set<NodeNetwork>) {
     this.system = system
     this.clock = clock
     this.cluster = cluster.add(this)
+  }
+
+  get tlsStores(): SystemTlsStores {
+    return this.system.tlsStores
   }
 
   get faults(): NetworkFaults {
@@ -75,21 +88,27 @@ export class NodeNetwork implements Network {
     for (const port of this.ports.values()) closePort(port)
     for (const [connection, socket] of this.connections) {
       connection.abandon()
-      if (socket instanceof SocketConnection) socket.reset()
+      if ('reset' in socket && typeof socket.reset === 'function') socket.reset()
       else socket.destroy()
     }
     this.connections.clear()
     this.current = { ...this.current, isPaused: false }
   }
 
-  listen(host: string, number: number, onConnection: (connection: Connection) => void): Promise<Listener> {
+  async listen(
+    host: string,
+    number: number,
+    onConnection: (connection: Connection) => void,
+    { tls }: ListenOptions = {},
+  ): Promise<Listener> {
     const port = this.boundPort(number)
     assert(port !== undefined, 'a node listens only on its bound ports')
+    if (tls !== undefined) await port.listener?.useTls(tls)
     port.onConnection = onConnection
-    return Promise.resolve({ host, port: number, close: () => Promise.resolve(closePort(port)) })
+    return { host, port: number, close: () => Promise.resolve(closePort(port)) }
   }
 
-  async dial(host: string, number: number, options: { readonly timeoutMs: Millis }): Promise<Connection> {
+  async dial(host: string, number: number, options: DialOptions): Promise<Connection> {
     const peer = [...this.cluster].find((node) => [...node.ports.values()].some((it) => it.number === number))
     const isPartitioned = (): boolean => peer !== this && (this.current.isIsolated || peer?.current.isIsolated === true)
     const deadline = this.clock.mono() + options.timeoutMs

@@ -1,0 +1,52 @@
+import type { Socket } from 'node:net'
+import type { SendBuffers } from './send-buffers.ts'
+import { type Receiver, type RemoteAddress, SocketConnection } from './socket-connection.ts'
+import type { SocketReader } from './socket-reader.ts'
+
+const smallBytesMax = 1_024
+
+/** The memory that all connections of a thread share. */
+export interface SocketBuffers {
+  readonly reader: SocketReader
+  readonly buffers: SendBuffers
+}
+
+/** A connection that reads into the thread's receive buffer, and returns sent buffers to their pool. */
+export class SystemConnection extends SocketConnection {
+  protected readonly shared: SocketBuffers
+
+  constructor(socket: Socket, remote: RemoteAddress, shared: SocketBuffers) {
+    super(socket, remote)
+    this.shared = shared
+  }
+
+  protected startReading(receiver: Receiver): void {
+    this.shared.reader.start(this.socket, receiver)
+  }
+
+  /** A buffer that was not sent completely is left to the garbage collector. */
+  protected writeOut(buffers: readonly Buffer[]): void {
+    const pool = this.shared.buffers
+    const pieces = withSmallJoined(buffers)
+    const pooled = pieces.filter((piece) => pool.isTracked(piece))
+    if (pooled.length === 0) this.send(pieces)
+    else this.send(pieces, () => pooled.forEach((piece) => pool.release(piece)))
+  }
+}
+
+/** Concatenates runs of small buffers, which is cheaper than passing each through the stream. */
+function withSmallJoined(buffers: readonly Buffer[]): Buffer[] {
+  const pieces: Buffer[] = []
+  for (let at = 0; at < buffers.length;) {
+    let bytes = 0
+    let end = at
+    for (let next = buffers[end]; next !== undefined && next.length <= smallBytesMax; next = buffers[end]) {
+      bytes += next.length
+      end += 1
+    }
+    if (end - at > 1) pieces.push(Buffer.concat(buffers.slice(at, end), bytes))
+    else pieces.push(...buffers.slice(at, at + 1))
+    at = Math.max(end, at + 1)
+  }
+  return pieces
+}

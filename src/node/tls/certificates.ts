@@ -1,0 +1,39 @@
+import type { X509Certificate } from 'node:crypto'
+import type { Timestamp } from '../../base/units.ts'
+import { subjectOf } from './distinguished-name.ts'
+
+export function expiryOf(certificate: X509Certificate): Timestamp {
+  return Date.parse(certificate.validTo)
+}
+
+/** Null while the certificate is valid. */
+export function validityProblem(certificate: X509Certificate, now: Timestamp): string | null {
+  const validFrom = Date.parse(certificate.validFrom)
+  if (now < validFrom) return `${describe(certificate)} is not valid before ${new Date(validFrom).toISOString()}`
+  return now > expiryOf(certificate) ? `${describe(certificate)} expired on ${new Date(expiryOf(certificate)).toISOString()}` : null
+}
+
+export function describe(certificate: X509Certificate): string {
+  return `the certificate of ${JSON.stringify(subjectOf(certificate))}`
+}
+
+function isIssuedBy(certificate: X509Certificate, issuer: X509Certificate): boolean {
+  return certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey)
+}
+
+/** The certificate, followed by those of its issuers that are among `candidates`. Of two versions of an issuer, the later one is used. */
+export function chainOf(certificate: X509Certificate, candidates: readonly X509Certificate[]): readonly X509Certificate[] {
+  const latestFirst = candidates.toSorted((a, b) => expiryOf(b) - expiryOf(a))
+  const chain = [certificate]
+  for (const last of chain) {
+    if (isIssuedBy(last, last)) break
+    const issuer = latestFirst.find((it) => isIssuedBy(last, it) && !chain.some((known) => known.raw.equals(it.raw)))
+    if (issuer !== undefined) chain.push(issuer)
+  }
+  return chain
+}
+
+/** Checks a configuration for mistakes. It never authenticates a peer; OpenSSL does that. */
+export function leadsTo(chain: readonly X509Certificate[], trusted: readonly X509Certificate[]): boolean {
+  return chain.some((certificate) => trusted.some((anchor) => anchor.raw.equals(certificate.raw) || isIssuedBy(certificate, anchor)))
+}

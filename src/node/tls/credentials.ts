@@ -1,0 +1,65 @@
+import { constants, type X509Certificate } from 'node:crypto'
+import { createSecureContext, rootCertificates, type SecureContext, type SecureContextOptions } from 'node:tls'
+import { TlsSettingError, type TlsSettings } from '../../base/tls-settings.ts'
+import type { Timestamp } from '../../base/units.ts'
+import { leadsTo } from './certificates.ts'
+import { negotiableOf } from './cipher-suites.ts'
+import { type KeyEntry, loadKeystore, loadTruststore, settingOf } from './stores.ts'
+
+const extendedKeyUsages = { server: '1.3.6.1.5.5.7.3.1', client: '1.3.6.1.5.5.7.3.2' } as const
+
+/** The loaded form of TLS settings. It never changes; a reload creates a new one. */
+export interface Credentials {
+  readonly settings: TlsSettings
+  /** Empty without a key store. */
+  readonly entries: readonly KeyEntry[]
+  /** Null without a trust store. */
+  readonly trusted: readonly X509Certificate[] | null
+  readonly serverOptions: SecureContextOptions
+  readonly clientContext: SecureContext
+}
+
+/** @throws TlsSettingError */
+export function loadCredentials(settings: TlsSettings, now: Timestamp): Credentials {
+  const { keystore, truststore } = settings
+  const entries = keystore === null ? [] : loadKeystore(keystore, settings.keyPassword, now)
+  const trusted = truststore === null ? null : loadTruststore(truststore)
+  const ownIssuers = settings.trustsOwnIssuers === true ? entries.flatMap((it) => it.chain.slice(1)) : []
+  const anchors = [...(trusted ?? []), ...ownIssuers].map(String)
+  const shared = {
+    ...negotiableOf(settings),
+    ...(anchors.length === 0 ? {} : { ca: trusted === null ? [...rootCertificates, ...anchors] : anchors }),
+    // In Java, every certificate of a trust store is a trust anchor, even if it is not self-signed.
+    allowPartialTrustChain: trusted !== null,
+    secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
+  }
+  const serverOptions = { ...shared, ...identityOf(entries, trusted, 'server'), honorCipherOrder: true, dhparam: 'auto' }
+  try {
+    createSecureContext(serverOptions)
+    const clientContext = createSecureContext({ ...shared, ...identityOf(entries, trusted, 'client') })
+    return { settings, entries, trusted, serverOptions, clientContext }
+  } catch (error) {
+    const setting = keystore === null ? settings.cipherSuites : settingOf(keystore)
+    throw new TlsSettingError(setting, `is rejected by OpenSSL (${error instanceof Error ? error.message : String(error)})`)
+  }
+}
+
+/** OpenSSL holds one certificate for each key type. The best one allows this side's use and is issued by a trusted CA. */
+function identityOf(
+  entries: readonly KeyEntry[],
+  trusted: readonly X509Certificate[] | null,
+  side: keyof typeof extendedKeyUsages,
+): Pick<SecureContextOptions, 'cert' | 'key'> {
+  const rank = ({ certificate, chain }: KeyEntry): number => {
+    const usages: readonly string[] | undefined = certificate.keyUsage
+    return ((usages?.includes(extendedKeyUsages[side]) ?? true) ? 2 : 0) + (leadsTo(chain, trusted ?? []) ? 1 : 0)
+  }
+  const bestRank = Math.max(...entries.map(rank))
+  const best = entries.filter((it) => rank(it) === bestRank)
+  const chosen = best.filter((entry) => best.find((it) => it.key.asymmetricKeyType === entry.key.asymmetricKeyType) === entry)
+  if (chosen.length === 0) return {}
+  return {
+    cert: chosen.map((it) => it.chain.map(String).join('')),
+    key: chosen.map((it) => it.key.export({ type: 'pkcs8', format: 'pem' })),
+  }
+}

@@ -1,0 +1,198 @@
+import type { Socket } from 'node:net'
+import { createServer, type Server, type TLSSocket } from 'node:tls'
+import { assert } from '../../base/assert.ts'
+import { type Clock, type Connection, type ConnectionEvents, type Timer, tlsFailedCode } from '../../base/ports.ts'
+import type { ClientAuth } from '../../base/tls-settings.ts'
+import type { Millis } from '../../base/units.ts'
+import { protocolOfFirstBytes } from '../../protocol/first-bytes.ts'
+import type { RemoteAddress } from '../system/socket-connection.ts'
+import type { SocketBuffers } from '../system/system-connection.ts'
+import type { Credentials } from './credentials.ts'
+import { subjectOf } from './distinguished-name.ts'
+import { certificateFailure, handshakeFailure } from './handshake-failures.ts'
+import { TlsConnection } from './tls-connection.ts'
+
+export interface HandshakeLimits {
+  /** From accepting a connection to the end of its handshake. */
+  readonly handshakeMsMax: Millis
+  /** Per listener. Beyond it the oldest handshake is closed, so that silent peers cannot keep others out. */
+  readonly handshakesMax: number
+}
+
+const defaultLimits: HandshakeLimits = { handshakeMsMax: 10_000, handshakesMax: 4_096 }
+const handshakeRecordType = 0x16
+
+export interface AcceptorDeps {
+  readonly clock: Pick<Clock, 'after'>
+  readonly credentials: { readonly current: Credentials }
+  readonly shared: SocketBuffers
+}
+
+/** The server side of TLS for one listener. */
+export class TlsAcceptor {
+  readonly deps: AcceptorDeps
+  readonly limits: HandshakeLimits
+  /** By TCP socket, oldest first. */
+  readonly handshakes = new Map<unknown, AcceptedConnection>()
+  private cached: { readonly credentials: Credentials; readonly server: Server } | null = null
+
+  constructor(deps: AcceptorDeps, limits = defaultLimits) {
+    this.deps = deps
+    this.limits = limits
+  }
+
+  /** `tcp` must be paused. The handshake begins with `start`, so a connection that a limit refuses costs no cryptography. */
+  accept(tcp: Socket, remote: RemoteAddress): Connection & { reset(): void } {
+    return new AcceptedConnection(this, tcp, remote)
+  }
+
+  /** Never listens; it only performs handshakes. New credentials get a new server, so no session of the old ones can be resumed. */
+  get server(): Server {
+    const credentials = this.deps.credentials.current
+    if (this.cached?.credentials === credentials) return this.cached.server
+    const { clientAuth } = credentials.settings
+    const server = createServer({
+      ...credentials.serverOptions,
+      requestCert: clientAuth !== 'none',
+      rejectUnauthorized: clientAuth === 'required',
+    })
+    // Node.js links a TLS socket to its TCP socket only through this undocumented property.
+    const connectionOf = (socket: TLSSocket): AcceptedConnection | undefined => this.handshakes.get(Reflect.get(socket, '_parent'))
+    server.on('secureConnection', (socket) => {
+      const connection = connectionOf(socket)
+      if (connection === undefined) socket.on('error', () => {}).destroy()
+      else connection.onSecure(socket, clientAuth)
+    })
+    server.on('tlsClientError', (error, socket) => {
+      const unverified: unknown = socket.authorizationError
+      connectionOf(socket)?.fail(typeof unverified === 'string' ? certificateFailure('client', unverified) : handshakeFailure(error))
+      socket.destroy()
+    })
+    this.cached = { credentials, server }
+    return server
+  }
+}
+
+/**
+ * An accepted connection: silent → handshaking (the first bytes are a TLS record) → secure. Closing in the first state is not a failure,
+ * because probes and load balancers do that. In the last state, every call goes to `secure`.
+ */
+class AcceptedConnection implements Connection {
+  readonly remoteHost: string
+  readonly remotePort: number
+  readonly localPort: number
+  private readonly acceptor: TlsAcceptor
+  private readonly tcp: Socket
+  private events: ConnectionEvents | null = null
+  private secure: TlsConnection | null = null
+  private deadline: Timer | null = null
+  private isSilent = true
+  private isPaused = false
+  private hasFailed = false
+
+  constructor(acceptor: TlsAcceptor, tcp: Socket, remote: RemoteAddress) {
+    this.acceptor = acceptor
+    this.tcp = tcp
+    this.remoteHost = remote.host
+    this.remotePort = remote.port
+    this.localPort = tcp.localPort ?? 0
+    tcp.on('error', () => {})
+  }
+
+  start(events: ConnectionEvents): void {
+    assert(this.events === null, 'a connection is started once')
+    this.events = events
+    const { tcp } = this
+    const { handshakes, limits, deps } = this.acceptor
+    const [oldest] = handshakes.size >= limits.handshakesMax ? handshakes.values() : []
+    oldest?.fail(`it was the oldest of ${limits.handshakesMax} unfinished handshakes`)
+    handshakes.set(tcp, this)
+    this.deadline = deps.clock.after(limits.handshakeMsMax, () => this.fail(`it did not finish within ${limits.handshakeMsMax} ms`))
+    // Deferred, because the TLS socket reports the cause of a failure just after the TCP socket has closed.
+    tcp.once('close', () => setImmediate(() => this.onTcpClosed()))
+    tcp.once('data', (bytes: Buffer) => this.onFirstBytes(bytes)).resume()
+  }
+
+  private onFirstBytes(bytes: Buffer): void {
+    this.isSilent = false
+    if (bytes[0] === handshakeRecordType) {
+      this.tcp.pause().unshift(bytes)
+      this.acceptor.server.emit('connection', this.tcp)
+    } else if (protocolOfFirstBytes(bytes) === 'http') this.fail('the client sent an HTTP request, but this port serves the Kafka protocol')
+    else this.fail("the client sent plaintext, but this listener uses TLS; set the client's security.protocol to SSL or SASL_SSL")
+  }
+
+  onSecure(socket: TLSSocket, clientAuth: ClientAuth): void {
+    socket.on('error', () => {})
+    const certificate = socket.getPeerX509Certificate()
+    // As in Java, `requested` accepts a client without a certificate, but not one with an invalid certificate.
+    if (certificate !== undefined && !socket.authorized) return this.fail(certificateFailure('client', String(socket.authorizationError)))
+    if (certificate === undefined && clientAuth === 'required') return this.fail('the client sent no certificate')
+    let subject
+    try {
+      subject = certificate === undefined ? null : subjectOf(certificate)
+    } catch {
+      return this.fail("the subject of the client's certificate cannot be parsed")
+    }
+    const { events } = this
+    assert(events !== null, 'the handshake begins with start')
+    this.leaveHandshake()
+    this.secure = new TlsConnection(socket, this.tcp, { host: this.remoteHost, port: this.remotePort }, this.acceptor.deps.shared)
+    this.secure.start(events)
+    if (this.isPaused) this.secure.pause()
+    events.onHandshake?.(subject)
+  }
+
+  fail(cause: string): void {
+    if (!this.leaveHandshake()) return
+    this.hasFailed = true
+    if (!this.isSilent) this.events?.onHandshakeFailed?.(cause)
+    this.tcp.destroy()
+  }
+
+  private onTcpClosed(): void {
+    if (this.secure !== null) return
+    this.fail('the client closed the connection')
+    this.events?.onClose(this.hasFailed && !this.isSilent ? tlsFailedCode : null)
+  }
+
+  /** Returns false if the handshake has already ended. */
+  private leaveHandshake(): boolean {
+    this.deadline?.cancel()
+    return this.acceptor.handshakes.delete(this.tcp)
+  }
+
+  write(buffers: readonly Buffer[]): boolean {
+    assert(this.secure !== null || this.tcp.destroyed, 'a server writes only after it has received data')
+    return this.secure?.write(buffers) ?? true
+  }
+
+  pendingBytes(): number {
+    return this.secure?.pendingBytes() ?? 0
+  }
+
+  pause(): void {
+    this.isPaused = true
+    this.secure?.pause()
+  }
+
+  resume(): void {
+    this.isPaused = false
+    this.secure?.resume()
+  }
+
+  end(): void {
+    if (this.secure === null) this.destroy()
+    else this.secure.end()
+  }
+
+  destroy(): void {
+    this.leaveHandshake()
+    ;(this.secure ?? this.tcp).destroy()
+  }
+
+  reset(): void {
+    if (this.secure === null) this.destroy()
+    else this.secure.reset()
+  }
+}

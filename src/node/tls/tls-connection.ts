@@ -1,0 +1,74 @@
+import { isIP, type Socket } from 'node:net'
+import { connect, type TLSSocket } from 'node:tls'
+import { NetworkError, tlsFailedCode } from '../../base/ports.ts'
+import type { Millis } from '../../base/units.ts'
+import type { Receiver, RemoteAddress } from '../system/socket-connection.ts'
+import { type SocketBuffers, SystemConnection } from '../system/system-connection.ts'
+import type { Credentials } from './credentials.ts'
+import { handshakeFailure } from './handshake-failures.ts'
+
+/** A write is encrypted at once, into memory of the same size. Longer writes are sliced, so that they delay no other connection. */
+const longTlsWriteBytes = 2 * 1024 * 1024
+
+/** A connection after its handshake. The buffers of one write are encrypted together, so they fill whole TLS records. */
+export class TlsConnection extends SystemConnection {
+  protected override readonly longWriteBytes = longTlsWriteBytes
+  private readonly tcp: Socket
+
+  constructor(socket: TLSSocket, tcp: Socket, remote: RemoteAddress, shared: SocketBuffers) {
+    super(socket, remote, shared)
+    this.tcp = tcp
+    // A TLS error after the handshake, such as a corrupt record or an alert, does not close the socket by itself.
+    socket.on('error', () => socket.destroy())
+  }
+
+  protected override startReading(receiver: Receiver): void {
+    this.shared.reader.attach(this.socket)
+    super.startReading(receiver)
+  }
+
+  /** An empty write would make Node.js deliver input from within this call, into the shared buffer that a caller may be reading. */
+  protected override writeOut(buffers: readonly Buffer[]): void {
+    super.writeOut(buffers.filter((it) => it.length > 0))
+  }
+
+  override reset(): void {
+    if (this.socket.writable) this.tcp.resetAndDestroy()
+    else this.socket.destroy()
+  }
+}
+
+/** Performs the client's handshake on a connected socket. On failure, destroys the socket and rejects with NetworkError. */
+export function secureOutgoing(
+  tcp: Socket,
+  remote: RemoteAddress,
+  { clientContext, settings }: Credentials,
+  timeoutMs: Millis,
+  shared: SocketBuffers,
+): Promise<TlsConnection> {
+  return new Promise((resolve, reject) => {
+    const { host, port } = remote
+    const socket = connect({
+      socket: tcp,
+      host,
+      secureContext: clientContext,
+      rejectUnauthorized: true,
+      // SNI does not allow IP addresses.
+      ...(isIP(host) === 0 ? { servername: host } : {}),
+      ...(settings.checksHostName ? {} : { checkServerIdentity: () => undefined }),
+    })
+    const fail = (code: string, cause: string): void => {
+      clearTimeout(timer)
+      socket.destroy()
+      reject(new NetworkError(code, `dial ${host}:${port}: ${cause}`))
+    }
+    const timer = setTimeout(() => fail('ETIMEDOUT', `no TLS handshake within ${Math.round(timeoutMs)} ms`), timeoutMs).unref()
+    const onError = (error: Error): void => fail(tlsFailedCode, handshakeFailure(error))
+    socket.on('error', onError)
+    socket.once('secureConnect', () => {
+      clearTimeout(timer)
+      socket.off('error', onError)
+      resolve(new TlsConnection(socket, tcp, remote, shared))
+    })
+  })
+}
