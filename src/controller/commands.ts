@@ -35,6 +35,8 @@ export interface RequestContext {
   readonly version: number
   /** A broker validated and forwarded the request. */
   readonly isForwarded?: boolean
+  /** Charges partitions to the client's `controller_mutation_rate`. False means that the change must be rejected. */
+  readonly mutationQuota?: { admitMutations(partitions: number): boolean } | undefined
 }
 
 export type ControllerRequest<K extends ControllerApi> = Message<(typeof apis)[K]['request']>

@@ -235,7 +235,7 @@ function handleAdmin(state: ControllerState, command: Exclude<ApiCommand, { read
     case 'deleteTopics':
       return { api, response: deleteTopics(state, command.request, command.context, out) }
     case 'createPartitions':
-      return { api, response: createPartitions(state, command.request, out) }
+      return { api, response: createPartitions(state, command.request, command.context, out) }
     case 'alterConfigs':
       return { api, response: alterConfigs(state, command.request, command.context, out) }
     case 'incrementalAlterConfigs':

@@ -15,6 +15,8 @@ export function quotaEntityKey(entity: QuotaEntity): string {
 
 /** The client quotas in the metadata log. This class only stores them. */
 export class QuotasImage {
+  /** Increases with every change. */
+  revision = 0
   private readonly entities = new Map<string, { readonly entity: QuotaEntity; readonly quotas: Map<string, number> }>()
 
   all(): Iterable<{ readonly entity: QuotaEntity; readonly quotas: ReadonlyMap<string, number> }> {
@@ -26,6 +28,7 @@ export class QuotasImage {
   }
 
   set(record: ClientQuotaRecord): void {
+    this.revision += 1
     const key = quotaEntityKey(record.entity)
     let entry = this.entities.get(key)
     if (record.remove) {

@@ -1,31 +1,33 @@
 import type { TopicImage } from '../../metadata/topics-image.ts'
-import type { ControllerRequest, ControllerResponse } from '../commands.ts'
+import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
 import { done, type Outcome, refused } from '../outcome.ts'
 import { partitionsPerRequestMax } from '../settings.ts'
 import { MIN_ISR } from '../configs/min-isr.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
 import { addPartition, newPartition, type NewPartition, placePartitions } from './create-topics.ts'
+import { chargeMutations } from './mutation-quota.ts'
 
 type Request = ControllerRequest<'createPartitions'>
 type Response = ControllerResponse<'createPartitions'>
 type Topic = Request['topics'][number]
 
 /** CreatePartitions (37) v0–3. The partition count can only increase. */
-export function createPartitions(state: ControllerState, request: Request, out: RecordBatch): Response {
+export function createPartitions(state: ControllerState, request: Request, context: RequestContext, out: RecordBatch): Response {
   const timesNamed = new Map<string, number>()
   for (const { name } of request.topics) timesNamed.set(name, (timesNamed.get(name) ?? 0) + 1)
   let left = partitionsPerRequestMax
   const results = [...new Map(request.topics.map((topic) => [topic.name, topic])).values()].map((topic) => {
     if ((timesNamed.get(topic.name) ?? 0) > 1) return { name: topic.name, ...refused('INVALID_REQUEST', 'Duplicate topic name.') }
     const before = out.size
-    const outcome = grow(state, topic, left, request.validateOnly, out)
+    const outcome = grow(state, topic, left, context, request.validateOnly ? null : out)
     left -= out.size - before
     return { name: topic.name, ...outcome }
   })
   return { results }
 }
 
-function grow(state: ControllerState, requested: Topic, partitionsLeft: number, validateOnly: boolean, out: RecordBatch): Outcome {
+/** A null `out` only validates. */
+function grow(state: ControllerState, requested: Topic, partitionsLeft: number, context: RequestContext, out: RecordBatch | null): Outcome {
   const topic = state.image.topics.byName(requested.name)
   if (topic === undefined) return refused('UNKNOWN_TOPIC_OR_PARTITION', 'This server does not host this topic-partition.')
   const has = topic.partitions.length
@@ -40,7 +42,9 @@ function grow(state: ControllerState, requested: Topic, partitionsLeft: number, 
   if (requested.count - has > partitionsLeft) return refused('POLICY_VIOLATION', 'Excessively large number of partitions per request.')
   const partitions = newPartitions(state, topic, requested)
   if ('errorCode' in partitions) return partitions
-  if (validateOnly) return done
+  const throttled = chargeMutations(context, partitions.length)
+  if (throttled !== null) return throttled
+  if (out === null) return done
   const { configs } = state.image
   const minIsr = Number(state.rules.topicValue(MIN_ISR, configs.ofTopic(topic.name), configs.clusterDefaults()))
   partitions.forEach((partition, at) => addPartition(state, { topicId: topic.id, minIsr }, has + at, partition, out))

@@ -7,6 +7,7 @@ import { partitionsPerRequestMax } from '../settings.ts'
 import { MIN_ISR } from '../configs/min-isr.ts'
 import { type ControllerState, directoryFor, isElrEnabled, type RecordBatch } from '../state.ts'
 import { manualAssignmentProblem } from './manual-assignment.ts'
+import { chargeMutations } from './mutation-quota.ts'
 import { placeReplicas, usableBrokers } from './placement.ts'
 import { collisionKey, mayCollide, topicNameProblem } from './topic-name.ts'
 
@@ -89,6 +90,8 @@ function createTopic(state: ControllerState, topic: Topic, context: RequestConte
   if ('errorCode' in configs) return configs
   const partitions = topic.assignments.length > 0 ? assigned(state, topic) : placed(state, topic)
   if ('errorCode' in partitions) return partitions
+  const throttled = chargeMutations(context, partitions.length)
+  if (throttled !== null) return throttled
   const topicId = newTopicId(state)
   if (out !== null) {
     for (const [name, value] of configs) out.add('config', { resourceType: ResourceType.TOPIC, resourceName: topic.name, name, value })

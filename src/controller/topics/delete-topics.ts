@@ -3,6 +3,7 @@ import type { TopicImage } from '../../metadata/topics-image.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
 import { done, type Outcome, refused } from '../outcome.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
+import { chargeMutations } from './mutation-quota.ts'
 
 type Request = ControllerRequest<'deleteTopics'>
 type Response = ControllerResponse<'deleteTopics'>
@@ -18,7 +19,7 @@ export function deleteTopics(state: ControllerState, request: Request, context: 
   const twice = duplicates(state, requested)
   const responses = requested.map((named) => {
     const topic = find(state, named)
-    const outcome = deleteTopic(state, named, topic, twice, out)
+    const outcome = deleteTopic(state, named, topic, twice, context, out)
     return { name: named.name ?? (outcome === done ? (topic?.name ?? null) : null), topicId: idOf(named, topic, outcome), ...outcome }
   })
   return { responses }
@@ -50,6 +51,7 @@ function deleteTopic(
   { name, topicId }: Named,
   topic: TopicImage | undefined,
   twice: ReadonlySet<Uuid>,
+  context: RequestContext,
   out: RecordBatch,
 ): Outcome {
   if (!state.settings.deleteTopicEnable) return refused('TOPIC_DELETION_DISABLED', 'Topic deletion is disabled.')
@@ -61,6 +63,8 @@ function deleteTopic(
       : refused('UNKNOWN_TOPIC_OR_PARTITION', 'This server does not host this topic-partition.')
   }
   if (twice.has(topic.id)) return refused('INVALID_REQUEST', name === null ? 'Duplicate topic id.' : 'Duplicate topic name.')
+  const throttled = chargeMutations(context, topic.partitions.length)
+  if (throttled !== null) return throttled
   out.add('removeTopic', { topicId: topic.id })
   return done
 }

@@ -58,6 +58,7 @@ export class ClientQuotas {
   readonly mutation: QuotaManager<TokenBucket>
   readonly connection: QuotaManager<SampledRate>
   private image: QuotasImage | null = null
+  private revision = 0
   private hasRequestQuotas = false
 
   constructor(window: QuotaWindow, mutationWindow: QuotaWindow) {
@@ -76,8 +77,9 @@ export class ClientQuotas {
 
   /** Reloads the quotas if they have changed since the last call. Usage is kept. */
   update(image: QuotasImage): void {
-    if (image === this.image) return
+    if (image === this.image && image.revision === this.revision) return
     this.image = image
+    this.revision = image.revision
     const ofRequests = [this.produce, this.fetch, this.request, this.mutation]
     for (const manager of [...ofRequests, this.connection]) manager.load(image)
     this.hasRequestQuotas = ofRequests.some((it) => it.isEnabled)
