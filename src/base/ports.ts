@@ -128,6 +128,8 @@ export interface Disk {
   sizeOf(path: string): number
   /** Creates the directory and its parents, unless it exists. */
   makeDirectory(path: string): void
+  /** Removes all permissions of users outside the owner's group from a file or directory with credentials, if the file system allows it. */
+  restrictAccess(path: string): void
   rename(from: string, to: string): void
   /** Ignores a missing file. The name is removed immediately; the space may be freed slightly later. */
   remove(path: string): void

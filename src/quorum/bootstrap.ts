@@ -17,4 +17,5 @@ export function readBootstrap(disk: Disk, directory: string): readonly Buffer[] 
 export function writeBootstrap(disk: Disk, directory: string, values: readonly Buffer[], writtenAt: Timestamp): void {
   const content = { id: { offset: 0, epoch: 0 }, lastContainedTimestamp: writtenAt, writtenAt, batches: [values] }
   disk.replaceSmallSync(`${directory}/${bootstrapFileName}`, Buffer.concat([...encodeSnapshot(content)]))
+  disk.restrictAccess(`${directory}/${bootstrapFileName}`)
 }

@@ -75,6 +75,8 @@ export class QuorumStorage {
   async open(): Promise<LogOutline> {
     if (this.directory === null) return EMPTY_LOG
     await createDirectoryDurably(this.ports.disk, this.directory)
+    // The log and its snapshots hold SCRAM credentials and dynamic passwords.
+    this.ports.disk.restrictAccess(this.directory)
     const stored = readQuorumState(this.ports.disk, this.directory)
     this.state = stored.state
     this.dynamicVoters = stored.dynamicVoters

@@ -154,6 +154,9 @@ export class MemoryDisk implements Disk {
     }
   }
 
+  /** Files in memory have no permissions. */
+  restrictAccess(): void {}
+
   rename(from: string, to: string): void {
     this.count('rename')
     const [directory, oldName] = this.parent(from)

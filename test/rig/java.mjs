@@ -8,12 +8,14 @@ import { classArchiveFlags, jarsDirectory, javaClassPath, log4j, streamsClassPat
 
 /** Main classes of Kafka's tools, by the names of the distribution's scripts. */
 const tools = {
+  acls: 'org.apache.kafka.tools.AclCommand',
   'broker-api-versions': 'org.apache.kafka.tools.BrokerApiVersionsCommand',
   cluster: 'org.apache.kafka.tools.ClusterTool',
   configs: 'kafka.admin.ConfigCommand',
   'console-consumer': 'org.apache.kafka.tools.consumer.ConsoleConsumer',
   'consumer-groups': 'org.apache.kafka.tools.consumer.group.ConsumerGroupCommand',
   'consumer-perf': 'org.apache.kafka.tools.ConsumerPerformance',
+  'delegation-tokens': 'org.apache.kafka.tools.DelegationTokenCommand',
   'delete-records': 'org.apache.kafka.tools.DeleteRecordsCommand',
   features: 'org.apache.kafka.tools.FeatureCommand',
   'get-offsets': 'org.apache.kafka.tools.GetOffsetShell',

@@ -48,6 +48,10 @@ export class BallastedDisk implements Disk {
     this.change(() => this.disk.makeDirectory(path))
   }
 
+  restrictAccess(path: string): void {
+    this.disk.restrictAccess(path)
+  }
+
   rename(from: string, to: string): void {
     this.change(() => this.disk.rename(from, to))
   }

@@ -142,6 +142,7 @@ async function writeMetadata({ disk, clock }: Pick<Ports, 'disk' | 'clock'>, dir
   const { position, timestamp, records } = cluster
   disk.removeTree(directory)
   createDurably({ disk }, directory)
+  disk.restrictAccess(directory)
   const content = { id: position, lastContainedTimestamp: timestamp, writtenAt: timestamp, batches: [records.map(encodeRecord)] }
   await writeSnapshotFile(disk, directory, content, { yieldSlice: () => yieldToEventLoop(clock), onSyncFailed: () => {} })
 }

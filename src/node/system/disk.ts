@@ -1,4 +1,5 @@
 import {
+  chmodSync,
   closeSync,
   existsSync,
   fsyncSync,
@@ -88,6 +89,15 @@ export class SystemDisk implements Disk {
 
   makeDirectory(path: string): void {
     runBlocking('mkdir', path, () => mkdirSync(path, { recursive: true }))
+  }
+
+  restrictAccess(path: string): void {
+    try {
+      const { mode } = statSync(path)
+      if ((mode & 0o007) !== 0) chmodSync(path, mode & 0o7770)
+    } catch {
+      // The path may belong to another user, or to a file system without modes. A failing disk shows in the next read or write.
+    }
   }
 
   rename(from: string, to: string): void {

@@ -77,6 +77,10 @@ export class ProcessDisk implements Disk {
     this.ifAlive(this.inner, path).makeDirectory(path)
   }
 
+  restrictAccess(path: string): void {
+    this.ifAlive(this.inner, path).restrictAccess(path)
+  }
+
   rename(from: string, to: string): void {
     this.ifAlive(this.inner, from).rename(from, to)
   }

@@ -70,6 +70,9 @@ export class VolatileDisk implements Disk {
     }
   }
 
+  /** Files in memory have no permissions. */
+  restrictAccess(): void {}
+
   rename(from: string, to: string): void {
     const [source, oldName] = this.parent(from, 'rename')
     const [target, newName] = this.parent(to, 'rename')
