@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { exitCodes, StartProblem } from '../node/exit-codes.ts'
 import { failureOf } from '../node/failures.ts'
+import { jaasFileOf } from '../node/jaas-file.ts'
 import { logLinesFromEnvironment } from '../node/system/log-lines.ts'
 import { fromZooKeeper, type MigrationOptions } from '../node/migration/from-zookeeper.ts'
 import { toZooKeeper } from '../node/migration/to-zookeeper.ts'
@@ -35,7 +36,11 @@ async function migrate(flags: MigrateFlags, work: (ports: SystemPorts, options: 
   const log = logLinesFromEnvironment()
   try {
     const ensemble = { connect: flags.zookeeper, digest: flags.digestFile === undefined ? null : digestIn(flags.digestFile) }
-    await work(systemPorts(log), { config: loadServerConfig(flags.config, [], log), ensemble, check: flags.check })
+    await work(systemPorts(log), {
+      config: loadServerConfig(flags.config, [], log, [], jaasFileOf(process.env)),
+      ensemble,
+      check: flags.check,
+    })
   } catch (error) {
     const { exitCode, message } = failureOf(error)
     process.stderr.write(`${message}\n`)

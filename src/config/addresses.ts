@@ -92,11 +92,6 @@ function readListeners(
     )
     return []
   }
-  for (const listener of parsed.value) {
-    if (listener.protocol !== 'PLAINTEXT' && listener.protocol !== 'SSL') {
-      report(name, `${listener.name} uses security protocol ${listener.protocol}, which is not supported; use SSL or PLAINTEXT`)
-    }
-  }
   return parsed.value
 }
 

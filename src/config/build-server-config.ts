@@ -8,6 +8,7 @@ import type { ConfigLayer, Role, ServerConfig } from './server-config.ts'
 import type { ServerValues } from './server-values.ts'
 import { topicConfigOf } from './effective-topic-config.ts'
 import { noLayer } from './layers.ts'
+import type { SaslSettings } from './sasl-settings.ts'
 import { zookeeperOf } from './zookeeper-configs.ts'
 
 /** Builds the typed configuration from validated values. */
@@ -17,6 +18,7 @@ export function buildServerConfig(
   roles: readonly Role[],
   nodeId: NodeId,
   addresses: Addresses,
+  sasl: SaslSettings,
 ): ServerConfig {
   const logDirs = values.list('log.dirs').length > 0 ? values.list('log.dirs') : values.list('log.dir')
   return {
@@ -33,6 +35,7 @@ export function buildServerConfig(
     controllerAdvertisedListeners: addresses.controllerAdvertised,
     interBrokerListenerName: addresses.interBrokerListenerName,
     controllerListenerNames: addresses.controllerListenerNames,
+    sasl,
     logDirs,
     metadataLogDir: values.text('metadata.log.dir') ?? logDirs[0] ?? '',
     maxConnectionsPerIpOverrides: overridesOf(values),

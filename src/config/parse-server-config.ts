@@ -4,7 +4,9 @@ import { brokerConfigs, isPluginConfig, listenerOverride } from './broker-config
 import { crossCheck } from './cross-checks.ts'
 import { brokerKey, type BrokerLayers, mergeLayers, noLayer } from './layers.ts'
 import { buildServerConfig } from './build-server-config.ts'
+import { type JaasFileSource, noJaasFile } from './jaas-lookup.ts'
 import { connectionRateKey } from './quota-configs.ts'
+import { isListenerSaslKey, readSaslSettings, reconfiguredSasl } from './sasl-settings.ts'
 import type { ConfigLayer, ConfigProblem, ParsedServerConfig, PropertyEntry, Role, ServerConfig } from './server-config.ts'
 import { ServerValues } from './server-values.ts'
 import { unusedKeyWarning, warnAboutSettings } from './setting-warnings.ts'
@@ -16,16 +18,16 @@ import { isZooKeeperKey } from './zookeeper-configs.ts'
 
 /**
  * Parses `server.properties` entries into a typed configuration, or returns all problems. Warnings do not prevent start-up. The caller
- * prints both with the file name and line.
+ * prints both with the file name and line. `jaasFile` is null for a tool that opens no connections.
  */
-export function parseServerConfig(entries: readonly PropertyEntry[]): ParsedServerConfig {
-  return parseAndExplain(entries, parseLiterally)
+export function parseServerConfig(entries: readonly PropertyEntry[], jaasFile: JaasFileSource | null = noJaasFile): ParsedServerConfig {
+  return parseAndExplain(entries, (it) => parseLiterally(it, jaasFile))
 }
 
 /** The warning for a key that is valid but unused. The caller may list all such keys in one line. */
 export const withoutEffect = 'is known from Kafka but has no effect here'
 
-function parseLiterally(entries: readonly PropertyEntry[]): ParsedServerConfig {
+function parseLiterally(entries: readonly PropertyEntry[], jaasFile: JaasFileSource | null): ParsedServerConfig {
   const lines = new Map<string, number>()
   const problems: ConfigProblem[] = []
   const warnings: ConfigProblem[] = []
@@ -42,12 +44,13 @@ function parseLiterally(entries: readonly PropertyEntry[]): ParsedServerConfig {
   const addresses = readAddresses(values, roles, nodeId, report)
   crossCheck(values, report)
   for (const listener of addresses.listeners) checkTls(staticConfig, listener, true, report)
+  const sasl = readSaslSettings(values, roles, addresses, { jaasFile, report, warn })
   warnAboutSettings(values, addresses, warn)
   if (!lines.has('log.dirs') && !lines.has('log.dir')) {
     warn('log.dirs', `is not set, so data is stored in ${values.list('log.dir').join(',')}, which many systems clear at boot`)
   }
   if (problems.length > 0) return { problems: problems.sort((a, b) => a.line - b.line), warnings }
-  return { config: buildServerConfig(staticConfig, values, roles, nodeId, addresses), warnings }
+  return { config: buildServerConfig(staticConfig, values, roles, nodeId, addresses, sasl), warnings }
 }
 
 /** Applies the dynamic layers to a configuration. Read-only keys, listeners and invalid values are ignored. */
@@ -66,7 +69,8 @@ export function reconfigured(config: ServerConfig, dynamicDefault: ConfigLayer, 
     interBrokerListenerName: config.interBrokerListenerName,
     controllerListenerNames: config.controllerListenerNames,
   }
-  return buildServerConfig(config.staticConfig, new ServerValues(mergeLayers(layers)), config.processRoles, config.nodeId, addresses)
+  const sasl = reconfiguredSasl(config.sasl, config.staticConfig, dynamicBroker)
+  return buildServerConfig(config.staticConfig, new ServerValues(mergeLayers(layers)), config.processRoles, config.nodeId, addresses, sasl)
 }
 
 function dynamicallyUpdatable(layer: ConfigLayer): ConfigLayer {
@@ -119,15 +123,15 @@ function checkEntry(entry: PropertyEntry, staticConfig: Map<string, string>, pro
     return
   }
   const problem = validateValue(key, value)
-  const isTlsKey = isListenerTlsKey(staticConfig, name)
+  const isSecurityKey = isListenerTlsKey(staticConfig, name) || isListenerSaslKey(name)
   if (problem !== null) {
     staticConfig.delete(name)
-    // KafkaConfig validates neither listener-prefixed nor dynamic-only keys, but ignoring a TLS key could drop protection.
-    if (brokerConfigs.has(name) || isTlsKey) problems.push({ line, name, message: problem })
+    // KafkaConfig validates neither listener-prefixed nor dynamic-only keys, but ignoring a security key could drop protection.
+    if (brokerConfigs.has(name) || isSecurityKey) problems.push({ line, name, message: problem })
     else warnings.push({ line, name, message: `is ignored: ${problem}` })
     return
   }
-  const unused = !key.acted || !(brokerConfigs.has(name) || isTlsKey || key.name === connectionRateKey)
+  const unused = !key.acted || !(brokerConfigs.has(name) || isSecurityKey || key.name === connectionRateKey)
   if (unused) warnings.push({ line, name, message: unusedKeyWarning(name, value) ?? withoutEffect })
 }
 

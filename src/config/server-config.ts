@@ -4,6 +4,7 @@ import type { GroupConfigs } from './group-configs.ts'
 import type { TransactionConfigs } from './transaction-configs.ts'
 import type { HostPort, ListenerAddress, VoterAddress } from './listeners.ts'
 import type { QuotaConfigs } from './quota-configs.ts'
+import type { SaslSettings } from './sasl-settings.ts'
 
 export type Role = 'broker' | 'controller'
 
@@ -68,6 +69,7 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs, TransactionCo
   readonly controllerAdvertisedListeners: readonly ListenerAddress[]
   readonly interBrokerListenerName: string
   readonly controllerListenerNames: readonly string[]
+  readonly sasl: SaslSettings
 
   readonly logDirs: readonly string[]
   readonly metadataLogDir: string

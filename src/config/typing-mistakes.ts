@@ -69,6 +69,8 @@ function nameMistake(entry: PropertyEntry): Mistake | undefined {
 function valueMistake(entry: PropertyEntry): Mistake | undefined {
   const key = brokerKey(entry.name)
   if (key === undefined) return undefined
+  // JAAS has quotes and comments of its own, and its parser explains the mistakes.
+  if (key.name === 'sasl.jaas.config' && !/^["']/.test(entry.value)) return undefined
   let value = entry.value
   const causes: string[] = []
   for (const find of [inlineComment, quotes, lookAlike, separators, unexpandedPath]) {

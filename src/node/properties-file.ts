@@ -47,6 +47,11 @@ export function readPropertiesFile(path: string): PropertiesFile {
   return { entries, problems, warnings }
 }
 
+/** Decodes another configuration file by the same rules. @throws StartProblem for UTF-32 */
+export function decodeText(path: string, bytes: Buffer): string {
+  return decodeLines(toByteEncoding(path, bytes)).text
+}
+
 /** Parses the text of a Java properties file into entries with line numbers. Duplicate names are kept. */
 export function readProperties(text: string): readonly PropertyEntry[] {
   return parseNodes(text).nodes.map(entryOf)

@@ -5,6 +5,7 @@ import type { ServerConfig } from '../config/server-config.ts'
 import { withControllerPort } from './controller-port.ts'
 import { exitCodes } from './exit-codes.ts'
 import { failureOf } from './failures.ts'
+import { jaasFileOf } from './jaas-file.ts'
 import { listenForStop } from './stop-requests.ts'
 import { SystemClock } from './system/clock.ts'
 import { type LogLines, logLinesFromEnvironment } from './system/log-lines.ts'
@@ -28,7 +29,7 @@ export async function runServer(given: ServerArguments): Promise<void> {
   try {
     const ports = systemPorts(log)
     const { path, variables, overrides } = sourcesOf(given, process.env, existsSync, log)
-    const config = await withControllerPort(ports.network, log, loadServerConfig(path, overrides, log, variables))
+    const config = await withControllerPort(ports.network, log, loadServerConfig(path, overrides, log, variables, jaasFileOf(process.env)))
     const run = new NodeRun(log, config, path ?? environmentName, (error) => fail(log, error))
     handleSignals(log, run)
     await formatIfImplied(ports, config, fromEnv)

@@ -1,6 +1,7 @@
 import { hostname } from 'node:os'
 import type { Log } from '../base/ports.ts'
 import { impliedListeners, type VariableEntry } from '../config/environment.ts'
+import type { JaasFileSource } from '../config/jaas-lookup.ts'
 import { printable } from '../config/look-alikes.ts'
 import { parseServerConfig, withoutEffect } from '../config/parse-server-config.ts'
 import { parseWithProviders } from '../config/references.ts'
@@ -14,7 +15,7 @@ export const environmentName = 'the environment'
 
 /**
  * Reads and validates a node's configuration, and logs its warnings. `overrides` are `name=value` and take precedence over `variables`,
- * which take precedence over the file.
+ * which take precedence over the file. A caller that opens listeners or connections must pass `jaasFile`.
  * @throws StartProblem that lists every error with its line or variable
  */
 export function loadServerConfig(
@@ -22,6 +23,7 @@ export function loadServerConfig(
   overrides: readonly string[],
   log: Log,
   variables: readonly VariableEntry[] = [],
+  jaasFile: JaasFileSource | null = null,
 ): ServerConfig {
   const over = overrides.map((text): PropertyEntry => {
     const at = text.indexOf('=')
@@ -34,7 +36,9 @@ export function loadServerConfig(
   )
   const overridden = new Set([...fromEnv, ...over].map((it) => it.name))
   const applies = (it: { readonly name: string }): boolean => !overridden.has(it.name)
-  const parsed = parseWithProviders([...file.entries.filter(applies), ...fromEnv, ...over], systemProviders(process.env), parseServerConfig)
+  const parsed = parseWithProviders([...file.entries.filter(applies), ...fromEnv, ...over], systemProviders(process.env), (entries) =>
+    parseServerConfig(entries, jaasFile),
+  )
   const source = path ?? environmentName
   const describe = ({ line, name, message }: ConfigProblem): string => {
     const place = line === 0 ? (fromEnv.find((it) => it.name === name)?.variable ?? source) : `${source}:${line}`

@@ -31,7 +31,8 @@ const empty = Buffer.alloc(0)
  * received and never with the declared size alone.
  */
 export class FrameAssembler {
-  private readonly frameBytesMax: number
+  /** It may change between frames. */
+  frameBytesMax: number
   /** The unread pieces. The first has been read up to `at`. */
   private pieces: Buffer[] = []
   private at = 0

@@ -1,6 +1,7 @@
 import { asFatal, ContainedErrors, FatalError } from '../base/containment.ts'
 import type { DiskError, Ports, Timer } from '../base/ports.ts'
 import { type Epoch, NEVER, type NodeId, type Offset } from '../base/units.ts'
+import type { ListenerAddress } from '../config/listeners.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { ConfigRules } from '../controller/configs/config-rules.ts'
 import type { SilentNode } from '../controller/brokers/sessions.ts'
@@ -26,6 +27,7 @@ import { controllerHandlers } from './controller-handlers.ts'
 import { ControllerRegistration } from './controller-registration.ts'
 import { ControllerSnapshots } from './controller-snapshots.ts'
 import { ControllerEventLog } from './controller-event-log.ts'
+import { controllerSasl } from './controller-sasl.ts'
 import type { ControllerQuorum } from './metadata-log-server.ts'
 import type { CommittedBatch, MetadataSnapshot, QuorumLeader } from './metadata-quorum.ts'
 import { RaftNode } from './raft-node.ts'
@@ -180,11 +182,23 @@ export class ControllerNode {
     const own = listeners.filter((it) => controllerListenerNames.includes(it.name))
     const connectionLimits = () => controllerConnectionLimits(this.options.config, this.image)
     const shared = { listenerKind: 'controller', connectionLimits, containedErrors: this.containedErrors } as const
+    const sasl = (listener: ListenerAddress) =>
+      controllerSasl(this.ports, this.options.config, listener, {
+        clusterId: this.options.identity.clusterId,
+        scramCredential: (user, mechanismType) => this.credentials.lookUp(user, mechanismType),
+      })
     this.servers = await Promise.all(
       own.map((it) =>
         serve(
           this.ports,
-          { host: it.host, port: it.port, listenerName: it.name, tls: listenerTlsOf(this.options.config, it), ...shared },
+          {
+            host: it.host,
+            port: it.port,
+            listenerName: it.name,
+            tls: listenerTlsOf(this.options.config, it),
+            security: sasl(it),
+            ...shared,
+          },
           handlers,
         ),
       ),

@@ -12,6 +12,8 @@ export interface AdmissionOptions {
   readonly listenerName: string
   /** Other nodes connect here: the inter-broker listener and the controller listeners. */
   readonly acceptsNodes: boolean
+  /** Connections must log in with SASL. */
+  readonly requiresLogin?: boolean
   readonly limits: () => ConnectionLimits
   /** Called for each refused connection. */
   readonly onRefused: () => void
@@ -19,6 +21,10 @@ export interface AdmissionOptions {
 
 /** A node sends its first request as soon as it has connected. */
 const identifyMsMax: Millis = 1_000
+/** The same with a login, which takes several round trips and a key derivation. */
+const identifyWithLoginMsMax: Millis = 5_000
+/** Connections per listener that have not logged in. Each holds at most one frame of `sasl.server.max.receive.size`. */
+export const unauthenticatedMax = 2_048
 const unidentifiedMaxWithoutBudget = 32
 const reportIntervalMs: Millis = 10_000
 
@@ -41,6 +47,10 @@ type AdmissionState =
  *   unidentified → closed     any other first request, none within `identifyMsMax`, or newer unidentified connections need the slot
  *
  * Closing the oldest unidentified connection means that silent clients cannot keep a node out.
+ *
+ * On a SASL listener, the first request is the first one after the login. A connection that has not logged in is closed if more than
+ * `unauthenticatedMax` are open, or if a new connection needs its client slot and it has had `identifyWithLoginMsMax`. A connection that
+ * has logged in is never closed for them. The address with the most candidates loses its oldest, so one host cannot displace the others.
  */
 export class Admission {
   private readonly ports: Pick<Ports, 'clock' | 'log'>
@@ -49,6 +59,8 @@ export class Admission {
   private readonly states = new Map<AdmittedConnection, AdmissionState>()
   /** Oldest first. */
   private readonly unidentified = new Set<AdmittedConnection>()
+  /** With the times of their arrival, oldest first. */
+  private readonly unauthenticated = new Map<AdmittedConnection, Millis>()
   private readonly perIp = new Map<string, number>()
   private clients = 0
   private reportedAt: Millis = -Infinity
@@ -66,17 +78,20 @@ export class Admission {
     const ipMax = connectionsPerIpOverrides.get(remoteHost) ?? connectionsPerIpMax
     const fromIp = this.perIp.get(remoteHost) ?? 0
     if (fromIp >= ipMax) return this.refuse(remoteHost, `${ipMax} connections from that address are open (max.connections.per.ip)`)
-    const refusal =
-      this.clients >= connectionsMax ? `${connectionsMax} connections are open (max.connections)` : (this.budget?.refusal('client') ?? null)
+    if (this.unauthenticated.size > 0) this.maybeEvictUnauthenticated(this.clientRefusal(connectionsMax))
+    const refusal = this.clientRefusal(connectionsMax)
     if (refusal !== null && !this.maybeFreeUnidentifiedSlot()) return this.refuse(remoteHost, refusal)
     const connection = open()
     this.perIp.set(remoteHost, (this.perIp.get(remoteHost) ?? 0) + 1)
+    if (this.options.requiresLogin === true) this.unauthenticated.set(connection, this.ports.clock.mono())
     if (refusal === null) this.enter(connection, { kind: 'client' })
     else
       this.enter(connection, {
         kind: 'unidentified',
         refusal,
-        deadline: this.ports.clock.after(identifyMsMax, () => this.evict(connection)),
+        deadline: this.ports.clock.after(this.options.requiresLogin === true ? identifyWithLoginMsMax : identifyMsMax, () =>
+          this.evict(connection),
+        ),
       })
     return connection
   }
@@ -94,16 +109,40 @@ export class Admission {
     return state.kind !== 'unidentified'
   }
 
+  onAuthenticated(connection: AdmittedConnection): void {
+    this.unauthenticated.delete(connection)
+  }
+
   onClosed(connection: AdmittedConnection): void {
+    this.unauthenticated.delete(connection)
     this.leave(connection)
     const left = (this.perIp.get(connection.clientHost) ?? 1) - 1
     if (left === 0) this.perIp.delete(connection.clientHost)
     else this.perIp.set(connection.clientHost, left)
   }
 
+  /** Null if a client slot is free. */
+  private clientRefusal(connectionsMax: number): string | null {
+    return this.clients >= connectionsMax
+      ? `${connectionsMax} connections are open (max.connections)`
+      : (this.budget?.refusal('client') ?? null)
+  }
+
+  private maybeEvictUnauthenticated(clientRefusal: string | null): void {
+    let victim: AdmittedConnection | undefined
+    if (this.unauthenticated.size >= unauthenticatedMax) victim = oldestOfBusiestAddress(this.unauthenticated.keys())
+    else if (clientRefusal !== null) {
+      const [oldest, since = Infinity] = this.unauthenticated.entries().next().value ?? []
+      if (this.ports.clock.mono() - since >= identifyWithLoginMsMax) victim = oldest
+    }
+    if (victim === undefined) return
+    this.refuse(victim.clientHost, `it has not logged in, and ${clientRefusal ?? `${unauthenticatedMax} such connections are open`}`)
+    victim.destroy()
+  }
+
   private maybeFreeUnidentifiedSlot(): boolean {
     if (!this.options.acceptsNodes) return false
-    const [oldest] = this.unidentified
+    const oldest = oldestOfBusiestAddress(this.unidentified)
     if (oldest !== undefined && this.unidentified.size >= (this.budget?.unidentifiedMax ?? unidentifiedMaxWithoutBudget)) this.evict(oldest)
     return (this.budget?.refusal('node') ?? null) === null
   }
@@ -148,6 +187,17 @@ export class Admission {
     this.unreported = 0
     return false
   }
+}
+
+/** `connections` are in order of arrival. */
+function oldestOfBusiestAddress(connections: Iterable<AdmittedConnection>): AdmittedConnection | undefined {
+  const addresses = new Map<string, { readonly oldest: AdmittedConnection; count: number }>()
+  for (const connection of connections) {
+    const address = addresses.get(connection.clientHost)
+    if (address === undefined) addresses.set(connection.clientHost, { oldest: connection, count: 1 })
+    else address.count += 1
+  }
+  return [...addresses.values()].sort((a, b) => b.count - a.count)[0]?.oldest
 }
 
 export function isNodeClientId(clientId: string): boolean {

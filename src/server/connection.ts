@@ -19,6 +19,8 @@ import type { ListenerTls } from './listener-tls.ts'
 import type { MemoryBudget } from './memory-budget.ts'
 import { type InFlightRequest, Pipeline } from './pipeline.ts'
 import type { RequestMetrics } from './request-metrics.ts'
+import type { SaslListener } from './sasl-listener.ts'
+import { SaslSession } from './sasl-session.ts'
 import type { NodeQuotas } from './throttling/request-throttle.ts'
 import type { TimeBudget } from './time-budget.ts'
 import { wrongProtocolOf } from './wrong-protocol.ts'
@@ -79,6 +81,9 @@ export class ServerConnection implements ConnectionContext {
   private readonly host: ConnectionHost
   private readonly connection: Connection
   private readonly assembler: FrameAssembler
+  private readonly sasl: SaslSession | null
+  /** True until the first SASL login. Its small frames bypass the memory budget, so they neither wait for other clients nor delay them. */
+  private isLoggingIn: boolean
   private state: 'open' | 'draining' | 'ending' | 'closed' = 'open'
   private readonly slots: Slot[] = []
   private readonly pipeline: Pipeline
@@ -114,7 +119,10 @@ export class ServerConnection implements ConnectionContext {
     this.localPort = connection.localPort
     this.listenerName = host.listenerName
     this.listenerKind = host.listenerKind
-    this.assembler = new FrameAssembler(host.limits.requestBytesMax)
+    const { sasl } = host.security
+    this.sasl = sasl === undefined ? null : this.createSaslSession(sasl)
+    this.isLoggingIn = sasl !== undefined
+    this.assembler = new FrameAssembler(sasl?.frameBytesMax ?? host.limits.requestBytesMax)
     this.pipeline = new Pipeline(host.limits, host.memory)
     this.lastActivity = host.now()
     connection.start({
@@ -124,6 +132,23 @@ export class ServerConnection implements ConnectionContext {
       onHandshakeFailed: (cause) => this.onHandshakeFailed(cause),
       onDrain: () => this.onDrain(),
       onClose: () => this.closed(),
+    })
+  }
+
+  private createSaslSession(listener: SaslListener): SaslSession {
+    const { host } = this
+    return new SaslSession(listener, {
+      peer: `${this.clientHost}:${this.clientPort} on ${this.listenerName}`,
+      dispatch: (frame) => dispatch(host.handlers, this, frame, host.now()),
+      holdRequests: () => this.holdRequests(),
+      onAuthenticated: (principal) => {
+        this.principal = principal
+        this.isLoggingIn = false
+        this.assembler.frameBytesMax = host.limits.requestBytesMax
+        host.admission.onAuthenticated(this)
+      },
+      drain: () => this.drain(),
+      report: (level, event, message) => host.report(level, event, message),
     })
   }
 
@@ -184,7 +209,7 @@ export class ServerConnection implements ConnectionContext {
 
   /** False for other nodes, whose votes, heartbeats and replication must not wait behind client traffic. */
   private get isClient(): boolean {
-    return !this.exempt && this.listenerKind === 'broker'
+    return !this.exempt && (this.listenerKind === 'broker' || this.isLoggingIn)
   }
 
   private onHandshake(peerSubject: string | null): void {
@@ -247,7 +272,11 @@ export class ServerConnection implements ConnectionContext {
     if (this.state !== 'open' || this.holding > 0 || this.mute !== null || this.pipeline.isFull) return false
     if (this.awaitsDrain || this.unsentBytes >= this.host.limits.pendingResponseBytesMax) return false
     if (this.isClient && (this.host.timeBudget.isSpent || this.pipeline.isFullForClient)) return false
-    return this.exempt || this.host.memory.admits(this, this.assembler.claimedBytes)
+    return this.hasMemory()
+  }
+
+  private hasMemory(): boolean {
+    return this.exempt || this.isLoggingIn || this.host.memory.admits(this, this.assembler.claimedBytes)
   }
 
   private setReading(): void {
@@ -259,7 +288,7 @@ export class ServerConnection implements ConnectionContext {
       this.pausedAt = null
       this.connection.resume()
     } else {
-      if (!this.exempt && !this.host.memory.admits(this, this.assembler.claimedBytes)) this.host.memory.onCapacity(this, this.resumeReading)
+      if (!this.hasMemory()) this.host.memory.onCapacity(this, this.resumeReading)
       if (this.isClient && this.host.timeBudget.isSpent) this.host.timeBudget.onRenewed(this.resumeReading)
       // When memory is exhausted, other connections wait for the oldest partial request. That must not be a muted one.
       if (this.mute !== null) this.host.memory.hasIncomplete(this, false)
@@ -271,7 +300,7 @@ export class ServerConnection implements ConnectionContext {
 
   private chargeIncomplete(): void {
     const bytes = this.assembler.incompleteBytes
-    if (bytes === this.chargedIncomplete) return
+    if (bytes === this.chargedIncomplete || this.isLoggingIn) return
     if (this.chargedIncomplete === 0) this.incompleteSince = this.lastActivity
     const change = bytes - this.chargedIncomplete
     this.chargedIncomplete = bytes
@@ -289,8 +318,11 @@ export class ServerConnection implements ConnectionContext {
 
   private take(frame: BorrowedBytes): void {
     this.releaseIncomplete()
-    if (!this.hasSentRequest && !this.host.admission.onFirstRequest(this, frame)) return
-    this.hasSentRequest = true
+    // A client id identifies a node only after the login.
+    if (!this.hasSentRequest && !this.isLoggingIn) {
+      if (!this.host.admission.onFirstRequest(this, frame)) return
+      this.hasSentRequest = true
+    }
     const slot: Slot = {
       apiKey: frame.length >= 2 ? frame.readInt16BE(0) : -1,
       requestBytes: frame.length,
@@ -300,7 +332,7 @@ export class ServerConnection implements ConnectionContext {
     }
     this.slots.push(slot)
     this.pipeline.add(slot)
-    const response = dispatch(this.host.handlers, this, frame, slot.receivedAt)
+    const response = this.sasl?.intercept(frame, slot.receivedAt) ?? dispatch(this.host.handlers, this, frame, slot.receivedAt)
     if (response instanceof Promise) {
       response.then(
         (later) => this.onResponse(slot, later),
@@ -382,7 +414,8 @@ export class ServerConnection implements ConnectionContext {
     const from = `from ${this.clientHost}:${this.clientPort} on ${this.listenerName}`
     if (error instanceof MalformedError || error instanceof UnsupportedRequestError) {
       const event = error instanceof MalformedError ? 'malformed-request' : 'unsupported-request'
-      if (this.isOpen) this.host.report('warn', event, `Closed the connection ${from}: ${error.message}.`)
+      const phase = this.isLoggingIn ? ' before its SASL login' : ''
+      if (this.isOpen) this.host.report('warn', event, `Closed the connection ${from}${phase}: ${error.message}.`)
     } else {
       this.host.containedErrors.report('request', `Closed the connection ${from}: a request failed with an unexpected error`, error)
     }
@@ -436,6 +469,8 @@ export class ServerConnection implements ConnectionContext {
     const from = `from ${this.clientHost}:${this.clientPort} on ${this.listenerName}`
     if (this.state === 'ending') {
       if (now - this.endingSince > limits.stalledReaderMsMax && quiet > limits.stalledReaderMsMax) this.destroy()
+    } else if (this.isLoggingIn && this.sasl?.checkDeadline(now) === true) {
+      this.destroy()
     } else if (this.incompleteTooLong(now)) {
       const { incompleteBytes, claimedBytes } = this.assembler
       this.host.report(
@@ -459,7 +494,7 @@ export class ServerConnection implements ConnectionContext {
   private incompleteTooLong(now: Millis): boolean {
     const { incompleteFrameMsMax, frameBytesPerSecondMin } = this.host.limits
     const bytes = this.assembler.incompleteBytes
-    if (bytes === 0 || this.pausedAt !== null) return false
+    if (bytes === 0 || this.pausedAt !== null || this.isLoggingIn) return false
     return now - this.incompleteSince > incompleteFrameMsMax + (bytes / frameBytesPerSecondMin) * 1000
   }
 }

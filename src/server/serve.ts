@@ -94,6 +94,7 @@ class ListeningServer implements Server, ConnectionHost {
     this.admission = new Admission(ports, {
       listenerName: options.listenerName,
       acceptsNodes: options.isInterBroker === true || options.listenerKind === 'controller',
+      requiresLogin: options.security?.sasl !== undefined,
       limits: options.connectionLimits ?? (() => this.limits),
       onRefused: () => void (this.metrics.connectionsRefused += 1),
     })

@@ -3,6 +3,7 @@ import type { HandlerTable } from '../../server/handlers.ts'
 import type { ConnectionLimits } from '../../server/limits.ts'
 import { followerOfTlsSettings, listenerTlsOf, tlsListenersOf } from '../../server/listener-tls.ts'
 import { MemoryBudget } from '../../server/memory-budget.ts'
+import { type SaslListenerDeps, saslSecurity } from '../../server/sasl-listener.ts'
 import { type Server, serve } from '../../server/serve.ts'
 import { ConnectionRates } from '../../server/throttling/connection-rates.ts'
 import { NodeQuotas } from '../../server/throttling/request-throttle.ts'
@@ -44,9 +45,14 @@ export class Listeners {
     const own = listeners.filter(({ name }) => !controllerListenerNames.includes(name))
     await this.followTlsSettings()
     this.servers = await Promise.all(
-      own.map(({ name, protocol, host, port }) => {
+      own.map((listener) => {
+        const { name, protocol, host, port } = listener
         const isInterBroker = name === interBrokerListenerName
-        const security = { quotas, connectionRate: rates.forListener(name, isInterBroker && own.length > 1) }
+        const security = {
+          quotas,
+          connectionRate: rates.forListener(name, isInterBroker && own.length > 1),
+          ...saslSecurity(listener, this.saslDeps()),
+        }
         return serve(
           ports,
           { host, port, listenerName: name, tls: listenerTlsOf(config, { name, protocol }), isInterBroker, security, ...shared },
@@ -54,6 +60,18 @@ export class Listeners {
         )
       }),
     )
+  }
+
+  /** SCRAM credentials and dynamic settings come from the metadata, so logins wait at the gate like other requests. */
+  private saslDeps(): SaslListenerDeps {
+    const { ports, view, identity } = this.context
+    return {
+      ports,
+      clusterId: identity.clusterId,
+      settings: () => view.config.sasl,
+      scramCredential: (user, mechanismType) => view.image.security.scramCredential(user, mechanismType),
+      loading: () => this.gate.whenOpen(),
+    }
   }
 
   /** Covers the controller listener too, because the broker connects to it. */

@@ -13,6 +13,11 @@ export class StartupGate {
     return this.opened
   }
 
+  /** Null if the gate is open. */
+  whenOpen(): Promise<void> | null {
+    return this.opened ? null : this.opening
+  }
+
   open(): void {
     this.opened = true
     this.release()

@@ -4,8 +4,13 @@ import type { ConfigKey } from '../config-key.ts'
 /** TLS, SASL and authorisation. */
 export const securityRows: readonly ConfigKey[] = [
   string('authorizer.class.name', '', 'low'),
-  int('connection.failed.authentication.delay.ms', 100, 'low', { valid: atLeast(0) }),
-  long('connections.max.reauth.ms', 0, 'medium'),
+  int('connection.failed.authentication.delay.ms', 100, 'low', {
+    valid: atLeast(0),
+    does: 'Delay before a failed SASL login gets its response and its connection is closed.',
+  }),
+  long('connections.max.reauth.ms', 0, 'medium', {
+    does: 'Longest SASL session, after which a client must re-authenticate; 0 for no limit. Accepts a listener and a mechanism prefix.',
+  }),
   long('delegation.token.expiry.check.interval.ms', 3600000, 'low', { valid: atLeast(1) }),
   long('delegation.token.expiry.time.ms', 86400000, 'medium', { valid: atLeast(1) }),
   long('delegation.token.max.lifetime.ms', 604800000, 'medium', { valid: atLeast(1) }),
@@ -14,8 +19,15 @@ export const securityRows: readonly ConfigKey[] = [
     mode: 'per-broker',
   }),
   className('sasl.client.callback.handler.class', null, 'medium'),
-  list('sasl.enabled.mechanisms', 'GSSAPI', 'medium', { valid: anyList({ empty: true }), mode: 'per-broker' }),
-  password('sasl.jaas.config', null, 'medium', { mode: 'per-broker' }),
+  list('sasl.enabled.mechanisms', 'GSSAPI', 'medium', {
+    valid: anyList({ empty: true }),
+    mode: 'per-broker',
+    does: 'Mechanisms that SASL listeners accept. A SASL listener must set it, because GSSAPI is not supported. Accepts a listener prefix.',
+  }),
+  password('sasl.jaas.config', null, 'medium', {
+    mode: 'per-broker',
+    does: "JAAS entry with the PLAIN users and this node's own login. Needs the prefix `listener.name.<listener>.<mechanism>.`.",
+  }),
   string('sasl.kerberos.kinit.cmd', '/usr/bin/kinit', 'medium', { mode: 'per-broker' }),
   long('sasl.kerberos.min.time.before.relogin', 60000, 'medium', { mode: 'per-broker' }),
   list('sasl.kerberos.principal.to.local.rules', 'DEFAULT', 'medium', { valid: anyList({ empty: true }), mode: 'per-broker' }),
@@ -32,10 +44,17 @@ export const securityRows: readonly ConfigKey[] = [
   double('sasl.login.refresh.window.jitter', 0.05, 'medium', { mode: 'per-broker' }),
   long('sasl.login.retry.backoff.max.ms', 10000, 'low'),
   long('sasl.login.retry.backoff.ms', 100, 'low'),
-  string('sasl.mechanism.controller.protocol', 'GSSAPI', 'high'),
-  string('sasl.mechanism.inter.broker.protocol', 'GSSAPI', 'medium', { mode: 'per-broker' }),
+  string('sasl.mechanism.controller.protocol', 'GSSAPI', 'high', { does: 'SASL mechanism with which this node logs in to controllers.' }),
+  string('sasl.mechanism.inter.broker.protocol', 'GSSAPI', 'medium', {
+    mode: 'per-broker',
+    does: 'SASL mechanism with which this broker logs in to other brokers. A change needs a restart.',
+  }),
   className('sasl.server.callback.handler.class', null, 'medium'),
-  int('sasl.server.max.receive.size', 524288, 'medium'),
+  int('sasl.server.max.receive.size', 524288, 'medium', {
+    ours: 65536,
+    because: 'It bounds the memory that unauthenticated connections can hold.',
+    does: 'Largest frame, in bytes, that a SASL listener accepts during a login.',
+  }),
   string('security.providers', null, 'low'),
   boolean('ssl.allow.dn.changes', false, 'low', { does: 'Allows a dynamic update to change the Distinguished Name of a certificate.' }),
   boolean('ssl.allow.san.changes', false, 'low', {

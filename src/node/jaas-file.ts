@@ -1,0 +1,42 @@
+import { readFileSync } from 'node:fs'
+import type { Environment } from '../config/environment.ts'
+import { JaasError, parseJaasFile } from '../config/jaas.ts'
+import { jaasFileProperty, type JaasFileSource, noJaasFile } from '../config/jaas-lookup.ts'
+import { decodeText } from './properties-file.ts'
+
+/** The variables through which Kafka's start script and the JVM take system properties, lowest precedence first. */
+const optionVariables = ['JAVA_TOOL_OPTIONS', 'JDK_JAVA_OPTIONS', 'KAFKA_OPTS']
+
+/** The JAAS file that `-Djava.security.auth.login.config=<path>` names in the environment. */
+export function jaasFileOf(environment: Environment): JaasFileSource {
+  const properties = systemProperties(environment)
+  // In Java, a second = means "only this file", and the value may be a URL.
+  const path = properties.get(jaasFileProperty)?.replace(/^=?(?:file:(?:\/\/(?=\/))?)?/, '') ?? ''
+  if (path === '') return noJaasFile
+  return () => {
+    try {
+      return { path, sections: parseJaasFile(decodeText(path, readFileSync(path)), properties) }
+    } catch (error) {
+      if (error instanceof JaasError) {
+        return { problem: `the JAAS file is invalid at ${path}:${error.position.line}:${error.position.column}: ${error.message}` }
+      }
+      if (!(error instanceof Error && 'syscall' in error && 'code' in error)) throw error
+      return {
+        problem: `the JAAS file ${path} cannot be read (${String(error.code)}); check -D${jaasFileProperty} and the file's permissions`,
+      }
+    }
+  }
+}
+
+/** Quotes are removed, because Compose files and unit files often keep them in the value. */
+function systemProperties(environment: Environment): ReadonlyMap<string, string> {
+  const properties = new Map<string, string>()
+  for (const variable of optionVariables) {
+    const text = (environment[variable] ?? '').trim().replace(/^"([^"]* -[^"]*)"$|^'([^']* -[^']*)'$/, '$1$2')
+    for (const word of text.match(/(?:"[^"]*"|'[^']*'|\S)+/g) ?? []) {
+      const [, name, value = ''] = /^-D([^=]+)(?:=(.*))?$/.exec(word.replace(/"([^"]*)"|'([^']*)'/g, '$1$2')) ?? []
+      if (name !== undefined) properties.set(name, value)
+    }
+  }
+  return properties
+}
