@@ -19,6 +19,7 @@ import { decodeRecord, encodeRecord } from '../metadata/record-frame.ts'
 import type { MetadataRecord } from '../metadata/record-types.ts'
 import { followerOfTlsSettings, listenerTlsOf } from '../server/listener-tls.ts'
 import { type Server, serve } from '../server/serve.ts'
+import { NodeQuotas } from '../server/throttling/request-throttle.ts'
 import { readBootstrap } from './bootstrap.ts'
 import { BrokerWatch, type WatchedBroker } from './broker-watch.ts'
 import { controllerConnectionLimits } from './controller-config.ts'
@@ -182,6 +183,8 @@ export class ControllerNode {
     const own = listeners.filter((it) => controllerListenerNames.includes(it.name))
     const connectionLimits = () => controllerConnectionLimits(this.options.config, this.image)
     const shared = { listenerKind: 'controller', connectionLimits, containedErrors: this.containedErrors } as const
+    const { clock, log } = this.ports
+    const quotas = new NodeQuotas({ clock, log, configs: this.options.config.quotas, image: () => this.image.quotas, isNode: () => true })
     const sasl = (listener: ListenerAddress) =>
       controllerSasl(this.ports, this.options.config, listener, {
         clusterId: this.options.identity.clusterId,
@@ -196,7 +199,7 @@ export class ControllerNode {
             port: it.port,
             listenerName: it.name,
             tls: listenerTlsOf(this.options.config, it),
-            security: sasl(it),
+            security: { quotas, ...sasl(it) },
             ...shared,
           },
           handlers,

@@ -160,8 +160,9 @@ export class ServerConnection implements ConnectionContext {
     return this.host.memory
   }
 
+  /** Requests before the login belong to no user. Charging them to ANONYMOUS would let strangers delay every login. */
   get quotas(): NodeQuotas | undefined {
-    return this.host.security.quotas
+    return this.isLoggingIn ? undefined : this.host.security.quotas
   }
 
   onClose(run: () => void): () => void {
