@@ -1,6 +1,7 @@
 import { configKeyOf, isResourceType, ResourceType } from './alter.ts'
 import { listenerOverride } from './broker-configs.ts'
 import { connectionRateKey } from './quota-configs.ts'
+import { isDynamicSaslKey } from './sasl-settings.ts'
 
 /** The controller decides on unclean elections, and reads only the topic's value and the cluster-wide default. */
 const ignoredPerBroker: ReadonlySet<string> = new Set(['unclean.leader.election.enable'])
@@ -17,5 +18,6 @@ export function takesEffect(resource: { readonly type: number; readonly name: st
   // Only the node's own file may name config providers.
   if (key.mode === 'read-only' || name === 'config.providers') return false
   if (key.name === connectionRateKey) return true
+  if (key.name.startsWith('sasl.')) return isDynamicSaslKey(name)
   return listenerOverride(name) === undefined && (resource.name === '' || !ignoredPerBroker.has(name))
 }

@@ -115,11 +115,14 @@ export function isListenerSaslKey(name: string): boolean {
 }
 
 /** The keys that a running listener takes from the dynamic configuration. They cannot name a file, a URL or code to load. */
-const dynamicKeys: ReadonlySet<string> = new Set(['sasl.enabled.mechanisms', 'sasl.jaas.config'])
+export function isDynamicSaslKey(name: string): boolean {
+  if (name === 'sasl.enabled.mechanisms') return true
+  return isListenerSaslKey(name) && /\.sasl\.(?:enabled\.mechanisms|jaas\.config)$/.test(name)
+}
 
 /** Applies the dynamic per-broker configuration to the listeners. The node's own logins do not change until it restarts. */
 export function reconfiguredSasl(settings: SaslSettings, staticConfig: ConfigLayer, dynamic: ConfigLayer): SaslSettings {
-  const updates = [...dynamic].filter(([name]) => dynamicKeys.has(listenerOverride(name)?.name ?? name))
+  const updates = [...dynamic].filter(([name]) => isDynamicSaslKey(name))
   const listeners = new Map(settings.listeners)
   for (const [listener, current] of settings.listeners) {
     const own = updates.filter(([name]) => (listenerOverride(name)?.listener ?? listener.toLowerCase()) === listener.toLowerCase())

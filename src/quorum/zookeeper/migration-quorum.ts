@@ -1,5 +1,6 @@
 import type { Ports } from '../../base/ports.ts'
 import type { Epoch, Offset, Timestamp } from '../../base/units.ts'
+import type { ListenerAddress } from '../../config/listeners.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { DirectoryIdentity } from '../../log/checkpoints.ts'
 import { ClusterImage } from '../../metadata/image.ts'
@@ -9,7 +10,10 @@ import { decodeRecord } from '../../metadata/record-frame.ts'
 import { apiVersionsHandler } from '../../server/api-versions.ts'
 import { type HandlerTable, handlerTable } from '../../server/handlers.ts'
 import { listenerTlsOf } from '../../server/listener-tls.ts'
+import { saslHandlers } from '../../server/sasl-listener.ts'
 import { serve, type Server } from '../../server/serve.ts'
+import { ControllerCredentials } from '../controller-credentials.ts'
+import { controllerSasl } from '../controller-sasl.ts'
 import type { CommittedBatch, MetadataSnapshot, QuorumListener } from '../metadata-quorum.ts'
 import { raftHandlers } from '../raft-handlers.ts'
 import { RaftNode } from '../raft-node.ts'
@@ -52,6 +56,7 @@ export class MigrationQuorum implements QuorumListener {
   async start(): Promise<void> {
     const table: HandlerTable = handlerTable({
       ...raftHandlers(this.node),
+      ...saslHandlers,
       apiVersions: apiVersionsHandler(
         'controller',
         () => table,
@@ -60,11 +65,28 @@ export class MigrationQuorum implements QuorumListener {
     })
     const { listeners, controllerListenerNames } = this.config
     const own = listeners.filter((it) => controllerListenerNames.includes(it.name))
+    // The migration appends no metadata records, so the credentials in the files stay current.
+    const credentials = new ControllerCredentials(this.ports.disk, this.config.metadataLogDir, {
+      image: new ClusterImage(),
+      committedOffset: 0,
+    })
+    const sasl = (listener: ListenerAddress) =>
+      controllerSasl(this.ports, this.config, listener, {
+        clusterId: this.clusterId,
+        scramCredential: (user, mechanismType) => credentials.lookUp(user, mechanismType),
+      })
     this.servers = await Promise.all(
       own.map((it) =>
         serve(
           this.ports,
-          { host: it.host, port: it.port, listenerName: it.name, tls: listenerTlsOf(this.config, it), listenerKind: 'controller' },
+          {
+            host: it.host,
+            port: it.port,
+            listenerName: it.name,
+            tls: listenerTlsOf(this.config, it),
+            security: sasl(it),
+            listenerKind: 'controller',
+          },
           table,
         ),
       ),
