@@ -191,6 +191,16 @@ export class ServerConnection implements ConnectionContext {
     }
   }
 
+  /** Leaves a new connection unread, including its TLS handshake, until the returned function is called. */
+  holdReading(): () => void {
+    const release = this.holdRequests()
+    this.takeRequests()
+    return () => {
+      this.lastActivity = this.host.now()
+      release()
+    }
+  }
+
   muteFor(durationMs: Millis): void {
     const until = this.host.now() + durationMs
     if (this.state !== 'open' || until <= (this.mute?.until ?? -Infinity)) return

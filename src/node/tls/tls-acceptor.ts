@@ -173,11 +173,14 @@ class AcceptedConnection implements Connection {
 
   pause(): void {
     this.isPaused = true
+    // Defers the handshake, so that a connection rate also limits the cryptography.
+    if (this.isSilent) this.tcp.pause()
     this.secure?.pause()
   }
 
   resume(): void {
     this.isPaused = false
+    if (this.isSilent) this.tcp.resume()
     this.secure?.resume()
   }
 

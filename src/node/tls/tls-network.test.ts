@@ -85,6 +85,26 @@ test('large and small writes arrive intact in both directions, under backpressur
   assert.equal(await server.next(), 'subject null')
 })
 
+test('a connection that is paused when it is accepted starts its handshake only when it is resumed', async (t) => {
+  const network = new SystemNetwork({ write: () => {} })
+  const accepted: Connection[] = []
+  const accept = (connection: Connection): void => {
+    t.after(() => connection.destroy())
+    connection.start(ignored)
+    if (accepted.push(connection) === 1) connection.pause()
+  }
+  const listener = await network.listen(host, 0, accept, { tls: inlineSettings(broker, authority.certificate) })
+  t.after(() => listener.close().then(() => network.tlsStores.close()))
+  const dial = () => connect({ host, port: listener.port, ca: authority.certificate }).on('error', () => {})
+  const paused = dial()
+  await once(paused, 'connect')
+  // Two later handshakes leave enough time for the first one.
+  for (let count = 0; count < 2; count += 1) await once(dial(), 'secureConnect')
+  assert.equal(paused.authorized, false)
+  accepted[0]?.resume()
+  await once(paused, 'secureConnect')
+})
+
 test('ssl.client.auth decides which clients pass, and reports their subjects', async (t) => {
   const as = ({ key, certificate }: typeof alice): ConnectionOptions => ({ key, cert: certificate })
   const untrusted = as(stranger.issue({ subject: 'CN=alice' }))

@@ -5,10 +5,10 @@ import { SampledRate } from '../../security/quotas/sampled-rate.ts'
 import type { ConnectionContext } from '../handlers.ts'
 import type { NodeQuotas } from './request-throttle.ts'
 
-export type NewConnection = Pick<ConnectionContext, 'canonicalHost' | 'holdRequests' | 'onClose'> & { destroy(): void }
+export type NewConnection = Pick<ConnectionContext, 'canonicalHost' | 'onClose'> & { holdReading(): () => void; destroy(): void }
 
 /** Connections that would wait longer than this are closed, because their clients would time out and leave a queue of dead connections. */
-const waitSecondsMax = 10
+const waitSecondsMax = 5
 /** Kafka's default `socket.listen.backlog.size`. */
 const queueLengthMin = 50
 
@@ -31,7 +31,7 @@ export class ConnectionRates {
 }
 
 /**
- * Applies the connection rates to one listener. No request of a connection is dispatched before it is released.
+ * Applies the connection rates to one listener. A connection stays unread until it is released.
  *
  *   accepted → closed after the delay   its address exceeds `connection_creation_rate`; it counts towards no rate
  *   accepted → closed                   the queue is full
@@ -68,7 +68,7 @@ export class ListenerConnectionRate {
       connection.destroy()
       return
     }
-    const release = connection.holdRequests()
+    const release = connection.holdReading()
     this.queue.add(release)
     connection.onClose(() => this.queue.delete(release))
     if (this.timer === null) this.releaseQueued()
@@ -97,7 +97,7 @@ export class ListenerConnectionRate {
       () => `Closing new connections from ${quota.group} on ${this.name}, because that address exceeds ${quota.key}=${quota.bound}.`,
     )
     // The delay slows down a client that reconnects immediately.
-    connection.holdRequests()
+    connection.holdReading()
     const timer = quotas.deps.clock.after(delayMs, () => connection.destroy())
     connection.onClose(() => timer.cancel())
     return true
