@@ -15,6 +15,7 @@ const { apis } = await load('protocol/apis.js')
 const { boundAtStart } = await load('config/alter.js')
 const { brokerConfigs } = await load('config/broker-configs.js')
 const { groupConfigs, topicConfigs } = await load('config/topic-configs.js')
+const { accessTable } = await load('security/acls/access-table.js')
 const { logEvents } = await load('base/log-events.js')
 
 const generatedNote = '_Generated from the code by `npm run reference`. Do not edit._'
@@ -44,6 +45,32 @@ Not supported:
 - Share groups and streams groups.
 - Security: SASL, ACLs, delegation tokens and SCRAM.
 - Client quotas and client metrics.
+`
+}
+
+/** @param {{ scope: string, resource: string, usage?: string }} rule */
+function usageOf({ scope, resource, usage }) {
+  if (scope === 'request') return 'For the whole request.'
+  return usage ?? `For each ${resource === 'TransactionalId' ? 'transactional id' : resource.toLowerCase()}.`
+}
+
+function authorizationPage() {
+  const rows = Object.entries(apis).flatMap(([id, { name }]) => {
+    const { rules, open } = accessTable[id]
+    if (open !== undefined) return [`| ${name} | none | | ${open} |`]
+    return Object.values(rules).map((rule, at) => `| ${at === 0 ? name : ''} | ${rule.operation} | ${rule.resource} | ${usageOf(rule)} |`)
+  })
+  return `# Rights that each API needs
+
+${generatedNote}
+
+With an [authorizer](../operations/security.md#acls), a request needs these operations. "Instead" marks an alternative to the row above. A
+missing right gives the resource's error, such as \`TOPIC_AUTHORIZATION_FAILED\`. The controller checks forwarded requests against the client's
+principal and address.
+
+| API | Operation | Resource | Needed |
+|---|---|---|---|
+${rows.join('\n')}
 `
 }
 
@@ -185,7 +212,13 @@ so base alerts on them. The wording of messages can change.
 ${sections.join('\n')}`
 }
 
-const pages = { 'apis.md': apisPage, 'configuration.md': configurationPage, 'cli.md': cliPage, 'log-events.md': logEventsPage }
+const pages = {
+  'apis.md': apisPage,
+  'authorization.md': authorizationPage,
+  'configuration.md': configurationPage,
+  'cli.md': cliPage,
+  'log-events.md': logEventsPage,
+}
 let stale = 0
 for (const [name, generate] of Object.entries(pages)) {
   const file = join(root, 'docs', 'reference', name)

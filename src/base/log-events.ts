@@ -37,6 +37,7 @@ export const logEvents = {
     'sasl-update-rejected': 'The dynamic SASL configuration of a listener is invalid, so the listener keeps its previous settings.',
     'incomplete-frame': 'A connection was closed because a request arrived too slowly.',
     'stalled-reader': 'A connection was closed because it read no responses while response memory was exhausted.',
+    'authorization-denied': 'The authorizer denied an operation. Add an ACL if the client should have the right.',
     'request-failed': 'A request hit a bug. Report the stack trace.',
     'reports-suppressed': 'Further lines about connections were dropped by the rate limit.',
     'auto-create-failed': 'A topic could not be created automatically.',

@@ -1,4 +1,5 @@
 import type { ReportProblem } from './addresses.ts'
+import { checkAuthorizer } from './authorizer-configs.ts'
 import { CORDONED_LOG_DIRS, cordonedLogDirsProblem } from './cordoned-log-dirs.ts'
 import { checkGroups } from './group-configs.ts'
 import { connectionsProblem } from './listeners.ts'
@@ -14,6 +15,7 @@ export function crossCheck(values: ServerValues, report: ReportProblem): void {
   checkCordonedLogDirs(values, report)
   checkGroups(values, report)
   checkZooKeeper(values, report)
+  checkAuthorizer(values.layer, report)
   rejectUnsupported(values, report)
 }
 
@@ -61,12 +63,6 @@ function checkLimits(values: ServerValues, report: ReportProblem): void {
 
 /** An operator would rely on these settings for security or data retention, so the node refuses to start instead of ignoring them. */
 function rejectUnsupported(values: ServerValues, report: ReportProblem): void {
-  if (values.text('authorizer.class.name') !== null) {
-    report(
-      'authorizer.class.name',
-      'authorizers are not supported, so every client would have full access; remove this setting to run without access control',
-    )
-  }
   if (values.boolean('remote.log.storage.system.enable'))
     report(
       'remote.log.storage.system.enable',

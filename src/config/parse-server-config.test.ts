@@ -213,7 +213,10 @@ describe('server.properties', () => {
   })
 
   test('unsupported security settings are rejected, not ignored', () => {
-    assert.match(onlyProblem(parse({ 'authorizer.class.name': 'x.Y' })).message, /authorizers are not supported/)
+    assert.match(
+      onlyProblem(parse({ 'authorizer.class.name': 'x.Y' })).message,
+      /not supported.*use org\.apache\.kafka\.metadata\.authorizer\.StandardAuthorizer/,
+    )
     const tls = parse({ listeners: 'SSL://127.0.0.1:9092,CONTROLLER://127.0.0.1:19092', 'inter.broker.listener.name': 'SSL' })
     assert.match(onlyProblem(tls).message, /SSL, which is not supported/)
   })

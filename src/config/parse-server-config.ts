@@ -1,5 +1,6 @@
 import { type Addresses, type ReportProblem, readAddresses } from './addresses.ts'
 import { withAdaptedDefaults, withSafeHeartbeat } from './adapted-defaults.ts'
+import { authorizerConfigOf, authorizerKeys, warnAboutAuthorizer } from './authorizer-configs.ts'
 import { brokerConfigs, isPluginConfig, listenerOverride } from './broker-configs.ts'
 import { crossCheck } from './cross-checks.ts'
 import { brokerKey, type BrokerLayers, mergeLayers, noLayer } from './layers.ts'
@@ -46,6 +47,7 @@ function parseLiterally(entries: readonly PropertyEntry[], jaasFile: JaasFileSou
   for (const listener of addresses.listeners) checkTls(staticConfig, listener, true, report)
   const sasl = readSaslSettings(values, roles, addresses, { jaasFile, report, warn })
   warnAboutSettings(values, addresses, warn)
+  warnAboutAuthorizer(staticConfig, warn)
   if (!lines.has('log.dirs') && !lines.has('log.dir')) {
     warn('log.dirs', `is not set, so data is stored in ${values.list('log.dir').join(',')}, which many systems clear at boot`)
   }
@@ -113,6 +115,7 @@ function collect(
 /** Validates one entry. An invalid value is removed from the layer, so that later checks do not report follow-on problems. */
 function checkEntry(entry: PropertyEntry, staticConfig: Map<string, string>, problems: ConfigProblem[], warnings: ConfigProblem[]): void {
   const { name, value, line } = entry
+  if (authorizerKeys.has(name) && authorizerConfigOf(staticConfig) !== null) return
   const key = brokerKey(name)
   if (key === undefined) {
     if (isPluginConfig(name) || listenerOverride(name) !== undefined) warnings.push({ line, name, message: withoutEffect })

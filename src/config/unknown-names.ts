@@ -1,4 +1,5 @@
 import { closestName } from '../base/spelling.ts'
+import { authorizerKeys } from './authorizer-configs.ts'
 import { brokerConfigs } from './broker-configs.ts'
 import { brokerKey } from './layers.ts'
 import { withoutLookAlikes } from './look-alikes.ts'
@@ -55,9 +56,6 @@ const clientKeys: ReadonlyMap<string, string> = new Map([
   ['security.protocol', 'listener.security.protocol.map'],
   ['replication.factor', 'default.replication.factor'],
 ])
-
-/** Keys of StandardAuthorizer, which reads them itself. */
-const authorizerKeys: ReadonlySet<string> = new Set(['super.users', 'allow.everyone.if.no.acl.found'])
 
 /** Keys that turn protection on, with the values that do so. */
 const protectiveValues: ReadonlyMap<string, RegExp> = new Map([

@@ -30,6 +30,15 @@ export interface RequestContext {
   readonly clientId: string
   /** In Kafka's format: '/' followed by the address. */
   readonly clientHost: string
+  /** Absent without an authorizer. */
+  readonly topicRights?: TopicRights
+}
+
+/** The topics that a member's regex may match. */
+export interface TopicRights {
+  /** Changes whenever the ACLs change. */
+  readonly aclVersion: number
+  mayDescribe(topic: string): boolean
 }
 
 export type GroupRequest<K extends GroupApi> = Message<(typeof apis)[K]['request']>

@@ -28,6 +28,13 @@ export function encodeRecord(record: MetadataRecord): Buffer {
   return writer.toBuffer()
 }
 
+/** Reads only the type, which is cheaper than decoding. Undefined for an unknown type. @throws MalformedError */
+export function recordTypeOf(value: Buffer): RecordType | undefined {
+  const reader = new Reader(value)
+  reader.unsignedVarint()
+  return typeByKey.get(reader.unsignedVarint())
+}
+
 /** @throws MalformedError for invalid bytes, UnsupportedRecordError for an unknown type or version. */
 export function decodeRecord(value: Buffer): MetadataRecord {
   const reader = new Reader(value)

@@ -12,6 +12,7 @@ import { addressText } from '../protocol/inet-address.ts'
 import { within } from '../protocol/schema.ts'
 import { decodePrincipal } from '../security/principal.ts'
 import { apiVersionsHandler, type FeatureVersions } from '../server/api-versions.ts'
+import { authorizedHandlers, type AuthorizingNode } from '../server/authorization/authorized-handlers.ts'
 import { delegationTokenHandlers } from '../server/delegation-tokens.ts'
 import { describeAclsHandler } from '../server/describe-acls.ts'
 import { describeUserScramCredentialsHandler } from '../server/describe-scram-credentials.ts'
@@ -82,7 +83,7 @@ const forwardable: ReadonlySet<number> = new Set(
 )
 
 /** The handlers of a controller listener. */
-export function controllerHandlers(deps: ControllerHandlerDeps): HandlerTable {
+export function controllerHandlers(deps: ControllerHandlerDeps, node: AuthorizingNode): HandlerTable {
   const stateMachineHandlers = Object.fromEntries(stateMachineApis.map((api) => [api, stateMachineHandler(deps, api)])) as Handlers
   const handlers: Handlers = {
     ...(deps.quorum.usesVoting ? raftHandlers(deps.quorum) : metadataLogHandlers(deps.quorum)),
@@ -102,7 +103,7 @@ export function controllerHandlers(deps: ControllerHandlerDeps): HandlerTable {
       () => features(deps),
     ),
   }
-  const table = handlerTable(handlers)
+  const table = handlerTable(authorizedHandlers(handlers, node))
   return table
 }
 

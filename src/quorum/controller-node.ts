@@ -18,6 +18,8 @@ import type { ClusterImage } from '../metadata/image.ts'
 import { decodeRecord, encodeRecord } from '../metadata/record-frame.ts'
 import type { MetadataRecord } from '../metadata/record-types.ts'
 import { followerOfTlsSettings, listenerTlsOf } from '../server/listener-tls.ts'
+import { mayActAsNode } from '../security/acls/authorizer.ts'
+import { type AclLoader, aclLoaderFor } from '../server/authorization/acl-loader.ts'
 import { type Server, serve } from '../server/serve.ts'
 import { NodeQuotas } from '../server/throttling/request-throttle.ts'
 import { readBootstrap } from './bootstrap.ts'
@@ -75,6 +77,8 @@ export class ControllerNode {
   private readonly registration: ControllerRegistration
   private readonly snapshots: ControllerSnapshots
   private readonly credentials: ControllerCredentials
+  /** Null without an authorizer. */
+  private readonly acls: AclLoader | null
   private servers: readonly Server[] = []
   private timer: Timer | null = null
   private timerAt = NEVER
@@ -92,6 +96,7 @@ export class ControllerNode {
     this.containedErrors = new ContainedErrors(ports.log)
     const { config, identity, rules } = options
     this.followTlsSettings = followerOfTlsSettings(ports, config)
+    this.acls = aclLoaderFor(config)
     this.ballast = new Ballast(ports, config.metadataLogDir, config.metadataBallastBytes)
     this.quorum = options.quorum ?? this.createRaftNode()
     this.quorum.brokerSessions?.onLost((broker) => this.fenceLost(broker))
@@ -166,25 +171,35 @@ export class ControllerNode {
 
   /** Rejects with NetworkError when a listener cannot be opened, with DiskError when the log cannot be read. */
   async start(): Promise<void> {
-    const handlers = controllerHandlers({
-      quorum: this.quorum,
-      clusterId: this.options.identity.clusterId,
-      config: this.options.config,
-      log: this.ports.log,
-      image: () => this.image,
-      activeEpoch: () => (this.host.isActive ? this.epoch : null),
-      submit: (command, respond) => this.submit(command, respond),
-      onHeartbeat: (id, connection) => {
-        this.eventLog.onHeartbeat(id)
-        this.watch.onHeartbeat(id, connection)
+    const node = { kind: 'controller', ports: this.ports, authorizer: this.acls?.authorizer ?? null, image: () => this.image } as const
+    const handlers = controllerHandlers(
+      {
+        quorum: this.quorum,
+        clusterId: this.options.identity.clusterId,
+        config: this.options.config,
+        log: this.ports.log,
+        image: () => this.image,
+        activeEpoch: () => (this.host.isActive ? this.epoch : null),
+        submit: (command, respond) => this.submit(command, respond),
+        onHeartbeat: (id, connection) => {
+          this.eventLog.onHeartbeat(id)
+          this.watch.onHeartbeat(id, connection)
+        },
       },
-    })
+      node,
+    )
     const { listeners, controllerListenerNames } = this.options.config
     const own = listeners.filter((it) => controllerListenerNames.includes(it.name))
     const connectionLimits = () => controllerConnectionLimits(this.options.config, this.image)
     const shared = { listenerKind: 'controller', connectionLimits, containedErrors: this.containedErrors } as const
     const { clock, log } = this.ports
-    const quotas = new NodeQuotas({ clock, log, configs: this.options.config.quotas, image: () => this.image.quotas, isNode: () => true })
+    const quotas = new NodeQuotas({
+      clock,
+      log,
+      configs: this.options.config.quotas,
+      image: () => this.image.quotas,
+      isNode: (context) => mayActAsNode(this.acls?.authorizer, context),
+    })
     const sasl = (listener: ListenerAddress) =>
       controllerSasl(this.ports, this.options.config, listener, {
         clusterId: this.options.identity.clusterId,
@@ -272,6 +287,8 @@ export class ControllerNode {
   }
 
   private onCommitted(batch: CommittedBatch): void {
+    this.acls?.applyEncoded(batch.values)
+    this.onAclsApplied(batch.lastOffset + 1)
     this.host.onCommitted(batch.baseOffset, batch.lastOffset, () => decoded(batch.values))
     this.eventLog.onCommitted(batch.lastOffset)
     this.credentials.onCommitted(batch.lastOffset)
@@ -281,13 +298,24 @@ export class ControllerNode {
     this.options.onCommitted?.()
   }
 
+  /** The ACLs are loaded once they reach the high watermark. The empty snapshot of a reload discards them. */
+  private onAclsApplied(endOffset: Offset): void {
+    if (this.acls === null) return
+    const { authorizer } = this.acls
+    const { highWatermark } = this.quorum
+    authorizer.isLoaded = endOffset > 0 && (authorizer.isLoaded || (highWatermark > 0 && endOffset >= highWatermark))
+  }
+
   private onSnapshot(snapshot: MetadataSnapshot): void {
+    this.acls?.loadSnapshot(snapshot.batches())
+    this.onAclsApplied(snapshot.endOffset)
     this.host.onSnapshot(snapshot.endOffset, recordsOf(snapshot))
     this.followTlsSettings(this.image)
   }
 
   private onLeader(epoch: Epoch): void {
     this.epoch = epoch
+    if (this.acls !== null) this.acls.authorizer.isLoaded = true
     this.lead(epoch)
     this.ports.log.write('info', 'controller-elected', `Node ${this.options.config.nodeId} is the active controller (epoch ${epoch})`, {
       nodeId: this.options.config.nodeId,

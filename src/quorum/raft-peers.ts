@@ -5,7 +5,7 @@ import { Peer, PeerError } from '../client/peer.ts'
 import { MalformedError } from '../protocol/reader.ts'
 import type { CallId, RaftRequest } from '../raft/messages.ts'
 import type { QuorumEndpoint } from './metadata-quorum.ts'
-import { sendRaftRequest, type InboundResponse, RaftRejectedError, type RaftSender } from './raft-wire.ts'
+import { sendRaftRequest, type InboundResponse, RaftDeniedError, RaftRejectedError, type RaftSender } from './raft-wire.ts'
 
 export interface PeerPorts {
   readonly clock: Clock
@@ -32,12 +32,14 @@ export class RaftPeers {
   private readonly peers = new Map<string, Peer>()
   /** A controller responds with BROKER_NOT_AVAILABLE while it starts or stops. */
   private readonly unavailable = new Map<NodeId, LastingFailure>()
+  private readonly denied: LastingFailure
   private readonly clientId: string
   private closed = false
 
   constructor(ports: PeerPorts, sender: RaftSender, clientId: string, events: RaftPeerEvents) {
     this.ports = ports
     this.sender = sender
+    this.denied = new LastingFailure(ports.clock)
     this.clientId = clientId
     this.events = events
   }
@@ -62,6 +64,7 @@ export class RaftPeers {
 
   private onError(call: CallId, to: NodeId, error: unknown): void {
     if (error instanceof RaftRejectedError && error.error === 'BROKER_NOT_AVAILABLE') this.onUnavailable(to, error)
+    else if (error instanceof RaftDeniedError) this.onDenied(to, error)
     else if (error instanceof RaftRejectedError || error instanceof MalformedError) {
       this.ports.log.write('warn', 'raft-peer-refuses', `A request to ${this.nameOf(to)} failed: ${error.message}`, { peer: to })
     } else if (error instanceof PeerError) this.unavailable.delete(to)
@@ -74,6 +77,12 @@ export class RaftPeers {
     this.unavailable.set(to, failure)
     const message = `A request to ${this.nameOf(to)} failed: ${error.message}. It has not finished starting or stopping; check its log and its disk.`
     this.ports.log.write(failure.onFailure(), 'raft-peer-refuses', message, { peer: to })
+  }
+
+  private onDenied(to: NodeId, error: RaftDeniedError): void {
+    this.ports.log.write(this.denied.onFailure(), 'raft-peer-refuses', `A request to ${this.nameOf(to)} failed: ${error.message}`, {
+      peer: to,
+    })
   }
 
   private nameOf(id: NodeId): string {

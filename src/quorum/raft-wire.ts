@@ -4,6 +4,7 @@ import { ErrorCode } from '../protocol/errors.ts'
 import type { FetchResponse as FetchBody } from '../protocol/messages/fetch.ts'
 import type { FetchSnapshotResponse as FetchSnapshotBody } from '../protocol/messages/fetch-snapshot.ts'
 import { MalformedError } from '../protocol/reader.ts'
+import { superUsersRemedy } from '../security/acls/acl.ts'
 import type { Peer } from '../client/peer.ts'
 import type {
   BatchSpan,
@@ -50,6 +51,18 @@ export class RaftRejectedError extends Error {
   }
 }
 
+/** The peer's authorizer denied the request. Retrying helps only after the peer has loaded its ACLs, or an operator has acted. */
+export class RaftDeniedError extends RaftRejectedError {
+  constructor(errorCode: number, api: string) {
+    super('INVALID_REQUEST', api)
+    const cause =
+      errorCode === ErrorCode.NOT_CONTROLLER
+        ? 'because that controller accepts only super users until it has loaded the ACLs'
+        : 'with CLUSTER_AUTHORIZATION_FAILED'
+    this.message = `${api} was rejected ${cause}. ${superUsersRemedy}`
+  }
+}
+
 const raftErrors: ReadonlyMap<number, RaftError> = new Map(
   (
     [
@@ -93,6 +106,8 @@ interface Topics<P> {
 }
 
 function partitionOf<P>(body: Topics<P>, api: string): P {
+  if (body.errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED || body.errorCode === ErrorCode.NOT_CONTROLLER)
+    throw new RaftDeniedError(body.errorCode, api)
   if (body.errorCode !== ErrorCode.NONE) throw new RaftRejectedError(errorOf(body.errorCode), api)
   const partition = body.topics[0]?.partitions[0]
   if (partition === undefined) throw new MalformedError(`the ${api} response has no partition`)

@@ -359,3 +359,18 @@ test('one append to a session of a thousand partitions yields one candidate', ()
   sessions.touch(topicA, 777, 'appended')
   assert.deepEqual(indexes(quiet), [777])
 })
+
+test('another principal can neither use nor close a session', () => {
+  const sessions = new FetchSessions({
+    slotsMax: 10,
+    evictionMs: 120_000,
+    entropy: { uint32: () => 7 },
+    topics: { topicId: () => undefined, topicName: () => 't' },
+  })
+  const alice = { principal: 'User:alice', aclVersion: 0 }
+  const bob = { principal: 'User:bob', aclVersion: 0 }
+  const id = sessions.open(request({ partitions: [[0, 5]] }), withIds, false, 0, alice).respond([], 0).sessionId
+  assert.equal(sessions.open(request({ id, epoch: 1 }), withIds, false, 1, bob).errorCode, ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
+  sessions.open(request({ id, epoch: -1 }), withIds, false, 1, bob).abandon()
+  assert.equal(sessions.open(request({ id, epoch: 1 }), withIds, false, 1, alice).errorCode, ErrorCode.NONE)
+})

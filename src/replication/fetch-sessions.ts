@@ -16,6 +16,16 @@ export interface FetchSessionsOptions {
   readonly topics: TopicNames
 }
 
+/** The sender of a Fetch request. */
+export interface SessionClient {
+  /** Only the principal that opened a session may use or close it. */
+  readonly principal: string
+  /** Changes whenever the ACLs change. */
+  readonly aclVersion: number
+}
+
+const anyClient: SessionClient = { principal: '', aclVersion: 0 }
+
 /** Resolves topics. Fetch uses names before version 13, and ids from then on. */
 export interface TopicNames {
   topicId(name: string): Uuid | undefined
@@ -211,13 +221,13 @@ export class FetchSessions {
   }
 
   /** `version` determines whether the request has topic names or ids. `isFollower` is true for a replica's fetch. */
-  open(request: FetchRequest, version: number, isFollower: boolean, now: Millis): FetchContext {
+  open(request: FetchRequest, version: number, isFollower: boolean, now: Millis, client = anyClient): FetchContext {
     const usesTopicIds = version >= firstVersionWithTopicIds
     const isFull = request.sessionEpoch === initialSessionEpoch || request.sessionEpoch === finalSessionEpoch
-    if (!isFull) return this.openIncremental(request, usesTopicIds, isFollower, now)
-    if (request.sessionId !== noSessionId) this.close(request.sessionId)
+    if (!isFull) return this.openIncremental(request, usesTopicIds, isFollower, now, client)
+    if (this.cache.get(request.sessionId)?.client.principal === client.principal) this.close(request.sessionId)
     const kind = request.sessionEpoch === finalSessionEpoch ? 'sessionless' : 'full'
-    return this.openFresh(kind, request, usesTopicIds, isFollower, now)
+    return this.openFresh(kind, request, usesTopicIds, isFollower, now, client)
   }
 
   /** Notifies all fetchers of the partition. Almost free when there are none. */
@@ -258,23 +268,34 @@ export class FetchSessions {
     usesTopicIds: boolean,
     isFollower: boolean,
     now: Millis,
+    client: SessionClient,
   ): FetchContext {
     const session = new FetchSession(usesTopicIds, isFollower, now)
+    session.client = client
     session.update(request, this.options.topics, this.interest)
     return new FetchContext(kind, ErrorCode.NONE, this, session)
   }
 
-  private openIncremental(request: FetchRequest, usesTopicIds: boolean, isFollower: boolean, now: Millis): FetchContext {
+  private openIncremental(
+    request: FetchRequest,
+    usesTopicIds: boolean,
+    isFollower: boolean,
+    now: Millis,
+    client: SessionClient,
+  ): FetchContext {
     const session = this.cache.get(request.sessionId)
-    if (session === undefined) return this.errorContext(ErrorCode.FETCH_SESSION_ID_NOT_FOUND, now)
+    if (session?.client.principal !== client.principal) return this.errorContext(ErrorCode.FETCH_SESSION_ID_NOT_FOUND, now)
     if (session.epoch !== request.sessionEpoch) return this.errorContext(ErrorCode.INVALID_FETCH_SESSION_EPOCH, now)
     if (session.usesTopicIds !== usesTopicIds) return this.errorContext(ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR, now)
     session.waiter?.onSuperseded()
     session.update(request, this.options.topics, this.interest)
     if (session.size === 0) {
       this.close(session.id)
-      return this.openFresh('sessionless', request, usesTopicIds, isFollower, now)
+      return this.openFresh('sessionless', request, usesTopicIds, isFollower, now, client)
     }
+    // The client may have lost the right to an idle partition, which is authorized only when it is read.
+    if (session.client.aclVersion !== client.aclVersion) for (const partition of session.partitions()) session.markDirty(partition)
+    session.client = client
     this.use(session, now)
     return new FetchContext('incremental', ErrorCode.NONE, this, session)
   }
@@ -459,6 +480,8 @@ export class FetchSession {
   /** The epoch that the next request must carry. */
   epoch = initialSessionEpoch
   waiter: FetchWaiter | null = null
+  /** The sender of the latest request. */
+  client = anyClient
   private readonly topics = new Map<string, Map<number, SessionPartition>>()
   private count = 0
   /** In the order in which they will be read. */

@@ -6,6 +6,7 @@ import type { Reader } from '../protocol/reader.ts'
 import type { Draft, Message, Schema } from '../protocol/schema.ts'
 import type { Principal } from '../security/principal.ts'
 import type { Millis } from '../base/units.ts'
+import type { Access } from './authorization/access.ts'
 import type { NodeQuotas, RequestThrottle } from './throttling/request-throttle.ts'
 
 /** The response memory of all connections in a process. A large response counts from when it is built, and shrinks if little is left. */
@@ -66,6 +67,8 @@ export interface RequestContext {
   readonly receivedAt: Millis
   /** A broker forwarded the request in an Envelope. */
   readonly isForwarded?: boolean
+  /** The client's rights, which the authorization stage sets if the node has an authorizer. Read it with `accessOf`. */
+  access?: Access
   /** Absent unless the cluster has quotas. */
   readonly throttle?: RequestThrottle
 }

@@ -2,7 +2,8 @@ import type { Millis } from '../../base/units.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
-import type { RequestContext } from '../../server/handlers.ts'
+import type { Message } from '../../protocol/schema.ts'
+import type { RequestContext, RequestOf } from '../../server/handlers.ts'
 import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
 import type { BrokerContext } from './context.ts'
 import { forward } from './forwarding.ts'
@@ -38,8 +39,11 @@ export class AutoTopicCreator {
     this.broker = broker
   }
 
-  /** Starts creating the topics and returns immediately. Skips invalid names, and internal topics without a coordinator. */
-  createMissing(names: readonly string[], context: RequestContext): void {
+  /**
+   * Starts creating the topics and returns immediately. Skips invalid names, and internal topics without a coordinator. The controller
+   * authorizes the client of `context`, or this broker if it is null.
+   */
+  createMissing(names: readonly string[], context: RequestContext | null): void {
     const capacity = Math.min(topicsPerRequestMax, topicsInFlightMax - this.inFlight.size)
     const wanted = names.filter((name) => this.isCreatable(name)).slice(0, Math.max(0, capacity))
     if (wanted.length === 0) return
@@ -59,25 +63,37 @@ export class AutoTopicCreator {
     return isValidTopicName(name) && !isInternalTopic(name) && name !== clusterMetadataTopic
   }
 
-  private async create(names: readonly string[], context: RequestContext): Promise<void> {
+  private async create(names: readonly string[], context: RequestContext | null): Promise<void> {
     const { config } = this.broker
     const topics = names.map((name) => creatableTopic(name, config))
     const request = { topics, timeoutMs: config.requestTimeoutMs, validateOnly: false }
-    const outcome = await forward(this.broker, apis.createTopics, request, { ...context, apiVersion: apis.createTopics.versionMax })
+    const outcome =
+      context === null
+        ? { response: await this.createAsBroker(request) }
+        : await forward(this.broker, apis.createTopics, request, { ...context, apiVersion: apis.createTopics.versionMax })
     if ('error' in outcome) throw new Error(errorName(outcome.error))
     for (const topic of outcome.response.topics) this.onResult(topic.name, topic.errorCode, topic.errorMessage)
+  }
+
+  private createAsBroker(request: RequestOf<'createTopics'>): Promise<Message<typeof apis.createTopics.response>> {
+    return this.broker.controller.request(apis.createTopics, apis.createTopics.versionMax, request, {
+      timeoutMs: request.timeoutMs,
+      errorOf: (response) => response.topics[0]?.errorCode ?? ErrorCode.NONE,
+    })
   }
 
   /** TOPIC_ALREADY_EXISTS is harmless: another broker created the topic first. */
   private onResult(name: string, error: number, message: string | null): void {
     if (error === ErrorCode.NONE || error === ErrorCode.TOPIC_ALREADY_EXISTS) return
-    const advice = error === ErrorCode.INVALID_REPLICATION_FACTOR ? this.advice(name) : ''
+    const advice = this.advice(name, error)
     this.warn(name, `${errorName(error)}${message === null ? '' : ` (${message})`}${advice}`)
   }
 
-  private advice(name: string): string {
+  private advice(name: string, error: number): string {
     const topic = coordinatorTopics.get(name)
     if (topic === undefined) return ''
+    if (error === ErrorCode.TOPIC_AUTHORIZATION_FAILED) return "; add this broker's principal to super.users on the controllers"
+    if (error !== ErrorCode.INVALID_REPLICATION_FACTOR) return ''
     const { replicationFactor } = creatableTopic(name, this.broker.config)
     return `; ${topic.feature} are unavailable until ${replicationFactor} brokers are running or ${topic.key} is lowered`
   }

@@ -2,6 +2,7 @@ import type { DiskError, Ports } from '../../base/ports.ts'
 import type { DirectoryIdentity } from '../../log/log-directory.ts'
 import type { FetchSessions } from '../../replication/fetch-sessions.ts'
 import { apiVersionsHandler } from '../../server/api-versions.ts'
+import { authorizedHandlers } from '../../server/authorization/authorized-handlers.ts'
 import { delegationTokenHandlers } from '../../server/delegation-tokens.ts'
 import { describeAclsHandler } from '../../server/describe-acls.ts'
 import { describeUserScramCredentialsHandler } from '../../server/describe-scram-credentials.ts'
@@ -108,7 +109,8 @@ export function brokerTable(parts: BrokerParts): HandlerTable {
   }
   // Produce is decoded in place, except while it has to wait at the gate or if a wrapper may keep it.
   const copiesProduce = (): boolean => !gate.isOpen || wrapHandlers !== undefined
-  const table: HandlerTable = handlerTable(gate.guard(wrapHandlers?.(handlers) ?? handlers), copiesProduce)
+  const node = { kind: 'broker', ports, authorizer: view.acls?.authorizer ?? null, image: () => view.image } as const
+  const table: HandlerTable = handlerTable(gate.guard(authorizedHandlers(wrapHandlers?.(handlers) ?? handlers, node)), copiesProduce)
   return table
 }
 

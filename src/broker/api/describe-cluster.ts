@@ -1,7 +1,8 @@
 import { ErrorCode } from '../../protocol/errors.ts'
+import { accessOf } from '../../server/authorization/access.ts'
 import type { Handler, ResponseDraftOf } from '../../server/handlers.ts'
 import type { BrokerContext } from './context.ts'
-import { advertisedController, brokersOf, clusterOperations, operationsOmitted } from './topic-entries.ts'
+import { advertisedController, brokersOf, operationsOmitted } from './topic-entries.ts'
 
 const endpointTypeBroker = 1
 const endpointTypeController = 2
@@ -32,7 +33,7 @@ export function describeClusterHandler(broker: BrokerContext): Handler<'describe
         rack,
         ...(withFenced ? { isFenced: fenced } : {}),
       })),
-      clusterAuthorizedOperations: request.includeClusterAuthorizedOperations ? clusterOperations : operationsOmitted,
+      clusterAuthorizedOperations: request.includeClusterAuthorizedOperations ? accessOf(context).operations('Cluster') : operationsOmitted,
     }
   }
 }

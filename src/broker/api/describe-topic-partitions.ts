@@ -1,9 +1,11 @@
 import { NO_UUID } from '../../base/units.ts'
 import type { PartitionImage } from '../../metadata/partition-image.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { accessTable } from '../../security/acls/access-table.ts'
+import { accessOf } from '../../server/authorization/access.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../server/handlers.ts'
 import type { BrokerContext } from './context.ts'
-import { absentTopicError, isInternalTopic, operationsOmitted, partitionEntry, topicOperations } from './topic-entries.ts'
+import { absentTopicError, isInternalTopic, operationsOmitted, partitionEntry } from './topic-entries.ts'
 
 type TopicEntry = NonNullable<ResponseDraftOf<'describeTopicPartitions'>['topics']>[number]
 type Cursor = { readonly topicName: string; readonly partitionIndex: number }
@@ -19,7 +21,11 @@ export function describeTopicPartitionsHandler(broker: BrokerContext): Handler<'
       return { topics: request.topics.map(({ name }) => absentEntry(name, ErrorCode.INVALID_REQUEST)), nextCursor: null }
     }
     const all = request.topics.length === 0
-    const names = wantedNames(broker, request)
+    const access = accessOf(context)
+    const { topic: rule } = accessTable.describeTopicPartitions.rules
+    const wanted = wantedNames(broker, request)
+    const denied = new Set(all ? [] : wanted.filter((name) => !access.authorize(rule, name)))
+    const names = wanted.filter((name) => (all ? access.has(rule, name) : !denied.has(name)))
     const limit = Math.max(1, Math.min(broker.config.maxRequestPartitionSizeLimit, request.responsePartitionLimit))
     const page = new Page(broker, context.connection.listenerName, limit)
     const { cursor } = request
@@ -27,7 +33,9 @@ export function describeTopicPartitionsHandler(broker: BrokerContext): Handler<'
       const from = cursor !== null && cursor.topicName === name ? cursor.partitionIndex : 0
       if (!page.add(name, from, all)) break
     }
-    return { topics: page.topics, nextCursor: page.nextCursor }
+    const topics = page.topics.map((it) => ({ ...it, topicAuthorizedOperations: access.operations('Topic', it.name ?? '') }))
+    const refused = [...denied].map((name) => ({ ...absentEntry(name, ErrorCode.TOPIC_AUTHORIZATION_FAILED), isInternal: false }))
+    return { topics: [...topics, ...refused], nextCursor: page.nextCursor }
   }
 }
 
@@ -76,7 +84,6 @@ class Page {
       topicId: topic.id,
       isInternal: isInternalTopic(name),
       partitions,
-      topicAuthorizedOperations: topicOperations,
     })
     const next = from + partitions.length
     if (next >= topic.partitions.length) return true

@@ -9,6 +9,7 @@ import { requestHeader } from '../../protocol/messages/header.ts'
 import { MalformedError } from '../../protocol/reader.ts'
 import type { Draft, Message, Schema } from '../../protocol/schema.ts'
 import { Writer } from '../../protocol/writer.ts'
+import { superUsersRemedy } from '../../security/acls/acl.ts'
 import { encodePrincipal } from '../../security/principal.ts'
 import type { RequestContext } from '../../server/handlers.ts'
 import { NoControllerError } from '../metadata/controller-channel.ts'
@@ -51,10 +52,11 @@ export async function forward<Req extends Schema, Res extends Schema>(
     if (envelopeResponse.errorCode === ErrorCode.UNSUPPORTED_VERSION)
       throw new MalformedError(`the controller does not support ${api.name} version ${version}`)
     if (envelopeResponse.errorCode !== ErrorCode.NONE || envelopeResponse.responseData === null) {
+      const remedy = envelopeResponse.errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED ? `. ${superUsersRemedy}` : ''
       broker.log.write(
         'warn',
         'forwarding-refused',
-        `The controller rejected the forwarded ${api.name} request with error ${envelopeResponse.errorCode}`,
+        `The controller rejected the forwarded ${api.name} request with error ${envelopeResponse.errorCode}${remedy}`,
       )
       return { error: ErrorCode.UNKNOWN_SERVER_ERROR }
     }

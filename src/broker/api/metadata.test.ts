@@ -10,7 +10,7 @@ import { describeClusterHandler } from './describe-cluster.ts'
 import { describeTopicPartitionsHandler } from './describe-topic-partitions.ts'
 import { addBroker, addTopic, contextOf, FakeBroker, fakeConfig, roundTrip, topicId } from '../../sim/broker/fake-broker.ts'
 import { metadataHandler } from './metadata.ts'
-import { clusterOperations, operationsOmitted, topicOperations } from './topic-entries.ts'
+import { operationsOmitted } from './topic-entries.ts'
 
 const other = 'b3RoZXItdG9waWMtaWQtMQ'
 
@@ -117,12 +117,8 @@ describe('Metadata', () => {
   test('authorized operations are returned on request', () => {
     const { send } = setUp()
     const requested = send(8, { topics: named('t'), includeTopicAuthorizedOperations: true, includeClusterAuthorizedOperations: true })
-    assert.deepEqual(
-      [requested.topics[0]?.topicAuthorizedOperations, requested.clusterAuthorizedOperations],
-      [topicOperations, clusterOperations],
-    )
+    assert.deepEqual([requested.topics[0]?.topicAuthorizedOperations, requested.clusterAuthorizedOperations], [3576, 8096])
     assert.equal(send(8, { topics: named('t') }).topics[0]?.topicAuthorizedOperations, operationsOmitted)
-    assert.deepEqual([topicOperations, clusterOperations], [3576, 8096])
   })
 
   test('a missing topic is auto-created once, while clients get a retriable error', async () => {
@@ -196,7 +192,7 @@ describe('DescribeCluster', () => {
         [2, true],
       ],
     )
-    assert.deepEqual([send(1, false).clusterId, send(1, false).clusterAuthorizedOperations], ['fake-cluster', clusterOperations])
+    assert.deepEqual([send(1, false).clusterId, send(1, false).clusterAuthorizedOperations], ['fake-cluster', 8096])
     assert.equal(send(1, false, 2).errorCode, ErrorCode.MISMATCHED_ENDPOINT_TYPE)
     assert.equal(send(1, false, 3).errorCode, ErrorCode.UNSUPPORTED_ENDPOINT_TYPE)
   })

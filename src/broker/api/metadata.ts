@@ -1,19 +1,12 @@
 import { NO_UUID } from '../../base/units.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { accessTable } from '../../security/acls/access-table.ts'
+import { type Access, accessOf } from '../../server/authorization/access.ts'
 import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../server/handlers.ts'
 import type { AutoTopicCreator } from './auto-topics.ts'
 import type { BrokerContext } from './context.ts'
-import {
-  absentTopicError,
-  advertisedController,
-  brokersOf,
-  clusterOperations,
-  isInternalTopic,
-  operationsOmitted,
-  partitionEntry,
-  topicOperations,
-} from './topic-entries.ts'
+import { absentTopicError, advertisedController, brokersOf, isInternalTopic, operationsOmitted, partitionEntry } from './topic-entries.ts'
 
 type TopicEntry = NonNullable<ResponseDraftOf<'metadata'>['topics']>[number]
 
@@ -34,10 +27,16 @@ export function metadataHandler(broker: BrokerContext, topicCreator: AutoTopicCr
       clusterId: broker.clusterId,
       controllerId: advertisedController(alive, broker.entropy.uint32()),
       topics,
-      clusterAuthorizedOperations: includesClusterOperations ? clusterOperations : operationsOmitted,
+      clusterAuthorizedOperations: includesClusterOperations ? clusterOperations(accessOf(context)) : operationsOmitted,
       errorCode: ErrorCode.NONE,
     }
   }
+}
+
+const { rules } = accessTable.metadata
+
+function clusterOperations(access: Access): number {
+  return access.authorize(rules.cluster) ? access.operations('Cluster') : 0
 }
 
 /** Before version 12, every topic must have a name and no id, or the whole request is rejected (InvalidRequestException in KafkaApis). */
@@ -53,23 +52,47 @@ function wantedTopics(
 ): TopicEntry[] {
   const version = context.apiVersion
   const { topics: images } = broker.image
+  const access = accessOf(context)
   const toEntry = (topic: TopicImage): TopicEntry => topicEntry(broker, topic, request, context)
-  if (request.topics === null || (version === 0 && request.topics.length === 0)) return [...images.all()].map(toEntry)
+  if (request.topics === null || (version === 0 && request.topics.length === 0))
+    return [...images.all()].filter(({ name }) => access.has(rules.topic, name)).map(toEntry)
   if (!hasValidTopicFields(request, version))
     return request.topics.map((it) => absentEntry(it.name ?? '', it.topicId, ErrorCode.INVALID_REQUEST))
   const ids = new Set(request.topics.map((it) => it.topicId).filter((id) => id !== NO_UUID))
   if (ids.size > 0) {
     return [...ids].map((id) => {
       const topic = images.byId(id)
-      return topic === undefined ? absentEntry(null, id, ErrorCode.UNKNOWN_TOPIC_ID) : toEntry(topic)
+      if (topic === undefined) return absentEntry(null, id, ErrorCode.UNKNOWN_TOPIC_ID)
+      return access.authorize(rules.topic, topic.name) ? toEntry(topic) : absentEntry(null, id, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
     })
   }
   const names = new Set(request.topics.flatMap((it) => (it.name === null ? [] : [it.name])))
-  const found = [...names].map((name) => ({ name, topic: images.byName(name) }))
-  const absent = found.filter((it) => it.topic === undefined).map((it) => it.name)
-  if (absent.length > 0 && request.allowAutoTopicCreation && broker.config.autoCreateTopicsEnable)
-    topicCreator.createMissing(absent, context)
-  return found.map(({ name, topic }) => (topic === undefined ? absentEntry(name, NO_UUID, absentTopicError(name)) : toEntry(topic)))
+  const mayAutoCreate = request.allowAutoTopicCreation && broker.config.autoCreateTopicsEnable
+  const entries: TopicEntry[] = []
+  const denied: TopicEntry[] = []
+  const absent: string[] = []
+  for (const name of names) {
+    const topic = images.byName(name)
+    if (!access.authorize(rules.topic, name))
+      denied.push({ ...absentEntry(name, NO_UUID, ErrorCode.TOPIC_AUTHORIZATION_FAILED), isInternal: false })
+    else if (topic !== undefined) entries.push(toEntry(topic))
+    else if (mayAutoCreate && !access.has(rules.createAny) && !access.authorize(rules.create, name))
+      denied.push(absentEntry(name, NO_UUID, ErrorCode.TOPIC_AUTHORIZATION_FAILED))
+    else {
+      absent.push(name)
+      entries.push({
+        ...absentEntry(name, NO_UUID, absentTopicError(name)),
+        topicAuthorizedOperations: operationsOn(name, request, context),
+      })
+    }
+  }
+  if (mayAutoCreate && absent.length > 0) topicCreator.createMissing(absent, context)
+  return [...entries, ...denied]
+}
+
+function operationsOn(topic: string, request: RequestOf<'metadata'>, context: RequestContext): number {
+  const isRequested = context.apiVersion >= 8 && request.includeTopicAuthorizedOperations
+  return isRequested ? accessOf(context).operations('Topic', topic) : operationsOmitted
 }
 
 function topicEntry(broker: BrokerContext, topic: TopicImage, request: RequestOf<'metadata'>, context: RequestContext): TopicEntry {
@@ -85,7 +108,7 @@ function topicEntry(broker: BrokerContext, topic: TopicImage, request: RequestOf
     topicId: topic.id,
     isInternal: isInternalTopic(topic.name),
     partitions: topic.partitions.flatMap((partition) => (partition === undefined ? [] : [partitionEntry(image, partition, options)])),
-    topicAuthorizedOperations: context.apiVersion >= 8 && request.includeTopicAuthorizedOperations ? topicOperations : operationsOmitted,
+    topicAuthorizedOperations: operationsOn(topic.name, request, context),
   }
 }
 

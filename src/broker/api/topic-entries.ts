@@ -43,12 +43,6 @@ export function absentTopicError(name: string): ErrorCode {
   return isValidTopicName(name) ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : ErrorCode.INVALID_TOPIC_EXCEPTION
 }
 
-/** The authorized operations on a topic, as a bit set of AclOperation. Without an authorizer, all are allowed. */
-export const topicOperations = 0b1101_1111_1000
-/** The authorized operations on a group. */
-export const groupOperations = 0b1101_0100_1000
-/** The authorized operations on the cluster. */
-export const clusterOperations = 0b1_1111_1010_0000
 /** The value when the client did not request authorized operations. */
 export const operationsOmitted = -0x8000_0000
 

@@ -1,4 +1,5 @@
 import type { ServerConfig } from '../../config/server-config.ts'
+import { mayActAsNode } from '../../security/acls/authorizer.ts'
 import type { HandlerTable } from '../../server/handlers.ts'
 import type { ConnectionLimits } from '../../server/limits.ts'
 import { followerOfTlsSettings, listenerTlsOf, tlsListenersOf } from '../../server/listener-tls.ts'
@@ -39,7 +40,7 @@ export class Listeners {
       log: ports.log,
       configs: config.quotas,
       image: () => view.image.quotas,
-      isNode: () => true,
+      isNode: (context) => mayActAsNode(view.acls?.authorizer, context),
     })
     const rates = new ConnectionRates(quotas, () => view.config.quotas.connectionRates)
     const own = listeners.filter(({ name }) => !controllerListenerNames.includes(name))

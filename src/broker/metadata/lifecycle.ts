@@ -3,6 +3,7 @@ import type { Ports, Timer } from '../../base/ports.ts'
 import type { Millis, NodeId, Offset, Uuid } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
+import { superUsersRemedy } from '../../security/acls/acl.ts'
 import type { BrokerHeartbeatResponse } from '../../protocol/messages/broker-heartbeat.ts'
 import type { BrokerRegistrationRequestDraft } from '../../protocol/messages/broker-registration.ts'
 import { type ControllerChannel, NoControllerError } from './controller-channel.ts'
@@ -166,9 +167,10 @@ export class BrokerLifecycle {
         throw new RegistrationRefusedError(
           `The controller rejected the registration of broker ${this.options.brokerId} (${errorName(error)}): ${fatal}.`,
         )
+      if (error === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) this.logDenial('registration')
       if (now >= deadline) {
         throw new RegistrationRefusedError(
-          `Broker ${this.options.brokerId} could not register in time (last error: ${errorName(error)}). Check that a majority of the controllers is running, and that controller.quorum.bootstrap.servers or controller.quorum.voters names them.`,
+          `Broker ${this.options.brokerId} could not register in time (last error: ${errorName(error)}). Check that a majority of the controllers is running, and that controller.quorum.bootstrap.servers or controller.quorum.voters names them. With an authorizer, check that super.users names this broker's principal.`,
         )
       }
       if (!logged)
@@ -307,9 +309,19 @@ export class BrokerLifecycle {
         this.logReregistration(error)
         return
       }
+      case ErrorCode.CLUSTER_AUTHORIZATION_FAILED:
+        return this.logDenial('heartbeat')
       default:
         this.ports.log.write('warn', 'heartbeat-refused', `The controller rejected a heartbeat with ${errorName(response.errorCode)}`)
     }
+  }
+
+  private logDenial(request: 'registration' | 'heartbeat'): void {
+    const now = this.ports.clock.mono()
+    if (now - this.rejectionLoggedAt < failureLogIntervalMs) return
+    this.rejectionLoggedAt = now
+    const message = `The controller rejected this broker's ${request} with CLUSTER_AUTHORIZATION_FAILED. ${superUsersRemedy}`
+    this.ports.log.write('warn', request === 'heartbeat' ? 'heartbeat-refused' : 'registration-waits', message)
   }
 
   private logReregistration(error: number | null): void {

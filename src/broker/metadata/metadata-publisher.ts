@@ -66,6 +66,7 @@ export class MetadataPublisher {
     const { view, lifecycle } = this
     if (this.replicasState !== 'waiting' || lifecycle.brokerEpoch < 0 || view.appliedOffset < lifecycle.brokerEpoch) return
     this.replicasState = 'starting'
+    if (view.acls !== null) view.acls.authorizer.isLoaded = true
     void this.startReplicas()
   }
 

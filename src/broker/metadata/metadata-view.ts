@@ -10,6 +10,7 @@ import { ClusterImage } from '../../metadata/image.ts'
 import { decodeRecord } from '../../metadata/record-frame.ts'
 import type { MetadataRecord } from '../../metadata/record-types.ts'
 import type { MetadataSnapshot } from '../../quorum/metadata-quorum.ts'
+import { type AclLoader, aclLoaderFor } from '../../server/authorization/acl-loader.ts'
 import { DeletedTopics } from './deleted-topics.ts'
 
 interface OffsetWaiter {
@@ -27,6 +28,8 @@ export class MetadataView {
   /** The entries of `log.dirs` that accept no new replicas (`cordoned.log.dirs`). */
   cordonedLogDirs: readonly string[]
   readonly deletedTopics = new DeletedTopics()
+  /** Null without an authorizer. */
+  readonly acls: AclLoader | null
   private readonly staticConfig: ServerConfig
   private readonly waiters = new Set<OffsetWaiter>()
   private readonly listeners = new Set<() => void>()
@@ -34,12 +37,14 @@ export class MetadataView {
   constructor(staticConfig: ServerConfig) {
     this.staticConfig = staticConfig
     this.config = staticConfig
+    this.acls = aclLoaderFor(staticConfig)
     this.cordonedLogDirs = cordonedLogDirsOf(staticConfig.staticConfig, staticConfig.logDirs)
   }
 
   /** Applies one whole committed batch, which ends at `lastOffset`. */
   apply(lastOffset: Offset, records: readonly MetadataRecord[]): ClusterChanges {
     for (const record of records) this.image.apply(record)
+    this.acls?.apply(records)
     this.appliedOffset = lastOffset
     const changes = this.image.takeChanges()
     for (const { name } of changes.topicsDeleted.values()) this.deletedTopics.onDeleted(name, this.image.nextProducerId)
@@ -53,6 +58,7 @@ export class MetadataView {
     for (const values of snapshot.batches()) for (const value of values) image.apply(decodeRecord(value))
     image.takeChanges()
     this.image = image
+    this.acls?.loadSnapshot(snapshot.batches())
     this.deletedTopics.onSnapshot(image.nextProducerId)
     this.appliedOffset = snapshot.endOffset - 1
     this.reconfigure()

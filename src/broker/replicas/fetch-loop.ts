@@ -5,6 +5,7 @@ import { type Epoch, type Millis, NEVER, type NodeId, type Offset } from '../../
 import { Peer, PeerError } from '../../client/peer.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
+import { superUsersRemedy } from '../../security/acls/acl.ts'
 import type { FetchRequestDraft } from '../../protocol/messages/fetch.ts'
 import { CorruptLogError } from '../../log/outcomes.ts'
 import { largeFrames, retainBytes } from '../../protocol/frame-memory.ts'
@@ -264,7 +265,9 @@ export class FetchLoop {
         void this.fetchLeaderOffsets(partition, action.leaderEpoch)
         return
       case 'refused':
-        if (action.error !== ErrorCode.UNKNOWN_LEADER_EPOCH)
+        if (action.error === ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+          this.logger.log(partition, `Leader ${this.leader} rejected a fetch with TOPIC_AUTHORIZATION_FAILED. ${superUsersRemedy}`)
+        else if (action.error !== ErrorCode.UNKNOWN_LEADER_EPOCH)
           this.logger.logIfPersistent(partition, `Leader ${this.leader} rejected a fetch with ${errorName(action.error)}`)
     }
   }

@@ -3,7 +3,9 @@ import type { ConfigKey } from '../config-key.ts'
 
 /** TLS, SASL and authorisation. */
 export const securityRows: readonly ConfigKey[] = [
-  string('authorizer.class.name', '', 'low'),
+  string('authorizer.class.name', '', 'low', {
+    does: 'Enables ACLs. Use `org.apache.kafka.metadata.authorizer.StandardAuthorizer` on every node, together with `super.users`.',
+  }),
   int('connection.failed.authentication.delay.ms', 100, 'low', {
     valid: atLeast(0),
     does: 'Delay before a failed SASL login gets its response and its connection is closed.',

@@ -30,6 +30,8 @@ export interface RefreshState {
   metadata: boolean
   /** A matching topic was created or deleted, or the regexes have not been resolved since the group was loaded. */
   regexes: boolean
+  /** The version of the ACLs at the last regex refresh. */
+  aclVersion: number
   /** Monotonic time of the next periodic regex refresh. */
   regexesAt: Millis
 }
@@ -68,7 +70,7 @@ export class ConsumerGroup implements AnyGroup {
   readonly groupId: string
   readonly type = 'consumer'
   readonly protocolType = 'consumer'
-  readonly refresh: RefreshState = { metadata: true, regexes: true, regexesAt: 0 }
+  readonly refresh: RefreshState = { metadata: true, regexes: true, regexesAt: 0, aclVersion: 0 }
   private readonly memberById = new Map<string, ConsumerMember>()
   private readonly memberIdByInstance = new Map<string, string>()
   private readonly targetById = new Map<string, MemberAssignment>()

@@ -77,7 +77,7 @@ function handleHeartbeat(state: GroupsState, result: ResultBuilder, { request, c
   const { clientId, clientHost } = context
   const update = { ...request, rebalanceTimeoutMs: rebalanceTimeoutMs === -1 ? null : rebalanceTimeoutMs, clientId, clientHost }
   const updated = updatedMember(member, { ...update, ...subscriptionOf(request), classicMemberMetadata: null })
-  const change = saveMember(draft, member, updated)
+  const change = saveMember(draft, member, updated, context.topicRights)
   maybeBumpGroupEpoch(draft, change.needsTarget)
   maybeAssign(draft)
   const reconciled = maybeReconcile(draft, updated, { owned: request.topicPartitions, subscriptionChanged: change.subscription })

@@ -1,3 +1,4 @@
+import type { TopicRights } from '../commands.ts'
 import type { GroupsState } from '../state.ts'
 import { compileRegex } from '../../base/regex.ts'
 import { matchingTopics } from '../subscriptions/regex.ts'
@@ -9,6 +10,9 @@ import type { GroupDraft } from './group-draft.ts'
  * Regex subscriptions. The log has one record per regex and group, with the matching topics. A regex is resolved when the first member
  * subscribes to it, when a matching topic is created or deleted, and every `group.consumer.regex.refresh.interval.ms`. Resolution is part
  * of the heartbeat; Kafka resolves asynchronously, so its members learn the result one heartbeat later.
+ *
+ * With an authorizer, a regex matches only the topics that the sender of that heartbeat may describe, as in Kafka. Unlike in Kafka, a change
+ * of ACLs also causes a refresh.
  */
 
 /** Kafka stores its metadata version in this field. 0 makes Kafka resolve the regex again. */
@@ -18,14 +22,14 @@ const noVersion = 0
 export type RegexChange = 'same' | 'unmatched' | 'changed'
 
 /** Writes the regex records for a changed subscription. The member's metadata must already be in the draft. */
-export function saveRegex(draft: GroupDraft, before: ConsumerMember, after: ConsumerMember): RegexChange {
+export function saveRegex(draft: GroupDraft, before: ConsumerMember, after: ConsumerMember, rights: TopicRights | undefined): RegexChange {
   const old = before.subscribedTopicRegex ?? ''
   const expression = after.subscribedTopicRegex ?? ''
   if (old === expression) return 'same'
   const subscribers = draft.subscribersByRegex()
   if (old !== '' && !subscribers.has(old)) draft.removeRegex(old)
   if (expression === '' || draft.regex(expression) !== undefined) return 'changed'
-  const resolved = resolve(draft.state, expression)
+  const resolved = resolve(draft.state, expression, rights)
   draft.putRegex(expression, resolved)
   // Even if the new regex matches nothing, the old one's topics may have lost their last subscriber
   draft.group.refresh.metadata = true
@@ -33,15 +37,17 @@ export function saveRegex(draft: GroupDraft, before: ConsumerMember, after: Cons
 }
 
 /** Resolves all regexes again if a refresh is due. Returns true if any result changed. */
-export function refreshRegexes(draft: GroupDraft): boolean {
+export function refreshRegexes(draft: GroupDraft, rights: TopicRights | undefined): boolean {
   const { refresh } = draft.group
   const { state, result } = draft
-  if (!refresh.regexes && result.now < refresh.regexesAt) return false
+  const aclVersion = rights?.aclVersion ?? 0
+  if (!refresh.regexes && result.now < refresh.regexesAt && refresh.aclVersion === aclVersion) return false
+  refresh.aclVersion = aclVersion
   refresh.regexes = false
   refresh.regexesAt = result.now + state.deps.settings.groupConsumerRegexRefreshIntervalMs
   let changed = false
   for (const expression of draft.subscribersByRegex().keys()) {
-    const resolved = resolve(state, expression)
+    const resolved = resolve(state, expression, rights)
     if (isSame(draft.regex(expression), resolved)) continue
     draft.putRegex(expression, resolved)
     changed = true
@@ -57,8 +63,9 @@ export function removeUnusedRegexes(draft: GroupDraft, removed: Iterable<Consume
   }
 }
 
-function resolve({ deps }: GroupsState, expression: string): ResolvedRegex {
-  const topics = new Set(matchingTopics(compileRegex(expression), deps.topics.names()))
+function resolve({ deps }: GroupsState, expression: string, rights: TopicRights | undefined): ResolvedRegex {
+  const matching = matchingTopics(compileRegex(expression), deps.topics.names())
+  const topics = new Set(rights === undefined ? matching : matching.filter((name) => rights.mayDescribe(name)))
   return { topics, version: noVersion, timestamp: deps.wallTime() }
 }
 

@@ -1,3 +1,4 @@
+import type { TopicRights } from '../commands.ts'
 import type { GroupTopic } from '../state.ts'
 import { topicsHash } from '../subscriptions/topic-hash.ts'
 import { type ConsumerMember, isSameNames } from './consumer-member.ts'
@@ -16,14 +17,19 @@ export interface SubscriptionChange {
  * Writes the member's metadata if it changed, and the resolution of its regex (hasMemberSubscriptionChanged,
  * maybeUpdateRegularExpressions). `before` is the existing member, or the result of `newMember`.
  */
-export function saveMember(draft: GroupDraft, before: ConsumerMember, member: ConsumerMember): SubscriptionChange {
+export function saveMember(
+  draft: GroupDraft,
+  before: ConsumerMember,
+  member: ConsumerMember,
+  rights: TopicRights | undefined,
+): SubscriptionChange {
   if (member === before && draft.member(member.memberId) === before) {
-    return { subscription: false, needsTarget: refreshRegexes(draft) }
+    return { subscription: false, needsTarget: refreshRegexes(draft, rights) }
   }
   draft.putMember(member)
   const names = !isSameNames(before.subscribedTopicNames, member.subscribedTopicNames)
-  const regex = saveRegex(draft, before, member)
-  const refreshed = refreshRegexes(draft)
+  const regex = saveRegex(draft, before, member, rights)
+  const refreshed = refreshRegexes(draft, rights)
   return { subscription: names || regex !== 'same', needsTarget: names || regex === 'changed' || refreshed }
 }
 

@@ -1,3 +1,4 @@
+import { LastingFailure } from '../../base/lasting-failure.ts'
 import { assert } from '../../base/assert.ts'
 import type { Clock, Entropy, Log, Network, Timer } from '../../base/ports.ts'
 import { type Epoch, type Millis, NO_UUID, type NodeId, type Offset } from '../../base/units.ts'
@@ -7,7 +8,7 @@ import type { OffsetAndEpoch } from '../../raft/log-shape.ts'
 import type { MetadataBatch } from '../metadata-batch.ts'
 import { eachValueOf } from '../metadata-batch.ts'
 import type { CommittedBatch, MetadataSnapshot, QuorumLeader } from '../metadata-quorum.ts'
-import { sendRaftRequest, RaftRejectedError, type RaftSender } from '../raft-wire.ts'
+import { sendRaftRequest, RaftDeniedError, RaftRejectedError, type RaftSender } from '../raft-wire.ts'
 import { readSnapshot, snapshotInMemory } from '../snapshot-file.ts'
 
 export interface FollowerPorts {
@@ -50,6 +51,7 @@ export class LogFollower {
   private lastContactAt: Millis
   private rejectedInEpoch: Epoch = -1
   /** Incremented whenever the leader changes or the follower stops, which cancels the running fetch loop. */
+  private denied: LastingFailure | null = null
   private generation = 0
 
   constructor(ports: FollowerPorts, sender: RaftSender, replicaId: NodeId, events: FollowerEvents) {
@@ -119,7 +121,8 @@ export class LogFollower {
     } catch (error) {
       if (!(error instanceof PeerError || error instanceof RaftRejectedError || error instanceof MalformedError)) throw error
       if (!(error instanceof PeerError) && generation === this.generation) {
-        this.ports.log.write('warn', 'metadata-fetch-failed', `Fetching metadata from controller ${leader.id} failed: ${error.message}`)
+        const level = error instanceof RaftDeniedError ? (this.denied ??= new LastingFailure(this.ports.clock)).onFailure() : 'warn'
+        this.ports.log.write(level, 'metadata-fetch-failed', `Fetching metadata from controller ${leader.id} failed: ${error.message}`)
       }
       return false
     }

@@ -10,7 +10,7 @@ import { ConnectionOrder } from './connection-order.ts'
 import { type ClientRequest, type FailurePlan, isSelected, planFailure } from './failure-plan.ts'
 import { FetchSessionTracker } from './fetch-session-tracker.ts'
 import { FirstBatches } from './first-batches.ts'
-import type { Struct } from './layout.ts'
+import type { Struct } from '../../protocol/response-layout.ts'
 import { Rule, type RuleSpec } from './rule.ts'
 
 type Response = Struct | typeof noResponse

@@ -9,7 +9,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { type Fields, type Schema, versions, within } from '../../protocol/schema.ts'
 import { randomMessage } from '../../sim/wire/random-message.ts'
 import { type FailurePlan, planFailure } from './failure-plan.ts'
-import { entriesOf, hasResultsPer, type Struct } from './layout.ts'
+import { entriesOf, hasResultsPer, type Struct } from '../../protocol/response-layout.ts'
 
 const served = (Object.entries(apis) as [ApiName, Api][]).filter(([, api]) => api.listeners.includes('broker'))
 const everyVersion = served.flatMap(([name, api]) =>

@@ -2,8 +2,8 @@ import { NO_UUID } from '../../base/units.ts'
 import { type ApiName, apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { finalSessionEpoch } from '../../replication/session-epochs.ts'
-import { type Failure, mergeResponses, type Selection, type Split, splitRequest } from './error-response.ts'
-import { entriesOf, type Layout, layoutOf, type Struct } from './layout.ts'
+import { type Failure, mergeResponses, type Selection, type Split, splitRequest } from '../../protocol/error-response.ts'
+import { entriesOf, type Layout, layoutOf, type Struct } from '../../protocol/response-layout.ts'
 
 /** How to fail a request: either respond at once, or execute the rest of the request and complete its response. */
 export type FailurePlan = { readonly response: Struct } | { readonly rest: Struct; complete(response: Struct): Struct }
@@ -16,6 +16,7 @@ export interface ClientRequest {
   topicNames(): Iterable<string>
 }
 
+const errorMessage = 'The test injected this error with failNext().'
 const fetchSessionErrors: ReadonlySet<ErrorCode> = new Set([
   ErrorCode.FETCH_SESSION_ID_NOT_FOUND,
   ErrorCode.INVALID_FETCH_SESSION_EPOCH,
@@ -39,7 +40,7 @@ export function planFailure(request: ClientRequest, selection: Selection, errorC
     const failed = (response: Struct): Struct[] => entriesOf(response, 'results').map((it) => ({ ...it, errorCode, topics: [] }))
     return { rest: request.body, complete: (response) => ({ ...response, results: failed(response) }) }
   }
-  const failure = { ...selection, errorCode, level: levelOf(api, errorCode, selection) }
+  const failure = { ...selection, errorCode, errorMessage, level: levelOf(api, errorCode, selection) }
   const { rest, failed } = splitAny(request, layout, failure)
   if (failed === null) return null
   // Clients need the list of brokers even if all topics fail. An empty list of topics means all topics in version 0.
@@ -56,7 +57,7 @@ export function planFailure(request: ClientRequest, selection: Selection, errorC
 /** Whether the request names the selected topic and partition. */
 export function isSelected(request: ClientRequest, selection: Selection): boolean {
   if (selection.topic === undefined) return true
-  const failure = { ...selection, errorCode: ErrorCode.UNKNOWN_SERVER_ERROR, level: 'inner' } as const
+  const failure = { ...selection, errorCode: ErrorCode.UNKNOWN_SERVER_ERROR, errorMessage, level: 'inner' } as const
   return splitAny(request, layoutOf(apis[request.api], request.version), failure).failed !== null
 }
 

@@ -4,7 +4,7 @@ import { isNodeClientId } from '../../server/admission.ts'
 import { ClusterError, suggestion } from '../cluster-error.ts'
 import type { InjectionRequest } from '../messages.ts'
 import { internalClientId } from '../worker/cluster-admin.ts'
-import { hasResultsPer } from './layout.ts'
+import { hasResultsPer } from '../../protocol/response-layout.ts'
 import type { RuleSpec } from './rule.ts'
 
 const allApis = Object.entries(apis) as [ApiName, Api][]

@@ -6,6 +6,8 @@ import { CorruptLogError, type Read, type ReadOutcome } from '../../../log/outco
 import type { ClusterImage } from '../../../metadata/image.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { FetchContext, FetchSessions, FetchWaiter, PartitionResult, SessionPartition } from '../../../replication/fetch-sessions.ts'
+import { accessTable } from '../../../security/acls/access-table.ts'
+import { type Access, accessOf } from '../../../server/authorization/access.ts'
 import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../../server/handlers.ts'
 import { readCommitted } from './committed-read.ts'
 import { readForConsumer } from './consumer-read.ts'
@@ -77,6 +79,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
   private readonly deps: FetchDeps
   private readonly connection: RequestContext['connection']
   private readonly throttle: RequestContext['throttle']
+  private readonly access: Access
   private readonly session: FetchContext
   private readonly fetcher: Fetcher
   private readonly hints: LeaderHints
@@ -132,7 +135,9 @@ class FetchOperation implements FetchWaiter, Sleeper {
     })
     // Exempt followers from the request memory budget, because replication is what frees it.
     if (isFollower(this.fetcher) && deps.image.brokers.byId(this.fetcher.replicaId) !== undefined) context.connection.exemptFromBudget()
-    this.session = deps.sessions.open(request, context.apiVersion, isFollower(this.fetcher), now)
+    this.access = accessOf(context)
+    const client = { principal: context.principal.text, aclVersion: this.access.aclVersion }
+    this.session = deps.sessions.open(request, context.apiVersion, isFollower(this.fetcher), now, client)
     this.highWatermarksOnArrival = this.awaitsHighWatermark && this.session.kind !== 'incremental' ? new Map() : null
   }
 
@@ -326,7 +331,16 @@ class FetchOperation implements FetchWaiter, Sleeper {
     return { ...result, data: withLogOffsets(hosted, data) }
   }
 
+  /** The pipeline has authorized a follower. A topic id that was unknown when the read began stays unknown, because it was not authorized. */
+  private denial({ topic }: SessionPartition): ErrorCode | null {
+    if (isFollower(this.fetcher)) return null
+    if (topic === '' && this.apiVersion >= firstVersionWithTopicIds) return ErrorCode.UNKNOWN_TOPIC_ID
+    return this.access.authorize(accessTable.fetch.rules.topic, topic) ? null : ErrorCode.TOPIC_AUTHORIZATION_FAILED
+  }
+
   private readOne(requested: SessionPartition, budget: ResponseBudget, isTooLittle = false): Found | Promise<Found> {
+    const denied = this.denial(requested)
+    if (denied !== null) return found(requested, withoutRecords(requested.partition, denied))
     const hosted = this.deps.hosted.get(requested.topicId, requested.partition)
     if (hosted === undefined) return found(requested, this.notHosted(requested))
     if (!this.admitted) this.highWatermarksOnArrival?.set(requested, hosted.replica.highWatermark)

@@ -1,6 +1,7 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { type Access, accessOf } from '../../../server/authorization/access.ts'
 import type { Handler, ResponseDraftOf } from '../../../server/handlers.ts'
-import { groupOperations, operationsOmitted } from '../topic-entries.ts'
+import { operationsOmitted } from '../topic-entries.ts'
 import { groupCommand, isGroupId } from './group-command.ts'
 import { byPartition } from './by-partition.ts'
 import { hasConsumerProtocol } from './consumer-protocol.ts'
@@ -21,12 +22,15 @@ export function consumerGroupDescribeHandler(broker: GroupHandlersContext): Hand
     })
     const byName = new Map(found.map((it) => [it.groupId, it]))
     const groups = request.groupIds.map((groupId) => byName.get(groupId) ?? failed(groupId, ErrorCode.INVALID_GROUP_ID))
-    return { groups: groups.map((it) => withOperations(it, request.includeAuthorizedOperations)) }
+    return { groups: groups.map((it) => withOperations(it, accessOf(context), request.includeAuthorizedOperations)) }
   }
 }
 
-function withOperations(group: Described, isRequested: boolean): Described {
-  return { ...group, authorizedOperations: isRequested && group.errorCode === ErrorCode.NONE ? groupOperations : operationsOmitted }
+function withOperations(group: Described, access: Access, isRequested: boolean): Described {
+  return {
+    ...group,
+    authorizedOperations: isRequested && group.errorCode === ErrorCode.NONE ? access.operations('Group', group.groupId) : operationsOmitted,
+  }
 }
 
 function failed(groupId: string, errorCode: ErrorCode): Described {

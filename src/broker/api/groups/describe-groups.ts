@@ -1,6 +1,7 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { accessOf } from '../../../server/authorization/access.ts'
 import type { Handler } from '../../../server/handlers.ts'
-import { groupOperations, operationsOmitted } from '../topic-entries.ts'
+import { operationsOmitted } from '../topic-entries.ts'
 import { groupCommand } from './group-command.ts'
 import { byPartition } from './by-partition.ts'
 import type { GroupHandlersContext } from './context.ts'
@@ -14,7 +15,8 @@ export function describeGroupsHandler(broker: GroupHandlersContext): Handler<'de
     })
     const includesOperations = context.apiVersion >= 3 && request.includeAuthorizedOperations
     const groups = described.map((group) => {
-      const authorizedOperations = includesOperations && group.errorCode === ErrorCode.NONE ? groupOperations : operationsOmitted
+      const authorizedOperations =
+        includesOperations && group.errorCode === ErrorCode.NONE ? accessOf(context).operations('Group', group.groupId) : operationsOmitted
       return { ...group, authorizedOperations }
     })
     return { groups }

@@ -1,5 +1,8 @@
 import { type Millis, NO_NODE, type NodeId } from '../../../base/units.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { accessTable } from '../../../security/acls/access-table.ts'
+import { accessOf } from '../../../server/authorization/access.ts'
+import { denialOf } from '../../../server/authorization/denials.ts'
 import type { Handler, RequestContext } from '../../../server/handlers.ts'
 import { endpointOf } from '../topic-entries.ts'
 import { partitionOfKey } from '../../coordinators/partition-of-key.ts'
@@ -43,6 +46,12 @@ export function findCoordinatorHandler(broker: GroupHandlersContext, topicCreato
 }
 
 function findByType(deps: Deps, keyType: number, key: string, context: RequestContext): Found {
+  const { group, transactionalId } = accessTable.findCoordinator.rules
+  const rule = keyType === CoordinatorType.GROUP ? group : keyType === CoordinatorType.TRANSACTION ? transactionalId : null
+  if (rule !== null && !accessOf(context).authorize(rule, key)) {
+    const { errorCode, errorMessage } = denialOf[rule.resource]
+    return failed(errorCode, errorMessage ?? '')
+  }
   switch (keyType) {
     case CoordinatorType.GROUP:
       return findLeader(deps, OFFSETS_TOPIC, key, context)
@@ -71,7 +80,7 @@ function findLeader({ broker, topicCreator }: Deps, topicName: string, key: stri
   const { topics, brokers } = broker.image
   const topic = topics.byName(topicName)
   if (topic === undefined) {
-    topicCreator.createMissing([topicName], context)
+    topicCreator.createMissing([topicName], null)
     return failed(ErrorCode.COORDINATOR_NOT_AVAILABLE, `The topic ${topicName} is being created.`)
   }
   const partition = topicName === OFFSETS_TOPIC ? broker.groups.partitionFor(key) : partitionOfKey(key, topic.partitions.length)

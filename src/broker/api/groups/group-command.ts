@@ -1,11 +1,18 @@
-import type { ApiCommandOf, GroupApi, GroupRequest } from '../../../groups/commands.ts'
+import type { ApiCommandOf, GroupApi, GroupRequest, TopicRights } from '../../../groups/commands.ts'
 import { canonicalAddress } from '../../../protocol/inet-address.ts'
+import { accessTable } from '../../../security/acls/access-table.ts'
+import type { Access } from '../../../server/authorization/access.ts'
 import type { RequestContext } from '../../../server/handlers.ts'
 
 /** Wraps a request in a command for the group coordinator. */
 export function groupCommand<K extends GroupApi>(api: K, request: GroupRequest<K>, context: RequestContext): ApiCommandOf<K> {
-  const { apiVersion: version, clientId } = context
-  return { api, request, context: { version, clientId, clientHost: clientHostOf(context.connection.clientHost) } }
+  const { apiVersion: version, clientId, access } = context
+  const rights = access === undefined ? {} : { topicRights: topicRightsOf(access) }
+  return { api, request, context: { version, clientId, clientHost: clientHostOf(context.connection.clientHost), ...rights } }
+}
+
+function topicRightsOf(access: Access): TopicRights {
+  return { aclVersion: access.aclVersion, mayDescribe: (topic) => access.has(accessTable.consumerGroupHeartbeat.rules.topic, topic) }
 }
 
 /** Formats an address like Java's InetAddress without a host name: `/10.0.0.1`, or `/` and all eight hexadecimal groups. */

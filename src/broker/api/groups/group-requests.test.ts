@@ -7,7 +7,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { contextOf, FakeBroker, fakeConfig, roundTrip } from '../../../sim/broker/fake-broker.ts'
 import { ManualClock } from '../../../sim/manual-clock.ts'
 import { AutoTopicCreator } from '../auto-topics.ts'
-import { groupOperations, operationsOmitted } from '../topic-entries.ts'
+import { operationsOmitted } from '../topic-entries.ts'
 import { clientHostOf } from './group-command.ts'
 import { groupHandlers } from './group-handlers.ts'
 
@@ -18,6 +18,9 @@ function setUp(groupVersion = 1) {
 }
 
 type Handlers = ReturnType<typeof groupHandlers>
+/** READ, DELETE, DESCRIBE, DESCRIBE_CONFIGS and ALTER_CONFIGS. */
+const groupOperations = 0b1101_0100_1000
+
 const bytes = Buffer.alloc(0)
 
 const join = {

@@ -1,6 +1,8 @@
 import { NO_EPOCH, NO_OFFSET, NO_UUID, type Uuid } from '../../../base/units.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { accessTable } from '../../../security/acls/access-table.ts'
+import { accessOf } from '../../../server/authorization/access.ts'
 import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../../server/handlers.ts'
 import { groupCommand } from './group-command.ts'
 import type { GroupHandlersContext } from './context.ts'
@@ -55,15 +57,25 @@ async function fetchGroup(
   group: RequestGroup,
   context: RequestContext,
 ): Promise<ResponseGroup> {
+  const access = accessOf(context)
+  const { rules } = accessTable.offsetFetch
+  if (!access.authorize(rules.group, group.groupId))
+    return { groupId: group.groupId, topics: [], errorCode: ErrorCode.GROUP_AUTHORIZATION_FAILED }
   const byId = context.apiVersion >= firstVersionWithTopicIds
   const wanted = group.topics === null ? null : byId ? named(broker.image, group.topics) : group.topics
-  const topics = wanted?.filter((it) => it.name !== '' || !byId) ?? null
+  const refused: ResponseTopic[] = []
+  const topics: RequestTopic[] | null = wanted === null ? null : []
+  for (const topic of wanted ?? []) {
+    if (byId && topic.name === '') refused.push(failedTopic(topic, ErrorCode.UNKNOWN_TOPIC_ID))
+    else if (access.authorize(rules.topic, topic.name)) topics?.push(topic)
+    else refused.push(failedTopic(topic, ErrorCode.TOPIC_AUTHORIZATION_FAILED))
+  }
   const whole = { ...request, groups: [{ ...group, topics }] }
   const response = await broker.groups.submit(group.groupId, groupCommand('offsetFetch', whole, context))
   const result = response.groups?.[0] ?? { groupId: group.groupId, topics: [], errorCode: ErrorCode.UNKNOWN_SERVER_ERROR }
-  if ((result.errorCode ?? ErrorCode.NONE) !== ErrorCode.NONE || !byId) return result
-  const absent = (wanted ?? []).filter((it) => it.name === '').map((it) => failedTopic(it, ErrorCode.UNKNOWN_TOPIC_ID))
-  return { ...result, topics: [...withIds(broker.image, result.topics ?? [], wanted), ...absent] }
+  if ((result.errorCode ?? ErrorCode.NONE) !== ErrorCode.NONE) return result
+  const visible = (result.topics ?? []).filter((it) => wanted !== null || access.has(rules.topic, it.name ?? ''))
+  return { ...result, topics: [...(byId ? withIds(broker.image, visible, wanted) : visible), ...refused] }
 }
 
 /** Resolves topic ids to names. An unknown id gets an empty name. */

@@ -10,6 +10,8 @@ import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import { largeFrames, retainBytes } from '../../../protocol/frame-memory.ts'
 import { MalformedError } from '../../../protocol/reader.ts'
 import { type BatchAccepted, type BatchRefused, checkInPieces, type ProduceRules } from '../../../protocol/records/leader-checks.ts'
+import { accessTable } from '../../../security/acls/access-table.ts'
+import { accessOf } from '../../../server/authorization/access.ts'
 import { type Handler, noResponse, type RequestContext, type RequestOf, type ResponseDraftOf } from '../../../server/handlers.ts'
 import type { DeletedTopics } from '../../metadata/deleted-topics.ts'
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'
@@ -188,7 +190,7 @@ class ProduceOperation implements BatchSource {
     this.firstBatches = shared.firstBatches
     this.transactions = shared.transactions
     this.transactionalId = request.transactionalId
-    this.requestRefusal = transactionalRefusal(request)
+    this.requestRefusal = transactionalRefusal(request, accessOf(context))
     this.request = request
     this.context = context
     this.deadline = deps.clock.mono() + Math.max(0, request.timeoutMs)
@@ -432,8 +434,10 @@ class ProduceOperation implements BatchSource {
   private refusal(topic: TopicRequest, name: string): RequestRefusal | null {
     const { acks } = this.request
     if (this.requestRefusal !== null) return this.requestRefusal
-    if (acks !== acksAll && acks !== 0 && acks !== 1) return { error: ErrorCode.INVALID_REQUIRED_ACKS, message: null }
     if (topic.topicId !== NO_UUID && name === '') return { error: ErrorCode.UNKNOWN_TOPIC_ID, message: null }
+    if (!accessOf(this.context).authorize(accessTable.produce.rules.topic, name))
+      return { error: ErrorCode.TOPIC_AUTHORIZATION_FAILED, message: null }
+    if (acks !== acksAll && acks !== 0 && acks !== 1) return { error: ErrorCode.INVALID_REQUIRED_ACKS, message: null }
     if (internalTopics.has(name) && this.context.clientId !== adminClientId)
       return { error: ErrorCode.INVALID_TOPIC_EXCEPTION, message: `${name} is internal` }
     return null

@@ -2,6 +2,8 @@ import { type Borrowed, viewBytes } from '../../../base/borrowed.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { attributesAtByte, batchHeaderBytes, type BatchHeader, transactionalBit } from '../../../protocol/records/batch-header.ts'
 import { headerOrProblem } from '../../../log/segments/batch.ts'
+import { accessTable } from '../../../security/acls/access-table.ts'
+import type { Access } from '../../../server/authorization/access.ts'
 import type { RequestOf } from '../../../server/handlers.ts'
 
 export interface RequestRefusal {
@@ -10,16 +12,21 @@ export interface RequestRefusal {
 }
 
 /**
- * The checks that fail a whole Produce request: its transactional batches need a transactional id, and must share one producer id and epoch.
- * It runs for every request, so it reads a header only if the batch is transactional. Malformed batches are refused later, one by one.
+ * The checks that fail a whole Produce request: its transactional batches need a transactional id that the client may write, and must share
+ * one producer id and epoch. It runs for every request, so it reads a header only if the batch is transactional.
+ * Malformed batches are refused later, one by one.
  */
-export function transactionalRefusal({ transactionalId, topicData }: Borrowed<RequestOf<'produce'>>): RequestRefusal | null {
+export function transactionalRefusal(
+  { transactionalId, topicData }: Borrowed<RequestOf<'produce'>>,
+  access: Access,
+): RequestRefusal | null {
   let first: BatchHeader | null = null
   for (const { partitionData } of topicData) {
     for (const { records } of partitionData) {
       const header = records === null ? null : transactionalHeader(viewBytes(records))
       if (header === null) continue
-      if (transactionalId === null) return { error: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, message: null }
+      if (transactionalId === null || !access.authorize(accessTable.produce.rules.transactionalId, transactionalId))
+        return { error: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, message: null }
       if (header.producerId < 0) continue
       first ??= header
       if (header.producerId !== first.producerId || header.producerEpoch !== first.producerEpoch)

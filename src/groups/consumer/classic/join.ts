@@ -85,7 +85,7 @@ function joinWith(state: GroupsState, result: ResultBuilder, group: ConsumerGrou
   }
   const draft = new GroupDraft(state, result, group)
   if (replaces !== null) replaceMember(draft, replaces, memberId)
-  const { subscription, needsTarget } = saveMember(draft, before, updated)
+  const { subscription, needsTarget } = saveMember(draft, before, updated, command.context.topicRights)
   maybeBumpGroupEpoch(draft, needsTarget)
   maybeAssign(draft)
   const owned = [...partitionsById(state.deps.topics, joiner.subscription.ownedPartitions)].map(([topicId, partitions]) => ({

@@ -1,8 +1,8 @@
-import { NO_UUID } from '../../base/units.ts'
-import { defaultOf } from '../../protocol/defaults.ts'
-import type { ErrorCode } from '../../protocol/errors.ts'
-import { type Field, versions, within } from '../../protocol/schema.ts'
-import { entriesOf, type Layout, type Struct } from './layout.ts'
+import { NO_UUID } from '../base/units.ts'
+import { defaultOf } from './defaults.ts'
+import type { ErrorCode } from './errors.ts'
+import { type Field, versions, within } from './schema.ts'
+import { entriesOf, type Layout, type Struct } from './response-layout.ts'
 
 /** The parts of a request that fail. Without a topic, all of them do. */
 export interface Selection {
@@ -13,6 +13,7 @@ export interface Selection {
 
 export interface Failure extends Selection {
   readonly errorCode: ErrorCode
+  readonly errorMessage: string | null
   /** Where a response has error codes at several levels: that of the request or group, those of topics or partitions, or all of them. */
   readonly level: 'outer' | 'inner' | 'both'
 }
@@ -35,7 +36,6 @@ interface Position {
 const topicFields = ['name', 'topic', 'topicName']
 const partitionFields = ['partitionIndex', 'index', 'partition', 'partitionId']
 const topicResourceType = 2
-const errorMessage = 'The test injected this error with failNext().'
 /** Kafka's error responses have -1 in these fields, although their schemas default to 0. */
 const unknownNumbers = new Set([
   'baseOffset',
@@ -59,7 +59,7 @@ function split<Part extends Entry>(layout: Layout, part: Part, identity: Struct,
   const position = { ...outer, ...positionOf(layout, identity, failure) }
   const untouched = { rest: part, failed: null }
   if (list === null || typeof part !== 'object')
-    return isSelected(position, failure) ? { rest: null, failed: errorEntry(layout, identity, failure.errorCode) } : untouched
+    return isSelected(position, failure) ? { rest: null, failed: errorEntry(layout, identity, failure) } : untouched
 
   const entries = entriesOf<Entry>(part, list.inRequest).map((it) => split(list.entry, it, identityOf(list.entry, it), failure, position))
   const failed = entries.flatMap((it) => it.failed ?? [])
@@ -67,7 +67,7 @@ function split<Part extends Entry>(layout: Layout, part: Part, identity: Struct,
   if (layout.kind === 'other' && 'errorCode' in layout.responseFields && failure.level !== 'inner') {
     if (failure.topic !== undefined && failed.length === 0) return untouched
     const results = failure.level === 'both' ? failed : []
-    return { rest: null, failed: { ...errorEntry(layout, identity, failure.errorCode), [list.inResponse]: results } }
+    return { rest: null, failed: { ...errorEntry(layout, identity, failure), [list.inResponse]: results } }
   }
   if (failed.length === 0) return untouched
   return {
@@ -112,7 +112,7 @@ function identityOf({ kind, responseFields, version }: Layout, entry: Entry): St
   return identity
 }
 
-function errorEntry(layout: Layout, identity: Struct, errorCode: ErrorCode): Struct {
+function errorEntry(layout: Layout, identity: Struct, { errorCode, errorMessage }: Failure): Struct {
   const errorField = 'partitionErrorCode' in layout.responseFields ? 'partitionErrorCode' : 'errorCode'
   return {
     ...emptyEntry(layout),
@@ -122,7 +122,8 @@ function errorEntry(layout: Layout, identity: Struct, errorCode: ErrorCode): Str
   }
 }
 
-function emptyEntry({ responseFields }: Layout): Struct {
+/** A response, or one of its entries, with no results and no error. */
+export function emptyEntry({ responseFields }: Layout): Struct {
   return Object.fromEntries(Object.entries(responseFields).map(([name, field]) => [name, emptyValue(name, field)]))
 }
 

@@ -1,5 +1,5 @@
-import { type Api, apis } from '../../protocol/apis.ts'
-import { type Field, type Fields, versions, within } from '../../protocol/schema.ts'
+import { type Api, apis } from './apis.ts'
+import { type Field, type Fields, versions, within } from './schema.ts'
 
 /** A request, a response or one of their entries, of any API. */
 export type Struct = Readonly<Record<string, unknown>>
