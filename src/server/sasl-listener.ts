@@ -1,7 +1,7 @@
 import { assert } from '../base/assert.ts'
 import type { Clock } from '../base/ports.ts'
 import type { Millis } from '../base/units.ts'
-import type { ListenerAddress } from '../config/listeners.ts'
+import type { ListenerAddress, SecurityProtocol } from '../config/listeners.ts'
 import { printable } from '../config/look-alikes.ts'
 import { type SaslListenerSettings, type SaslSettings, usesSasl } from '../config/sasl-settings.ts'
 import { ErrorCode } from '../protocol/errors.ts'
@@ -16,6 +16,7 @@ export interface ListenerMechanism extends EnabledMechanism {
 
 /** The state that the logins on one SASL listener share. */
 export interface SaslListener {
+  readonly protocol: SecurityProtocol
   readonly clock: Clock
   readonly frameBytesMax: number
   readonly failureDelayMs: Millis
@@ -56,7 +57,7 @@ export function saslSecurity({ name, protocol }: ListenerAddress, deps: SaslList
     return enabled
   }
   const { frameBytesMax, failureDelayMs } = seen
-  return { sasl: { clock, frameBytesMax, failureDelayMs, loading: deps.loading ?? (() => null), mechanisms } }
+  return { sasl: { protocol, clock, frameBytesMax, failureDelayMs, loading: deps.loading ?? (() => null), mechanisms } }
 }
 
 /** For SASL requests that are not part of a login: after one, or on a listener without SASL. The responses are those of KafkaApis. */

@@ -41,7 +41,14 @@ async function listen({ sessionMsMax = 0, loading = () => null, other, handlers,
     { name: 'PLAIN', sessionMsMax, start: () => plain },
     { name: 'OTHER', sessionMsMax, start: () => (other === undefined ? plain : { step: other }) },
   ]
-  const sasl = { clock: world.clock, frameBytesMax: 1024, failureDelayMs: 100, loading, mechanisms: () => mechanisms }
+  const sasl: SaslListener = {
+    protocol: 'SASL_PLAINTEXT',
+    clock: world.clock,
+    frameBytesMax: 1024,
+    failureDelayMs: 100,
+    loading,
+    mechanisms: () => mechanisms,
+  }
   await world.serve(
     {
       ...saslHandlers,
@@ -141,7 +148,10 @@ test('a mechanism that is not enabled gets the list of those that are', async ()
 test('a request out of order closes the connection, and a client without SASL is named in the log', async () => {
   const { connect, clock, principals, log } = await listen()
   const skipped = await connect(versions(), listOffsets(3))
-  assert.match(log(), /of type ListOffsets during SASL handshake, so the client does not use SASL\. Set .*PLAIN or OTHER/)
+  assert.match(
+    log(),
+    /of type ListOffsets during SASL handshake, so the client does not use SASL\. Set .* to SASL_PLAINTEXT, .*PLAIN or OTHER/,
+  )
   const repeated = await connect(handshake(), handshake())
   const others = [
     await connect(handshake(), listOffsets(3)),

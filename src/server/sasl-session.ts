@@ -159,10 +159,18 @@ export class SaslSession {
   }
 
   private onSkippedHandshake(frame: Buffer): null {
+    const cause = `unexpected Kafka request of type ${apiName(frame)} during SASL handshake`
+    if (requestKind(frame) !== 'other') {
+      this.reportFailure(null, cause)
+      return this.close(null)
+    }
     const mechanisms = this.listener.mechanisms().map((it) => it.name)
-    const remedy = `Set the client's security.protocol to the listener's, and its sasl.mechanism to ${mechanisms.join(' or ')}`
-    const cause = `unexpected Kafka request of type ${apiName(frame)} during SASL handshake, so the client does not use SASL`
-    this.connection.report('warn', 'sasl-required', `Failed authentication with ${this.connection.peer}: ${cause}. ${remedy}.`)
+    const remedy = `Set the client's security.protocol to ${this.listener.protocol}, and its sasl.mechanism to ${mechanisms.join(' or ')}`
+    this.connection.report(
+      'warn',
+      'sasl-required',
+      `Failed authentication with ${this.connection.peer}: ${cause}, so the client does not use SASL. ${remedy}.`,
+    )
     return this.close(null)
   }
 
