@@ -103,3 +103,12 @@ test('every slot is returned, however its connection ends', async () => {
   await closed
   assert.deepEqual([...budget.counters], before)
 })
+
+test("SEC-2: a node's client id gives no extra connection to a peer without CLUSTER_ACTION", async () => {
+  for (const isAuthorized of [false, true]) {
+    const world = new World()
+    await world.serve({}, { isInterBroker: true, limits: { connectionsMax: 1 }, security: { isNode: () => isAuthorized } })
+    await connect(world, 1)
+    assert.equal(await isServed(world, await world.client(), 'broker-2-fetcher'), isAuthorized)
+  }
+})

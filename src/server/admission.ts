@@ -43,7 +43,7 @@ type AdmissionState =
  *
  *   accepted → client         a client slot is free
  *   accepted → unidentified   no client slot is free, and nodes use this listener
- *   client, unidentified → node    the first request has the client id of a node
+ *   client, unidentified → node    the first request has the client id of a node, and the authorizer allows CLUSTER_ACTION
  *   unidentified → closed     any other first request, none within `identifyMsMax`, or newer unidentified connections need the slot
  *
  * Closing the oldest unidentified connection means that silent clients cannot keep a node out.
@@ -97,10 +97,10 @@ export class Admission {
   }
 
   /** `frame` is the first request, without its size prefix. Returns false if the connection has been closed. */
-  onFirstRequest(connection: AdmittedConnection, frame: BorrowedBytes): boolean {
+  onFirstRequest(connection: AdmittedConnection, frame: BorrowedBytes, mayBeNode: () => boolean): boolean {
     const state = this.states.get(connection)
     if (state === undefined || !this.options.acceptsNodes) return true
-    if (isFromNode(frame)) {
+    if (isFromNode(frame) && mayBeNode()) {
       this.leave(connection)
       this.enter(connection, { kind: 'node' })
       return true

@@ -331,7 +331,8 @@ export class ServerConnection implements ConnectionContext {
     this.releaseIncomplete()
     // A client id identifies a node only after the login.
     if (!this.hasSentRequest && !this.isLoggingIn) {
-      if (!this.host.admission.onFirstRequest(this, frame)) return
+      const mayBeNode = (): boolean => this.host.security.isNode?.({ principal: this.principal, clientHost: this.canonicalHost }) ?? true
+      if (!this.host.admission.onFirstRequest(this, frame, mayBeNode)) return
       this.hasSentRequest = true
     }
     const slot: Slot = {

@@ -1,3 +1,4 @@
+import type { Requester } from '../security/acls/authorizer.ts'
 import type { SaslListener } from './sasl-listener.ts'
 import type { ListenerConnectionRate } from './throttling/connection-rates.ts'
 import type { NodeQuotas } from './throttling/request-throttle.ts'
@@ -7,4 +8,6 @@ export interface ListenerSecurity {
   readonly sasl?: SaslListener
   readonly connectionRate?: ListenerConnectionRate
   readonly quotas?: NodeQuotas
+  /** Whether a peer with the client id of a node may exceed the connection limits. By default, the client id is enough. */
+  readonly isNode?: (peer: Requester) => boolean
 }

@@ -1,5 +1,5 @@
 import type { ServerConfig } from '../../config/server-config.ts'
-import { mayActAsNode } from '../../security/acls/authorizer.ts'
+import { mayActAsNode, type Requester } from '../../security/acls/authorizer.ts'
 import type { HandlerTable } from '../../server/handlers.ts'
 import type { ConnectionLimits } from '../../server/limits.ts'
 import { followerOfTlsSettings, listenerTlsOf, tlsListenersOf } from '../../server/listener-tls.ts'
@@ -35,12 +35,13 @@ export class Listeners {
       memory: new MemoryBudget(queuedMaxRequestBytes > 0 ? queuedMaxRequestBytes : Number.MAX_SAFE_INTEGER, options.responseBytesMax),
       connectionLimits: () => connectionLimits(view.config),
     } as const
+    const isNode = (peer: Requester): boolean => mayActAsNode(view.acls?.authorizer, peer)
     const quotas = new NodeQuotas({
       clock: ports.clock,
       log: ports.log,
       configs: config.quotas,
       image: () => view.image.quotas,
-      isNode: (context) => mayActAsNode(view.acls?.authorizer, context),
+      isNode,
     })
     const rates = new ConnectionRates(quotas, () => view.config.quotas.connectionRates)
     const own = listeners.filter(({ name }) => !controllerListenerNames.includes(name))
@@ -51,6 +52,7 @@ export class Listeners {
         const isInterBroker = name === interBrokerListenerName
         const security = {
           quotas,
+          isNode,
           connectionRate: rates.forListener(name, isInterBroker && own.length > 1),
           ...saslSecurity(listener, this.saslDeps()),
         }
