@@ -30,6 +30,9 @@ export const logEvents = {
     'tls-reloaded': 'New connections use a changed key store or trust store.',
     'tls-reload-failed': 'A changed key store or trust store is unusable, so the previous one stays in use. Correct the named setting.',
     'tls-certificate-expiring': "One of this node's certificates expires soon or has expired. Replace it.",
+    'peer-authentication-failed':
+      'The TLS handshake or SASL login to another node failed, and is retried. Apply the remedy in the message.',
+    'peer-authenticated': 'A connection to another node works after failed handshakes or logins.',
     'unsupported-request': 'A connection was closed because of an unsupported API or version.',
     'authentication-failed': 'A SASL login failed. The line names the user, the address and the cause.',
     'sasl-required': 'A client sent a request to a SASL listener without logging in. Set its `security.protocol` and `sasl.mechanism`.',

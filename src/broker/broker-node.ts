@@ -1,6 +1,8 @@
 import { ContainedErrors } from '../base/containment.ts'
 import type { Ports } from '../base/ports.ts'
 import type { Millis, Offset } from '../base/units.ts'
+import { withDialer } from '../client/dialer.ts'
+import { interBrokerSecurity } from '../config/client-security.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import { OpenFiles } from '../log/open-files.ts'
 import { TailBudget } from '../log/tail.ts'
@@ -77,7 +79,7 @@ export class BrokerNode {
       onDiskError: (partition, error) => this.logDirs.onDiskError(partition, error),
       onOutOfSpace: (directory) => this.logDirs.onOutOfSpace(directory),
     })
-    this.verifierChannel = new BrokerChannel(ports, this.context.view, `broker-${config.nodeId}-txn-verifier`)
+    this.verifierChannel = new BrokerChannel(this.context.ports, this.context.view, `broker-${config.nodeId}-txn-verifier`)
     this.verifier = this.createVerifier()
     this.markerWriter = this.createMarkerWriter()
     this.groups = this.createGroupCoordinator()
@@ -162,7 +164,16 @@ export class BrokerNode {
     })
     const settings = new TopicSettingsCache(() => view.image, config)
     const wakeQueue = new WakeQueue(ports.clock)
-    return { ports: { ...ports, containedErrors }, config, options, identity, directories, view, settings, wakeQueue }
+    return {
+      ports: withDialer({ ...ports, containedErrors }, interBrokerSecurity(config)),
+      config,
+      options,
+      identity,
+      directories,
+      view,
+      settings,
+      wakeQueue,
+    }
   }
 
   private createGroupCoordinator(): GroupCoordinator {

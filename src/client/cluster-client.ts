@@ -1,6 +1,6 @@
-import type { Ports } from '../base/ports.ts'
 import type { Millis, NodeId, Offset, TopicPartition } from '../base/units.ts'
 import { partitionName } from '../base/units.ts'
+import type { ClientSecurity } from '../config/client-security.ts'
 import type { Api } from '../protocol/apis.ts'
 import { apis } from '../protocol/apis.ts'
 import { ErrorCode, errorName, type ErrorName, isRetriable } from '../protocol/errors.ts'
@@ -11,8 +11,9 @@ import { buildBatch, type NewRecord } from '../protocol/records/batch-builder.ts
 import { readControlRecord } from '../protocol/records/control-batches.ts'
 import { type DecodedRecord, decodeRecords } from '../protocol/records/records.ts'
 import type { Draft, Message, Schema } from '../protocol/schema.ts'
+import { withDialer } from './dialer.ts'
 import { negotiate, type PeerVersions } from './negotiation.ts'
-import { Peer, PeerError, type RequestOptions } from './peer.ts'
+import { Peer, PeerError, type PeerPorts, type RequestOptions } from './peer.ts'
 
 /** A broker returned an error that is not retriable, or that persisted until the timeout. */
 export class ApiError extends Error {
@@ -33,6 +34,8 @@ export interface ClusterClientOptions {
   /** Some brokers of the cluster. The others are discovered through them. */
   readonly bootstrap: readonly Endpoint[]
   readonly clientId: string
+  /** TLS and SASL, for example from `readClientProperties`; default PLAINTEXT. */
+  readonly security?: ClientSecurity
   /** The delay between attempts; default 50. */
   readonly retryBackoffMs?: Millis
 }
@@ -60,6 +63,7 @@ export interface ReadOptions extends RequestOptions {
 
 type AbortedTransactions = NonNullable<FetchResponse['responses'][number]['partitions'][number]['abortedTransactions']>
 
+const finalCodes: ReadonlySet<PeerError['code']> = new Set(['ESHUTDOWN', 'EUNSUPPORTED', 'EAUTHENTICATION'])
 const transactionKeyType = 1
 /** Versions 13 and later identify topics only by id. */
 const produceByNameMax = 12
@@ -89,7 +93,7 @@ interface Connected {
  * ApiError or PeerError.
  */
 export class ClusterClient {
-  private readonly ports: Pick<Ports, 'clock' | 'entropy' | 'network'>
+  private readonly ports: PeerPorts
   private readonly options: ClusterClientOptions
   private readonly connected = new Map<string, Connected>()
   private brokers: ReadonlyMap<NodeId, Endpoint> = new Map()
@@ -98,8 +102,8 @@ export class ClusterClient {
   private producer: Promise<Producer> | null = null
   private readonly inFlight = new Map<string, Promise<unknown>>()
 
-  constructor(ports: Pick<Ports, 'clock' | 'entropy' | 'network'>, options: ClusterClientOptions) {
-    this.ports = ports
+  constructor(ports: PeerPorts, options: ClusterClientOptions) {
+    this.ports = options.security === undefined ? ports : withDialer(ports, options.security)
     this.options = options
   }
 
@@ -342,7 +346,7 @@ export class ClusterClient {
 
 export function isRetriableError(error: unknown): boolean {
   if (error instanceof ApiError) return isRetriable(ErrorCode[error.error])
-  return error instanceof PeerError && error.code !== 'ESHUTDOWN' && error.code !== 'EUNSUPPORTED'
+  return error instanceof PeerError && !finalCodes.has(error.code)
 }
 
 function check(code: number, action: string, detail: string | null = null): void {

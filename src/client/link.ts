@@ -22,8 +22,14 @@ export interface Outstanding {
 export interface LinkEvents {
   /** The first response has arrived, which shows that the peer works. */
   onFirstResponse(): void
-  /** Called once, as the last event. */
-  onLost(code: string | null): void
+  /** Called once, as the last event. `reason` is ECLOSED unless this side closed the connection. */
+  onLost(code: string | null, reason: PeerError['code']): void
+}
+
+/** Holds a connection's requests while it logs in. */
+export interface Session {
+  /** If false, a login is under way. It ends with `link.onLoggedIn`, with `link.onLoginFailed`, or with the connection. */
+  admitsRequests(link: Link): boolean
 }
 
 const noResponse = Buffer.alloc(0)
@@ -35,20 +41,24 @@ export class Link {
   private readonly clock: Clock
   private readonly connection: Connection
   private readonly events: LinkEvents
+  private readonly session: Session | null
   private readonly assembler: FrameAssembler
   private readonly inFlight: Outstanding[] = []
   private outgoing: Outstanding[] = []
   private flushDue = false
   private awaitsDrain = false
   private hasResponded = false
+  /** The latest request of a login. Its response does not show that the peer serves this client. */
+  private loginRequest: Outstanding | null = null
   private lost = false
   /** No request times out before this time. It is extended while a response keeps arriving, however slow the link is. */
   private noTimeoutBefore: Millis = -Infinity
 
-  constructor(clock: Clock, connection: Connection, responseBytesMax: number, events: LinkEvents) {
+  constructor(clock: Clock, connection: Connection, responseBytesMax: number, events: LinkEvents, session: Session | null) {
     this.clock = clock
     this.connection = connection
     this.events = events
+    this.session = session
     this.assembler = new FrameAssembler(responseBytesMax)
     connection.start({
       onData: (bytes) => this.onData(bytes),
@@ -76,6 +86,24 @@ export class Link {
     this.clock.endOfIteration(() => this.flush())
   }
 
+  /** Sends a request at once, ahead of the requests that wait for the login. */
+  sendLoginRequest(request: Outstanding): void {
+    if (this.lost) return request.onError(new PeerError('ECLOSED', 'the connection was closed'))
+    this.loginRequest = request
+    this.inFlight.push(request)
+    this.awaitsDrain = !this.connection.write(request.frame)
+  }
+
+  /** Sends the waiting requests without asking the session, so that even the shortest session makes progress. */
+  onLoggedIn(): void {
+    if (!this.lost && this.outgoing.length > 0) this.writeOutgoing()
+  }
+
+  onLoginFailed(message: string): void {
+    this.connection.destroy()
+    this.lose('EAUTHENTICATION', 'EAUTHENTICATION', message, ...this.outgoing)
+  }
+
   /** An overdue request blocks all later ones, so the connection is closed. */
   checkDeadlines(now: Millis): void {
     if (this.earliestDeadline <= now) this.abort('ETIMEDOUT', 'the request timed out', now)
@@ -90,6 +118,10 @@ export class Link {
   private flush(): void {
     this.flushDue = false
     if (this.lost || this.awaitsDrain || this.outgoing.length === 0) return
+    if (this.session === null || this.session.admitsRequests(this)) this.writeOutgoing()
+  }
+
+  private writeOutgoing(): void {
     const sent = this.outgoing
     this.outgoing = []
     const buffers: Buffer[] = []
@@ -127,7 +159,7 @@ export class Link {
       throw new MalformedError(`received a response with correlation id ${correlationId}, expected ${request.correlationId}`)
     request.onResponse(frame)
     this.inFlight.shift()
-    if (!this.hasResponded) {
+    if (!this.hasResponded && request !== this.loginRequest) {
       this.hasResponded = true
       this.events.onFirstResponse()
     }
@@ -147,7 +179,7 @@ export class Link {
     const orphans = [...this.inFlight, ...this.outgoing]
     this.inFlight.length = 0
     this.outgoing = []
-    this.events.onLost(code)
+    this.events.onLost(code, blame)
     const forAll = blame === 'ESHUTDOWN' ? blame : 'ECLOSED'
     for (const request of orphans) request.onError(new PeerError(blamed.includes(request) ? blame : forAll, message))
   }

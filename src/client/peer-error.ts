@@ -4,6 +4,8 @@ export type PeerErrorCode =
   | 'ECONNREFUSED'
   /** Connecting timed out or failed in another way. The request was not sent. */
   | 'EUNREACHABLE'
+  /** The TLS handshake or the SASL login failed. The request was not sent, and the peer may be healthy. */
+  | 'EAUTHENTICATION'
   /** The connection ended (FIN or RST) before the response. The request may or may not have been executed. */
   | 'ECLOSED'
   /** The request timed out. The connection is closed, which fails its other requests too. */

@@ -1,23 +1,24 @@
 import { type Borrowed, type BorrowedBytes, copyBytes } from '../base/borrowed.ts'
-import type { Connection, Ports, Timer } from '../base/ports.ts'
-import { NetworkError } from '../base/ports.ts'
+import { NetworkError, type Timer, tlsFailedCode } from '../base/ports.ts'
 import { NEVER, type Millis } from '../base/units.ts'
 import type { Api } from '../protocol/apis.ts'
 import { readResponse, readResponseInPlace, writeRequest } from '../protocol/frames.ts'
 import type { Draft, Message, Schema } from '../protocol/schema.ts'
-import { Link, type Outstanding } from './link.ts'
+import { Dialer, type DialerPorts } from './dialer.ts'
+import type { Link, Outstanding } from './link.ts'
 import { PeerError } from './peer-error.ts'
 
 export { PeerError, type PeerErrorCode } from './peer-error.ts'
 
-export type PeerPorts = Pick<Ports, 'clock' | 'entropy' | 'network'>
+/** Connections are PLAINTEXT unless the ports come from `withDialer`. */
+export type PeerPorts = DialerPorts & { readonly dialer?: Dialer }
 
 export interface PeerOptions {
   readonly host: string
   readonly port: number
   /** Sent in each request's header. */
   readonly clientId: string
-  /** The connection timeout; default 1,000. */
+  /** The timeout of the TCP and TLS handshakes; default 1,000. */
   readonly dialTimeoutMs?: Millis
   /** The backoff after a failed attempt. It doubles up to the maximum, with 20% jitter. The defaults are 10 and 500. */
   readonly reconnectBackoffMs?: Millis
@@ -29,7 +30,7 @@ export interface PeerOptions {
   readonly onConnected?: () => void
   /**
    * Called when an established connection ends, before its requests are rejected, but not for `close()`. `code` is null for FIN, a system
-   * error code, or ETIMEDOUT or EMALFORMED if this side closed the connection.
+   * error code, or ETIMEDOUT, EMALFORMED or EAUTHENTICATION if this side closed the connection.
    */
   readonly onClosed?: (code: string | null) => void
   /**
@@ -72,6 +73,7 @@ export class Peer {
   readonly host: string
   readonly port: number
   private readonly ports: PeerPorts
+  private readonly dialer: Dialer
   private readonly options: PeerOptions
   private link: Link | null = null
   private state: 'idle' | 'dialling' | 'connected' | 'closed' = 'idle'
@@ -88,6 +90,7 @@ export class Peer {
 
   constructor(ports: PeerPorts, options: PeerOptions) {
     this.ports = ports
+    this.dialer = ports.dialer ?? new Dialer(ports)
     this.options = options
     this.host = options.host
     this.port = options.port
@@ -133,7 +136,7 @@ export class Peer {
     return this.enqueue(api, version, body, options, false, () => undefined)
   }
 
-  /** Connects, unless already connected. Rejects with PeerError. */
+  /** Connects, unless already connected. A SASL login waits for the first request. Rejects with PeerError. */
   connect(options: RequestOptions): Promise<void> {
     if (this.state === 'connected') return Promise.resolve()
     if (this.state === 'closed') return Promise.reject(this.error('ESHUTDOWN', 'the peer was closed'))
@@ -208,18 +211,15 @@ export class Peer {
 
   private dial(): void {
     this.state = 'dialling'
-    const { network } = this.ports
-    network.dial(this.host, this.port, { timeoutMs: this.options.dialTimeoutMs ?? dialTimeoutMs }).then(
-      (connection) => this.onDialled(connection),
+    const { host, port, clientId, dialTimeoutMs: timeoutMs = dialTimeoutMs } = this.options
+    const options = { host, port, clientId, timeoutMs, responseBytesMax: this.options.responseBytesMax ?? responseBytesMax }
+    this.dialer.dial(options, { onFirstResponse: () => void (this.failures = 0), onLost: (code) => this.onLost(code) }).then(
+      (link) => this.onDialled(link),
       (error: unknown) => this.onDialFailed(error),
     )
   }
 
-  private onDialled(connection: Connection): void {
-    const link: Link = new Link(this.ports.clock, connection, this.options.responseBytesMax ?? responseBytesMax, {
-      onFirstResponse: () => void (this.failures = 0),
-      onLost: (code) => this.onLost(link, code),
-    })
+  private onDialled(link: Link): void {
     if (this.state === 'closed') return link.close()
     this.state = 'connected'
     this.link = link
@@ -236,11 +236,12 @@ export class Peer {
     this.state = 'idle'
     this.backOff()
     this.options.onDialFailed?.(error.code)
-    this.rejectWaiting(error.code === 'ECONNREFUSED' ? 'ECONNREFUSED' : 'EUNREACHABLE', error.message)
+    if (error.code === tlsFailedCode) this.rejectWaiting('EAUTHENTICATION', error.message)
+    else this.rejectWaiting(error.code === 'ECONNREFUSED' ? 'ECONNREFUSED' : 'EUNREACHABLE', error.message)
   }
 
-  private onLost(link: Link, code: string | null): void {
-    if (this.link !== link) return
+  private onLost(code: string | null): void {
+    if (this.state === 'closed') return
     this.link = null
     this.state = 'idle'
     // Reconnect immediately if the connection had delivered a response. Otherwise it counts as a failed attempt.

@@ -3,6 +3,7 @@ import type { NodeId } from '../base/units.ts'
 /** Kafka's security protocols. Only PLAINTEXT is supported. */
 export type SecurityProtocol = 'PLAINTEXT' | 'SSL' | 'SASL_PLAINTEXT' | 'SASL_SSL'
 
+/** In the order of Kafka's SecurityProtocol ids. */
 export const securityProtocols: readonly SecurityProtocol[] = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL']
 
 export interface ListenerAddress {
@@ -12,6 +13,11 @@ export interface ListenerAddress {
   /** IPv6 addresses have no brackets. Empty means all interfaces when binding, and this machine's host name when advertising. */
   readonly host: string
   readonly port: number
+}
+
+/** A listener as broker and controller registrations describe it. */
+export function registeredEndpoint({ name, host, port, protocol }: ListenerAddress) {
+  return { name, host, port, securityProtocol: securityProtocols.indexOf(protocol) }
 }
 
 export interface HostPort {

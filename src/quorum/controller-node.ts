@@ -2,6 +2,8 @@ import { asFatal, ContainedErrors, FatalError } from '../base/containment.ts'
 import type { DiskError, Ports, Timer } from '../base/ports.ts'
 import { type Epoch, NEVER, type NodeId, type Offset } from '../base/units.ts'
 import type { ListenerAddress } from '../config/listeners.ts'
+import { withDialer } from '../client/dialer.ts'
+import { controllerSecurity } from '../config/client-security.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { ConfigRules } from '../controller/configs/config-rules.ts'
 import type { SilentNode } from '../controller/brokers/sessions.ts'
@@ -91,7 +93,7 @@ export class ControllerNode {
   private stopped = false
 
   constructor(ports: Ports, options: ControllerNodeOptions) {
-    this.ports = ports
+    this.ports = withDialer(ports, controllerSecurity(options.config))
     this.options = options
     this.containedErrors = new ContainedErrors(ports.log)
     const { config, identity, rules } = options
@@ -127,7 +129,7 @@ export class ControllerNode {
       onConnectionLost: (broker) => this.submit({ api: 'brokerConnectionLost', brokerId: broker.id, brokerEpoch: broker.epoch }, () => {}),
     })
     this.eventLog = new ControllerEventLog(ports)
-    this.registration = new ControllerRegistration(ports, config, {
+    this.registration = new ControllerRegistration(this.ports, config, {
       leader: () => this.quorum.leader,
       image: () => this.image,
     })

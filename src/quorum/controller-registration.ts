@@ -1,6 +1,7 @@
 import type { Ports, Timer } from '../base/ports.ts'
 import type { Millis, Uuid } from '../base/units.ts'
 import { Peer, PeerError } from '../client/peer.ts'
+import { registeredEndpoint } from '../config/listeners.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { ClusterImage } from '../metadata/image.ts'
 import { supportedFeatures } from '../metadata/supported-features.ts'
@@ -99,12 +100,7 @@ export class ControllerRegistration {
       controllerId: this.config.nodeId,
       incarnationId: this.incarnationId,
       zkMigrationReady: false,
-      listeners: this.config.controllerAdvertisedListeners.map((it) => ({
-        name: it.name,
-        host: it.host,
-        port: it.port,
-        securityProtocol: 0,
-      })),
+      listeners: this.config.controllerAdvertisedListeners.map(registeredEndpoint),
       features: supportedFeatures.map((it) => ({ name: it.name, minSupportedVersion: it.min, maxSupportedVersion: it.max })),
     }
   }

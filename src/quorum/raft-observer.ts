@@ -1,4 +1,6 @@
 import type { Ports } from '../base/ports.ts'
+import { withDialer } from '../client/dialer.ts'
+import { controllerSecurity } from '../config/client-security.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { DirectoryIdentity } from '../log/checkpoints.ts'
 import type { MetadataObserver } from './metadata-observer.ts'
@@ -10,7 +12,7 @@ export function raftObserver(
   config: ServerConfig,
   { clusterId, directoryId }: Omit<DirectoryIdentity, 'nodeId'>,
 ): MetadataObserver {
-  const node = new RaftNode(ports, {
+  const node = new RaftNode(withDialer(ports, controllerSecurity(config)), {
     // In combined mode a voter has the same id, and the observer must not be mistaken for it.
     nodeId: config.processRoles.includes('controller') ? -1 : config.nodeId,
     clusterId,

@@ -1,6 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Connection } from '../../base/ports.ts'
+import { Prng } from '../../base/prng.ts'
+import { withDialer } from '../../client/dialer.ts'
+import { plaintext } from '../../config/client-security.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
 import { MemoryNetwork } from '../../sim/memory-network.ts'
 import { BackupHeartbeat } from './backup-heartbeat.ts'
@@ -20,7 +23,11 @@ async function setUp(latencyMs = 0) {
     })
   await listen(target.port)
   const broker = { waitsForDisk: true }
-  const backup = new BackupHeartbeat({ clock, network }, { intervalMs: 200, stallMsMax: 1_100 }, () => broker.waitsForDisk)
+  const backup = new BackupHeartbeat(
+    withDialer({ clock, network, entropy: new Prng(1) }, plaintext),
+    { intervalMs: 200, stallMsMax: 1_100 },
+    () => broker.waitsForDisk,
+  )
   backup.onHeartbeat(target)
   return { clock, network, listen, receivedAt, open, broker, backup }
 }

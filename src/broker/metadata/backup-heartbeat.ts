@@ -1,11 +1,13 @@
-import { type Connection, NetworkError, type Ports, type Timer } from '../../base/ports.ts'
-import type { Millis } from '../../base/units.ts'
+import { NetworkError, type Ports, type Timer } from '../../base/ports.ts'
+import { type Millis, NEVER } from '../../base/units.ts'
+import type { Dialer } from '../../client/dialer.ts'
+import type { Link } from '../../client/link.ts'
 
 /** The request to send, and the controller to send it to, if the broker misses its next heartbeat. */
 export interface HeartbeatTarget {
   readonly host: string
   readonly port: number
-  /** A complete, size-prefixed BrokerHeartbeat request. */
+  /** A complete, size-prefixed BrokerHeartbeat request with correlation id 0. */
   readonly frame: Uint8Array
 }
 
@@ -16,12 +18,16 @@ export interface BackupHeartbeatOptions {
   readonly stallMsMax: Millis
 }
 
+const responseBytesMax = 65_536
+
+type BackupPorts = Pick<Ports, 'clock'> & { readonly dialer: Dialer }
+
 /** The state between two heartbeats of the broker. */
 interface Watch {
   readonly target: HeartbeatTarget
   readonly until: Millis
   timer: Timer | null
-  connection: Connection | 'dialling' | null
+  connection: Link | 'dialling' | null
 }
 
 /**
@@ -35,12 +41,12 @@ interface Watch {
  * Responses are ignored. They do not extend the broker's lease, so the lease still expires before the session does.
  */
 export class BackupHeartbeat {
-  private readonly ports: Pick<Ports, 'clock' | 'network'>
+  private readonly ports: BackupPorts
   private readonly options: BackupHeartbeatOptions
   private readonly waitsForDisk: () => boolean
   private watch: Watch | null = null
 
-  constructor(ports: Pick<Ports, 'clock' | 'network'>, options: BackupHeartbeatOptions, waitsForDisk: () => boolean) {
+  constructor(ports: BackupPorts, options: BackupHeartbeatOptions, waitsForDisk: () => boolean) {
     this.ports = ports
     this.options = options
     this.waitsForDisk = waitsForDisk
@@ -59,7 +65,7 @@ export class BackupHeartbeat {
     const { timer, connection } = this.watch
     this.watch = null
     timer?.cancel()
-    if (connection !== 'dialling') connection?.destroy()
+    if (connection !== 'dialling') connection?.close()
   }
 
   private scheduleCheck(delay: Millis, watch: Watch): void {
@@ -71,17 +77,21 @@ export class BackupHeartbeat {
   }
 
   private send(watch: Watch): void {
-    if (watch.connection === null) void this.dial(watch)
-    else if (watch.connection !== 'dialling') watch.connection.write([Buffer.from(watch.target.frame)])
+    if (watch.connection === null) return void this.dial(watch)
+    if (watch.connection === 'dialling') return
+    const frame = [Buffer.from(watch.target.frame)]
+    watch.connection.send({ correlationId: 0, frame, deadline: NEVER, expectsResponse: true, onResponse: () => {}, onError: () => {} })
   }
 
   private async dial(watch: Watch): Promise<void> {
     const { host, port } = watch.target
     watch.connection = 'dialling'
     try {
-      const connection = await this.ports.network.dial(host, port, { timeoutMs: 2 * this.options.intervalMs })
-      connection.start({ onData: () => {}, onDrain: () => {}, onClose: () => void (watch.connection = null) })
-      if (this.watch !== watch) return connection.destroy()
+      const connection = await this.ports.dialer.dial(
+        { host, port, clientId: 'backup-heartbeat', timeoutMs: 2 * this.options.intervalMs, responseBytesMax },
+        { onFirstResponse: () => {}, onLost: () => void (watch.connection = null) },
+      )
+      if (this.watch !== watch) return connection.close()
       watch.connection = connection
       this.send(watch)
     } catch (error) {

@@ -10,7 +10,7 @@ import type { QuorumEndpoint, QuorumLeader } from '../../quorum/metadata-quorum.
 const retryBackoffMs: Millis = 25
 
 /** Errors that guarantee that the request did not reach the controller. */
-const neverSent: ReadonlySet<PeerErrorCode> = new Set(['ECONNREFUSED', 'EUNREACHABLE', 'EBUSY'])
+const neverSent: ReadonlySet<PeerErrorCode> = new Set(['ECONNREFUSED', 'EUNREACHABLE', 'EAUTHENTICATION', 'EBUSY'])
 
 export interface ChannelRequest<Res> {
   /** Total timeout, including the search for the active controller. */

@@ -1,4 +1,6 @@
 import { type Millis, NO_UUID, type Offset, type Uuid } from '../../base/units.ts'
+import { withDialer } from '../../client/dialer.ts'
+import { controllerSecurity } from '../../config/client-security.ts'
 import type { MetadataObserver } from '../../quorum/metadata-observer.ts'
 import { raftObserver } from '../../quorum/raft-observer.ts'
 import type { BrokerContext } from '../broker-context.ts'
@@ -24,7 +26,8 @@ export class MetadataManager {
 
   /** `subscribers` is first called after `start`, so it may return subsystems that are constructed later. */
   constructor(context: BrokerContext, subscribers: () => MetadataSubscribers) {
-    const { ports, config, options, view } = context
+    const { config, options, view } = context
+    const ports = withDialer(context.ports, controllerSecurity(config))
     const { clusterId } = context.identity
     this.context = context
     this.quorum = options.createObserver?.({ clusterId, image: () => view.image }) ?? raftObserver(ports, config, context.identity)

@@ -1,3 +1,4 @@
+import { registeredEndpoint } from '../../config/listeners.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { isActive } from '../../metadata/brokers-image.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
@@ -9,13 +10,10 @@ import { writeRequest } from '../../protocol/frames.ts'
 import type { BrokerView } from '../../replication/partition-replica.ts'
 import type { AliveBroker } from '../../znodes/registration.ts'
 
-/** The SecurityProtocol id of PLAINTEXT, the only supported protocol. */
-const plaintextId = 0
-
 /** The fields of the BrokerRegistration request that come from the configuration. */
 export function registrationOf(config: ServerConfig) {
   return {
-    listeners: config.advertisedListeners.map(({ name, host, port }) => ({ name, host, port, securityProtocol: plaintextId })),
+    listeners: config.advertisedListeners.map(registeredEndpoint),
     features: features(),
     rack: config.brokerRack,
   }

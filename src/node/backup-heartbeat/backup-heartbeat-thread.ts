@@ -1,15 +1,17 @@
 import { parentPort, workerData } from 'node:worker_threads'
 import { assert } from '../../base/assert.ts'
 import { BackupHeartbeat } from '../../broker/metadata/backup-heartbeat.ts'
+import { withDialer } from '../../client/dialer.ts'
 import { SystemClock } from '../system/clock.ts'
+import { SystemEntropy } from '../system/entropy.ts'
 import { collectPeriodically } from '../system/periodic-gc.ts'
 import { SystemNetwork } from '../system/network.ts'
 import type { BackupHeartbeatStart, ToBackupHeartbeat } from './backup-heartbeat-worker.ts'
 
-// The entry point of the backup heartbeat thread. It touches no file and does not log, because the main thread writes the log lines.
+// The entry point of the backup heartbeat thread. It touches no log directory and does not log, because the main thread writes the log lines.
 assert(parentPort !== null, 'the backup heartbeat must run in a worker thread')
 const start: BackupHeartbeatStart = workerData
-const ports = { clock: new SystemClock(), network: new SystemNetwork({ write: () => {} }) }
-const backup = new BackupHeartbeat(ports, start, () => Atomics.load(start.diskCalls, 0) > 0)
+const ports = { clock: new SystemClock(), entropy: new SystemEntropy(), network: new SystemNetwork({ write: () => {} }) }
+const backup = new BackupHeartbeat(withDialer(ports, start.security), start, () => Atomics.load(start.diskCalls, 0) > 0)
 parentPort.on('message', (message: ToBackupHeartbeat) => (message === null ? backup.cancel() : backup.onHeartbeat(message)))
 collectPeriodically(ports.clock)

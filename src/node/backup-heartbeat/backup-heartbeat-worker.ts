@@ -3,6 +3,7 @@ import type { Ports } from '../../base/ports.ts'
 import type { HeartbeatTarget, BackupHeartbeatOptions } from '../../broker/metadata/backup-heartbeat.ts'
 import { encodeBackupHeartbeat } from '../../broker/metadata/registration.ts'
 import type { Millis } from '../../base/units.ts'
+import { type ClientSecurity, controllerSecurity } from '../../config/client-security.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { QuorumEndpoint } from '../../quorum/metadata-quorum.ts'
 import { diskActivity } from '../system/disk-activity.ts'
@@ -13,6 +14,7 @@ const restartBackoffMs: Millis = 10_000
 export interface BackupHeartbeatStart extends BackupHeartbeatOptions {
   /** `diskActivity.calls` of the broker thread. */
   readonly diskCalls: Int32Array
+  readonly security: ClientSecurity
 }
 
 /** Null deactivates the backup heartbeat. */
@@ -57,7 +59,12 @@ export class BackupHeartbeatWorker {
     const { brokerHeartbeatIntervalMs: intervalMs, logDirStallMaxMs: stallMsMax } = this.config
     this.ports.disk.descriptors.checkAvailable('a thread')
     const worker = new Worker(new URL('./backup-heartbeat-thread.js', import.meta.url), {
-      workerData: { intervalMs, stallMsMax, diskCalls: diskActivity.calls } satisfies BackupHeartbeatStart,
+      workerData: {
+        intervalMs,
+        stallMsMax,
+        diskCalls: diskActivity.calls,
+        security: controllerSecurity(this.config),
+      } satisfies BackupHeartbeatStart,
       resourceLimits: { maxYoungGenerationSizeMb: 1 },
       execArgv: [],
     })

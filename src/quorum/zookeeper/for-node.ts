@@ -1,4 +1,6 @@
 import type { Network, Ports } from '../../base/ports.ts'
+import { withDialer } from '../../client/dialer.ts'
+import { controllerSecurity } from '../../config/client-security.ts'
 import type { ServerConfig, ZooKeeperConfig } from '../../config/server-config.ts'
 import { holdAnyPartition } from '../../log/directory/stray-logs.ts'
 import { sensitivePaths } from '../../znodes/paths.ts'
@@ -34,7 +36,7 @@ export function clusterIdFor(ports: PortsWithEnsemble, zookeeper: ZooKeeperConfi
 /** Creates the controller's quorum for a node with `zookeeper.connect`. @throws ZooKeeperSettingError */
 export function quorumFor(ports: PortsWithEnsemble, config: ServerConfig, zookeeper: ZooKeeperConfig, clusterId: string): ZooKeeperQuorum {
   const [own] = config.controllerAdvertisedListeners
-  return new ZooKeeperQuorum(ports, {
+  return new ZooKeeperQuorum(withDialer(ports, controllerSecurity(config)), {
     nodeId: config.nodeId,
     clusterId,
     listenerName: config.controllerListenerNames[0] ?? 'CONTROLLER',
@@ -56,7 +58,7 @@ export function observerFor(
   { clusterId, image }: ObservedCluster,
 ): MetadataObserver {
   const listenerName = config.controllerListenerNames[0] ?? 'CONTROLLER'
-  return new ZooKeeperObserver(ports, {
+  return new ZooKeeperObserver(withDialer(ports, controllerSecurity(config)), {
     nodeId: config.nodeId,
     clusterId,
     listenerName,

@@ -1,6 +1,8 @@
 import type { Ports } from '../../base/ports.ts'
 import type { Epoch, Offset, Timestamp } from '../../base/units.ts'
 import type { ListenerAddress } from '../../config/listeners.ts'
+import { withDialer } from '../../client/dialer.ts'
+import { controllerSecurity } from '../../config/client-security.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { DirectoryIdentity } from '../../log/checkpoints.ts'
 import { ClusterImage } from '../../metadata/image.ts'
@@ -49,7 +51,7 @@ export class MigrationQuorum implements QuorumListener {
     this.onReady = onReady
     const options = voterOptions(config, { ...identity, clusterId: identity.clusterId + suffix })
     // The voters of a dynamic quorum stay as they are: no controller joins or reports a new address.
-    this.node = new RaftNode(ports, { ...options, endpoints: [], autoJoin: false })
+    this.node = new RaftNode(withDialer(ports, controllerSecurity(config)), { ...options, endpoints: [], autoJoin: false })
   }
 
   /** Rejects with NetworkError when a listener cannot be opened, and with DiskError or a corruption error when the log cannot be read. */

@@ -19,12 +19,36 @@ export interface ScramKeys extends ScramCredential {
 export const iterationsMin = 4096
 export const iterationsMax = 16384
 
+const iterationsPerStep = 512
+
 const hashes = { 'SCRAM-SHA-256': { name: 'sha256', bytes: 32 }, 'SCRAM-SHA-512': { name: 'sha512', bytes: 64 } } as const
 
 /** Takes milliseconds. Like Kafka's ScramFormatter, it uses the UTF-8 bytes of the password without SASLprep. */
 export function deriveKeys(mechanism: ScramMechanism, password: string, salt: Buffer, iterations: number): ScramKeys {
   const { name, bytes } = hashes[mechanism]
-  const saltedPassword = pbkdf2Sync(password, salt, iterations, bytes, name)
+  return keysOf(mechanism, pbkdf2Sync(password, salt, iterations, bytes, name), salt, iterations)
+}
+
+/** `deriveKeys` for a thread that must not stall: it yields about once a millisecond. The loop is the function Hi of RFC 5802, section 2.2. */
+export function* deriveKeysInSteps(
+  mechanism: ScramMechanism,
+  password: string,
+  salt: Buffer,
+  iterations: number,
+): Generator<void, ScramKeys> {
+  const { name, bytes } = hashes[mechanism]
+  const key = Buffer.from(password)
+  const saltedPassword = Buffer.alloc(bytes)
+  let block: Buffer = Buffer.concat([salt, Buffer.of(0, 0, 0, 1)])
+  for (let done = 0; done < iterations; done += 1) {
+    if (done % iterationsPerStep === 0) yield
+    block = createHmac(name, key).update(block).digest()
+    for (let at = 0; at < bytes; at += 4) saltedPassword.writeInt32BE(saltedPassword.readInt32BE(at) ^ block.readInt32BE(at), at)
+  }
+  return keysOf(mechanism, saltedPassword, salt, iterations)
+}
+
+function keysOf(mechanism: ScramMechanism, saltedPassword: Buffer, salt: Buffer, iterations: number): ScramKeys {
   const clientKey = hmac(mechanism, saltedPassword, 'Client Key')
   return { salt, iterations, clientKey, storedKey: hash(mechanism, clientKey), serverKey: hmac(mechanism, saltedPassword, 'Server Key') }
 }
