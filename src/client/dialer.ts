@@ -1,5 +1,4 @@
 import { type Connection, NetworkError, type Ports, tlsFailedCode } from '../base/ports.ts'
-import { TlsSettingError } from '../base/tls-settings.ts'
 import type { Millis } from '../base/units.ts'
 import { type ClientSecurity, plaintext } from '../config/client-security.ts'
 import { AuthenticationFailures } from './authentication-failures.ts'
@@ -48,12 +47,22 @@ export class Dialer {
     if (backoffMs > 0) await new Promise<void>((resolve) => void this.ports.clock.after(backoffMs, resolve))
     try {
       return this.linkOf(await this.ports.network.dial(host, port, { timeoutMs, tls: this.security.tls }), address, options, events)
-    } catch (cause) {
-      const error = cause instanceof TlsSettingError ? new NetworkError(tlsFailedCode, cause.message) : cause
-      if (error instanceof NetworkError && error.code === tlsFailedCode) this.failures.onFailure(address, 'tls', error.message)
-      if (error instanceof NetworkError && error.code === 'ECONNREFUSED') this.failures.onRefused(address)
-      throw error
+    } catch (error) {
+      throw error instanceof NetworkError ? this.onDialFailed(address, error) : error
     }
+  }
+
+  /** Returns the error for the caller. */
+  private onDialFailed(address: string, error: NetworkError): NetworkError {
+    if (error.code === 'ECONNREFUSED') this.failures.onRefused(address)
+    if (error.code !== tlsFailedCode) return error
+    // A node that stops resets its handshakes.
+    if (error.cause === 'ECONNRESET' || error.cause === 'EPIPE') {
+      this.failures.onClosedEarly(address)
+      return new NetworkError(error.cause, error.message)
+    }
+    this.failures.onFailure(address, 'tls', error.message)
+    return error
   }
 
   private linkOf(connection: Connection, address: string, { clientId, responseBytesMax }: LinkOptions, events: LinkEvents): Link {

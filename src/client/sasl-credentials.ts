@@ -1,6 +1,6 @@
 import type { Ports } from '../base/ports.ts'
 import { yieldToEventLoop } from '../base/time-slices.ts'
-import type { SaslClientSettings } from '../config/client-security.ts'
+import type { SaslClientSettings } from '../config/sasl-settings.ts'
 import type { ClientStep } from '../security/sasl/mechanism.ts'
 import { plainClientExchange } from '../security/sasl/plain.ts'
 import { ScramClient } from '../security/sasl/scram-client.ts'

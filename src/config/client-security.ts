@@ -1,15 +1,10 @@
 import type { TlsSettings } from '../base/tls-settings.ts'
 import { derivedControllerListener } from './derived-controller-listener.ts'
 import { parseProtocolMap, type SecurityProtocol } from './listeners.ts'
+import type { SaslClientSettings } from './sasl-settings.ts'
 import type { ConfigLayer, ServerConfig } from './server-config.ts'
 import { ServerValues } from './server-values.ts'
 import { type NamedListener, tlsSettingsOf } from './tls-configs.ts'
-
-export interface SaslClientSettings {
-  readonly mechanism: 'PLAIN' | 'SCRAM-SHA-256' | 'SCRAM-SHA-512'
-  readonly username: string
-  readonly password: string
-}
 
 /** The security settings of outgoing connections. They are plain data, so they can be sent to another thread. */
 export interface ClientSecurity {
@@ -25,13 +20,13 @@ export const plaintext: ClientSecurity = { owner: 'client', protocol: 'PLAINTEXT
 /** For replica fetchers, transaction markers and other requests to brokers. */
 export function interBrokerSecurity(config: ServerConfig): ClientSecurity {
   const listener = config.listeners.find((it) => it.name === config.interBrokerListenerName)
-  return listener === undefined ? plaintext : securityOf(config, listener, null)
+  return listener === undefined ? plaintext : securityOf(config, listener, config.sasl.interBroker)
 }
 
 /** For all requests to controllers. */
 export function controllerSecurity(config: ServerConfig): ClientSecurity {
   if (derivedControllerListener(config) !== undefined) return interBrokerSecurity(config)
-  return securityOf(config, dialledControllerListener(config.staticConfig, config.controllerListenerNames), null)
+  return securityOf(config, dialledControllerListener(config.staticConfig, config.controllerListenerNames), config.sasl.controller)
 }
 
 /** Nodes connect to the first controller listener. A broker-only node does not bind it, so only the map has its protocol. */

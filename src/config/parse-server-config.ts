@@ -2,6 +2,7 @@ import { type Addresses, type ReportProblem, readAddresses } from './addresses.t
 import { withAdaptedDefaults, withSafeHeartbeat } from './adapted-defaults.ts'
 import { authorizerConfigOf, authorizerKeys, warnAboutAuthorizer } from './authorizer-configs.ts'
 import { brokerConfigs, isPluginConfig, listenerOverride } from './broker-configs.ts'
+import { dialledControllerListener } from './client-security.ts'
 import { crossCheck } from './cross-checks.ts'
 import { brokerKey, type BrokerLayers, mergeLayers, noLayer } from './layers.ts'
 import { buildServerConfig } from './build-server-config.ts'
@@ -45,6 +46,8 @@ function parseLiterally(entries: readonly PropertyEntry[], jaasFile: JaasFileSou
   const addresses = readAddresses(values, roles, nodeId, report)
   crossCheck(values, report)
   for (const listener of addresses.listeners) checkTls(staticConfig, listener, true, report)
+  const controllerListener = dialledControllerListener(staticConfig, addresses.controllerListenerNames)
+  if (!addresses.listeners.some((it) => it.name === controllerListener.name)) checkTls(staticConfig, controllerListener, false, report)
   const sasl = readSaslSettings(values, roles, addresses, { jaasFile, report, warn })
   warnAboutSettings(values, addresses, warn)
   warnAboutAuthorizer(staticConfig, warn)

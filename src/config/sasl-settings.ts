@@ -82,7 +82,6 @@ export function readSaslSettings(values: ServerValues, roles: readonly Role[], a
         onNoLogin: onProblem,
       })
     : null
-  if (interBroker !== null || controller !== null) report('listeners', 'SASL is not supported between nodes; use SSL or PLAINTEXT there')
   refuseUnsupported(values, addresses, report)
   if (bound.size > 0) warnAboutUnusedJaas(values.layer, warn)
   return { listeners: bound, interBroker, controller, jaasFile: reader.jaas.file }

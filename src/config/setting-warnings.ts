@@ -1,6 +1,6 @@
 import type { Addresses, ReportProblem } from './addresses.ts'
 import { warnAboutGroups } from './group-configs.ts'
-import { isNonRoutable, parseProtocolMap } from './listeners.ts'
+import { isNonRoutable } from './listeners.ts'
 import { replicaSelectorProblem } from './replica-selector.ts'
 import type { ServerValues } from './server-values.ts'
 import { unusedZooKeeperTlsKeys } from './zookeeper-configs.ts'
@@ -22,7 +22,7 @@ export function warnAboutSettings(values: ServerValues, addresses: Addresses, wa
 
 function warnAboutAddresses(values: ServerValues, addresses: Addresses, warn: ReportProblem): void {
   const votersName = 'controller.quorum.voters'
-  const { voters, advertised, listeners } = addresses
+  const { voters, advertised } = addresses
   if (voters.length > 0 && voters.length < values.list(votersName).length) {
     warn(votersName, 'lists a node id more than once; only its last address is used, so the quorum has fewer voters than entries')
   }
@@ -31,13 +31,6 @@ function warnAboutAddresses(values: ServerValues, addresses: Addresses, warn: Re
   if (voter !== undefined) warn(votersName, onlyLocal(voter.host))
   const listener = advertised.find((it) => isNonRoutable(it.host))
   if (listener !== undefined) warn('advertised.listeners', onlyLocal(listener.host))
-  // A listener that this node binds is refused unless it is PLAINTEXT.
-  const [controller = ''] = addresses.controllerListenerNames
-  const protocols = parseProtocolMap(values.text('listener.security.protocol.map') ?? '')
-  const protocol = ('value' in protocols ? protocols.value.get(controller) : undefined) ?? 'PLAINTEXT'
-  if (protocol !== 'PLAINTEXT' && !listeners.some((it) => it.name === controller)) {
-    warn('listener.security.protocol.map', `maps ${controller} to ${protocol}, which is not supported; controller traffic uses PLAINTEXT`)
-  }
 }
 
 /** The warning for an unused key that an operator may rely on. Other unused keys share one warning. */

@@ -68,20 +68,23 @@ export class LoadedCluster {
    * @param {number} [options.partitions]
    * @param {Record<string, string | number>} [options.properties] broker properties
    * @param {Record<string, string | number>} [options.producer] producer properties, in addition to acks=all
+   * @param {'plaintext' | 'sasl_ssl'} [options.security] overrides ODRADEK_SECURITY
    */
-  static async start({ partitions = 3, properties = {}, producer = {} } = {}) {
-    const cluster = await startCluster({ properties })
+  static async start({ partitions = 3, properties = {}, producer = {}, security } = {}) {
+    const cluster = await startCluster({ properties, security })
     const java = new Java()
     const it = new LoadedCluster(cluster, java)
     try {
       const ids = cluster.nodes.map(({ id }) => id)
       // The preferred leader of partition p is node p + 1, so every node leads a partition.
       const assignment = Array.from({ length: partitions }, (_, p) => ids.map((_id, i) => ids[(p + i) % ids.length]))
-      await java.run('createTopicAssigned', { bootstrap: cluster.bootstrap, topic: it.topic, assignment })
+      await java.run('createTopicAssigned', { bootstrap: cluster.bootstrap, topic: it.topic, assignment, props: cluster.clientProperties })
       await cluster.waitInSync(it.topic)
       const numbers = assignment.map((_, p) => p)
       for (const p of numbers) it.acks.set(p, [])
-      const props = Object.fromEntries(Object.entries(producer).map(([key, value]) => [key, String(value)]))
+      const props = Object.fromEntries(
+        Object.entries({ ...cluster.clientProperties, ...producer }).map(([key, value]) => [key, String(value)]),
+      )
       await java.run('loadStart', { bootstrap: cluster.bootstrap, topic: it.topic, partitions: numbers, intervalMs, props })
       await it.waitAcks(nowMicros())
       await sleep(pauseMs)
@@ -111,7 +114,7 @@ export class LoadedCluster {
       const partitions = await this.cluster.partitions(this.topic)
       const found = partitions.find(({ leader }) => role === 'any' || (role === 'controller') === (leader === controller))
       if (found !== undefined) return { node: this.cluster.node(found.leader), wasController: found.leader === controller }
-      await this.java.run('electPreferred', { bootstrap: this.cluster.bootstrap })
+      await this.java.run('electPreferred', { bootstrap: this.cluster.bootstrap, props: this.cluster.clientProperties })
       await until('the preferred leaders are elected', async () => {
         const now = await this.cluster.partitions(this.topic)
         return now.every(({ leader, replicas }) => leader === replicas[0])

@@ -1,6 +1,7 @@
 // Measures failover over many rounds of each signal. In half of the rounds, the partition leader is also the active controller.
 //   node test/failover/measure.mjs [--rounds 30] [--signals KILL,STOP,TERM] [--roles controller,other] [--rolling 3] [--all 3] [--json FILE]
-// CLUSTER=kafka measures Apache Kafka. Prints a table, and exits with 1 if a record was lost, duplicated or reordered.
+// CLUSTER=kafka measures Apache Kafka, and ODRADEK_SECURITY=sasl_ssl a secured cluster.
+// Prints a table, and exits with 1 if a record was lost, duplicated or reordered.
 import { writeFileSync } from 'node:fs'
 import { optionsOf } from '../../scripts/options.mjs'
 import { underTest } from '../rig/cluster.mjs'

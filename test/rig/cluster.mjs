@@ -6,7 +6,8 @@ import { join } from 'node:path'
 import { dist } from './build.mjs'
 import { clusterId, Node } from './node.mjs'
 import { freePorts, removeDirectory, temporaryDirectory, until } from './processes.mjs'
-import { ask } from './wire.mjs'
+import { secureSetup, securityMode } from './secured-cluster.mjs'
+import { ask, securedDialers } from './wire.mjs'
 
 export { freePorts, temporaryDirectory, until }
 
@@ -37,6 +38,8 @@ class Cluster {
     this.bootstrap = nodes.map(({ port }) => `127.0.0.1:${port}`).join(',')
     this.bootstrapList = this.bootstrap.split(',')
     this.clusterId = clusterId
+    /** @type {Record<string, string>} the security settings of a Java client that logs in as the super user */
+    this.clientProperties = {}
     /** @type {Set<Node>} nodes paused by SIGSTOP; requests skip them */
     this.paused = new Set()
   }
@@ -185,6 +188,7 @@ class Cluster {
     // The data is discarded anyway, so the grace period is short: Kafka's controlled shutdown is slow.
     await Promise.all(this.nodes.map((node) => node.waitDown(stopGraceMs).catch(() => node.kill('SIGKILL'))))
     await Promise.all(this.nodes.map((node) => node.waitDown()))
+    for (const node of this.nodes) for (const port of [node.port, node.controllerPort]) securedDialers.delete(port)
     this.ensembleProxies?.stop()
     await this.ensemble?.remove()
     const contained = (await Promise.all(this.nodes.map((node) => node.containedErrors()))).flat()
@@ -251,6 +255,7 @@ function initialVoterFlags(addresses) {
  * @param {keyof typeof import('./node.mjs').programs} [options.kind] overrides CLUSTER
  * @param {(node: Node) => void} [options.prepare] called for each node before it starts
  * @param {boolean} [options.dynamicQuorum] formats a KRaft quorum with kraft.version 1, whatever ODRADEK_QUORUM says
+ * @param {'plaintext' | 'sasl_ssl'} [options.security] overrides ODRADEK_SECURITY
  * @param {boolean} [options.start] if false, the nodes are only formatted and the caller calls `node.spawn()`
  */
 export async function startCluster({
@@ -262,6 +267,7 @@ export async function startCluster({
   start = true,
   dynamicQuorum = false,
   kind = underTest,
+  security = securityMode,
 } = {}) {
   const needsEnsemble = kind !== 'kafka' && !dynamicQuorum && quorumMode === 'zookeeper' && !('zookeeper.connect' in properties)
   const ensemble = needsEnsemble ? await startOwnEnsemble() : undefined
@@ -275,6 +281,8 @@ export async function startCluster({
   const addresses = ids.map((id) => ({ id, port: ports[id - 1] ?? 0, controllerPort: ports[count + id - 1] ?? 0 }))
   const nodeProperties = (await perNode?.(addresses, dataDir, ensemble)) ?? []
   const replicas = Math.min(3, count)
+  const secured = security === 'sasl_ssl' ? await secureSetup(dataDir) : undefined
+  const listener = secured === undefined ? 'PLAINTEXT' : 'SASL_SSL'
   const nodes = ids.map((id) => {
     mkdirSync(join(dataDir, `data-${id}`), { recursive: true })
     const quorum = dynamicQuorum
@@ -283,7 +291,7 @@ export async function startCluster({
     const common = {
       ...quorum,
       'node.id': id,
-      listeners: `PLAINTEXT://127.0.0.1:${ports[id - 1]},CONTROLLER://127.0.0.1:${ports[count + id - 1]}`,
+      listeners: `${listener}://127.0.0.1:${ports[id - 1]},CONTROLLER://127.0.0.1:${ports[count + id - 1]}`,
       'controller.listener.names': 'CONTROLLER',
       'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT',
       'log.dirs': join(dataDir, `data-${id}`),
@@ -298,12 +306,17 @@ export async function startCluster({
       port: ports[id - 1] ?? 0,
       controllerPort: ports[count + id - 1] ?? 0,
       dataDir,
-      properties: { ...common, ...properties, ...nodeProperties[id - 1] },
+      properties: { ...common, ...secured?.nodeProperties, ...properties, ...nodeProperties[id - 1] },
     })
   })
   const cluster = new Cluster(nodes, dataDir, dir === undefined, ensemble)
+  if (secured !== undefined) {
+    cluster.clientProperties = secured.clientProperties
+    for (const port of ports) securedDialers.set(port, secured.dial)
+  }
+  const formatFlags = [...(dynamicQuorum ? initialVoterFlags(addresses) : []), ...(secured?.formatFlags ?? [])]
   try {
-    await Promise.all(nodes.map((node) => node.format(...(dynamicQuorum ? initialVoterFlags(addresses) : []))))
+    await Promise.all(nodes.map((node) => node.format(...formatFlags)))
     for (const node of nodes) prepare?.(node)
     if (!start) return cluster
     for (const node of nodes) node.spawn()

@@ -89,8 +89,13 @@ export class Wire {
  */
 export const namespaceDialers = new Map()
 
+/** @type {Map<number, (port: number, timeoutMs: number) => Promise<Wire>>} functions that connect to secured ports and log in */
+export const securedDialers = new Map()
+
 /** @param {number} port @returns {Promise<Wire>} */
 export async function connect(port, timeoutMs = 2000) {
+  const logIn = securedDialers.get(port)
+  if (logIn !== undefined) return logIn(port, timeoutMs)
   const dial = namespaceDialers.get(port)
   return new Wire(await (dial === undefined ? dialLoopback(port, timeoutMs) : dial(timeoutMs)))
 }

@@ -1,5 +1,5 @@
 import { isIP, type Socket } from 'node:net'
-import { connect, type TLSSocket } from 'node:tls'
+import { connect, type SecureContext, type TLSSocket } from 'node:tls'
 import { NetworkError, tlsFailedCode } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import type { Receiver, RemoteAddress } from '../system/socket-connection.ts'
@@ -38,6 +38,9 @@ export class TlsConnection extends SystemConnection {
   }
 }
 
+/** The latest session ticket of each server, by address. Reloaded stores have a new context, so they resume no session. */
+const sessions = new WeakMap<SecureContext, Map<string, Buffer>>()
+
 /** Performs the client's handshake on a connected socket. On failure, destroys the socket and rejects with NetworkError. */
 export function secureOutgoing(
   tcp: Socket,
@@ -48,7 +51,14 @@ export function secureOutgoing(
 ): Promise<TlsConnection> {
   return new Promise((resolve, reject) => {
     const { host, port } = remote
+    const address = `${host}:${port}`
+    const known = sessions.get(clientContext) ?? new Map<string, Buffer>()
+    sessions.set(clientContext, known)
+    const session = known.get(address)
+    // RFC 8446 recommends using a ticket once. Each connection brings a new one.
+    known.delete(address)
     const socket = connect({
+      ...(session === undefined ? {} : { session }),
       socket: tcp,
       host,
       secureContext: clientContext,
@@ -57,14 +67,15 @@ export function secureOutgoing(
       ...(isIP(host) === 0 ? { servername: host } : {}),
       ...(settings.checksHostName ? {} : { checkServerIdentity: () => undefined }),
     })
-    const fail = (code: string, cause: string): void => {
+    const fail = (code: string, cause: string, systemCode?: string): void => {
       clearTimeout(timer)
       socket.destroy()
-      reject(new NetworkError(code, `dial ${host}:${port}: ${cause}`))
+      reject(Object.assign(new NetworkError(code, `dial ${host}:${port}: ${cause}`), { cause: systemCode }))
     }
     const timer = setTimeout(() => fail('ETIMEDOUT', `no TLS handshake within ${Math.round(timeoutMs)} ms`), timeoutMs).unref()
-    const onError = (error: Error): void => fail(tlsFailedCode, handshakeFailure(error))
+    const onError = (error: NodeJS.ErrnoException): void => fail(tlsFailedCode, handshakeFailure(error), error.code)
     socket.on('error', onError)
+    socket.on('session', (ticket: Buffer) => void (socket.authorized && known.set(address, ticket)))
     socket.once('secureConnect', () => {
       clearTimeout(timer)
       socket.off('error', onError)

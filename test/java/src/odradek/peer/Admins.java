@@ -31,6 +31,7 @@ final class Admins {
   static AdminClient open(JsonNode c) {
     Properties props = new Properties();
     props.put(AdminClientConfig.BOOTSTRAP_SERVERS_CONFIG, c.get("bootstrap").asText());
+    props.putAll(strings(c.get("props")));
     return AdminClient.create(props);
   }
 
