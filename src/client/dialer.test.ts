@@ -95,10 +95,11 @@ test('a session is renewed on the same connection before the first request in th
   assert.deepEqual([received, server.connections], [[...login, 'request', 'request', ...login, 'request'], 1])
 })
 
-test('a session that is shorter than a round trip still carries a request', async () => {
-  const { server, request } = await setUp()
+test('a session that is shorter than a round trip carries requests, with at most one re-authentication per second', async () => {
+  const { clock, server, request } = await setUp()
   server.sessionLifetimeMs = 1
-  assert.deepEqual([await request(), await request()], ['ok', 'ok'])
+  assert.deepEqual([await request(), await request(), clock.mono() < 100], ['ok', 'ok', true])
+  assert.deepEqual([await request(), clock.mono() > 1_000], ['ok', true])
 })
 
 test('rejected credentials fail the request unsent, are retried with backoff, and are logged once until they work', async () => {

@@ -18,6 +18,9 @@ const correlationId = 0x7fff_fff8
 /** Re-authentication is due between these shares of the session lifetime. The rest is the margin for a server that reads late. */
 const lifetimeShareMin = 0.6
 const lifetimeShareMax = 0.7
+/** A server accepts one re-authentication per second on a connection. A shorter session is used for longer, and then requests wait. */
+const reauthenticationIntervalMsMin: Millis = 1_020
+const shortLifetimeShare = 0.9
 
 /**
  * The SASL login of one connection, and its re-authentication (KIP-368).
@@ -34,6 +37,8 @@ export class SaslSession implements Session {
   private readonly clientId: string
   private readonly onFailed: (error: LoginError) => void
   private dueAt: Millis = -Infinity
+  /** Null before the first login. */
+  private nextLoginNotBefore: Millis | null = null
   private authenticating = false
 
   constructor(
@@ -74,9 +79,13 @@ export class SaslSession implements Session {
   private async exchangeTokens(link: Link): Promise<Millis> {
     const { clock, entropy } = this.ports
     const { mechanism } = this.credentials
+    const waitMs = (this.nextLoginNotBefore ?? 0) - clock.mono()
+    if (waitMs > 0) await new Promise<void>((resolve) => void clock.after(waitMs, resolve))
     const exchange = await this.credentials.exchange()
     const handshake = await this.request(link, apis.saslHandshake, handshakeVersion, { mechanism })
     if (handshake.errorCode !== ErrorCode.NONE) throw handshakeError(handshake)
+    const notBefore = this.nextLoginNotBefore === null ? 0 : clock.mono() + reauthenticationIntervalMsMin
+    this.nextLoginNotBefore = notBefore
     for (let authBytes = exchange.firstToken; ;) {
       const sentAt = clock.mono()
       const response = await this.request(link, apis.saslAuthenticate, authenticateVersion, { authBytes })
@@ -85,7 +94,9 @@ export class SaslSession implements Session {
       if (step.kind === 'failure') throw new LoginError('credentials', step.message)
       if (step.kind === 'success') {
         const share = lifetimeShareMin + ((lifetimeShareMax - lifetimeShareMin) * entropy.uint32()) / 2 ** 32
-        return response.sessionLifetimeMs > 0 ? sentAt + share * response.sessionLifetimeMs : NEVER
+        const lifetimeMs = response.sessionLifetimeMs
+        if (lifetimeMs <= 0) return NEVER
+        return Math.max(sentAt + share * lifetimeMs, Math.min(notBefore, sentAt + shortLifetimeShare * lifetimeMs))
       }
       authBytes = step.token
     }

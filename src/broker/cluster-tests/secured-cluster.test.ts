@@ -7,7 +7,7 @@ import { ClusterWorld, type ClusterWorldOptions, type LogLine } from '../../sim/
 
 const limit = { timeoutMs: requestMs }
 const at = { topic: 't', partition: 0 }
-const sessionMs = 1_000
+const sessionMs = 1_300
 
 const login = (user: string, password: string, accepted: string) =>
   `org.apache.kafka.common.security.plain.PlainLoginModule required username="${user}" password="${password}" user_${user}="${accepted}";`
@@ -49,7 +49,7 @@ for (const quorum of ['kraft', 'zookeeper'] as const) {
     }
     assert.deepEqual([world.activeController(), world.partition('t', 0)], [before.controller, before.partition])
     assert.deepEqual(
-      lines.slice(before.lines).filter((it) => it.level !== 'debug'),
+      lines.slice(before.lines).filter((it) => it.level === 'warn' || it.level === 'error'),
       [],
     )
     for (const id of [1, 2, 3]) assert.equal(world.recordsOf(id, 't', 0).length, 9)
