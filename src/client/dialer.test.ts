@@ -22,7 +22,7 @@ const security: ClientSecurity = {
 
 /** A client, and a scripted server that records the names of its requests. */
 async function setUp(dial?: Network['dial']) {
-  const clock = new ManualClock()
+  const clock = new ManualClock(0)
   const network = new MemoryNetwork(clock, { latencyMs: 1 })
   const server = { handshakeError: 0, authenticateError: 0, sessionLifetimeMs: 0, isSilent: false, closes: false, connections: 0 }
   const received: string[] = []

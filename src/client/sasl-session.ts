@@ -68,11 +68,15 @@ export class SaslSession implements Session {
       // The link has already failed its requests.
       if (error instanceof PeerError) return
       if (!(error instanceof LoginError)) throw error
-      this.onFailed(error)
-      return link.onLoginFailed(`${this.credentials.mechanism} authentication failed: ${error.message}`)
+      return this.fail(link, error)
     }
     this.authenticating = false
     link.onLoggedIn()
+  }
+
+  private fail(link: Link, error: LoginError): void {
+    this.onFailed(error)
+    link.onLoginFailed(`${this.credentials.mechanism} authentication failed: ${error.message}`)
   }
 
   /** Resolves with the time at which the next login is due. */
@@ -82,14 +86,12 @@ export class SaslSession implements Session {
     const waitMs = (this.nextLoginNotBefore ?? 0) - clock.mono()
     if (waitMs > 0) await new Promise<void>((resolve) => void clock.after(waitMs, resolve))
     const exchange = await this.credentials.exchange()
-    const handshake = await this.request(link, apis.saslHandshake, handshakeVersion, { mechanism })
-    if (handshake.errorCode !== ErrorCode.NONE) throw handshakeError(handshake)
+    await this.request(link, apis.saslHandshake, handshakeVersion, { mechanism }, handshakeError)
     const notBefore = this.nextLoginNotBefore === null ? 0 : clock.mono() + reauthenticationIntervalMsMin
     this.nextLoginNotBefore = notBefore
     for (let authBytes = exchange.firstToken; ;) {
       const sentAt = clock.mono()
-      const response = await this.request(link, apis.saslAuthenticate, authenticateVersion, { authBytes })
-      if (response.errorCode !== ErrorCode.NONE) throw new LoginError('credentials', response.errorMessage ?? errorName(response.errorCode))
+      const response = await this.request(link, apis.saslAuthenticate, authenticateVersion, { authBytes }, authenticateError)
       const step = await exchange.step(response.authBytes)
       if (step.kind === 'failure') throw new LoginError('credentials', step.message)
       if (step.kind === 'success') {
@@ -107,6 +109,7 @@ export class SaslSession implements Session {
     api: Api<Req, Res>,
     version: number,
     body: Draft<Req>,
+    errorOf: (response: Message<Res>) => LoginError | null,
   ): Promise<Message<Res>> {
     return new Promise((resolve, reject) => {
       link.sendLoginRequest({
@@ -114,15 +117,26 @@ export class SaslSession implements Session {
         frame: writeRequest(api, version, correlationId, this.clientId, body),
         deadline: NEVER,
         expectsResponse: true,
-        onResponse: (frame) => resolve(readResponse(api, version, copyBytes(frame)).body),
+        onResponse: (frame) => {
+          const response = readResponse(api, version, copyBytes(frame)).body
+          const error = errorOf(response)
+          // The server closes the connection after an error, and that must not hide the cause.
+          if (error === null) resolve(response)
+          else this.fail(link, error)
+        },
         onError: reject,
       })
     })
   }
 }
 
-function handshakeError({ errorCode, mechanisms }: Message<typeof apis.saslHandshake.response>): LoginError {
+function handshakeError({ errorCode, mechanisms }: Message<typeof apis.saslHandshake.response>): LoginError | null {
+  if (errorCode === ErrorCode.NONE) return null
   if (errorCode === ErrorCode.UNSUPPORTED_SASL_MECHANISM)
     return new LoginError('mechanism', `the mechanism is not enabled in the server; enabled mechanisms are [${mechanisms.join(', ')}]`)
   return new LoginError('protocol', `the listener does not expect SASL (${errorName(errorCode)})`)
+}
+
+function authenticateError({ errorCode, errorMessage }: Message<typeof apis.saslAuthenticate.response>): LoginError | null {
+  return errorCode === ErrorCode.NONE ? null : new LoginError('credentials', errorMessage ?? errorName(errorCode))
 }

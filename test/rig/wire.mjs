@@ -105,7 +105,7 @@ function dialLoopback(port, timeoutMs) {
   return new Promise((resolve, reject) => {
     const socket = createConnection({ host: '127.0.0.1', port })
     const timer = setTimeout(() => socket.destroy(new Error(`connecting to port ${port} timed out after ${timeoutMs} ms`)), timeoutMs)
-    socket.once('error', (error) => {
+    socket.once('error', (/** @type {Error} */ error) => {
       clearTimeout(timer)
       reject(error)
     })
