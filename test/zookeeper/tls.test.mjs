@@ -12,6 +12,8 @@ import { freePorts, removeDirectory, temporaryDirectory } from '../rig/processes
 import { ports, startEnsemble, withoutZooKeeper, ZooKeeperClient } from './ensemble.mjs'
 
 const { TlsDialer } = await import(pathToFileURL(join(dist, 'node', 'system', 'tls-dialer.js')).href)
+const { zookeeperOf } = await import(pathToFileURL(join(dist, 'config', 'zookeeper-configs.js')).href)
+const { ServerValues } = await import(pathToFileURL(join(dist, 'config', 'server-values.js')).href)
 const { findLocalZooKeeper } = await import(pathToFileURL(join(dist, 'cli', 'ensemble', 'install.js')).href)
 const sessionTimeoutMs = 3000
 const password = 'not a secret'
@@ -73,8 +75,12 @@ describe('TLS to the ensemble', { skip }, () => {
     removeDirectory(directory)
   })
 
-  const pem = (/** @type {string} */ name) => ({ type: 'PEM', location: file(name), password: null })
-  const usual = { keystore: pem('node.pem'), truststore: pem('authority.pem'), protocols: ['TLSv1.2'], checksHosts: true }
+  /** @param {object} changes `zookeeper.ssl.*` properties, without that prefix */
+  function settingsWith(changes) {
+    const all = { 'client.enable': 'true', 'keystore.location': file('node.pem'), 'truststore.location': file('authority.pem'), ...changes }
+    const layer = new Map(Object.entries(all).map(([name, value]) => [`zookeeper.ssl.${name}`, value]))
+    return zookeeperOf(new ServerValues(layer.set('zookeeper.connect', '127.0.0.1'))).tls
+  }
 
   /** Sends one request over TLS, and returns whether it succeeded and the client's log. @param {object} tls @param {string} [host] */
   async function tryWith(tls, host = '127.0.0.1') {
@@ -84,12 +90,10 @@ describe('TLS to the ensemble', { skip }, () => {
     let refuse = () => {}
     const refused = new Promise((resolve) => (refuse = resolve))
     const write = (/** @type {string} */ _level, /** @type {string} */ _event, /** @type {string} */ text) => {
-      // The first handshake with a cold JVM may time out; the client then retries.
-      if (text.includes('ETIMEDOUT')) return
       lines.push(text)
       refuse(false)
     }
-    const network = new TlsDialer({ write }, { ...usual, ...tls })
+    const network = new TlsDialer({ network: ports.network, log: { write } }, settingsWith(tls))
     const zk = new ZooKeeperClient({ ...ports, network }, { connect: `${host}:${securePort}`, sessionTimeoutMs })
     zk.start({ onSession: () => {}, onWatch: () => {} })
     const request = zk.exists('/zookeeper').then(
@@ -103,29 +107,26 @@ describe('TLS to the ensemble', { skip }, () => {
 
   test('PEM and PKCS12 keystores both work', async () => {
     assert.deepEqual(await tryWith({}), { succeeded: true, logged: '' })
-    const keystore = { type: 'PKCS12', location: file('node.p12'), password }
-    assert.deepEqual(await tryWith({ keystore }), { succeeded: true, logged: '' })
+    const keystore = { 'keystore.location': file('node.p12'), 'keystore.password': password }
+    assert.deepEqual(await tryWith(keystore), { succeeded: true, logged: '' })
   })
 
   test('a server with an untrusted authority or a wrong host name is rejected, and the reason is logged', async () => {
-    const stranger = await tryWith({ truststore: pem('stranger.pem') })
+    const stranger = await tryWith({ 'truststore.location': file('stranger.pem') })
     assert.equal(stranger.succeeded, false)
     assert.match(stranger.logged, /TLS handshake with ZooKeeper failed: .*zookeeper\.ssl/)
     const named = await tryWith({}, 'localhost')
     assert.equal(named.succeeded, false)
     assert.match(named.logged, /ERR_TLS_CERT_ALTNAME_INVALID/)
-    assert.equal((await tryWith({ checksHosts: false }, 'localhost')).succeeded, true)
+    assert.equal((await tryWith({ 'endpoint.identification.algorithm': '' }, 'localhost')).succeeded, true)
   })
 
-  test('an unreadable store is reported before connecting', () => {
-    const log = { write: () => {} }
-    const create = (/** @type {object} */ tls) => () => new TlsDialer(log, { ...usual, ...tls })
-    assert.throws(create({ truststore: pem('nowhere.pem') }), /truststore\.location: .*nowhere\.pem cannot be used as PEM/)
-    assert.throws(create({ truststore: pem('node.key') }), /it contains no certificate/)
-    assert.throws(
-      create({ keystore: { type: 'PKCS12', location: file('node.p12'), password: 'wrong' } }),
-      /keystore\.location: .* its password/,
-    )
+  test('an unreadable store is reported before connecting', async () => {
+    const load = (/** @type {object} */ changes) => ports.tlsStores.load(settingsWith(changes))
+    await assert.rejects(load({ 'truststore.location': file('nowhere.pem') }), /zookeeper\.ssl\.truststore\.location: .* cannot be read/)
+    await assert.rejects(load({ 'truststore.location': file('node.key'), 'truststore.type': 'PEM' }), /contains no certificate/)
+    const wrong = { 'keystore.location': file('node.p12'), 'keystore.password': 'wrong' }
+    await assert.rejects(load(wrong), /zookeeper\.ssl\.keystore\.password: is not the password/)
   })
 
   test('a node starts using only the secure port', async () => {

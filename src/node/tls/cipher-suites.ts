@@ -9,8 +9,8 @@ export interface Negotiable {
 }
 
 const tls12Name = /^(?:TLS|SSL)_(\w+)_WITH_(\w+)$/
-/** Names that Java knows, but that select nothing here: a signalling value, and suites that Java's security policy disables too. */
-const ignoredName = /^TLS_EMPTY_RENEGOTIATION_INFO_SCSV$|^TLS_ECDH_|_anon_|_(?:3DES|DES|DES40|RC4|NULL)_/
+/** Names that Java knows, but that select nothing here: a signalling value, finite-field DHE, and suites that Java disables too. */
+const ignoredName = /^TLS_EMPTY_RENEGOTIATION_INFO_SCSV$|^TLS_(?:ECDH|DHE)_|_anon_|_(?:3DES|DES|DES40|RC4|NULL)_/
 
 /** As in Java, a protocol version is off if `ssl.cipher.suites` lists none of its suites. @throws TlsSettingError */
 export function negotiableOf({ protocols, cipherSuites }: Pick<TlsSettings, 'protocols' | 'cipherSuites'>): Negotiable {

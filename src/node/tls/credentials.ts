@@ -33,7 +33,7 @@ export function loadCredentials(settings: TlsSettings, now: Timestamp): Credenti
     allowPartialTrustChain: trusted !== null,
     secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
   }
-  const serverOptions = { ...shared, ...identityOf(entries, trusted, 'server'), honorCipherOrder: true, dhparam: 'auto' }
+  const serverOptions = { ...shared, ...identityOf(entries, trusted, 'server'), honorCipherOrder: true }
   try {
     createSecureContext(serverOptions)
     const clientContext = createSecureContext({ ...shared, ...identityOf(entries, trusted, 'client') })
