@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
+import type { TlsSettings } from '../base/tls-settings.ts'
 import { parseServerConfig, reconfigured } from './parse-server-config.ts'
 import type { ConfigProblem, ParsedServerConfig, PropertyEntry, ServerConfig } from './server-config.ts'
 
@@ -117,8 +118,14 @@ describe('server.properties', () => {
       return parse({ ...tls, ...changes }, ['process.roles', 'controller.quorum.voters'])
     }
     const { zookeeper } = configOf(on({ 'zookeeper.ssl.keystore.location': '/a/node.p12', 'zookeeper.ssl.keystore.password': 'p' }))
-    const keystore = { type: 'PKCS12', location: '/a/node.p12', password: 'p' }
-    assert.deepEqual(zookeeper?.tls, { keystore, truststore: null, protocols: ['TLSv1.2'], checksHosts: true })
+    const summary = (tls: TlsSettings | null | undefined) => {
+      const stores = [tls?.keystore, tls?.truststore]
+      const files = stores.map((it) => (it?.kind === 'file' ? [it.type.value, it.location.value, it.password.value] : null))
+      return [...files, tls?.protocols, tls?.checksHostName]
+    }
+    assert.deepEqual(summary(zookeeper?.tls), [['PKCS12', '/a/node.p12', 'p'], null, ['TLSv1.2'], true])
+    const jks = configOf(on({ 'zookeeper.ssl.truststore.location': '/a/trust.jks' })).zookeeper?.tls
+    assert.deepEqual(summary(jks)[1], ['JKS', '/a/trust.jks', null])
     const others = configOf(
       on({
         'zookeeper.clientCnxnSocket': 'org.apache.zookeeper.ClientCnxnSocketNetty',
@@ -128,11 +135,9 @@ describe('server.properties', () => {
         'zookeeper.ssl.endpoint.identification.algorithm': '',
       }),
     ).zookeeper?.tls
-    const truststore = { type: 'PEM', location: '/a/trust', password: null }
-    assert.deepEqual(others, { keystore: null, truststore, protocols: ['TLSv1.3', 'TLSv1.2'], checksHosts: false })
+    assert.deepEqual(summary(others), [null, ['PEM', '/a/trust', null], ['TLSv1.2', 'TLSv1.3'], false])
     const refused: readonly (readonly [Properties, RegExp])[] = [
-      [{ 'zookeeper.ssl.keystore.location': '/a/node.jks' }, /is JKS, which only Java can read.*keytool -importkeystore/],
-      [{ 'zookeeper.ssl.truststore.location': '/a/trust.p12' }, /is PKCS12; only PEM is supported/],
+      [{ 'zookeeper.ssl.keystore.location': '/a/node.bcfks' }, /is BCFKS, which is not supported/],
       [{ 'zookeeper.ssl.truststore.location': '/a/trust' }, /is not set and cannot be inferred from the extension of \/a\/trust/],
       [{ 'zookeeper.ssl.protocol': 'TLSv1.1' }, /contains TLSv1.1; only TLSv1.2 and TLSv1.3/],
       [{ 'zookeeper.clientCnxnSocket': 'org.apache.zookeeper.ClientCnxnSocketNIO' }, /the socket without TLS/],
@@ -218,7 +223,7 @@ describe('server.properties', () => {
       /not supported.*use org\.apache\.kafka\.metadata\.authorizer\.StandardAuthorizer/,
     )
     const tls = parse({ listeners: 'SSL://127.0.0.1:9092,CONTROLLER://127.0.0.1:19092', 'inter.broker.listener.name': 'SSL' })
-    assert.match(onlyProblem(tls).message, /SSL, which is not supported/)
+    assert.match(onlyProblem(tls).message, /is required, because listener SSL uses SSL/)
   })
 
   test('conflicting values are rejected', () => {

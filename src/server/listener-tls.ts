@@ -1,5 +1,6 @@
 import type { Ports, TlsStores } from '../base/ports.ts'
 import type { TlsSettings } from '../base/tls-settings.ts'
+import { derivedControllerListener } from '../config/derived-controller-listener.ts'
 import { mergeLayers, noLayer } from '../config/layers.ts'
 import { ListenerValues } from '../config/listener-values.ts'
 import { parsePrincipalMapping, type PrincipalMapper } from '../config/principal-mapping.ts'
@@ -15,7 +16,9 @@ export interface ListenerTls {
 }
 
 /** Undefined if the listener does not use TLS. */
-export function listenerTlsOf(config: ServerConfig, listener: NamedListener): ListenerTls | undefined {
+export function listenerTlsOf(config: ServerConfig, bound: NamedListener): ListenerTls | undefined {
+  // A derived controller listener has no settings of its own.
+  const listener = bound.name === derivedControllerListener(config)?.name ? { ...bound, name: config.interBrokerListenerName } : bound
   const settings = tlsSettingsOf(config.staticConfig, listener)
   if (settings === undefined) return undefined
   if (listener.protocol !== 'SSL') return { settings, userOf: null }
@@ -30,7 +33,9 @@ interface TlsListener {
 
 /** The TLS listeners that a node binds or connects to. */
 export function tlsListenersOf(config: ServerConfig): readonly TlsListener[] {
-  return config.listeners.flatMap((listener) => {
+  const derived = derivedControllerListener(config)
+  const listeners: NamedListener[] = config.listeners.filter((it) => it !== derived)
+  return listeners.flatMap((listener) => {
     const initial = tlsSettingsOf(config.staticConfig, listener)
     return initial === undefined ? [] : [{ listener, initial }]
   })
