@@ -5,7 +5,7 @@ import type { ContainedErrors } from '../base/containment.ts'
 import type { Connection, Timer } from '../base/ports.ts'
 import { TurnoverMap } from '../base/turnover-map.ts'
 import type { Millis } from '../base/units.ts'
-import type { ListenerKind } from '../protocol/apis.ts'
+import { apis, type ListenerKind } from '../protocol/apis.ts'
 import { FrameAssembler } from '../protocol/frame-assembler.ts'
 import { canonicalAddress } from '../protocol/inet-address.ts'
 import { MalformedError } from '../protocol/reader.ts'
@@ -344,6 +344,7 @@ export class ServerConnection implements ConnectionContext {
     }
     this.slots.push(slot)
     this.pipeline.add(slot)
+    if (slot.apiKey === apis.saslHandshake.key && this.sasl === null) this.reportUnexpectedSasl()
     const response = this.sasl?.intercept(frame, slot.receivedAt) ?? dispatch(this.host.handlers, this, frame, slot.receivedAt)
     if (response instanceof Promise) {
       response.then(
@@ -353,6 +354,12 @@ export class ServerConnection implements ConnectionContext {
     } else {
       this.onResponse(slot, response)
     }
+  }
+
+  private reportUnexpectedSasl(): void {
+    const from = `${this.clientHost}:${this.clientPort} on ${this.listenerName}`
+    const remedy = `Set the client's security.protocol to ${this.host.tls === undefined ? 'PLAINTEXT' : 'SSL'}, or correct its port.`
+    this.host.report('warn', 'unsupported-request', `Refused a SASL login from ${from}: this listener does not use SASL. ${remedy}`)
   }
 
   private onResponse(slot: Slot, response: readonly Buffer[] | null): void {
