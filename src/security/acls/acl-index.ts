@@ -12,13 +12,20 @@ interface TypeIndex {
   /** The number of prefixed ACLs for each length of prefix. */
   readonly prefixLengths: Map<number, number>
   readonly all: MutableAcls
+  /** Recent results of `matching`, by resource name. Every change empties it. */
+  readonly matches: Map<string, readonly AclsByPrincipal[]>
 }
+
+/** Per resource type. A full cache is emptied. */
+const cachedNamesMax = 20_000
+/** No topic name is longer. */
+const cachedNameCharsMax = 249
 
 const noAcls: AclsByPrincipal = new Map()
 
 /**
  * The ACLs of a cluster. Adding or removing one takes constant time. A lookup takes one hash lookup for each distinct length of prefix,
- * whatever the number of ACLs.
+ * whatever the number of ACLs, and a single one for a name that was looked up before.
  */
 export class AclIndex {
   private readonly byId = new Map<Uuid, Acl>()
@@ -30,7 +37,7 @@ export class AclIndex {
     this.byId.set(acl.id, acl)
     let type = this.types.get(acl.resourceType)
     if (type === undefined) {
-      type = { literal: new Map(), prefixed: new Map(), prefixLengths: new Map(), all: new Map() }
+      type = { literal: new Map(), prefixed: new Map(), prefixLengths: new Map(), all: new Map(), matches: new Map() }
       this.types.set(acl.resourceType, type)
     }
     const patterns = isPrefixed(acl) ? type.prefixed : type.literal
@@ -39,6 +46,7 @@ export class AclIndex {
     insert(ofPattern, acl)
     insert(type.all, acl)
     countPrefix(type, acl, 1)
+    type.matches.clear()
   }
 
   remove(id: Uuid): void {
@@ -52,12 +60,15 @@ export class AclIndex {
     if (ofPattern?.size === 0) patterns.delete(acl.resourceName)
     erase(type.all, acl)
     countPrefix(type, acl, -1)
+    type.matches.clear()
   }
 
   /** The ACLs of each pattern that matches the resource. */
   matching(resourceType: number, name: string): readonly AclsByPrincipal[] {
     const type = this.types.get(resourceType)
     if (type === undefined) return []
+    const cached = type.matches.get(name)
+    if (cached !== undefined) return cached
     const found: AclsByPrincipal[] = []
     const literal = type.literal.get(name)
     if (literal !== undefined) found.push(literal)
@@ -67,6 +78,8 @@ export class AclIndex {
       const prefixed = length > name.length ? undefined : type.prefixed.get(name.slice(0, length))
       if (prefixed !== undefined) found.push(prefixed)
     }
+    if (type.matches.size >= cachedNamesMax) type.matches.clear()
+    if (name.length <= cachedNameCharsMax) type.matches.set(name, found)
     return found
   }
 

@@ -42,7 +42,8 @@ const createTopics: Guard<'createTopics'> = (request, call) => {
 const createPartitions: Guard<'createPartitions'> = (request, call) => {
   const { topic } = accessTable.createPartitions.rules
   const denial = { ...denialOf.Topic, errorMessage: null }
-  return call.filterEntries<Named>(request, ({ name }) => (call.access.authorize(topic, name) ? null : denial))
+  const repeated = repeatedNames(request.topics)
+  return call.filterEntries<Named>(request, ({ name }) => (repeated.has(name) || call.access.authorize(topic, name) ? null : denial))
 }
 
 /** Only a principal that may describe a topic learns whether its name exists, or which name its id has. */

@@ -50,6 +50,7 @@ export function authorizedHandlers(handlers: Handlers, node: AuthorizingNode): H
         access.authorize(api === 'fetch' ? accessTable.fetch.rules.replica : firstRule)
         return deniedResponse(api, context.apiVersion, request, notLoaded)
       }
+      if (checks.length === 0) return handler(request, context)
       const run = (at: number, rest: Struct): Outcome<Struct> => {
         const check = checks[at]
         if (check === undefined) return handler(rest, context)
