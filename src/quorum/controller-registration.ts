@@ -7,6 +7,7 @@ import type { ClusterImage } from '../metadata/image.ts'
 import { supportedFeatures } from '../metadata/supported-features.ts'
 import { apis } from '../protocol/apis.ts'
 import { ErrorCode, errorName } from '../protocol/errors.ts'
+import { superUsersRemedy } from '../security/acls/acl.ts'
 import type { QuorumEndpoint, QuorumLeader } from './metadata-quorum.ts'
 
 const retryMs: Millis = 200
@@ -77,12 +78,13 @@ export class ControllerRegistration {
         timeoutMs: requestTimeoutMs,
       })
       const isUnsupported = errorCode === ErrorCode.UNSUPPORTED_VERSION
-      this.pauseMs = isUnsupported ? unsupportedRetryMs : retryMs
+      const isDenied = errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED
+      this.pauseMs = isUnsupported || isDenied ? unsupportedRetryMs : retryMs
       if (errorCode !== ErrorCode.NONE && errorCode !== ErrorCode.NOT_CONTROLLER && !isUnsupported) {
         this.ports.log.write(
           'warn',
           'controller-registration',
-          `Controller registration failed, retrying: ${errorMessage ?? errorName(errorCode)}`,
+          `Controller registration failed, retrying: ${errorMessage ?? errorName(errorCode)}${isDenied ? ` ${superUsersRemedy}` : ''}`,
         )
       }
     } catch (error) {
