@@ -43,8 +43,8 @@ As in Kafka, Produce is advertised from version 0 for the sake of older librdkaf
 Not supported:
 
 - Share groups and streams groups.
-- Security: SASL, ACLs, delegation tokens and SCRAM.
-- Client quotas and client metrics.
+- Delegation tokens. Their APIs respond as in a Kafka that has no secret key for them.
+- Client metrics.
 `
 }
 

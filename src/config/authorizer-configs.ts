@@ -19,6 +19,10 @@ const standardAuthorizer = 'org.apache.kafka.metadata.authorizer.StandardAuthori
 /** The authorizer of Kafka's ZooKeeper mode, which has the same rules. */
 const aclAuthorizer = 'kafka.security.authorizer.AclAuthorizer'
 
+export function hasAuthorizer({ staticConfig }: { readonly staticConfig: ConfigLayer }): boolean {
+  return authorizerConfigOf(staticConfig) !== null
+}
+
 /** Null without an authorizer. */
 export function authorizerConfigOf(layer: ConfigLayer): AuthorizerConfig | null {
   if (classOf(layer) === '') return null

@@ -1,5 +1,6 @@
 import type { Log } from '../base/ports.ts'
 import type { Epoch, NodeId } from '../base/units.ts'
+import { hasAuthorizer } from '../config/authorizer-configs.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { ApiReply, ControllerApi, ControllerCommand, ControllerReply, ControllerResponse } from '../controller/commands.ts'
 import type { ClusterImage } from '../metadata/image.ts'
@@ -92,7 +93,7 @@ export function controllerHandlers(deps: ControllerHandlerDeps, node: Authorizin
     updateFeatures: withReleaseUpdates(deps, withKraftVersion(deps.quorum, stateMachineHandler(deps, 'updateFeatures'))),
     describeCluster: describeControllersHandler(deps),
     describeConfigs: describeConfigsHandler(describedController(deps.config, deps.image)),
-    describeAcls: describeAclsHandler(deps.image, Boolean(deps.config.staticConfig.get('authorizer.class.name')?.trim())),
+    describeAcls: describeAclsHandler(deps.image, hasAuthorizer(deps.config)),
     describeUserScramCredentials: describeUserScramCredentialsHandler(deps.image),
     ...delegationTokenHandlers,
     brokerHeartbeat: heartbeatHandler(deps),

@@ -92,6 +92,11 @@ describe('three brokers of Apache Kafka 3.9', { skip: without('java', 'zookeeper
     const acl = ['--add', '--allow-principal', 'User:alice', '--operation', 'Read', '--topic', 'kept']
     const added = await kafka39Tool('kafka.admin.AclCommand', '--bootstrap-server', cluster.bootstrap, ...acl)
     assert.equal(added.code, 0, added.out)
+    const user = ['--bootstrap-server', cluster.bootstrap, '--user', 'CN=a b/c,O=*']
+    for (const config of ['SCRAM-SHA-512=[iterations=8192,password=secret]', 'producer_byte_rate=1024']) {
+      const altered = await kafka39Tool('kafka.admin.ConfigCommand', ...user, '--alter', '--add-config', config)
+      assert.equal(altered.code, 0, altered.out)
+    }
     const props = { ...longTimeouts, 'max.in.flight.requests.per.connection': '1' }
     await run('loadStart', { topic: 'load', partitions: [0, 1], intervalMs: 20, props })
     const first = await visibleState()
@@ -139,6 +144,8 @@ describe('three brokers of Apache Kafka 3.9', { skip: without('java', 'zookeeper
     assert.equal(await brokers[0]?.gone, 1, 'Kafka refuses the migrated directories')
     await startOn(cluster, 'kraft')
     assert.deepEqual(await visibleState(), first)
+    const described = await java.tool('configs', ...user, '--describe')
+    assert.match(described.out, /'CN=a b\/c,O=\*' are producer_byte_rate=1024\.0[^]*SCRAM-SHA-512=iterations=8192/, described.err)
     const elr = ['upgrade', '--feature', 'eligible.leader.replicas.version=1']
     const upgraded = await java.tool('features', '--bootstrap-server', cluster.bootstrap, ...elr)
     assert.equal(upgraded.status, 0, upgraded.out + upgraded.err)

@@ -1,4 +1,5 @@
 import type { DiskError, Ports } from '../../base/ports.ts'
+import { hasAuthorizer } from '../../config/authorizer-configs.ts'
 import type { DirectoryIdentity } from '../../log/log-directory.ts'
 import type { FetchSessions } from '../../replication/fetch-sessions.ts'
 import { apiVersionsHandler } from '../../server/api-versions.ts'
@@ -169,7 +170,7 @@ export function brokerHandlers(broker: GroupHandlersContext, table: () => Handle
     describeCluster: describeClusterHandler(broker),
     describeTopicPartitions: describeTopicPartitionsHandler(broker),
     describeConfigs: describeConfigsHandler(broker),
-    describeAcls: describeAclsHandler(() => broker.image, Boolean(broker.config.staticConfig.get('authorizer.class.name')?.trim())),
+    describeAcls: describeAclsHandler(() => broker.image, hasAuthorizer(broker.config)),
     describeUserScramCredentials: describeUserScramCredentialsHandler(() => broker.image),
     describeClientQuotas: describeClientQuotasHandler(() => broker.image),
     ...delegationTokenHandlers,

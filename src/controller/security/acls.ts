@@ -1,6 +1,7 @@
 import { addTo } from '../../base/grouped.ts'
 import type { Uuid } from '../../base/units.ts'
 import { type AclBinding, type AclFilter, ANY, filterProblem, isSpecific, MATCH, matchesFilter } from '../../security/acls/acl-filter.ts'
+import { AclResource, CLUSTER_NAME } from '../../security/acls/acl.ts'
 import type { ControllerRequest, ControllerResponse } from '../commands.ts'
 import { done, type Outcome, refused } from '../outcome.ts'
 import { aclComparisonsPerRequestMax, aclMatchesPerRequestMax, recordsPerRequestMax } from '../settings.ts'
@@ -46,7 +47,8 @@ function keyOf(acl: AclBinding): string {
 
 function aclProblem(acl: AclBinding): string | null {
   const { resourceType, resourceName, principal } = acl
-  if (resourceType === 4 && resourceName !== 'kafka-cluster') return 'The only valid name for the CLUSTER resource is kafka-cluster'
+  if (resourceType === AclResource.Cluster && resourceName !== CLUSTER_NAME)
+    return `The only valid name for the CLUSTER resource is ${CLUSTER_NAME}`
   if (resourceName === '') return 'Invalid empty resource name'
   if (acl.patternType === MATCH) return 'Invalid patternType MATCH'
   const field = (['resourceType', 'patternType', 'operation', 'permissionType'] as const).find((it) => !isSpecific(it, acl[it]))

@@ -1,5 +1,6 @@
 import { dirname, join } from 'node:path'
 import type { Ports } from '../../base/ports.ts'
+import { hasAuthorizer } from '../../config/authorizer-configs.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { cleanShutdownName } from '../../log/checkpoints.ts'
 import { yieldToEventLoop } from '../../base/time-slices.ts'
@@ -56,7 +57,7 @@ export async function fromZooKeeper(ports: Ports, options: FromZooKeeperOptions,
     const cluster = await withEnsemble(ports, ensemble, readStoppedCluster)
     describe(cluster, print)
     const obstacles = [...cluster.obstacles, ...localObstacles(ports, config, directories, cluster)]
-    const unenforced = unenforcedIn(cluster.records, config)
+    const unenforced = unenforcedIn(cluster.records, hasAuthorizer(config))
     printUnenforced(unenforced, print)
     if (unenforced.length > 0 && cluster.kind === 'Apache Kafka' && !acceptUnenforced)
       obstacles.push(

@@ -1,8 +1,8 @@
-import type { AccessControlEntryRecord } from '../../metadata/records/security.ts'
 import type { DeleteAclsRequest } from '../../protocol/messages/delete-acls.ts'
+import { type Acl, PatternType, WILDCARD } from './acl.ts'
 
 /** An ACL without its id (AclBinding). */
-export type AclBinding = Omit<AccessControlEntryRecord, 'id' | 'unknownTags'>
+export type AclBinding = Omit<Acl, 'id'>
 /** The filter of DescribeAcls and DeleteAcls (AclBindingFilter). A null name, principal or host matches every value. */
 export type AclFilter = DeleteAclsRequest['filters'][number]
 
@@ -10,8 +10,6 @@ export type AclFilter = DeleteAclsRequest['filters'][number]
 export const ANY = 1
 /** The pattern type that selects every ACL that applies to a resource name: literal, wildcard and prefixed. */
 export const MATCH = 2
-
-const PREFIXED = 4
 
 /** The first and last code that an ACL may contain, in Kafka 4.3.1. Some are stored although no request here needs them. */
 const specificCodes = { resourceType: [2, 7], patternType: [3, 4], operation: [2, 15], permissionType: [2, 3] } as const
@@ -45,6 +43,6 @@ export function matchesFilter(filter: AclFilter, acl: AclBinding): boolean {
 function matchesPattern({ patternTypeFilter: type, resourceNameFilter: name }: AclFilter, acl: AclBinding): boolean {
   if (type !== MATCH) return (type === ANY || type === acl.patternType) && (name === null || name === acl.resourceName)
   if (name === null) return true
-  if (acl.patternType === PREFIXED) return name.startsWith(acl.resourceName)
-  return acl.resourceName === name || acl.resourceName === '*'
+  if (acl.patternType === PatternType.PREFIXED) return name.startsWith(acl.resourceName)
+  return acl.resourceName === name || acl.resourceName === WILDCARD
 }
