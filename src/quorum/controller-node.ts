@@ -4,6 +4,7 @@ import { type Epoch, NEVER, type NodeId, type Offset } from '../base/units.ts'
 import type { ListenerAddress } from '../config/listeners.ts'
 import { withDialer } from '../client/dialer.ts'
 import { controllerSecurity } from '../config/client-security.ts'
+import { hasAuthorizer } from '../config/authorizer-configs.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { ConfigRules } from '../controller/configs/config-rules.ts'
 import type { SilentNode } from '../controller/brokers/sessions.ts'
@@ -111,7 +112,7 @@ export class ControllerNode {
       heartbeatIntervalMs: config.brokerHeartbeatIntervalMs,
       defaultReplicationFactor: config.defaultReplicationFactor,
       defaultPartitions: config.numPartitions,
-      hasAuthorizer: Boolean(config.staticConfig.get('authorizer.class.name')?.trim()),
+      hasAuthorizer: hasAuthorizer(config),
       deleteTopicEnable: config.deleteTopicEnable,
       leaderRebalanceEnable: config.autoLeaderRebalanceEnable,
       leaderRebalanceIntervalMs: config.leaderImbalanceCheckIntervalSeconds * 1000,
