@@ -36,7 +36,11 @@ const DIRECTORIES = {
 }
 /** Globals that pure and ported code must not use: the pattern, a description and the replacement. */
 const BANNED = [
-  [/\bDate\.now\(|\bnew Date\(|\bperformance\.now\(|\bprocess\.hrtime/, 'a clock', 'take `now` as an argument, or Clock of base/ports.ts'],
+  [
+    /\bDate\.now\(|\bnew Date\(\)|\bperformance\.now\(|\bprocess\.hrtime/,
+    'a clock',
+    'take `now` as an argument, or Clock of base/ports.ts',
+  ],
   [/\bMath\.random\(|\brandomUUID\(|\brandomBytes\(/, 'randomness', 'Entropy of base/ports.ts, or a seeded Prng'],
   [
     /\bsetTimeout\(|\bsetInterval\(|\bsetImmediate\(|\bqueueMicrotask\(|\bprocess\.nextTick\(/,
@@ -58,7 +62,7 @@ const PURE_ONLY = [
   ],
 ]
 /** The files of base/ that serve ported code, and so may use promises. */
-const PORTS = new Set(['base/ports.ts', 'base/simulated-process.ts', 'base/time-slices.ts'])
+const PORTS = new Set(['base/ports.ts', 'base/refreshed-value.ts', 'base/simulated-process.ts', 'base/time-slices.ts'])
 const NODE_MODULES_ALLOWED = {
   pure: new Set(),
   ported: new Set(),

@@ -32,6 +32,7 @@ export const logEvents = {
     'tls-certificate-expiring': "One of this node's certificates expires soon or has expired. Replace it.",
     'peer-authentication-failed':
       'The TLS handshake or SASL login to another node failed, and is retried. Apply the remedy in the message.',
+    'jwks-unavailable': 'The keys for OAUTHBEARER tokens cannot be loaded. Check the key set URL and the identity provider.',
     'peer-authenticated': 'A connection to another node works after failed handshakes or logins.',
     'unsupported-request': 'A connection was closed because of an unsupported API or version.',
     'authentication-failed': 'A SASL login failed. The line names the user, the address and the cause.',

@@ -13,6 +13,8 @@ export interface Ports {
   readonly disk: Disk
   readonly network: Network
   readonly log: Log
+  /** Absent in simulation. */
+  readonly http?: Http
   /** Absent where descriptors are unlimited. */
   readonly connectionBudget?: ConnectionBudget
   /** Absent where the network has no TLS. */
@@ -209,6 +211,7 @@ export interface Network {
   listen(host: string, port: number, onConnection: (connection: Connection) => void, options?: ListenOptions): Promise<Listener>
 }
 
+/** The `cause` of such an error is the code from OpenSSL or the system, if there is one. */
 export const tlsFailedCode = 'ETLS'
 
 /** `code` is the system error code. ECONNREFUSED proves that nothing listens at the address; ETIMEDOUT proves nothing. */
@@ -219,6 +222,27 @@ export class NetworkError extends Error {
     super(message)
     this.code = code
   }
+}
+
+/** Requests to an OAuth identity provider. */
+export interface Http {
+  /** Never follows a redirect. A `file:` URL is read, with status 200. Rejects with NetworkError. */
+  fetch(request: HttpRequest): Promise<HttpResponse>
+}
+
+export interface HttpRequest {
+  readonly url: string
+  /** Until the end of the response. */
+  readonly timeoutMs: Millis
+  readonly responseBytesMax: number
+  readonly tls: TlsSettings | undefined
+  /** Absent for GET. `form` is URL-encoded. */
+  readonly post?: { readonly authorization: string; readonly form: string }
+}
+
+export interface HttpResponse {
+  readonly status: number
+  readonly body: string
 }
 
 export interface Listener {

@@ -34,7 +34,7 @@ export interface ClusterClientOptions {
   /** Some brokers of the cluster. The others are discovered through them. */
   readonly bootstrap: readonly Endpoint[]
   readonly clientId: string
-  /** TLS and SASL, for example from `readClientProperties`; default PLAINTEXT. */
+  /** TLS and SASL, for example from `parseClientProperties`; default PLAINTEXT. */
   readonly security?: ClientSecurity
   /** The delay between attempts; default 50. */
   readonly retryBackoffMs?: Millis

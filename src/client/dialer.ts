@@ -6,7 +6,7 @@ import { Link, type LinkEvents } from './link.ts'
 import { type SaslCredentials, saslCredentials } from './sasl-credentials.ts'
 import { SaslSession } from './sasl-session.ts'
 
-export type DialerPorts = Pick<Ports, 'clock' | 'entropy' | 'network'> & Partial<Pick<Ports, 'log'>>
+export type DialerPorts = Pick<Ports, 'clock' | 'entropy' | 'network'> & Partial<Pick<Ports, 'log' | 'http'>>
 
 export interface LinkOptions {
   readonly host: string

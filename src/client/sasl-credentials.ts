@@ -1,9 +1,12 @@
+import { assert } from '../base/assert.ts'
 import type { Ports } from '../base/ports.ts'
 import { yieldToEventLoop } from '../base/time-slices.ts'
 import type { SaslClientSettings } from '../config/sasl-settings.ts'
 import type { ClientStep } from '../security/sasl/mechanism.ts'
+import { oauthBearerClientExchange } from '../security/sasl/oauthbearer.ts'
 import { plainClientExchange } from '../security/sasl/plain.ts'
 import { ScramClient } from '../security/sasl/scram-client.ts'
+import { AccessTokens } from './access-tokens.ts'
 
 /** A ClientExchange whose steps may take time. */
 export interface LoginExchange {
@@ -18,7 +21,7 @@ export interface SaslCredentials {
   exchange(): LoginExchange | Promise<LoginExchange>
 }
 
-type CredentialPorts = Pick<Ports, 'clock' | 'entropy'>
+type CredentialPorts = Pick<Ports, 'clock' | 'entropy' | 'http'>
 
 export function saslCredentials(ports: CredentialPorts, settings: SaslClientSettings): SaslCredentials {
   const { mechanism } = settings
@@ -28,6 +31,15 @@ export function saslCredentials(ports: CredentialPorts, settings: SaslClientSett
     case 'SCRAM-SHA-256':
     case 'SCRAM-SHA-512':
       return { mechanism, exchange: scramExchanges(ports, new ScramClient(settings.mechanism, settings.username, settings.password)) }
+    case 'OAUTHBEARER': {
+      const { http } = ports
+      assert(http !== undefined, 'OAUTHBEARER needs the HTTP port')
+      const tokens = new AccessTokens({ ...ports, http }, settings)
+      return {
+        mechanism,
+        exchange: async () => oauthBearerClientExchange(await tokens.get(), settings.extensions, () => tokens.onRejected()),
+      }
+    }
   }
 }
 

@@ -1,10 +1,16 @@
 import type { TlsSettings } from '../base/tls-settings.ts'
+import type { ReportProblem } from './addresses.ts'
+import { brokerConfigs } from './broker-configs.ts'
 import { derivedControllerListener } from './derived-controller-listener.ts'
-import { parseProtocolMap, type SecurityProtocol } from './listeners.ts'
-import type { SaslClientSettings } from './sasl-settings.ts'
-import type { ConfigLayer, ServerConfig } from './server-config.ts'
+import { parseJaasSetting } from './jaas-lookup.ts'
+import { ListenerValues } from './listener-values.ts'
+import { parseProtocolMap, type SecurityProtocol, securityProtocols } from './listeners.ts'
+import { oauthLoginSettings } from './oauth-settings.ts'
+import { mechanismProblem, type SaslClientSettings, saslMechanisms, usesSasl } from './sasl-settings.ts'
+import type { ConfigLayer, ConfigProblem, PropertyEntry, ServerConfig } from './server-config.ts'
 import { ServerValues } from './server-values.ts'
-import { type NamedListener, tlsSettingsOf } from './tls-configs.ts'
+import { checkTls, type NamedListener, tlsSettingsOf } from './tls-configs.ts'
+import { validateValue } from './values.ts'
 
 /** The security settings of outgoing connections. They are plain data, so they can be sent to another thread. */
 export interface ClientSecurity {
@@ -38,4 +44,48 @@ export function dialledControllerListener(layer: ConfigLayer, controllerListener
 
 function securityOf(config: ServerConfig, listener: NamedListener, sasl: SaslClientSettings | null): ClientSecurity {
   return { owner: `listener ${listener.name}`, protocol: listener.protocol, tls: tlsSettingsOf(config.staticConfig, listener), sasl }
+}
+
+/**
+ * Reads the security settings of a Java client's properties file, as given to Kafka's tools with `--command-config`. Other keys are ignored.
+ * `systemProperties` holds the `-D` options of KAFKA_OPTS.
+ */
+export function parseClientProperties(
+  entries: readonly PropertyEntry[],
+  systemProperties: ReadonlyMap<string, string> = new Map(),
+): { readonly security: ClientSecurity } | { readonly problems: readonly ConfigProblem[] } {
+  const { owner } = plaintext
+  const layer = new Map(entries.map(({ name, value }) => [name, value]))
+  const problems: ConfigProblem[] = []
+  const report: ReportProblem = (name, message) =>
+    void problems.push({ line: entries.findLast((it) => it.name === name)?.line ?? 0, name, message })
+  for (const [name, value] of layer) {
+    const key = /^(?:ssl|sasl)\./.test(name) ? brokerConfigs.get(name) : undefined
+    const problem = key === undefined ? null : validateValue(key, value)
+    if (problem !== null) report(name, problem)
+  }
+  const protocol = securityProtocols.find((it) => it === (layer.get('security.protocol') ?? 'PLAINTEXT').toUpperCase())
+  if (protocol === undefined) {
+    report('security.protocol', `must be one of ${securityProtocols.join(', ')}`)
+    return { problems }
+  }
+  checkTls(layer, { name: owner, protocol }, false, report)
+  const tls = tlsSettingsOf(layer, { name: owner, protocol })
+  const sasl = usesSasl(protocol) ? loginOf(layer, systemProperties, report) : null
+  return problems.length > 0 ? { problems } : { security: { owner, protocol, tls: tls && { ...tls, owner }, sasl } }
+}
+
+function loginOf(layer: ConfigLayer, systemProperties: ReadonlyMap<string, string>, report: ReportProblem): SaslClientSettings | null {
+  const name = layer.get('sasl.mechanism') ?? 'GSSAPI'
+  const mechanism = saslMechanisms.find((it) => it === name)
+  if (mechanism === undefined) report('sasl.mechanism', `is ${name}, ${mechanismProblem(name)}`)
+  const jaas = parseJaasSetting(layer.get('sasl.jaas.config') ?? '')
+  if ('problem' in jaas) report('sasl.jaas.config', jaas.problem)
+  if (mechanism === undefined || 'problem' in jaas) return null
+  const entry = jaas.value
+  if (mechanism === 'OAUTHBEARER')
+    return { mechanism, ...oauthLoginSettings({ values: new ListenerValues(layer, plaintext.owner), entry, systemProperties, report }) }
+  const [username = '', password = ''] = [entry.options.get('username'), entry.options.get('password')]
+  if (username === '' || password === '') report('sasl.jaas.config', 'has no login; add username="<name>" password="<password>"')
+  return { mechanism, username, password }
 }

@@ -5,7 +5,11 @@ import type { Outcome } from './listeners.ts'
 import type { ConfigLayer } from './server-config.ts'
 
 /** Reads the static JAAS file. It is called only if a listener needs the file. A problem is a clause that follows "and". */
-export type JaasFileSource = () => { readonly path: string; readonly sections: JaasSections } | { readonly problem: string }
+export interface JaasFileSource {
+  (): { readonly path: string; readonly sections: JaasSections } | { readonly problem: string }
+  /** The `-D` options of KAFKA_OPTS, which also name the file. */
+  readonly systemProperties?: ReadonlyMap<string, string>
+}
 
 /** The Java system property that names the file. */
 export const jaasFileProperty = 'java.security.auth.login.config'

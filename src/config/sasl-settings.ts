@@ -6,15 +6,24 @@ import type { JaasEntry } from './jaas.ts'
 import { type JaasFileSource, JaasLookup, loginModules, parseJaasSetting } from './jaas-lookup.ts'
 import { listenerPrefix, ListenerValues } from './listener-values.ts'
 import { parseProtocolMap, type SecurityProtocol } from './listeners.ts'
+import {
+  type OAuthLoginSettings,
+  oauthLoginSettings,
+  type OAuthSources,
+  oauthValidatorSettings,
+  type OAuthValidatorSettings,
+} from './oauth-settings.ts'
 import type { ConfigLayer, Role } from './server-config.ts'
 import type { ServerValues } from './server-values.ts'
 
-export const saslMechanisms = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'] as const
+export const saslMechanisms = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAUTHBEARER'] as const
 export type SaslMechanism = (typeof saslMechanisms)[number]
 
 /** One enabled mechanism of a listener. `sessionMsMax` is `connections.max.reauth.ms`, and 0 means no limit. */
 export type SaslServerMechanism = { readonly sessionMsMax: Millis } & (
-  { readonly name: 'PLAIN'; readonly passwords: ReadonlyMap<string, string> } | { readonly name: 'SCRAM-SHA-256' | 'SCRAM-SHA-512' }
+  | { readonly name: 'PLAIN'; readonly passwords: ReadonlyMap<string, string> }
+  | { readonly name: 'SCRAM-SHA-256' | 'SCRAM-SHA-512' }
+  | { readonly name: 'OAUTHBEARER'; readonly validator: OAuthValidatorSettings }
 )
 
 export interface SaslListenerSettings {
@@ -27,11 +36,9 @@ export interface SaslListenerSettings {
 }
 
 /** The login of this node to other nodes. */
-export interface SaslClientSettings {
-  readonly mechanism: 'PLAIN' | 'SCRAM-SHA-256' | 'SCRAM-SHA-512'
-  readonly username: string
-  readonly password: string
-}
+export type SaslClientSettings =
+  | { readonly mechanism: 'PLAIN' | 'SCRAM-SHA-256' | 'SCRAM-SHA-512'; readonly username: string; readonly password: string }
+  | ({ readonly mechanism: 'OAUTHBEARER' } & OAuthLoginSettings)
 
 export interface SaslSettings {
   /** The SASL listeners of this node, by name. */
@@ -49,6 +56,8 @@ export interface SaslContext {
   readonly jaasFile: JaasFileSource | null
   readonly report: ReportProblem
   readonly warn: ReportProblem
+  /** For a dynamic update: the mechanisms with which the listener started. */
+  readonly staticMechanisms?: readonly SaslServerMechanism[]
 }
 
 export function usesSasl(protocol: SecurityProtocol): boolean {
@@ -96,6 +105,8 @@ function once(report: ReportProblem): ReportProblem {
   }
 }
 
+/** oauth-settings.ts checks their values. */
+const oauthHandlerKeys: ReadonlySet<string> = new Set(['sasl.server.callback.handler.class', 'sasl.login.callback.handler.class'])
 const mechanismKeys: ReadonlySet<string> = new Set(['sasl.jaas.config', 'connections.max.reauth.ms'])
 const listenerKeys: ReadonlySet<string> = new Set([
   ...mechanismKeys,
@@ -109,6 +120,8 @@ const listenerKeys: ReadonlySet<string> = new Set([
 /** Whether SASL listeners read this key with its listener prefix and, if it has one, its mechanism prefix. */
 export function isListenerSaslKey(name: string): boolean {
   const { listener = '', name: key = '' } = listenerOverride(name) ?? {}
+  if (/^sasl\.(?:oauthbearer|login)\./.test(key) || oauthHandlerKeys.has(key))
+    return name === listenerPrefix(listener) + key || name === listenerPrefix(listener, 'OAUTHBEARER') + key
   if (name === listenerPrefix(listener) + key) return listenerKeys.has(key)
   return mechanismKeys.has(key) && saslMechanisms.some((it) => name === listenerPrefix(listener, it) + key)
 }
@@ -131,6 +144,7 @@ export function reconfiguredSasl(settings: SaslSettings, staticConfig: ConfigLay
       jaasFile: () => settings.jaasFile ?? { problem: 'the node started without a JAAS file' },
       report: (name, message) => problems.push(`${name} ${message}`),
       warn: () => {},
+      staticMechanisms: current.mechanisms,
     })
     const updated = reader.listener(listener)
     listeners.set(listener, problems[0] === undefined ? updated : { ...current, rejectedUpdate: problems[0] })
@@ -146,7 +160,7 @@ export function saslUpdateProblem(name: string, value: string): string | null {
 }
 
 /** Null if the mechanism is supported. Otherwise the end of a sentence that names it. */
-function mechanismProblem(name: string): string | null {
+export function mechanismProblem(name: string): string | null {
   if (saslMechanisms.some((it) => it === name)) return null
   const upperCase = saslMechanisms.find((it) => it === name.toUpperCase())
   if (upperCase !== undefined) return `but mechanism names are case-sensitive; write ${upperCase}`
@@ -220,7 +234,8 @@ class SaslReader {
   private serverMechanism(listener: string, name: SaslMechanism): SaslServerMechanism | undefined {
     const values = new ListenerValues(this.layer, listener, name)
     const sessionMsMax = Math.max(0, values.number('connections.max.reauth.ms'))
-    this.refuseClasses(values)
+    this.refuseClasses(values, name)
+    if (name === 'OAUTHBEARER') return this.oauthMechanism(listener, sessionMsMax)
     const found = this.jaas.find(listener, name)
     if (found === null) return undefined
     if (name !== 'PLAIN') return { name, sessionMsMax }
@@ -234,7 +249,11 @@ class SaslReader {
 
   /** As in Java, the first entry with a user name supplies the login, whichever of the two modules it names. */
   private clientSettings(listener: string, mechanism: SaslMechanism, onNoLogin: ReportProblem): SaslClientSettings | null {
-    this.refuseClasses(new ListenerValues(this.layer, listener, mechanism))
+    this.refuseClasses(new ListenerValues(this.layer, listener, mechanism), mechanism)
+    if (mechanism === 'OAUTHBEARER') {
+      const sources = this.oauthSources(listener)
+      return sources === null ? null : { mechanism, ...oauthLoginSettings(sources) }
+    }
     const found = this.jaas.find(listener, mechanism)
     if (found === null) return null
     const options = found.entries.find((it) => it.options.has('username'))?.options
@@ -246,8 +265,30 @@ class SaslReader {
     return { mechanism, username, password }
   }
 
-  private refuseClasses(values: ListenerValues): void {
+  /** Its settings name URLs and files, so they never come from a dynamic update. */
+  private oauthMechanism(listener: string, sessionMsMax: Millis): SaslServerMechanism | undefined {
+    const { staticMechanisms, report } = this.context
+    if (staticMechanisms !== undefined) {
+      const found = staticMechanisms.find((it) => it.name === 'OAUTHBEARER')
+      if (found === undefined) report('sasl.enabled.mechanisms', 'adds OAUTHBEARER, which needs a restart; enable it in server.properties')
+      return found
+    }
+    const sources = this.oauthSources(listener)
+    return sources === null ? undefined : { name: 'OAUTHBEARER', sessionMsMax, validator: oauthValidatorSettings(listener, sources) }
+  }
+
+  private oauthSources(listener: string): OAuthSources | null {
+    const { jaasFile, report } = this.context
+    const entries = this.jaas.find(listener, 'OAUTHBEARER')?.entries ?? []
+    const entry = entries.find((it) => it.loginModule === loginModules.oauthBearer) ?? entries[0]
+    if (entry === undefined) return null
+    const systemProperties = jaasFile === null ? null : (jaasFile.systemProperties ?? new Map<string, string>())
+    return { values: new ListenerValues(this.layer, listener, 'OAUTHBEARER'), entry, systemProperties, report }
+  }
+
+  private refuseClasses(values: ListenerValues, mechanism: SaslMechanism): void {
     for (const [key, builtIn] of builtInClasses) {
+      if (mechanism === 'OAUTHBEARER' && oauthHandlerKeys.has(key)) continue
       const name = values.text(key)
       if (name === null || builtIn.test(name)) continue
       const remedy = 'remove it, and define users in the JAAS entry (PLAIN) or with kafka-configs (SCRAM)'

@@ -10,9 +10,13 @@ const optionVariables = ['JAVA_TOOL_OPTIONS', 'JDK_JAVA_OPTIONS', 'KAFKA_OPTS']
 /** The JAAS file that `-Djava.security.auth.login.config=<path>` names in the environment. */
 export function jaasFileOf(environment: Environment): JaasFileSource {
   const properties = systemProperties(environment)
+  return Object.assign(fileReader(properties), { systemProperties: properties })
+}
+
+function fileReader(properties: ReadonlyMap<string, string>): JaasFileSource {
   // In Java, a second = means "only this file", and the value may be a URL.
   const path = properties.get(jaasFileProperty)?.replace(/^=?(?:file:(?:\/\/(?=\/))?)?/, '') ?? ''
-  if (path === '') return noJaasFile
+  if (path === '') return () => noJaasFile()
   return () => {
     try {
       return { path, sections: parseJaasFile(decodeText(path, readFileSync(path)), properties) }

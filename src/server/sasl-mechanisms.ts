@@ -1,3 +1,4 @@
+import { assert } from '../base/assert.ts'
 import type { Ports } from '../base/ports.ts'
 import type { SaslServerMechanism } from '../config/sasl-settings.ts'
 import type { ServerExchange, ServerStep } from '../security/sasl/mechanism.ts'
@@ -5,6 +6,7 @@ import { plainServerExchange } from '../security/sasl/plain.ts'
 import { scramMechanismTypes } from '../security/sasl/scram-credential.ts'
 import type { ScramCredential } from '../security/sasl/scram-keys.ts'
 import { ScramServerExchange } from '../security/sasl/scram-server.ts'
+import { oauthBearerExchanges } from './oauth/oauthbearer-exchange.ts'
 
 export interface MechanismDeps {
   readonly ports: Ports
@@ -21,6 +23,11 @@ export function serverExchanges(mechanism: SaslServerMechanism, deps: MechanismD
   switch (mechanism.name) {
     case 'PLAIN':
       return () => plainServerExchange(mechanism.passwords)
+    case 'OAUTHBEARER': {
+      const { http } = deps.ports
+      assert(http !== undefined, 'OAUTHBEARER needs the HTTP port')
+      return oauthBearerExchanges({ ...deps.ports, http }, mechanism.validator)
+    }
     case 'SCRAM-SHA-256':
     case 'SCRAM-SHA-512':
       return () =>

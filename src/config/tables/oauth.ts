@@ -14,19 +14,36 @@ export const oauthRows: readonly ConfigKey[] = [
   string('sasl.oauthbearer.assertion.private.key.file', null, 'medium'),
   password('sasl.oauthbearer.assertion.private.key.passphrase', null, 'medium'),
   string('sasl.oauthbearer.assertion.template.file', null, 'medium'),
-  string('sasl.oauthbearer.client.credentials.client.id', null, 'medium'),
-  password('sasl.oauthbearer.client.credentials.client.secret', null, 'medium'),
-  int('sasl.oauthbearer.clock.skew.seconds', 30, 'low'),
-  list('sasl.oauthbearer.expected.audience', '', 'high', { valid: anyList({ empty: true }) }),
-  string('sasl.oauthbearer.expected.issuer', null, 'high'),
-  long('sasl.oauthbearer.jwks.endpoint.refresh.ms', 3600000, 'low'),
-  long('sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms', 10000, 'low'),
-  long('sasl.oauthbearer.jwks.endpoint.retry.backoff.ms', 100, 'low'),
-  string('sasl.oauthbearer.jwks.endpoint.url', null, 'medium'),
+  string('sasl.oauthbearer.client.credentials.client.id', null, 'medium', {
+    does: 'Client id with which this node gets its own tokens. Overrides the JAAS option `clientId`.',
+  }),
+  password('sasl.oauthbearer.client.credentials.client.secret', null, 'medium', {
+    does: 'Client secret with which this node gets its own tokens. Overrides the JAAS option `clientSecret`.',
+  }),
+  int('sasl.oauthbearer.clock.skew.seconds', 30, 'low', { does: "Tolerance for a token's `exp` and `nbf` claims." }),
+  list('sasl.oauthbearer.expected.audience', '', 'high', {
+    does: "A token's `aud` claim must contain one of these values. Required for OAUTHBEARER.",
+    valid: anyList({ empty: true }),
+  }),
+  string('sasl.oauthbearer.expected.issuer', null, 'high', {
+    does: "A token's `iss` claim must have this value. Required for OAUTHBEARER.",
+  }),
+  long('sasl.oauthbearer.jwks.endpoint.refresh.ms', 3600000, 'low', { does: 'Age at which the next login reloads the signing keys.' }),
+  long('sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms', 10000, 'low', {
+    does: 'Longest backoff after a failed request for the signing keys.',
+  }),
+  long('sasl.oauthbearer.jwks.endpoint.retry.backoff.ms', 100, 'low', {
+    does: 'First backoff after a failed request for the signing keys.',
+  }),
+  string('sasl.oauthbearer.jwks.endpoint.url', null, 'medium', {
+    does: "URL of the identity provider's signing keys. Required for OAUTHBEARER.",
+  }),
   className('sasl.oauthbearer.jwt.retriever.class', 'org.apache.kafka.common.security.oauthbearer.DefaultJwtRetriever', 'medium'),
   className('sasl.oauthbearer.jwt.validator.class', 'org.apache.kafka.common.security.oauthbearer.DefaultJwtValidator', 'medium'),
-  string('sasl.oauthbearer.scope', null, 'medium'),
-  string('sasl.oauthbearer.scope.claim.name', 'scope', 'low'),
-  string('sasl.oauthbearer.sub.claim.name', 'sub', 'low'),
-  string('sasl.oauthbearer.token.endpoint.url', null, 'medium'),
+  string('sasl.oauthbearer.scope', null, 'medium', { does: 'Scope that this node requests for its own tokens.' }),
+  string('sasl.oauthbearer.scope.claim.name', 'scope', 'low', {
+    does: "Claim with a token's scopes. It must be a string or a list of strings, and does not affect authorization.",
+  }),
+  string('sasl.oauthbearer.sub.claim.name', 'sub', 'low', { does: 'Claim with the user name.' }),
+  string('sasl.oauthbearer.token.endpoint.url', null, 'medium', { does: 'URL at which this node gets tokens to log in to other nodes.' }),
 ]

@@ -36,22 +36,36 @@ export const securityRows: readonly ConfigKey[] = [
   string('sasl.kerberos.service.name', null, 'medium', { mode: 'per-broker' }),
   double('sasl.kerberos.ticket.renew.jitter', 0.05, 'medium', { mode: 'per-broker' }),
   double('sasl.kerberos.ticket.renew.window.factor', 0.8, 'medium', { mode: 'per-broker' }),
-  className('sasl.login.callback.handler.class', null, 'medium'),
+  className('sasl.login.callback.handler.class', null, 'medium', {
+    does: "Only Kafka's built-in classes are accepted, such as OAuthBearerLoginCallbackHandler.",
+  }),
   className('sasl.login.class', null, 'medium'),
-  int('sasl.login.connect.timeout.ms', null, 'low'),
-  int('sasl.login.read.timeout.ms', null, 'low'),
+  int('sasl.login.connect.timeout.ms', null, 'low', {
+    does: 'With `sasl.login.read.timeout.ms`, the timeout of a request to the identity provider; 5,000 if unset.',
+  }),
+  int('sasl.login.read.timeout.ms', null, 'low', {
+    does: 'With `sasl.login.connect.timeout.ms`, the timeout of a request to the identity provider; 5,000 if unset.',
+  }),
   short('sasl.login.refresh.buffer.seconds', 300, 'medium', { mode: 'per-broker' }),
   short('sasl.login.refresh.min.period.seconds', 60, 'medium', { mode: 'per-broker' }),
-  double('sasl.login.refresh.window.factor', 0.8, 'medium', { mode: 'per-broker' }),
-  double('sasl.login.refresh.window.jitter', 0.05, 'medium', { mode: 'per-broker' }),
-  long('sasl.login.retry.backoff.max.ms', 10000, 'low'),
-  long('sasl.login.retry.backoff.ms', 100, 'low'),
+  double('sasl.login.refresh.window.factor', 0.8, 'medium', {
+    does: "Share of a token's lifetime after which this node gets a new one. A change needs a restart.",
+    mode: 'per-broker',
+  }),
+  double('sasl.login.refresh.window.jitter', 0.05, 'medium', {
+    does: 'Largest random addition to `sasl.login.refresh.window.factor`. A change needs a restart.',
+    mode: 'per-broker',
+  }),
+  long('sasl.login.retry.backoff.max.ms', 10000, 'low', { does: 'Longest backoff after a failed token request.' }),
+  long('sasl.login.retry.backoff.ms', 100, 'low', { does: 'First backoff after a failed token request.' }),
   string('sasl.mechanism.controller.protocol', 'GSSAPI', 'high', { does: 'SASL mechanism with which this node logs in to controllers.' }),
   string('sasl.mechanism.inter.broker.protocol', 'GSSAPI', 'medium', {
     mode: 'per-broker',
     does: 'SASL mechanism with which this broker logs in to other brokers. A change needs a restart.',
   }),
-  className('sasl.server.callback.handler.class', null, 'medium'),
+  className('sasl.server.callback.handler.class', null, 'medium', {
+    does: "Only Kafka's built-in classes are accepted, such as OAuthBearerValidatorCallbackHandler.",
+  }),
   int('sasl.server.max.receive.size', 524288, 'medium', {
     ours: 65536,
     because: 'It bounds the memory that unauthenticated connections can hold.',

@@ -4,6 +4,7 @@ import { BackupHeartbeat } from '../../broker/metadata/backup-heartbeat.ts'
 import { withDialer } from '../../client/dialer.ts'
 import { SystemClock } from '../system/clock.ts'
 import { SystemEntropy } from '../system/entropy.ts'
+import { systemHttp } from '../system/http.ts'
 import { collectPeriodically } from '../system/periodic-gc.ts'
 import { SystemNetwork } from '../system/network.ts'
 import type { BackupHeartbeatStart, ToBackupHeartbeat } from './backup-heartbeat-worker.ts'
@@ -11,7 +12,7 @@ import type { BackupHeartbeatStart, ToBackupHeartbeat } from './backup-heartbeat
 // The entry point of the backup heartbeat thread. It touches no log directory and does not log, because the main thread writes the log lines.
 assert(parentPort !== null, 'the backup heartbeat must run in a worker thread')
 const start: BackupHeartbeatStart = workerData
-const ports = { clock: new SystemClock(), entropy: new SystemEntropy(), network: new SystemNetwork({ write: () => {} }) }
+const ports = { clock: new SystemClock(), entropy: new SystemEntropy(), http: systemHttp, network: new SystemNetwork({ write: () => {} }) }
 const backup = new BackupHeartbeat(withDialer(ports, start.security), start, () => Atomics.load(start.diskCalls, 0) > 0)
 parentPort.on('message', (message: ToBackupHeartbeat) => (message === null ? backup.cancel() : backup.onHeartbeat(message)))
 collectPeriodically(ports.clock)

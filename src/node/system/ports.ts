@@ -4,6 +4,7 @@ import { SystemClock } from './clock.ts'
 import { systemDescriptors } from './descriptors.ts'
 import { SystemDisk } from './disk.ts'
 import { SystemEntropy } from './entropy.ts'
+import { systemHttp } from './http.ts'
 import { limitDeletedFiles } from './deferred-deletion.ts'
 import { SystemNetwork } from './network.ts'
 import { SendBuffers } from './send-buffers.ts'
@@ -24,6 +25,7 @@ export function systemPorts(log: Log): SystemPorts {
   return {
     clock: new SystemClock(),
     entropy: new SystemEntropy(),
+    http: systemHttp,
     disk: new SystemDisk(buffers, log),
     network,
     tlsStores: network.tlsStores,
@@ -40,6 +42,7 @@ export function nodePorts(log: Log, budget: DescriptorBudget, backlog: number): 
   return {
     clock: new SystemClock(),
     entropy: new SystemEntropy(),
+    http: systemHttp,
     disk: new SystemDisk(buffers, log, descriptors),
     network,
     tlsStores: network.tlsStores,

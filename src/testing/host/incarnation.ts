@@ -5,6 +5,7 @@ import type { Millis } from '../../base/units.ts'
 import { BrokerNode } from '../../broker/broker-node.ts'
 import { configRules } from '../../config/config-rules.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
+import { systemHttp } from '../../node/system/http.ts'
 import { lockDirectories, readIdentity } from '../../node/log-directories.ts'
 import { ControllerNode } from '../../quorum/controller-node.ts'
 import type { Handlers } from '../../server/handlers.ts'
@@ -99,7 +100,10 @@ export class Incarnation {
 
   private async start(): Promise<void> {
     const { config, entropy, log } = this.deps
-    const ports = { ...this.process.ports({ disk: this.disk, entropy, log }), tlsStores: this.deps.network.tlsStores }
+    const ports = {
+      ...{ ...this.process.ports({ disk: this.disk, entropy, log }), http: systemHttp },
+      tlsStores: this.deps.network.tlsStores,
+    }
     const wrapHandlers = (handlers: Handlers): Handlers => this.deps.wrapHandlers(handlers, ports.clock)
     // A broker locks its directory itself.
     if (!config.processRoles.includes('broker')) lockDirectories((path) => this.disk.lock(path), config)

@@ -1,0 +1,61 @@
+import { createReadStream } from 'node:fs'
+import { request as httpRequest, type IncomingMessage } from 'node:http'
+import { request as httpsRequest } from 'node:https'
+import type { Readable } from 'node:stream'
+import type { ConnectionOptions } from 'node:tls'
+import { type HttpRequest, type HttpResponse, NetworkError } from '../../base/ports.ts'
+import type { TlsSettings } from '../../base/tls-settings.ts'
+
+/** Implements `Http.fetch`. Requests are rare, so each has its own connection. */
+export async function fetchUrl(request: HttpRequest): Promise<HttpResponse> {
+  const signal = AbortSignal.timeout(request.timeoutMs)
+  try {
+    const url = new URL(request.url)
+    if (url.protocol === 'file:') return { status: 200, body: await readBody(createReadStream(url, { signal }), request) }
+    const response = await send(url, request, signal)
+    return { status: response.statusCode ?? 0, body: await readBody(response, request) }
+  } catch (error) {
+    if (signal.aborted) throw new NetworkError('ETIMEDOUT', `no complete response within ${request.timeoutMs} ms`)
+    if (error instanceof NetworkError || !(error instanceof Error)) throw error
+    const code = (error as NodeJS.ErrnoException).code ?? 'EUNKNOWN'
+    throw new NetworkError(code, error.message === '' ? code : error.message)
+  }
+}
+
+async function send(url: URL, { post, tls }: HttpRequest, signal: AbortSignal): Promise<IncomingMessage> {
+  const postHeaders = post === undefined ? {} : { authorization: post.authorization, 'content-type': 'application/x-www-form-urlencoded' }
+  const options = {
+    method: post === undefined ? 'GET' : 'POST',
+    headers: { accept: 'application/json', ...postHeaders },
+    agent: false,
+    signal,
+  }
+  const tlsOptions = tls === undefined ? {} : await tlsOptionsOf(tls)
+  return new Promise((resolve, reject) => {
+    const sent =
+      url.protocol === 'https:'
+        ? httpsRequest(url, { ...options, ...tlsOptions, rejectUnauthorized: true }, resolve)
+        : httpRequest(url, options, resolve)
+    sent.on('error', reject).end(post?.form)
+  })
+}
+
+/** The stores are read for each request, so a replaced file takes effect. */
+async function tlsOptionsOf(tls: TlsSettings): Promise<ConnectionOptions> {
+  const { loadCredentials } = await import('../tls/credentials.ts')
+  return {
+    secureContext: loadCredentials(tls, Date.now()).clientContext,
+    ...(tls.checksHostName ? {} : { checkServerIdentity: () => undefined }),
+  }
+}
+
+async function readBody(stream: Readable, { responseBytesMax }: HttpRequest): Promise<string> {
+  const chunks: Buffer[] = []
+  let bytes = 0
+  for await (const chunk of stream as AsyncIterable<Buffer>) {
+    bytes += chunk.length
+    if (bytes > responseBytesMax) throw new NetworkError('EMSGSIZE', `the response is larger than ${responseBytesMax} bytes`)
+    chunks.push(chunk)
+  }
+  return Buffer.concat(chunks).toString('utf8')
+}
