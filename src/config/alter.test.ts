@@ -78,7 +78,7 @@ describe('alterations', () => {
       'listener.name.a.max.connections',
     ]
     for (const name of anywhere) assert.deepEqual(levels(name), [true, true], name)
-    for (const name of ['made.up', 'num.partitions', 'log.retention.ms', 'plain.sasl.jaas.config'])
+    for (const name of ['made.up', 'num.partitions', 'log.retention.ms', 'gssapi.sasl.jaas.config'])
       assert.deepEqual(levels(`listener.name.a.${name}`), [true, false], name)
     assert.deepEqual(levels('log.retention.hours'), [false, false])
     assert.deepEqual(levels('zookeeper.session.timeout.ms'), [true, true])

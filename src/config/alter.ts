@@ -2,7 +2,7 @@ import { brokerConfigs, listenerOverride } from './broker-configs.ts'
 import type { ConfigKey } from './config-key.ts'
 import { brokerKey } from './layers.ts'
 import { connectionsProblem } from './listeners.ts'
-import { saslUpdateProblem } from './sasl-settings.ts'
+import { isDynamicSaslKey, saslUpdateProblem } from './sasl-settings.ts'
 import { securityRows } from './tables/security.ts'
 import type { ConfigLayer } from './server-config.ts'
 import { clientMetricsConfigs, groupConfigs, topicConfigs } from './topic-configs.ts'
@@ -160,7 +160,8 @@ export function validateBrokerConfigs(configs: ConfigLayer, perBroker: boolean, 
     return `These security configs can be dynamically updated only per-listener using the listener prefix: ${formatNames(unprefixed)}`
   for (const [name, value] of configs) {
     const key = brokerKey(name)
-    const problem = key === undefined ? null : (validateValue(key, value) ?? saslUpdateProblem(name, value))
+    const problem =
+      key === undefined ? null : (validateValue(key, value) ?? (isDynamicSaslKey(name) ? saslUpdateProblem(name, value) : null))
     if (problem !== null) return problem
   }
   const unsafe = unsafeValueProblem(configs)

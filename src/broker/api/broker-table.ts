@@ -9,6 +9,7 @@ import { describeAclsHandler } from '../../server/describe-acls.ts'
 import { describeUserScramCredentialsHandler } from '../../server/describe-scram-credentials.ts'
 import { describeConfigsHandler } from '../../server/describe-configs.ts'
 import { type Handlers, type HandlerTable, handlerTable } from '../../server/handlers.ts'
+import { saslHandlers } from '../../server/sasl-listener.ts'
 import type { BrokerNodeOptions } from '../broker-options.ts'
 import type { GroupCoordinator } from '../coordinators/group-coordinator.ts'
 import type { StartupGate } from '../listeners/startup-gate.ts'
@@ -164,6 +165,7 @@ export function brokerHandlers(broker: GroupHandlersContext, table: () => Handle
   const topicCreator = new AutoTopicCreator(broker)
   return {
     apiVersions: apiVersionsHandler('broker', table, () => featureVersions(broker, kraftVersion())),
+    ...saslHandlers,
     ...controllerRequests(broker),
     ...groupHandlers(broker, topicCreator),
     metadata: metadataHandler(broker, topicCreator),
