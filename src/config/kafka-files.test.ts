@@ -41,6 +41,7 @@ describe('a file that starts Kafka starts with a warning', () => {
     ['listener.name.plaintext.oauthbearer.vendor.option=1', /no effect/],
     ['leader.replication.throttled.rate=fast', /is ignored: Invalid value/],
     ['create.topic.policy.class.name=com.example.Names', /com\.example\.Names.*policy is not enforced/],
+    ['client.quota.callback.class=com.example.Quotas', /com\.example\.Quotas.*only the quotas that are set with kafka-configs/],
     ['alter.config.policy.class.name=com.example.Limits', /com\.example\.Limits.*policy is not enforced/],
     ['group.consumer.assignors=com.example.Mine,range', /com\.example\.Mine.*groups use range$/],
     ['replica.selector.class=com.example.Nearest', /consumers fetch from leaders/],

@@ -43,6 +43,8 @@ export function unusedKeyWarning(name: string, value: string): string | undefine
       return `names ${value}, but Java classes cannot be loaded; the policy is not enforced, so any valid configuration change is accepted`
     case 'delegation.token.secret.key':
       return 'has no effect: delegation tokens are not supported, so none can be created or used to log in; use SCRAM users'
+    case 'client.quota.callback.class':
+      return `names ${value}, but Java classes cannot be loaded; only the quotas that are set with kafka-configs are enforced`
     case 'log.local.retention.ms':
     case 'log.local.retention.bytes':
       return value === '-2' ? undefined : `has no effect without tiered storage; ${name.replace('local.', '')} limits the local log`

@@ -119,7 +119,11 @@ function submitCommand<K extends ControllerApi>(
 
 function stateMachineHandler<K extends ControllerApi>(deps: ControllerHandlerDeps, api: K): Handler<K> {
   return (request, context) => {
-    const command = { api, request, context: { version: context.apiVersion, isForwarded: context.isForwarded === true } }
+    const command = {
+      api,
+      request,
+      context: { version: context.apiVersion, isForwarded: context.isForwarded === true, mutationQuota: context.throttle },
+    }
     return submitCommand(deps, command as unknown as Extract<ControllerCommand, { api: K }>)
   }
 }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type Uuid } from '../../base/units.ts'
+import { NO_UUID, type Uuid } from '../../base/units.ts'
 import type { Peer } from '../../client/peer.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -11,7 +11,7 @@ import { ClusterWorld } from '../../sim/cluster-world.ts'
 const limit = { timeoutMs: 120_000 }
 const at = { topic: 't', partition: 0 }
 const bytesPerSecond = 10_000
-const { NONE } = ErrorCode
+const { NONE, THROTTLING_QUOTA_EXCEEDED } = ErrorCode
 
 /** The quotas are those of the default user, so they also cover the brokers themselves. */
 async function setUp(brokers: number, quotas: Readonly<Record<string, number>>) {
@@ -111,6 +111,55 @@ test('a batch larger than the quota of a whole window is still delivered', async
   const from = world.clock.mono()
   await world.run(consume(peer, topicId, 3))
   assert.ok(world.clock.mono() - from >= 10_000)
+})
+
+const creation = (numPartitions: number, ...names: string[]) => ({
+  topics: names.map((name) => ({ name, numPartitions, replicationFactor: 1, assignments: [], configs: [] })),
+  timeoutMs: 5_000,
+})
+
+test('over controller_mutation_rate, new request versions are rejected and the broker mutes only that client', async () => {
+  const { world, peer } = await setUp(1, { controller_mutation_rate: 1 })
+  const from = world.clock.mono()
+  const created = await world.run(peer.request(apis.createTopics, 7, creation(16, 'a', 'b'), limit))
+  assert.deepEqual(
+    created.topics.map((it) => it.errorCode),
+    [NONE, THROTTLING_QUOTA_EXCEEDED],
+  )
+  assert.ok(created.throttleTimeMs > 4_900 && created.throttleTimeMs <= 5_000, `${created.throttleTimeMs} ms`)
+  const grown = await ask(world, 1, apis.createPartitions, {
+    topics: [{ name: 'a', count: 17, assignments: null }],
+    timeoutMs: 5_000,
+    validateOnly: false,
+  })
+  const deleted = await ask(world, 1, apis.deleteTopics, { topics: [{ name: 'a', topicId: NO_UUID }], timeoutMs: 5_000 })
+  assert.deepEqual([grown.results[0]?.errorCode, deleted.responses[0]?.errorCode], [THROTTLING_QUOTA_EXCEEDED, THROTTLING_QUOTA_EXCEEDED])
+  assert.ok(world.clock.mono() - from < 1_000)
+  assert.deepEqual([world.image().topics.byName('a')?.partitions.length, world.image().topics.byName('b')], [16, undefined])
+  const retried = await world.run(peer.request(apis.createTopics, 7, creation(1, 'b'), limit))
+  assert.equal(retried.topics[0]?.errorCode, NONE)
+  assert.ok(world.clock.mono() - from >= 5_000)
+})
+
+test('over controller_mutation_rate, old request versions succeed and are delayed', async () => {
+  const { world } = await setUp(1, { controller_mutation_rate: 1 })
+  const created = await ask(world, 1, apis.createTopics, creation(12, 'a', 'b'), 5)
+  assert.deepEqual([...created.topics.map((it) => it.errorCode), Math.round(created.throttleTimeMs / 1000)], [NONE, NONE, 13])
+  const deleted = await ask(world, 1, apis.deleteTopics, { topicNames: ['a'], timeoutMs: 5_000 }, 4)
+  assert.deepEqual([deleted.responses[0]?.errorCode, Math.round(deleted.throttleTimeMs / 1000)], [NONE, 25])
+})
+
+test('a forwarded change is charged to the quota of the client id that sent it', async () => {
+  const { world } = await setUp(1, { request_percentage: 100 })
+  const entries = [
+    { entity: [{ entityType: 'client-id', entityName: 'limited' }], ops: [{ key: 'controller_mutation_rate', value: 1, remove: false }] },
+  ]
+  await ask(world, 1, apis.alterClientQuotas, { entries, validateOnly: false })
+  const errorsOf = async (peer: Peer, ...names: string[]) =>
+    (await world.run(peer.request(apis.createTopics, 7, creation(12, ...names), limit))).topics.map((it) => it.errorCode)
+  assert.deepEqual(await errorsOf(world.peer(1, 'limited'), 'a', 'b'), [NONE, THROTTLING_QUOTA_EXCEEDED])
+  assert.deepEqual(await errorsOf(world.controllerPeer(1, 'limited'), 'b'), [THROTTLING_QUOTA_EXCEEDED])
+  assert.deepEqual(await errorsOf(world.peer(1, 'other'), 'b', 'c'), [NONE, NONE])
 })
 
 test('a dynamic max.connection.creation.rate of a listener delays its new connections', async () => {
