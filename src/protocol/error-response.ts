@@ -35,6 +35,8 @@ interface Position {
 
 const topicFields = ['name', 'topic', 'topicName']
 const partitionFields = ['partitionIndex', 'index', 'partition', 'partitionId']
+/** Text fields identify an entry too. */
+const identifyingFields = new Set(['topicId', 'resourceType', 'producerId', 'entity'])
 const topicResourceType = 2
 /** Kafka's error responses have -1 in these fields, although their schemas default to 0. */
 const unknownNumbers = new Set([
@@ -105,7 +107,7 @@ function identityOf({ kind, responseFields, version }: Layout, entry: Entry): St
   }
   const identity: Record<string, unknown> = {}
   for (const [name, field] of fields) {
-    const isCopied = isText(field) || name === 'topicId' || name === 'resourceType' || name === 'producerId'
+    const isCopied = isText(field) || identifyingFields.has(name)
     const value = aliases.includes(name) ? firstOf(entry, aliases) : isCopied ? entry[name] : undefined
     if (value !== undefined) identity[name] = value === null && !isNullable(field, version) ? '' : value
   }

@@ -2,6 +2,7 @@ import { NO_NODE } from '../base/units.ts'
 import type { ClusterImage } from '../metadata/image.ts'
 import { hasControllerRegistration } from '../metadata/metadata-version.ts'
 import { ErrorCode } from '../protocol/errors.ts'
+import { accessOf } from '../server/authorization/access.ts'
 import type { Handler, ResponseDraftOf } from '../server/handlers.ts'
 import type { MetadataQuorum } from './metadata-quorum.ts'
 
@@ -19,7 +20,7 @@ const endpointTypeController = 2
  * clients use this request to find the active one. The `brokers` field lists the registered controllers.
  */
 export function describeControllersHandler(deps: Deps): Handler<'describeCluster'> {
-  return ({ endpointType }, context) => {
+  return ({ endpointType, includeClusterAuthorizedOperations }, context) => {
     const { clusterId } = deps
     const failed = (errorCode: ErrorCode, errorMessage: string): ResponseDraftOf<'describeCluster'> => ({
       errorCode,
@@ -45,6 +46,7 @@ export function describeControllersHandler(deps: Deps): Handler<'describeCluster
     })
     const leaderId = deps.quorum.leader.id
     const controllerId = brokers.some((it) => it.brokerId === leaderId) ? leaderId : NO_NODE
-    return { errorCode: ErrorCode.NONE, errorMessage: null, endpointType, clusterId, controllerId, brokers }
+    const operations = includeClusterAuthorizedOperations ? { clusterAuthorizedOperations: accessOf(context).operations('Cluster') } : {}
+    return { errorCode: ErrorCode.NONE, errorMessage: null, endpointType, clusterId, controllerId, brokers, ...operations }
   }
 }

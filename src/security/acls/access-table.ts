@@ -101,7 +101,7 @@ export const accessTable = {
   listOffsets: {
     rules: {
       topic: conditional('DESCRIBE', 'Topic', 'For each topic.'),
-      replica: conditional('CLUSTER_ACTION', 'Cluster', 'Instead, if the request has a replica id. Without it, the id is ignored.'),
+      replica: conditional('CLUSTER_ACTION', 'Cluster', 'To see offsets as a replica. Without it, a replica id is ignored.'),
     },
   },
   metadata: {

@@ -148,6 +148,17 @@ test("DeleteTopics reveals a topic's existence or name only with DESCRIBE", asyn
   assert.deepEqual(await results(allow('DESCRIBE', 'Topic', '*')), [`t ${denied}`, 'missing UNKNOWN_TOPIC_OR_PARTITION', `t ${denied}`])
 })
 
+test('a denied change of quotas or credentials names each entity or user, by which clients match the results', async () => {
+  const quotas = await send('alterClientQuotas', authorizerWith([]))
+  assert.deepEqual(entriesOf(quotas.response, 'entries')[0]?.['entity'], [{ entityType: 't', entityName: 't' }])
+  const changes = { deletions: ['u', 't'].map((name) => ({ name, mechanism: 1 })) }
+  const { response } = await send('alterUserScramCredentials', authorizerWith([]), { changes })
+  assert.deepEqual(
+    entriesOf(response, 'results').map((it) => it['user']),
+    ['t', 'u'],
+  )
+})
+
 test('lists omit the groups and transactional ids that the client may not describe', async () => {
   const authorizer = authorizerWith([allow('READ', 'Group', 'a'), allow('WRITE', 'TransactionalId', 'b')])
   const groups = ['a', 'b'].map((groupId) => ({ groupId, protocolType: '' }))

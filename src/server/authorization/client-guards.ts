@@ -22,11 +22,9 @@ const fetch: Guard<'fetch'> = (request, call) => {
 /** A replica id reveals offsets beyond the high watermark. */
 const listOffsets: Guard<'listOffsets'> = (request, call) => {
   const { topic, replica } = accessTable.listOffsets.rules
-  const claimsReplica = request.replicaId >= 0
-  if (claimsReplica && call.access.has(replica)) return call.next(request)
-  return call.filterEntries<{ readonly name: string }>(
-    claimsReplica ? { ...request, replicaId: consumerReplicaId } : request,
-    ({ name }) => (call.access.authorize(topic, name) ? null : denialOf.Topic),
+  const isFalseClaim = request.replicaId >= 0 && !call.access.has(replica)
+  return call.filterEntries<{ readonly name: string }>(isFalseClaim ? { ...request, replicaId: consumerReplicaId } : request, ({ name }) =>
+    call.access.authorize(topic, name) ? null : denialOf.Topic,
   )
 }
 

@@ -39,6 +39,10 @@ export function deniedResponse(api: ApiName, version: number, request: Struct, d
   if (api === 'alterReplicaLogDirs')
     return entriesOf(request, 'dirs').reduce((all, directory) => mergeResponses(layout, all, failed(directory)), emptyEntry(layout))
   if (api === 'joinGroup' && version >= firstJoinGroupWithNullProtocol) return { ...failed(request), protocolName: null }
+  if (api === 'alterUserScramCredentials') {
+    const users = ['deletions', 'upsertions'].flatMap((list) => entriesOf<{ readonly name: string }>(request, list)).map((it) => it.name)
+    return { results: [...new Set(users)].sort().map((user) => ({ user, ...denial })) }
+  }
   if (api === 'envelope') return { responseData: null, errorCode: denial.errorCode }
   return failed(request)
 }
