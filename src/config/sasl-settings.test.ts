@@ -144,3 +144,48 @@ test("a broker's dynamic configuration replaces the users of a listener, unless 
   assert.deepEqual(usersOf(invalid), usersOf(config))
   assert.match(validateBrokerConfigs(new Map([[plainKey, 'a.JndiLoginModule required;']]), true) ?? '', /Java classes cannot be loaded/)
 })
+
+const betweenNodes: Properties = {
+  'listener.security.protocol.map': 'CLIENT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT,INTERNAL:SASL_PLAINTEXT',
+  'sasl.enabled.mechanisms': 'PLAIN,SCRAM-SHA-256',
+  'sasl.mechanism.inter.broker.protocol': 'SCRAM-SHA-256',
+  'sasl.mechanism.controller.protocol': 'PLAIN',
+  'listener.name.controller.plain.sasl.jaas.config': plain('username="voter" password="1" user_voter="1"'),
+}
+const nodeFile = fileOf(`KafkaServer { ${scram('username="broker" password="2"')} };`)
+
+test("a node's own logins come from the JAAS entries of the listeners that it connects to", () => {
+  const brokerOnly = { 'process.roles': 'broker', 'node.id': '2', listeners: 'CLIENT://h:9092,INTERNAL://h:9094' }
+  for (const roles of [{}, brokerOnly]) {
+    const { interBroker, controller } = configOf({ ...betweenNodes, ...roles }, nodeFile).sasl
+    assert.deepEqual(interBroker, { mechanism: 'SCRAM-SHA-256', username: 'broker', password: '2' })
+    assert.deepEqual(controller, { mechanism: 'PLAIN', username: 'voter', password: '1' })
+  }
+  const controllerOnly = { 'process.roles': 'controller', listeners: 'CONTROLLER://h:9093', 'sasl.mechanism.inter.broker.protocol': undefined }
+  assert.equal(configOf({ ...betweenNodes, ...controllerOnly }, nodeFile).sasl.interBroker, null)
+})
+
+test('a broker that could not log in to other nodes does not start', () => {
+  const problems = (properties: Properties): string => problemsOf({ ...betweenNodes, ...properties }, nodeFile)
+  assert.match(problems({ 'sasl.mechanism.controller.protocol': undefined }), /^sasl.mechanism.controller.protocol is not set.*GSSAPI/)
+  assert.match(problems({ 'sasl.enabled.mechanisms': 'PLAIN' }), /is SCRAM-SHA-256, which listener INTERNAL does not enable/)
+  assert.match(problems({ 'listener.name.controller.plain.sasl.jaas.config': plain('user_a="hunter2"') }), /has no login .*add username=/)
+})
+
+test('the controller listener that a ZooKeeper configuration lacks is secured like the inter-broker listener', () => {
+  const { sasl } = configOf(
+    {
+      ...betweenNodes,
+      'process.roles': undefined,
+      'controller.quorum.voters': undefined,
+      'controller.listener.names': undefined,
+      'sasl.mechanism.controller.protocol': undefined,
+      'zookeeper.connect': 'zk:2181',
+      listeners: 'CLIENT://h:9092,INTERNAL://h:9094',
+      'listener.name.internal.sasl.enabled.mechanisms': 'SCRAM-SHA-256',
+    },
+    nodeFile,
+  )
+  assert.deepEqual(sasl.listeners.get('CONTROLLER'), sasl.listeners.get('INTERNAL'))
+  assert.deepEqual([sasl.controller?.mechanism, sasl.controller], ['SCRAM-SHA-256', sasl.interBroker])
+})
