@@ -19,6 +19,7 @@ import { describeAclsHandler } from '../server/describe-acls.ts'
 import { describeUserScramCredentialsHandler } from '../server/describe-scram-credentials.ts'
 import { describeConfigsHandler } from '../server/describe-configs.ts'
 import { type ConnectionContext, type Handler, type Handlers, type HandlerTable, handlerTable } from '../server/handlers.ts'
+import { saslHandlers } from '../server/sasl-listener.ts'
 import { describedController } from './controller-config.ts'
 import { describeControllersHandler } from './describe-controllers.ts'
 import type { ControllerQuorum } from './metadata-log-server.ts'
@@ -90,6 +91,7 @@ export function controllerHandlers(deps: ControllerHandlerDeps, node: Authorizin
     ...(deps.quorum.usesVoting ? raftHandlers(deps.quorum) : metadataLogHandlers(deps.quorum)),
     ...voterHandlers(deps.quorum),
     ...stateMachineHandlers,
+    ...saslHandlers,
     updateFeatures: withReleaseUpdates(deps, withKraftVersion(deps.quorum, stateMachineHandler(deps, 'updateFeatures'))),
     describeCluster: describeControllersHandler(deps),
     describeConfigs: describeConfigsHandler(describedController(deps.config, deps.image)),
