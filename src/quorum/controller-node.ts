@@ -21,7 +21,7 @@ import type { ClusterImage } from '../metadata/image.ts'
 import { decodeRecord, encodeRecord } from '../metadata/record-frame.ts'
 import type { MetadataRecord } from '../metadata/record-types.ts'
 import { followerOfTlsSettings, listenerTlsOf } from '../server/listener-tls.ts'
-import { mayActAsNode } from '../security/acls/authorizer.ts'
+import { mayActAsNode, type Requester } from '../security/acls/authorizer.ts'
 import { type AclLoader, aclLoaderFor } from '../server/authorization/acl-loader.ts'
 import { type Server, serve } from '../server/serve.ts'
 import { NodeQuotas } from '../server/throttling/request-throttle.ts'
@@ -196,12 +196,13 @@ export class ControllerNode {
     const connectionLimits = () => controllerConnectionLimits(this.options.config, this.image)
     const shared = { listenerKind: 'controller', connectionLimits, containedErrors: this.containedErrors } as const
     const { clock, log } = this.ports
+    const isNode = (peer: Requester): boolean => mayActAsNode(this.acls?.authorizer, peer)
     const quotas = new NodeQuotas({
       clock,
       log,
       configs: this.options.config.quotas,
       image: () => this.image.quotas,
-      isNode: (context) => mayActAsNode(this.acls?.authorizer, context),
+      isNode,
     })
     const sasl = (listener: ListenerAddress) =>
       controllerSasl(this.ports, this.options.config, listener, {
@@ -217,7 +218,7 @@ export class ControllerNode {
             port: it.port,
             listenerName: it.name,
             tls: listenerTlsOf(this.options.config, it),
-            security: { quotas, ...sasl(it) },
+            security: { quotas, isNode, ...sasl(it) },
             ...shared,
           },
           handlers,
