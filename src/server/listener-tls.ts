@@ -1,5 +1,6 @@
 import type { Ports, TlsStores } from '../base/ports.ts'
 import type { TlsSettings } from '../base/tls-settings.ts'
+import { dialledControllerListener } from '../config/client-security.ts'
 import { derivedControllerListener } from '../config/derived-controller-listener.ts'
 import { mergeLayers, noLayer } from '../config/layers.ts'
 import { ListenerValues } from '../config/listener-values.ts'
@@ -35,6 +36,7 @@ interface TlsListener {
 export function tlsListenersOf(config: ServerConfig): readonly TlsListener[] {
   const derived = derivedControllerListener(config)
   const listeners: NamedListener[] = config.listeners.filter((it) => it !== derived)
+  if (!config.processRoles.includes('controller')) listeners.push(dialledControllerListener(config.staticConfig, config.controllerListenerNames))
   return listeners.flatMap((listener) => {
     const initial = tlsSettingsOf(config.staticConfig, listener)
     return initial === undefined ? [] : [{ listener, initial }]

@@ -14,5 +14,10 @@ assert(parentPort !== null, 'the backup heartbeat must run in a worker thread')
 const start: BackupHeartbeatStart = workerData
 const ports = { clock: new SystemClock(), entropy: new SystemEntropy(), http: systemHttp, network: new SystemNetwork({ write: () => {} }) }
 const backup = new BackupHeartbeat(withDialer(ports, start.security), start, () => Atomics.load(start.diskCalls, 0) > 0)
-parentPort.on('message', (message: ToBackupHeartbeat) => (message === null ? backup.cancel() : backup.onHeartbeat(message)))
+parentPort.on('message', (message: ToBackupHeartbeat) => {
+  if (message === null) return backup.cancel()
+  const { tls } = start.security
+  if (tls !== undefined && message.tls !== undefined) ports.network.tlsStores.update(tls, message.tls)
+  backup.onHeartbeat(message)
+})
 collectPeriodically(ports.clock)

@@ -1,5 +1,6 @@
 import { Worker } from 'node:worker_threads'
 import type { Ports } from '../../base/ports.ts'
+import type { TlsSettings } from '../../base/tls-settings.ts'
 import type { HeartbeatTarget, BackupHeartbeatOptions } from '../../broker/metadata/backup-heartbeat.ts'
 import { encodeBackupHeartbeat } from '../../broker/metadata/registration.ts'
 import type { Millis } from '../../base/units.ts'
@@ -17,22 +18,22 @@ export interface BackupHeartbeatStart extends BackupHeartbeatOptions {
   readonly security: ClientSecurity
 }
 
-/** Null deactivates the backup heartbeat. */
-export type ToBackupHeartbeat = HeartbeatTarget | null
+/** Null deactivates the backup heartbeat. `tls` includes dynamic changes, because the thread does not read the metadata. */
+export type ToBackupHeartbeat = (HeartbeatTarget & { readonly tls: TlsSettings | undefined }) | null
 
 /**
  * The broker's handle to the backup heartbeat thread, which keeps the broker's session alive while the broker is blocked on a busy disk
  * (decision 0027). The thread starts with the first heavy write load, idles without one, and ends with the process.
  */
 export class BackupHeartbeatWorker {
-  private readonly ports: Pick<Ports, 'clock' | 'disk' | 'log'>
+  private readonly ports: Pick<Ports, 'clock' | 'disk' | 'log' | 'tlsStores'>
   private readonly config: ServerConfig
   private readonly load = new WriteLoad()
   private worker: Worker | null = null
   private isActive = false
   private restartAt: Millis = 0
 
-  constructor(ports: Pick<Ports, 'clock' | 'disk' | 'log'>, config: ServerConfig) {
+  constructor(ports: Pick<Ports, 'clock' | 'disk' | 'log' | 'tlsStores'>, config: ServerConfig) {
     this.ports = ports
     this.config = config
   }
@@ -41,8 +42,13 @@ export class BackupHeartbeatWorker {
     const { nodeId, logDirStallMaxMs } = this.config
     if (logDirStallMaxMs === 0 || this.ports.clock.mono() < this.restartAt) return
     if (this.load.isHeavy(this.ports.clock.mono(), diskActivity.bytesWritten) && controller !== null)
-      this.send({ host: controller.host, port: controller.port, frame: encodeBackupHeartbeat(nodeId, brokerEpoch) })
+      this.send({ host: controller.host, port: controller.port, frame: encodeBackupHeartbeat(nodeId, brokerEpoch), tls: this.currentTls() })
     else if (this.isActive) this.send(null)
+  }
+
+  private currentTls(): TlsSettings | undefined {
+    const { tls } = controllerSecurity(this.config)
+    return tls && this.ports.tlsStores?.currentOf(tls)
   }
 
   private send(message: ToBackupHeartbeat): void {
