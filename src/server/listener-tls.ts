@@ -36,7 +36,8 @@ interface TlsListener {
 export function tlsListenersOf(config: ServerConfig): readonly TlsListener[] {
   const derived = derivedControllerListener(config)
   const listeners: NamedListener[] = config.listeners.filter((it) => it !== derived)
-  if (!config.processRoles.includes('controller')) listeners.push(dialledControllerListener(config.staticConfig, config.controllerListenerNames))
+  if (!config.processRoles.includes('controller'))
+    listeners.push(dialledControllerListener(config.staticConfig, config.controllerListenerNames))
   return listeners.flatMap((listener) => {
     const initial = tlsSettingsOf(config.staticConfig, listener)
     return initial === undefined ? [] : [{ listener, initial }]

@@ -58,7 +58,8 @@ before(async () => {
         'ssl.keystore.location': writeKeystore(`node-${id}.pem`, oldCa),
         'controller.quorum.voters': `1@${host}:${addresses[0]?.controllerPort}`,
         'process.roles': id === 1 ? 'controller' : 'broker',
-        listeners: id === 1 ? `CONTROLLER://${host}:${controllerPort}` : `PLAINTEXT://${host}:${port},INTERNAL://${host}:${securePorts[id]}`,
+        listeners:
+          id === 1 ? `CONTROLLER://${host}:${controllerPort}` : `PLAINTEXT://${host}:${port},INTERNAL://${host}:${securePorts[id]}`,
       })),
   })
   for (const node of cluster.nodes) node.spawn()
@@ -72,7 +73,10 @@ async function issuerAt(port, subject = 'CN=node') {
   const socket = connect({ host, port, ca: [oldCa.certificate, newCa.certificate], key, cert: certificate })
   await once(socket, 'secureConnect')
   const { issuer } = socket.getPeerCertificate()
-  socket.on('error', () => {}).end().resume()
+  socket
+    .on('error', () => {})
+    .end()
+    .resume()
   return issuer.CN
 }
 
@@ -86,7 +90,13 @@ void test('each wrong protocol gets its own log line, and a probe gets none', as
   const { port } = cluster.node(2)
   const securePort = securePorts[2] ?? 0
   const send = (/** @type {number} */ to, /** @type {string} */ text) =>
-    new Promise((resolve) => connectTcp(to, host).on('error', () => {}).on('close', resolve).resume().end(text))
+    new Promise((resolve) =>
+      connectTcp(to, host)
+        .on('error', () => {})
+        .on('close', resolve)
+        .resume()
+        .end(text),
+    )
   await send(securePort, '')
   await assert.rejects(issuerAt(port))
   await logged(2, /on PLAINTEXT: the client started a TLS handshake/)

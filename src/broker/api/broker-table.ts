@@ -150,6 +150,7 @@ function contextOf({
     },
     clock: ports.clock,
     entropy: ports.entropy,
+    tlsStores: ports.tlsStores,
     log: ports.log,
     controller: channel,
     partition: (topic, partition) => hosted.byName(topic, partition),
