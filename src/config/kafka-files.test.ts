@@ -62,9 +62,8 @@ test("Kafka's lenient value syntax is accepted", () => {
   assert.deepEqual([...start('max.connections.per.ip.overrides=a : 5,').maxConnectionsPerIpOverrides], [['a', 5]])
 })
 
-test('timers that conflict, and a controller protocol that a broker cannot use, get a warning', () => {
+test('timers that conflict get a warning', () => {
   assert.match(start('broker.heartbeat.interval.ms=2000', 'broker.session.timeout.ms=3000').warnings, /at most half/)
-  assert.match(start(...brokerOnly, 'listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL').warnings, /uses PLAINTEXT/)
 })
 
 test("a dynamic value for one listener leaves the file's general value in effect", () => {

@@ -4,9 +4,11 @@ import type { ConnectionRateConfigs } from '../../config/quota-configs.ts'
 import { QuotasImage } from '../../metadata/quotas-image.ts'
 import { apis } from '../../protocol/apis.ts'
 import { readResponse, writeRequest } from '../../protocol/frames.ts'
+import { plainServerExchange } from '../../security/sasl/plain.ts'
 import { listOffsets, produce, type TestClient, World } from '../../sim/wire/listener-world.ts'
 import { type Handlers, noResponse } from '../handlers.ts'
 import { MemoryBudget } from '../memory-budget.ts'
+import { saslHandlers, type SaslListener } from '../sasl-listener.ts'
 import { ConnectionRates } from './connection-rates.ts'
 import { NodeQuotas } from './request-throttle.ts'
 
@@ -107,6 +109,44 @@ describe('request throttling', () => {
     assert.deepEqual(produceThrottles(client), [0, 2_000, 2_000, 0])
     assert.deepEqual(world.events(), ['client-throttled'])
     assert.match(world.lines[0]?.message ?? '', /user "ANONYMOUS" with client id "c" .* 2000 ms, .* producer_byte_rate=1000/)
+  })
+
+  test("a user's connections share its quota, and other users and logins are not throttled", async () => {
+    const { world, quotas, setQuota, state } = setUp()
+    setQuota('user', 'producer_byte_rate', 1_000)
+    setQuota('user', 'request_percentage', 1)
+    const plain = plainServerExchange(new Map(Object.entries({ alice: 'secret', bob: 'secret' })))
+    const mechanisms = () => [{ name: 'PLAIN', sessionMsMax: 0, start: () => plain }]
+    const sasl: SaslListener = {
+      protocol: 'SASL_PLAINTEXT',
+      clock: world.clock,
+      frameBytesMax: 1024,
+      failureDelayMs: 0,
+      loading: () => null,
+      mechanisms,
+    }
+    const slowVersions = () => {
+      state.busyMs += 200
+      return { errorCode: 0, apiKeys: [] }
+    }
+    await world.serve({ ...handlers, ...saslHandlers, apiVersions: slowVersions }, { security: { quotas, sasl } })
+    const throttleOf = async (user: string) => {
+      const client = await world.client()
+      const requests = [
+        writeRequest(apis.apiVersions, 0, 1, 'c', {}),
+        writeRequest(apis.saslHandshake, 1, 1, 'c', { mechanism: 'PLAIN' }),
+        writeRequest(apis.saslAuthenticate, 2, 1, 'c', { authBytes: Buffer.from(`\0${user}\0secret`) }),
+        produceOf(6_000),
+      ]
+      for (const request of requests) {
+        client.frames.length = 0
+        client.connection.write(request)
+        await world.clock.advance(1)
+        await world.clock.settle()
+      }
+      return produceThrottles(client)[0]
+    }
+    assert.deepEqual([await throttleOf('alice'), await throttleOf('bob'), await throttleOf('alice')], [0, 0, 2_000])
   })
 
   test('many throttled client ids cause a limited number of log lines', async () => {
