@@ -161,7 +161,11 @@ test("a node's own logins come from the JAAS entries of the listeners that it co
     assert.deepEqual(interBroker, { mechanism: 'SCRAM-SHA-256', username: 'broker', password: '2' })
     assert.deepEqual(controller, { mechanism: 'PLAIN', username: 'voter', password: '1' })
   }
-  const controllerOnly = { 'process.roles': 'controller', listeners: 'CONTROLLER://h:9093', 'sasl.mechanism.inter.broker.protocol': undefined }
+  const controllerOnly = {
+    'process.roles': 'controller',
+    listeners: 'CONTROLLER://h:9093',
+    'sasl.mechanism.inter.broker.protocol': undefined,
+  }
   assert.equal(configOf({ ...betweenNodes, ...controllerOnly }, nodeFile).sasl.interBroker, null)
 })
 
