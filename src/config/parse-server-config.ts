@@ -45,9 +45,7 @@ function parseLiterally(entries: readonly PropertyEntry[], jaasFile: JaasFileSou
   const nodeId = readNodeId(values, report)
   const addresses = readAddresses(values, roles, nodeId, report)
   crossCheck(values, report)
-  for (const listener of addresses.listeners) checkTls(staticConfig, listener, true, report)
-  const controllerListener = dialledControllerListener(staticConfig, addresses.controllerListenerNames)
-  if (!addresses.listeners.some((it) => it.name === controllerListener.name)) checkTls(staticConfig, controllerListener, false, report)
+  checkTlsListeners(values, addresses, report)
   const sasl = readSaslSettings(values, roles, addresses, { jaasFile, report, warn })
   warnAboutSettings(values, addresses, warn)
   warnAboutAuthorizer(staticConfig, warn)
@@ -56,6 +54,20 @@ function parseLiterally(entries: readonly PropertyEntry[], jaasFile: JaasFileSou
   }
   if (problems.length > 0) return { problems: problems.sort((a, b) => a.line - b.line), warnings }
   return { config: buildServerConfig(staticConfig, values, roles, nodeId, addresses, sasl), warnings }
+}
+
+/** Listeners share the settings without a prefix, so each setting is reported once. */
+function checkTlsListeners(values: ServerValues, { listeners, controllerListenerNames }: Addresses, report: ReportProblem): void {
+  const reported = new Set<string>()
+  const reportOnce: ReportProblem = (name, message) => {
+    if (!reported.has(name)) report(name, message)
+    reported.add(name)
+  }
+  const controller = dialledControllerListener(values.layer, controllerListenerNames)
+  // A derived controller listener uses the settings of the inter-broker listener.
+  const isDerived = (name: string): boolean => name === controller.name && values.list('controller.listener.names').length === 0
+  for (const listener of listeners) if (!isDerived(listener.name)) checkTls(values.layer, listener, true, reportOnce)
+  if (!listeners.some((it) => it.name === controller.name)) checkTls(values.layer, controller, false, reportOnce)
 }
 
 /** Applies the dynamic layers to a configuration. Read-only keys, listeners and invalid values are ignored. */
