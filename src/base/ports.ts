@@ -192,8 +192,9 @@ export interface File {
 }
 
 export interface DialOptions {
-  /** Includes the TLS handshake. */
+  /** Includes the TLS handshake, unless `handshakeTimeoutMs` is set. */
   readonly timeoutMs: Millis
+  readonly handshakeTimeoutMs?: Millis
   readonly tls?: TlsSettings | undefined
 }
 

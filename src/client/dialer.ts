@@ -12,10 +12,13 @@ export interface LinkOptions {
   readonly host: string
   readonly port: number
   readonly clientId: string
-  /** For the TCP and TLS handshakes. The timeout of the first request bounds the SASL login. */
+  /** For the TCP connection. The timeout of the first request bounds the SASL login. */
   readonly timeoutMs: Millis
   readonly responseBytesMax: number
 }
+
+/** A busy node must get time to finish a TLS handshake, because starting over adds to its load. */
+const handshakeTimeoutMs: Millis = 5_000
 
 /** Adds the dialer that every `Peer` on these ports uses. */
 export function withDialer<P extends DialerPorts>(ports: P, security: ClientSecurity): P & { readonly dialer: Dialer } {
@@ -46,7 +49,12 @@ export class Dialer {
     const backoffMs = this.failures.backoffMs(address)
     if (backoffMs > 0) await new Promise<void>((resolve) => void this.ports.clock.after(backoffMs, resolve))
     try {
-      return this.linkOf(await this.ports.network.dial(host, port, { timeoutMs, tls: this.security.tls }), address, options, events)
+      return this.linkOf(
+        await this.ports.network.dial(host, port, { timeoutMs, handshakeTimeoutMs, tls: this.security.tls }),
+        address,
+        options,
+        events,
+      )
     } catch (error) {
       throw error instanceof NetworkError ? this.onDialFailed(address, error) : error
     }

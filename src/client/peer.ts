@@ -18,7 +18,7 @@ export interface PeerOptions {
   readonly port: number
   /** Sent in each request's header. */
   readonly clientId: string
-  /** The timeout of the TCP and TLS handshakes; default 1,000. */
+  /** The timeout of the TCP connection; default 1,000. */
   readonly dialTimeoutMs?: Millis
   /** The backoff after a failed attempt. It doubles up to the maximum, with 20% jitter. The defaults are 10 and 500. */
   readonly reconnectBackoffMs?: Millis

@@ -65,7 +65,7 @@ export class SystemNetwork implements Network {
     this.descriptors = descriptors
   }
 
-  async dial(host: string, port: number, { timeoutMs, tls }: DialOptions): Promise<Connection> {
+  async dial(host: string, port: number, { timeoutMs, handshakeTimeoutMs, tls }: DialOptions): Promise<Connection> {
     const remote = { host, port }
     if (tls === undefined) return new SystemConnection(await this.connect(remote, timeoutMs, true), remote, this.shared)
     const [{ secureOutgoing }, credentials] = await Promise.all([
@@ -76,7 +76,7 @@ export class SystemNetwork implements Network {
     })
     const deadline = this.clock.mono() + timeoutMs
     const tcp = await this.connect(remote, timeoutMs, false)
-    return secureOutgoing(tcp, remote, credentials.current, Math.max(1, deadline - this.clock.mono()), this.shared)
+    return secureOutgoing(tcp, remote, credentials.current, handshakeTimeoutMs ?? Math.max(1, deadline - this.clock.mono()), this.shared)
   }
 
   /** Resolves with a paused socket. */
