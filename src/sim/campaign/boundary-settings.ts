@@ -28,7 +28,10 @@ function draw(prng: Prng, keys: Iterable<ConfigKey>, isAllowed: (name: string, v
 
 /** Boundary values for a topic whose records are not checked. The checkers report an unclean election on any topic. */
 export function drawAnyTopicSettings(prng: Prng): Settings {
-  return draw(prng, topicConfigs.values(), (name) => name !== 'unclean.leader.election.enable')
+  const settings = draw(prng, topicConfigs.values(), (name) => name !== 'unclean.leader.election.enable')
+  // A topic that is not flushed has no leader after all nodes lose power, until an operator elects one.
+  delete settings['flush.messages']
+  return settings
 }
 
 /** Boundary values under which a topic still accepts and keeps every record. */
