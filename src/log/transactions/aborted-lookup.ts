@@ -6,13 +6,11 @@ import type { LocalLog } from '../local-log.ts'
 import { type AbortedLookup, type AbortedTransaction, CorruptLogError, type Read } from '../outcomes.ts'
 import type { Segment } from '../segments/segment.ts'
 import type { TransactionIndexRepair } from './index-repair.ts'
-import { entriesPerRead, isLost } from './transaction-index.ts'
+import { isLost } from './transaction-index.ts'
 
 const none: readonly AbortedTransaction[] = []
 /** Index reads between two yields to the event loop. */
-const readsPerSlice = 4
-/** Most lookups end within a few entries. */
-const firstReadEntries = 16
+const readsPerSlice = 8
 
 /** A lookup pauses to let the event loop run, or because it needs the index of this segment. */
 type Wait = 'yield' | Segment
@@ -70,16 +68,13 @@ function* collectInSegment(segment: Segment, from: Offset, until: Offset, found:
   for (let reads = 1; ; reads++) {
     while (txnIndex.completeFrom > from) yield segment
     try {
-      const first = txnIndex.search(next)
-      if (first === txnIndex.entries) return false
-      const transactions = txnIndex.read(first, reads === 1 ? firstReadEntries : entriesPerRead)
+      const transactions = txnIndex.readFrom(next)
+      if (transactions.length === 0) return false
       for (const transaction of transactions) {
         if (transaction.firstOffset < until) found.push(transaction)
         if (transaction.lastStableOffset >= until) return true
+        next = transaction.lastOffset + 1
       }
-      const last = transactions.at(-1)?.lastOffset ?? -1
-      if (last < next) throw new CorruptLogError(txnIndex.path, 0, segment.baseOffset, 'the entries are out of order')
-      next = last + 1
     } catch (error) {
       if (wasLost || !(error instanceof CorruptLogError || isLost(error))) throw error
       wasLost = true

@@ -160,6 +160,32 @@ test('the scrubber rebuilds a corrupt index', async () => {
   assert.deepEqual(await abortedAt(log, 0), ['7:0-1'])
 })
 
+test('a lookup rebuilds an index that is corrupted while it is in use', async () => {
+  for (const byte of [9, 17, 25, 33]) {
+    const world = new LogWorld({ segmentBytes: 1 << 24 })
+    const log = await world.open()
+    for (let i = 0; i < 300; i++) abort(log, 7)
+    world.disk.fileAt(`${first}.txnindex`)?.corrupt(byte, Buffer.from([200]))
+    assert.deepEqual((await abortedAt(log, 0, 300))?.slice(0, 2), ['7:0-1', '7:2-3'], `byte ${byte}`)
+  }
+})
+
+test('an index stays valid after a truncation within or between its blocks', async () => {
+  for (const kept of [0, 100, 256, 299]) {
+    const world = new LogWorld({ segmentBytes: 1 << 24 })
+    let log = await world.open()
+    for (let i = 0; i < 300; i++) abort(log, 7)
+    log.truncateTo(2 * kept)
+    abort(log, 8)
+    assert.equal((await abortedAt(log, 0))?.filter((it) => it.startsWith('7:')).length, kept)
+    assert.deepEqual(await abortedAt(log, 2 * kept), [`8:${2 * kept}-${2 * kept + 1}`])
+    log = await restart(world, log)
+    const lookup = log.abortedTransactions(asRead(await log.read(2 * kept, 1 << 20, log.logEndOffset, true)))
+    assert.deepEqual(lookup, [{ producerId: 8, firstOffset: 2 * kept, lastOffset: 2 * kept + 1, lastStableOffset: 2 * kept + 2 }])
+    assert.deepEqual(world.warnings, [])
+  }
+})
+
 test('a lookup among many aborts reads few entries, and yields while a long transaction prevents an early end', async () => {
   const world = new LogWorld({ segmentBytes: 1 << 24 })
   const log = await world.open()

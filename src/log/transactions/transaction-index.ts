@@ -4,16 +4,18 @@ import type { Offset } from '../../base/units.ts'
 import { batchHeaderBytes } from '../../protocol/records/batch-header.ts'
 import { crc32c } from '../../protocol/records/crc32c.ts'
 import type { OpenFiles } from '../open-files.ts'
-import { type AbortedTransaction, nullIfCorrupt } from '../outcomes.ts'
+import { type AbortedTransaction, CorruptLogError, nullIfCorrupt } from '../outcomes.ts'
 import { IndexFile } from '../segments/index-file.ts'
+import { entriesPerBlock, IndexBlocks } from './index-blocks.ts'
 import { decodeIndexChecksum, encodeIndexChecksum, type IndexChecksum, indexChecksumBytes } from './index-checksum.ts'
 import type { CompletedTransaction } from './open-transactions.ts'
 
 /** Kafka's AbortedTxn: an int16 version, then the producer id, first offset, last offset and last stable offset as int64. */
 export const abortedTransactionBytes = 34
 const [producerIdAt, firstOffsetAt, lastOffsetAt, lastStableOffsetAt] = [2, 10, 18, 26]
-/** Entries per read: 34 KiB. */
-export const entriesPerRead = 1024
+const blockBytes = entriesPerBlock * abortedTransactionBytes
+/** Entries per read of a whole file: 34 KiB. */
+const entriesPerRead = 4 * entriesPerBlock
 
 export interface TransactionIndexPaths {
   readonly index: string
@@ -28,6 +30,11 @@ export interface StoredTransactionIndex {
   readonly hasChecksumFile: boolean
 }
 
+/** The result of `verify`. */
+export interface VerifiedIndex extends IndexChecksum {
+  readonly blocks: IndexBlocks
+}
+
 interface IndexState {
   /** The index has every abort marker of the segment at or above this offset. Infinity: nothing is known. */
   completeFrom: Offset
@@ -35,6 +42,8 @@ interface IndexState {
   stableOffset: Offset
   /** The sum of `entryChecksum` over all entries, modulo 2^32. */
   entriesChecksum: number
+  /** Meaningless while nothing is known. */
+  blocks: IndexBlocks
   hasIndexFile: boolean
   hasChecksumFile: boolean
   /** The checksum file must be written when the segment is sealed. */
@@ -50,15 +59,14 @@ interface IndexState {
  * 1. The index of a new or recovered segment is complete. That of a loaded segment is unknown until `verify` accepts it, or it is rebuilt.
  * 2. An entry is added after its marker is written. An entry that cannot be written stays in memory, so it never fails an append.
  * 3. `seal` writes the checksum file. Any later change to the segment or the index makes that file mismatch, so no write order matters.
- * 4. While the log is open, the files are deleted only with their segment, because a flush in progress may have listed them.
+ * 4. A lookup checks the entries that it reads against `IndexBlocks`.
+ * 5. While the log is open, the files are deleted only with their segment, because a flush in progress may have listed them.
  */
 export class TransactionIndex {
   private readonly files: OpenFiles
   private readonly paths: TransactionIndexPaths
   private file: IndexFile
   private state: IndexState
-  /** An upper bound on the offset of the last entry. It saves the reads of a consumer at the log end. */
-  private lastOffset: Offset = Infinity
 
   /** `stored` is null for an empty segment. */
   constructor(files: OpenFiles, paths: TransactionIndexPaths, stored: StoredTransactionIndex | null) {
@@ -70,6 +78,7 @@ export class TransactionIndex {
       completeFrom: stored === null ? 0 : Infinity,
       stableOffset: 0,
       entriesChecksum: 0,
+      blocks: new IndexBlocks(),
       hasIndexFile: indexBytes !== null,
       hasChecksumFile: stored?.hasChecksumFile ?? false,
       isChanged: false,
@@ -116,8 +125,8 @@ export class TransactionIndex {
       putInt64(bytes, at + lastOffsetAt, completed.lastOffset)
       putInt64(bytes, at + lastStableOffsetAt, completed.lastStableOffset)
       state.entriesChecksum = (state.entriesChecksum + entryChecksum(bytes, at, number)) >>> 0
+      state.blocks.append(number, bytes.subarray(at, at + abortedTransactionBytes), completed.lastOffset)
     })
-    this.lastOffset = completed.lastOffset
     state.hasIndexFile = true
   }
 
@@ -131,23 +140,22 @@ export class TransactionIndex {
     }
   }
 
-  /** The number of the first entry whose marker is at or above `offset`. Throws DiskError, CorruptLogError. */
-  search(offset: Offset): number {
-    if (offset > this.lastOffset || this.entries === 0) return this.entries
-    const first = this.file.floor(offset - 1, (bytes, at) => int64At(bytes, at + lastOffsetAt)) + 1
-    if (first === this.entries) this.lastOffset = offset - 1
-    return first
-  }
-
-  /** Reads at least one and at most `countMax` entries, starting with number `first`. Throws DiskError, CorruptLogError. */
-  read(first: number, countMax: number): readonly AbortedTransaction[] {
-    const bytes = this.file.range(first, countMax)
+  /**
+   * Returns the first entries whose markers are at or above `offset`, up to the end of their block; none only if there are no such entries.
+   * The index must be complete from `offset`. Throws DiskError, CorruptLogError.
+   */
+  readFrom(offset: Offset): readonly AbortedTransaction[] {
+    const block = this.state.blocks.find(offset)
+    if (block === null) return []
+    const bytes = this.readBlock(block)
     const found: AbortedTransaction[] = []
     for (let at = 0; at < bytes.length; at += abortedTransactionBytes) {
+      const lastOffset = markerOffsetAt(bytes, at)
+      if (lastOffset < offset) continue
       found.push({
         producerId: int64At(bytes, at + producerIdAt),
         firstOffset: int64At(bytes, at + firstOffsetAt),
-        lastOffset: int64At(bytes, at + lastOffsetAt),
+        lastOffset,
         lastStableOffset: int64At(bytes, at + lastStableOffsetAt),
       })
     }
@@ -158,15 +166,9 @@ export class TransactionIndex {
   truncateTo(offset: Offset): void {
     const { state, file } = this
     state.isChanged ||= state.hasChecksumFile
-    const kept = nullIfCorrupt(() => {
-      const count = this.search(offset)
-      for (let first = count; first < file.entries;) {
-        const bytes = file.range(first, entriesPerRead)
-        state.entriesChecksum = (state.entriesChecksum - checksumOf(bytes, first)) >>> 0
-        first += bytes.length / abortedTransactionBytes
-      }
-      return count
-    })
+    // An unknown index is truncated too, because Kafka would use it.
+    const isKnown = state.completeFrom !== Infinity
+    const kept = nullIfCorrupt(() => (isKnown ? this.forgetFrom(offset) : file.floor(offset - 1, markerOffsetAt) + 1))
     file.truncate(kept ?? 0)
     if (kept === null) this.invalidate()
   }
@@ -196,12 +198,13 @@ export class TransactionIndex {
    * Returns the content of the checksum file if it matches the index and the segment, otherwise null. The segment must not change
    * meanwhile. `pause` runs after each read, and may reject. Rejects with DiskError.
    */
-  async verify(logBytes: number, pause: (bytes: number) => Promise<void>): Promise<IndexChecksum | null> {
+  async verify(logBytes: number, pause: (bytes: number) => Promise<void>): Promise<VerifiedIndex | null> {
     try {
       const stored = this.readChecksum()
       if (stored?.logBytes !== logBytes || stored.entries !== this.entries || stored.firstHeaderCrc !== this.firstHeaderCrc()) return null
-      if (!this.state.hasIndexFile) return stored
-      return (await this.checksumOfFile(stored.entries, pause)) === stored.entriesChecksum ? stored : null
+      const verified = { ...stored, blocks: new IndexBlocks() }
+      if (!this.state.hasIndexFile) return verified
+      return (await this.checksumOfFile(verified, pause)) === stored.entriesChecksum ? verified : null
     } catch (error) {
       if (isLost(error)) return null
       throw error
@@ -209,8 +212,8 @@ export class TransactionIndex {
   }
 
   /** Call this with the result of `verify`. */
-  accept({ completeFrom, stableOffset, entriesChecksum }: IndexChecksum): void {
-    this.state = { ...this.state, completeFrom, stableOffset, entriesChecksum }
+  accept({ completeFrom, stableOffset, entriesChecksum, blocks }: VerifiedIndex): void {
+    this.state = { ...this.state, completeFrom, stableOffset, entriesChecksum, blocks }
   }
 
   /** Call this for an active segment without an index file. The aborts from its log end offset on will be complete. */
@@ -233,7 +236,6 @@ export class TransactionIndex {
   takeOver(other: TransactionIndex): void {
     this.file = new IndexFile(this.files, this.paths.index, abortedTransactionBytes, other.entries)
     this.state = { ...other.state }
-    this.lastOffset = other.lastOffset
   }
 
   /** Writes all entries to the index file, which may then be empty. Throws DiskError. */
@@ -256,12 +258,41 @@ export class TransactionIndex {
       this.file.replaceWith(rebuilt.file, disk)
     }
     this.state = { ...rebuilt.state, hasChecksumFile, isChanged: true }
-    this.lastOffset = rebuilt.lastOffset
   }
 
   close(): void {
     this.files.forget(this.paths.index)
     this.files.forget(this.paths.checksum)
+  }
+
+  /** Removes the entries at or above `offset` from the checksums, and returns the number of the remaining ones. */
+  private forgetFrom(offset: Offset): number {
+    const { state, entries } = this
+    const firstBlock = state.blocks.find(offset)
+    if (firstBlock === null) return entries
+    const first = firstBlock * entriesPerBlock
+    const bytes = this.readBlock(firstBlock)
+    let keptBytes = 0
+    while (markerOffsetAt(bytes, keptBytes) < offset) keptBytes += abortedTransactionBytes
+    const kept = bytes.subarray(0, keptBytes)
+    let checksum = state.entriesChecksum + checksumOf(kept, first)
+    for (let at = first; at < entries; at += entriesPerBlock)
+      checksum = (checksum - checksumOf(this.readBlock(at / entriesPerBlock), at)) >>> 0
+    state.entriesChecksum = checksum
+    state.blocks.truncate(firstBlock)
+    appendBlocks(state.blocks, first, kept)
+    return first + keptBytes / abortedTransactionBytes
+  }
+
+  private readBlock(block: number): Buffer {
+    const first = block * entriesPerBlock
+    const count = Math.min(entriesPerBlock, this.entries - first)
+    const start = this.file.range(first, count)
+    // The rest of the block may be in memory only.
+    const read = start.length / abortedTransactionBytes
+    const bytes = read === count ? start : Buffer.concat([start, this.file.range(first + read, count - read)])
+    if (!this.state.blocks.matches(block, bytes)) throw new CorruptLogError(this.path, block * blockBytes, 0, 'CRC-32C does not match')
+    return bytes
   }
 
   private readChecksum(): IndexChecksum | null {
@@ -275,8 +306,8 @@ export class TransactionIndex {
     return decodeIndexChecksum(bytes)
   }
 
-  /** Null if the file does not have `entries` entries. */
-  private checksumOfFile(entries: number, pause: (bytes: number) => Promise<void>): Promise<number | null> {
+  /** Fills `blocks`. Null if the file does not have `entries` entries. */
+  private checksumOfFile({ entries, blocks }: VerifiedIndex, pause: (bytes: number) => Promise<void>): Promise<number | null> {
     // A cached descriptor would hide that the file was deleted or replaced.
     this.files.forget(this.paths.index)
     return this.files.pinned(this.paths.index, async (file) => {
@@ -286,6 +317,7 @@ export class TransactionIndex {
         const bytes = Buffer.alloc(Math.min(entriesPerRead, entries - first) * abortedTransactionBytes)
         await pause(await file.readAsync(first * abortedTransactionBytes, bytes))
         checksum = (checksum + checksumOf(bytes, first)) >>> 0
+        appendBlocks(blocks, first, bytes)
       }
       return checksum
     })
@@ -302,6 +334,18 @@ export class TransactionIndex {
 /** Whether the error means that a file is missing or unreadable. */
 export function isLost(error: unknown): boolean {
   return error instanceof DiskError && (error.code === 'ENOENT' || error.code === 'EIO')
+}
+
+function markerOffsetAt(bytes: Buffer, at: number): Offset {
+  return int64At(bytes, at + lastOffsetAt)
+}
+
+/** `first` is the number of the first entry in `bytes`, and starts a block. */
+function appendBlocks(blocks: IndexBlocks, first: number, bytes: Buffer): void {
+  for (let at = 0; at < bytes.length; at += blockBytes) {
+    const block = bytes.subarray(at, at + blockBytes)
+    blocks.append(first + at / abortedTransactionBytes, block, markerOffsetAt(block, block.length - abortedTransactionBytes))
+  }
 }
 
 /** The checksums of entries are summed, so that a truncation can subtract them. The entry's number makes the sum depend on the order. */
