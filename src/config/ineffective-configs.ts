@@ -17,7 +17,7 @@ export function takesEffect(resource: { readonly type: number; readonly name: st
   if (type !== ResourceType.BROKER) return true
   // Only the node's own file may name config providers.
   if (key.mode === 'read-only' || name === 'config.providers') return false
-  if (key.name === connectionRateKey) return true
+  if (key.name === connectionRateKey || key.name.startsWith('ssl.')) return true
   if (key.name.startsWith('sasl.')) return resource.name !== '' && isDynamicSaslKey(name)
   return listenerOverride(name) === undefined && (resource.name === '' || !ignoredPerBroker.has(name))
 }

@@ -21,7 +21,14 @@ import { consumerGroupConfigOf } from '../coordinators/group-settings.ts'
 const { config } = new ClusterWorld(1, 1).node(1)
 const candidates = ['*', '2', '7000', '50000', '2000000', '0.25', 'true', 'false', 'compact', 'gzip', 'LogAppendTime', 'localhost:3']
 /** Read by name from the merged layers, without a typed field. */
-const readByName = ['cordoned.log.dirs', ...dynamicOnlyBrokerConfigs.keys(), 'unclean.leader.election.enable']
+const readByName = [
+  'cordoned.log.dirs',
+  ...dynamicOnlyBrokerConfigs.keys(),
+  'unclean.leader.election.enable',
+  'ssl.cipher.suites',
+  'ssl.enabled.protocols',
+  'ssl.endpoint.identification.algorithm',
+]
 
 /** The code that could act on a setting. */
 const sources = ['broker', 'controller', 'groups', 'log']
@@ -61,6 +68,10 @@ test('a dynamic broker key is refused, reaches the code, or gets a warning', () 
   const keys = [...brokerConfigs.values(), ...dynamicOnlyBrokerConfigs.values()].filter(isAccepted)
   assert.ok(keys.length > 50)
   assertTable(ResourceType.BROKER, keys, (layer) => ({ ...reconfigured(config, noLayer, layer), ...topicSettings(noLayer, layer) }))
+})
+
+test('a dynamic key store of a listener gets no warning', () => {
+  assert.ok(takesEffect({ type: ResourceType.BROKER, name: '1' }, 'listener.name.client.ssl.keystore.location'))
 })
 
 test('a topic key reaches the code or gets a warning', () => {
