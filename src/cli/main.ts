@@ -43,6 +43,7 @@ program
   .option('--data <directory>', 'data directory', './data')
   .option('--memory', 'keep the data in a temporary directory (in /dev/shm, if it exists) and delete it on exit', false)
   .option('--fresh', 'delete the data of an earlier run before starting', false)
+  .option('--secure', 'use SASL_SSL and an authorizer, with generated certificates and a SCRAM user, and write client settings', false)
   .addOption(
     new Option(
       '--with-zookeeper [servers]',
@@ -68,6 +69,7 @@ interface DevFlags {
   readonly data: string
   readonly memory: boolean
   readonly fresh: boolean
+  readonly secure: boolean
   readonly withZookeeper?: number | true
   readonly zookeeperHome?: string
   readonly zookeeper?: string

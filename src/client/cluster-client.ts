@@ -11,6 +11,8 @@ import { buildBatch, type NewRecord } from '../protocol/records/batch-builder.ts
 import { readControlRecord } from '../protocol/records/control-batches.ts'
 import { type DecodedRecord, decodeRecords } from '../protocol/records/records.ts'
 import type { Draft, Message, Schema } from '../protocol/schema.ts'
+import { scramMechanismTypes } from '../security/sasl/scram-credential.ts'
+import { iterationsMin, saltPassword, type ScramMechanism } from '../security/sasl/scram-keys.ts'
 import { withDialer } from './dialer.ts'
 import { negotiate, type PeerVersions } from './negotiation.ts'
 import { Peer, PeerError, type PeerPorts, type RequestOptions } from './peer.ts'
@@ -133,6 +135,29 @@ export class ClusterClient {
         // An earlier attempt whose response was lost may have created it.
         if (again && topic.errorCode === ErrorCode.TOPIC_ALREADY_EXISTS) continue
         check(topic.errorCode, `create topic ${topic.name}`, topic.errorMessage)
+      }
+    })
+  }
+
+  /** Creates or replaces the user's credential. The password itself is not sent. */
+  async setScramPassword(name: string, mechanism: ScramMechanism, password: string, options: RequestOptions): Promise<void> {
+    const salt = Buffer.from(this.ports.entropy.uuid())
+    const saltedPassword = saltPassword(mechanism, password, salt, iterationsMin)
+    const upsertions = [{ name, mechanism: scramMechanismTypes[mechanism], iterations: iterationsMin, salt, saltedPassword }]
+    await this.retrying(options, async (left) => {
+      const { results } = await this.sendToAny(apis.alterUserScramCredentials, { deletions: [], upsertions }, left)
+      for (const { errorCode, errorMessage } of results) check(errorCode, `set the password of user ${name}`, errorMessage)
+    })
+  }
+
+  /** Resolves when every bootstrap broker has a credential of the user. */
+  async waitForScramUser(name: string, options: RequestOptions): Promise<void> {
+    const api = apis.describeUserScramCredentials
+    await this.retrying(options, async (left) => {
+      for (const endpoint of this.options.bootstrap) {
+        const { errorCode, results } = await this.send(endpoint, api, { users: [{ name }] }, left, api.versionMax)
+        const code = results[0]?.errorCode ?? errorCode
+        check(code === ErrorCode.RESOURCE_NOT_FOUND ? ErrorCode.REQUEST_TIMED_OUT : code, `wait for user ${name} on port ${endpoint.port}`)
       }
     })
   }

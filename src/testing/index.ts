@@ -12,6 +12,8 @@ import { openCluster } from './facade/cluster.ts'
  * const kafka = new Kafka({ brokers: cluster.bootstrapServers })
  * await cluster.broker(await cluster.leaderOf('orders', 0)).kill()
  */
+export function startCluster(options: ClusterOptions & { readonly secure: true }): Promise<SecureCluster>
+export function startCluster(options?: ClusterOptions): Promise<Cluster>
 export function startCluster(options?: ClusterOptions): Promise<Cluster> {
   return openCluster(options, import.meta.url)
 }
@@ -33,6 +35,8 @@ export interface ClusterOptions {
   readonly config?: Config | undefined
   /** Writes log lines of this level and above to standard error. Default: no output. */
   readonly logLevel?: 'debug' | 'info' | 'warn' | 'error' | undefined
+  /** Runs SASL_SSL with an authorizer, generated certificates and the super user `admin`. See {@link SecureCluster}. Default: false. */
+  readonly secure?: boolean | undefined
   /** Topics to create, by name. A topic that already exists in `dataDir` is left unchanged. */
   readonly topics?: Readonly<Record<string, TopicOptions>> | undefined
 }
@@ -115,6 +119,40 @@ export interface Cluster {
   stop(): Promise<void>
   /** Calls `stop()`, for `await using`. */
   [Symbol.asyncDispose](): Promise<void>
+}
+
+/**
+ * A cluster that was started with `secure: true`.
+ *
+ * @example
+ * const kafka = new Kafka({ brokers: cluster.bootstrapServers, ...cluster.admin.kafkajs })
+ */
+export interface SecureCluster extends Cluster {
+  /** The settings of the super user `admin`. */
+  readonly admin: ClientSettings
+  /**
+   * Creates a SCRAM-SHA-256 user without ACLs, or changes its password. Resolves when all reachable brokers know the password.
+   * The default password is random.
+   */
+  createUser(username: string, password?: string): Promise<ClientSettings>
+}
+
+/** The settings with which a client logs in: SASL_SSL with SCRAM-SHA-256. */
+export interface ClientSettings {
+  /** The CA certificate, in PEM. */
+  readonly ca: string
+  readonly username: string
+  readonly password: string
+  /** Spread it into the options of `new Kafka()`. */
+  readonly kafkajs: {
+    readonly ssl: { readonly ca: string }
+    readonly sasl: { readonly mechanism: 'scram-sha-256'; readonly username: string; readonly password: string }
+  }
+  /** Spread it into the options of a client of `@platformatic/kafka`. */
+  readonly platformatic: {
+    readonly tls: { readonly ca: string }
+    readonly sasl: { readonly mechanism: 'SCRAM-SHA-256'; readonly username: string; readonly password: string }
+  }
 }
 
 /** One broker. A fault is in effect when its promise resolves; the rest of the cluster may detect it later. */

@@ -31,7 +31,15 @@ export interface InjectionRequest extends RequestFilter {
   readonly times: number
 }
 
+export interface Login {
+  readonly ca: string
+  readonly username: string
+  readonly password: string
+}
+
 export interface Started {
+  /** Null unless the cluster is secure. */
+  readonly admin: Login | null
   readonly clusterId: string
   readonly brokers: readonly { readonly id: NodeId; readonly address: string }[]
 }
@@ -48,6 +56,7 @@ export interface Operations {
   cancelInjection(id: number): void
   heal(timeoutMs: Millis): Promise<void>
   createTopic(topic: NamedTopic, timeoutMs: Millis): Promise<void>
+  createUser(username: string, password: string | undefined, timeoutMs: Millis): Promise<Login>
   describeTopic(name: string): TopicDescription
   records(topic: string, partition: number | undefined, readCommitted: boolean, timeoutMs: Millis): Promise<TopicRecord[]>
   waitForLeader(at: TopicPartition, not: NodeId | undefined, timeoutMs: Millis): Promise<NodeId>

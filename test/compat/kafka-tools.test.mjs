@@ -7,6 +7,7 @@ import { after, before, describe, test } from 'node:test'
 import { quorumMode, ascending, startCluster, temporaryDirectory, until } from '../rig/cluster.mjs'
 import { Java, toolProcess } from '../rig/java.mjs'
 import { without } from '../rig/peers.mjs'
+import { stockClient } from '../rig/plain-server.mjs'
 
 describe("Kafka's tools", { skip: without('java') }, () => {
   /** @type {Awaited<ReturnType<typeof startCluster>>} */
@@ -186,6 +187,23 @@ describe("Kafka's tools", { skip: without('java') }, () => {
       await run('reassign-partitions', '--generate', '--topics-to-move-json-file', topics, '--broker-list', '1,2,3'),
       /Proposed partition reassignment configuration/,
     )
+  })
+
+  test('reassign-partitions --throttle slows a reassignment, and --verify removes the throttle', async () => {
+    await run('topics', '--create', '--topic', 'throttled', '--replica-assignment', '1')
+    const producer = stockClient(cluster.nodes.map(({ port }) => port)).producer({ createPartitioner: () => () => 0 })
+    await producer.connect()
+    for (let count = 0; count < 40; count += 1) await producer.send({ topic: 'throttled', messages: [{ value: Buffer.alloc(10_000) }] })
+    await producer.disconnect()
+    const plan = file('throttled.json', { version: 1, partitions: [{ topic: 'throttled', partition: 0, replicas: [1, 2] }] })
+    const started = performance.now()
+    const executed = await run('reassign-partitions', '--execute', '--reassignment-json-file', plan, '--throttle', '100000')
+    assert.match(executed, /The inter-broker throttle limit was set to 100000 B\/s/)
+    await until('the new replica is in the ISR', async () => (await cluster.partitions('throttled'))[0]?.isr.length === 2)
+    assert.ok(performance.now() - started > 3_600, '400 kB take 4 s')
+    const verify = () => run('reassign-partitions', '--verify', '--reassignment-json-file', plan)
+    await until('the throttle is removed', async () => (await verify()).includes('Clearing topic-level throttles on topic throttled'))
+    await run('topics', '--delete', '--topic', 'throttled')
   })
 
   test('leader-election elects the preferred leader', async () => {

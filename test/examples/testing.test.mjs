@@ -34,7 +34,7 @@ describe('odradek/testing', { concurrency: 2 }, () => {
 
   test('the recipes of the guide pass', async () => {
     writeFileSync(join(project, 'recipes.js'), samplesOf('docs/testing.md', 'Recipes'))
-    assert.match(await run('recipes.js'), /^# pass 5$/m)
+    assert.match(await run('recipes.js'), /^# pass 6$/m)
   })
 
   test('the sample of the README prints its record', async () => {

@@ -5,13 +5,14 @@ import { join } from 'node:path'
 import { root } from './peers.mjs'
 
 /**
- * Returns the JavaScript and TypeScript blocks under a second-level heading, joined into one source text.
+ * Returns the code blocks under a second-level heading, joined into one source text.
  * @param {string} page path from the repository root @param {string} heading
+ * @param {string} language a regular expression; by default JavaScript and TypeScript
  */
-export function samplesOf(page, heading) {
+export function samplesOf(page, heading, language = '[jt]s') {
   const sections = readFileSync(join(root, page), 'utf8').split(/^## /m)
   const section = sections.find((text) => text.startsWith(`${heading}\n`)) ?? ''
-  const blocks = [...section.matchAll(/^```[jt]s\n(.*?)^```/gms)].map(([, code]) => code)
+  const blocks = [...section.matchAll(new RegExp(`^\`{3}${language}\\n(.*?)^\`{3}`, 'gms'))].map(([, code]) => code)
   assert.ok(blocks.length > 0, `${page} has no sample under the heading "${heading}"`)
   return blocks.join('\n')
 }

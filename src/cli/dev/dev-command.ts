@@ -4,10 +4,11 @@ import { SystemClock } from '../../node/system/clock.ts'
 import type { ZooKeeperEnsemble } from '../ensemble/launcher.ts'
 import { quorumOf, ensemblePorts, zookeeperConnect } from './metadata-quorum.ts'
 import { keyHelp, type KeyCommand, readKeys } from './keys.ts'
-import { formatOf, layOut, type Layout, type LayoutOptions } from './layout.ts'
+import { formatOf, layOut, type Layout, type LayoutOptions, secureLayout, wasSecured } from './layout.ts'
 import { LayoutProblem } from './layout-problem.ts'
 import { hasSignals, NodeProcess } from './node-process.ts'
 import { checkPortsAreFree } from './ports-free.ts'
+import type { SecureFiles } from './secure-files.ts'
 import { EventPrinter } from './event-printer.ts'
 
 /** Nodes that take longer than this to stop are killed, so that no process is left behind. */
@@ -45,23 +46,39 @@ interface Prepared {
   readonly layout: Layout
   /** Null unless `dev` started an ensemble. */
   readonly ensemble: ZooKeeperEnsemble | null
+  /** Null without `--secure`. */
+  readonly secureFiles: SecureFiles | null
 }
 
 async function prepare(options: LayoutOptions, printer: EventPrinter, stopped: AbortSignal): Promise<Prepared> {
-  if (quorumOf(options).kind === 'kraft') return { layout: await layOutAndFormat(options, () => {}), ensemble: null }
+  let secureFiles: SecureFiles | null = null
+  const secure = async (layout: Layout): Promise<void> => {
+    secureFiles = layout.isSecure ? await secureLayout(layout, options.set) : null
+    const renewal = secureFiles?.renewal ?? null
+    if (renewal !== null) printer.note(`generated new certificates, because ${renewal}. Clients must load their settings again.`, 'yellow')
+    if (!layout.isSecure && wasSecured(layout))
+      printer.note('starting without --secure: the users and ACLs of this cluster are kept, but not enforced', 'yellow')
+  }
+  if (quorumOf(options).kind === 'kraft') return { layout: await layOutAndFormat(options, () => {}, secure), ensemble: null, secureFiles }
   const { layOutOverZooKeeper } = await import('./ensemble.ts')
-  return layOutOverZooKeeper(options, {
+  const prepared = await layOutOverZooKeeper(options, {
     stopped,
-    layOut: (check) => layOutAndFormat(options, check),
+    layOut: (check) => layOutAndFormat(options, check, secure),
     onStarting: (what) => printer.note(what),
     onEnd: (server, logFile) => printer.note(`ZooKeeper server ${server} exited unexpectedly; see ${logFile}`, 'red'),
   })
+  return { ...prepared, secureFiles }
 }
 
-async function layOutAndFormat(options: LayoutOptions, check: (layout: Layout) => void): Promise<Layout> {
+async function layOutAndFormat(
+  options: LayoutOptions,
+  check: (layout: Layout) => void,
+  secure: (layout: Layout) => Promise<void>,
+): Promise<Layout> {
   const layout = layOut(options)
   try {
     check(layout)
+    await secure(layout)
     const { formatted } = formatOf(layout)
     if (options.set.length > 0 || !formatted) await prepareNodes(layout)
     await checkPortsAreFree(layout.nodes, ensemblePorts(layout.quorum))
@@ -89,6 +106,7 @@ class DevCluster {
   exitCode: number = exitCodes.ok
   private readonly layout: Layout
   private readonly ensemble: ZooKeeperEnsemble | null
+  private readonly secureFiles: SecureFiles | null
   private readonly printer: EventPrinter
   private readonly started: number
   private readonly nodes: readonly NodeProcess[]
@@ -99,9 +117,10 @@ class DevCluster {
   private releaseKeys: () => void = () => {}
   private end: () => void = () => {}
 
-  constructor({ layout, ensemble }: Prepared, printer: EventPrinter, started: number, program: string) {
+  constructor({ layout, ensemble, secureFiles }: Prepared, printer: EventPrinter, started: number, program: string) {
     this.layout = layout
     this.ensemble = ensemble
+    this.secureFiles = secureFiles
     this.printer = printer
     this.started = started
     this.ended = new Promise((resolve) => {
@@ -136,22 +155,38 @@ class DevCluster {
     this.ready.add(id)
     if (this.announced || this.ready.size < this.nodes.length) return
     this.announced = true
-    this.announce()
+    const first = `127.0.0.1:${this.layout.nodes[0]?.port}`
+    if (this.secureFiles !== null) return void this.announceSecure(this.secureFiles, first)
+    this.announce([
+      `  produce   echo hello | kcat -b ${first} -t greetings -P -X acks=all`,
+      `  consume   kcat -b ${first} -t greetings -C -o beginning`,
+      `  Java      props.put("bootstrap.servers", "${this.layout.bootstrap}");  // then use KafkaProducer, KafkaConsumer or Admin`,
+    ])
   }
 
-  private announce(): void {
+  private async announceSecure(files: SecureFiles, firstBroker: string): Promise<void> {
+    const { createAdminUser, usageLines } = await import('./secure-cluster.ts')
+    try {
+      await createAdminUser(this.layout, files)
+      if (!this.ending) this.announce(usageLines(files, firstBroker))
+    } catch (error) {
+      if (this.ending) return
+      this.exitCode = exitCodes.failed
+      this.printer.line(`The cluster failed to start: ${error instanceof Error ? error.message : String(error)}`)
+      await this.quit()
+    }
+  }
+
+  private announce(usage: readonly string[]): void {
     const { printer, layout } = this
     const seconds = ((performance.now() - this.started) / 1000).toFixed(2)
-    const first = `127.0.0.1:${layout.nodes[0]?.port}`
     printer.line('')
     printer.line(printer.paint('bold', `Ready in ${seconds} s: ${this.nodes.length} nodes at ${layout.bootstrap}`))
     printer.line(`Data in ${layout.directory}${layout.isTemporary ? ' (deleted on exit)' : ''}; each node logs to node-N/server.log there.`)
     const connect = zookeeperConnect(layout.quorum)
     if (connect !== null) printer.line(`Metadata is in ZooKeeper: zkCli.sh -server ${connect}`)
     printer.line('')
-    printer.line(`  produce   echo hello | kcat -b ${first} -t greetings -P -X acks=all`)
-    printer.line(`  consume   kcat -b ${first} -t greetings -C -o beginning`)
-    printer.line(`  Java      props.put("bootstrap.servers", "${layout.bootstrap}");  // then use KafkaProducer, KafkaConsumer or Admin`)
+    for (const line of usage) printer.line(line)
     if (process.stdin.isTTY) printer.line(`\n${keyHelp}`)
     else printer.line('\nSend SIGINT or SIGTERM to shut down all nodes.')
     printer.line('')

@@ -1,7 +1,8 @@
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { appendFileSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { DiskError } from '../../base/ports.ts'
+import { isGeneratedProperty, securedProtocol, securityProperties } from '../../node/generated-security.ts'
 import { lockFile } from '../../node/system/directory-lock.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
 import {
@@ -14,6 +15,7 @@ import {
   kraftName,
 } from './metadata-quorum.ts'
 import { LayoutProblem } from './layout-problem.ts'
+import { escapeProperty, type SecureFiles, securityDirectory, writePrivateFile, writeSecureFiles } from './secure-files.ts'
 
 /** The offset of a node's controller port from its broker port. */
 const controllerPortDistance = 1_000
@@ -31,6 +33,7 @@ export interface Layout {
   readonly directory: string
   /** Whether the data directory is deleted after all nodes have stopped. */
   readonly isTemporary: boolean
+  readonly isSecure: boolean
   readonly nodes: readonly NodeLayout[]
   readonly bootstrap: string
   readonly quorum: MetadataQuorum
@@ -44,12 +47,14 @@ export interface LayoutOptions extends QuorumOptions {
   readonly data: string
   readonly memory: boolean
   readonly fresh: boolean
+  readonly secure?: boolean
   readonly set: readonly string[]
 }
 
 /** Assigns ports and directories, locks the data directory and writes each node's server.properties. Formats and starts nothing. */
 export function layOut(options: LayoutOptions): Layout {
-  rejectManagedProperties(options.set)
+  const isSecure = options.secure === true
+  rejectManagedProperties(options.set, isSecure)
   const quorum = quorumOf(options)
   const directory = options.memory ? temporaryDirectory() : openDirectory(options.data)
   const lock = lockDirectory(directory)
@@ -57,10 +62,12 @@ export function layOut(options: LayoutOptions): Layout {
     if (options.fresh && !options.memory) removeEarlierData(directory)
     checkAndWriteClusterFile(directory, options, describeQuorum(quorum))
     const nodes = Array.from({ length: options.nodes }, (_, at) => nodeLayout(directory, options.port, at))
-    for (const place of nodes) writeFileSync(place.propertiesFile, properties(place, nodes, options, quorum))
+    const write = isSecure ? writePrivateFile : writeFileSync
+    for (const place of nodes) write(place.propertiesFile, properties(place, nodes, options, quorum))
     return {
       directory,
       isTemporary: options.memory,
+      isSecure,
       nodes,
       bootstrap: nodes.map((it) => `127.0.0.1:${it.port}`).join(','),
       quorum,
@@ -75,6 +82,22 @@ export function layOut(options: LayoutOptions): Layout {
     lock.release()
     if (options.memory) rmSync(directory, { recursive: true, force: true })
   }
+}
+
+/** Completes the layout of `--secure`: writes the client files, and adds the security settings to each server.properties. */
+export async function secureLayout(layout: Layout, set: readonly string[]): Promise<SecureFiles> {
+  const valueOf = (name: string): string => set.findLast((it) => nameOf(it) === name)?.slice(name.length + 1) ?? ''
+  const hosts = [...valueOf('advertised.listeners').matchAll(/:\/\/\[?([^,\]]+)]?:\d+/g)].flatMap(([, host]) => host ?? [])
+  const files = await writeSecureFiles(layout.directory, layout.bootstrap, hosts)
+  const added = Object.entries(securityProperties(files.secrets, valueOf('super.users')))
+  const text = added.map(([name, value]) => `${name}=${escapeProperty(value)}\n`).join('')
+  for (const place of layout.nodes) appendFileSync(place.propertiesFile, text)
+  return files
+}
+
+/** Whether the data directory has been started with `--secure`. */
+export function wasSecured(layout: Pick<Layout, 'directory'>): boolean {
+  return existsSync(join(layout.directory, securityDirectory, 'secrets.json'))
 }
 
 function nodeLayout(directory: string, firstPort: number, at: number): NodeLayout {
@@ -179,6 +202,7 @@ function removeEarlierData(directory: string): void {
   }
   for (let id = 1; id <= content.nodes; id += 1) rmSync(join(directory, `node-${id}`), { recursive: true, force: true })
   rmSync(join(directory, ensembleDirectory), { recursive: true, force: true })
+  if (wasSecured({ directory })) rmSync(join(directory, securityDirectory), { recursive: true, force: true })
   rmSync(join(directory, clusterFileName), { force: true })
 }
 
@@ -226,8 +250,13 @@ const managedProperties = [
   'zookeeper.connect',
 ]
 
-function rejectManagedProperties(set: readonly string[]): void {
+function rejectManagedProperties(set: readonly string[], isSecure: boolean): void {
   for (const name of set.map(nameOf)) {
+    if (isSecure && isGeneratedProperty(name))
+      throw new LayoutProblem(
+        `--set ${name}=…: --secure sets this property. For another setup, run the nodes with 'odradek server'.`,
+        exitCodes.usage,
+      )
     if (managedProperties.includes(name))
       throw new LayoutProblem(
         `--set ${name}=…: 'odradek dev' manages this property. Use --port, --nodes, --data and --zookeeper, or run the nodes separately with 'odradek server'.`,
@@ -243,14 +272,15 @@ function nameOf(property: string): string {
 function properties(place: NodeLayout, all: readonly NodeLayout[], options: LayoutOptions, quorum: MetadataQuorum): string {
   const replicas = Math.min(3, options.nodes)
   const minIsr = Math.max(1, replicas - 1)
+  const isSecure = options.secure === true
   const lines = [
     "# Overwritten by 'odradek dev' at each start. Add properties with --set name=value.",
     `node.id=${place.id}`,
     ...quorumProperties(quorum, all),
-    `listeners=PLAINTEXT://127.0.0.1:${place.port},CONTROLLER://127.0.0.1:${place.controllerPort}`,
+    `listeners=${isSecure ? securedProtocol : 'PLAINTEXT'}://127.0.0.1:${place.port},CONTROLLER://127.0.0.1:${place.controllerPort}`,
     'controller.listener.names=CONTROLLER',
-    'listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT',
-    `log.dirs=${join(place.directory, 'log').replaceAll('\\', '\\\\')}`,
+    ...(isSecure ? [] : ['listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT']),
+    `log.dirs=${escapeProperty(join(place.directory, 'log'))}`,
     `default.replication.factor=${replicas}`,
     `offsets.topic.replication.factor=${replicas}`,
     `transaction.state.log.replication.factor=${replicas}`,
@@ -259,5 +289,7 @@ function properties(place: NodeLayout, all: readonly NodeLayout[], options: Layo
     'group.initial.rebalance.delay.ms=0',
   ]
   const given = new Set(options.set.map(nameOf))
-  return `${[...lines.filter((line) => !given.has(nameOf(line))), ...options.set].join('\n')}\n`
+  // `secureLayout` adds the given super users to its own.
+  const set = options.set.filter((it) => !isSecure || nameOf(it) !== 'super.users')
+  return `${[...lines.filter((line) => !given.has(nameOf(line))), ...set].join('\n')}\n`
 }

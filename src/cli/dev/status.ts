@@ -1,11 +1,13 @@
 import { readFileSync } from 'node:fs'
-import { Peer, PeerError } from '../../client/peer.ts'
+import { withDialer } from '../../client/dialer.ts'
+import { Peer, PeerError, type PeerPorts } from '../../client/peer.ts'
 import { logLinesFromEnvironment } from '../../node/system/log-lines.ts'
 import { systemPorts } from '../../node/system/ports.ts'
 import { apis } from '../../protocol/apis.ts'
 import type { ZooKeeperEnsemble } from '../ensemble/launcher.ts'
 import type { Layout } from './layout.ts'
 import type { NodeProcess } from './node-process.ts'
+import { securityOf } from './secure-cluster.ts'
 
 const requestTimeoutMs = 1_000
 const noControllerLine = '  no active controller: an election is in progress, or the quorum is lost'
@@ -40,9 +42,10 @@ function residentMebibytes(pid: number): string {
 
 async function clusterLines(nodes: readonly NodeProcess[], layout: Layout): Promise<readonly string[]> {
   const lost = layout.quorum.kind === 'kraft' ? lostQuorumLine(nodes) : null
+  const ports = withDialer(systemPorts(logLinesFromEnvironment()), securityOf(layout))
   for (const node of nodes) {
     if (node.state !== 'running') continue
-    const lines = await queryNode(node.place.port, lost)
+    const lines = await queryNode(ports, node.place.port, lost)
     if (lines !== null) return lines
   }
   return [...(lost === null ? [] : [lost]), `  no node responds at ${layout.bootstrap}`]
@@ -57,8 +60,8 @@ function lostQuorumLine(nodes: readonly NodeProcess[]): string | null {
 }
 
 /** Null when the node does not respond. */
-async function queryNode(port: number, lostQuorum: string | null): Promise<readonly string[] | null> {
-  const peer = new Peer(systemPorts(logLinesFromEnvironment()), { host: '127.0.0.1', port, clientId: 'odradek-dev-status' })
+async function queryNode(ports: PeerPorts, port: number, lostQuorum: string | null): Promise<readonly string[] | null> {
+  const peer = new Peer(ports, { host: '127.0.0.1', port, clientId: 'odradek-dev-status' })
   try {
     const metadata = await peer.request(
       apis.metadata,

@@ -25,8 +25,7 @@ const hashes = { 'SCRAM-SHA-256': { name: 'sha256', bytes: 32 }, 'SCRAM-SHA-512'
 
 /** Takes milliseconds. Like Kafka's ScramFormatter, it uses the UTF-8 bytes of the password without SASLprep. */
 export function deriveKeys(mechanism: ScramMechanism, password: string, salt: Buffer, iterations: number): ScramKeys {
-  const { name, bytes } = hashes[mechanism]
-  return keysOf(mechanism, pbkdf2Sync(password, salt, iterations, bytes, name), salt, iterations)
+  return keysOf(mechanism, saltPassword(mechanism, password, salt, iterations), salt, iterations)
 }
 
 /** `deriveKeys` for a thread that must not stall: it yields about once a millisecond. The loop is the function Hi of RFC 5802, section 2.2. */
@@ -51,6 +50,11 @@ export function* deriveKeysInSteps(
 function keysOf(mechanism: ScramMechanism, saltedPassword: Buffer, salt: Buffer, iterations: number): ScramKeys {
   const clientKey = hmac(mechanism, saltedPassword, 'Client Key')
   return { salt, iterations, clientKey, storedKey: hash(mechanism, clientKey), serverKey: hmac(mechanism, saltedPassword, 'Server Key') }
+}
+
+export function saltPassword(mechanism: ScramMechanism, password: string, salt: Buffer, iterations: number): Buffer {
+  const { name, bytes } = hashes[mechanism]
+  return pbkdf2Sync(password, salt, iterations, bytes, name)
 }
 
 export function hmac(mechanism: ScramMechanism, key: Buffer | string, text: string): Buffer {

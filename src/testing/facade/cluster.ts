@@ -1,7 +1,7 @@
 import type { TopicPartition } from '../../base/units.ts'
 import { ClusterError } from '../cluster-error.ts'
-import type { Broker, Cluster, ClusterEvents } from '../index.ts'
-import type { Started } from '../messages.ts'
+import type { Broker, Cluster, ClusterEvents, SecureCluster } from '../index.ts'
+import type { Login, Started } from '../messages.ts'
 import {
   checkInteger,
   checkMillis,
@@ -14,6 +14,7 @@ import {
   optional,
   timeoutMsDefault,
 } from './checks.ts'
+import { clientSettings } from './client-settings.ts'
 import { ClusterWorker } from './cluster-worker.ts'
 import { EventHistory } from './event-history.ts'
 import { injectionMethods } from './injection.ts'
@@ -82,10 +83,21 @@ function createCluster(worker: ClusterWorker, started: Started, events: ClusterE
         timeoutOf('waitForCommittedOffset', options),
       ),
     ...injectionMethods(worker, broker),
+    ...(started.admin === null ? {} : secureMembers(worker, started.admin)),
     advanceClock: async (ms) => worker.call('advanceClock', checkMillis('ms', ms, advanceMsMax)),
     heal: async (options) => worker.call('heal', timeoutOf('heal', options)),
     stop,
     [asyncDispose]: stop,
+  }
+}
+
+function secureMembers(worker: ClusterWorker, admin: Login): Omit<SecureCluster, keyof Cluster> {
+  return {
+    admin: clientSettings(admin),
+    createUser: async (username, password) => {
+      const checked = optional(password, (it) => checkString('password', it))
+      return clientSettings(await worker.call('createUser', checkString('username', username), checked, timeoutMsDefault))
+    },
   }
 }
 

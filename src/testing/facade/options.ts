@@ -19,7 +19,15 @@ import {
 const brokersMax = 32
 
 export function checkClusterOptions(value: unknown): StartOptions {
-  const options = checkOptions('the options of startCluster', value, ['brokers', 'combined', 'dataDir', 'config', 'logLevel', 'topics'])
+  const options = checkOptions('the options of startCluster', value, [
+    'brokers',
+    'combined',
+    'dataDir',
+    'config',
+    'logLevel',
+    'secure',
+    'topics',
+  ])
   const brokers = optional(options.brokers, (it) => checkInteger('brokers', it, 1, brokersMax)) ?? 1
   const topics = optional(options.topics, (it) => checkObject('topics', it)) ?? {}
   return {
@@ -28,6 +36,7 @@ export function checkClusterOptions(value: unknown): StartOptions {
     dataDir: optional(options.dataDir, (it) => resolve(checkString('dataDir', it))),
     config: optional(options.config, (it) => checkConfig('config', it)),
     logLevel: optional(options.logLevel, (it) => checkOneOf('logLevel', it, ['debug', 'info', 'warn', 'error'] as const)),
+    secure: optional(options.secure, (it) => checkBoolean('secure', it)),
     topics: Object.entries(topics).map(([name, it]) => checkTopic(name, it, brokers)),
     timeoutMs: timeoutMsDefault,
   }

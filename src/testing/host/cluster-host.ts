@@ -4,7 +4,9 @@ import type { Clock, Log, LogLevel, Ports } from '../../base/ports.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
 import type { BrokerNode } from '../../broker/broker-node.ts'
 import type { HostedPartition } from '../../broker/replicas/hosted-partition.ts'
+import { type ClientSecurity, interBrokerSecurity, plaintext } from '../../config/client-security.ts'
 import { ClusterImage } from '../../metadata/image.ts'
+import { generateSecrets, type Secrets } from '../../node/generated-security.ts'
 import { SystemClock } from '../../node/system/clock.ts'
 import { SystemEntropy } from '../../node/system/entropy.ts'
 import { isAtLeast, textLine } from '../../node/system/log-lines.ts'
@@ -27,6 +29,8 @@ export interface HostOptions {
   /** An absolute path. Without it, the data stays in memory. */
   readonly dataDir?: string | undefined
   readonly config?: ConfigOverrides | undefined
+  /** Runs SASL_SSL and an authorizer. */
+  readonly secure?: boolean | undefined
   /** Without it, nothing is logged. */
   readonly logLevel?: LogLevel | undefined
   /** Receives each log line, without a line feed. Default: standard error. */
@@ -51,6 +55,10 @@ export class ClusterHost {
   readonly brokerIds: readonly NodeId[]
   /** Real time and a network without faults, for clients. */
   readonly clientPorts: Pick<Ports, 'clock' | 'entropy'> & { readonly network: SystemNetwork }
+  /** Null unless the cluster is secure. */
+  readonly secrets: Secrets | null
+  /** The cluster's own requests log in as the nodes do. */
+  clientSecurity: ClientSecurity = plaintext
   private readonly options: HostOptions
   private readonly buffers = new SendBuffers()
   private readonly clock: ClusterClock
@@ -67,7 +75,7 @@ export class ClusterHost {
 
   /** Resolves when every broker serves and knows the others. Releases everything before it rejects. */
   static async start(options: HostOptions): Promise<ClusterHost> {
-    const host = new ClusterHost(options)
+    const host = new ClusterHost(options, options.secure === true ? await generateSecrets() : null)
     try {
       await host.createNodes()
       await host.startNodes()
@@ -78,7 +86,8 @@ export class ClusterHost {
     }
   }
 
-  private constructor(options: HostOptions) {
+  private constructor(options: HostOptions, secrets: Secrets | null) {
+    this.secrets = secrets
     this.options = options
     this.brokerIds = Array.from({ length: options.brokers }, (_unused, at) => at + 1)
     const network = new SystemNetwork(this.logOf('cluster'), { buffers: this.buffers })
@@ -216,7 +225,7 @@ export class ClusterHost {
   }
 
   private async createNodes(): Promise<void> {
-    const { options, clock } = this
+    const { options, clock, secrets } = this
     const { entropy } = this.clientPorts
     const layout = layoutOf(options.brokers, options.combined ?? false)
     // Each node has its own network, because each has its own certificates.
@@ -224,7 +233,9 @@ export class ClusterHost {
     const bound = layout.map((it) => ({ ...it, network: new NodeNetwork(systemOf(it.id), clock, this.networks) }))
     for (const { network, roles } of bound) for (const role of roles) await network.bind(role)
     const root = options.dataDir ?? ClusterStorage.memoryRoot
-    const configured = bound.map((it) => ({ ...it, config: nodeConfig(it, bound, root, options.config ?? {}) }))
+    const configured = bound.map((it) => ({ ...it, config: nodeConfig(it, bound, root, options.config ?? {}, secrets) }))
+    const broker = configured.find((it) => it.roles.includes('broker'))
+    if (broker !== undefined) this.clientSecurity = interBrokerSecurity(broker.config)
     const storage = await ClusterStorage.open(options.dataDir, layout, this.buffers, this.logOf('cluster'))
     this.storage = storage
     this.id = storage.format(

@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { authorizerKeys } from '../../config/authorizer-configs.ts'
 import { isPluginConfig, listenerOverride } from '../../config/broker-configs.ts'
 import { intMax } from '../../config/config-key.ts'
 import { brokerKey } from '../../config/layers.ts'
@@ -7,6 +8,7 @@ import { parseServerConfig } from '../../config/parse-server-config.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { adviceFor } from '../../config/unknown-names.ts'
 import { isZooKeeperKey } from '../../config/zookeeper-configs.ts'
+import { isGeneratedProperty, type Secrets, securedProtocol, securityProperties } from '../../node/generated-security.ts'
 import { loopback, type NodeNetwork } from './node-network.ts'
 import type { NodeLayout } from './layout.ts'
 import { UsageError } from './usage-error.ts'
@@ -17,7 +19,7 @@ export interface BoundNode extends NodeLayout {
   readonly network: Pick<NodeNetwork, 'portOf'>
 }
 
-const addresses = 'the cluster chooses its own plaintext listeners; read them from bootstrapServers'
+const addresses = "the cluster chooses its own listeners; read them from bootstrapServers, and see the 'secure' option"
 const ids = "brokers have the ids 1 to the 'brokers' option"
 const directories = "use the 'dataDir' option"
 const quorum = "the cluster runs its own KRaft controllers; see the 'combined' option"
@@ -69,17 +71,26 @@ function testDefaults(brokers: number): ConfigOverrides {
 }
 
 /** The configuration of `node`, one of `nodes`. Throws an error that lists every problem in `overrides`. */
-export function nodeConfig(node: BoundNode, nodes: readonly BoundNode[], root: string, overrides: ConfigOverrides): ServerConfig {
-  const refused = Object.keys(overrides).flatMap((name) => nameProblem(name) ?? [])
+export function nodeConfig(
+  node: BoundNode,
+  nodes: readonly BoundNode[],
+  root: string,
+  overrides: ConfigOverrides,
+  secrets: Secrets | null = null,
+): ServerConfig {
+  const hasAuthorizer = secrets !== null || 'authorizer.class.name' in overrides
+  const refused = Object.keys(overrides).flatMap((name) => nameProblem(name, secrets !== null, hasAuthorizer) ?? [])
   if (refused.length > 0) throw invalidConfig(refused)
+  const brokerListener = secrets === null ? 'PLAINTEXT' : securedProtocol
   const voters = nodes.filter((it) => it.roles.includes('controller'))
   const properties: ConfigOverrides = {
     ...testDefaults(nodes.filter((it) => it.roles.includes('broker')).length),
     ...overrides,
+    ...(secrets === null ? {} : securityProperties(secrets, String(overrides['super.users'] ?? ''))),
     'node.id': node.id,
     'process.roles': node.roles.join(),
     listeners: node.roles
-      .map((role) => `${role === 'broker' ? 'PLAINTEXT' : 'CONTROLLER'}://${loopback}:${node.network.portOf(role)}`)
+      .map((role) => `${role === 'broker' ? brokerListener : 'CONTROLLER'}://${loopback}:${node.network.portOf(role)}`)
       .join(),
     'controller.listener.names': 'CONTROLLER',
     'controller.quorum.voters': voters.map((it) => `${it.id}@${loopback}:${it.network.portOf('controller')}`).join(),
@@ -91,9 +102,11 @@ export function nodeConfig(node: BoundNode, nodes: readonly BoundNode[], root: s
 }
 
 /** A production node only warns about an unknown name. A test cluster is silent, so the mistake would go unnoticed. */
-function nameProblem(name: string): string | null {
+function nameProblem(name: string, isSecure: boolean, hasAuthorizer: boolean): string | null {
   const alternative = isZooKeeperKey(name) ? quorum : reserved.get(name)
   if (alternative !== undefined) return `${name} cannot be set: ${alternative}`
+  if (isSecure && isGeneratedProperty(name)) return `${name} cannot be set: the 'secure' option sets it`
+  if (hasAuthorizer && authorizerKeys.has(name)) return null
   if (brokerKey(name) !== undefined || isPluginConfig(name) || listenerOverride(name) !== undefined) return null
   return `${name} ${adviceFor(name, '').message.replace(' and is ignored', '')}`
 }

@@ -2,7 +2,10 @@ import type { Millis, Offset, TopicPartition } from '../../base/units.ts'
 import { ApiError, ClusterClient, isRetriableError } from '../../client/cluster-client.ts'
 import type { RequestOptions } from '../../client/peer.ts'
 import { printable } from '../../config/look-alikes.ts'
+import type { ClusterImage } from '../../metadata/image.ts'
+import { clientMechanism } from '../../node/generated-security.ts'
 import type { DecodedRecord } from '../../protocol/records/records.ts'
+import { scramMechanismTypes } from '../../security/sasl/scram-credential.ts'
 import { ClusterError } from '../cluster-error.ts'
 import type { ClusterHost } from '../host/cluster-host.ts'
 import type { ClusterErrorCode, TopicRecord } from '../index.ts'
@@ -51,6 +54,25 @@ export class ClusterAdmin {
       if (error.error === 'TOPIC_ALREADY_EXISTS') throw alreadyExists
       throw refusal(error.error === 'INVALID_REPLICATION_FACTOR' ? 'INVALID_STATE' : 'INVALID_ARGUMENT', error)
     }
+  }
+
+  /** Resolves when all reachable brokers have the new credential. */
+  async setPassword(username: string, password: string): Promise<void> {
+    try {
+      await this.deadline.until(() =>
+        this.attempt((client, options) => client.setScramPassword(username, clientMechanism, password, options)),
+      )
+    } catch (error) {
+      throw error instanceof ApiError ? refusal('INVALID_ARGUMENT', error) : error
+    }
+    const saltOn = (image: ClusterImage | null) =>
+      image?.security.scramCredential(username, scramMechanismTypes[clientMechanism])?.salt.toString('hex')
+    await this.deadline.until(() => {
+      const late = new ClusterView(this.host)
+        .reachableBrokers()
+        .find((id) => saltOn(this.host.brokerImage(id)) !== saltOn(this.host.image()))
+      return late === undefined ? undefined : new Pending(`broker ${late} does not have the credential`)
+    })
   }
 
   committedOffset(group: string, at: TopicPartition): Promise<Offset | Pending> {
@@ -122,7 +144,12 @@ export class ClusterAdmin {
     const bootstrap = reachable.map((id) => this.host.address(id))
     this.connection ??= {
       brokers: reachable.join(),
-      client: new ClusterClient(this.host.clientPorts, { bootstrap, clientId: internalClientId, retryBackoffMs }),
+      client: new ClusterClient(this.host.clientPorts, {
+        bootstrap,
+        clientId: internalClientId,
+        retryBackoffMs,
+        security: this.host.clientSecurity,
+      }),
     }
     try {
       return await send(this.connection.client, { timeoutMs: Math.max(requestMsMin, this.deadline.remainingMs) })

@@ -1,4 +1,6 @@
+import { assert } from '../../base/assert.ts'
 import { type Millis, type NodeId, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
+import { adminUser, generatePassword } from '../../node/generated-security.ts'
 import { OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
 import { ClusterError } from '../cluster-error.ts'
 import { ClusterHost } from '../host/cluster-host.ts'
@@ -9,6 +11,7 @@ import {
   type Fault,
   type InjectionRequest,
   type FromWorker,
+  type Login,
   type NamedTopic,
   type Operations,
   type Started,
@@ -71,9 +74,10 @@ export class RunningCluster implements Operations {
       hasBrokersFor('transaction.state.log.replication.factor') && this.withAdmin(deadline, loadTransactions),
     ])
     await deadline.until(() => this.view().health())
+    const admin = host.secrets === null ? null : await this.createUser(adminUser, host.secrets.adminPassword, timeoutMs)
     this.events = new EventSource(host, (events) => this.post({ type: 'events', events }))
     const addressOf = (id: NodeId): string => `${host.address(id).host}:${host.address(id).port}`
-    return { clusterId: host.clusterId, brokers: host.brokerIds.map((id) => ({ id, address: addressOf(id) })) }
+    return { admin, clusterId: host.clusterId, brokers: host.brokerIds.map((id) => ({ id, address: addressOf(id) })) }
   }
 
   sendEvents(): void {
@@ -124,6 +128,15 @@ export class RunningCluster implements Operations {
     const deadline = this.deadline(timeoutMs, `the creation of topic ${JSON.stringify(topic.name)}`)
     await this.withAdmin(deadline, (admin) => admin.createTopic(topic))
     await deadline.until(() => this.view().readiness([topic.name]))
+  }
+
+  async createUser(username: string, given: string | undefined, timeoutMs: Millis): Promise<Login> {
+    const { secrets } = this.host
+    assert(secrets !== null, 'only a secure cluster offers createUser')
+    const password = given ?? generatePassword()
+    const deadline = this.deadline(timeoutMs, `the creation of user ${JSON.stringify(username)}`)
+    await this.withAdmin(deadline, (admin) => admin.setPassword(username, password))
+    return { ca: secrets.ca, username, password }
   }
 
   describeTopic(name: string): TopicDescription {

@@ -1,0 +1,45 @@
+// The part of `odradek dev --secure` that talks to the nodes. It is imported lazily.
+import { ClusterClient } from '../../client/cluster-client.ts'
+import { type ClientSecurity, interBrokerSecurity, plaintext } from '../../config/client-security.ts'
+import { adminUser, clientMechanism } from '../../node/generated-security.ts'
+import { loadServerConfig } from '../../node/server-properties.ts'
+import { systemPorts } from '../../node/system/ports.ts'
+import type { Layout } from './layout.ts'
+import type { SecureFiles } from './secure-files.ts'
+
+const timeoutMs = 30_000
+const silentLog = { write: () => {} }
+
+/** `dev` logs in as the nodes do. */
+export function securityOf(layout: Layout): ClientSecurity {
+  const [first] = layout.nodes
+  return layout.isSecure && first !== undefined ? interBrokerSecurity(loadServerConfig(first.propertiesFile, [], silentLog)) : plaintext
+}
+
+/** Creates the user of the client files, or restores its password. Resolves when every node knows the user. */
+export async function createAdminUser(layout: Layout, { secrets }: SecureFiles): Promise<void> {
+  const bootstrap = layout.nodes.map(({ port }) => ({ host: '127.0.0.1', port }))
+  const client = new ClusterClient(systemPorts(silentLog), { bootstrap, clientId: 'odradek-dev', security: securityOf(layout) })
+  try {
+    await client.setScramPassword(adminUser, clientMechanism, secrets.adminPassword, { timeoutMs })
+    await client.waitForScramUser(adminUser, { timeoutMs })
+  } finally {
+    client.close()
+  }
+}
+
+export function usageLines({ ca, java, librdkafka, node }: SecureFiles, firstBroker: string): readonly string[] {
+  return [
+    `SASL_SSL with an authorizer. These files log in as the super user ${adminUser}; the CA certificate is ${ca}.`,
+    '',
+    `  produce   echo hello | kcat -F ${quoted(librdkafka)} -t greetings -P -X acks=all`,
+    `  consume   kcat -F ${quoted(librdkafka)} -t greetings -C -o beginning`,
+    `  Java      kafka-topics --bootstrap-server ${firstBroker} --command-config ${quoted(java)} --list`,
+    `  Node      new Kafka(JSON.parse(fs.readFileSync(${JSON.stringify(node)}, 'utf8')))  // kafkajs`,
+  ]
+}
+
+/** For a POSIX shell. */
+function quoted(path: string): string {
+  return /^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`
+}
