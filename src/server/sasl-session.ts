@@ -239,5 +239,11 @@ function illegalStateResponse(frame: Buffer): Buffer[] | null {
   const errorCode = ErrorCode.ILLEGAL_SASL_STATE
   const kind = requestKind(frame)
   if (kind === 'handshake') return decode(apis.saslHandshake, frame).respond({ errorCode, mechanisms: [] })
+  if (apiName(frame) === apis.metadata.name) {
+    // kafkajs ignores the challenge that rejects its OAUTHBEARER token. It reports an error only if this request gets one.
+    const { request, respond } = decode(apis.metadata, frame)
+    const topics = (request.topics ?? []).map(({ name, topicId }) => ({ errorCode, name: name ?? '', topicId, partitions: [] }))
+    return respond({ brokers: [], topics, errorCode })
+  }
   return kind === 'api-versions' ? decode(apis.apiVersions, frame).respond({ errorCode, apiKeys: [] }) : null
 }
