@@ -11,6 +11,7 @@ const integration = [
   stockClients,
   /^test\/(abuse|chaos|config|elections|examples|failover|groups-assignors|groups-records|install|log|quorum|storage|transactions|transactions-coordinator|wire|zookeeper)\//,
   /^test\/groups\/(accounting|log-compatibility|failover|scale)\./,
+  /^test\/security\/(clients|differential)\./,
   /^test\/cli\/(dev-plain|dev-secure|dev-terminal|signals)\./,
   /^test\/testing\/secure\./,
   /^dist\/broker\/log-dirs\/moves\/replica-moves\./,
@@ -25,6 +26,7 @@ const integration = [
 const full = [
   /^test\/(bench|sabotage)\//,
   /^test\/quorum\/stalled-appends\./,
+  /^test\/security\/recording\./,
   /^test\/storage\/corruption\./,
   /^test\/storage\/power-cut\./,
   /^test\/transactions\/recording\./,

@@ -1,5 +1,5 @@
 // Runs unmodified franz-go clients: an idempotent producer, a direct consumer, an admin client and group members. Most commands print one
-// JSON line. `member`, `transactions` and `witness` (the verifying client) print many, and exit when their standard input ends.
+// JSON line. `member`, `transactions`, `secured` and `witness` (the verifying client) print many, and exit when their standard input ends.
 //
 //	franz produce BOOTSTRAP TOPIC PARTITION COUNT CODEC
 //	franz consume BOOTSTRAP TOPIC PARTITION FROM COUNT
@@ -7,6 +7,7 @@
 //	franz member BOOTSTRAP SETTINGS
 //	franz group-admin BOOTSTRAP GROUP TOPIC PROTOCOL
 //	franz transactions BOOTSTRAP
+//	franz secured
 //	franz witness
 package main
 
@@ -153,6 +154,10 @@ func main() {
 	args := os.Args[1:]
 	if len(args) == 1 && args[0] == "witness" {
 		verify()
+		return
+	}
+	if len(args) == 1 && args[0] == "secured" {
+		secured()
 		return
 	}
 	number := func(i int) int { return must(strconv.Atoi(args[i])) }

@@ -90,6 +90,9 @@ public final class Peer {
       case "transactionLoadStart" -> TransactionLoad.start(c);
       case "transactionLoadNow" -> TransactionLoad.now();
       case "transactionLoadStop" -> TransactionLoad.stop();
+      case "writeKeyStore" -> Secured.writeKeyStore(c);
+      case "roundTrip" -> Secured.roundTrip(c);
+      case "reauthenticate" -> Secured.reauthenticate(c);
       case "firstAckPrepare" -> FirstAck.prepare();
       case "firstAck" -> FirstAck.run(c);
       default -> throw new IllegalArgumentException("unknown command " + c.get("do"));

@@ -1,0 +1,30 @@
+// The responses in which Odradek deliberately differs from Kafka. docs/compatibility.md lists them under "Different behaviour".
+
+/** A pattern for the request's name, the part of Kafka's response that differs, and its replacement. */
+const differences = [
+  // Requests from a broker that is not registered, or that holds no replica
+  [/^broker: Fetch v\d+ as a follower/, /NOT_LEADER_OR_FOLLOWER/g, 'FENCED_LEADER_EPOCH'],
+  [/^controller: AlterPartition v/, 'NONE', 'STALE_BROKER_EPOCH'],
+  [/^controller: AssignReplicasToDirs/, 'STALE_BROKER_EPOCH', 'BROKER_ID_NOT_REGISTERED'],
+  // No id is generated for a topic that is only validated.
+  [/CreateTopics v7 to validate/, ' id,', ','],
+  // An unusable code in an ACL or filter fails only its entry.
+  [/createAcls \[\{"\w+":[01]\},/, /.+/, '[INVALID_REQUEST, NONE]'],
+  [/createAcls \[\{"resourcePatternType":2\}/, /.+/, '[INVALID_REQUEST]'],
+  [/describeAcls \{"\w+":0\}/, /.+/, 'INVALID_REQUEST []'],
+  [/deleteAcls \[\{"\w+":0\}/, /.+/, '[INVALID_REQUEST []]'],
+  [/"no-password"/, 'UNKNOWN_SERVER_ERROR', 'UNACCEPTABLE_CREDENTIAL'],
+  // A quota that is not a number is refused, and a refused change stores nothing.
+  [/producer_byte_rate=NaN/, 'NONE', 'INVALID_REQUEST'],
+  [/describeClientQuotas/, /, \[user (twice|value)\] \[.*?\]/g, ''],
+  [/(create|renew|expire)DelegationToken/, / 0(?! bytes)/g, ' -1'],
+]
+
+/** The response that Odradek must give. @param {string} request @param {(request: string) => string} kafkaResponseTo */
+export function withDeliberateDifferences(request, kafkaResponseTo) {
+  // Kafka's controllers advertise this API but fail every request. Odradek's respond like a broker.
+  const kafkaResponse = kafkaResponseTo(request.replace(/^controller(?=: DescribeUserScramCredentials)/, 'broker'))
+  return differences
+    .filter(([pattern]) => pattern.test(request))
+    .reduce((response, [, part, replacement]) => response.replace(part, replacement), kafkaResponse)
+}
