@@ -65,9 +65,10 @@ export function producerPerf({ bootstrap, topic, records, warmUp, payloadFile, t
   return ['--topic', topic, ...numbers, ...rest]
 }
 
-/** @param {{ bootstrap: string, topic: string, records: number }} options */
-export function consumerPerf({ bootstrap, topic, records }) {
-  return ['--bootstrap-server', bootstrap, '--topic', topic, '--num-records', `${records}`, '--timeout', '60000']
+/** @param {{ bootstrap: string, topic: string, records: number, properties?: readonly string[] }} options */
+export function consumerPerf({ bootstrap, topic, records, properties = [] }) {
+  const settings = properties.flatMap((property) => ['--command-property', property])
+  return ['--bootstrap-server', bootstrap, '--topic', topic, '--num-records', `${records}`, '--timeout', '60000', ...settings]
 }
 
 /** @param {{ bootstrap: string, topic: string, records: number, recordSize: number }} options */

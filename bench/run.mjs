@@ -88,6 +88,7 @@ function runnable(wanted, fileSystem) {
 
 /**
  * Reverses the order of the systems in every other round. The no-op baseline gets a separate session for each case that it supports.
+ * The TLS cases share a cluster of their own.
  * @param {readonly Case[]} cases
  * @param {readonly System[]} requested
  * @param {number} rounds
@@ -95,9 +96,12 @@ function runnable(wanted, fileSystem) {
  */
 export function planSessions(cases, requested, rounds) {
   const baselineCases = cases.filter(baselineSupports).map((it) => [it])
+  const tlsCases = cases.filter(({ settings }) => settings.security === 'tls')
+  const plaintextCases = cases.filter((it) => !tlsCases.includes(it))
+  const clusters = tlsCases.length === 0 ? [cases] : [plaintextCases, tlsCases].filter((some) => some.length > 0)
   return Array.from({ length: rounds }, (_, index) => index + 1).flatMap((round) => {
     const order = round % 2 === 1 ? requested : requested.toReversed()
-    return order.flatMap((system) => (system === 'bare' ? baselineCases : [cases]).map((some) => ({ system, round, cases: some })))
+    return order.flatMap((system) => (system === 'bare' ? baselineCases : clusters).map((some) => ({ system, round, cases: some })))
   })
 }
 
@@ -117,7 +121,7 @@ const formatDuration = (seconds) => (seconds < 90 ? `${Math.round(seconds)} s` :
 
 /** @param {System} system @param {readonly Case[]} cases @returns {Promise<Measurable>} */
 function start(system, [first]) {
-  if (system !== 'bare') return Subject.start(system)
+  if (system !== 'bare') return Subject.start(system, first?.settings.security)
   if (first === undefined) throw new Error('a session of the no-op baseline needs a case')
   return startBaseline(first)
 }

@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { startCluster } from '../test/rig/cluster.mjs'
 import { until } from '../test/rig/processes.mjs'
 import { ask } from '../test/rig/wire.mjs'
+import { setups } from './security.mjs'
 
 /** @typedef {'odradek' | 'kafka' | 'bare'} System `bare` is the no-op baseline (`baseline/`) */
 /**
@@ -30,6 +31,8 @@ export class Subject {
     this.system = system
     this.cluster = cluster
     this.bootstrap = cluster.bootstrap
+    /** The security settings of Java clients. @type {readonly string[]} */
+    this.clientProperties = []
     this.count = 0
     /** The pause after deleting a topic, so that the next case does not pay for deleting its files. */
     this.deletePauseMs = 1500
@@ -37,9 +40,11 @@ export class Subject {
     this.epochTopic = undefined
   }
 
-  /** @param {Exclude<System, 'bare'>} system @param {string} [dir] the data directory */
-  static async start(system, dir) {
-    return new Subject(system, await startCluster({ kind: system, properties, ...(dir === undefined ? {} : { dir }) }))
+  /** @param {Exclude<System, 'bare'>} system @param {keyof typeof setups} [security] */
+  static async start(system, security) {
+    const { properties: own, perNode, ...clients } = security === undefined ? {} : await setups[security]()
+    const cluster = await startCluster({ kind: system, properties: { ...properties, ...own }, perNode })
+    return Object.assign(new Subject(system, cluster), clients)
   }
 
   get pids() {

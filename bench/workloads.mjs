@@ -6,6 +6,8 @@ import { generate } from './generator/generator.mjs'
 import { consumerFigures, consumerPerf, endToEnd, endToEndFigures, payloads, producerFigures, producerPerf, runTool } from './java.mjs'
 import { prefaultMemory, evictFromPageCache } from './machine.mjs'
 import { Meter } from './meter.mjs'
+import { aclsFor } from './security.mjs'
+import { Subject as RealSubject } from './subject.mjs'
 import { transactionFailover, transactionRate } from './transactions.mjs'
 import { requireNoErrors, fill, limits, manyPartitionsTopic, million, producePlan, segments, withTopic } from './workload-helpers.mjs'
 
@@ -58,7 +60,8 @@ const producerSettings = ['batch.size', 'linger.ms', 'compression.type']
 /** First sends 10 % more records as a warm-up. @type {(job: Job) => Promise<Outcome>} */
 function javaProduce({ subject, settings, unit, amount }) {
   const { recordSize, throughput = -1 } = settings
-  const properties = producerSettings.filter((name) => name in settings).map((name) => `${name}=${settings[name]}`)
+  const own = producerSettings.filter((name) => name in settings).map((name) => `${name}=${settings[name]}`)
+  const properties = [...own, ...(subject.clientProperties ?? [])]
   const warmUp = Math.floor(amount / 10)
   const payloadFile = payloads(recordSize)
   return withTopic(subject, javaPartitions, async (topic) => {
@@ -78,7 +81,7 @@ function javaConsume(job) {
   return withTopic(subject, javaPartitions, async (topic) => {
     await fill(topic, job, amount * settings.recordSize)
     const meter = new Meter(subject.pids)
-    const args = consumerPerf({ bootstrap: subject.bootstrap, topic, records: amount })
+    const args = consumerPerf({ bootstrap: subject.bootstrap, topic, records: amount, properties: subject.clientProperties })
     const figures = consumerFigures(await runTool('consumer-perf', args))
     meter.end()
     if (figures.records < amount) throw new Error(`consumed only ${figures.records} of ${amount} records`)
@@ -246,6 +249,40 @@ async function rawPartitions(job) {
   return { value: all.microseconds / one.microseconds, details: { one, all } }
 }
 
+const aclsPerRequest = 1000
+const aclRounds = 3
+
+/**
+ * Alternates between the session's cluster and a second one with an authorizer, and compares the median CPU time per record. The first
+ * round is a warm-up.
+ * @type {(job: Job) => Promise<Outcome>}
+ */
+async function rawAcls(job) {
+  const { subject, settings } = job
+  const secured = await RealSubject.start(subject.system, 'authorizer')
+  try {
+    secured.deletePauseMs = subject.deletePauseMs
+    const acls = aclsFor(settings.acls)
+    while (acls.length > 0) {
+      const { results } = await secured.controllerCall('createAcls', 3, { creations: acls.splice(0, aclsPerRequest) })
+      const failed = results.find(({ errorCode }) => errorCode !== 0)
+      if (failed !== undefined) throw new Error(`creating ACLs failed with error ${failed.errorCode}: ${failed.errorMessage}`)
+    }
+    await warmUp(secured, job.amount)
+    const measure = (it) => withTopic(it, settings.partitions, (topic) => costPerRecord(topic, { ...job, subject: it }))
+    const rounds = []
+    for (let round = 0; round <= aclRounds; round += 1) rounds.push({ none: await measure(subject), acls: await measure(secured) })
+    const median = (side) =>
+      rounds
+        .slice(1)
+        .map((it) => it[side])
+        .sort((a, b) => a.microseconds - b.microseconds)[aclRounds >> 1]
+    return { value: median('acls').microseconds / median('none').microseconds, details: { none: median('none'), acls: median('acls') } }
+  } finally {
+    await secured.stop()
+  }
+}
+
 /** @type {(job: Job) => Promise<Outcome>} */
 async function idle({ subject, settings, amount }) {
   await manyPartitions(subject, settings.partitions)
@@ -276,6 +313,7 @@ export const workloads = {
   'raw-cold': rawCold,
   'raw-connections': rawConnections,
   'raw-partitions': rawPartitions,
+  'raw-acls': rawAcls,
   'gaps-requests': stallsFromLargeRequests,
   'gaps-cold': stallsFromColdReads,
   'gaps-creation': stallsFromTopicCreation,

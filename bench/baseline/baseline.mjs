@@ -9,6 +9,7 @@ import { ProcessGroup } from './process-group.mjs'
 
 /** The baseline cannot read or compact stored records, and has no transactions. @type {ReadonlySet<import('../cases.mjs').Tool>} */
 const unsupportedTools = new Set([
+  'raw-acls',
   'raw-fetch',
   'raw-tail',
   'raw-cold',
@@ -19,7 +20,7 @@ const unsupportedTools = new Set([
 ])
 
 /** @param {Case} given */
-export const baselineSupports = ({ tool }) => !unsupportedTools.has(tool)
+export const baselineSupports = ({ tool, settings }) => !unsupportedTools.has(tool) && settings.security === undefined
 
 /** @param {Case} given @returns {Promise<import('../subject.mjs').Measurable>} */
 export async function startBaseline({ tool, needsJava, settings }) {
