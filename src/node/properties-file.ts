@@ -126,7 +126,9 @@ function backslashWarnings(node: PropertyNode): readonly string[] {
     warnings.push(`ends with a backslash, so the line that sets ${setting} is part of its value; remove the backslash`)
   // Properties.store writes these escapes, so they are intended.
   const unusual = node.escapedValue.replace(/\\[\\:=#! u]/g, '').includes('\\')
-  if (unusual && brokerKey(node.key)?.acted === true) {
+  // Inline PEM needs escaped or continued lines.
+  const isPem = node.escapedValue.includes('-----BEGIN ')
+  if (unusual && !isPem && brokerKey(node.key)?.acted === true) {
     warnings.push(`contains a backslash, which starts an escape and is not kept${resultOf(node)}; ${backslashRemedy}`)
   }
   return warnings

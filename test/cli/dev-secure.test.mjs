@@ -38,7 +38,7 @@ test('--secure can be turned on and off, and its client settings survive restart
     const { adminPassword, nodePassword } = JSON.parse(files()['secrets.json'])
     const logs = output + readFileSync(join(data, 'node-1', 'server.log'), 'utf8')
     assert.ok(!logs.includes(adminPassword) && !logs.includes(nodePassword))
-    assert.doesNotMatch(logs, /without-effect|no effect/)
+    assert.doesNotMatch(logs, /without-effect|no effect|backslash/)
     await t.test('the printed kcat commands work', { skip: without('kcat') }, async () => {
       const [produce, consume] = output.match(/(?<=^ {2}(?:produce|consume) +)\S.*/gm)
       const { stdout } = await promisify(execFile)('sh', ['-c', `${produce} && ${consume} -e`], { timeout: 60_000 })
