@@ -84,7 +84,7 @@ describe('a node with the server.properties of a secured Kafka', { skip: without
         works('TLS, as ANONYMOUS', () => ({ ...over('TLS'), topic: `ANONYMOUS-${name}` }))
         fails('TLS, trusting another authority', untrustedServer, () => ({ ...over('TLS'), ...secured.certificates.otherTrust }))
         works('mutual TLS, as the mapped name', () => ({ ...over('MTLS'), ...secured.certificates.alice }))
-        fails('mutual TLS without a certificate', untrustedClient, () => over('MTLS'))
+        fails('mutual TLS without a certificate', refusal(untrustedClient), () => over('MTLS'))
         fails('mutual TLS with a certificate of another authority', untrustedCertificate, () => ({
           ...over('MTLS'),
           ...secured.certificates.stranger,
@@ -94,7 +94,7 @@ describe('a node with the server.properties of a secured Kafka', { skip: without
           fails(`${mechanism} with a wrong password`, refusal(loginFailed), () => login('CLIENT', mechanism, 'alice', 'canary-wrong'))
         }
         works('OAUTHBEARER', () => bearer({}))
-        fails('OAUTHBEARER with a token for another audience', invalidToken, () => bearer({ aud: 'other' }))
+        fails('OAUTHBEARER with a token for another audience', refusal(invalidToken), () => bearer({ aud: 'other' }))
         works('SCRAM-SHA-256 without TLS', () => login('LEGACY', 'SCRAM-SHA-256', 'alice'))
         fails('a mechanism that the listener does not enable', refusal(/mechanism/i), () => login('LEGACY', 'SCRAM-SHA-512', 'alice'))
         fails('a user without ACLs', notAuthorized, () => login('CLIENT', 'PLAIN', 'bob'))
