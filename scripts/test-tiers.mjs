@@ -25,6 +25,7 @@ const integration = [
 /** Too slow for CI, or tests the project's tools instead of the product. */
 const full = [
   /^test\/(bench|sabotage)\//,
+  /^test\/failover\/oauthbearer\./,
   /^test\/quorum\/stalled-appends\./,
   /^test\/security\/recording\./,
   /^test\/storage\/corruption\./,
@@ -54,6 +55,8 @@ const paired = [
   /^test\/zookeeper\/(?!cluster|server-settings)/,
   /^test\/groups\/log-compatibility\./,
   /^test\/log\/dump-log\./,
+  /^test\/security\/(clients|differential)\./,
+  /^test\/testing\/secure\./,
   /^test\/quorum\/(metadata-log|standalone-directory)\./,
   /^test\/storage\/(busy|descriptors|kafka-format|kafka-takeover|lock|lock-java|produce-differential)\./,
 ]
