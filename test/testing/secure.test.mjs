@@ -71,6 +71,22 @@ test('a created user has only the access that its ACLs give it', async (t) => {
   await send(client(changed.kafkajs), 'payments', 'new password')
 })
 
+test('brokers verify partitions and write markers for each other over secured connections', async (t) => {
+  await cluster.createTopic('invoices', { partitions: 3 })
+  const options = { transactionalId: 'billing', idempotent: true, createPartitioner: Partitioners.DefaultPartitioner }
+  const producer = client(cluster.admin.kafkajs, 10).producer(options)
+  t.after(() => producer.disconnect())
+  await producer.connect()
+  for (const end of /** @type {const} */ (['abort', 'commit'])) {
+    const transaction = await producer.transaction()
+    await transaction.send({ topic: 'invoices', messages: [0, 1, 2].map((partition) => ({ partition, value: end })) })
+    await transaction[end]()
+  }
+  const committed = async () => (await cluster.records('invoices', { isolationLevel: 'read_committed' })).map(({ value }) => String(value))
+  await until('all markers are written', async () => (await committed()).length >= 3)
+  assert.deepEqual(await committed(), ['commit', 'commit', 'commit'])
+})
+
 test('injections, faults and waits work', async () => {
   const injection = await cluster.failNext('Produce', { topic: 'faults', error: 'NOT_ENOUGH_REPLICAS' })
   await assert.rejects(send(client(cluster.admin.kafkajs), 'faults', 'failed'), /in-sync replicas/)
