@@ -1,5 +1,5 @@
 // Secures a test cluster: SASL_SSL on every listener, and an authorizer that admits only the super user. Brokers and clients log in with
-// SCRAM. Controllers log in with PLAIN, because SCRAM credentials are in the metadata log, which the controllers themselves provide.
+// SCRAM. Controllers log in with PLAIN, as in Kafka, whose controllers cannot use SCRAM.
 import { once } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
