@@ -1,6 +1,7 @@
 import { isSensitive } from './config-key.ts'
 import { brokerKey } from './layers.ts'
-import type { ConfigProblem, ParsedServerConfig, PropertyEntry } from './server-config.ts'
+import type { ConfigProblem, ParsedServerConfig, PropertyEntry, ServerConfig } from './server-config.ts'
+import { usesTls } from './tls-configs.ts'
 import { directoryKeys } from './typing-mistakes.ts'
 
 /**
@@ -25,7 +26,7 @@ const providersKey = 'config.providers'
 
 /**
  * Resolves the references, and parses the result. Like Kafka, keeps an unresolved reference as text, with a warning; in a directory or a
- * password it is an error. Messages show the reference in place of a resolved value.
+ * password that the node uses, it is an error. Messages show the reference in place of a resolved value.
  */
 export function parseWithProviders(
   entries: readonly PropertyEntry[],
@@ -36,6 +37,7 @@ export function parseWithProviders(
   const providers = providersOf(effective, context)
   const problems: ConfigProblem[] = []
   const warnings: ConfigProblem[] = []
+  const inPasswords: ConfigProblem[] = []
   const resolvedValues = new Map<string, ReadonlyMap<string, string>>()
   const resolve = (entry: PropertyEntry): PropertyEntry => {
     const { name, line } = entry
@@ -47,8 +49,8 @@ export function parseWithProviders(
       const message = `is resolved, but a formatted directory is literally named '${entry.value}'; stop the node and move its data`
       warnings.push({ line, name, message })
     }
-    const isFatal = (directoryKeys.has(name) && !holdsData) || (isPassword(name) && brokerKey(name)?.acted === true)
-    for (const message of failures) (isFatal ? problems : warnings).push({ line, name, message })
+    const found = directoryKeys.has(name) && !holdsData ? problems : isPassword(name) ? inPasswords : warnings
+    for (const message of failures) found.push({ line, name, message })
     if (failures.length === 0 && !directoryKeys.has(name) && /\$\{[^}:]*\}/.test(entry.value)) {
       warnings.push({ line, name, message: 'contains ${…} without a provider, which is kept as text; a variable is written ${env:NAME}' })
     }
@@ -57,6 +59,7 @@ export function parseWithProviders(
   const isProviderSetting = ({ name }: PropertyEntry): boolean =>
     [...providers.keys()].some((it) => name.startsWith(`${providersKey}.${it}.`))
   const parsed = parse(entries.filter((it) => !isProviderSetting(it)).map(resolve))
+  for (const it of inPasswords) (isInUse(it.name, 'config' in parsed ? parsed.config : null) ? problems : warnings).push(it)
   const redact = (problem: ConfigProblem): ConfigProblem => redacted(problem, resolvedValues.get(problem.name))
   warnings.push(...parsed.warnings.map(redact))
   if ('config' in parsed && problems.length === 0) return { config: parsed.config, warnings }
@@ -107,6 +110,15 @@ function substitute(entry: PropertyEntry, providers: ReadonlyMap<string, ConfigP
 function isPassword(name: string): boolean {
   const key = brokerKey(name)
   return key === undefined || isSensitive(key)
+}
+
+/** Files often keep TLS and SASL settings that no listener needs. Without a valid `config`, they count as used. */
+function isInUse(name: string, config: ServerConfig | null): boolean {
+  const key = brokerKey(name)
+  if (key?.acted !== true) return false
+  if (config === null) return true
+  if (key.name.startsWith('ssl.')) return config.listeners.some((it) => usesTls(it.protocol))
+  return !key.name.startsWith('sasl.') || config.sasl.listeners.size > 0 || config.sasl.controller !== null
 }
 
 /** A message may quote a whole value, a list item or a word of it, in another case. */

@@ -88,6 +88,20 @@ test('elsewhere an unresolved reference stays as text, as in Kafka, with a warni
   assert.doesNotMatch(warnings, /\{b\}|y:z/)
 })
 
+test('an unresolved reference in a TLS or SASL password is an error only if a listener needs it', () => {
+  const login = 'org.apache.kafka.common.security.plain.PlainLoginModule required username="a" password="b" user_a="${env:MISSING}";'
+  const secrets = { 'ssl.keystore.password': '${env:MISSING}', 'listener.name.sasl_ssl.plain.sasl.jaas.config': login }
+  assert.equal(parse(secrets).problems, '')
+  const secured = {
+    listeners: 'SASL_SSL://localhost:9093',
+    'inter.broker.listener.name': 'SASL_SSL',
+    'ssl.keystore.location': 'node.jks',
+    'sasl.enabled.mechanisms': 'PLAIN',
+    'sasl.mechanism.inter.broker.protocol': 'PLAIN',
+  }
+  assert.match(parse({ ...secrets, ...secured }).problems, /^ssl\.keystore\.password .*MISSING.*\n.*jaas\.config .*MISSING[^\n]*$/)
+})
+
 test('a formatted directory that is named like a reference keeps working, or is pointed out', () => {
   const literal = join(root, '${env:DATA}')
   mkdirSync(literal)
