@@ -24,6 +24,7 @@ const differences = {
   'metric.reporters': '',
   'queued.max.request.bytes': '268435456',
   'replica.lag.time.max.ms': '10000',
+  'sasl.server.max.receive.size': '65536',
   'offsets.topic.segment.bytes': '8388608',
   'zookeeper.session.timeout.ms': '6000',
 }
