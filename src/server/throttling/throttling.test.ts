@@ -17,7 +17,7 @@ const window = { samples: 11, sampleMs: 1_000 }
 function setUp(connectionRates: ConnectionRateConfigs = { broker: Infinity, listeners: new Map() }) {
   const world = new World()
   const image = new QuotasImage()
-  // Simulated time stands still while a handler runs, so a handler adds its duration to the clock of the quotas.
+  // Simulated time does not advance while a handler runs, so a handler adds its duration to the clock of the quotas.
   const state = { isNode: true, busyMs: 0 }
   const quotas = new NodeQuotas({
     clock: {
