@@ -9,6 +9,11 @@ export function yieldToEventLoop(clock: Clock): Promise<void> {
   return new Promise((resolve) => void clock.after(0, resolve))
 }
 
+/** Resolves after `delayMs` on the given clock. Like the clock's timers, it does not keep the process alive. */
+export function sleep(clock: Pick<Clock, 'after'>, delayMs: Millis): Promise<void> {
+  return new Promise((resolve) => void clock.after(delayMs, resolve))
+}
+
 /**
  * Divides long work into time slices. `if (slices.isOver) await slices.next()` between two steps yields to the event loop once the work has
  * run for `sliceMs`, and costs almost nothing otherwise.

@@ -1,3 +1,4 @@
+import { sleep } from '../base/time-slices.ts'
 import type { Millis, NodeId, Offset, TopicPartition } from '../base/units.ts'
 import { partitionName } from '../base/units.ts'
 import type { ClientSecurity } from '../config/client-security.ts'
@@ -363,7 +364,7 @@ export class ClusterClient {
         const backoff = this.options.retryBackoffMs ?? retryBackoffMs
         if (!isRetriableError(error) || this.ports.clock.mono() + backoff >= deadline) throw error
         this.leaders.clear()
-        await new Promise<void>((resolve) => void this.ports.clock.after(backoff, resolve))
+        await sleep(this.ports.clock, backoff)
       }
     }
   }

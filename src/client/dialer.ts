@@ -1,4 +1,5 @@
 import { type Connection, NetworkError, type Ports, tlsFailedCode } from '../base/ports.ts'
+import { sleep } from '../base/time-slices.ts'
 import type { Millis } from '../base/units.ts'
 import { type ClientSecurity, plaintext } from '../config/client-security.ts'
 import { AuthenticationFailures } from './authentication-failures.ts'
@@ -47,7 +48,7 @@ export class Dialer {
     const { host, port, timeoutMs } = options
     const address = `${host}:${port}`
     const backoffMs = this.failures.backoffMs(address)
-    if (backoffMs > 0) await new Promise<void>((resolve) => void this.ports.clock.after(backoffMs, resolve))
+    if (backoffMs > 0) await sleep(this.ports.clock, backoffMs)
     try {
       return this.linkOf(
         await this.ports.network.dial(host, port, { timeoutMs, handshakeTimeoutMs, tls: this.security.tls }),

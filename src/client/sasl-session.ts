@@ -1,5 +1,6 @@
 import { copyBytes } from '../base/borrowed.ts'
 import type { Ports } from '../base/ports.ts'
+import { sleep } from '../base/time-slices.ts'
 import { type Millis, NEVER } from '../base/units.ts'
 import { type Api, apis } from '../protocol/apis.ts'
 import { ErrorCode, errorName } from '../protocol/errors.ts'
@@ -84,7 +85,7 @@ export class SaslSession implements Session {
     const { clock, entropy } = this.ports
     const { mechanism } = this.credentials
     const waitMs = (this.nextLoginNotBefore ?? 0) - clock.mono()
-    if (waitMs > 0) await new Promise<void>((resolve) => void clock.after(waitMs, resolve))
+    if (waitMs > 0) await sleep(clock, waitMs)
     const exchange = await this.credentials.exchange()
     await this.request(link, apis.saslHandshake, handshakeVersion, { mechanism }, handshakeError)
     const notBefore = this.nextLoginNotBefore === null ? 0 : clock.mono() + reauthenticationIntervalMsMin

@@ -1,6 +1,7 @@
 import { assert } from '../base/assert.ts'
 import { asFatal } from '../base/containment.ts'
 import { DiskError, isOutOfFiles, isOutOfSpace } from '../base/ports.ts'
+import { sleep } from '../base/time-slices.ts'
 import type { Millis, Offset, Timestamp, Uuid } from '../base/units.ts'
 import type { IncrementalCrcCheck } from '../protocol/records/incremental-crc.ts'
 import { type AppendPlan, maxTimestampOf } from './append-plan.ts'
@@ -695,7 +696,7 @@ export class LocalLog {
         const message = `Too many open files: the flush of ${this.directory} is waiting for a file descriptor. Raise the limit (ulimit -n).`
         this.ports.log.write('warn', 'flush-waits-for-files', message)
       }
-      await new Promise<void>((resolve) => void this.ports.clock.after(flushRetryMs, resolve))
+      await sleep(this.ports.clock, flushRetryMs)
     }
   }
 

@@ -1,6 +1,6 @@
 import { assert } from '../base/assert.ts'
 import { DiskError, isOutOfFiles, isOutOfSpace } from '../base/ports.ts'
-import { TimeSlices, yieldToEventLoop } from '../base/time-slices.ts'
+import { sleep, TimeSlices, yieldToEventLoop } from '../base/time-slices.ts'
 import { type Millis, type Offset, partitionName, type Timestamp, type TopicPartition, type Uuid } from '../base/units.ts'
 import { CheckpointError, type DirectoryIdentity, formatMetaProperties, parseMetaProperties } from './checkpoints.ts'
 import { CleanerCheckpoint } from './compaction/cleaner-checkpoint.ts'
@@ -461,7 +461,7 @@ export class LogDirectory {
         return await PartitionLog.open(this.ports, { ...options, cleanShutdown })
       } catch (error) {
         if (!isOutOfFiles(error)) throw error
-        await new Promise<void>((resolve) => void this.ports.clock.after(openRetryMs, resolve))
+        await sleep(this.ports.clock, openRetryMs)
         if (this.abandoned || this.failure !== null) throw error
       }
     }

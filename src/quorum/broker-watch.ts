@@ -1,4 +1,5 @@
 import type { Clock, Network } from '../base/ports.ts'
+import { sleep } from '../base/time-slices.ts'
 import type { Millis, NodeId } from '../base/units.ts'
 import { probe } from '../client/probe.ts'
 import type { ConnectionContext } from '../server/handlers.ts'
@@ -91,7 +92,7 @@ export class BrokerWatch {
     let refusals = 0
     let at = 0
     for (const time of [...probeTimesMs, (probeTimesMs.at(-1) ?? 0) * 2]) {
-      if (time > at) await new Promise<void>((resolve) => void this.clock.after(time - at, resolve))
+      if (time > at) await sleep(this.clock, time - at)
       at = time
       const refused = await this.isRefused(broker)
       if (!this.active || this.describe(id)?.epoch !== broker.epoch) return

@@ -1,5 +1,6 @@
 import { type BorrowedBytes, copyBytes } from '../base/borrowed.ts'
 import type { LogEvent } from '../base/log-events.ts'
+import { sleep } from '../base/time-slices.ts'
 import type { Millis } from '../base/units.ts'
 import { printable } from '../config/look-alikes.ts'
 import { type Api, apis } from '../protocol/apis.ts'
@@ -185,7 +186,7 @@ export class SaslSession {
   /** The delay slows down password guessing and clients that reconnect in a loop. */
   private async closeAfterDelay(response: Buffer[] | null): Promise<Buffer[] | null> {
     const { clock, failureDelayMs } = this.listener
-    if (failureDelayMs > 0) await new Promise<void>((resolve) => void clock.after(failureDelayMs, resolve))
+    if (failureDelayMs > 0) await sleep(clock, failureDelayMs)
     return this.close(response)
   }
 

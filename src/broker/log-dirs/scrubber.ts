@@ -1,4 +1,5 @@
 import { type Clock, DiskError, type Log, type Timer } from '../../base/ports.ts'
+import { sleep } from '../../base/time-slices.ts'
 import type { Millis } from '../../base/units.ts'
 import type { ScrubControl } from '../../log/scrubbing/scrubber.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
@@ -99,7 +100,7 @@ export class Scrubber {
     this.freeAt = Math.max(this.freeAt, this.clock.mono()) + (bytes * 1000) / this.options.bytesPerSecond
     do {
       const left = Math.min(waitMsMax, Math.max(0, this.freeAt - this.clock.mono()))
-      await new Promise<void>((resolve) => void this.clock.after(left, resolve))
+      await sleep(this.clock, left)
     } while (!this.stopped && this.freeAt > this.clock.mono())
   }
 }

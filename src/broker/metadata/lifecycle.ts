@@ -1,5 +1,6 @@
 import { transientFailureMsMax } from '../../base/lasting-failure.ts'
 import type { Ports, Timer } from '../../base/ports.ts'
+import { sleep } from '../../base/time-slices.ts'
 import type { Millis, NodeId, Offset, Uuid } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
@@ -179,7 +180,7 @@ export class BrokerLifecycle {
           'registration-waits',
           `Unable to register the broker yet (${errorName(error)}); retrying. A majority of the controllers must be running.`,
         )
-      await new Promise<void>((resolve) => void this.ports.clock.after(registrationRetryMs, resolve))
+      await sleep(this.ports.clock, registrationRetryMs)
     }
   }
 

@@ -1,5 +1,6 @@
 import { grouped } from '../../base/grouped.ts'
 import type { Clock } from '../../base/ports.ts'
+import { sleep } from '../../base/time-slices.ts'
 import { TurnoverMap } from '../../base/turnover-map.ts'
 import { type Millis, NO_NODE, type NodeId } from '../../base/units.ts'
 import { PeerError } from '../../client/peer.ts'
@@ -108,7 +109,7 @@ export class PartitionVerifier {
       if (error !== ErrorCode.CONCURRENT_TRANSACTIONS || request.operation !== 'add' || clock.mono() >= retryUntil)
         return errorForClient(error, request.operation)
       const backoffMs = Math.min(view.config.addPartitionsToTxnRetryBackoffMs, retryUntil - clock.mono())
-      await new Promise<void>((resolve) => clock.after(backoffMs, resolve))
+      await sleep(clock, backoffMs)
     }
   }
 

@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/ports.ts'
+import { sleep } from '../../base/time-slices.ts'
 import type { Millis } from '../../base/units.ts'
 import { type Sliced, WorkBudget } from '../../protocol/compression/work-budget.ts'
 import type { LocalLog } from '../local-log.ts'
@@ -147,7 +148,7 @@ export class CleaningRun {
     const until = this.clock.mono() + wait
     do {
       const next = Math.min(pauseMaxMs, Math.max(0, until - this.clock.mono()))
-      await new Promise<void>((resolve) => void this.clock.after(next, resolve))
+      await sleep(this.clock, next)
       this.checkAborted()
     } while (this.clock.mono() < until)
     this.sliceEnds = this.clock.mono() + sliceMs

@@ -1,4 +1,5 @@
 import type { Ports } from '../../base/ports.ts'
+import { sleep } from '../../base/time-slices.ts'
 import type { Millis } from '../../base/units.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { DirectoryIdentity } from '../../log/checkpoints.ts'
@@ -110,7 +111,7 @@ async function exportMetadata(
         if (ready !== null) return writeToEnsemble(ports, config, zk, ready)
         return (await readMigrationMarker(zk, owner.clusterId)) !== null
       })
-      if (!done) await new Promise<void>((resolve) => void ports.clock.after(pollIntervalMs, resolve))
+      if (!done) await sleep(ports.clock, pollIntervalMs)
     }
   } finally {
     await quorum?.stop()

@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/ports.ts'
+import { sleep } from '../../base/time-slices.ts'
 import type { Millis } from '../../base/units.ts'
 import { isTransient, type ZooKeeper, ZooKeeperError } from '../../zookeeper/zookeeper.ts'
 
@@ -20,7 +21,7 @@ export async function retryTransient<T>(clock: Clock, request: () => Promise<T>)
     } catch (error) {
       if (!(error instanceof ZooKeeperError) || !isTransient(error.code)) throw error
     }
-    await new Promise<void>((resolve) => void clock.after(backoffMs(failures), resolve))
+    await sleep(clock, backoffMs(failures))
   }
 }
 

@@ -8,6 +8,7 @@ import {
   type Network,
   NetworkError,
 } from '../../base/ports.ts'
+import { sleep } from '../../base/time-slices.ts'
 import type { Millis } from '../../base/units.ts'
 import type { Role } from '../../config/server-config.ts'
 import type { SystemListener, SystemNetwork } from '../../node/system/network.ts'
@@ -115,7 +116,7 @@ export class NodeNetwork implements Network {
     while (isPartitioned()) {
       if (this.clock.mono() >= deadline)
         throw new NetworkError('ETIMEDOUT', `dial ${host}:${number}: no connection within ${options.timeoutMs} ms`)
-      await new Promise<void>((resolve) => void this.clock.after(dialRetryMs, resolve))
+      await sleep(this.clock, dialRetryMs)
     }
     const port = host === loopback ? peer?.boundPort(number) : undefined
     if (port === undefined) throw new NetworkError('ECONNREFUSED', `dial ${host}:${number}: connect ECONNREFUSED`)

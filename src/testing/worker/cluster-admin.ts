@@ -1,3 +1,4 @@
+import { sleep } from '../../base/time-slices.ts'
 import type { Millis, Offset, TopicPartition } from '../../base/units.ts'
 import { ApiError, ClusterClient, isRetriableError } from '../../client/cluster-client.ts'
 import type { RequestOptions } from '../../client/peer.ts'
@@ -126,7 +127,7 @@ export class ClusterAdmin {
       const reachable = new ClusterView(this.host).reachableBrokers()
       return hosted.isLeader && replica.highWatermark < end && replica.isr.every((id) => reachable.includes(id))
     }
-    while (isReplicating() && clock.mono() < limit) await new Promise<void>((resolve) => void clock.after(retryBackoffMs, resolve))
+    while (isReplicating() && clock.mono() < limit) await sleep(clock, retryBackoffMs)
   }
 
   private fromLeader<T>(at: TopicPartition, send: Send<T | Pending>): Promise<T> {

@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/ports.ts'
+import { sleep } from '../../base/time-slices.ts'
 import type { Millis } from '../../base/units.ts'
 import { ClusterError } from '../cluster-error.ts'
 
@@ -38,7 +39,7 @@ export class Deadline {
       const result = await check()
       if (!(result instanceof Pending)) return result
       if (this.remainingMs === 0) throw this.timeout(result.seen)
-      await new Promise<void>((resolve) => void this.clock.after(Math.min(pollMs, this.remainingMs), resolve))
+      await sleep(this.clock, Math.min(pollMs, this.remainingMs))
     }
   }
 
