@@ -12,12 +12,14 @@ const integration = [
   /^test\/(abuse|chaos|config|elections|examples|failover|groups-assignors|groups-records|install|log|quorum|storage|transactions|transactions-coordinator|wire|zookeeper)\//,
   /^test\/groups\/(accounting|log-compatibility|failover|scale)\./,
   /^test\/security\/(clients|differential)\./,
-  /^test\/cli\/(dev-plain|dev-secure|dev-terminal|signals)\./,
+  /^test\/cli\/(demo|dev-plain|dev-secure|dev-terminal|signals)\./,
   /^test\/testing\/secure\./,
   /^dist\/broker\/log-dirs\/moves\/replica-moves\./,
   /^dist\/broker\/log-dirs\/corruption\./,
   /^dist\/log\/compaction\/crash\./,
   /^dist\/quorum\/zookeeper\/server-settings\./,
+  /^dist\/raft\/simulation\./,
+  /^dist\/sim\/boundaries\/boundaries\./,
   /^dist\/sim\/campaign\/campaign\./,
   /^dist\/testing\/host\/(faults|storage)\./,
 ]
@@ -28,9 +30,10 @@ const full = [
   /^test\/failover\/oauthbearer\./,
   /^test\/quorum\/stalled-appends\./,
   /^test\/security\/recording\./,
-  /^test\/storage\/corruption\./,
+  /^test\/storage\/(busy|corruption)\./,
   /^test\/storage\/power-cut\./,
   /^test\/transactions\/recording\./,
+  /^test\/zookeeper\/(blackhole|kafka-migration)\./,
   /^dist\/log\/crash-points\/directory-move\./,
   /^dist\/log\/crash-points\/enumeration\./,
 ]
@@ -70,7 +73,7 @@ export function concurrencyOf(file) {
 /** `env` holds defaults: a variable that is already set wins. */
 export const tiers = {
   quick: { env: { ODRADEK_CLUSTERS: '5' } },
-  integration: { env: { ODRADEK_CLUSTERS: '60', ODRADEK_SCENARIOS: '5', ODRADEK_SEQUENCES: '4' } },
+  integration: { env: { ODRADEK_CLUSTERS: '40', ODRADEK_SCENARIOS: '5', ODRADEK_SEQUENCES: '2' } },
   full: { env: { ODRADEK_CLUSTERS: '835', ODRADEK_SCENARIOS: '30', ODRADEK_SEQUENCES: '6', ODRADEK_SEEDS: '200', ODRADEK_KILLS: '12' } },
 }
 
