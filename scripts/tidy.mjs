@@ -15,6 +15,7 @@ const DIRECTORIES = {
   protocol: { layer: 1, ioClass: 'pure' },
   config: { layer: 1, ioClass: 'pure' },
   log: { layer: 1, ioClass: 'ported', mayImport: ['protocol', 'config'] },
+  metrics: { layer: 1, ioClass: 'pure' },
   raft: { layer: 1, ioClass: 'pure', mayImport: ['protocol'] },
   'state-machine': { layer: 1, ioClass: 'pure', mayImport: ['protocol'] },
   zookeeper: { layer: 1, ioClass: 'ported', mayImport: ['protocol'] },

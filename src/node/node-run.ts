@@ -3,6 +3,7 @@ import type { Millis } from '../base/units.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import { Ballast } from '../log/ballast/ballast.ts'
 import { withBallastRetry } from '../log/ballast/ballasted-disk.ts'
+import type { ScrapeOptions } from '../metrics/writer.ts'
 import { beforeLoadingPackages } from '../protocol/compression/native-package.ts'
 import { largeFrames } from '../protocol/frame-memory.ts'
 import { DescriptorBudget } from '../server/descriptor-budget.ts'
@@ -11,6 +12,7 @@ import { exitCodes, StartProblem } from './exit-codes.ts'
 import { checkFeatureLevels } from './feature-check.ts'
 import { checkDirectories, type Identities, isLargeCleanStart, lockWorkingDirectories } from './log-directories.ts'
 import { watchLoop } from './loop-watch.ts'
+import type { Scraper } from './metrics/scraper.ts'
 import { createBroker, type NodePart } from './parts.ts'
 import { collectPeriodically } from './system/periodic-gc.ts'
 import { descriptorLimitReader } from './system/descriptor-limit.ts'
@@ -30,6 +32,7 @@ export class NodeRun {
   private readonly onFailed: (error: Error) => void
   private broker: NodePart | null = null
   private controller: NodePart | null = null
+  private scraper: Promise<Scraper> | null = null
   private stopping: Promise<boolean> | null = null
 
   /** `onFailed` is called if the broker or the controller fails after it has started. */
@@ -63,6 +66,14 @@ export class NodeRun {
       // If one role fails, a later failure of the other must not become an unhandled rejection.
       for (const part of starting) part.catch(() => {})
     }
+  }
+
+  /** The node's metrics in Prometheus's text format. Rejects with RangeError if `options.families` has an unknown name. */
+  async scrape(options: ScrapeOptions = {}): Promise<string> {
+    this.scraper ??= import('./metrics/scraper.ts').then(({ Scraper }) => new Scraper(this.ports.log))
+    const scraper = await this.scraper
+    const parts = [this.broker, this.controller].filter((part) => part !== null)
+    return scraper.scrape(parts, options)
   }
 
   /** Stops the broker first, so that it can transfer its leaderships while the controller still runs. Resolves with false on timeout. */

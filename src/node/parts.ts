@@ -1,13 +1,19 @@
 import type { Ports } from '../base/ports.ts'
 import type { BrokerNodeOptions } from '../broker/broker-options.ts'
 import type { ServerConfig, ZooKeeperConfig } from '../config/server-config.ts'
+import type { MetricWriter } from '../metrics/writer.ts'
 import type { PortsWithEnsemble } from '../quorum/zookeeper/for-node.ts'
 import type { ThreadStart } from './controller-messages.ts'
 import { suspendOptimizer } from './system/optimizer.ts'
 import type { NodePorts } from './system/ports.ts'
 
+export interface MetricCollector {
+  /** Adds the current samples. It may be called at any time, also before the start and after the stop. Long work yields to the event loop. */
+  collectMetrics?(writer: MetricWriter): Promise<void>
+}
+
 /** A broker or a controller. */
-export interface NodePart {
+export interface NodePart extends MetricCollector {
   /** Resolves when it is serving. Rejects with NetworkError, DiskError or StartProblem. */
   start(): Promise<void>
   /** Shuts down gracefully. Idempotent. */

@@ -1,0 +1,6 @@
+import { gauge } from '../family.ts'
+
+export const scrapeFamilies = {
+  omittedSeries: gauge('odradek_metrics_omitted_series', 'Series that the cardinality guard left out of this response.', ['family']),
+  failedCollectors: gauge('odradek_metrics_failed_collectors', 'Parts of the node whose metrics are missing from this response.'),
+}
