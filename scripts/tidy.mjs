@@ -30,6 +30,7 @@ const DIRECTORIES = {
   server: { layer: 3, ioClass: 'ported' },
   quorum: { layer: 4, ioClass: 'ported' },
   broker: { layer: 4, ioClass: 'ported', mayImport: ['quorum'] },
+  http: { layer: 4, ioClass: 'shell' },
   node: { layer: 5, ioClass: 'shell' },
   sim: { layer: 5, ioClass: 'shell' },
   cli: { layer: 6, ioClass: 'shell' },

@@ -5,6 +5,7 @@
 export const logEvents = {
   Process: {
     'node-started': 'The node is serving.',
+    'http-listening': 'The HTTP listener is bound. The line gives its address.',
     'node-stopping': 'A controlled shutdown has begun.',
     'node-stopped': 'The node has stopped. Above info level, the shutdown was not clean.',
     'node-cannot-start': 'The node exits because of its configuration, a directory or a port. Apply the remedy in the message.',

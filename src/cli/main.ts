@@ -40,6 +40,11 @@ program
   .description('run a local cluster for development, one process per node')
   .option('--nodes <n>', 'number of nodes; each is both broker and controller', integerParser(1, 9), 3)
   .option('--port <port>', 'port of the first node; the other nodes use the following ports', integerParser(1, 64_000), 9092)
+  .option(
+    '--http-port <port>',
+    'HTTP port of the first node, for metrics and health checks; 0 for free ports (default: 9644, or free ports if it is taken)',
+    integerParser(0, 65_000),
+  )
   .option('--data <directory>', 'data directory', './data')
   .option('--memory', 'keep the data in a temporary directory (in /dev/shm, if it exists) and delete it on exit', false)
   .option('--fresh', 'delete the data of an earlier run before starting', false)
@@ -66,6 +71,7 @@ program
 interface DevFlags {
   readonly nodes: number
   readonly port: number
+  readonly httpPort?: number
   readonly data: string
   readonly memory: boolean
   readonly fresh: boolean

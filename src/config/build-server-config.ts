@@ -2,7 +2,7 @@ import type { NodeId } from '../base/units.ts'
 import type { Addresses } from './addresses.ts'
 import { groupConfigsOf } from './group-configs.ts'
 import { transactionConfigsOf } from './transaction-configs.ts'
-import { parseConnectionOverrides } from './listeners.ts'
+import { parseConnectionOverrides, parseHostPort } from './listeners.ts'
 import { quotaConfigsOf } from './quota-configs.ts'
 import type { ConfigLayer, Role, ServerConfig } from './server-config.ts'
 import type { ServerValues } from './server-values.ts'
@@ -93,6 +93,7 @@ export function buildServerConfig(
     logDirStallMaxMs: values.number('odradek.log.dir.stall.max.ms'),
     logDirSpaceCheckIntervalMs: values.number('odradek.log.dir.space.check.interval.ms'),
     metadataBallastBytes: values.number('odradek.metadata.ballast.bytes'),
+    httpListener: parseHostPort(values.text('odradek.http.listener') ?? '') ?? null,
     transactionPartitionVerificationEnable: values.boolean('transaction.partition.verification.enable'),
     addPartitionsToTxnRetryBackoffMs: values.number('add.partitions.to.txn.retry.backoff.ms'),
     addPartitionsToTxnRetryBackoffMaxMs: values.number('add.partitions.to.txn.retry.backoff.max.ms'),

@@ -2,7 +2,7 @@ import type { ReportProblem } from './addresses.ts'
 import { checkAuthorizer } from './authorizer-configs.ts'
 import { CORDONED_LOG_DIRS, cordonedLogDirsProblem } from './cordoned-log-dirs.ts'
 import { checkGroups } from './group-configs.ts'
-import { connectionsProblem } from './listeners.ts'
+import { connectionsProblem, parseHostPort } from './listeners.ts'
 import type { ServerValues } from './server-values.ts'
 import { asNumber } from './values.ts'
 import { checkZooKeeper } from './zookeeper-configs.ts'
@@ -13,6 +13,7 @@ export function crossCheck(values: ServerValues, report: ReportProblem): void {
   checkReplication(values, report)
   checkLimits(values, report)
   checkCordonedLogDirs(values, report)
+  checkHttpListener(values, report)
   checkGroups(values, report)
   checkZooKeeper(values, report)
   checkAuthorizer(values.layer, report)
@@ -48,6 +49,20 @@ function checkCordonedLogDirs(values: ServerValues, report: ReportProblem): void
   const logDirs = values.list(values.list('log.dirs').length > 0 ? 'log.dirs' : 'log.dir')
   const problem = cordonedLogDirsProblem(values.layer.get(CORDONED_LOG_DIRS), logDirs)
   if (problem !== null) report(CORDONED_LOG_DIRS, problem)
+}
+
+function checkHttpListener(values: ServerValues, report: ReportProblem): void {
+  const name = 'odradek.http.listener'
+  const text = values.text(name) ?? ''
+  if (text === '') return
+  const address = parseHostPort(text)
+  if (address === undefined) return report(name, `'${text}' is not host:port; use 127.0.0.1:9644, or :9644 for all interfaces`)
+  const overlaps = (host: string): boolean => host === address.host || [host, address.host].some((it) => ['', '0.0.0.0', '::'].includes(it))
+  for (const listener of values.list('listeners')) {
+    const other = parseHostPort(listener.slice(listener.indexOf('://') + 3))
+    if (other !== undefined && other.port !== 0 && other.port === address.port && overlaps(other.host))
+      report(name, `has the same port as the listener ${listener}; choose another port`)
+  }
 }
 
 function checkLimits(values: ServerValues, report: ReportProblem): void {

@@ -130,6 +130,8 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs, TransactionCo
   readonly logDirSlowSyncMs: Millis
   readonly logDirStallMaxMs: Millis
   readonly metadataBallastBytes: number
+  /** Null if the node serves no HTTP. */
+  readonly httpListener: HostPort | null
   /** 0 disables scrubbing. */
   readonly logScrubBytesPerSecond: number
   readonly logScrubIntervalMs: Millis

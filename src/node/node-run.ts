@@ -43,6 +43,14 @@ export class NodeRun {
     this.onFailed = onFailed
   }
 
+  /** Call it first, so that liveness probes succeed during a long start. Rejects with StartProblem. */
+  async maybeServeHttp(mayFallBack: boolean): Promise<void> {
+    const { httpListener } = this.config
+    if (httpListener === null) return
+    const { serveHttp } = await import('./serve-http.ts')
+    await serveHttp(this.ports, httpListener, this, mayFallBack)
+  }
+
   /** Resolves when all roles are serving. Rejects with StartProblem, NetworkError, DiskError. */
   async start(): Promise<void> {
     const { config, ports } = this

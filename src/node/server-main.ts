@@ -32,6 +32,8 @@ export async function runServer(given: ServerArguments): Promise<void> {
     const config = await withControllerPort(ports.network, log, loadServerConfig(path, overrides, log, variables, jaasFileOf(process.env)))
     const run = new NodeRun(log, config, path ?? environmentName, (error) => fail(log, error))
     handleSignals(log, run)
+    // `odradek dev` sets this variable for its default ports.
+    await run.maybeServeHttp(process.env['ODRADEK_HTTP_PORT'] === 'preferred')
     await formatIfImplied(ports, config, fromEnv)
     await run.start()
     log.write('info', 'node-started', `Node ${config.nodeId} started as ${config.processRoles.join(' and ')}.`, {

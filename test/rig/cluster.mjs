@@ -256,6 +256,7 @@ function initialVoterFlags(addresses) {
  * @param {(node: Node) => void} [options.prepare] called for each node before it starts
  * @param {boolean} [options.dynamicQuorum] formats a KRaft quorum with kraft.version 1, whatever ODRADEK_QUORUM says
  * @param {'plaintext' | 'sasl_ssl'} [options.security] overrides ODRADEK_SECURITY
+ * @param {boolean} [options.http] gives each Odradek node an HTTP listener, at `node.httpUrl`
  * @param {boolean} [options.start] if false, the nodes are only formatted and the caller calls `node.spawn()`
  */
 export async function startCluster({
@@ -265,6 +266,7 @@ export async function startCluster({
   perNode,
   prepare,
   start = true,
+  http = false,
   dynamicQuorum = false,
   kind = underTest,
   security = securityMode,
@@ -275,7 +277,8 @@ export async function startCluster({
     throw new Error('the project is not compiled; run npm run build')
   }
   const dataDir = dir ?? temporaryDirectory('cluster')
-  const ports = await freePorts(count * 2)
+  const ports = await freePorts(count * (http ? 3 : 2))
+  const httpPorts = ports.splice(count * 2)
   const ids = Array.from({ length: count }, (_, index) => index + 1)
   const voters = ids.map((id) => `${id}@127.0.0.1:${ports[count + id - 1]}`).join(',')
   const addresses = ids.map((id) => ({ id, port: ports[id - 1] ?? 0, controllerPort: ports[count + id - 1] ?? 0 }))
@@ -295,6 +298,7 @@ export async function startCluster({
       'controller.listener.names': 'CONTROLLER',
       'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT',
       'log.dirs': join(dataDir, `data-${id}`),
+      ...(http && { 'odradek.http.listener': `127.0.0.1:${httpPorts[id - 1]}` }),
       'num.partitions': 1,
       'default.replication.factor': replicas,
       'offsets.topic.replication.factor': replicas,

@@ -67,6 +67,8 @@ export class Node {
     this.id = id
     this.port = port
     this.controllerPort = controllerPort
+    /** Valid if `odradek.http.listener` is set. */
+    this.httpUrl = `http://${properties['odradek.http.listener']}`
     this.dataDir = dataDir
     this.file = join(dataDir, `server-${id}.properties`)
     this.logFile = join(dataDir, `server-${id}.log`)

@@ -183,6 +183,7 @@ class DevCluster {
     printer.line('')
     printer.line(printer.paint('bold', `Ready in ${seconds} s: ${this.nodes.length} nodes at ${layout.bootstrap}`))
     printer.line(`Data in ${layout.directory}${layout.isTemporary ? ' (deleted on exit)' : ''}; each node logs to node-N/server.log there.`)
+    printer.line(`Metrics (/metrics) and health (/health/ready) at ${this.nodes.map((it) => `http://127.0.0.1:${it.httpPort}`).join(', ')}`)
     const connect = zookeeperConnect(layout.quorum)
     if (connect !== null) printer.line(`Metadata is in ZooKeeper: zkCli.sh -server ${connect}`)
     printer.line('')

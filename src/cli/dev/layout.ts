@@ -19,11 +19,16 @@ import { escapeProperty, type SecureFiles, securityDirectory, writePrivateFile, 
 
 /** The offset of a node's controller port from its broker port. */
 const controllerPortDistance = 1_000
+const httpPortDefault = 9644
 
 export interface NodeLayout {
   readonly id: number
   readonly port: number
   readonly controllerPort: number
+  /** 0 means any free port. */
+  readonly httpPort: number
+  /** If false, the node takes a free port when `httpPort` is taken. */
+  readonly isHttpPortRequired: boolean
   readonly directory: string
   readonly propertiesFile: string
   readonly logFile: string
@@ -44,6 +49,7 @@ export interface Layout {
 export interface LayoutOptions extends QuorumOptions {
   readonly nodes: number
   readonly port: number
+  readonly httpPort?: number
   readonly data: string
   readonly memory: boolean
   readonly fresh: boolean
@@ -61,7 +67,7 @@ export function layOut(options: LayoutOptions): Layout {
   try {
     if (options.fresh && !options.memory) removeEarlierData(directory)
     checkAndWriteClusterFile(directory, options, describeQuorum(quorum))
-    const nodes = Array.from({ length: options.nodes }, (_, at) => nodeLayout(directory, options.port, at))
+    const nodes = Array.from({ length: options.nodes }, (_, at) => nodeLayout(directory, options, at))
     const write = isSecure ? writePrivateFile : writeFileSync
     for (const place of nodes) write(place.propertiesFile, properties(place, nodes, options, quorum))
     return {
@@ -100,17 +106,27 @@ export function wasSecured(layout: Pick<Layout, 'directory'>): boolean {
   return existsSync(join(layout.directory, securityDirectory, 'secrets.json'))
 }
 
-function nodeLayout(directory: string, firstPort: number, at: number): NodeLayout {
+function nodeLayout(directory: string, options: LayoutOptions, at: number): NodeLayout {
   const own = join(directory, `node-${at + 1}`)
   mkdirSync(own, { recursive: true })
   return {
     id: at + 1,
-    port: firstPort + at,
-    controllerPort: firstPort + controllerPortDistance + at,
+    port: options.port + at,
+    controllerPort: options.port + controllerPortDistance + at,
+    httpPort: httpPortOf(options, at),
+    isHttpPortRequired: (options.httpPort ?? 0) !== 0,
     directory: own,
     propertiesFile: join(own, 'server.properties'),
     logFile: join(own, 'server.log'),
   }
+}
+
+function httpPortOf({ httpPort, port, nodes }: LayoutOptions, at: number): number {
+  if (httpPort === 0) return 0
+  const first = httpPort ?? httpPortDefault
+  if ([port, port + controllerPortDistance].every((it) => Math.abs(it - first) >= nodes)) return first + at
+  if (httpPort === undefined) return 0
+  throw new LayoutProblem(`--http-port ${httpPort} overlaps the broker or controller ports. Choose another one.`, exitCodes.usage)
 }
 
 function openDirectory(data: string): string {
@@ -248,6 +264,7 @@ const managedProperties = [
   'log.dir',
   'metadata.log.dir',
   'zookeeper.connect',
+  'odradek.http.listener',
 ]
 
 function rejectManagedProperties(set: readonly string[], isSecure: boolean): void {
@@ -259,7 +276,7 @@ function rejectManagedProperties(set: readonly string[], isSecure: boolean): voi
       )
     if (managedProperties.includes(name))
       throw new LayoutProblem(
-        `--set ${name}=…: 'odradek dev' manages this property. Use --port, --nodes, --data and --zookeeper, or run the nodes separately with 'odradek server'.`,
+        `--set ${name}=…: 'odradek dev' manages this property. Use --port, --http-port, --nodes, --data and --zookeeper, or run the nodes separately with 'odradek server'.`,
         exitCodes.usage,
       )
   }

@@ -17,7 +17,16 @@ test('on Windows a node is stopped through its IPC channel, and is never sent SI
   })
   const path = join(directory, 'node.cjs')
   writeFileSync(path, program)
-  const place = { id: 1, port: 0, controllerPort: 0, directory, propertiesFile: '', logFile: join(directory, 'server.log') }
+  const place = {
+    id: 1,
+    port: 0,
+    controllerPort: 0,
+    httpPort: 0,
+    isHttpPortRequired: false,
+    directory,
+    propertiesFile: '',
+    logFile: join(directory, 'server.log'),
+  }
   const exits: string[] = []
   const node = await new Promise<NodeProcess>((onEvent) => {
     new NodeProcess(place, path, { onEvent, onExit: (_node, { how }) => void exits.push(how) }).start()

@@ -25,6 +25,8 @@ const nodeFlags = ['--max-semi-space-size=2', '--max-old-space-size=512', '--dis
 export class NodeProcess {
   readonly place: NodeLayout
   state: NodeState = 'down'
+  /** The port that the node last bound. A restart asks for it again. */
+  httpPort: number
   private child: ChildProcess | null = null
   private askedToStop: ChildProcess | null = null
   private exited: Promise<void> = Promise.resolve()
@@ -34,6 +36,7 @@ export class NodeProcess {
   /** `program` is the CLI entry file, bundled or not. */
   constructor(place: NodeLayout, program: string, events: NodeProcessEvents) {
     this.place = place
+    this.httpPort = place.httpPort
     this.program = program
     this.events = events
   }
@@ -46,9 +49,11 @@ export class NodeProcess {
   start(): void {
     if (this.child !== null) return
     const log = openSync(this.place.logFile, 'a')
-    const child = spawn(process.execPath, [...nodeFlags, this.program, 'server', this.place.propertiesFile], {
+    const http = ['--override', `odradek.http.listener=127.0.0.1:${this.httpPort}`]
+    const child = spawn(process.execPath, [...nodeFlags, this.program, 'server', this.place.propertiesFile, ...http], {
       stdio: ['ignore', log, log, 'ipc'],
-      env: { ...process.env, ODRADEK_EVENTS: 'ipc' },
+      // The node itself falls back to a free port, because another process could take a port that was probed here.
+      env: { ...process.env, ODRADEK_EVENTS: 'ipc', ODRADEK_HTTP_PORT: this.place.isHttpPortRequired ? 'required' : 'preferred' },
       // In its own process group, the node does not receive the terminal's Ctrl-C. This process does, and shuts the nodes down.
       detached: true,
       windowsHide: true,
@@ -59,6 +64,7 @@ export class NodeProcess {
     child.on('message', (message) => {
       const event = message as NodeEvent
       if (event.event === 'broker-ready' && this.state === 'starting') this.state = 'running'
+      if (event.event === 'http-listening') this.httpPort = Number(event.fields['port'])
       this.events.onEvent(this, event)
     })
     this.exited = new Promise((resolve) => {

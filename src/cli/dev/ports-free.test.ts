@@ -7,7 +7,7 @@ import type { NodeLayout } from './layout.ts'
 import { checkPortsAreFree } from './ports-free.ts'
 
 function place(port: number, controllerPort: number): NodeLayout {
-  return { id: 1, port, controllerPort, directory: '', propertiesFile: '', logFile: '' }
+  return { id: 1, port, controllerPort, httpPort: 0, isHttpPortRequired: false, directory: '', propertiesFile: '', logFile: '' }
 }
 
 test('a port in use is reported with advice, and a free port passes', async () => {

@@ -1,8 +1,11 @@
-import { atLeast, between, long } from '../config-key.ts'
+import { atLeast, between, long, string } from '../config-key.ts'
 import type { ConfigKey } from '../config-key.ts'
 
 /** Keys that Kafka does not have. All start with `odradek.`. */
 export const odradekRows: readonly ConfigKey[] = [
+  string('odradek.http.listener', null, 'medium', {
+    does: 'The `host:port` of the [HTTP listener](http.md) for metrics and health checks. An empty host binds to all interfaces. If unset, the node serves no HTTP.',
+  }),
   long('odradek.log.dir.low.space.bytes', -1, 'medium', {
     valid: atLeast(-1),
     does:

@@ -1,0 +1,118 @@
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
+import type { Socket } from 'node:net'
+import { getRequestListener } from '@hono/node-server'
+import { assert } from '../base/assert.ts'
+import type { ConnectionBudget, Log } from '../base/ports.ts'
+import type { Millis } from '../base/units.ts'
+import type { HostPort } from '../config/listeners.ts'
+
+export interface HttpLimits {
+  /** A further connection closes the one that has gone longest without a request, so idle clients cannot lock out a probe. */
+  readonly connectionsMax: number
+  /** Pipelined requests that one connection may have waiting for a response. */
+  readonly pendingRequestsMax: number
+  readonly headerBytesMax: number
+  /** The time to send a whole request. */
+  readonly requestTimeoutMs: Millis
+  /** Closes a connection on which nothing is read or written. It is above the usual scrape interval, so that scrapers keep theirs. */
+  readonly idleTimeoutMs: Millis
+}
+
+export const httpLimits: HttpLimits = {
+  connectionsMax: 64,
+  pendingRequestsMax: 4,
+  headerBytesMax: 16 * 1024,
+  requestTimeoutMs: 10_000,
+  idleTimeoutMs: 75_000,
+}
+
+export interface HttpListenerDeps {
+  readonly log: Log
+  readonly connectionBudget: Pick<ConnectionBudget, 'add'>
+}
+
+/** The HTTP socket of a node and its limits. It does not keep the process alive. */
+export class HttpListener {
+  private readonly deps: HttpListenerDeps
+  private readonly limits: HttpLimits
+  private readonly server: Server
+  /** The number of pending requests of each connection, ordered by the time of its last request. */
+  private readonly connections = new Map<Socket, { pending: number }>()
+
+  constructor(deps: HttpListenerDeps, respond: (request: Request) => Response | Promise<Response>, limits = httpLimits) {
+    this.deps = deps
+    this.limits = limits
+    const handle = getRequestListener(respond, { overrideGlobalObjects: false, hostname: 'localhost' })
+    const options = {
+      maxHeaderSize: limits.headerBytesMax,
+      headersTimeout: limits.requestTimeoutMs,
+      requestTimeout: limits.requestTimeoutMs,
+      connectionsCheckingInterval: Math.ceil(limits.requestTimeoutMs / 4),
+      keepAliveTimeout: limits.idleTimeoutMs,
+    }
+    this.server = createServer(options, (request, response) => {
+      if (this.admit(request, response)) void handle(request, response)
+    })
+    this.server.timeout = limits.idleTimeoutMs
+    this.server.on('connection', (socket) => this.onConnection(socket))
+    this.server.unref()
+  }
+
+  /** Resolves with the bound port. Rejects with the system's error, and may then be called again. */
+  listen({ host, port }: HostPort): Promise<number> {
+    const { server } = this
+    return new Promise((resolve, reject) => {
+      const onListening = (): void => {
+        server.off('error', onError)
+        server.on('error', (error) =>
+          this.deps.log.write('error', 'accept-failed', `Failed to accept an HTTP connection: ${error.message}.`),
+        )
+        const address = server.address()
+        assert(address !== null && typeof address === 'object', 'a TCP server has an address')
+        resolve(address.port)
+      }
+      const onError = (error: Error): void => {
+        server.off('listening', onListening)
+        reject(error)
+      }
+      server.once('listening', onListening).once('error', onError)
+      server.listen({ ...(host === '' ? {} : { host }), port, exclusive: true })
+    })
+  }
+
+  /** Closes all connections without waiting for their responses. */
+  close(): void {
+    this.server.close()
+    for (const socket of this.connections.keys()) socket.destroy()
+  }
+
+  private onConnection(socket: Socket): void {
+    const { connections, deps } = this
+    const [oldest] = connections.keys()
+    if (oldest !== undefined && connections.size >= this.limits.connectionsMax) {
+      connections.delete(oldest)
+      oldest.destroy()
+    }
+    connections.set(socket, { pending: 0 })
+    // Counted but never refused: a probe must get through when Kafka clients have used up their share of descriptors.
+    deps.connectionBudget.add('client', 1)
+    socket.once('close', () => {
+      connections.delete(socket)
+      deps.connectionBudget.add('client', -1)
+    })
+  }
+
+  /** Node handles every pipelined request at once and buffers the responses, so a client that reads nothing has to be closed. */
+  private admit({ socket }: IncomingMessage, response: ServerResponse): boolean {
+    const connection = this.connections.get(socket)
+    this.connections.delete(socket)
+    if (connection === undefined || connection.pending >= this.limits.pendingRequestsMax) {
+      socket.destroy()
+      return false
+    }
+    this.connections.set(socket, connection)
+    connection.pending += 1
+    response.once('close', () => (connection.pending -= 1))
+    return true
+  }
+}

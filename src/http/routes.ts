@@ -1,0 +1,38 @@
+import { type Context, Hono } from 'hono'
+import type { Log } from '../base/ports.ts'
+import type { ScrapeOptions } from '../metrics/writer.ts'
+
+/** All that the routes may ask of the node. */
+export interface ServedNode {
+  /** The metrics in Prometheus's text format. Rejects with RangeError for an unknown family. */
+  scrape(options: ScrapeOptions): Promise<string>
+}
+
+/** The routes of a node. They only read, and need no authentication. */
+export function routes(node: ServedNode, log: Log): Hono {
+  const app = new Hono()
+  app.use(async (c, next) => {
+    c.header('Cache-Control', 'no-store')
+    c.header('X-Content-Type-Options', 'nosniff')
+    await next()
+  })
+  const scrape = async (c: Context, options: ScrapeOptions): Promise<Response> => {
+    try {
+      return c.body(await node.scrape(options), 200, { 'Content-Type': 'text/plain; version=0.0.4; charset=utf-8' })
+    } catch (error) {
+      if (!(error instanceof RangeError)) throw error
+      return c.json({ error: error.message }, 400)
+    }
+  }
+  app.get('/metrics', (c) => scrape(c, {}))
+  app.get('/metrics/detailed', (c) => scrape(c, { detailed: true, families: c.req.queries('family') ?? [] }))
+  app.get('/health/live', (c) => c.json({ status: 'ok', reasons: [] }))
+  const paths = app.routes.filter((it) => it.method === 'GET').map((it) => it.path)
+  for (const path of paths) app.all(path, (c) => c.json({ error: 'Use GET or HEAD.' }, 405, { Allow: 'GET, HEAD' }))
+  app.notFound((c) => c.json({ error: 'Unknown path.', paths }, 404))
+  app.onError((error, c) => {
+    log.write('error', 'request-failed', `The HTTP request for ${c.req.path} failed: ${error.stack ?? error.message}`)
+    return c.json({ error: 'The node hit an unexpected error. See its log.' }, 500)
+  })
+  return app
+}

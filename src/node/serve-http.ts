@@ -1,0 +1,37 @@
+import type { HostPort } from '../config/listeners.ts'
+import { HttpListener, type HttpListenerDeps } from '../http/listener.ts'
+import { routes, type ServedNode } from '../http/routes.ts'
+import { exitCodes, StartProblem } from './exit-codes.ts'
+
+/**
+ * Serves HTTP until the process exits, so that the health endpoints also respond during a shutdown. With `mayFallBack`, any free port
+ * replaces one that cannot be bound. Rejects with StartProblem.
+ */
+export async function serveHttp(deps: HttpListenerDeps, address: HostPort, node: ServedNode, mayFallBack: boolean): Promise<void> {
+  const listener = new HttpListener(deps, routes(node, deps.log).fetch)
+  const port = await listener
+    .listen(address)
+    .catch((error: unknown) => {
+      if (!mayFallBack) throw error
+      return listener.listen({ ...address, port: 0 })
+    })
+    .catch((error: NodeJS.ErrnoException) => {
+      throw new StartProblem(exitCodes.port, bindAdvice(error, address))
+    })
+  const host = address.host.includes(':') ? `[${address.host}]` : address.host || '0.0.0.0'
+  deps.log.write('info', 'http-listening', `Serving metrics and health endpoints at http://${host}:${port}`, { port })
+}
+
+function bindAdvice(error: NodeJS.ErrnoException, { host, port }: HostPort): string {
+  switch (error.code) {
+    case 'EADDRINUSE':
+      return `Port ${port} is in use. Stop the process that listens on it (see ss -ltnp 'sport = :${port}'), or choose another port in 'odradek.http.listener'.`
+    case 'EADDRNOTAVAIL':
+    case 'ENOTFOUND':
+      return `${host} is not an address of this machine. Correct 'odradek.http.listener' (an empty host binds to all interfaces).`
+    case 'EACCES':
+      return `This user may not listen on port ${port} (ports below 1024 require privileges). Choose another port in 'odradek.http.listener'.`
+    default:
+      return `Cannot listen on the address in 'odradek.http.listener': ${error.message}.`
+  }
+}
