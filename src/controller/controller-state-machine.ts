@@ -42,6 +42,12 @@ const brokerRecords: ReadonlySet<RecordType> = new Set([
   'brokerRegistrationChange',
 ])
 
+/** Receives the events that leave no trace in the records, for metrics. */
+export interface ControllerObserver {
+  onDecide(command: ControllerCommand): void
+  onSessionExpired(): void
+}
+
 /** A wake-up later than this means that the controller itself stalled and could not receive heartbeats. */
 const lateWakeMsMin: Millis = 100
 
@@ -62,6 +68,7 @@ const lateWakeMsMin: Millis = 100
 export class ControllerStateMachine implements HostedStateMachine<ControllerCommand, MetadataRecord, ControllerReply> {
   readonly image = new ClusterImage()
   private readonly state: ControllerState & { nextOffset: Offset }
+  private readonly observer: ControllerObserver | undefined
   private isActive = false
   private nextRebalance: Millis = NEVER
   private nextUncleanRound: Millis = NEVER
@@ -69,10 +76,15 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
   /** Builds the response to a command when this node is not the active controller. */
   static readonly refuse = notController
 
-  constructor(settings: ControllerSettings, rules: ConfigRules, entropy: Entropy) {
+  constructor(settings: ControllerSettings, rules: ConfigRules, entropy: Entropy, observer?: ControllerObserver) {
+    this.observer = observer
     const { image } = this
     const index = new PartitionIndex()
     this.state = { settings, rules, entropy, image, index, sessions: new Sessions(settings), topicRules: new Map(), nextOffset: 0 }
+  }
+
+  get index(): PartitionIndex {
+    return this.state.index
   }
 
   expectOffset(next: Offset): void {
@@ -85,6 +97,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
   }
 
   decide(now: Millis, ticket: Ticket, command: ControllerCommand): Decision<MetadataRecord, ControllerReply> {
+    this.observer?.onDecide(command)
     const out = this.newBatch()
     const reply = isInternal(command) ? this.internal(now, command, out) : handle(this.state, now, command, out)
     return { records: out.records, replies: [{ to: ticket, reply }] }
@@ -188,6 +201,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
   private fenceSilent(id: NodeId, out: RecordBatch): void {
     const broker = this.image.brokers.byId(id)
     assert(broker !== undefined && !broker.fenced, `the session of broker ${id} expired, but it is fenced or not registered`)
+    this.observer?.onSessionExpired()
     fenceBroker(this.state, broker, out)
   }
 }

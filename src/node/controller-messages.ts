@@ -2,6 +2,7 @@ import type { LogEvent } from '../base/log-events.ts'
 import type { LogLevel } from '../base/ports.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { DirectoryIdentity } from '../log/checkpoints.ts'
+import type { ControllerStatus } from '../quorum/controller-status.ts'
 import type { Failure } from './failures.ts'
 
 /** The `workerData` of the controller thread. */
@@ -25,13 +26,11 @@ export type FromController =
   | { readonly kind: 'started' }
   /** The main thread holds the cached log files, so only it can close them. */
   | { readonly kind: 'out-of-descriptors' }
+  | { readonly kind: 'status'; readonly status: ControllerStatus | null }
   | { readonly kind: 'stopped' }
   | ({ readonly kind: 'failed' } & Failure)
 
+/** Messages from the main thread to the controller thread. */
 export interface ToController {
-  readonly kind: 'stop'
-}
-
-export function isToController(message: unknown): message is ToController {
-  return typeof message === 'object' && message !== null && 'kind' in message && message.kind === 'stop'
+  readonly kind: 'stop' | 'status'
 }

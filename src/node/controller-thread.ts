@@ -1,7 +1,7 @@
 import { parentPort, workerData } from 'node:worker_threads'
 import { assert } from '../base/assert.ts'
 import type { Log } from '../base/ports.ts'
-import { type FromController, isToController, type ThreadStart } from './controller-messages.ts'
+import type { FromController, ThreadStart, ToController } from './controller-messages.ts'
 import { failureOf } from './failures.ts'
 import { watchLoop } from './loop-watch.ts'
 import { createController } from './parts.ts'
@@ -27,9 +27,9 @@ ports.disk.descriptors.onShortage(() => {
 async function run(): Promise<void> {
   const controller = await createController(ports, start)
   collectPeriodically(ports.clock)
-  parent?.on('message', (message: unknown) => {
-    if (!isToController(message)) return
-    void controller.stop().then(() => post({ kind: 'stopped' }))
+  parent?.on('message', (message: ToController) => {
+    if (message.kind === 'status') post({ kind: 'status', status: controller.status() })
+    else void controller.stop().then(() => post({ kind: 'stopped' }))
   })
   await controller.start()
   watchLoop(ports.clock, log, 'controller', start.config.brokerSessionTimeoutMs / 4)

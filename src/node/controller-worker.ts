@@ -1,4 +1,6 @@
 import { Worker } from 'node:worker_threads'
+import type { Millis } from '../base/units.ts'
+import type { ControllerStatus } from '../quorum/controller-status.ts'
 import type { FromController, ThreadStart, ToController } from './controller-messages.ts'
 import { StartProblem } from './exit-codes.ts'
 import type { NodePart } from './parts.ts'
@@ -6,6 +8,9 @@ import type { NodePorts } from './system/ports.ts'
 
 /** The controller's heap holds the cluster metadata. A small young generation keeps an idle node small. */
 const heapLimits = { maxYoungGenerationSizeMb: 6, maxOldGenerationSizeMb: 512 }
+
+/** A controller thread that takes longer to report its status counts as stalled. */
+const statusTimeoutMs: Millis = 1_000
 
 /** The main thread's handle to the controller thread. */
 export class ControllerWorker implements NodePart {
@@ -16,6 +21,9 @@ export class ControllerWorker implements NodePart {
   private onStopped: () => void = () => {}
   private onFailed: (error: Error) => void
   private stopping = false
+  /** The status request that the thread has not responded to. There is at most one, so requests do not pile up behind a stalled thread. */
+  private statusRequest: Promise<ControllerStatus | null> | null = null
+  private onStatus: (status: ControllerStatus | null) => void = () => {}
 
   /** `onFailed` is called if the thread dies or fails after it has started. */
   constructor(ports: Pick<NodePorts, 'log' | 'disk'>, data: ThreadStart, onFailed: (error: Error) => void) {
@@ -47,6 +55,22 @@ export class ControllerWorker implements NodePart {
     })
   }
 
+  /** Resolves with null if the controller is starting or stopping, or if its thread does not respond within `statusTimeoutMs`. */
+  status(): Promise<ControllerStatus | null> {
+    const { worker } = this
+    if (worker === null || this.stopping) return Promise.resolve(null)
+    this.statusRequest ??= new Promise((resolve) => {
+      const timer = setTimeout(() => resolve(null), statusTimeoutMs)
+      this.onStatus = (status) => {
+        clearTimeout(timer)
+        this.statusRequest = null
+        resolve(status)
+      }
+      worker.postMessage({ kind: 'status' } satisfies ToController)
+    })
+    return this.statusRequest
+  }
+
   /** Resolves when the thread has ended. */
   async stop(): Promise<void> {
     const { worker } = this
@@ -68,6 +92,8 @@ export class ControllerWorker implements NodePart {
         return this.onStarted()
       case 'out-of-descriptors':
         return void this.ports.disk.descriptors.release()
+      case 'status':
+        return this.onStatus(message.status)
       case 'stopped':
         return this.onStopped()
       case 'failed':

@@ -2,6 +2,7 @@ import type { Ports } from '../base/ports.ts'
 import type { BrokerNodeOptions } from '../broker/broker-options.ts'
 import type { ServerConfig, ZooKeeperConfig } from '../config/server-config.ts'
 import type { MetricWriter } from '../metrics/writer.ts'
+import type { ControllerNode } from '../quorum/controller-node.ts'
 import type { PortsWithEnsemble } from '../quorum/zookeeper/for-node.ts'
 import type { ThreadStart } from './controller-messages.ts'
 import { suspendOptimizer } from './system/optimizer.ts'
@@ -22,7 +23,7 @@ export interface NodePart extends MetricCollector {
 
 // The imports are lazy, so a node loads only the code of its roles, and each thread only its own.
 
-export async function createController(ports: Ports, start: ThreadStart): Promise<NodePart> {
+export async function createController(ports: Ports, start: ThreadStart): Promise<ControllerNode> {
   const [{ ControllerNode }, { configRules }] = await Promise.all([
     import('../quorum/controller-node.ts'),
     import('../config/config-rules.ts'),

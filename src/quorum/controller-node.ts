@@ -32,6 +32,8 @@ import { ControllerCredentials } from './controller-credentials.ts'
 import { controllerHandlers } from './controller-handlers.ts'
 import { ControllerRegistration } from './controller-registration.ts'
 import { ControllerSnapshots } from './controller-snapshots.ts'
+import { ControllerStats } from './controller-stats.ts'
+import type { ControllerStatus } from './controller-status.ts'
 import { ControllerEventLog } from './controller-event-log.ts'
 import { controllerSasl } from './controller-sasl.ts'
 import type { ControllerQuorum } from './metadata-log-server.ts'
@@ -77,6 +79,7 @@ export class ControllerNode {
   private readonly host: StateMachineHost<ControllerCommand, MetadataRecord, ControllerReply>
   private readonly watch: BrokerWatch
   private readonly eventLog: ControllerEventLog
+  private readonly stats: ControllerStats
   private readonly registration: ControllerRegistration
   private readonly snapshots: ControllerSnapshots
   private readonly credentials: ControllerCredentials
@@ -91,6 +94,7 @@ export class ControllerNode {
   /** During `onRejected`: resubmits the commands that were dropped together with the rejected batch. */
   private resubmissions: (() => void)[] | null = null
   private stopping: Promise<void> | null = null
+  private started = false
   private stopped = false
 
   constructor(ports: Ports, options: ControllerNodeOptions) {
@@ -118,8 +122,9 @@ export class ControllerNode {
       leaderRebalanceIntervalMs: config.leaderImbalanceCheckIntervalSeconds * 1000,
       uncleanElectionIntervalMs: config.uncleanLeaderElectionIntervalMs,
     }
+    this.stats = new ControllerStats(ports.clock)
     this.host = new StateMachineHost<ControllerCommand, MetadataRecord, ControllerReply>({
-      create: () => new ControllerStateMachine(settings, rules, ports.entropy),
+      create: () => new ControllerStateMachine(settings, rules, ports.entropy, this.stats),
       refuse: notController,
       onCommandError: (command, error) => this.onCommandError(command, error),
       recordsPerSlice: options.recordsPerSlice ?? recordsPerSliceDefault,
@@ -144,8 +149,12 @@ export class ControllerNode {
     return new RaftNode(ballasted, { ...voterOptions(config, identity), onFailure: (error) => this.failProcess(error) })
   }
 
+  private get stateMachine(): ControllerStateMachine {
+    return this.host.stateMachine as ControllerStateMachine
+  }
+
   get image(): ClusterImage {
-    return (this.host.stateMachine as ControllerStateMachine).image
+    return this.stateMachine.image
   }
 
   get isFullyReplayed(): boolean {
@@ -170,6 +179,41 @@ export class ControllerNode {
   get quorumStatus(): { readonly epoch: Epoch; readonly highWatermark: Offset; readonly logEndOffset: Offset } {
     const { epoch, highWatermark, logEndOffset } = this.quorum
     return { epoch, highWatermark, logEndOffset }
+  }
+
+  /** Null until the metadata log is open, and after `stop`. Costs O(brokers). */
+  status(): ControllerStatus | null {
+    if (!this.started || this.stopped) return null
+    const { quorum, host, stats } = this
+    const { image, index } = this.stateMachine
+    const brokers = [...image.brokers.all()]
+    const fencedBrokers = brokers.filter((it) => it.fenced).length
+    const isBehind = host.appliedOffset < quorum.highWatermark && stats.lastAppendTime >= 0
+    return {
+      nodeId: this.options.config.nodeId,
+      isActive: host.isActive && quorum.leads(this.epoch),
+      quorum: {
+        ...this.quorumStatus,
+        store: quorum.usesVoting ? 'kraft' : 'zookeeper',
+        role: quorum.role,
+        leaderId: quorum.leader.id,
+        voters: quorum.voters.map((it) => it.id),
+        progress: quorum.describeQuorum(),
+      },
+      cluster: {
+        topics: image.topics.size,
+        partitions: image.topics.partitionCount,
+        offlinePartitions: index.leaderless.size,
+        imbalancedPartitions: index.imbalanced.size,
+        activeBrokers: brokers.length - fencedBrokers,
+        fencedBrokers,
+      },
+      counts: stats.counts(),
+      appliedOffset: host.appliedOffset,
+      appliedLagMs: isBehind ? Math.max(0, this.ports.clock.wall() - stats.lastAppendTime) : 0,
+      waitingCommands: host.waiting,
+      errors: this.containedErrors.count('request'),
+    }
   }
 
   /** Rejects with NetworkError when a listener cannot be opened, with DiskError when the log cannot be read. */
@@ -236,6 +280,7 @@ export class ControllerNode {
     if (this.options.config.zookeeper === null) this.credentials.onLogOpened(this.quorum)
     this.registration.start()
     this.ballast.start()
+    this.started = true
   }
 
   /** Writes a snapshot, transfers leadership, then closes. Idempotent. */
@@ -269,6 +314,7 @@ export class ControllerNode {
   }
 
   private submit(command: ControllerCommand, respond: (reply: ControllerReply) => void): void {
+    this.stats.onSubmitted(command)
     try {
       this.host.submit(this.ports.clock.mono(), command, (reply) => {
         if (this.resubmissions === null || reply.notController !== true) respond(reply)
@@ -295,6 +341,7 @@ export class ControllerNode {
     this.onAclsApplied(batch.lastOffset + 1)
     this.host.onCommitted(batch.baseOffset, batch.lastOffset, () => decoded(batch.values))
     this.eventLog.onCommitted(batch.lastOffset)
+    this.stats.onCommitted(batch, this.host.isActive)
     this.credentials.onCommitted(batch.lastOffset)
     this.armTimer()
     this.snapshots.onCommitted()
@@ -366,7 +413,9 @@ export class ControllerNode {
     const values = [...ahead, ...records.slice(ahead.length).map(encodeRecord)]
     try {
       const last = this.quorum.append(epoch, values)
-      if (last !== null) this.eventLog.onAppended(records, this.image, last)
+      if (last === null) return null
+      this.eventLog.onAppended(records, this.image, last)
+      this.stats.onAppended(records, this.image, last)
       return last
     } catch (error) {
       throw new FatalError('the metadata log', error)
@@ -377,6 +426,7 @@ export class ControllerNode {
     this.previousLeader = -1
     this.watch.deactivate()
     this.eventLog.onResigned()
+    this.stats.onRolledBack()
     this.epoch = -1
     if (this.host.resign().mustReload) this.quorum.redeliver()
   }
@@ -390,6 +440,7 @@ export class ControllerNode {
     this.host.resign({ endOffset, respond: respond })
     this.resubmissions = null
     this.eventLog.onRolledBack()
+    this.stats.onRolledBack()
     this.quorum.redeliver()
     this.lead(this.epoch)
     this.activate(null)
@@ -398,6 +449,7 @@ export class ControllerNode {
 
   private onLeaderChange(leader: QuorumLeader): void {
     this.registration.onLeaderChange(leader)
+    this.stats.onLeaderChange(leader)
     if (leader.id >= 0 && leader.id !== this.options.config.nodeId) this.previousLeader = leader.id
   }
 

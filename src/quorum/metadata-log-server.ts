@@ -1,5 +1,6 @@
 import type { Epoch, NodeId } from '../base/units.ts'
 import type { RaftRequest, VoterChange, VoterChangeResult } from '../raft/messages.ts'
+import type { QuorumRole } from './controller-status.ts'
 import type { MetadataQuorum, QuorumEndpoint, QuorumLeader } from './metadata-quorum.ts'
 import type { QuorumDescription, OutboundResponse, RaftVoter } from './raft-node-options.ts'
 
@@ -30,6 +31,7 @@ export interface VoterAdmin {
 export interface ControllerQuorum extends MetadataQuorum, MetadataLogServer, VoterAdmin {
   /** The highest epoch that this node has seen; -1 before the log is open. */
   readonly epoch: Epoch
+  readonly role: QuorumRole
   /** Whether this quorum uses Vote, BeginQuorumEpoch and EndQuorumEpoch. */
   readonly usesVoting: boolean
   /** The most partitions per topic that the metadata store can hold. */

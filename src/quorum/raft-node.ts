@@ -8,6 +8,7 @@ import type { LogOutline, OffsetAndEpoch } from '../raft/log-shape.ts'
 import type { RaftEffect, RaftInput, RaftReply, RaftRequest, ReplicaState, VoterChange, VoterChangeResult } from '../raft/messages.ts'
 import { Raft } from '../raft/raft.ts'
 import { VoterSet } from '../raft/voters.ts'
+import type { QuorumRole } from './controller-status.ts'
 import { splitIntoBatches } from './metadata-batch.ts'
 import type { MetadataLog } from './metadata-log.ts'
 import type { ControllerQuorum } from './metadata-log-server.ts'
@@ -130,6 +131,12 @@ export class RaftNode implements ControllerQuorum {
   /** The highest epoch that this node has seen; -1 before the log is open. */
   get epoch(): Epoch {
     return this.machine?.epoch ?? -1
+  }
+
+  get role(): QuorumRole {
+    const { machine } = this
+    if (machine === null) return 'unattached'
+    return machine.role === 'follower' && !machine.isVoter ? 'observer' : machine.role
   }
 
   get highWatermark(): Offset {

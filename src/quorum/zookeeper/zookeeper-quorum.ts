@@ -5,6 +5,7 @@ import type { RaftRequest, VoterChange, VoterChangeResult } from '../../raft/mes
 import { paths } from '../../znodes/paths.ts'
 import type { ActiveController } from '../../znodes/registration.ts'
 import type { ZooKeeper } from '../../zookeeper/zookeeper.ts'
+import type { QuorumRole } from '../controller-status.ts'
 import type { BrokerSessions, ControllerQuorum } from '../metadata-log-server.ts'
 import type { CommittedBatch, MetadataSnapshot, QuorumEndpoint, QuorumLeader, QuorumListener } from '../metadata-quorum.ts'
 import type { QuorumDescription, OutboundResponse, RaftVoter } from '../raft-node-options.ts'
@@ -141,6 +142,11 @@ export class ZooKeeperQuorum implements ControllerQuorum {
 
   get epoch(): Epoch {
     return this.status === 'new' ? -1 : this.known.epoch
+  }
+
+  get role(): QuorumRole {
+    if (this.term !== null && this.leads(this.term.epoch)) return 'leader'
+    return this.known.id === NO_NODE || this.known.id === this.options.nodeId ? 'unattached' : 'follower'
   }
 
   get highWatermark(): Offset {
