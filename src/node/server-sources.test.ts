@@ -91,7 +91,11 @@ test('an error names the variable', () => {
 })
 
 test("without any setting, --from-env or CLUSTER_ID selects the image's single node", () => {
-  for (const { config } of [load({ fromEnv: true }, {}), load({}, { CLUSTER_ID: 'c' })]) {
+  for (const { config } of [
+    load({ fromEnv: true }, {}),
+    load({}, { CLUSTER_ID: 'c' }),
+    load({ fromEnv: true }, { KAFKA_ODRADEK_HTTP_LISTENER: '0.0.0.0:9644' }),
+  ]) {
     assert.deepEqual([config.processRoles, config.offsetsTopicReplicationFactor], [['broker', 'controller'], 1])
   }
   assert.throws(() => load({}, { KAFKA_BROKERS: 'a:9092' }), { exitCode: 64, message: /No configuration was found/ })

@@ -44,7 +44,9 @@ export function sourcesOf(given: ServerArguments, environment: Environment, exis
   }
   const path = given.file ?? (exists(mountedFile) ? mountedFile : null)
   const variables = propertiesOfEnvironment(environment)
-  if (path !== null || settings.length > 0 || overrides.length > 0) return { path, variables, overrides }
+  // The image turns on the HTTP listener for every node, also for the default one.
+  const isConfigured = variables.some((it) => settings.includes(it.variable) && it.name !== 'odradek.http.listener')
+  if (path !== null || isConfigured || overrides.length > 0) return { path, variables, overrides }
   // A forgotten argument must not open a port on all interfaces.
   if (!given.fromEnv && clusterIdOfEnvironment(environment) === null) {
     throw new StartProblem(

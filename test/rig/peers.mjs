@@ -189,6 +189,12 @@ const missing = {
   kcat() {
     return onPath('kcat') === undefined ? 'needs kcat (Debian: apt-get install kcat)' : undefined
   },
+  compose: () => (onPath('docker-compose') === undefined ? 'needs docker-compose (Debian: apt-get install docker-compose)' : undefined),
+  systemd: () => (onPath('systemd-analyze') === undefined ? 'needs systemd-analyze (Debian: apt-get install systemd)' : undefined),
+  buildah() {
+    const isReady = process.getuid?.() === 0 && onPath('buildah') !== undefined && onPath('debootstrap') !== undefined
+    return isReady ? undefined : 'needs root, buildah and debootstrap (Debian: apt-get install buildah debootstrap)'
+  },
   zookeeper() {
     if (onPath('java') === undefined) return 'needs Java'
     return existsSync('/usr/share/java/zookeeper.jar')

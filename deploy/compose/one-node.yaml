@@ -1,0 +1,37 @@
+# docker build -f deploy/image/Dockerfile -t odradek .
+# docker compose -f deploy/compose/one-node.yaml up
+# Clients on the host connect to localhost:9092, and other containers to odradek:19092.
+services:
+  odradek:
+    image: odradek
+    pull_policy: never
+    restart: unless-stopped
+    stop_grace_period: 2m
+    ulimits:
+      nofile: 100000
+    # The listeners accept every client, so they are published on loopback only.
+    ports:
+      - 127.0.0.1:9092:9092
+      - 127.0.0.1:9644:9644
+    volumes:
+      - data:/var/lib/kafka/data
+    healthcheck:
+      test: [CMD, /etc/kafka/docker/health, ready]
+      interval: 5s
+      start_period: 5m
+    environment:
+      KAFKA_NODE_ID: 1
+      KAFKA_PROCESS_ROLES: broker,controller
+      KAFKA_CONTROLLER_QUORUM_VOTERS: 1@odradek:9093
+      KAFKA_CONTROLLER_LISTENER_NAMES: CONTROLLER
+      KAFKA_INTER_BROKER_LISTENER_NAME: INTERNAL
+      KAFKA_LISTENERS: EXTERNAL://:9092,INTERNAL://:19092,CONTROLLER://:9093
+      KAFKA_ADVERTISED_LISTENERS: EXTERNAL://localhost:9092,INTERNAL://odradek:19092,CONTROLLER://odradek:9093
+      KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: EXTERNAL:PLAINTEXT,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT
+      KAFKA_LOG_DIRS: /var/lib/kafka/data
+      KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR: 1
+      KAFKA_TRANSACTION_STATE_LOG_REPLICATION_FACTOR: 1
+      KAFKA_TRANSACTION_STATE_LOG_MIN_ISR: 1
+
+volumes:
+  data:

@@ -1,0 +1,12 @@
+# kubectl apply -k deploy/kubernetes
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+resources:
+  - services.yaml
+  - statefulset.yaml
+  - pod-disruption-budget.yaml
+images:
+  # Push the image to your registry, and name it here.
+  - name: odradek
+    newName: registry.example.com/odradek
+    newTag: 0.1.0

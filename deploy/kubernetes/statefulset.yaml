@@ -1,0 +1,149 @@
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: odradek
+  labels:
+    app.kubernetes.io/name: odradek
+spec:
+  serviceName: odradek-headless
+  replicas: 3
+  minReadySeconds: 10
+  # The first pod cannot become ready without a second voter. Updates still replace one pod at a time.
+  podManagementPolicy: Parallel
+  updateStrategy:
+    type: RollingUpdate
+  persistentVolumeClaimRetentionPolicy:
+    whenDeleted: Retain
+    whenScaled: Retain
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: odradek
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: odradek
+      annotations:
+        prometheus.io/scrape: 'true'
+        prometheus.io/port: '9644'
+    spec:
+      # SIGTERM starts a controlled shutdown, so no preStop hook is needed.
+      terminationGracePeriodSeconds: 120
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 1000
+        runAsGroup: 1000
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile:
+          type: RuntimeDefault
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/name: odradek
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: odradek
+      containers:
+        - name: odradek
+          image: odradek
+          # The node id is the pod's ordinal. A pod that is not a voter runs only a broker.
+          command:
+            - bash
+            - -c
+            - |
+              export KAFKA_NODE_ID=${POD_NAME##*-}
+              if [[ ,$KAFKA_CONTROLLER_QUORUM_VOTERS != *,$KAFKA_NODE_ID@* ]]; then
+                export KAFKA_PROCESS_ROLES=broker
+                export KAFKA_LISTENERS=${KAFKA_LISTENERS%,CONTROLLER:*}
+                export KAFKA_ADVERTISED_LISTENERS=${KAFKA_ADVERTISED_LISTENERS%,CONTROLLER:*}
+              fi
+              exec /etc/kafka/docker/run
+          env:
+            - name: POD_NAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
+            - name: POD_NAMESPACE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.namespace
+            - name: DOMAIN
+              value: odradek-headless.$(POD_NAMESPACE).svc
+            # Replace it with the output of `odradek storage random-uuid` before the first start.
+            - name: CLUSTER_ID
+              value: b2RyYWRlay1jbHVzdGVyMQ
+            - name: KAFKA_PROCESS_ROLES
+              value: broker,controller
+            - name: KAFKA_CONTROLLER_QUORUM_VOTERS
+              value: 0@odradek-0.$(DOMAIN):9093,1@odradek-1.$(DOMAIN):9093,2@odradek-2.$(DOMAIN):9093
+            - name: KAFKA_CONTROLLER_LISTENER_NAMES
+              value: CONTROLLER
+            # CONTROLLER must be the last entry of both lists.
+            - name: KAFKA_LISTENERS
+              value: PLAINTEXT://:9092,CONTROLLER://:9093
+            - name: KAFKA_ADVERTISED_LISTENERS
+              value: PLAINTEXT://$(POD_NAME).$(DOMAIN):9092,CONTROLLER://$(POD_NAME).$(DOMAIN):9093
+            - name: KAFKA_LISTENER_SECURITY_PROTOCOL_MAP
+              value: PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT
+            # A subdirectory, because the root of a volume may hold lost+found.
+            - name: KAFKA_LOG_DIRS
+              value: /var/lib/kafka/data/log
+            - name: KAFKA_DEFAULT_REPLICATION_FACTOR
+              value: '3'
+            - name: KAFKA_MIN_INSYNC_REPLICAS
+              value: '2'
+            - name: ODRADEK_LOG_FORMAT
+              value: json
+          ports:
+            - { name: kafka, containerPort: 9092 }
+            - { name: controller, containerPort: 9093 }
+            - { name: http, containerPort: 9644 }
+          # Allows 20 minutes for log recovery.
+          startupProbe:
+            httpGet: { path: /health/started, port: http }
+            periodSeconds: 5
+            timeoutSeconds: 5
+            failureThreshold: 240
+          livenessProbe:
+            httpGet: { path: /health/live, port: http }
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          # Holds a rolling update and an eviction until this broker is back in every ISR.
+          readinessProbe:
+            httpGet: { path: /health/in-sync, port: http }
+            periodSeconds: 5
+            timeoutSeconds: 5
+            failureThreshold: 2
+          # There is no CPU limit, because throttling delays heartbeats. The page cache counts towards the memory limit.
+          resources:
+            requests: { cpu: '1', memory: 2Gi }
+            limits: { memory: 2Gi }
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          volumeMounts:
+            - { name: data, mountPath: /var/lib/kafka/data }
+            - { name: tmp, mountPath: /tmp }
+      volumes:
+        - { name: tmp, emptyDir: {} }
+  volumeClaimTemplates:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: { storage: 100Gi }
