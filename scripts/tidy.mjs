@@ -31,6 +31,7 @@ const DIRECTORIES = {
   quorum: { layer: 4, ioClass: 'ported' },
   broker: { layer: 4, ioClass: 'ported', mayImport: ['quorum'] },
   http: { layer: 4, ioClass: 'shell' },
+  admin: { layer: 4, ioClass: 'ported' },
   node: { layer: 5, ioClass: 'shell' },
   sim: { layer: 5, ioClass: 'shell' },
   cli: { layer: 6, ioClass: 'shell' },

@@ -2,7 +2,11 @@
 import { fileURLToPath } from 'node:url'
 import { Command, InvalidArgumentError, Option } from 'commander'
 import { exitCodes } from '../node/exit-codes.ts'
+import { withSharedOptionsLast } from './cluster/command.ts'
+import { addClusterCommands } from './cluster/commands.ts'
+import { processTerminal } from './cluster/terminal.ts'
 import type { FromZooKeeperFlags, MigrateFlags } from './migrate-command.ts'
+import { integerParser, listOption } from './option-parsers.ts'
 import type { FormatFlags } from './storage-command.ts'
 
 /** Subcommands import their code lazily, so `odradek --help` does not load the broker. */
@@ -11,15 +15,6 @@ const program = new Command('odradek')
   .version('0.1.0')
   .showHelpAfterError()
   .exitOverride((error) => process.exit(error.exitCode === 0 ? 0 : exitCodes.usage))
-
-function integerParser(low: number, high: number): (text: string) => number {
-  return (text) => {
-    const value = Number(text)
-    if (!Number.isInteger(value) || value < low || value > high)
-      throw new InvalidArgumentError(`Expected an integer from ${low} to ${high}.`)
-    return value
-  }
-}
 
 function oneOrThree(text: string): number {
   if (text !== '1' && text !== '3') throw new InvalidArgumentError('Expected 1 or 3.')
@@ -97,10 +92,7 @@ program
     await runServer({ file, fromEnv: options.fromEnv, overrides: options.override })
   })
 
-/** A repeatable option whose values the storage command validates. */
-function listOption(flags: string, description: string): Option {
-  return new Option(flags, description).argParser((text, before: readonly string[] | undefined) => [...(before ?? []), text])
-}
+addClusterCommands(program, processTerminal)
 
 const storage = program.command('storage').description('format and inspect log directories')
 
@@ -210,4 +202,4 @@ migration('to-zookeeper', 'migrate this node from KRaft to ZooKeeper mode; run i
   },
 )
 
-await program.parseAsync()
+await program.parseAsync(withSharedOptionsLast(process.argv.slice(2)), { from: 'user' })

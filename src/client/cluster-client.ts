@@ -14,9 +14,9 @@ import { type DecodedRecord, decodeRecords } from '../protocol/records/records.t
 import type { Draft, Message, Schema } from '../protocol/schema.ts'
 import { scramMechanismTypes } from '../security/sasl/scram-credential.ts'
 import { iterationsMin, saltPassword, type ScramMechanism } from '../security/sasl/scram-keys.ts'
+import { Connections, type Endpoint } from './connections.ts'
 import { withDialer } from './dialer.ts'
-import { negotiate, type PeerVersions } from './negotiation.ts'
-import { Peer, PeerError, type PeerPorts, type RequestOptions } from './peer.ts'
+import { PeerError, type PeerPorts, type RequestOptions } from './peer.ts'
 
 /** A broker returned an error that is not retriable, or that persisted until the timeout. */
 export class ApiError extends Error {
@@ -26,11 +26,6 @@ export class ApiError extends Error {
     super(`${action}: ${errorName(code)}${detail === null ? '' : ` (${detail})`}`)
     this.error = errorName(code)
   }
-}
-
-export interface Endpoint {
-  readonly host: string
-  readonly port: number
 }
 
 export interface ClusterClientOptions {
@@ -85,11 +80,6 @@ interface Producer {
   readonly sequences: Map<string, number>
 }
 
-interface Connected {
-  readonly peer: Peer
-  versions: Promise<PeerVersions> | null
-}
-
 /**
  * A small cluster client for the command line and for tests. It finds leaders, follows leadership changes, and retries until the caller's
  * timeout. It produces idempotently: each partition has at most one batch in flight, and a retry sends the same batch. Methods reject with
@@ -98,7 +88,7 @@ interface Connected {
 export class ClusterClient {
   private readonly ports: PeerPorts
   private readonly options: ClusterClientOptions
-  private readonly connected = new Map<string, Connected>()
+  private readonly connections: Connections
   private brokers: ReadonlyMap<NodeId, Endpoint> = new Map()
   private readonly leaders = new Map<string, NodeId>()
   private nextBootstrap = 0
@@ -108,6 +98,7 @@ export class ClusterClient {
   constructor(ports: PeerPorts, options: ClusterClientOptions) {
     this.ports = options.security === undefined ? ports : withDialer(ports, options.security)
     this.options = options
+    this.connections = new Connections(this.ports, { clientId: options.clientId })
   }
 
   /** Null requests all topics. */
@@ -240,7 +231,7 @@ export class ClusterClient {
   }
 
   close(): void {
-    for (const { peer } of this.connected.values()) peer.close()
+    this.connections.close()
   }
 
   private async produceNow(at: TopicPartition, key: string, records: readonly NewRecord[], options: RequestOptions): Promise<Offset> {
@@ -326,32 +317,14 @@ export class ClusterClient {
     }
   }
 
-  private async send<Req extends Schema, Res extends Schema>(
+  private send<Req extends Schema, Res extends Schema>(
     endpoint: Endpoint,
     api: Api<Req, Res>,
     body: Draft<Req>,
     options: RequestOptions,
     versionMax: number,
   ): Promise<Message<Res>> {
-    const connected = this.connectionTo(endpoint)
-    connected.versions ??= negotiate(connected.peer, options)
-    try {
-      const version = (await connected.versions).require(api, versionMax)
-      return await connected.peer.request(api, version, body, options)
-    } catch (error) {
-      // The next connection may reach another release.
-      connected.versions = null
-      throw error
-    }
-  }
-
-  private connectionTo({ host, port }: Endpoint): Connected {
-    const key = `${host}:${port}`
-    const known = this.connected.get(key)
-    if (known !== undefined) return known
-    const fresh: Connected = { peer: new Peer(this.ports, { host, port, clientId: this.options.clientId }), versions: null }
-    this.connected.set(key, fresh)
-    return fresh
+    return this.connections.send(endpoint, api, body, { ...options, versionMax })
   }
 
   /** Retries after retriable errors until the timeout, clearing the cached leaders each time. */

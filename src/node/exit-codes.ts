@@ -2,12 +2,16 @@
 export const exitCodes = {
   ok: 0,
   failed: 1,
+  /** A check of the cluster found a problem. */
+  unhealthy: 2,
   /** An invalid argument or property. Restarting without a change will not help. */
   usage: 64,
   /** A log directory is locked, not formatted, or belongs to another cluster or node. */
   directory: 70,
   /** A port is in use or cannot be bound. */
   port: 71,
+  /** A signal ended a cluster command. */
+  interrupted: 130,
 } as const
 
 export type ExitCode = (typeof exitCodes)[keyof typeof exitCodes]

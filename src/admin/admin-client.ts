@@ -1,0 +1,345 @@
+import { addTo } from '../base/grouped.ts'
+import { type Millis, type NodeId, partitionName, type TopicPartition } from '../base/units.ts'
+import { Connections, type Endpoint, type RequestBody } from '../client/connections.ts'
+import { withDialer } from '../client/dialer.ts'
+import { PeerError, type PeerPorts } from '../client/peer.ts'
+import { type ClientSecurity, plaintext } from '../config/client-security.ts'
+import { type Api, apis } from '../protocol/apis.ts'
+import { ErrorCode, isRetriable } from '../protocol/errors.ts'
+import type { MetadataResponse } from '../protocol/messages/metadata.ts'
+import type { Message, Schema } from '../protocol/schema.ts'
+import { AdminError, brokerError, check, hasCode } from './admin-error.ts'
+import { bootstrapError, type BootstrapFailure, requestError } from './connection-errors.ts'
+
+export type { Endpoint } from '../client/connections.ts'
+
+export interface AdminClientOptions {
+  /** Some brokers of the cluster, or some controllers for the APIs that controllers serve. */
+  readonly bootstrap: readonly Endpoint[]
+  readonly security?: ClientSecurity
+  readonly clientId?: string
+  /** The time for one request, including its retries. */
+  readonly timeoutMs: Millis
+  /** Aborting closes the client. */
+  readonly signal?: AbortSignal
+}
+
+export interface RetryOptions {
+  /** Replaces the client's timeout. */
+  readonly timeoutMs?: Millis
+  /** False makes a single attempt, for a caller that can do without an unreachable node. */
+  readonly retry?: boolean
+}
+
+export interface SendOptions<Response> extends RetryOptions {
+  readonly versionMax?: number
+  /** Requests with another name use another connection, so that they do not wait behind a long poll. */
+  readonly connection?: string
+  /** The response's error codes. If one is transient, the request is sent again; at the timeout, the last response is returned. */
+  readonly errorCodes?: (response: Response) => readonly number[]
+}
+
+export interface PartitionResult extends TopicPartition {
+  readonly errorCode: number
+}
+
+/** The time for a bootstrap server's connection, login and first response. */
+const bootstrapMsMax: Millis = 8_000
+const dialTimeoutMs: Millis = 4_000
+const backoffFirstMs: Millis = 25
+const backoffMaxMs: Millis = 500
+/** A broker gets this share of a timeout, so that its own timeout error arrives before the client gives up. */
+const brokerTimeoutShare = 0.9
+const controllerEndpointType = 2
+/** FindCoordinator takes several keys from this version on. */
+const batchedLookupVersion = 4
+
+/** Retriable for a producer, but final for an administrator. */
+const finalCodes: ReadonlySet<number> = new Set([
+  ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+  ErrorCode.UNKNOWN_TOPIC_ID,
+  ErrorCode.ELECTION_NOT_NEEDED,
+  ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE,
+  ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE,
+  ErrorCode.CORRUPT_MESSAGE,
+])
+
+export function isTransient(code: number): boolean {
+  return isRetriable(code) && !finalCodes.has(code)
+}
+
+/**
+ * Routes requests to the nodes of one cluster, as one user. Methods reject with AdminError.
+ *
+ * new → bootstrapped (a bootstrap server has responded) → closed. Until it is bootstrapped, a call tries every bootstrap server once, in
+ * parallel, so a wrong address or password fails at once. Afterwards, a call retries lost connections until its timeout, because the cluster
+ * is known to exist. A request may therefore be executed twice.
+ */
+export class AdminClient {
+  /** With the dialer for this client's TLS and SASL settings. */
+  readonly ports: PeerPorts
+  readonly options: AdminClientOptions
+  private readonly connections: Connections
+  private readonly sleepers = new Set<() => void>()
+  private bootstrapped: Promise<Endpoint> | null = null
+  private preferred: Endpoint | null = null
+  private brokers: ReadonlyMap<NodeId, Endpoint> = new Map()
+  private failovers = 0
+  private isClosed = false
+
+  constructor(ports: PeerPorts, options: AdminClientOptions) {
+    this.ports = withDialer(ports, options.security ?? plaintext)
+    this.options = options
+    this.connections = new Connections(this.ports, { clientId: options.clientId ?? 'odradek-admin', dialTimeoutMs })
+    options.signal?.addEventListener('abort', this.close)
+    if (options.signal?.aborted === true) this.close()
+  }
+
+  /** The value for the `timeoutMs` field of a request. */
+  get brokerTimeoutMs(): Millis {
+    return Math.ceil(this.options.timeoutMs * brokerTimeoutShare)
+  }
+
+  /** Pending and later calls reject with CANCELLED. */
+  readonly close = (): void => {
+    this.isClosed = true
+    this.options.signal?.removeEventListener('abort', this.close)
+    this.connections.close()
+    for (const wake of this.sleepers) wake()
+  }
+
+  /** Rejects with CANCELLED as soon as the client is closed. */
+  async sleep(delayMs: Millis): Promise<void> {
+    if (!this.isClosed) {
+      await new Promise<void>((resolve) => {
+        const wake = (): void => {
+          timer.cancel()
+          this.sleepers.delete(wake)
+          resolve()
+        }
+        const timer = this.ports.clock.after(delayMs, wake)
+        this.sleepers.add(wake)
+      })
+    }
+    if (this.isClosed) throw new AdminError('CANCELLED', 'The operation was cancelled.')
+  }
+
+  /** The highest version of the API that both sides support, or undefined. */
+  version(api: Api): Promise<number | undefined> {
+    return this.retrying({}, (timeoutMs) =>
+      this.onAnyNode(async (endpoint) => (await this.connections.versions(endpoint, { timeoutMs })).best(api)),
+    )
+  }
+
+  /** Null requests all topics. Never creates a topic. The caller checks each topic's error code. */
+  async metadata(topics: readonly string[] | null, options: RetryOptions = {}): Promise<MetadataResponse> {
+    const body = { topics: topics?.map((name) => ({ name })) ?? null, allowAutoTopicCreation: false }
+    return this.rememberBrokers(await this.toAny(apis.metadata, body, options))
+  }
+
+  toAny<Req extends Schema, Res extends Schema>(
+    api: Api<Req, Res>,
+    body: RequestBody<Req>,
+    options: SendOptions<Message<Res>> = {},
+  ): Promise<Message<Res>> {
+    return this.exchange(options, (timeoutMs) => this.onAnyNode((it) => this.connections.send(it, api, body, { ...options, timeoutMs })))
+  }
+
+  /** Rejects with BROKER_NOT_AVAILABLE, without a retry, if the broker is fenced or unknown. */
+  toBroker<Req extends Schema, Res extends Schema>(
+    id: NodeId,
+    api: Api<Req, Res>,
+    body: RequestBody<Req>,
+    options: SendOptions<Message<Res>> = {},
+  ): Promise<Message<Res>> {
+    return this.exchange(options, async (timeoutMs, isRetry) => {
+      await this.bootstrap()
+      if (isRetry || !this.brokers.has(id)) await this.metadata([], { timeoutMs })
+      const endpoint = this.brokers.get(id)
+      if (endpoint === undefined) throw new AdminError('BROKER_NOT_AVAILABLE', `Broker ${id} is offline or does not exist.`)
+      return this.send(endpoint, api, body, { ...options, timeoutMs })
+    })
+  }
+
+  /** Does not use the bootstrap servers. */
+  toEndpoint<Req extends Schema, Res extends Schema>(
+    endpoint: Endpoint,
+    api: Api<Req, Res>,
+    body: RequestBody<Req>,
+    options: SendOptions<Message<Res>> = {},
+  ): Promise<Message<Res>> {
+    return this.exchange(options, (timeoutMs) => this.send(endpoint, api, body, { ...options, timeoutMs }))
+  }
+
+  /** Sends to the broker that Metadata names, which forwards the request; or to the active controller, if bootstrapped from controllers. */
+  toController<Req extends Schema, Res extends Schema>(
+    api: Api<Req, Res>,
+    body: RequestBody<Req>,
+    options: SendOptions<Message<Res>> = {},
+  ): Promise<Message<Res>> {
+    return this.exchange(options, async (timeoutMs) =>
+      this.send(await this.findController(timeoutMs), api, body, { ...options, timeoutMs }),
+    )
+  }
+
+  /** Pass `errorCodes`, so that the request follows a coordinator that has moved. */
+  toCoordinator<Req extends Schema, Res extends Schema>(
+    groupId: string,
+    api: Api<Req, Res>,
+    body: RequestBody<Req>,
+    options: SendOptions<Message<Res>> = {},
+  ): Promise<Message<Res>> {
+    return this.exchange(options, async (timeoutMs) =>
+      this.send(await this.findCoordinator(groupId, timeoutMs), api, body, { ...options, timeoutMs }),
+    )
+  }
+
+  /**
+   * Calls `send` once per leader, in parallel, with that leader's partitions; `send` passes `attempt` on to `toBroker`. Partitions with a
+   * transient error are sent again. Returns one result per partition, in order: the last one of `send`, or only an error code. A partition
+   * without a leader is retried unless `waitForLeaders` is false.
+   */
+  async toLeaders<P extends TopicPartition, R extends PartitionResult>(
+    partitions: readonly P[],
+    send: (leader: NodeId, partitions: readonly P[], attempt: RetryOptions) => Promise<readonly R[]>,
+    options: RetryOptions & { readonly waitForLeaders?: boolean } = {},
+  ): Promise<(R | PartitionResult)[]> {
+    const results = new Map<string, R | PartitionResult>()
+    const failure = ({ topic, partition }: P, errorCode: number): PartitionResult => ({ topic, partition, errorCode })
+    const record = (result: R | PartitionResult): void => void results.set(partitionName(result.topic, result.partition), result)
+    const resultOf = (at: P) => results.get(partitionName(at.topic, at.partition)) ?? failure(at, ErrorCode.UNKNOWN_SERVER_ERROR)
+    const isPending = (code: number) => isTransient(code) && (options.waitForLeaders !== false || code !== ErrorCode.LEADER_NOT_AVAILABLE)
+    let pending = partitions
+    const attempt = async (timeoutMs: Millis): Promise<void> => {
+      const { topics } = await this.metadata([...new Set(pending.map((it) => it.topic))], { timeoutMs })
+      const topicErrors = new Map(topics.map((it) => [it.name, it.errorCode]))
+      const leaders = new Map(
+        topics.flatMap(({ name, partitions: all }) => all.map((it) => [partitionName(name ?? '', it.partitionIndex), it.leaderId] as const)),
+      )
+      const byLeader = new Map<NodeId, P[]>()
+      for (const at of pending) {
+        const leader = leaders.get(partitionName(at.topic, at.partition))
+        if (leader === undefined) record(failure(at, topicErrors.get(at.topic) || ErrorCode.UNKNOWN_TOPIC_OR_PARTITION))
+        else if (leader < 0) record(failure(at, ErrorCode.LEADER_NOT_AVAILABLE))
+        else addTo(byLeader, leader, at)
+      }
+      const sendTo = async ([leader, own]: [NodeId, P[]]): Promise<void> => {
+        try {
+          for (const result of await send(leader, own, { timeoutMs, retry: false })) record(result)
+        } catch (error) {
+          if (!hasCode(error, 'UNREACHABLE', 'REQUEST_TIMED_OUT', 'BROKER_NOT_AVAILABLE')) throw error
+          for (const at of own) record(failure(at, ErrorCode.NETWORK_EXCEPTION))
+        }
+      }
+      await Promise.all([...byLeader].map(sendTo))
+      // The metadata has these partitions, so a leader that does not know one has yet to apply its creation.
+      const isEarly = (at: P) =>
+        resultOf(at).errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION && leaders.has(partitionName(at.topic, at.partition))
+      pending = pending.filter((at) => isPending(resultOf(at).errorCode) || isEarly(at))
+    }
+    if (pending.length > 0) await this.retrying(options, attempt, () => pending.length > 0)
+    return partitions.map(resultOf)
+  }
+
+  /** Repeats `attempt` after a lost connection, and while `isPending` holds for its result. At the timeout, the last outcome stands. */
+  async retrying<T>(
+    options: RetryOptions,
+    attempt: (remainingMs: Millis, isRetry: boolean) => Promise<T>,
+    isPending: (result: T) => boolean = () => false,
+  ): Promise<T> {
+    const { clock } = this.ports
+    const deadline = clock.mono() + (options.timeoutMs ?? this.options.timeoutMs)
+    for (let count = 0; ; count += 1) {
+      const backoffMs = Math.min(backoffMaxMs, backoffFirstMs * 2 ** count)
+      // The next attempt needs time too, or its timeout would hide the real error.
+      const isLast = (): boolean => options.retry === false || clock.mono() + 2 * backoffMs >= deadline
+      try {
+        const result = await attempt(deadline - clock.mono(), count > 0)
+        if (!isPending(result) || isLast()) return result
+      } catch (error) {
+        if (!hasCode(error, 'UNREACHABLE', 'NOT_CONTROLLER', 'REQUEST_TIMED_OUT') || this.preferred === null || isLast()) throw error
+      }
+      await this.sleep(backoffMs)
+    }
+  }
+
+  private exchange<T>(options: SendOptions<T>, attempt: (remainingMs: Millis, isRetry: boolean) => Promise<T>): Promise<T> {
+    return this.retrying(options, attempt, (response) => options.errorCodes?.(response).some(isTransient) === true)
+  }
+
+  private send<Req extends Schema, Res extends Schema>(
+    endpoint: Endpoint,
+    api: Api<Req, Res>,
+    body: RequestBody<Req>,
+    options: SendOptions<Message<Res>> & { readonly timeoutMs: Millis },
+  ): Promise<Message<Res>> {
+    return this.connections.send(endpoint, api, body, options).catch((error: unknown) => {
+      throw error instanceof PeerError ? requestError(error, endpoint) : error
+    })
+  }
+
+  /** Uses the node that responded last, and moves to the next one after a failure. */
+  private async onAnyNode<T>(use: (endpoint: Endpoint) => Promise<T>): Promise<T> {
+    const first = await this.bootstrap()
+    const endpoint = this.preferred ?? first
+    try {
+      return await use(endpoint)
+    } catch (error) {
+      if (!(error instanceof PeerError)) throw error
+      const known = [...this.brokers.values(), ...this.options.bootstrap]
+      if (this.preferred === endpoint) this.preferred = known[this.failovers++ % known.length] ?? first
+      throw requestError(error, endpoint)
+    }
+  }
+
+  private bootstrap(): Promise<Endpoint> {
+    const timeoutMs = Math.min(bootstrapMsMax, this.options.timeoutMs)
+    const failures: BootstrapFailure[] = []
+    const contact = async (endpoint: Endpoint, index: number): Promise<Endpoint> => {
+      try {
+        // A SASL listener responds to ApiVersions without a login, so only a second request shows that the settings are right.
+        if ((await this.connections.versions(endpoint, { timeoutMs })).best(apis.metadata) !== undefined)
+          this.rememberBrokers(await this.connections.send(endpoint, apis.metadata, { topics: [] }, { timeoutMs }))
+        return (this.preferred ??= endpoint)
+      } catch (error) {
+        if (error instanceof PeerError) failures[index] = { endpoint, error }
+        throw error
+      }
+    }
+    this.bootstrapped ??= Promise.any(this.options.bootstrap.map(contact)).catch((all: AggregateError) => {
+      this.bootstrapped = null
+      const unexpected: unknown = all.errors.find((it) => !(it instanceof PeerError))
+      throw unexpected ?? bootstrapError(failures, (this.options.security ?? plaintext).protocol)
+    })
+    return this.bootstrapped
+  }
+
+  private rememberBrokers(response: MetadataResponse): MetadataResponse {
+    this.brokers = new Map(response.brokers.map(({ nodeId, host, port }) => [nodeId, { host, port }]))
+    return response
+  }
+
+  private async findController(timeoutMs: Millis): Promise<Endpoint> {
+    if ((await this.version(apis.metadata)) !== undefined) {
+      const { controllerId } = await this.metadata([], { timeoutMs })
+      return this.brokers.get(controllerId) ?? this.preferred ?? this.bootstrap()
+    }
+    const response = await this.toAny(apis.describeCluster, { endpointType: controllerEndpointType, includeClusterAuthorizedOperations: false }, { timeoutMs })
+    check(response.errorCode, 'find the active controller', response.errorMessage)
+    const active = response.brokers.find((it) => it.brokerId === response.controllerId)
+    if (active === undefined) throw brokerError(ErrorCode.NOT_CONTROLLER, 'find the active controller', 'the quorum has no leader')
+    return active
+  }
+
+  private async findCoordinator(groupId: string, timeoutMs: Millis): Promise<Endpoint> {
+    const action = `find the coordinator of group ${groupId}`
+    const response = await this.toAny(
+      apis.findCoordinator,
+      (version) => (version >= batchedLookupVersion ? { coordinatorKeys: [groupId] } : { key: groupId }),
+      { timeoutMs, errorCodes: (it) => [it.errorCode, ...it.coordinators.map(({ errorCode }) => errorCode)] },
+    )
+    const found = response.coordinators[0] ?? response
+    check(found.errorCode, action, found.errorMessage)
+    return found
+  }
+}

@@ -1,0 +1,57 @@
+import { ErrorCode, errorName, type ErrorName } from '../protocol/errors.ts'
+
+/** Kafka's error name if a broker returned the error; otherwise a cause on the client's side. */
+export type AdminErrorCode =
+  | ErrorName
+  /** No connection could be opened, or it ended before the response. */
+  | 'UNREACHABLE'
+  /** The address accepts connections, but not with this security protocol. */
+  | 'WRONG_PROTOCOL'
+  /** The TLS handshake or the SASL login failed. */
+  | 'AUTHENTICATION_FAILED'
+  | 'INVALID_ARGUMENT'
+  | 'CANCELLED'
+
+/** An expected failure of an operation. The message is complete, and may contain unescaped text from the cluster. */
+export class AdminError extends Error {
+  override readonly name = 'AdminError'
+  readonly code: AdminErrorCode
+  constructor(code: AdminErrorCode, message: string) {
+    super(message)
+    this.code = code
+  }
+}
+
+export function hasCode(error: unknown, ...codes: readonly AdminErrorCode[]): error is AdminError {
+  return error instanceof AdminError && codes.includes(error.code)
+}
+
+const explanations: Partial<Record<ErrorName, string>> = {
+  UNKNOWN_TOPIC_OR_PARTITION: 'the topic or partition does not exist',
+  GROUP_ID_NOT_FOUND: 'the group does not exist',
+  TOPIC_AUTHORIZATION_FAILED: 'this user lacks the required ACL on the topic',
+  GROUP_AUTHORIZATION_FAILED: 'this user lacks the required ACL on the group',
+  CLUSTER_AUTHORIZATION_FAILED: 'this user lacks the required ACL on the cluster',
+  TRANSACTIONAL_ID_AUTHORIZATION_FAILED: 'this user lacks the required ACL on the transactional id',
+  SECURITY_DISABLED: 'the cluster has no authorizer; set authorizer.class.name on every node',
+  TOPIC_DELETION_DISABLED: 'the cluster has delete.topic.enable=false',
+}
+
+/** `action` completes "Cannot …", as in `delete topic orders`. `detail` is the response's error message. */
+export function brokerError(code: number, action: string, detail: string | null = null): AdminError {
+  const name = errorName(code)
+  const reason = explanations[name] ?? detail?.trim().replace(/\.$/, '') ?? ''
+  return new AdminError(name, `Cannot ${action}: ${reason === '' ? name : `${reason} (${name})`}.`)
+}
+
+/** Throws `brokerError` unless the code is NONE. */
+export function check(code: number, action: string, detail: string | null = null): void {
+  if (code !== ErrorCode.NONE) throw brokerError(code, action, detail)
+}
+
+/** The result for the only item of a request. */
+export function onlyResult<T>(results: readonly T[], action: string): T {
+  const [result] = results
+  if (result === undefined) throw brokerError(ErrorCode.UNKNOWN_SERVER_ERROR, action, 'the response has no result')
+  return result
+}

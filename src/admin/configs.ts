@@ -1,0 +1,148 @@
+import { grouped } from '../base/grouped.ts'
+import type { NodeId } from '../base/units.ts'
+import { apis } from '../protocol/apis.ts'
+import { ErrorCode } from '../protocol/errors.ts'
+import type { AdminClient } from './admin-client.ts'
+import { AdminError, check } from './admin-error.ts'
+
+const resourceTypes = { topic: 2, broker: 4, 'broker-logger': 8, group: 32 } as const
+const operations = { set: 0, delete: 1, append: 2, subtract: 3 } as const
+/** Indexed by the protocol's ConfigSource. */
+const sources = [
+  'UNKNOWN',
+  'DYNAMIC_TOPIC_CONFIG',
+  'DYNAMIC_BROKER_CONFIG',
+  'DYNAMIC_DEFAULT_BROKER_CONFIG',
+  'STATIC_BROKER_CONFIG',
+  'DEFAULT_CONFIG',
+  'DYNAMIC_BROKER_LOGGER_CONFIG',
+  'DYNAMIC_CLIENT_METRICS_CONFIG',
+  'DYNAMIC_GROUP_CONFIG',
+] as const
+/** Bounds the size of one request and its response. */
+const resourcesPerRequestMax = 500
+
+export type ConfigSource = (typeof sources)[number]
+
+export interface ConfigResource {
+  readonly type: keyof typeof resourceTypes
+  /** For a broker or its loggers, the id. The broker with the empty name holds the cluster-wide defaults. */
+  readonly name: string
+}
+
+export interface ConfigEntry {
+  readonly name: string
+  /** Null if unset or sensitive. */
+  readonly value: string | null
+  readonly source: ConfigSource
+  readonly isReadOnly: boolean
+  readonly isSensitive: boolean
+}
+
+export interface ResourceConfigs extends ConfigResource {
+  /** Ordered by name. */
+  readonly configs: readonly ConfigEntry[]
+}
+
+export interface ConfigChange {
+  readonly name: string
+  readonly operation: keyof typeof operations
+  readonly value?: string
+}
+
+export interface ResourceChanges extends ConfigResource {
+  readonly changes: readonly ConfigChange[]
+}
+
+export function resourceLabel({ type, name }: ConfigResource): string {
+  if (type === 'broker-logger') return `the loggers of broker ${name}`
+  return type === 'broker' && name === '' ? 'the cluster defaults' : `${type} ${name}`
+}
+
+/** In the given order. `keys` limits the entries. `ignoreMissing` omits topics that do not exist, instead of rejecting. */
+export async function describeConfigs(
+  client: AdminClient,
+  resources: readonly ConfigResource[],
+  { keys, ignoreMissing = false }: { readonly keys?: readonly string[]; readonly ignoreMissing?: boolean } = {},
+): Promise<ResourceConfigs[]> {
+  const described = new Map<ConfigResource, ResourceConfigs>()
+  await inBatches(resources, async (broker, batch) => {
+    const body = { resources: batch.map((it) => ({ ...wireResource(it), configurationKeys: keys ?? null })) }
+    const { results } = await (broker === null ? client.toAny(apis.describeConfigs, body) : client.toBroker(broker, apis.describeConfigs, body))
+    for (const [resource, result] of matched(batch, results)) {
+      if (ignoreMissing && result.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) continue
+      check(result.errorCode, `describe the configuration of ${resourceLabel(resource)}`, result.errorMessage)
+      const configs = result.configs.map(({ name, value, configSource, readOnly, isSensitive }) => ({
+        name,
+        value,
+        source: sources[configSource] ?? 'UNKNOWN',
+        isReadOnly: readOnly,
+        isSensitive,
+      }))
+      described.set(resource, { type: resource.type, name: resource.name, configs: configs.sort((a, b) => (a.name < b.name ? -1 : 1)) })
+    }
+  })
+  return resources.flatMap((it) => described.get(it) ?? [])
+}
+
+/** Changes only the named keys. Each resource changes atomically; if one fails, others may have changed. */
+export async function alterConfigs(
+  client: AdminClient,
+  resources: readonly ResourceChanges[],
+  { validateOnly = false, ignoreMissing = false }: { readonly validateOnly?: boolean; readonly ignoreMissing?: boolean } = {},
+): Promise<void> {
+  const api = apis.incrementalAlterConfigs
+  await inBatches(resources, async (broker, batch) => {
+    const body = {
+      validateOnly,
+      resources: batch.map((it) => ({
+        ...wireResource(it),
+        configs: it.changes.map(({ name, operation, value }) => ({ name, configOperation: operations[operation], value: value ?? null })),
+      })),
+    }
+    const options = { errorCodes: ({ responses }: { responses: readonly { errorCode: number }[] }) => responses.map((it) => it.errorCode) }
+    const { responses } = await (broker === null ? client.toController(api, body, options) : client.toBroker(broker, api, body, options))
+    for (const [resource, { errorCode, errorMessage }] of matched(batch, responses)) {
+      if (ignoreMissing && errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) continue
+      check(errorCode, `alter the configuration of ${resourceLabel(resource)}`, errorMessage)
+    }
+  })
+}
+
+/** Only a broker itself describes and validates its configuration. Brokers are served in parallel, and all finish before a rejection. */
+async function inBatches<R extends ConfigResource>(
+  resources: readonly R[],
+  send: (broker: NodeId | null, batch: readonly R[]) => Promise<void>,
+): Promise<void> {
+  const outcomes = await Promise.allSettled(
+    [...grouped(resources, brokerOf)].map(async ([broker, own]) => {
+      for (let at = 0; at < own.length; at += resourcesPerRequestMax) await send(broker, own.slice(at, at + resourcesPerRequestMax))
+    }),
+  )
+  for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason
+}
+
+function brokerOf({ type, name }: ConfigResource): NodeId | null {
+  if (type === 'topic' || type === 'group' || (type === 'broker' && name === '')) return null
+  if (!/^\d+$/.test(name)) throw new AdminError('INVALID_ARGUMENT', `'${name}' is not a broker id.`)
+  return Number(name)
+}
+
+function wireResource({ type, name }: ConfigResource): WireResource {
+  return { resourceType: resourceTypes[type], resourceName: name }
+}
+
+interface WireResource {
+  readonly resourceType: number
+  readonly resourceName: string
+}
+
+function matched<R extends ConfigResource, T extends WireResource>(batch: readonly R[], results: readonly T[]): [R, T][] {
+  const keyOf = (it: WireResource): string => `${it.resourceType} ${it.resourceName}`
+  const byKey = new Map(results.map((it) => [keyOf(it), it]))
+  return batch.map((resource) => {
+    const result = byKey.get(keyOf(wireResource(resource)))
+    if (result === undefined) throw new AdminError('UNKNOWN_SERVER_ERROR', `The response has no result for ${resourceLabel(resource)}.`)
+    return [resource, result]
+  })
+}

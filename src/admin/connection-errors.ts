@@ -1,0 +1,67 @@
+import type { Endpoint } from '../client/connections.ts'
+import type { PeerError } from '../client/peer-error.ts'
+import type { SecurityProtocol } from '../config/listeners.ts'
+import { AdminError } from './admin-error.ts'
+
+export function addressOf({ host, port }: Endpoint): string {
+  return `${host.includes(':') ? `[${host}]` : host}:${port}`
+}
+
+/** A PeerError's message, without the address and the API name that precede the cause. */
+function causeOf(error: PeerError, { host, port }: Endpoint): string {
+  if (error.code === 'ECONNREFUSED') return 'connection refused'
+  if (/ENOTFOUND|EAI_AGAIN/.test(error.message)) return 'the host name does not resolve'
+  return error.message
+    .replaceAll(`dial ${host}:${port}: `, '')
+    .replaceAll(`${host}:${port}: `, '')
+    .replace(/^(?:ApiVersions|Metadata): /, '')
+    .replace(/\.$/, '')
+}
+
+/** The failure of a request to a cluster that has responded before. */
+export function requestError(error: PeerError, endpoint: Endpoint): AdminError {
+  const [address, cause] = [addressOf(endpoint), causeOf(error, endpoint)]
+  switch (error.code) {
+    case 'EAUTHENTICATION':
+      return new AdminError('AUTHENTICATION_FAILED', `Authentication with ${address} failed: ${cause}.`)
+    case 'EUNSUPPORTED':
+      return new AdminError('UNSUPPORTED_VERSION', `Cannot send the request to ${address}: ${cause}.`)
+    case 'ESHUTDOWN':
+      return new AdminError('CANCELLED', 'The operation was cancelled.')
+    case 'ETIMEDOUT':
+      return new AdminError('REQUEST_TIMED_OUT', `${address} did not respond in time. A requested change may still take effect.`)
+    case 'ECONNREFUSED':
+    case 'EUNREACHABLE':
+      return new AdminError(
+        'UNREACHABLE',
+        `Cannot reach ${address}: ${cause}. Check that the node is running and that its advertised.listeners is reachable from here.`,
+      )
+    case 'ECLOSED':
+    case 'EMALFORMED':
+    case 'EBUSY':
+      return new AdminError('UNREACHABLE', `The request to ${address} failed: ${cause}.`)
+  }
+}
+
+export interface BootstrapFailure {
+  readonly endpoint: Endpoint
+  readonly error: PeerError
+}
+
+/** One error for the failures of all bootstrap servers. A server that accepted the connection says the most about the cause. */
+export function bootstrapError(failures: readonly BootstrapFailure[], protocol: SecurityProtocol): AdminError {
+  const final = failures.find(({ error }) => ['ESHUTDOWN', 'EAUTHENTICATION', 'EUNSUPPORTED'].includes(error.code))
+  if (final !== undefined) return requestError(final.error, final.endpoint)
+  const closed = failures.find(({ error }) => error.code === 'ECLOSED' || error.code === 'EMALFORMED' || /ECONNRESET/.test(error.message))
+  if (closed !== undefined) {
+    return new AdminError(
+      'WRONG_PROTOCOL',
+      `${addressOf(closed.endpoint)} accepted the connection, but did not respond to a Kafka request with security.protocol=${protocol}. ` +
+        'The listener probably uses another security protocol, or the port belongs to another service.',
+    )
+  }
+  const causes = failures.map(
+    ({ endpoint, error }) => `${addressOf(endpoint)} (${error.code === 'ETIMEDOUT' ? 'no response in time' : causeOf(error, endpoint)})`,
+  )
+  return new AdminError('UNREACHABLE', `Cannot reach the cluster at ${causes.join(', ')}. Check the address, and that a broker is running.`)
+}

@@ -1,0 +1,51 @@
+import { grouped } from '../base/grouped.ts'
+import type { Offset, TopicPartition } from '../base/units.ts'
+import { apis } from '../protocol/apis.ts'
+import { ErrorCode, errorName, type ErrorName } from '../protocol/errors.ts'
+import type { AdminClient, RetryOptions } from './admin-client.ts'
+
+export const earliestTimestamp = -2
+export const latestTimestamp = -1
+
+export interface ListedOffset extends TopicPartition {
+  /** Null after an error, or if no record has the timestamp or a later one. */
+  readonly offset: Offset | null
+  readonly error: ErrorName | null
+}
+
+export interface ListOffsetsOptions extends RetryOptions {
+  readonly readCommitted?: boolean
+  /** False reports LEADER_NOT_AVAILABLE at once for an offline partition. */
+  readonly waitForLeaders?: boolean
+}
+
+/** The first offset at or after `timestamp` in each partition, in the given order, with one request per leader. */
+export async function listOffsets(
+  client: AdminClient,
+  partitions: readonly TopicPartition[],
+  timestamp: number,
+  options: ListOffsetsOptions = {},
+): Promise<ListedOffset[]> {
+  const isolationLevel = options.readCommitted === true ? 1 : 0
+  const results = await client.toLeaders(
+    partitions,
+    async (leader, own, attempt) => {
+      const topics = [...grouped(own, (it) => it.topic)].map(([name, all]) => ({
+        name,
+        partitions: all.map((it) => ({ partitionIndex: it.partition, timestamp })),
+      }))
+      const body = { replicaId: -1, isolationLevel, topics, timeoutMs: client.brokerTimeoutMs }
+      const response = await client.toBroker(leader, apis.listOffsets, body, attempt)
+      return response.topics.flatMap(({ name, partitions: all }) =>
+        all.map(({ partitionIndex, errorCode, offset }) => ({ topic: name, partition: partitionIndex, errorCode, offset })),
+      )
+    },
+    options,
+  )
+  return results.map((it) => ({
+    topic: it.topic,
+    partition: it.partition,
+    offset: it.errorCode === ErrorCode.NONE && 'offset' in it && it.offset >= 0 ? it.offset : null,
+    error: it.errorCode === ErrorCode.NONE ? null : errorName(it.errorCode),
+  }))
+}

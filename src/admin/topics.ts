@@ -1,0 +1,39 @@
+import type { NodeId } from '../base/units.ts'
+import type { AdminClient } from './admin-client.ts'
+import { check } from './admin-error.ts'
+
+export interface PartitionDescription {
+  readonly partition: number
+  readonly leader: NodeId | null
+  readonly leaderEpoch: number
+  readonly replicas: readonly NodeId[]
+  readonly isr: readonly NodeId[]
+  readonly offlineReplicas: readonly NodeId[]
+}
+
+export interface TopicDescription {
+  readonly name: string
+  readonly id: string
+  readonly isInternal: boolean
+  /** Ordered by partition. */
+  readonly partitions: readonly PartitionDescription[]
+}
+
+/** Ordered by name. Null describes every topic that the user may describe. Rejects if a named topic does not exist. */
+export async function describeTopics(client: AdminClient, names: readonly string[] | null): Promise<TopicDescription[]> {
+  const { topics } = await client.metadata(names)
+  const described = topics.map((topic): TopicDescription => {
+    const name = topic.name ?? ''
+    if (names !== null) check(topic.errorCode, `describe topic ${name}`)
+    const partitions = topic.partitions.map((it) => ({
+      partition: it.partitionIndex,
+      leader: it.leaderId < 0 ? null : it.leaderId,
+      leaderEpoch: it.leaderEpoch,
+      replicas: [...it.replicaNodes],
+      isr: [...it.isrNodes],
+      offlineReplicas: [...it.offlineReplicas],
+    }))
+    return { name, id: topic.topicId, isInternal: topic.isInternal, partitions: partitions.sort((a, b) => a.partition - b.partition) }
+  })
+  return described.sort((a, b) => (a.name < b.name ? -1 : 1))
+}

@@ -1,0 +1,65 @@
+// The options that all cluster commands share. Every start of the program loads this file, so it imports only types from the rest.
+import { type Command, InvalidArgumentError, Option } from 'commander'
+import type { Millis } from '../../base/units.ts'
+import type { Endpoint } from '../../client/connections.ts'
+import { parseDuration } from '../option-parsers.ts'
+import type { Context } from './context.ts'
+
+export interface ClusterFlags {
+  readonly bootstrapServer: readonly Endpoint[]
+  readonly commandConfig?: string
+  readonly output: string
+  readonly timeout: Millis
+  readonly yes?: boolean
+}
+
+/** Runs a command's action, reports its error and sets the exit status: the number that `work` returns, or 0. */
+export type Run = (command: Command, work: (context: Context) => Promise<number | void>) => Promise<void>
+
+const defaultPort = 9092
+const timeoutMsDefault: Millis = 15_000
+
+/** Parses `host:port,…`. As in Kafka, an address may start with a listener name, such as `PLAINTEXT://`. */
+export function parseEndpoints(text: string): Endpoint[] {
+  return text.split(',').map((address) => {
+    const [, bracketed, plain, port = defaultPort] = /^(?:[\w-]+:\/\/)?(?:\[([\w:.%]+)\]|([\w.-]+))(?::(\d+))?$/.exec(address.trim()) ?? []
+    const host = bracketed ?? plain
+    if (host === undefined || Number(port) < 1 || Number(port) > 65_535)
+      throw new InvalidArgumentError('Expected host:port, or several separated by commas. Write an IPv6 address as [::1]:9092.')
+    return { host, port: Number(port) }
+  })
+}
+
+/** Adds a subcommand with the shared options. The first of `formats` is the default of `--output`. */
+export function clusterCommand(parent: Command, name: string, description: string, formats: readonly string[] = ['table', 'json']): Command {
+  const options = [
+    new Option('-b, --bootstrap-server <host:port,…>', 'brokers to connect to')
+      .env('ODRADEK_BOOTSTRAP_SERVER')
+      .argParser(parseEndpoints)
+      .default([{ host: '127.0.0.1', port: defaultPort }], `127.0.0.1:${defaultPort}`),
+    new Option('--command-config <file>', 'client properties file with TLS and SASL settings').env('ODRADEK_COMMAND_CONFIG'),
+    new Option('-o, --output <format>', 'output format').choices(formats).default(formats[0]),
+    new Option('--timeout <duration>', 'time limit of each request, with its retries').argParser(parseDuration).default(timeoutMsDefault, '15s'),
+  ]
+  const command = parent.command(name).description(description)
+  for (const option of options) command.addOption(option.helpGroup('Cluster options:'))
+  return command
+}
+
+/** For commands that call `context.confirm`. */
+export function yesOption(): Option {
+  return new Option('-y, --yes', 'do not ask for confirmation')
+}
+
+/** Moves shared options from before the subcommand to after it, so that `odradek -b host:9092 topic list` works. */
+export function withSharedOptionsLast(args: readonly string[]): string[] {
+  let count = 0
+  for (;;) {
+    const word = args[count] ?? ''
+    if (/^(?:-[bo]|--(?:bootstrap-server|command-config|output|timeout))$/.test(word)) count += 2
+    else if (/^(?:-[bo].|--(?:bootstrap-server|command-config|output|timeout)=)/.test(word)) count += 1
+    else break
+  }
+  const rest = args.slice(count)
+  return rest.toSpliced(rest.includes('--') ? rest.indexOf('--') : rest.length, 0, ...args.slice(0, count))
+}

@@ -1,0 +1,13 @@
+import type { Command } from 'commander'
+import type { Run } from './command.ts'
+import type { Terminal } from './terminal.ts'
+import { addTopicCommands } from './topic.ts'
+
+/** Adds the commands that work on a running cluster. The file of a noun only declares them, and imports its actions when one runs. */
+export function addClusterCommands(program: Command, terminal: Terminal): void {
+  const run: Run = async (command, work) => {
+    const { runCommand } = await import('./run.ts')
+    terminal.exit(await runCommand(terminal, command.opts(), work))
+  }
+  addTopicCommands(program, run)
+}

@@ -1,0 +1,122 @@
+import { once } from 'node:events'
+import { AdminClient, type AdminClientOptions } from '../../admin/admin-client.ts'
+import { AdminError } from '../../admin/admin-error.ts'
+import type { Millis } from '../../base/units.ts'
+import type { PeerPorts } from '../../client/peer.ts'
+import type { ClientSecurity } from '../../config/client-security.ts'
+import { exitCodes } from '../../node/exit-codes.ts'
+import { SystemClock } from '../../node/system/clock.ts'
+import { SystemEntropy } from '../../node/system/entropy.ts'
+import { systemHttp } from '../../node/system/http.ts'
+import { SystemNetwork } from '../../node/system/network.ts'
+import type { ClusterFlags } from './command.ts'
+import { escapeText, jsonText } from './output.ts'
+import type { Terminal } from './terminal.ts'
+
+/** Ends a command with one message. */
+export class CommandError extends Error {
+  override readonly name = 'CommandError'
+  readonly exitCode: number
+  constructor(message: string, exitCode: number = exitCodes.failed) {
+    super(message)
+    this.exitCode = exitCode
+  }
+}
+
+export function usageError(message: string): CommandError {
+  return new CommandError(message, exitCodes.usage)
+}
+
+/** Without a terminal, progress takes one line per interval. */
+const progressIntervalMs: Millis = 5_000
+const clearLine = '\r\u001b[K'
+
+/** The client, input and output of one command. Data goes to stdout and everything else to stderr. Only `write` does not escape. */
+export class Context {
+  readonly terminal: Terminal
+  readonly flags: ClusterFlags
+  /** Aborted by SIGINT, SIGTERM or a closed stdout. */
+  readonly signal: AbortSignal
+  /** Connects on first use. `signal` cancels its calls. */
+  readonly client: AdminClient
+  private readonly ports: PeerPorts
+  private readonly security: ClientSecurity
+  private readonly clients: AdminClient[] = []
+  private showsProgress = false
+  private nextProgressAt: Millis = 0
+
+  constructor(terminal: Terminal, flags: ClusterFlags, security: ClientSecurity, signal: AbortSignal) {
+    this.terminal = terminal
+    this.flags = flags
+    this.security = security
+    this.signal = signal
+    // Failures reach the user as the command's error, so the network's log is dropped.
+    const network = new SystemNetwork({ write: () => {} })
+    this.ports = { clock: new SystemClock(), entropy: new SystemEntropy(), http: systemHttp, network }
+    this.client = this.newClient({ signal })
+  }
+
+  /** Another client, which `signal` does not cancel: for cleaning up after an interrupt. It is closed when the command ends. */
+  newClient(options: Partial<AdminClientOptions> = {}): AdminClient {
+    const { bootstrapServer: bootstrap, timeout: timeoutMs } = this.flags
+    const client = new AdminClient(this.ports, { bootstrap, timeoutMs, security: this.security, ...options })
+    this.clients.push(client)
+    return client
+  }
+
+  /** Prints the result: `data` with `-o json`, otherwise the lines. */
+  print(data: unknown, lines: () => readonly string[]): void {
+    this.clearProgress()
+    const texts = this.flags.output === 'json' ? [jsonText(data, 2)] : lines().map(escapeText)
+    this.terminal.stdout.write(texts.map((it) => `${it}\n`).join(''))
+  }
+
+  /** Writes to stdout unchanged, and waits while the reader is behind. */
+  async write(chunk: string | Uint8Array): Promise<void> {
+    this.clearProgress()
+    if (this.terminal.stdout.write(chunk)) return
+    await once(this.terminal.stdout, 'drain', { signal: this.signal }).catch(() => {
+      throw new AdminError('CANCELLED', 'The operation was cancelled.')
+    })
+  }
+
+  note(line: string): void {
+    this.clearProgress()
+    this.terminal.stderr.write(`${escapeText(line)}\n`)
+  }
+
+  /** Replaces the previous progress line. */
+  progress(line: string): void {
+    const { stderr, env } = this.terminal
+    if (stderr.isTTY === true && env['TERM'] !== 'dumb') {
+      stderr.write(clearLine + escapeText(line).slice(0, (stderr.columns || 80) - 1))
+      this.showsProgress = true
+    } else if (this.ports.clock.mono() >= this.nextProgressAt) {
+      this.nextProgressAt = this.ports.clock.mono() + progressIntervalMs
+      this.note(line)
+    }
+  }
+
+  /** Returns if the user agrees or passed `--yes`, and throws otherwise. Without a terminal, `--yes` is required unless `optional`. */
+  async confirm(question: string, { optional = false } = {}): Promise<void> {
+    if (this.flags.yes === true) return
+    if (this.terminal.stdin.isTTY !== true) {
+      if (optional) return
+      throw usageError(`${question} Standard input is not a terminal, so pass --yes to confirm.`)
+    }
+    this.clearProgress()
+    const { ask } = await import('./prompt.ts')
+    const reply = await ask(this.terminal, `${escapeText(question)} [y/N] `, { signal: this.signal })
+    if (!/^y(?:es)?$/i.test(reply.trim())) throw new CommandError('Not confirmed. Nothing was changed.')
+  }
+
+  close(): void {
+    this.clearProgress()
+    for (const client of this.clients) client.close()
+  }
+
+  private clearProgress(): void {
+    if (this.showsProgress) this.terminal.stderr.write(clearLine)
+    this.showsProgress = false
+  }
+}

@@ -1,0 +1,47 @@
+import { printable } from '../../config/look-alikes.ts'
+
+/** Shows control and invisible characters as `\uXXXX`. Every string from the cluster passes it before it reaches a terminal. */
+export const escapeText: (text: string) => string = printable
+
+/** Null and an empty list show as `-`. */
+export type Cell = string | number | boolean | null | readonly (string | number)[]
+
+/** A longer cell does not widen its column. */
+const columnWidthMax = 60
+
+/** Aligned and escaped lines. Pass no header for a list of names and values. */
+export function table(header: readonly string[], rows: readonly (readonly Cell[])[]): string[] {
+  const lines = [...(header.length === 0 ? [] : [header]), ...rows.map((row) => row.map(cellText))]
+  const widths: number[] = []
+  for (const line of lines) {
+    for (const [at, text] of line.entries()) widths[at] = Math.max(widths[at] ?? 0, Math.min(columnWidthMax, text.length))
+  }
+  return lines.map((line) =>
+    line
+      .map((text, at) => text.padEnd(widths[at] ?? 0))
+      .join('  ')
+      .trimEnd(),
+  )
+}
+
+function cellText(cell: Cell): string {
+  if (cell === null) return '-'
+  return escapeText(typeof cell === 'object' ? cell.join(',') || '-' : String(cell))
+}
+
+/** JSON that parses to the same value, and also escapes the control and format characters that `JSON.stringify` leaves. */
+export function jsonText(value: unknown, indent = 0): string {
+  const escapeUnit = (unit: string): string => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`
+  return JSON.stringify(value, null, indent).replace(/[\u007f-\u009f\u2028\u2029\p{Cf}]/gu, (it) => it.split('').map(escapeUnit).join(''))
+}
+
+export function formatBytes(bytes: number): string {
+  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB']
+  const power = Math.min(units.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10))
+  return `${(bytes / 1024 ** power).toFixed(power === 0 ? 0 : 1)} ${units[power]}`
+}
+
+/** `1 partition`, `2 partitions`. */
+export function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? '' : 's'}`
+}

@@ -1,0 +1,54 @@
+import { AdminError, hasCode } from '../../admin/admin-error.ts'
+import { plaintext } from '../../config/client-security.ts'
+import { exitCodes, StartProblem } from '../../node/exit-codes.ts'
+import type { ClusterFlags } from './command.ts'
+import { CommandError, Context } from './context.ts'
+import { escapeText } from './output.ts'
+import type { Terminal } from './terminal.ts'
+
+const keepAliveMs = 60_000
+
+/** Returns the exit status. An error becomes one line on stderr. */
+export async function runCommand(terminal: Terminal, flags: ClusterFlags, work: (context: Context) => Promise<number | void>): Promise<number> {
+  const abort = new AbortController()
+  const output: { error: NodeJS.ErrnoException | null } = { error: null }
+  terminal.onInterrupt(() => abort.abort())
+  terminal.stderr.on('error', () => {})
+  terminal.stdout.on('error', (error) => {
+    output.error ??= error
+    abort.abort()
+  })
+  // The clock's timers do not keep the process alive, and between two attempts nothing else does.
+  const keepAlive = setInterval(() => {}, keepAliveMs)
+  const fail = (message: string, status: number): number => {
+    terminal.stderr.write(`${escapeText(message)}\n`)
+    return status
+  }
+  let status: number
+  try {
+    const path = flags.commandConfig ?? ''
+    const security = path === '' ? plaintext : (await import('./command-config.ts')).readCommandConfig(path, terminal.env)
+    const context = new Context(terminal, flags, security, abort.signal)
+    status = (await work(context).finally(() => context.close())) ?? exitCodes.ok
+    await new Promise((resolve) => terminal.stdout.write('', resolve))
+  } catch (error) {
+    if (!hasCode(error, 'CANCELLED')) return fail(messageOf(error, flags), statusOf(error))
+    status = output.error === null ? exitCodes.interrupted : exitCodes.ok
+  } finally {
+    clearInterval(keepAlive)
+  }
+  // A reader such as `head` closes the pipe when it has enough.
+  if (output.error === null || output.error.code === 'EPIPE') return status
+  return fail(`Cannot write the output: ${output.error.message}.`, exitCodes.failed)
+}
+
+function messageOf(error: unknown, { commandConfig = '' }: ClusterFlags): string {
+  if (hasCode(error, 'WRONG_PROTOCOL', 'AUTHENTICATION_FAILED'))
+    return `${error.message} ${commandConfig === '' ? 'Pass TLS and SASL settings with --command-config.' : `Check the settings in ${commandConfig}.`}`
+  return error instanceof Error ? error.message : String(error)
+}
+
+function statusOf(error: unknown): number {
+  if (error instanceof CommandError || error instanceof StartProblem) return error.exitCode
+  return error instanceof AdminError && error.code === 'INVALID_ARGUMENT' ? exitCodes.usage : exitCodes.failed
+}
