@@ -7,6 +7,7 @@ import type { ServerConfig } from '../config/server-config.ts'
 import { OpenFiles } from '../log/open-files.ts'
 import { TailBudget } from '../log/tail.ts'
 import type { ClusterImage } from '../metadata/image.ts'
+import type { MetricWriter } from '../metrics/writer.ts'
 import { apis } from '../protocol/apis.ts'
 import type { HandlerTable } from '../server/handlers.ts'
 import { brokerTable } from './api/broker-table.ts'
@@ -16,6 +17,7 @@ import type { BrokerContext } from './broker-context.ts'
 import type { BrokerNodeOptions } from './broker-options.ts'
 import { GroupCoordinator } from './coordinators/group-coordinator.ts'
 import { TransactionCoordinator } from './coordinators/transaction-coordinator.ts'
+import { ExporterMetrics } from './lag/exporter-metrics.ts'
 import { Listeners } from './listeners/listeners.ts'
 import { openDirectories } from './log-dirs/directories.ts'
 import { LogDirManager } from './log-dirs/log-dir-manager.ts'
@@ -58,6 +60,7 @@ export class BrokerNode {
   private readonly verifierChannel: BrokerChannel
   private readonly verifier: PartitionVerifier
   private readonly markerWriter: MarkerWriter
+  private readonly exporterMetrics: ExporterMetrics
   private stopping: Promise<void> | null = null
 
   /** Opens and locks the log directories. @throws DirectoryProblem */
@@ -85,6 +88,7 @@ export class BrokerNode {
     this.groups = this.createGroupCoordinator()
     this.transactions = this.createTransactionCoordinator()
     this.logDirs = new LogDirManager(this.context, this.metadataManager, this.replicas)
+    this.exporterMetrics = new ExporterMetrics(this.context, this.replicas.hosted, this.groups)
   }
 
   /** Resolves when the broker is unfenced. Rejects with NetworkError (a listener cannot bind), RegistrationRefusedError or DiskError. */
@@ -113,6 +117,7 @@ export class BrokerNode {
     await this.metadataManager.beginShutdown()
     await this.logDirs.stop()
     this.verifierChannel.close()
+    this.exporterMetrics.close()
     this.transactions.stop()
     this.groups.stop()
     const highWatermarks = this.replicas.stop()
@@ -130,6 +135,10 @@ export class BrokerNode {
     await this.transactions.skipTime(ms)
     await this.groups.skipTime(ms)
     await this.logDirs.runTimedTasks()
+  }
+
+  async collectMetrics(writer: MetricWriter): Promise<void> {
+    await this.exporterMetrics.collect(writer)
   }
 
   /** The replicas on this broker, for tests and simulation checkers. */

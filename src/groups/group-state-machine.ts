@@ -22,6 +22,7 @@ import { replayConsumerGroup } from './consumer/replay.ts'
 import { onTopicsChanged } from './consumer/topics-changed.ts'
 import { onOffsetsDeadline } from './offsets/deadlines.ts'
 import { deleteGroups } from './offsets/delete-groups.ts'
+import type { Group } from './group.ts'
 import { deleteOffsetsOfTopics } from './offsets/deleted-topics.ts'
 import { expireOffsets } from './offsets/expiry.ts'
 import { listGroups } from './offsets/list-groups.ts'
@@ -30,9 +31,16 @@ import { offsetDelete } from './offsets/offset-delete.ts'
 import { offsetFetch } from './offsets/offset-fetch.ts'
 import { OffsetStore } from './offsets/offset-store.ts'
 import { replayOffset } from './offsets/replay.ts'
+import type { TopicOffsets } from './offsets/topic-offsets.ts'
 import type { GroupLogRecord } from './records/group-record.ts'
 import { ResultBuilder } from './result-builder.ts'
 import type { GroupDeadline, GroupsState, GroupsDeps } from './state.ts'
+
+/** A group and its committed offsets by topic, for monitoring. Both are live objects, which the reader must not change. */
+export interface GroupView {
+  readonly group: Group
+  readonly offsets: ReadonlyMap<string, TopicOffsets>
+}
 
 /** A wake-up later than this is not timer jitter: the node itself was paused and could not read heartbeats. */
 const lateWakeMsMin: Millis = 1_000
@@ -56,6 +64,11 @@ export class GroupStateMachine implements HostedStateMachine<GroupCommand, Group
 
   constructor(deps: GroupsDeps) {
     this.state = { deps, groups: new Map(), offsets: new OffsetStore(), deadlines: new Deadlines<GroupDeadline>() }
+  }
+
+  views(): GroupView[] {
+    const { groups, offsets } = this.state
+    return Array.from(groups.values(), (group) => ({ group, offsets: offsets.topicsOf(group.groupId) }))
   }
 
   expectOffset(_next: Offset): void {

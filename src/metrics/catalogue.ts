@@ -1,8 +1,16 @@
+import { controllerFamilies, quorumFamilies } from './families/controller.ts'
+import { groupFamilies, topicFamilies } from './families/kafka-exporter.ts'
 import { scrapeFamilies } from './families/scrape.ts'
 import { type FamilyGroup, familyGroup } from './family.ts'
 
 /** Every family except Node's process metrics, in the order of the reference page. */
-export const catalogue: readonly FamilyGroup[] = [familyGroup('The scrape', scrapeFamilies)]
+export const catalogue: readonly FamilyGroup[] = [
+  familyGroup('Controller', controllerFamilies),
+  familyGroup('Metadata quorum', quorumFamilies),
+  familyGroup('Topics (kafka_exporter)', topicFamilies),
+  familyGroup('Consumer groups', groupFamilies),
+  familyGroup('The scrape', scrapeFamilies),
+]
 
 const names = new Set(catalogue.flatMap(({ families }) => families.map(({ name }) => name)))
 

@@ -1,5 +1,7 @@
 import { Worker } from 'node:worker_threads'
 import type { Millis } from '../base/units.ts'
+import type { MetricWriter } from '../metrics/writer.ts'
+import { writeControllerMetrics } from '../quorum/controller-metrics.ts'
 import type { ControllerStatus } from '../quorum/controller-status.ts'
 import type { FromController, ThreadStart, ToController } from './controller-messages.ts'
 import { StartProblem } from './exit-codes.ts'
@@ -69,6 +71,10 @@ export class ControllerWorker implements NodePart {
       worker.postMessage({ kind: 'status' } satisfies ToController)
     })
     return this.statusRequest
+  }
+
+  async collectMetrics(writer: MetricWriter): Promise<void> {
+    writeControllerMetrics(writer, await this.status())
   }
 
   /** Resolves when the thread has ended. */

@@ -5,6 +5,7 @@ import type { ControllerCommand } from '../controller/commands.ts'
 import type { ClusterImage } from '../metadata/image.ts'
 import { RECOVERING } from '../metadata/partition-image.ts'
 import type { MetadataRecord } from '../metadata/record-types.ts'
+import { type Distribution, distributionOf, Histogram } from '../metrics/histogram.ts'
 import type { CommittedBatch, QuorumLeader } from './metadata-quorum.ts'
 
 /** The counters cover the life of the process. */
@@ -13,6 +14,10 @@ export interface ControllerCounts {
   readonly electionsFromElr: number
   readonly expiredSessions: number
   readonly newActiveControllers: number
+  /** From appending a batch that elects partition leaders to its commit. */
+  readonly leaderElectionMs: Distribution
+  /** From submitting a command to its decision. */
+  readonly queueTimeMs: Distribution
   /** From appending a batch to its commit. */
   readonly commitLatencyMs: WindowSummary
   /** How long this node knew no quorum leader. */
@@ -43,7 +48,8 @@ export class ControllerStats {
   private readonly electionLatencyMs = new WindowedStat()
   private readonly appendedRecords = new WindowedStat()
   private readonly fetchedRecords = new WindowedStat()
-  private readonly queueTimeMs = new WindowedStat()
+  private readonly queueTimeMs = new Histogram()
+  private readonly leaderElectionMs = new Histogram()
   private readonly submittedAt = new WeakMap<ControllerCommand, Millis>()
   private uncommitted: Uncommitted[] = []
   /** Batches below this offset are delivered again after a resignation, and must not count twice. */
@@ -71,6 +77,7 @@ export class ControllerStats {
     for (let first = this.uncommitted[0]; first !== undefined && first.lastOffset <= lastOffset; first = this.uncommitted[0]) {
       this.uncommitted.shift()
       this.commitLatencyMs.record(now, now - first.appendedAt)
+      if (first.elections.all > 0) this.leaderElectionMs.record(now - first.appendedAt, now)
       this.totals.uncleanElections += first.elections.unclean
       this.totals.electionsFromElr += first.elections.fromElr
     }
@@ -101,7 +108,7 @@ export class ControllerStats {
 
   onDecide(command: ControllerCommand): void {
     const now = this.clock.mono()
-    this.queueTimeMs.record(now, now - (this.submittedAt.get(command) ?? now))
+    this.queueTimeMs.record(now - (this.submittedAt.get(command) ?? now), now)
   }
 
   onSessionExpired(): void {
@@ -112,6 +119,8 @@ export class ControllerStats {
     const now = this.clock.mono()
     return {
       ...this.totals,
+      leaderElectionMs: distributionOf(this.leaderElectionMs, now),
+      queueTimeMs: distributionOf(this.queueTimeMs, now),
       commitLatencyMs: this.commitLatencyMs.summary(now),
       electionLatencyMs: this.electionLatencyMs.summary(now),
       appendedRecords: this.appendedRecords.summary(now),

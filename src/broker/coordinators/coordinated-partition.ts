@@ -149,6 +149,11 @@ export class CoordinatedPartition<Command, Rec, Reply> implements Sleeper {
     return this.state.kind === 'idle'
   }
 
+  /** For monitoring. Null unless the partition is active. */
+  get stateMachine(): HostedStateMachine<Command, Rec, Reply> | null {
+    return this.isActive ? this.host.stateMachine : null
+  }
+
   /** The number of parked commands and unsent responses. */
   get waiting(): number {
     return this.host.waiting

@@ -3,7 +3,7 @@ import type { ContainedErrors } from '../../base/containment.ts'
 import type { DiskError, Log } from '../../base/ports.ts'
 import { type Millis, NEVER } from '../../base/units.ts'
 import type { ApiCommandOf, GroupApi, GroupCommand, GroupReply, GroupResponse, TransactionMarker } from '../../groups/commands.ts'
-import { GroupStateMachine } from '../../groups/group-state-machine.ts'
+import { GroupStateMachine, type GroupView } from '../../groups/group-state-machine.ts'
 import type { GroupLogRecord } from '../../groups/records/group-record.ts'
 import { refusedReply } from '../../groups/replies.ts'
 import type { AppendOrigin } from '../../log/append-plan.ts'
@@ -130,6 +130,12 @@ export class GroupCoordinator implements GroupCoordinatorPort {
 
   async submitToAll(command: ApiCommandOf<'listGroups'>): Promise<readonly GroupResponse<'listGroups'>[]> {
     return Promise.all(this.partitions.all().map((coordinated) => submit(coordinated, command)))
+  }
+
+  /** The groups that this broker coordinates. Empty without a lease, because another broker may report them. */
+  views(): GroupView[] {
+    if (this.options.clock.mono() >= this.options.leaseUntil()) return []
+    return this.partitions.all().flatMap(({ stateMachine }) => (stateMachine instanceof GroupStateMachine ? stateMachine.views() : []))
   }
 
   async completeTransaction(partition: number, marker: TransactionMarker): Promise<ErrorCode> {

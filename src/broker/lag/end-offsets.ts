@@ -1,0 +1,154 @@
+import type { Clock } from '../../base/ports.ts'
+import { TimeSlices } from '../../base/time-slices.ts'
+import type { Epoch, Millis, NodeId, Offset, Uuid } from '../../base/units.ts'
+import { PeerError } from '../../client/peer.ts'
+import type { ClusterImage } from '../../metadata/image.ts'
+import { apis } from '../../protocol/apis.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import type { BrokerRequests } from '../metadata/broker-channel.ts'
+import { EndOffsetHistory } from './end-offset-history.ts'
+
+/** An unresponsive leader delays a scrape by this time, or by twice this time on a new connection. */
+const requestTimeoutMs: Millis = 1_000
+/** The last known end offset stands in for an unreachable leader for this long, which covers a failover. */
+export const staleAfterMs: Millis = 60_000
+/** Every denial is logged by the leader, so ListOffsets is retried only this often. */
+const retryDeniedAfterMs: Millis = 3_600_000
+const latestTimestamp = -1
+const consumerReplicaId = -1
+
+export interface EndOffsetsDeps {
+  readonly clock: Clock
+  readonly nodeId: NodeId
+  readonly view: { readonly image: ClusterImage }
+  readonly brokers: BrokerRequests
+  /** The high watermark of a partition that this broker leads. */
+  localEnd(topicId: Uuid, partition: number): Offset | undefined
+}
+
+/** Partition indexes by topic id. */
+export type WantedPartitions = ReadonlyMap<Uuid, ReadonlySet<number>>
+
+interface Target {
+  readonly leaderEpoch: Epoch
+  readonly history: EndOffsetHistory
+}
+
+/** One leader's partitions, by topic name and index. */
+type Targets = Map<string, Map<number, Target>>
+
+/**
+ * The end offsets of the partitions that this broker's groups consume. It has no timer: only a scrape sends requests, one per leader.
+ *
+ * ListOffsets returns the high watermark, but needs Describe on the topic. A broker that has only ClusterAction uses OffsetForLeaderEpoch
+ * instead. That returns the log end offset, so the lag then includes the records that are being replicated.
+ */
+export class EndOffsets {
+  private readonly deps: EndOffsetsDeps
+  private histories = new Map<Uuid, Map<number, EndOffsetHistory>>()
+  private deniedUntil: Millis = -Infinity
+  private refreshing: Promise<void> | null = null
+
+  constructor(deps: EndOffsetsDeps) {
+    this.deps = deps
+  }
+
+  /** Undefined if the end offset is unknown or stale. The end of a partition without a leader cannot move, so it is never stale. */
+  historyOf(topicId: Uuid, partition: number): EndOffsetHistory | undefined {
+    const history = this.histories.get(topicId)?.get(partition)
+    if (history?.latest === undefined) return undefined
+    const isFresh = this.deps.clock.mono() - history.latest.lastSeenAt < staleAfterMs
+    return isFresh || this.deps.view.image.partition(topicId, partition)?.leader === -1 ? history : undefined
+  }
+
+  /** Samples the wanted partitions and forgets all others. Concurrent scrapes share one refresh. */
+  refresh(wanted: WantedPartitions): Promise<void> {
+    this.refreshing ??= this.sample(wanted).finally(() => (this.refreshing = null))
+    return this.refreshing
+  }
+
+  private async sample(wanted: WantedPartitions): Promise<void> {
+    const { clock, nodeId, view } = this.deps
+    const slices = new TimeSlices(clock)
+    const histories = new Map<Uuid, Map<number, EndOffsetHistory>>()
+    const byLeader = new Map<NodeId, Targets>()
+    for (const [topicId, indexes] of wanted) {
+      if (slices.isOver) await slices.next()
+      const topic = view.image.topics.byId(topicId)
+      for (const index of indexes) {
+        const partition = topic?.partitions[index]
+        if (topic === undefined || partition === undefined) continue
+        const history = this.histories.get(topicId)?.get(index) ?? new EndOffsetHistory()
+        innerMap(histories, topicId).set(index, history)
+        const { leader, leaderEpoch } = partition
+        const end = leader === nodeId ? this.deps.localEnd(topicId, index) : undefined
+        if (end !== undefined) history.record(end, clock.mono())
+        if (leader >= 0 && leader !== nodeId) innerMap(innerMap(byLeader, leader), topic.name).set(index, { leaderEpoch, history })
+      }
+    }
+    this.histories = histories
+    await Promise.all([...byLeader].map(([leader, targets]) => this.sampleLeader(leader, targets)))
+  }
+
+  private async sampleLeader(leader: NodeId, targets: Targets): Promise<void> {
+    const isDenied = (): boolean => this.deps.clock.mono() < this.deniedUntil
+    try {
+      if (!isDenied()) await this.listOffsets(leader, targets)
+      if (isDenied()) await this.offsetsForLeaderEpoch(leader, targets)
+    } catch (error) {
+      // The samples of an unreachable leader become stale.
+      if (!(error instanceof PeerError)) throw error
+    }
+  }
+
+  private async listOffsets(leader: NodeId, targets: Targets): Promise<void> {
+    const { brokers, clock } = this.deps
+    const topics = [...targets].map(([name, partitions]) => ({
+      name,
+      partitions: [...partitions].map(([partitionIndex, it]) => ({
+        partitionIndex,
+        currentLeaderEpoch: it.leaderEpoch,
+        timestamp: latestTimestamp,
+      })),
+    }))
+    const response = await brokers.request(
+      leader,
+      apis.listOffsets,
+      { replicaId: consumerReplicaId, topics },
+      { timeoutMs: requestTimeoutMs },
+    )
+    const now = clock.mono()
+    for (const { name, partitions } of response.topics) {
+      for (const { partitionIndex, errorCode, offset } of partitions) {
+        if (errorCode === ErrorCode.NONE) targets.get(name)?.get(partitionIndex)?.history.record(offset, now)
+        else if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED) this.deniedUntil = now + retryDeniedAfterMs
+      }
+    }
+  }
+
+  private async offsetsForLeaderEpoch(leader: NodeId, targets: Targets): Promise<void> {
+    const { brokers, clock, nodeId } = this.deps
+    const topics = [...targets].map(([topic, partitions]) => ({
+      topic,
+      partitions: [...partitions].map(([partition, { leaderEpoch }]) => ({ partition, currentLeaderEpoch: leaderEpoch, leaderEpoch })),
+    }))
+    const response = await brokers.request(
+      leader,
+      apis.offsetForLeaderEpoch,
+      { replicaId: nodeId, topics },
+      { timeoutMs: requestTimeoutMs },
+    )
+    const now = clock.mono()
+    for (const { topic, partitions } of response.topics) {
+      for (const { partition, errorCode, endOffset } of partitions) {
+        if (errorCode === ErrorCode.NONE && endOffset >= 0) targets.get(topic)?.get(partition)?.history.record(endOffset, now)
+      }
+    }
+  }
+}
+
+function innerMap<Key, InnerKey, Value>(outer: Map<Key, Map<InnerKey, Value>>, key: Key): Map<InnerKey, Value> {
+  let inner = outer.get(key)
+  if (inner === undefined) outer.set(key, (inner = new Map()))
+  return inner
+}
