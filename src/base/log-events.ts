@@ -76,6 +76,7 @@ export const logEvents = {
     'replica-fetch': 'A follower truncated its log or met a fetch error.',
     'replicas-left': 'Replicas on a full or slow disk left the ISR.',
     'hand-over-unanswered': 'The request to leave the ISR got no response and is retried.',
+    'partition-unknown-after-recovery': 'The metadata that `quorum recover` kept does not assign a local log, which is kept as `-stray`.',
     'partition-gone': 'A partition is not assigned to this broker any more, and its log is removed or kept as `-stray`.',
     'partition-lost':
       'The directory of an in-sync replica is missing from `log.dirs`. Restore the directory, or let another replica become leader.',

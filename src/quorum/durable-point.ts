@@ -93,6 +93,11 @@ function format({ offset, loss }: Content): Buffer {
   return content
 }
 
+/** Reads the file without creating or repairing it. Returns null if it is corrupt. Throws DiskError. */
+export function readDurablePoint(disk: Disk, directory: string): Content | null {
+  return read(disk, `${directory}/${durablePointFileName}`)
+}
+
 /** Returns null if the file is corrupt. */
 function read(disk: Disk, path: string): Content | null {
   try {

@@ -2,8 +2,9 @@ import type { Disk } from '../base/ports.ts'
 import type { Offset } from '../base/units.ts'
 import { MalformedError } from '../protocol/reader.ts'
 import { batchHeaderBytes, batchSizeAt, lastOffsetAt } from '../protocol/records/batch-header.ts'
+import type { OffsetAndEpoch } from '../raft/log-shape.ts'
 import { metadataBatchBytesMax } from './metadata-batch.ts'
-import { snapshotOnDisk } from './snapshot-file.ts'
+import { snapshotFileName, snapshotOnDisk } from './snapshot-file.ts'
 
 const readBytes = 1024 * 1024
 
@@ -12,13 +13,22 @@ const readBytes = 1024 * 1024
  * files; this function changes nothing. @throws DiskError, or MalformedError if the files are corrupt
  */
 export function readStoredBatches(disk: Disk, directory: string, onBatch: (bytes: Buffer) => void): void {
-  const names = disk.exists(directory) ? disk.list(directory).toSorted() : []
-  const snapshot = names.findLast((name) => /^\d{20}-\d{10}\.checkpoint$/.test(name))
-  const segments = names.filter((name) => /^\d{20}\.log$/.test(name))
-  const from = snapshot === undefined ? 0 : offsetOf(snapshot)
+  const snapshot = latestSnapshotId(disk, directory)
+  const segments = namesIn(disk, directory).filter((name) => /^\d{20}\.log$/.test(name))
+  const from = snapshot?.offset ?? 0
   const first = segments.findLastIndex((name) => offsetOf(name) <= from)
-  if (snapshot !== undefined) readFile(disk, `${directory}/${snapshot}`, 0, onBatch)
+  if (snapshot !== null) readFile(disk, `${directory}/${snapshotFileName(snapshot)}`, 0, onBatch)
   for (const segment of segments.slice(Math.max(first, 0))) readFile(disk, `${directory}/${segment}`, from, onBatch)
+}
+
+/** The snapshot that `readStoredBatches` starts with. It may be the bootstrap checkpoint. Throws DiskError. */
+export function latestSnapshotId(disk: Disk, directory: string): OffsetAndEpoch | null {
+  const name = namesIn(disk, directory).findLast((it) => /^\d{20}-\d{10}\.checkpoint$/.test(it))
+  return name === undefined ? null : { offset: offsetOf(name), epoch: Number(name.slice(21, 31)) }
+}
+
+function namesIn(disk: Disk, directory: string): readonly string[] {
+  return disk.exists(directory) ? disk.list(directory).toSorted() : []
 }
 
 function offsetOf(fileName: string): Offset {

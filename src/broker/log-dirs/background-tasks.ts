@@ -16,6 +16,8 @@ export interface BackgroundTasksOptions {
   readonly producerExpiryIntervalMs: Millis
   /** The current value of `producer.id.expiration.ms`. */
   readonly producerExpirationMs: () => Millis
+  /** True during a quorum recovery, when a quarantined log may be the only copy of a topic. */
+  readonly keepsQuarantined: () => boolean
 }
 
 /** Pause between the deletions of two partition directories, so that deleting a large topic does not monopolize the disk. */
@@ -136,6 +138,7 @@ export class BackgroundTasks {
   }
 
   private async expireQuarantined(): Promise<void> {
+    if (this.options.keepsQuarantined()) return
     for (const directory of this.directories) {
       if (directory.failure !== null) continue
       await this.attempt('quarantine', directory, () => directory.expireQuarantined(this.clock.wall() - quarantineRetentionMs))

@@ -1,4 +1,5 @@
 import { DiskError, isOutOfFiles, isOutOfSpace } from '../../base/ports.ts'
+import { recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
 import type { Offset, Uuid } from '../../base/units.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
@@ -74,6 +75,8 @@ export class LogDirManager {
       retentionIntervalMs: config.logRetentionCheckIntervalMs,
       producerExpiryIntervalMs: config.producerIdExpirationCheckIntervalMs,
       producerExpirationMs: () => view.config.producerIdExpirationMs,
+      // The image is empty until the metadata has arrived.
+      keepsQuarantined: () => view.image.isEmpty || recoveryOffsetOf(view.image) !== null,
     })
   }
 

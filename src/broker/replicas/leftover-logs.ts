@@ -2,7 +2,9 @@ import type { Log } from '../../base/ports.ts'
 import { type NodeId, partitionName, type TopicPartition } from '../../base/units.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import { OldFormatError } from '../../log/old-format.ts'
+import type { ClusterImage } from '../../metadata/image.ts'
 import { DIRECTORY_LOST, directoryOf, isInIsrOrElr, type PartitionImage } from '../../metadata/partition-image.ts'
+import { recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
 import type { DirectoryAssignments } from '../log-dirs/directory-assignments.ts'
 import { corruptionFields, stepForUnopened } from './quarantine.ts'
@@ -17,11 +19,12 @@ export interface LeftoverLogDeps {
 /**
  * Deletes the logs of topics that were deleted, and of replicas that were reassigned, while this broker was down.
  *
- * Two kinds of logs are renamed to -stray instead. A log too corrupt to open is renamed because it would block the partition's return. If
- * no log at all is assigned, all are renamed, because the metadata may belong to a re-created cluster. Throws DiskError.
+ * Three kinds of logs are renamed to -stray instead. A log too corrupt to open is renamed because it would block the partition's return. If
+ * no log at all is assigned, all are renamed, because the metadata may belong to a re-created cluster. After `quorum recover`, every
+ * unassigned log is renamed, because the record that assigned it may be lost. Throws DiskError.
  */
 export function removeUnassignedLogs(
-  { directories, log }: Pick<LeftoverLogDeps, 'directories' | 'log'>,
+  { directories, log, image }: Pick<LeftoverLogDeps, 'directories' | 'log'> & { readonly image: ClusterImage },
   isAssigned: (at: TopicPartition) => boolean,
 ): void {
   const isAnyAssigned = directories.some((directory) => [...directory.logs.values()].some(isAssigned))
@@ -30,6 +33,13 @@ export function removeUnassignedLogs(
     for (const it of [...directory.logs.values(), ...directory.closed.values()]) {
       // A log with an assigned name but another topic id is renamed when the new topic's replica opens.
       if (isAssigned(it)) continue
+      if (recoveryOffsetOf(image) !== null) {
+        const name = partitionName(it.topic, it.partition)
+        const message = `The recovered metadata does not assign ${name} to this broker. Keeping its log as -stray in ${directory.path}`
+        log.write('warn', 'partition-unknown-after-recovery', message)
+        directory.quarantine(it.topic, it.partition)
+        continue
+      }
       logUnassigned(
         log,
         it,

@@ -3,6 +3,7 @@ import type { BrokerImage } from '../../metadata/brokers-image.ts'
 import { hasCordonedDirectories, hasDirectories } from '../../metadata/metadata-version.ts'
 import { isSameLineage } from '../../metadata/incarnation.ts'
 import { DIRECTORY_LOST, directoryOf, isReservedDirectory } from '../../metadata/partition-image.ts'
+import { recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
 import { METADATA_VERSION } from '../../metadata/supported-features.ts'
 import type { ErrorName } from '../../protocol/errors.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -94,8 +95,9 @@ function keptAllData(existing: BrokerImage, request: Request, context: RequestCo
 function refusal(state: ControllerState, now: Millis, request: Request, existing: BrokerImage | undefined): ErrorName | null {
   if (request.clusterId !== state.settings.clusterId) return 'INCONSISTENT_CLUSTER_ID'
   // The broker got this epoch from a longer metadata log, so this log is stale or the cluster was re-created. Comparing with the existing
-  // registration keeps the check valid after this log grows.
-  if (request.previousBrokerEpoch > (existing?.epoch ?? state.nextOffset - 1)) return 'INCONSISTENT_CLUSTER_ID'
+  // registration keeps the check valid after this log grows. After `quorum recover`, the lost records explain such an epoch.
+  const isFromLostRecords = request.previousBrokerEpoch < (recoveryOffsetOf(state.image) ?? 0)
+  if (request.previousBrokerEpoch > (existing?.epoch ?? state.nextOffset - 1) && !isFromLostRecords) return 'INCONSISTENT_CLUSTER_ID'
   if (request.brokerId < 0) return 'INVALID_REGISTRATION'
   const isOther = existing !== undefined && existing.incarnationId !== request.incarnationId
   if (isOther && state.sessions.isAlive(now, existing.id, existing.epoch)) return 'DUPLICATE_BROKER_REGISTRATION'
