@@ -25,6 +25,31 @@ export function loadServerConfig(
   variables: readonly VariableEntry[] = [],
   jaasFile: JaasFileSource | null = null,
 ): ServerConfig {
+  const { config, problems, warnings } = readServerConfig(path, overrides, variables, jaasFile)
+  warn(path ?? environmentName, warnings, log)
+  if (config !== null) return config
+  throw new StartProblem(exitCodes.usage, [`Invalid configuration:`, ...problems.map((it) => `  ${describeProblem(it)}`)].join('\n'))
+}
+
+export interface PlacedProblem extends ConfigProblem {
+  /** The file and line, or the environment variable. */
+  readonly place: string
+}
+
+export interface ServerConfigReading {
+  /** Null if there are problems. */
+  readonly config: ServerConfig | null
+  readonly problems: readonly PlacedProblem[]
+  readonly warnings: readonly PlacedProblem[]
+}
+
+/** The reading behind `loadServerConfig`. @throws StartProblem if the file cannot be read */
+export function readServerConfig(
+  path: string | null,
+  overrides: readonly string[],
+  variables: readonly VariableEntry[],
+  jaasFile: JaasFileSource | null,
+): ServerConfigReading {
   const over = overrides.map((text): PropertyEntry => {
     const at = text.indexOf('=')
     return { name: text.slice(0, at).trim(), value: text.slice(at + 1).trim(), line: 0 }
@@ -40,15 +65,20 @@ export function loadServerConfig(
     parseServerConfig(entries, jaasFile),
   )
   const source = path ?? environmentName
-  const describe = ({ line, name, message }: ConfigProblem): string => {
-    const place = line === 0 ? (fromEnv.find((it) => it.name === name)?.variable ?? source) : `${source}:${line}`
-    return printable(`${place}: ${name} ${message}`)
-  }
-  warn(source, [...file.warnings.filter(applies), ...parsed.warnings], describe, log)
-  if ('config' in parsed && file.problems.length === 0) return withHostName(parsed.config, hostname())
+  const placed = (it: ConfigProblem): PlacedProblem => ({
+    ...it,
+    place: it.line === 0 ? (fromEnv.find(({ name }) => name === it.name)?.variable ?? source) : `${source}:${it.line}`,
+  })
   const problems = [...file.problems, ...('problems' in parsed ? parsed.problems : [])].sort((a, b) => a.line - b.line)
-  const lines = problems.map((it) => `  ${describe(it)}`)
-  throw new StartProblem(exitCodes.usage, [`Invalid configuration:`, ...lines].join('\n'))
+  return {
+    config: 'config' in parsed && problems.length === 0 ? withHostName(parsed.config, hostname()) : null,
+    problems: problems.map(placed),
+    warnings: [...file.warnings.filter(applies), ...parsed.warnings].map(placed),
+  }
+}
+
+function describeProblem({ place, name, message }: PlacedProblem): string {
+  return printable(`${place}: ${name} ${message}`)
 }
 
 /** Like Kafka, advertises this machine's host name for a listener that has no host. */
@@ -63,13 +93,13 @@ export function withHostName(config: ServerConfig, name: string): ServerConfig {
 }
 
 /** Logs all Kafka properties that have no effect in one line, and every other warning in its own line. */
-function warn(source: string, warnings: readonly ConfigProblem[], describe: (problem: ConfigProblem) => string, log: Log): void {
+function warn(source: string, warnings: readonly PlacedProblem[], log: Log): void {
   const unused = warnings.filter((it) => it.message === withoutEffect)
   if (unused.length > 0) {
     const names = unused.map((it) => (it.line === 0 ? it.name : `${it.name} (line ${it.line})`)).join(', ')
     log.write('warn', 'properties-without-effect', `${source}: these Kafka properties have no effect in Odradek: ${printable(names)}.`)
   }
   for (const it of warnings.filter((warning) => warning.message !== withoutEffect).sort((a, b) => a.line - b.line)) {
-    log.write('warn', 'property-warning', `${describe(it)}${it.message.endsWith('?') ? '' : '.'}`)
+    log.write('warn', 'property-warning', `${describeProblem(it)}${it.message.endsWith('?') ? '' : '.'}`)
   }
 }

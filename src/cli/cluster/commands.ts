@@ -1,5 +1,7 @@
 import type { Command } from 'commander'
 import type { Run } from './command.ts'
+import { addDoctorCommand } from './doctor.ts'
+import { addQuorumCommands } from './quorum.ts'
 import type { Terminal } from './terminal.ts'
 import { addTopicCommands } from './topic.ts'
 
@@ -10,4 +12,6 @@ export function addClusterCommands(program: Command, terminal: Terminal): void {
     terminal.exit(await runCommand(terminal, command.opts(), work))
   }
   addTopicCommands(program, run)
+  addQuorumCommands(program, run)
+  addDoctorCommand(program, run)
 }

@@ -1,0 +1,70 @@
+import { plaintext } from '../../config/client-security.ts'
+import { AdminClient } from '../admin-client.ts'
+import { AdminError } from '../admin-error.ts'
+import { describeConfigs } from '../configs.ts'
+import { addressOf } from '../connection-errors.ts'
+import { describeTopics } from '../topics.ts'
+import { advertisedFinding, bootstrapFinding, type Reached } from './address-findings.ts'
+import { probeAddress, type Responder } from './address-probe.ts'
+import type { Finding } from './findings.ts'
+import { riskySettings, type TopicSettings } from './risky-settings.ts'
+
+/** An address that drops packets costs this much per attempt. */
+const probeTimeoutMsMax = 3_000
+const topicKeys = ['min.insync.replicas', 'unclean.leader.election.enable']
+
+/** Checks the cluster as a client on this machine sees it, and changes nothing. Rejects only if the client is closed. */
+export async function diagnose(client: AdminClient): Promise<readonly Finding[]> {
+  const { bootstrap, security = plaintext, timeoutMs, signal } = client.options
+  const context = { ports: client.ports, security, timeoutMs: Math.min(timeoutMs, probeTimeoutMsMax), signal }
+  const bootstrapped = await Promise.all(bootstrap.map(async (address) => ({ address, result: await probeAddress(context, address) })))
+  const findings = bootstrapped.map(({ address, result }) => bootstrapFinding(address, result, security.protocol))
+  const [first, ...rest] = bootstrapped.flatMap(({ address, result }) => (result.kind === 'broker' ? [{ address, responder: result }] : []))
+  if (first === undefined) return findings
+  const isOwn = ({ clusterId }: Responder): boolean => clusterId === first.responder.clusterId
+  for (const { address } of rest.filter((it) => !isOwn(it.responder))) {
+    const message = `The bootstrap addresses ${addressOf(first.address)} and ${addressOf(address)} belong to different clusters.`
+    findings.push({ level: 'problem', code: 'wrong-cluster', brokerId: null, message, remedy: 'Remove one from the bootstrap servers.' })
+  }
+  const reached: [Reached, ...Reached[]] = [first, ...rest.filter((it) => isOwn(it.responder))]
+  const { brokers } = first.responder
+  const advertised = await Promise.all(brokers.map(async (broker) => ({ broker, result: await probeAddress(context, broker) })))
+  findings.push(...advertised.map(({ broker, result }) => advertisedFinding(broker, result, reached, security.protocol)))
+
+  const responders = [...bootstrapped, ...advertised].flatMap(({ result }) => (result.kind === 'broker' && isOwn(result) ? [result] : []))
+  const configs = new Map(responders.flatMap((it) => (it.nodeId === null ? [] : [[it.nodeId, it.configs] as const])))
+  // This client stays with the bootstrap address that is known to work.
+  const direct = new AdminClient(client.ports, { ...client.options, bootstrap: [first.address] })
+  try {
+    findings.push(...riskySettings({ liveBrokers: brokers.length, brokers: configs, topics: await topicSettings(direct) }))
+    if (configs.size === 0) findings.push(unchecked("this user may not describe the brokers' configuration."))
+  } catch (error) {
+    if (!(error instanceof AdminError) || error.code === 'CANCELLED') throw error
+    findings.push(unchecked(error.message))
+  } finally {
+    direct.close()
+  }
+  return findings
+}
+
+function unchecked(reason: string): Finding {
+  return {
+    level: 'warning',
+    code: 'settings-unchecked',
+    brokerId: null,
+    message: `Some settings were not checked: ${reason}`,
+    remedy: null,
+  }
+}
+
+async function topicSettings(client: AdminClient): Promise<readonly TopicSettings[]> {
+  const topics = await describeTopics(client, null)
+  const resources = topics.map(({ name }) => ({ type: 'topic', name }) as const)
+  const described = await describeConfigs(client, resources, { keys: topicKeys, ignoreMissing: true })
+  const configs = new Map(described.map((it) => [it.name, new Map(it.configs.map(({ name, value }) => [name, value ?? '']))]))
+  return topics.map(({ name, partitions }) => ({
+    name,
+    replicationFactor: partitions.reduce((lowest, { replicas }) => Math.min(lowest, replicas.length), Infinity),
+    configs: configs.get(name) ?? new Map<string, string>(),
+  }))
+}

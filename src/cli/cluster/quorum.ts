@@ -1,0 +1,72 @@
+import { type Command, Option } from 'commander'
+import { integerParser } from '../option-parsers.ts'
+import { clusterCommand, parseEndpoints, type Run, yesOption } from './command.ts'
+import type { AddFlags, RemoveFlags } from './quorum-actions.ts'
+import type { RecoverFlags } from './quorum-recover.ts'
+
+const actions = () => import('./quorum-actions.ts')
+const parseNodeId = integerParser(0, 0x7fff_ffff)
+
+const recoverHelp = `
+Use it only if a majority of the controllers has lost its disks for good. Stop every node, compare the surviving controllers with
+--inspect, and recover the most complete one. The runbook is "A lost quorum" in docs/operations/recovery.md.`
+
+/** As in kafka-metadata-quorum, a controller can take the place of a broker. */
+function quorumCommand(parent: Command, name: string, description: string): Command {
+  const option = new Option('--bootstrap-controller <host:port,…>', 'controllers to connect to, instead of brokers')
+  return clusterCommand(parent, name, description)
+    .addOption(option.argParser(parseEndpoints).helpGroup('Cluster options:'))
+    .hook('preAction', (command) => {
+      const controllers: unknown = command.getOptionValue('bootstrapController')
+      if (controllers === undefined) return
+      if (command.getOptionValueSource('bootstrapServer') === 'cli')
+        command.error('error: --bootstrap-controller cannot be used with --bootstrap-server')
+      command.setOptionValue('bootstrapServer', controllers)
+    })
+}
+
+export function addQuorumCommands(program: Command, run: Run): void {
+  const quorum = program.command('quorum').description('inspect, change and recover the metadata quorum')
+
+  quorumCommand(quorum, 'status', 'show the leader, the voters and observers with their lag, and the tolerated failures').action(
+    (_flags: unknown, command: Command) => run(command, async (context) => (await actions()).status(context)),
+  )
+
+  const config = new Option('-c, --config <server.properties>', "on the controller's machine: read its ids and address from this file")
+  quorumCommand(quorum, 'add', 'make a running controller a voter of a dynamic quorum')
+    .argument('[id]', 'node id of the controller; needs --endpoint', parseNodeId)
+    .addOption(config.conflicts(['endpoint', 'directoryId']))
+    .option('--endpoint <host:port>', "address of the controller's listener", parseEndpoints)
+    .option('--directory-id <id>', 'directory id of the controller (default: that of the observer with this node id)')
+    .option('--dry-run', 'check the change without applying it', false)
+    .action((id: number | undefined, flags: AddFlags, command: Command) =>
+      run(command, async (context) => (await actions()).add(context, id, flags)),
+    )
+
+  quorumCommand(quorum, 'remove', 'remove a voter from a dynamic quorum')
+    .argument('<id>', 'node id of the controller', parseNodeId)
+    .option('--directory-id <id>', 'remove the voter only if it has this directory id')
+    .option('--dry-run', 'check the change without applying it', false)
+    .addOption(yesOption())
+    .action((id: number, flags: RemoveFlags, command: Command) =>
+      run(command, async (context) => (await actions()).remove(context, id, flags)),
+    )
+
+  quorum
+    .command('recover')
+    .description('make a stopped controller the only voter, after the majority is lost (offline)')
+    .option('-c, --config <server.properties>', "the surviving controller's configuration file")
+    .option('--from-env', 'apply KAFKA_* variables over the file', false)
+    .option('--inspect', "show how complete this controller's metadata is, and change nothing", false)
+    .addOption(
+      new Option('--exclude-broker <id,…>', 'brokers whose data is lost or stale; they lead no partition that has another candidate')
+        .argParser((text, before: readonly number[]) => [...before, ...text.split(',').map(parseNodeId)])
+        .default([], 'none'),
+    )
+    .addOption(new Option('-o, --output <format>', 'output format').choices(['table', 'json']).default('table'))
+    .addOption(yesOption())
+    .addHelpText('after', recoverHelp)
+    .action((flags: RecoverFlags, command: Command) =>
+      run(command, async (context) => (await import('./quorum-recover.ts')).recover(context, flags)),
+    )
+}
