@@ -6,6 +6,7 @@ import type { ControllerStatus } from '../quorum/controller-status.ts'
 import type { FromController, ThreadStart, ToController } from './controller-messages.ts'
 import { StartProblem } from './exit-codes.ts'
 import type { NodePart } from './parts.ts'
+import { SharedRequest } from './shared-request.ts'
 import type { NodePorts } from './system/ports.ts'
 
 /** The controller's heap holds the cluster metadata. A small young generation keeps an idle node small. */
@@ -23,15 +24,16 @@ export class ControllerWorker implements NodePart {
   private onStopped: () => void = () => {}
   private onFailed: (error: Error) => void
   private stopping = false
-  /** The status request that the thread has not responded to. There is at most one, so requests do not pile up behind a stalled thread. */
-  private statusRequest: Promise<ControllerStatus | null> | null = null
-  private onStatus: (status: ControllerStatus | null) => void = () => {}
+  private readonly statusRequest: SharedRequest<ControllerStatus>
 
   /** `onFailed` is called if the thread dies or fails after it has started. */
-  constructor(ports: Pick<NodePorts, 'log' | 'disk'>, data: ThreadStart, onFailed: (error: Error) => void) {
+  constructor(ports: Pick<NodePorts, 'log' | 'disk' | 'clock'>, data: ThreadStart, onFailed: (error: Error) => void) {
     this.ports = ports
     this.data = data
     this.onFailed = onFailed
+    this.statusRequest = new SharedRequest(ports.clock, statusTimeoutMs, () =>
+      this.worker?.postMessage({ kind: 'status' } satisfies ToController),
+    )
   }
 
   start(): Promise<void> {
@@ -59,18 +61,7 @@ export class ControllerWorker implements NodePart {
 
   /** Resolves with null if the controller is starting or stopping, or if its thread does not respond within `statusTimeoutMs`. */
   status(): Promise<ControllerStatus | null> {
-    const { worker } = this
-    if (worker === null || this.stopping) return Promise.resolve(null)
-    this.statusRequest ??= new Promise((resolve) => {
-      const timer = setTimeout(() => resolve(null), statusTimeoutMs)
-      this.onStatus = (status) => {
-        clearTimeout(timer)
-        this.statusRequest = null
-        resolve(status)
-      }
-      worker.postMessage({ kind: 'status' } satisfies ToController)
-    })
-    return this.statusRequest
+    return this.worker === null || this.stopping ? Promise.resolve(null) : this.statusRequest.send()
   }
 
   async collectMetrics(writer: MetricWriter): Promise<void> {
@@ -99,7 +90,7 @@ export class ControllerWorker implements NodePart {
       case 'out-of-descriptors':
         return void this.ports.disk.descriptors.release()
       case 'status':
-        return this.onStatus(message.status)
+        return this.statusRequest.onResponse(message.status)
       case 'stopped':
         return this.onStopped()
       case 'failed':
