@@ -16,6 +16,7 @@ const integration = [
   /^test\/cli\/(demo|dev-plain|dev-secure|dev-terminal|signals)\./,
   /^test\/testing\/secure\./,
   /^dist\/broker\/log-dirs\/moves\/replica-moves\./,
+  /^dist\/broker\/cluster-tests\/exporter-metrics\./,
   /^dist\/broker\/log-dirs\/corruption\./,
   /^dist\/log\/compaction\/crash\./,
   /^dist\/quorum\/zookeeper\/server-settings\./,

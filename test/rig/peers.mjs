@@ -195,6 +195,10 @@ const missing = {
     const isReady = process.getuid?.() === 0 && onPath('buildah') !== undefined && onPath('debootstrap') !== undefined
     return isReady ? undefined : 'needs root, buildah and debootstrap (Debian: apt-get install buildah debootstrap)'
   },
+  prometheus() {
+    const isInstalled = onPath('prometheus') !== undefined && onPath('promtool') !== undefined
+    return isInstalled ? undefined : 'needs Prometheus and promtool (Debian: apt-get install --no-install-recommends prometheus)'
+  },
   zookeeper() {
     if (onPath('java') === undefined) return 'needs Java'
     return existsSync('/usr/share/java/zookeeper.jar')

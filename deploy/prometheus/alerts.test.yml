@@ -1,0 +1,301 @@
+# Run with: promtool test rules alerts.test.yml
+rule_files: [alerts.yml]
+evaluation_interval: 1m
+tests:
+  - name: KafkaOfflinePartitions ignores the count of a standby
+    interval: 1m
+    input_series:
+      - series: 'kafka_controller_kafkacontroller_activecontrollercount{job="odradek",instance="n1"}'
+        values: 1x20
+      - series: 'kafka_controller_kafkacontroller_activecontrollercount{job="odradek",instance="n2"}'
+        values: 0x20
+      - series: 'kafka_controller_kafkacontroller_offlinepartitionscount{job="odradek",instance="n1"}'
+        values: 0x5 2x15
+      - series: 'kafka_controller_kafkacontroller_offlinepartitionscount{job="odradek",instance="n2"}'
+        values: 9x20
+    alert_rule_test:
+      - { eval_time: 5m, alertname: KafkaOfflinePartitions, exp_alerts: [] }
+      - eval_time: 8m
+        alertname: KafkaOfflinePartitions
+        exp_alerts:
+          - exp_labels: { severity: critical, job: odradek }
+            exp_annotations:
+              summary: 2 partitions have no leader
+              runbook: docs/operations/alerts.md#kafkaofflinepartitions
+
+  - name: KafkaUnderMinIsr sums over the brokers
+    interval: 1m
+    input_series:
+      - series: 'kafka_server_replicamanager_underminisrpartitioncount{job="odradek",instance="n1"}'
+        values: 0x5 3x15
+      - series: 'kafka_server_replicamanager_underminisrpartitioncount{job="odradek",instance="n2"}'
+        values: 0x5 1x15
+    alert_rule_test:
+      - { eval_time: 5m, alertname: KafkaUnderMinIsr, exp_alerts: [] }
+      - eval_time: 8m
+        alertname: KafkaUnderMinIsr
+        exp_alerts:
+          - exp_labels: { severity: critical, job: odradek }
+            exp_annotations:
+              summary: 4 partitions are below min.insync.replicas and reject acks=all
+              runbook: docs/operations/alerts.md#kafkaunderminisr
+
+  - name: KafkaNoActiveController fires when the controller metrics disappear
+    interval: 1m
+    input_series:
+      - series: 'kafka_controller_kafkacontroller_activecontrollercount{job="odradek",instance="n1"}'
+        values: 1x5 stale
+      - series: 'up{job="odradek",instance="n1"}'
+        values: 1x5 0x15
+    alert_rule_test:
+      - { eval_time: 5m, alertname: KafkaNoActiveController, exp_alerts: [] }
+      - eval_time: 8m
+        alertname: KafkaNoActiveController
+        exp_alerts:
+          - exp_labels: { severity: critical, job: odradek }
+            exp_annotations:
+              summary: The cluster has 0 active controllers instead of 1
+              runbook: docs/operations/alerts.md#kafkanoactivecontroller
+
+  - name: KafkaControllerStalled tolerates a start
+    interval: 1m
+    input_series:
+      - series: 'odradek_controller_responsive{job="odradek",instance="n1"}'
+        values: 0 0 1x3 0x15
+    alert_rule_test:
+      - { eval_time: 1m, alertname: KafkaControllerStalled, exp_alerts: [] }
+      - eval_time: 9m
+        alertname: KafkaControllerStalled
+        exp_alerts:
+          - exp_labels: { severity: warning, job: odradek, instance: n1 }
+            exp_annotations:
+              summary: The controller on n1 does not report its status
+              runbook: docs/operations/alerts.md#kafkacontrollerstalled
+
+  - name: KafkaBrokerDown tolerates a restart
+    interval: 1m
+    input_series:
+      - series: 'up{job="odradek",instance="n1"}'
+        values: 1 0 0 1x3 0x15
+    alert_rule_test:
+      - { eval_time: 2m, alertname: KafkaBrokerDown, exp_alerts: [] }
+      - eval_time: 10m
+        alertname: KafkaBrokerDown
+        exp_alerts:
+          - exp_labels: { severity: critical, job: odradek, instance: n1 }
+            exp_annotations:
+              summary: n1 cannot be scraped
+              runbook: docs/operations/alerts.md#kafkabrokerdown
+
+  - name: KafkaBrokerFenced tolerates a restart
+    interval: 1m
+    input_series:
+      - series: 'kafka_controller_kafkacontroller_activecontrollercount{job="odradek",instance="n1"}'
+        values: 1x20
+      - series: 'kafka_controller_kafkacontroller_fencedbrokercount{job="odradek",instance="n1"}'
+        values: 0 1 1 0x3 1x15
+    alert_rule_test:
+      - { eval_time: 2m, alertname: KafkaBrokerFenced, exp_alerts: [] }
+      - eval_time: 11m
+        alertname: KafkaBrokerFenced
+        exp_alerts:
+          - exp_labels: { severity: warning, job: odradek }
+            exp_annotations:
+              summary: 1 registered brokers are fenced
+              runbook: docs/operations/alerts.md#kafkabrokerfenced
+
+  - name: KafkaUncleanLeaderElection fires at once
+    interval: 1m
+    input_series:
+      - series: 'kafka_controller_controllerstats_uncleanleaderelections_total{job="odradek",instance="n1"}'
+        values: 0x5 1x15
+    alert_rule_test:
+      - { eval_time: 5m, alertname: KafkaUncleanLeaderElection, exp_alerts: [] }
+      - eval_time: 6m
+        alertname: KafkaUncleanLeaderElection
+        exp_alerts:
+          - exp_labels: { severity: critical, job: odradek }
+            exp_annotations:
+              summary: An unclean leader election may have lost acknowledged records
+              runbook: docs/operations/alerts.md#kafkauncleanleaderelection
+
+  - name: KafkaUnderReplicatedPartitions tolerates a restart
+    interval: 1m
+    input_series:
+      - series: 'kafka_server_replicamanager_underreplicatedpartitions{job="odradek",instance="n1"}'
+        values: 7x3 0 7x15
+    alert_rule_test:
+      - { eval_time: 3m, alertname: KafkaUnderReplicatedPartitions, exp_alerts: [] }
+      - eval_time: 11m
+        alertname: KafkaUnderReplicatedPartitions
+        exp_alerts:
+          - exp_labels: { severity: warning, job: odradek }
+            exp_annotations:
+              summary: 7 partitions are under-replicated
+              runbook: docs/operations/alerts.md#kafkaunderreplicatedpartitions
+
+  - name: KafkaIsrFlapping tolerates one burst
+    interval: 1m
+    input_series:
+      - series: 'kafka_server_replicamanager_isrshrinks_total{job="odradek",instance="n1"}'
+        values: 0 1000x20 1000+10x30
+    alert_rule_test:
+      - { eval_time: 16m, alertname: KafkaIsrFlapping, exp_alerts: [] }
+      - eval_time: 45m
+        alertname: KafkaIsrFlapping
+        exp_alerts:
+          - exp_labels: { severity: warning, job: odradek }
+            exp_annotations:
+              summary: Followers keep leaving the ISR
+              runbook: docs/operations/alerts.md#kafkaisrflapping
+
+  - name: KafkaOfflineLogDir fires at once
+    interval: 1m
+    input_series:
+      - series: 'kafka_log_logmanager_offlinelogdirectorycount{job="odradek",instance="n1"}'
+        values: 0x5 1x5
+    alert_rule_test:
+      - { eval_time: 5m, alertname: KafkaOfflineLogDir, exp_alerts: [] }
+      - eval_time: 6m
+        alertname: KafkaOfflineLogDir
+        exp_alerts:
+          - exp_labels: { severity: critical, job: odradek, instance: n1 }
+            exp_annotations:
+              summary: n1 has an offline log directory
+              runbook: docs/operations/alerts.md#kafkaofflinelogdir
+
+  - name: KafkaPreferredLeaderImbalance waits for the automatic rebalance
+    interval: 1m
+    input_series:
+      - series: 'kafka_controller_kafkacontroller_activecontrollercount{job="odradek",instance="n1"}'
+        values: 1x40
+      - series: 'kafka_controller_kafkacontroller_preferredreplicaimbalancecount{job="odradek",instance="n1"}'
+        values: 30x40
+      - series: 'kafka_controller_kafkacontroller_globalpartitioncount{job="odradek",instance="n1"}'
+        values: 100x40
+    alert_rule_test:
+      - { eval_time: 10m, alertname: KafkaPreferredLeaderImbalance, exp_alerts: [] }
+      - eval_time: 31m
+        alertname: KafkaPreferredLeaderImbalance
+        exp_alerts:
+          - exp_labels: { severity: info, job: odradek }
+            exp_annotations:
+              summary: 30% of the partitions are not led by their preferred replica
+              runbook: docs/operations/alerts.md#kafkapreferredleaderimbalance
+
+  - name: KafkaEventLoopLag ignores normal lag
+    interval: 1m
+    input_series:
+      - series: 'nodejs_eventloop_lag_p99_seconds{job="odradek",instance="n1"}'
+        values: 0.01x10 0.25x10
+    alert_rule_test:
+      - { eval_time: 10m, alertname: KafkaEventLoopLag, exp_alerts: [] }
+      - eval_time: 17m
+        alertname: KafkaEventLoopLag
+        exp_alerts:
+          - exp_labels: { severity: warning, job: odradek, instance: n1 }
+            exp_annotations:
+              summary: The event loop of n1 is 250ms late at p99
+              runbook: docs/operations/alerts.md#kafkaeventlooplag
+
+  - name: KafkaRequestHandlerBusy ignores a half-idle broker
+    interval: 1m
+    input_series:
+      - series: 'kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent{job="odradek",instance="n1"}'
+        values: 0.5x15 0.1x15
+    alert_rule_test:
+      - { eval_time: 15m, alertname: KafkaRequestHandlerBusy, exp_alerts: [] }
+      - eval_time: 27m
+        alertname: KafkaRequestHandlerBusy
+        exp_alerts:
+          - exp_labels: { severity: warning, job: odradek, instance: n1 }
+            exp_annotations:
+              summary: n1 is only 10% idle
+              runbook: docs/operations/alerts.md#kafkarequesthandlerbusy
+
+  - name: KafkaDiskWillFill follows the trend
+    interval: 1m
+    input_series:
+      - series: 'kafka_log_dir_free_bytes{job="odradek",instance="n1",dir="/d"}'
+        values: 1000x30 1000-10x70
+    alert_rule_test:
+      - { eval_time: 30m, alertname: KafkaDiskWillFill, exp_alerts: [] }
+      - eval_time: 100m
+        alertname: KafkaDiskWillFill
+        exp_alerts:
+          - exp_labels: { severity: warning, job: odradek, instance: n1, dir: /d }
+            exp_annotations:
+              summary: /d on n1 will be full within 4 hours
+              runbook: docs/operations/alerts.md#kafkadiskwillfill
+
+  - name: KafkaDiskLow compares with the size
+    interval: 1m
+    input_series:
+      - series: 'kafka_log_dir_free_bytes{job="odradek",instance="n1",dir="/d"}'
+        values: 20x5 10x5
+      - series: 'kafka_log_dir_total_bytes{job="odradek",instance="n1",dir="/d"}'
+        values: 100x11
+    alert_rule_test:
+      - { eval_time: 5m, alertname: KafkaDiskLow, exp_alerts: [] }
+      - eval_time: 8m
+        alertname: KafkaDiskLow
+        exp_alerts:
+          - exp_labels: { severity: critical, job: odradek, instance: n1, dir: /d }
+            exp_annotations:
+              summary: /d on n1 has 10% free
+              runbook: docs/operations/alerts.md#kafkadisklow
+
+  - name: KafkaConsumerGroupStuck ignores a group that commits
+    interval: 1m
+    input_series:
+      - series: 'kafka_consumergroup_lag_sum{job="odradek",instance="n1",consumergroup="g",topic="t"}'
+        values: 50x50
+      - series: 'kafka_consumergroup_current_offset_sum{job="odradek",instance="n1",consumergroup="g",topic="t"}'
+        values: 0+1x20 20x30
+    alert_rule_test:
+      - { eval_time: 20m, alertname: KafkaConsumerGroupStuck, exp_alerts: [] }
+      - eval_time: 45m
+        alertname: KafkaConsumerGroupStuck
+        exp_alerts:
+          - exp_labels: { severity: warning, job: odradek, consumergroup: g, topic: t }
+            exp_annotations:
+              summary: g has a lag of 50 on t and commits nothing
+              runbook: docs/operations/alerts.md#kafkaconsumergroupstuck
+
+  - name: KafkaConsumerGroupFallingBehind ignores a group that catches up
+    interval: 1m
+    input_series:
+      - series: 'kafka_consumergroup_lag_sum{job="odradek",instance="n1",consumergroup="g",topic="t"}'
+        values: 40000-1000x20 21000+1000x40
+    alert_rule_test:
+      - { eval_time: 20m, alertname: KafkaConsumerGroupFallingBehind, exp_alerts: [] }
+      - eval_time: 50m
+        alertname: KafkaConsumerGroupFallingBehind
+        exp_alerts:
+          - exp_labels: { severity: warning, job: odradek, consumergroup: g, topic: t }
+            exp_annotations:
+              summary: The lag of g on t is 50000 and growing
+              runbook: docs/operations/alerts.md#kafkaconsumergroupfallingbehind
+
+  - name: KafkaConsumerNearRetention ignores a new topic, and survives two leaders in one scrape
+    interval: 1m
+    input_series:
+      - series: 'kafka_consumergroup_lag{job="odradek",instance="n1",consumergroup="g",topic="t",partition="0"}'
+        values: 9500x20
+      - series: 'kafka_topic_partition_current_offset{job="odradek",instance="n1",topic="t",partition="0"}'
+        values: 10000x20
+      - series: 'kafka_topic_partition_oldest_offset{job="odradek",instance="n1",topic="t",partition="0"}'
+        values: 0x10 400x10
+      - series: 'kafka_topic_partition_current_offset{job="odradek",instance="n2",topic="t",partition="0"}'
+        values: 10000x20
+      - series: 'kafka_topic_partition_oldest_offset{job="odradek",instance="n2",topic="t",partition="0"}'
+        values: 0x10 400x10
+    alert_rule_test:
+      - { eval_time: 10m, alertname: KafkaConsumerNearRetention, exp_alerts: [] }
+      - eval_time: 17m
+        alertname: KafkaConsumerNearRetention
+        exp_alerts:
+          - exp_labels: { severity: critical, job: odradek, consumergroup: g, topic: t, partition: '0' }
+            exp_annotations:
+              summary: Retention is about to delete records of t-0 that g has not read
+              runbook: docs/operations/alerts.md#kafkaconsumernearretention

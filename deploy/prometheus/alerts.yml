@@ -1,0 +1,156 @@
+# Each job whose name starts with "odradek" is one cluster. Runbooks: docs/operations/alerts.md.
+groups:
+  - name: kafka-availability
+    rules:
+      # A standby may be out of date, so only the active controller counts.
+      - alert: KafkaOfflinePartitions
+        expr: >-
+          max by (job) (kafka_controller_kafkacontroller_offlinepartitionscount
+          and on (job, instance) kafka_controller_kafkacontroller_activecontrollercount == 1) > 0
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $value }} partitions have no leader'
+          runbook: docs/operations/alerts.md#kafkaofflinepartitions
+      - alert: KafkaUnderMinIsr
+        expr: sum by (job) (kafka_server_replicamanager_underminisrpartitioncount) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $value }} partitions are below min.insync.replicas and reject acks=all'
+          runbook: docs/operations/alerts.md#kafkaunderminisr
+      # The second term keeps the sum defined when no controller responds.
+      - alert: KafkaNoActiveController
+        expr: sum by (job) (kafka_controller_kafkacontroller_activecontrollercount or 0 * up{job=~"odradek.*"}) != 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: 'The cluster has {{ $value }} active controllers instead of 1'
+          runbook: docs/operations/alerts.md#kafkanoactivecontroller
+      - alert: KafkaControllerStalled
+        expr: odradek_controller_responsive == 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The controller on {{ $labels.instance }} does not report its status'
+          runbook: docs/operations/alerts.md#kafkacontrollerstalled
+      - alert: KafkaBrokerDown
+        expr: up{job=~"odradek.*"} == 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} cannot be scraped'
+          runbook: docs/operations/alerts.md#kafkabrokerdown
+      - alert: KafkaBrokerFenced
+        expr: >-
+          max by (job) (kafka_controller_kafkacontroller_fencedbrokercount
+          and on (job, instance) kafka_controller_kafkacontroller_activecontrollercount == 1) > 0
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $value }} registered brokers are fenced'
+          runbook: docs/operations/alerts.md#kafkabrokerfenced
+      - alert: KafkaUncleanLeaderElection
+        expr: sum by (job) (increase(kafka_controller_controllerstats_uncleanleaderelections_total[5m])) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: 'An unclean leader election may have lost acknowledged records'
+          runbook: docs/operations/alerts.md#kafkauncleanleaderelection
+
+  - name: kafka-replication
+    rules:
+      # Shorter periods are normal in a rolling restart.
+      - alert: KafkaUnderReplicatedPartitions
+        expr: sum by (job) (kafka_server_replicamanager_underreplicatedpartitions) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $value }} partitions are under-replicated'
+          runbook: docs/operations/alerts.md#kafkaunderreplicatedpartitions
+      # The duration exceeds the range, so that one restart does not fire the alert.
+      - alert: KafkaIsrFlapping
+        expr: sum by (job) (rate(kafka_server_replicamanager_isrshrinks_total[5m])) > 0.05
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Followers keep leaving the ISR'
+          runbook: docs/operations/alerts.md#kafkaisrflapping
+      - alert: KafkaOfflineLogDir
+        expr: kafka_log_logmanager_offlinelogdirectorycount > 0
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} has an offline log directory'
+          runbook: docs/operations/alerts.md#kafkaofflinelogdir
+      - alert: KafkaPreferredLeaderImbalance
+        expr: >-
+          max by (job) (kafka_controller_kafkacontroller_preferredreplicaimbalancecount / kafka_controller_kafkacontroller_globalpartitioncount
+          and on (job, instance) kafka_controller_kafkacontroller_activecontrollercount == 1) > 0.2
+        for: 30m
+        labels: { severity: info }
+        annotations:
+          summary: '{{ $value | humanizePercentage }} of the partitions are not led by their preferred replica'
+          runbook: docs/operations/alerts.md#kafkapreferredleaderimbalance
+
+  - name: kafka-saturation
+    rules:
+      - alert: KafkaEventLoopLag
+        expr: nodejs_eventloop_lag_p99_seconds{job=~"odradek.*"} > 0.1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The event loop of {{ $labels.instance }} is {{ $value | humanizeDuration }} late at p99'
+          runbook: docs/operations/alerts.md#kafkaeventlooplag
+      - alert: KafkaRequestHandlerBusy
+        expr: kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent < 0.3
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} is only {{ $value | humanizePercentage }} idle'
+          runbook: docs/operations/alerts.md#kafkarequesthandlerbusy
+      - alert: KafkaDiskWillFill
+        expr: predict_linear(kafka_log_dir_free_bytes[1h], 4 * 3600) < 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.dir }} on {{ $labels.instance }} will be full within 4 hours'
+          runbook: docs/operations/alerts.md#kafkadiskwillfill
+      - alert: KafkaDiskLow
+        expr: kafka_log_dir_free_bytes / kafka_log_dir_total_bytes < 0.15
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.dir }} on {{ $labels.instance }} has {{ $value | humanizePercentage }} free'
+          runbook: docs/operations/alerts.md#kafkadisklow
+
+  - name: kafka-consumers
+    rules:
+      # The cardinality guard removes the sums later than the series of partitions.
+      - alert: KafkaConsumerGroupStuck
+        expr: >-
+          max by (job, consumergroup, topic) (kafka_consumergroup_lag_sum) > 0
+          and max by (job, consumergroup, topic) (changes(kafka_consumergroup_current_offset_sum[10m])) == 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.consumergroup }} has a lag of {{ $value }} on {{ $labels.topic }} and commits nothing'
+          runbook: docs/operations/alerts.md#kafkaconsumergroupstuck
+      - alert: KafkaConsumerGroupFallingBehind
+        expr: >-
+          max by (job, consumergroup, topic) (kafka_consumergroup_lag_sum) > 10000
+          and max by (job, consumergroup, topic) (deriv(kafka_consumergroup_lag_sum[15m])) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The lag of {{ $labels.consumergroup }} on {{ $labels.topic }} is {{ $value }} and growing'
+          runbook: docs/operations/alerts.md#kafkaconsumergroupfallingbehind
+      # Only partitions that have already lost records to retention count. In a new topic, every consumer starts at the oldest offset.
+      - alert: KafkaConsumerNearRetention
+        expr: >-
+          max by (job, consumergroup, topic, partition) (kafka_consumergroup_lag)
+          / on (job, topic, partition) group_left ()
+          max by (job, topic, partition) (kafka_topic_partition_current_offset - (kafka_topic_partition_oldest_offset > 0) > 1000) > 0.9
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: 'Retention is about to delete records of {{ $labels.topic }}-{{ $labels.partition }} that {{ $labels.consumergroup }} has not read'
+          runbook: docs/operations/alerts.md#kafkaconsumernearretention
