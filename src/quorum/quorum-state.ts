@@ -68,11 +68,14 @@ function parseObject(path: string, text: string): Record<string, unknown> {
 /**
  * Writes version 0 for a static quorum and version 1 for a dynamic one. Kafka rejects `currentVoters` in version 1, but ignores the unknown
  * field `odradekVoters`. It shows whether another voter has the records when the log, which holds the voter set, is corrupt.
+ *
+ * The leader is left out. A leader does not store its own election, and Kafka, started on these files, exits if a follower then names it as
+ * the leader of that epoch.
  */
 export function formatQuorumState(state: DurableState, voters: { readonly ids: readonly NodeId[]; readonly isDynamic: boolean }): string {
   if (voters.isDynamic) {
     return JSON.stringify({
-      leaderId: state.leaderId,
+      leaderId: NO_NODE,
       leaderEpoch: state.epoch,
       votedId: state.voted?.id ?? NO_NODE,
       votedDirectoryId: state.voted?.directoryId ?? NO_UUID,
@@ -82,7 +85,7 @@ export function formatQuorumState(state: DurableState, voters: { readonly ids: r
   }
   return JSON.stringify({
     clusterId: '',
-    leaderId: state.leaderId,
+    leaderId: NO_NODE,
     leaderEpoch: state.epoch,
     votedId: state.voted?.id ?? NO_NODE,
     appliedOffset: 0,

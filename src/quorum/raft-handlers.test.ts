@@ -120,12 +120,12 @@ test('a bootstrap file round-trips its records', () => {
   )
 })
 
-test('a corrupt quorum-state file is rejected', () => {
+test('quorum-state keeps the epoch and the vote but no leader, and a corrupt file is rejected', () => {
   const disk = new MemoryDisk()
   disk.makeDirectory('/data')
   const state = { epoch: 4, leaderId: 2, voted: { id: 3, directoryId: NO_UUID } }
   disk.replaceSmallSync('/data/quorum-state', formatQuorumState(state, { ids: [1, 2, 3], isDynamic: false }))
-  assert.deepEqual(readQuorumState(disk, '/data'), { state, dynamicVoters: null })
+  assert.deepEqual(readQuorumState(disk, '/data'), { state: { ...state, leaderId: -1 }, dynamicVoters: null })
   for (const broken of ['', '{}', '[1]', '{"leaderId":1,"leaderEpoch":"x","votedId":-1,"data_version":0}']) {
     disk.replaceSmallSync('/data/quorum-state', broken)
     assert.throws(() => readQuorumState(disk, '/data'), QuorumStateError)
