@@ -3,6 +3,7 @@ import type { Log } from '../base/ports.ts'
 import { impliedListeners, type VariableEntry } from '../config/environment.ts'
 import type { JaasFileSource } from '../config/jaas-lookup.ts'
 import { printable } from '../config/look-alikes.ts'
+import { withoutMisplacedSecrets } from '../config/misplaced-secrets.ts'
 import { parseServerConfig, withoutEffect } from '../config/parse-server-config.ts'
 import { parseWithProviders } from '../config/references.ts'
 import type { ConfigProblem, PropertyEntry, ServerConfig } from '../config/server-config.ts'
@@ -72,8 +73,8 @@ export function readServerConfig(
   const problems = [...file.problems, ...('problems' in parsed ? parsed.problems : [])].sort((a, b) => a.line - b.line)
   return {
     config: 'config' in parsed && problems.length === 0 ? withHostName(parsed.config, hostname()) : null,
-    problems: problems.map(placed),
-    warnings: [...file.warnings.filter(applies), ...parsed.warnings].map(placed),
+    problems: withoutMisplacedSecrets(file.entries, problems).map(placed),
+    warnings: withoutMisplacedSecrets(file.entries, [...file.warnings.filter(applies), ...parsed.warnings]).map(placed),
   }
 }
 
