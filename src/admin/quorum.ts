@@ -107,12 +107,13 @@ export function spareVoters(voters: readonly Pick<QuorumReplica, 'isCaughtUp'>[]
   return voters.filter((it) => it.isCaughtUp).length - (Math.floor(voters.length / 2) + 1)
 }
 
-/** Odradek over ZooKeeper passes for `static` unless the client may describe a broker's configuration. */
+/** Through a broker, Odradek over ZooKeeper passes for `static` unless the client may describe that broker's configuration. */
 export async function quorumType(client: AdminClient): Promise<QuorumType> {
   const software = { clientSoftwareName: 'odradek', clientSoftwareVersion: '0.1.0' }
   const { finalizedFeatures } = await client.toAny(apis.apiVersions, software)
   if (finalizedFeatures.some(({ name, maxVersionLevel }) => name === KRAFT_VERSION && maxVersionLevel > 0)) return 'dynamic'
-  if ((await client.version(apis.metadata)) === undefined) return 'static'
+  const isController = (await client.version(apis.metadata)) === undefined
+  if (isController) return (await client.version(apis.vote)) === undefined ? 'zookeeper' : 'static'
   try {
     const resources = (await client.metadata([])).brokers
       .slice(0, 1)

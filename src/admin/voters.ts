@@ -1,4 +1,4 @@
-import type { NodeId, Uuid } from '../base/units.ts'
+import type { Millis, NodeId, Uuid } from '../base/units.ts'
 import { apis } from '../protocol/apis.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import type { AdminClient, Endpoint } from './admin-client.ts'
@@ -24,6 +24,9 @@ export interface NewVoter {
   /** The default listener name is the one that the voters use. */
   readonly endpoints: readonly (Endpoint & { readonly name?: string })[]
 }
+
+/** After an election, a healthy voter looks down until its first fetch from the new leader. */
+const firstFetchMs: Millis = 2_000
 
 const errorCodes = ({ errorCode }: { readonly errorCode: number }): readonly number[] => [errorCode]
 
@@ -67,7 +70,9 @@ export async function addVoter(client: AdminClient, { id, directoryId, endpoints
 /** Refuses a removal that would stop the quorum, which the leader does not check. */
 export async function planRemoveVoter(client: AdminClient, id: NodeId, expectedDirectoryId?: Uuid): Promise<VoterChange> {
   await checkDynamic(client)
-  const { voters } = await describeQuorum(client)
+  const lacksMajority = (it: QuorumDescription): boolean =>
+    it.voters.length > 1 && spareVoters(it.voters.filter((voter) => voter.id !== id)) < 0
+  const { voters } = await client.retrying({ timeoutMs: firstFetchMs }, () => describeQuorum(client), lacksMajority)
   const directoryId = voters.find((it) => it.id === id)?.directoryId ?? null
   if (directoryId === null)
     throw new AdminError('VOTER_NOT_FOUND', `Node ${id} is not a voter. The voters are ${voters.map((it) => it.id).join(', ')}.`)

@@ -36,7 +36,7 @@ export async function recover(context: Context, { config: file, fromEnv, inspect
       `The previous files are in ${recovery.backup}.`,
       '',
       'Next:',
-      '  1. Format the other controllers with --no-initial-controllers.',
+      '  1. On the other controllers, move away any old metadata log, and format new disks with --no-initial-controllers.',
       "  2. Start this node, and then the others. Add each controller with 'odradek quorum add'.",
       `  3. When all brokers are back and their -stray logs are reviewed, delete the cluster config ${recoveryOffsetKey}.`,
     ])

@@ -3,13 +3,16 @@ import { test } from 'node:test'
 import { Prng } from '../../base/prng.ts'
 import type { NodeId } from '../../base/units.ts'
 import { parseMetaProperties } from '../../log/checkpoints.ts'
+import { newRecord } from '../../metadata/new-record.ts'
 import { recoveryGaps, recoveryOffsetKey, recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
+import { ELR_VERSION } from '../../metadata/supported-features.ts'
 import { apis } from '../../protocol/apis.ts'
 import { createTopic, requestMs, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld, type LogLine } from '../../sim/cluster-world.ts'
 import { MemoryDisk } from '../../sim/memory-disk.ts'
 import { QuorumStorage } from '../quorum-storage.ts'
 import { recoverQuorum } from './recover.ts'
+import { recoveredImage } from './recovered-records.ts'
 import { readStoredMetadata } from './stored-metadata.ts'
 
 const directory = '/metadata/__cluster_metadata-0'
@@ -110,6 +113,34 @@ test('old voters that formed a second quorum are reported, and give it up, once 
   await world.until(() => world.partition('t', 0)?.isr.length === 3, 10_000)
   assert.equal(world.activeController(), 1)
   for (const id of [1, 2, 3]) assert.deepEqual(textsOf(world.recordsOf(id, 't', 0)), ['a', 'b', 'c'])
+})
+
+test('a recovered quorum can be recovered again, and one broker is enough to elect leaders', async () => {
+  const world = await startWorld()
+  for (const id of [1, 2, 3]) world.kill(id)
+  const first = await world.run(recover(world, world.node(1).disk))
+  world.start(1)
+  await world.until(() => world.node(1).incarnation?.started === true && world.leaderOf('t', 0) === 1, 10_000)
+  await createTopic(world, 'between', 1)
+  await world.stop(1)
+  const second = await world.run(recover(world, world.node(1).disk))
+  assert.ok(second.offset > first.offset + recoveryGaps.offsets && second.epoch > first.epoch + recoveryGaps.epochs)
+  await world.startAll()
+  await produce(world, 'between', 'x')
+  await produce(world, 't', 'b')
+  assert.deepEqual(textsOf(world.recordsOf(1, 't', 0)), ['a', 'b'])
+})
+
+test('without ELR, excluded brokers leave the ISR unless no other member remains', async () => {
+  const world = await startWorld()
+  const { image } = readStoredMetadata(world.node(1).disk, directory)
+  image.apply(newRecord('featureLevel', image.metadataVersion, { name: ELR_VERSION, featureLevel: 0 }))
+  const stateWithout = (...excluded: NodeId[]) => {
+    const partition = recoveredImage(image, 1, excluded).topics.byName('t')?.partitions[0]
+    return [partition?.leader, partition?.isr.length, partition?.eligibleLeaderReplicas]
+  }
+  assert.deepEqual(stateWithout(2, 3), [-1, 1, []])
+  assert.deepEqual(stateWithout(1, 2, 3), [-1, 3, []])
 })
 
 test('after a power loss at any step, the log opens as the old quorum or the new one, and recovery can run again', async () => {
