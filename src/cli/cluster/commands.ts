@@ -1,7 +1,10 @@
 import type { Command } from 'commander'
 import type { Run } from './command.ts'
 import { addDoctorCommand } from './doctor.ts'
+import { addHealthCommand } from './health.ts'
+import { addNodeCommands } from './node.ts'
 import { addQuorumCommands } from './quorum.ts'
+import { addRebalanceCommands } from './rebalance.ts'
 import type { Terminal } from './terminal.ts'
 import { addTopicCommands } from './topic.ts'
 
@@ -12,6 +15,9 @@ export function addClusterCommands(program: Command, terminal: Terminal): void {
     terminal.exit(await runCommand(terminal, command.opts(), work))
   }
   addTopicCommands(program, run)
+  addHealthCommand(program, run)
+  addNodeCommands(program, run)
+  addRebalanceCommands(program, run)
   addQuorumCommands(program, run)
   addDoctorCommand(program, run)
 }

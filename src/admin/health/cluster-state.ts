@@ -1,0 +1,58 @@
+// The state of a cluster as plain data: the input of the health evaluation and of the planner.
+import type { NodeId, TopicPartition } from '../../base/units.ts'
+import type { QuorumReplica } from '../quorum.ts'
+
+export interface LogDirectoryState {
+  readonly path: string
+  readonly isOffline: boolean
+  readonly isCordoned: boolean
+}
+
+export interface BrokerState {
+  readonly id: NodeId
+  /** Null for a broker that is known only from replica lists: it is unregistered, or fenced in a cluster older than Kafka 4.0. */
+  readonly address: string | null
+  readonly rack: string | null
+  readonly isFenced: boolean
+  /** Why an unfenced broker did not respond; otherwise null. */
+  readonly failure: string | null
+  readonly directories: readonly LogDirectoryState[]
+}
+
+export interface PartitionState extends TopicPartition {
+  readonly leader: NodeId
+  readonly replicas: readonly NodeId[]
+  readonly isr: readonly NodeId[]
+  /** Replicas that an ongoing reassignment adds and removes. Both are part of `replicas`. */
+  readonly adding: readonly NodeId[]
+  readonly removing: readonly NodeId[]
+  /** The size of the largest replica. */
+  readonly bytes: number
+}
+
+export type VoterState = Pick<QuorumReplica, 'id' | 'isCaughtUp' | 'lastCaughtUpAgoMs'>
+
+export type QuorumState =
+  | { readonly kind: 'kraft'; readonly leader: NodeId; readonly epoch: number; readonly voters: readonly VoterState[] }
+  | { readonly kind: 'zookeeper'; readonly leader: NodeId }
+  | { readonly kind: 'unavailable' }
+
+export interface ClusterState {
+  readonly clusterId: string
+  readonly brokers: readonly BrokerState[]
+  readonly partitions: readonly PartitionState[]
+}
+
+export interface HealthState extends ClusterState {
+  readonly quorum: QuorumState
+  /** `min.insync.replicas` by topic. */
+  readonly minIsr: ReadonlyMap<string, number>
+}
+
+export function isUp(broker: BrokerState): boolean {
+  return !broker.isFenced && broker.failure === null
+}
+
+export function isReassigning({ adding, removing }: PartitionState): boolean {
+  return adding.length > 0 || removing.length > 0
+}

@@ -1,0 +1,87 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { Prng } from '../../base/prng.ts'
+import type { BrokerState, HealthState, PartitionState, QuorumState } from './cluster-state.ts'
+import { evaluateHealth, evaluateStop } from './evaluate.ts'
+
+function broker(id: number, changes: Partial<BrokerState> = {}): BrokerState {
+  return { id, address: `h${id}:9092`, rack: null, isFenced: false, failure: null, directories: [], ...changes }
+}
+
+function partition(index: number, isr: readonly number[], changes: Partial<PartitionState> = {}): PartitionState {
+  return { topic: 'a', partition: index, leader: isr[0] ?? -1, replicas: [1, 2, 3], isr, adding: [], removing: [], bytes: 0, ...changes }
+}
+
+function kraft(...behind: (number | null)[]): QuorumState {
+  return {
+    kind: 'kraft',
+    leader: 1,
+    epoch: 1,
+    voters: behind.map((ago, index) => ({ id: index + 1, isCaughtUp: ago === 0, lastCaughtUpAgoMs: ago })),
+  }
+}
+
+function cluster(changes: Partial<HealthState>): HealthState {
+  const brokers = [broker(1), broker(2), broker(3)]
+  return { clusterId: 'c', brokers, partitions: [], quorum: kraft(0, 0, 0), minIsr: new Map([['a', 2]]), ...changes }
+}
+
+test('a reassignment, a non-preferred leader and a single replica are healthy', () => {
+  const partitions = [partition(0, [2, 1, 3]), partition(1, [1, 2], { adding: [3] }), partition(2, [1], { replicas: [1] })]
+  const health = evaluateHealth(cluster({ partitions }))
+  assert.deepEqual([health.healthy, health.partitions.nonPreferredLeader, health.partitions.reassigning], [true, 1, 1])
+})
+
+test('each problem names its cause', () => {
+  const directories = [{ path: '/d', isOffline: true, isCordoned: false }]
+  const health = evaluateHealth(
+    cluster({
+      brokers: [broker(1), broker(2, { directories }), broker(3, { isFenced: true })],
+      partitions: [partition(0, [1, 2]), partition(1, [1, 2]), partition(2, [1]), partition(3, [], { replicas: [3] })],
+      quorum: kraft(0, 0, 9000),
+    }),
+  )
+  assert.deepEqual(
+    health.problems.map((it) => it.message),
+    [
+      'Controller 3 has not caught up with the quorum leader for 9 s.',
+      'Log directory /d of broker 2 is offline.',
+      'Broker 3 (h3:9092) is fenced: it is stopped, starting, or cut off from the controller.',
+      '1 partition (a-3) is offline, without a leader: broker 3 is fenced.',
+      '1 partition (a-2) is under min ISR, so writes with acks=all fail: broker 2 has an offline log directory, broker 3 is fenced.',
+      '2 partitions (a-0, a-1) are under-replicated: broker 3 is fenced.',
+    ],
+  )
+})
+
+test('stopping a node must leave the quorum its majority, except over ZooKeeper', () => {
+  const reasons = (quorum: QuorumState, id: number): string[] => evaluateStop(cluster({ quorum }), id).reasons.map((it) => it.kind)
+  assert.deepEqual(reasons(kraft(0, 0, 0), 1), [])
+  assert.deepEqual(reasons(kraft(0, 0, null), 1), ['quorum-majority'])
+  assert.deepEqual(reasons(kraft(0, 0, null), 3), [])
+  assert.deepEqual(reasons(kraft(0), 2), [])
+  assert.deepEqual(reasons({ kind: 'zookeeper', leader: 1 }, 1), [])
+  assert.deepEqual(reasons({ kind: 'unavailable' }, 1), ['quorum-unavailable'])
+})
+
+test('a dead broker that is still in the ISR is not a spare replica', () => {
+  const brokers = [broker(1), broker(2), broker(3, { failure: 'refused' })]
+  const { reasons } = evaluateStop(cluster({ brokers, partitions: [partition(0, [1, 2, 3])], quorum: kraft(0) }), 2)
+  assert.deepEqual(
+    reasons.map((it) => it.message),
+    ['1 partition (a-0) is going to be under min ISR: broker 3 does not respond.'],
+  )
+})
+
+test('a stop is safe exactly if every partition of the broker stays writable', () => {
+  for (let seed = 0; seed < 200; seed++) {
+    const random = new Prng(seed)
+    const id = random.between(1, 3)
+    const isrs = [0, 1].map(() => [1, 2, 3].filter(() => random.chance(0.8)))
+    const minIsr = new Map([['a', random.between(1, 4)]])
+    const after = isrs.filter((isr) => isr.includes(id)).map((isr) => isr.filter((it) => it !== id))
+    const { offline, underMinIsr } = evaluateHealth(cluster({ minIsr, partitions: after.map((isr, at) => partition(at, isr)) })).partitions
+    const { safe } = evaluateStop(cluster({ minIsr, partitions: isrs.map((isr, at) => partition(at, isr)) }), id)
+    assert.equal(safe, offline + underMinIsr === 0, `seed ${seed}`)
+  }
+})

@@ -1,0 +1,183 @@
+// Decides whether a cluster is healthy and whether a broker may be stopped, and names the reasons. Pure.
+import { grouped } from '../../base/grouped.ts'
+import { type NodeId, partitionName } from '../../base/units.ts'
+import { abbreviated } from '../abbreviated.ts'
+import { type BrokerState, type HealthState, isReassigning, isUp, type PartitionState, type VoterState } from './cluster-state.ts'
+
+export type ProblemKind =
+  | 'quorum-unavailable'
+  | 'voter-behind'
+  | 'broker-fenced'
+  | 'broker-unreachable'
+  | 'directory-offline'
+  | 'offline'
+  | 'under-min-isr'
+  | 'under-replicated'
+  | 'quorum-majority'
+
+export interface Problem {
+  readonly kind: ProblemKind
+  readonly message: string
+  /** The nodes that cause the problem. */
+  readonly nodes: readonly NodeId[]
+  /** The affected partitions, as `topic-0`. */
+  readonly partitions: readonly string[]
+}
+
+export interface Health {
+  readonly healthy: boolean
+  readonly clusterId: string
+  readonly quorum: HealthState['quorum']
+  readonly brokers: { readonly up: number; readonly fenced: number; readonly unreachable: number }
+  /** As in Kafka's metrics, a partition under min ISR also counts as under-replicated, and an offline one counts as neither. */
+  readonly partitions: Readonly<
+    Record<'total' | 'offline' | 'underMinIsr' | 'underReplicated' | 'nonPreferredLeader' | 'reassigning', number>
+  >
+  readonly problems: readonly Problem[]
+}
+
+export interface StopCheck {
+  readonly safe: boolean
+  readonly reasons: readonly Problem[]
+}
+
+export function evaluateHealth(state: HealthState): Health {
+  const { brokers, partitions, quorum } = state
+  const offline = partitions.filter((it) => it.leader < 0)
+  const online = partitions.filter((it) => it.leader >= 0)
+  const isUnderMinIsr = (it: PartitionState): boolean => it.isr.length < minIsrOf(state, it)
+  const underMinIsr = online.filter(isUnderMinIsr)
+  const underReplicated = online.filter((it) => outOfSync(it).length > 0)
+  const problems = [
+    ...quorumProblems(state),
+    ...brokers.flatMap(brokerProblems),
+    ...byCause(state, 'offline', offline, (it) => it.replicas, 'offline, without a leader'),
+    ...byCause(state, 'under-min-isr', underMinIsr, outOfSync, 'under min ISR, so writes with acks=all fail'),
+    ...byCause(
+      state,
+      'under-replicated',
+      underReplicated.filter((it) => !isUnderMinIsr(it)),
+      outOfSync,
+      'under-replicated',
+    ),
+  ]
+  return {
+    healthy: problems.length === 0,
+    clusterId: state.clusterId,
+    quorum,
+    brokers: {
+      up: brokers.filter(isUp).length,
+      fenced: brokers.filter((it) => it.isFenced).length,
+      unreachable: brokers.filter((it) => it.failure !== null).length,
+    },
+    partitions: {
+      total: partitions.length,
+      offline: offline.length,
+      underMinIsr: underMinIsr.length,
+      underReplicated: underReplicated.length,
+      nonPreferredLeader: online.filter((it) => it.leader !== it.replicas[0]).length,
+      reassigning: partitions.filter(isReassigning).length,
+    },
+    problems,
+  }
+}
+
+/** Stopping a node is safe if its partitions keep a leader and `min.insync.replicas`, and the quorum keeps its majority. */
+export function evaluateStop(state: HealthState, id: NodeId): StopCheck {
+  // A broker that has just died is listed in ISRs until its session expires.
+  const gone = new Set([id, ...state.brokers.filter((it) => !isUp(it)).map((it) => it.id)])
+  const remaining = (it: PartitionState): number => it.isr.filter((replica) => !gone.has(replica)).length
+  const held = state.partitions.filter((it) => it.leader >= 0 && it.isr.includes(id))
+  const offline = held.filter((it) => remaining(it) === 0)
+  const underMinIsr = held.filter((it) => remaining(it) > 0 && remaining(it) < minIsrOf(state, it))
+  const others = (it: PartitionState): readonly NodeId[] =>
+    it.replicas.filter((replica) => replica !== id && !it.adding.includes(replica) && (gone.has(replica) || !it.isr.includes(replica)))
+  const reasons = [
+    ...majorityProblems(state, id),
+    ...byCause(state, 'offline', offline, others, 'going to be offline'),
+    ...byCause(state, 'under-min-isr', underMinIsr, others, 'going to be under min ISR'),
+  ]
+  return { safe: reasons.length === 0, reasons }
+}
+
+/** `3 partitions (a-0, a-1, b-0)`, shortened if there are many. */
+export function partitionList(names: readonly string[]): string {
+  return `${names.length} ${names.length === 1 ? 'partition' : 'partitions'} (${abbreviated(names)})`
+}
+
+/** Like Kafka's leaders, this caps the setting at the replication factor. */
+function minIsrOf(state: HealthState, { topic, replicas, adding }: PartitionState): number {
+  return Math.min(state.minIsr.get(topic) ?? 1, replicas.length - adding.length)
+}
+
+/** A replica that a reassignment is still copying is not missing. */
+function outOfSync({ replicas, isr, adding }: PartitionState): readonly NodeId[] {
+  return replicas.filter((id) => !isr.includes(id) && !adding.includes(id))
+}
+
+function problem(kind: ProblemKind, nodes: readonly NodeId[], message: string, partitions: readonly string[] = []): Problem {
+  return { kind, message, nodes, partitions }
+}
+
+function quorumProblems({ quorum }: HealthState): readonly Problem[] {
+  if (quorum.kind === 'unavailable') {
+    const remedy = 'Start a majority of the controllers, or of the ZooKeeper servers. Until then, partition states may be outdated.'
+    return [problem('quorum-unavailable', [], `The metadata quorum has no active controller. ${remedy}`)]
+  }
+  if (quorum.kind === 'zookeeper') return []
+  return quorum.voters
+    .filter((it) => !it.isCaughtUp)
+    .map(({ id, lastCaughtUpAgoMs }) => {
+      const since = lastCaughtUpAgoMs === null ? 'since the last election' : `for ${Math.round(lastCaughtUpAgoMs / 1000)} s`
+      return problem('voter-behind', [id], `Controller ${id} has not caught up with the quorum leader ${since}.`)
+    })
+}
+
+function majorityProblems(state: HealthState, id: NodeId): readonly Problem[] {
+  const { quorum, brokers } = state
+  if (quorum.kind === 'unavailable') return quorumProblems(state)
+  if (quorum.kind === 'zookeeper' || !quorum.voters.some((it) => it.id === id)) return []
+  const isDown = (voter: VoterState): boolean => !voter.isCaughtUp || brokers.some((it) => it.id === voter.id && !isUp(it))
+  const down = quorum.voters.filter((it) => it.id !== id && isDown(it)).map((it) => it.id)
+  const left = quorum.voters.length - 1 - down.length
+  if (left > quorum.voters.length / 2) return []
+  const cause = down.length === 0 ? '' : `: controller ${down.join(', ')} is down or behind`
+  return [
+    problem('quorum-majority', down, `The quorum would keep ${left} of ${quorum.voters.length} voters, which is no majority${cause}.`),
+  ]
+}
+
+function brokerProblems({ id, address, isFenced, failure, directories }: BrokerState): readonly Problem[] {
+  if (isFenced) {
+    const name = address === null ? `Broker ${id} is fenced or not registered` : `Broker ${id} (${address}) is fenced`
+    return [problem('broker-fenced', [id], `${name}: it is stopped, starting, or cut off from the controller.`)]
+  }
+  if (failure !== null) return [problem('broker-unreachable', [id], `Broker ${id} does not respond: ${failure}`)]
+  return directories
+    .filter((it) => it.isOffline)
+    .map(({ path }) => problem('directory-offline', [id], `Log directory ${path} of broker ${id} is offline.`))
+}
+
+/** One problem for each set of brokers that partitions are missing. */
+function byCause(
+  state: HealthState,
+  kind: ProblemKind,
+  partitions: readonly PartitionState[],
+  missing: (partition: PartitionState) => readonly NodeId[],
+  condition: string,
+): readonly Problem[] {
+  const entries = partitions.map((it) => ({ name: partitionName(it.topic, it.partition), nodes: missing(it).toSorted((a, b) => a - b) }))
+  return [...grouped(entries, (it) => it.nodes.join()).values()].map((group) => {
+    const nodes = group[0]?.nodes ?? []
+    const names = group.map((it) => it.name)
+    const cause = nodes.length === 0 ? 'the replication factor leaves no spare replica' : nodes.map((id) => causeOf(state, id)).join(', ')
+    return problem(kind, nodes, `${partitionList(names)} ${names.length === 1 ? 'is' : 'are'} ${condition}: ${cause}.`, names)
+  })
+}
+
+function causeOf({ brokers }: HealthState, id: NodeId): string {
+  const broker = brokers.find((it) => it.id === id)
+  if (broker === undefined || broker.isFenced) return `broker ${id} is fenced`
+  if (broker.failure !== null) return `broker ${id} does not respond`
+  return broker.directories.some((it) => it.isOffline) ? `broker ${id} has an offline log directory` : `broker ${id} is not in sync`
+}

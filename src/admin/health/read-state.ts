@@ -1,0 +1,84 @@
+// Reads the state of a cluster. A broker or quorum that does not respond becomes part of the state, and is not an error.
+import { type Millis, NO_NODE, partitionName } from '../../base/units.ts'
+import { apis } from '../../protocol/apis.ts'
+import type { AdminClient } from '../admin-client.ts'
+import { hasCode } from '../admin-error.ts'
+import { describeCluster } from '../cluster.ts'
+import { describeConfigs } from '../configs.ts'
+import { addressOf } from '../connection-errors.ts'
+import { describeLogs } from '../log-dirs.ts'
+import { describeQuorum, quorumType } from '../quorum.ts'
+import { listReassignments, nameOf, type Reassignment } from '../rebalance/reassignments.ts'
+import { describeTopics } from '../topics.ts'
+import type { BrokerState, ClusterState, HealthState, QuorumState } from './cluster-state.ts'
+
+/** A broker or quorum that takes longer counts as unavailable. */
+const responseMsMax: Millis = 5000
+
+export function probeTimeoutMs(client: AdminClient): Millis {
+  return Math.min(responseMsMax, client.options.timeoutMs)
+}
+
+/** Rejects without an active controller. */
+export async function readClusterState(client: AdminClient): Promise<ClusterState> {
+  return readWith(client, await listReassignments(client), true)
+}
+
+/** Works without an active controller. Partition sizes are 0 unless `sizes` is set. */
+export async function readHealthState(client: AdminClient, { sizes = false } = {}): Promise<HealthState> {
+  // An unreachable cluster is an error, and must not pass for a lost quorum.
+  await client.metadata([])
+  const quorum = await readQuorum(client)
+  const state = await readWith(client, quorum.kind === 'unavailable' ? [] : await listReassignments(client), sizes)
+  const topics = [...new Set(state.partitions.map((it) => it.topic))].map((name) => ({ type: 'topic' as const, name }))
+  const configs = await describeConfigs(client, topics, { keys: ['min.insync.replicas'], ignoreMissing: true })
+  return { ...state, quorum, minIsr: new Map(configs.map((it) => [it.name, Number(it.configs[0]?.value ?? 1)])) }
+}
+
+async function readWith(client: AdminClient, reassignments: readonly Reassignment[], sizes: boolean): Promise<ClusterState> {
+  const [cluster, topics] = await Promise.all([describeCluster(client), describeTopics(client, null)])
+  const largest = new Map<string, number>()
+  const brokers = await Promise.all(
+    cluster.brokers.map(async (broker): Promise<BrokerState> => {
+      const known = { id: broker.id, address: addressOf(broker), rack: broker.rack, isFenced: broker.isFenced }
+      if (broker.isFenced) return { ...known, failure: null, directories: [] }
+      const logs = await describeLogs(client, broker.id, sizes ? null : [], { retry: false, timeoutMs: probeTimeoutMs(client) })
+      for (const [name, bytes] of logs.sizes) largest.set(name, Math.max(bytes, largest.get(name) ?? 0))
+      return { ...known, failure: logs.failure, directories: logs.directories }
+    }),
+  )
+  const moving = new Map(reassignments.map((it) => [nameOf(it), it]))
+  const partitions = topics.flatMap(({ name: topic, partitions: own }) =>
+    own.map(({ partition, leader, replicas, isr }) => {
+      const name = partitionName(topic, partition)
+      const move = moving.get(name) ?? { replicas, adding: [], removing: [] }
+      return { topic, partition, ...move, leader: leader ?? NO_NODE, isr, bytes: largest.get(name) ?? 0 }
+    }),
+  )
+  for (const id of new Set(partitions.flatMap((it) => it.replicas))) {
+    if (!brokers.some((it) => it.id === id)) brokers.push({ id, address: null, rack: null, isFenced: true, failure: null, directories: [] })
+  }
+  return { clusterId: cluster.clusterId, brokers: brokers.sort((a, b) => a.id - b.id), partitions }
+}
+
+export async function readQuorum(client: AdminClient): Promise<QuorumState> {
+  // Kafka over ZooKeeper has no DescribeQuorum.
+  if ((await client.version(apis.describeQuorum)) === undefined) {
+    const { controllerId } = await client.metadata([])
+    return controllerId < 0 ? { kind: 'unavailable' } : { kind: 'zookeeper', leader: controllerId }
+  }
+  try {
+    const { leaderId: leader, leaderEpoch: epoch, voters } = await describeQuorum(client, { timeoutMs: probeTimeoutMs(client) })
+    // Over ZooKeeper, the active controller is listed as the only voter, although any broker can replace it.
+    if (voters.length === 1 && (await quorumType(client)) === 'zookeeper') return { kind: 'zookeeper', leader }
+    return {
+      kind: 'kraft',
+      leader,
+      epoch,
+      voters: voters.map(({ id, isCaughtUp, lastCaughtUpAgoMs }) => ({ id, isCaughtUp, lastCaughtUpAgoMs })),
+    }
+  } catch (error) {
+    if (!hasCode(error, 'NOT_CONTROLLER')) throw error
+    return { kind: 'unavailable' }
+  }
+}

@@ -1,0 +1,42 @@
+import { grouped } from '../base/grouped.ts'
+import { type NodeId, partitionName, type TopicPartition } from '../base/units.ts'
+import { apis } from '../protocol/apis.ts'
+import { ErrorCode } from '../protocol/errors.ts'
+import type { AdminClient, RetryOptions } from './admin-client.ts'
+import { check, hasCode } from './admin-error.ts'
+import type { LogDirectoryState } from './health/cluster-state.ts'
+
+export interface BrokerLogs {
+  /** Why the broker did not respond; otherwise null. */
+  readonly failure: string | null
+  readonly directories: readonly LogDirectoryState[]
+  /** Bytes by partition name. */
+  readonly sizes: ReadonlyMap<string, number>
+}
+
+/** A broker's log directories, and the sizes of the given partitions (null for all). A broker that is down is not an error. */
+export async function describeLogs(
+  client: AdminClient,
+  broker: NodeId,
+  partitions: readonly TopicPartition[] | null,
+  options: RetryOptions,
+): Promise<BrokerLogs> {
+  const topics = partitions && partitionsByTopic(partitions)
+  try {
+    const { errorCode, results } = await client.toBroker(broker, apis.describeLogDirs, { topics }, options)
+    check(errorCode, `describe the log directories of broker ${broker}`)
+    const sizes = new Map<string, number>()
+    for (const { name, partitions: replicas } of results.flatMap((it) => it.topics)) {
+      for (const it of replicas) if (!it.isFutureKey) sizes.set(partitionName(name, it.partitionIndex), it.partitionSize)
+    }
+    const directories = results.map((it) => ({ path: it.logDir, isOffline: it.errorCode !== ErrorCode.NONE, isCordoned: it.isCordoned }))
+    return { failure: null, directories, sizes }
+  } catch (error) {
+    if (!hasCode(error, 'UNREACHABLE', 'REQUEST_TIMED_OUT', 'BROKER_NOT_AVAILABLE')) throw error
+    return { failure: error.message, directories: [], sizes: new Map() }
+  }
+}
+
+export function partitionsByTopic(partitions: readonly TopicPartition[]): { topic: string; partitions: number[] }[] {
+  return [...grouped(partitions, (it) => it.topic)].map(([topic, own]) => ({ topic, partitions: own.map((it) => it.partition) }))
+}

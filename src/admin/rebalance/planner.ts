@@ -1,0 +1,224 @@
+// Plans a reassignment. Pure and deterministic. The goals, in order of priority:
+//
+// 1. Excluded brokers hold no replica.
+// 2. Each partition is spread over the racks as evenly as possible.
+// 3. Brokers hold equally many replicas.
+// 4. As few replicas as possible are copied. Among equal choices, topics are spread evenly and small partitions move first.
+// 5. Brokers are the preferred leader of equally many partitions, with as few changes as possible. This copies nothing.
+//
+// A fenced or cordoned broker gets no replica, and keeps its own unless it is excluded. A partition without a leader cannot be copied.
+import { grouped } from '../../base/grouped.ts'
+import { type NodeId, partitionName, type TopicPartition } from '../../base/units.ts'
+import { AdminError } from '../admin-error.ts'
+import { balance, type Item } from './balancer.ts'
+
+export interface PlannedBroker {
+  readonly id: NodeId
+  readonly rack: string | null
+  /** Registered, unfenced and reachable. */
+  readonly isUp: boolean
+  /** None of its log directories takes new replicas. */
+  readonly isCordoned: boolean
+}
+
+export interface PlannedPartition extends TopicPartition {
+  readonly replicas: readonly NodeId[]
+  readonly leader: NodeId
+  readonly bytes: number
+}
+
+export interface PlanOptions {
+  /** Brokers that must end without replicas. */
+  readonly exclude?: readonly NodeId[]
+  /** Moves only the replicas of the excluded brokers. */
+  readonly onlyExcluded?: boolean
+  readonly ignoreRacks?: boolean
+}
+
+export interface Move extends TopicPartition {
+  readonly from: readonly NodeId[]
+  readonly to: readonly NodeId[]
+  /** The bytes to copy to all new replicas; 0 if only the preferred leader changes. */
+  readonly bytes: number
+}
+
+export interface BrokerLoad {
+  readonly replicas: number
+  readonly preferredLeaders: number
+  readonly bytes: number
+}
+
+export interface Plan {
+  readonly moves: readonly Move[]
+  readonly replicasToCopy: number
+  readonly bytesToCopy: number
+  readonly brokers: readonly (PlannedBroker & { readonly before: BrokerLoad; readonly after: BrokerLoad })[]
+}
+
+interface Placement extends Item {
+  readonly source: PlannedPartition
+}
+
+export function planRebalance(cluster: readonly PlannedBroker[], partitions: readonly PlannedPartition[], options: PlanOptions = {}): Plan {
+  const brokers = cluster.toSorted((a, b) => a.id - b.id)
+  const excluded = new Set(options.exclude)
+  const staying = brokers.filter((it) => it.isUp && !excluded.has(it.id))
+  const targets = staying.filter((it) => !it.isCordoned)
+  if (options.ignoreRacks !== true) requireRacks(targets)
+  const racks = new Map(brokers.map((it) => [it.id, options.ignoreRacks === true ? null : it.rack]))
+  const placements = interleaved(partitions).map((source) => {
+    return { source, topic: source.topic, bytes: source.bytes, original: source.replicas, holders: [...source.replicas] }
+  })
+  const onlyExcluded = options.onlyExcluded === true
+  placeReplicas(placements, { targets: targets.map((it) => it.id), excluded, racks, onlyExcluded })
+  placeLeaders(
+    placements.filter((it) => it.source.leader >= 0),
+    staying.map((it) => it.id),
+    onlyExcluded,
+  )
+  const moves = placements
+    .filter((it) => it.holders.join() !== it.original.join())
+    .map(({ source: { topic, partition, replicas, bytes }, holders }) => {
+      return { topic, partition, from: replicas, to: holders, bytes: bytes * added(replicas, holders).length }
+    })
+  return summarize(brokers, partitions, moves)
+}
+
+/** The totals and the load of each broker before and after `moves`. */
+export function summarize(brokers: readonly PlannedBroker[], partitions: readonly PlannedPartition[], moves: readonly Move[]): Plan {
+  const targets = new Map(moves.map((it) => [partitionName(it.topic, it.partition), it.to]))
+  const before = loads(partitions, (it) => it.replicas)
+  const after = loads(partitions, (it) => targets.get(partitionName(it.topic, it.partition)) ?? it.replicas)
+  return {
+    moves: moves.toSorted(byPartition),
+    replicasToCopy: moves.reduce((sum, it) => sum + added(it.from, it.to).length, 0),
+    bytesToCopy: moves.reduce((sum, it) => sum + it.bytes, 0),
+    brokers: brokers.map(({ id, rack, isUp, isCordoned }) => {
+      return { id, rack, isUp, isCordoned, before: before.get(id) ?? noLoad, after: after.get(id) ?? noLoad }
+    }),
+  }
+}
+
+/** The brokers that are in `to` and not in `from`. */
+export function added(from: readonly NodeId[], to: readonly NodeId[]): readonly NodeId[] {
+  return to.filter((id) => !from.includes(id))
+}
+
+export function byPartition(a: TopicPartition, b: TopicPartition): number {
+  if (a.topic === b.topic) return a.partition - b.partition
+  return a.topic < b.topic ? -1 : 1
+}
+
+const noLoad: BrokerLoad = { replicas: 0, preferredLeaders: 0, bytes: 0 }
+
+function loads(partitions: readonly PlannedPartition[], replicasOf: (it: PlannedPartition) => readonly NodeId[]): Map<NodeId, BrokerLoad> {
+  const result = new Map<NodeId, BrokerLoad>()
+  for (const partition of partitions) {
+    for (const [index, id] of replicasOf(partition).entries()) {
+      const { replicas, preferredLeaders, bytes } = result.get(id) ?? noLoad
+      result.set(id, { replicas: replicas + 1, preferredLeaders: preferredLeaders + Number(index === 0), bytes: bytes + partition.bytes })
+    }
+  }
+  return result
+}
+
+/** Brokers without a rack would count as one rack, and a single broker with a rack would then get a replica of every partition. */
+function requireRacks(targets: readonly PlannedBroker[]): void {
+  const without = targets.filter((it) => it.rack === null).map((it) => it.id)
+  if (without.length === 0 || without.length === targets.length) return
+  throw new AdminError(
+    'INVALID_REPLICA_ASSIGNMENT',
+    `Only some brokers have a rack. Set broker.rack on broker ${without.join(', ')}, or pass --disable-rack-aware.`,
+  )
+}
+
+/** Spreads each topic's partitions over the whole list, so that any stretch of it samples all topics. */
+function interleaved(partitions: readonly PlannedPartition[]): readonly PlannedPartition[] {
+  const goldenRatio = 0.618033988749895
+  return [...grouped(partitions.toSorted(byPartition), (it) => it.topic).values()]
+    .flatMap((list, topicIndex) => list.map((it, index) => ({ it, at: (index + ((topicIndex * goldenRatio) % 1)) / list.length })))
+    .sort((a, b) => a.at - b.at)
+    .map(({ it }) => it)
+}
+
+interface Rules {
+  readonly targets: readonly NodeId[]
+  readonly excluded: ReadonlySet<NodeId>
+  readonly racks: ReadonlyMap<NodeId, string | null>
+  readonly onlyExcluded: boolean
+}
+
+function placeReplicas(placements: readonly Placement[], { targets, excluded, racks, onlyExcluded }: Rules): void {
+  const load = new Map(targets.map((id) => [id, 0]))
+  const topicLoad = new Map<string, number>()
+  const count = ({ topic }: Placement, id: NodeId, change: number): void => {
+    if (load.has(id)) load.set(id, (load.get(id) ?? 0) + change)
+    topicLoad.set(`${id}:${topic}`, (topicLoad.get(`${id}:${topic}`) ?? 0) + change)
+  }
+  for (const placement of placements) for (const id of placement.holders) count(placement, id, 1)
+
+  /** The partition's replicas in the rack of `id`, not counting the one on `leaving` or any on an excluded broker. */
+  const inRack = ({ holders }: Placement, id: NodeId, leaving: NodeId): number => {
+    let sum = 0
+    for (const holder of holders) if (holder !== leaving && racks.get(holder) === racks.get(id) && !excluded.has(holder)) sum += 1
+    return sum
+  }
+  const bestTarget = (placement: Placement, leaving: NodeId): NodeId | undefined =>
+    targets
+      .filter((id) => !placement.holders.includes(id))
+      .map((id) => ({ id, rack: inRack(placement, id, leaving), topic: topicLoad.get(`${id}:${placement.topic}`) ?? 0 }))
+      .sort((a, b) => a.rack - b.rack || a.topic - b.topic || (load.get(a.id) ?? 0) - (load.get(b.id) ?? 0))[0]?.id
+  const replace = (placement: Placement, from: NodeId, to: NodeId): void => {
+    placement.holders[placement.holders.indexOf(from)] = to
+    count(placement, from, -1)
+    count(placement, to, 1)
+  }
+  const isMovable = (placement: Placement, id: NodeId): boolean =>
+    placement.source.leader >= 0 && load.has(id) && !(onlyExcluded && placement.original.includes(id))
+
+  for (const placement of placements) {
+    for (const from of placement.original.filter((id) => excluded.has(id))) {
+      const to = bestTarget(placement, from)
+      if (to === undefined || placement.source.leader < 0) throw cannotLeave(placement.source, from, to !== undefined)
+      replace(placement, from, to)
+    }
+    // The most crowded rack gives up a replica first, so that no replica moves twice.
+    for (;;) {
+      const [from] = placement.holders
+        .filter((id) => isMovable(placement, id))
+        .sort((a, b) => inRack(placement, b, b) - inRack(placement, a, a))
+      const crowding = from === undefined ? 0 : inRack(placement, from, from)
+      if (from === undefined || !targets.some((id) => !placement.holders.includes(id) && inRack(placement, id, from) < crowding)) break
+      replace(placement, from, bestTarget(placement, from) ?? from)
+    }
+  }
+  balance(targets, placements, (it, from, to) => isMovable(it, from) && inRack(it, to, from) <= inRack(it, from, from))
+  for (const { holders, original } of placements) {
+    const fresh = [...added(original, holders)]
+    holders.splice(0, holders.length, ...original.flatMap((id) => (holders.includes(id) ? [id] : fresh.splice(0, 1))))
+  }
+}
+
+function cannotLeave({ topic, partition, replicas }: PlannedPartition, broker: NodeId, hasTarget: boolean): AdminError {
+  const start = `Cannot move ${partitionName(topic, partition)} off broker ${broker}`
+  if (hasTarget)
+    return new AdminError('LEADER_NOT_AVAILABLE', `${start}: the partition has no leader to copy from. Start one of its replicas.`)
+  return new AdminError(
+    'INVALID_REPLICATION_FACTOR',
+    `${start}: its replication factor is ${replicas.length}, and too few other brokers are running and not cordoned. ` +
+      'Add a broker, or lower the replication factor.',
+  )
+}
+
+function placeLeaders(placements: readonly Placement[], brokers: readonly NodeId[], onlyExcluded: boolean): void {
+  const leaders = placements.map(({ topic, original, holders }) => ({
+    topic,
+    bytes: 0,
+    original: original.slice(0, 1),
+    holders: holders.slice(0, 1),
+    replicas: holders,
+    isFixed: onlyExcluded && added(original, holders).length === 0,
+  }))
+  balance(brokers, leaders, (it, _, to) => !it.isFixed && it.replicas.includes(to))
+  for (const { holders, replicas } of leaders) replicas.splice(0, replicas.length, ...holders, ...added(holders, replicas))
+}

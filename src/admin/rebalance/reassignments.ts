@@ -1,0 +1,95 @@
+// The controller's APIs for reassignments and preferred leader elections.
+import { grouped } from '../../base/grouped.ts'
+import { type NodeId, partitionName, type TopicPartition } from '../../base/units.ts'
+import { apis } from '../../protocol/apis.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import type { AdminClient, RetryOptions } from '../admin-client.ts'
+import { type AdminError, brokerError, check } from '../admin-error.ts'
+import { partitionsByTopic } from '../log-dirs.ts'
+import { byPartition } from './planner.ts'
+
+export interface Reassignment extends TopicPartition {
+  /** The target replicas, and those that are being removed. */
+  readonly replicas: readonly NodeId[]
+  readonly adding: readonly NodeId[]
+  readonly removing: readonly NodeId[]
+}
+
+export interface Target extends TopicPartition {
+  /** Null cancels the ongoing reassignment. */
+  readonly to: readonly NodeId[] | null
+}
+
+/** A controller refuses a request that needs more than 10,000 records. */
+const partitionsPerRequestMax = 1000
+const preferredElection = 0
+const topLevelCode = { errorCodes: ({ errorCode }: { readonly errorCode: number }) => [errorCode] }
+
+export function nameOf({ topic, partition }: TopicPartition): string {
+  return partitionName(topic, partition)
+}
+
+export async function listReassignments(client: AdminClient, options: RetryOptions = {}): Promise<Reassignment[]> {
+  const body = { topics: null, timeoutMs: client.brokerTimeoutMs }
+  const response = await client.toAny(apis.listPartitionReassignments, body, { ...options, ...topLevelCode })
+  check(response.errorCode, 'list the reassignments', response.errorMessage)
+  return response.topics
+    .flatMap(({ name, partitions }) =>
+      partitions.map((it) => ({
+        topic: name,
+        partition: it.partitionIndex,
+        replicas: [...it.replicas],
+        adding: [...it.addingReplicas],
+        removing: [...it.removingReplicas],
+      })),
+    )
+    .sort(byPartition)
+}
+
+/** Returns the errors by partition name. A partition that was deleted, or has nothing left to cancel, is not an error. */
+export async function reassign(client: AdminClient, targets: readonly Target[]): Promise<Map<string, AdminError>> {
+  const errors = new Map<string, AdminError>()
+  const harmless: readonly number[] = [ErrorCode.NONE, ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]
+  for (const batch of batches(targets)) {
+    const topics = [...grouped(batch, (it) => it.topic)].map(([name, own]) => ({
+      name,
+      partitions: own.map((it) => ({ partitionIndex: it.partition, replicas: it.to })),
+    }))
+    const response = await client.toAny(apis.alterPartitionReassignments, { topics, timeoutMs: client.brokerTimeoutMs }, topLevelCode)
+    check(response.errorCode, 'reassign partitions', response.errorMessage)
+    for (const { name: topic, partitions } of response.responses) {
+      for (const { partitionIndex, errorCode, errorMessage } of partitions) {
+        const name = partitionName(topic, partitionIndex)
+        if (!harmless.includes(errorCode)) errors.set(name, brokerError(errorCode, `reassign ${name}`, errorMessage))
+      }
+    }
+  }
+  return errors
+}
+
+/** Returns the number of leaders that changed. A partition whose preferred replica is not in sync keeps its leader. */
+export async function electPreferredLeaders(client: AdminClient, partitions: readonly TopicPartition[]): Promise<number> {
+  const harmless: readonly number[] = [
+    ErrorCode.ELECTION_NOT_NEEDED,
+    ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE,
+    ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+  ]
+  let elected = 0
+  for (const batch of batches(partitions)) {
+    const body = { electionType: preferredElection, topicPartitions: partitionsByTopic(batch), timeoutMs: client.brokerTimeoutMs }
+    const response = await client.toAny(apis.electLeaders, body, topLevelCode)
+    check(response.errorCode, 'elect preferred leaders')
+    for (const { topic, partitionResult } of response.replicaElectionResults) {
+      for (const { partitionId, errorCode, errorMessage } of partitionResult) {
+        if (harmless.includes(errorCode)) continue
+        check(errorCode, `elect the preferred leader of ${partitionName(topic, partitionId)}`, errorMessage)
+        elected += 1
+      }
+    }
+  }
+  return elected
+}
+
+function* batches<T>(items: readonly T[]): Generator<readonly T[]> {
+  for (let at = 0; at < items.length; at += partitionsPerRequestMax) yield items.slice(at, at + partitionsPerRequestMax)
+}

@@ -1,0 +1,97 @@
+// Reads and writes the replication throttles of a rebalance. throttle-changes.ts describes how they differ from the operator's.
+import type { NodeId, TopicPartition } from '../../base/units.ts'
+import type { AdminClient } from '../admin-client.ts'
+import { hasCode } from '../admin-error.ts'
+import { describeCluster } from '../cluster.ts'
+import { alterConfigs, describeConfigs } from '../configs.ts'
+import { describeTopics } from '../topics.ts'
+import { electPreferredLeaders, listReassignments, nameOf } from './reassignments.ts'
+import {
+  type Copy,
+  distinctEntries,
+  listKey,
+  marksRate,
+  ownEntries,
+  rateKey,
+  removalSteps,
+  sides,
+  type Throttle,
+  type ThrottleEntry,
+  throttleFor,
+  type ThrottleList,
+} from './throttle-changes.ts'
+
+export interface Released {
+  /** Partitions whose throttle was removed. */
+  readonly unthrottled: number
+  readonly leadersElected: number
+  /** Brokers that are down and keep a rate of the rebalance. */
+  readonly ratesLeft: readonly NodeId[]
+  /** The entries that are still needed, or could not be removed. */
+  readonly kept: readonly ThrottleEntry[]
+}
+
+/** Changes nothing. */
+export async function prepareThrottle(
+  client: AdminClient,
+  copies: readonly Copy[],
+  bytesPerSecond: number,
+  running: readonly NodeId[],
+): Promise<Throttle> {
+  const brokers = running.map((id) => ({ type: 'broker' as const, name: String(id) }))
+  const [lists, described] = await Promise.all([readLists(client), describeConfigs(client, brokers, { keys: sides.map(rateKey) })])
+  const rates = described.flatMap(({ name, configs }) =>
+    sides
+      .filter((side) => configs.some((it) => it.name === rateKey(side) && it.source === 'DYNAMIC_BROKER_CONFIG'))
+      .map((side) => ({ broker: Number(name), side })),
+  )
+  return throttleFor(copies, bytesPerSecond, { lists, rates, running })
+}
+
+export async function applySteps(client: AdminClient, steps: Throttle['steps']): Promise<void> {
+  for (const step of steps) await alterConfigs(client, step, { ignoreMissing: true })
+}
+
+/**
+ * Finishes the throttled moves that are over: elects their preferred leaders and removes their entries, so that their regular traffic does
+ * not count against the rate. Removes the rates after the last move. `known` adds entries that a broker may not show yet, or that were
+ * deleted with their topic.
+ */
+async function releaseThrottles(client: AdminClient, known: readonly ThrottleEntry[] = []): Promise<Released> {
+  const lists = await readLists(client)
+  const entries = distinctEntries([...ownEntries(lists), ...known])
+  if (entries.length === 0) return { unthrottled: 0, leadersElected: 0, ratesLeft: [], kept: [] }
+  const [ongoing, { brokers }] = await Promise.all([listReassignments(client), describeCluster(client)])
+  const moving = new Set(ongoing.map(nameOf))
+  const isMoving = (entry: ThrottleEntry): boolean => moving.has(nameOf(entry))
+  const needsRates = entries.some(isMoving)
+  const fenced = brokers.filter((it) => it.isFenced).map((it) => it.id)
+  const running = brokers.filter((it) => !it.isFenced).map((it) => it.id)
+  const stays = (entry: ThrottleEntry): boolean => (marksRate(entry) ? needsRates || fenced.includes(entry.broker) : isMoving(entry))
+  const [kept, removed] = [entries.filter(stays), entries.filter((it) => !stays(it))]
+  const finished = new Map<string, TopicPartition>(removed.filter((it) => !marksRate(it)).map((it) => [nameOf(it), it]))
+  const leadersElected = await electPreferredLeaders(client, [...finished.values()])
+  await applySteps(client, removalSteps(lists, removed, kept, running))
+  return { unthrottled: finished.size, leadersElected, ratesLeft: needsRates ? [] : [...new Set(kept.map((it) => it.broker))], kept }
+}
+
+/** Like `releaseThrottles`, but a user who has set no throttle need not have the rights to read or remove one. */
+export async function maybeReleaseThrottles(client: AdminClient, known: readonly ThrottleEntry[] = []): Promise<Released> {
+  try {
+    return await releaseThrottles(client, known)
+  } catch (error) {
+    if (known.length > 0 || !hasCode(error, 'TOPIC_AUTHORIZATION_FAILED', 'CLUSTER_AUTHORIZATION_FAILED')) throw error
+    return { unthrottled: 0, leadersElected: 0, ratesLeft: [], kept: [] }
+  }
+}
+
+async function readLists(client: AdminClient): Promise<ThrottleList[]> {
+  const topics = (await describeTopics(client, null)).map(({ name }) => ({ type: 'topic' as const, name }))
+  const described = await describeConfigs(client, topics, { keys: sides.map(listKey), ignoreMissing: true })
+  return described.flatMap(({ name: topic, configs }) =>
+    sides.map((side) => {
+      const value = configs.find((it) => it.name === listKey(side))?.value ?? ''
+      return { topic, side, items: value.split(',').flatMap((it) => it.trim() || []) }
+    }),
+  )
+}

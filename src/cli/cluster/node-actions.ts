@@ -1,0 +1,125 @@
+import { hasCode } from '../../admin/admin-error.ts'
+import type { HealthState } from '../../admin/health/cluster-state.ts'
+import { evaluateStop, partitionList } from '../../admin/health/evaluate.ts'
+import { readClusterState, readHealthState, readQuorum } from '../../admin/health/read-state.ts'
+import {
+  checkRemovable,
+  drainLeaders,
+  findSyncProblem,
+  planLeaderDrain,
+  restoreLeaders,
+  summarizeNodes,
+  unregisterBroker,
+} from '../../admin/nodes.ts'
+import { ongoingMoves, planFor, requireBroker } from '../../admin/rebalance/rebalance.ts'
+import { maybeReleaseThrottles } from '../../admin/rebalance/throttles.ts'
+import type { NodeId } from '../../base/units.ts'
+import { exitCodes } from '../../node/exit-codes.ts'
+import { CommandError, type Context, usageError } from './context.ts'
+import { counted, formatBytes, table } from './output.ts'
+import { type MoveFlags, noteReleased, printFinished, runMoves } from './rebalance-actions.ts'
+import { waitFor, type WaitFlags } from './wait.ts'
+
+export interface DrainFlags extends WaitFlags, MoveFlags {
+  readonly replicas?: boolean
+  readonly disableRackAware?: boolean
+}
+
+export async function list(context: Context): Promise<void> {
+  const nodes = summarizeNodes(await readHealthState(context.client, { sizes: true }))
+  const header = ['ID', 'ADDRESS', 'RACK', 'STATE', 'CONTROLLER', 'LEADERS', 'REPLICAS', 'OUT-OF-SYNC', 'SIZE', 'SAFE-TO-STOP']
+  context.print(nodes, () =>
+    table(
+      header,
+      nodes.map((it) => [
+        it.id,
+        it.address,
+        it.rack,
+        it.isFenced ? 'fenced' : it.failure === null ? 'up' : 'unreachable',
+        it.controller,
+        it.leaders,
+        it.replicas,
+        it.outOfSync,
+        formatBytes(it.bytes),
+        it.stop.safe ? 'yes' : `no (${[...new Set(it.stop.reasons.map((reason) => reason.kind))].join(', ')})`,
+      ]),
+    ),
+  )
+}
+
+export async function drain(context: Context, id: NodeId, flags: DrainFlags): Promise<number | void> {
+  if (flags.replicas === true) return drainReplicas(context, id, flags)
+  if (flags.throttle !== undefined || flags.detach === true || flags.disableRackAware === true)
+    throw usageError('--throttle, --detach and --disable-rack-aware need --replicas. Without it, only leadership moves.')
+  const read = async (): Promise<HealthState> => {
+    const state = await readHealthState(context.client)
+    if (!isVoter(state, id)) requireBroker(state, id)
+    return state
+  }
+  const state = await waitFor(context, flags, read, (it) => evaluateStop(it, id).reasons[0]?.message ?? null)
+  const { safe, reasons } = evaluateStop(state, id)
+  const moves = planLeaderDrain(state, id)
+  const led = state.partitions.filter((it) => it.leader === id).length
+  const stillLed = state.quorum.kind === 'unavailable' ? null : await drainLeaders(context.newClient(), id, moves)
+  const leadersMoved = Math.max(0, led - (stillLed?.length ?? led))
+  context.print({ id, leadersMoved, leadersLeft: led - leadersMoved, safe, reasons }, () => [
+    `Moved the leadership of ${counted(leadersMoved, 'partition')} off broker ${id}.`,
+    ...(stillLed?.length ? [`It still leads ${partitionList(stillLed)}, with no other in-sync replica or an ongoing reassignment.`] : []),
+    safe ? `Broker ${id} is safe to stop. After its restart, run "odradek node wait-in-sync ${id}".` : `Broker ${id} is NOT safe to stop:`,
+    ...reasons.map((it) => `- ${it.message}`),
+  ])
+  context.note(`The broker keeps its replicas. To move them too, run "odradek node drain ${id} --replicas".`)
+  return safe ? exitCodes.ok : exitCodes.unhealthy
+}
+
+async function drainReplicas(context: Context, id: NodeId, flags: DrainFlags): Promise<void> {
+  const { client } = context
+  noteReleased(context, await maybeReleaseThrottles(client))
+  const state = await readClusterState(client)
+  const ongoing = ongoingMoves(state).filter((it) => it.from.includes(id) && !it.to.includes(id))
+  const resumes = ongoing.length > 0 && ongoing.length === state.partitions.filter((it) => it.replicas.includes(id)).length
+  const plan = resumes ? null : planFor(state, { exclude: [id], onlyExcluded: true, ignoreRacks: flags.disableRackAware === true })
+  const finished = await runMoves(context, state, plan, ongoing, flags)
+  if (finished === null) return
+  printFinished(context, finished)
+  const left = (await readClusterState(client)).partitions.filter((it) => it.replicas.includes(id)).length
+  if (left > 0) throw new CommandError(`Broker ${id} got ${counted(left, 'new replica')} in the meantime. Run this command again.`)
+  context.note(`Broker ${id} has no replicas. Stop it, and then run "odradek node remove ${id}".`)
+}
+
+export async function waitInSync(context: Context, id: NodeId, { wait = true }: WaitFlags): Promise<number> {
+  const { client } = context
+  const read = async () => {
+    const state = await readHealthState(client)
+    return { state, problem: await findSyncProblem(client, state, id) }
+  }
+  const obstacleOf = (problem: string | null): string | null => problem && `Node ${id} is not in sync: ${problem}.`
+  const { state, problem } = await waitFor(context, { wait }, read, (it) => obstacleOf(it.problem))
+  if (problem !== null) {
+    context.print({ id, inSync: false, problem }, () => [obstacleOf(problem) ?? ''])
+    return exitCodes.unhealthy
+  }
+  const leadersElected = await restoreLeaders(client, state, id).catch((error: unknown) => {
+    if (!hasCode(error, 'CLUSTER_AUTHORIZATION_FAILED')) throw error
+    context.note(error.message)
+    return 0
+  })
+  context.print({ id, inSync: true, leadersElected }, () => [
+    `Node ${id} is in sync. It took back ${counted(leadersElected, 'leadership')}.`,
+  ])
+  return exitCodes.ok
+}
+
+export async function remove(context: Context, id: NodeId): Promise<void> {
+  const { client } = context
+  await checkRemovable(client, id)
+  const quorum = await readQuorum(client)
+  await context.confirm(`Unregister broker ${id}?`, { optional: true })
+  await unregisterBroker(client, id)
+  context.print({ id, removed: true }, () => [`Removed broker ${id}.`])
+  if (isVoter({ quorum }, id)) context.note(`Node ${id} is still a voter of the quorum. See "odradek quorum remove --help".`)
+}
+
+function isVoter({ quorum }: Pick<HealthState, 'quorum'>, id: NodeId): boolean {
+  return quorum.kind === 'kraft' && quorum.voters.some((it) => it.id === id)
+}

@@ -1,0 +1,39 @@
+import type { Command } from 'commander'
+import type { NodeId } from '../../base/units.ts'
+import { parseDuration } from '../option-parsers.ts'
+import { clusterCommand, type Run, yesOption } from './command.ts'
+import { waitOption } from './health.ts'
+import type { DrainFlags } from './node-actions.ts'
+import { moveOptions, parseNodeId, rackOption } from './rebalance.ts'
+import type { WaitFlags } from './wait.ts'
+
+const actions = () => import('./node-actions.ts')
+
+export function addNodeCommands(program: Command, run: Run): void {
+  const node = program.command('node').description('list, drain and remove brokers')
+
+  clusterCommand(node, 'list', 'show each broker, its load, and whether it is safe to stop').action((_flags: unknown, command: Command) =>
+    run(command, async (context) => (await actions()).list(context)),
+  )
+
+  const drain = clusterCommand(node, 'drain', 'move leadership off a broker before a restart; exit with 2 if stopping it is not safe')
+    .argument('<id>', 'id of the broker', parseNodeId)
+    .addOption(waitOption('wait until stopping the broker is safe').conflicts('replicas'))
+    .option('--replicas', 'move every replica off the broker, in order to remove it')
+    .action((id: NodeId, flags: DrainFlags, command: Command) =>
+      run(command, async (context) => (await actions()).drain(context, id, flags)),
+    )
+  for (const option of [rackOption(), ...moveOptions()]) drain.addOption(option)
+
+  clusterCommand(node, 'wait-in-sync', 'wait until a broker is in all its ISRs, and give it back its leaderships')
+    .argument('<id>', 'id of the node', parseNodeId)
+    .option('--wait <duration>', 'exit with 2 after this time; by default there is no limit', parseDuration)
+    .action((id: NodeId, flags: WaitFlags, command: Command) =>
+      run(command, async (context) => (await actions()).waitInSync(context, id, flags)),
+    )
+
+  clusterCommand(node, 'remove', 'unregister a broker that is stopped and has no replicas')
+    .argument('<id>', 'id of the broker', parseNodeId)
+    .addOption(yesOption())
+    .action((id: NodeId, _flags: unknown, command: Command) => run(command, async (context) => (await actions()).remove(context, id)))
+}

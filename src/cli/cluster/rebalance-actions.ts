@@ -1,0 +1,194 @@
+import { readFile, writeFile } from 'node:fs/promises'
+import { hasCode } from '../../admin/admin-error.ts'
+import type { ClusterState } from '../../admin/health/cluster-state.ts'
+import { partitionList } from '../../admin/health/evaluate.ts'
+import { readClusterState } from '../../admin/health/read-state.ts'
+import { formatPlanFile, parsePlanFile, remainingPlan } from '../../admin/rebalance/plan-file.ts'
+import { added, type Plan } from '../../admin/rebalance/planner.ts'
+import { electPreferredLeaders, listReassignments, nameOf } from '../../admin/rebalance/reassignments.ts'
+import {
+  cancelMoves,
+  type Finished,
+  followMoves,
+  measureMoves,
+  ongoingMoves,
+  planFor,
+  type RebalanceScope,
+  startMoves,
+} from '../../admin/rebalance/rebalance.ts'
+import type { Copy } from '../../admin/rebalance/throttle-changes.ts'
+import { maybeReleaseThrottles, type Released } from '../../admin/rebalance/throttles.ts'
+import type { NodeId } from '../../base/units.ts'
+import { CommandError, type Context, usageError } from './context.ts'
+import { counted, formatBytes, table } from './output.ts'
+
+interface ScopeFlags {
+  readonly topic?: readonly string[]
+  readonly exclude?: readonly NodeId[]
+  readonly disableRackAware?: boolean
+}
+
+export interface MoveFlags {
+  readonly throttle?: number
+  readonly detach?: boolean
+}
+
+export type PlanFlags = ScopeFlags & { readonly save?: string }
+export type ApplyFlags = ScopeFlags & MoveFlags
+
+/** `-o json` and a saved plan have all moves. */
+const movesShownMax = 100
+
+export async function plan(context: Context, flags: PlanFlags): Promise<void> {
+  const state = await readClusterState(context.client)
+  const result = planFor(state, scopeOf(flags))
+  const { save } = flags
+  if (save !== undefined)
+    await writeFile(save, formatPlanFile({ clusterId: state.clusterId, moves: result.moves })).catch(fileError(`write ${save}`))
+  context.print(result, () => [...moveLines(result), ...summaryLines(result)])
+  if (result.moves.length > 0) context.note(`Nothing was changed. To move them, run "odradek rebalance apply${save ? ` ${save}` : ''}".`)
+}
+
+export async function apply(context: Context, file: string | undefined, flags: ApplyFlags): Promise<void> {
+  const { client } = context
+  const hasScope = flags.topic !== undefined || flags.exclude !== undefined || flags.disableRackAware === true
+  if (file !== undefined && hasScope) throw usageError('A plan file cannot be combined with --topic, --exclude or --disable-rack-aware.')
+  const saved = file === undefined ? null : parsePlanFile(await readFile(file, 'utf8').catch(fileError(`read ${file}`)))
+  noteReleased(context, await maybeReleaseThrottles(client))
+  const state = await readClusterState(client)
+  const names = new Set(saved?.moves.map(nameOf))
+  const ongoing = ongoingMoves(state).filter((it) => saved === null || names.has(nameOf(it)))
+  const resumes = saved === null && ongoing.length > 0 && !hasScope
+  const fresh = saved === null ? (resumes ? null : planFor(state, scopeOf(flags))) : remainingPlan(saved, state)
+  const finished = await runMoves(context, state, fresh, ongoing, flags)
+  if (finished === null) return
+  const inScope = state.partitions.filter((it) => (saved === null ? (flags.topic?.includes(it.topic) ?? true) : names.has(nameOf(it))))
+  const notPreferred = inScope.filter((it) => it.leader !== it.replicas[0])
+  printFinished(context, { ...finished, leadersElected: finished.leadersElected + (await electPreferredLeaders(client, notPreferred)) })
+}
+
+/** Confirms and starts `fresh`, and waits for it and for `ongoing`. With `--detach` it prints the result itself and returns null. */
+export async function runMoves(
+  context: Context,
+  state: ClusterState,
+  fresh: Plan | null,
+  ongoing: readonly Copy[],
+  flags: MoveFlags,
+): Promise<Finished | null> {
+  let [current, moves] = [state, fresh?.moves ?? []]
+  if (ongoing.length > 0) context.note(`Continuing with ${counted(ongoing.length, 'ongoing move')}.`)
+  if (fresh !== null && moves.length > 0) {
+    for (const line of summaryLines(fresh)) context.note(line)
+    await context.confirm(flags.throttle === undefined ? 'Start without a throttle?' : 'Start?', { optional: true })
+    // The cluster may have changed while the question was open.
+    current = await readClusterState(context.client)
+    moves = remainingPlan({ clusterId: state.clusterId, moves }, current).moves
+  }
+  const rate = flags.throttle === undefined ? {} : { bytesPerSecond: flags.throttle }
+  // An interrupt must not leave half of the plan started.
+  const started = await startMoves(context.newClient(), current, { fresh: moves, ongoing, ...rate })
+  if (started.keptRates.length > 0)
+    context.note(`Broker ${started.keptRates.join(', ')} already has a replication throttle rate, which applies instead of --throttle.`)
+  if (flags.detach === true) {
+    const count = started.moves.length
+    context.print({ started: count }, () => [`Started ${counted(count, 'move')}. Follow them with "odradek rebalance status".`])
+    return null
+  }
+  try {
+    return await followMoves(context.client, started, ({ bytesCopied, bytesTotal, partitionsDone, partitionsTotal }) =>
+      context.progress(`Copied ${copiedText(bytesCopied, bytesTotal)}; ${partitionsDone} of ${counted(partitionsTotal, 'partition')} done`),
+    )
+  } catch (error) {
+    if (hasCode(error, 'CANCELLED', 'UNREACHABLE', 'REQUEST_TIMED_OUT'))
+      context.note('The moves continue in the cluster. Run "odradek rebalance apply", "status" or "cancel" to remove their throttles.')
+    throw error
+  }
+}
+
+export function printFinished(context: Context, finished: Finished): void {
+  const { partitionsTotal, leadersElected, notMoved, ratesLeft } = finished
+  noteRatesLeft(context, ratesLeft)
+  if (notMoved.length > 0) throw new CommandError(`The move of ${partitionList(notMoved)} was cancelled or replaced by another command.`)
+  const moved = partitionsTotal === 0 ? 'Nothing to move.' : `Reassigned ${counted(partitionsTotal, 'partition')}.`
+  context.print(finished, () => [leadersElected === 0 ? moved : `${moved} Elected ${counted(leadersElected, 'preferred leader')}.`])
+}
+
+export async function status(context: Context): Promise<void> {
+  const { client } = context
+  const moves = await measureMoves(client, await listReassignments(client))
+  noteReleased(context, await maybeReleaseThrottles(client))
+  const bytesCopied = moves.reduce((sum, it) => sum + it.bytesCopied, 0)
+  const bytesTotal = moves.reduce((sum, it) => sum + it.bytesTotal, 0)
+  const rows = moves.map((it) => [it.topic, it.partition, it.adding, it.removing, copiedText(it.bytesCopied, it.bytesTotal)])
+  context.print({ moves, bytesCopied, bytesTotal }, () =>
+    moves.length === 0
+      ? ['No reassignment is in progress.']
+      : [
+          ...table(['TOPIC', 'PARTITION', 'ADDING', 'REMOVING', 'COPIED'], rows),
+          '',
+          `${counted(moves.length, 'move')} in progress, ${copiedText(bytesCopied, bytesTotal)} copied.`,
+        ],
+  )
+}
+
+export async function cancel(context: Context): Promise<void> {
+  const moves = await listReassignments(context.client)
+  if (moves.length > 0) await context.confirm(`Cancel the move of ${partitionList(moves.map(nameOf))}?`, { optional: true })
+  noteReleased(context, await cancelMoves(context.newClient(), moves))
+  context.print({ cancelled: moves.map(nameOf) }, () => [
+    moves.length === 0
+      ? 'No reassignment is in progress.'
+      : `Cancelled ${counted(moves.length, 'move')}. Completed moves are not reverted.`,
+  ])
+}
+
+export function noteReleased(context: Context, { unthrottled, ratesLeft }: Released): void {
+  if (unthrottled > 0) context.note(`Removed the throttle of ${counted(unthrottled, 'partition')}.`)
+  noteRatesLeft(context, ratesLeft)
+}
+
+function noteRatesLeft(context: Context, brokers: readonly NodeId[]): void {
+  if (brokers.length > 0)
+    context.note(`Broker ${brokers.join(', ')} is down and keeps its throttle rate. Run "odradek rebalance status" when it is back.`)
+}
+
+function scopeOf({ topic, exclude = [], disableRackAware = false }: ScopeFlags): RebalanceScope {
+  return { ...(topic === undefined ? {} : { topics: topic }), exclude, ignoreRacks: disableRackAware }
+}
+
+function moveLines({ moves }: Plan): string[] {
+  if (moves.length === 0) return []
+  const rows = moves
+    .slice(0, movesShownMax)
+    .map((it) => [it.topic, it.partition, it.from, it.to, added(it.from, it.to).length === 0 ? 'leader only' : formatBytes(it.bytes)])
+  const more = moves.length > movesShownMax ? [`and ${moves.length - movesShownMax} more; -o json lists all`] : []
+  return [...table(['TOPIC', 'PARTITION', 'FROM', 'TO', 'COPY'], rows), ...more, '']
+}
+
+function summaryLines({ brokers, moves, replicasToCopy, bytesToCopy }: Plan): string[] {
+  const change = (before: string | number, after: string | number): string => (before === after ? `${before}` : `${before} -> ${after}`)
+  const rows = brokers.map(({ id, rack, isUp, isCordoned, before, after }) => [
+    id,
+    rack,
+    isCordoned ? 'cordoned' : isUp ? 'up' : 'down',
+    change(before.replicas, after.replicas),
+    change(before.preferredLeaders, after.preferredLeaders),
+    change(formatBytes(before.bytes), formatBytes(after.bytes)),
+  ])
+  const total = `The plan changes ${counted(moves.length, 'partition')} and copies ${counted(replicasToCopy, 'replica')} (${formatBytes(bytesToCopy)}).`
+  return [
+    ...table(['BROKER', 'RACK', 'STATE', 'REPLICAS', 'LEADERS', 'SIZE'], rows),
+    '',
+    moves.length === 0 ? 'The cluster is balanced. Nothing to move.' : total,
+  ]
+}
+
+function copiedText(copied: number, total: number): string {
+  return `${formatBytes(copied)} of ${formatBytes(total)} (${total === 0 ? 100 : Math.floor((100 * copied) / total)}%)`
+}
+
+function fileError(action: string): (error: NodeJS.ErrnoException) => never {
+  return (error) => {
+    throw new CommandError(`Cannot ${action}: ${error.message}.`)
+  }
+}

@@ -1,0 +1,38 @@
+import { hasCode } from '../../admin/admin-error.ts'
+import type { Millis } from '../../base/units.ts'
+import type { Context } from './context.ts'
+
+export interface WaitFlags {
+  /** A time limit, or true for none. */
+  readonly wait?: Millis | true
+}
+
+const pollFirstMs: Millis = 100
+const pollMaxMs: Millis = 1000
+
+/**
+ * Repeats `read` while `obstacleOf` its result is not null, and shows the obstacle as progress. An unreachable cluster is waited for too,
+ * because it may be starting. At the time limit the last result or error stands.
+ */
+export async function waitFor<T>(
+  context: Context,
+  { wait }: WaitFlags,
+  read: () => Promise<T>,
+  obstacleOf: (result: T) => string | null,
+): Promise<T> {
+  const { client } = context
+  const { clock } = client.ports
+  const deadline = wait === true ? Infinity : clock.mono() + (wait ?? 0)
+  for (let pollMs = pollFirstMs; ; pollMs = Math.min(pollMaxMs, 2 * pollMs)) {
+    try {
+      const result = await read()
+      const obstacle = obstacleOf(result)
+      if (obstacle === null || clock.mono() >= deadline) return result
+      context.progress(`Waiting: ${obstacle}`)
+    } catch (error) {
+      if (!hasCode(error, 'UNREACHABLE', 'REQUEST_TIMED_OUT', 'NOT_CONTROLLER') || clock.mono() >= deadline) throw error
+      context.progress(`Waiting: ${error.message}`)
+    }
+    await client.sleep(Math.max(0, Math.min(pollMs, deadline - clock.mono())))
+  }
+}
