@@ -3,7 +3,8 @@ import { type Millis, type NodeId, partitionName, type TopicPartition } from '..
 import { Connections, type Endpoint, type RequestBody } from '../client/connections.ts'
 import { withDialer } from '../client/dialer.ts'
 import { PeerError, type PeerPorts } from '../client/peer.ts'
-import { type ClientSecurity, plaintext } from '../config/client-security.ts'
+import type { ClientSecurity } from '../config/client-security.ts'
+import { plaintext } from '../config/plaintext.ts'
 import { type Api, apis } from '../protocol/apis.ts'
 import { ErrorCode, isRetriable } from '../protocol/errors.ts'
 import type { MetadataResponse } from '../protocol/messages/metadata.ts'
@@ -177,9 +178,15 @@ export class AdminClient {
     body: RequestBody<Req>,
     options: SendOptions<Message<Res>> = {},
   ): Promise<Message<Res>> {
-    return this.exchange(options, async (timeoutMs) =>
-      this.send(await this.findController(timeoutMs), api, body, { ...options, timeoutMs }),
-    )
+    return this.exchange(options, async (timeoutMs) => {
+      const attempt = { ...options, timeoutMs }
+      const endpoint = await this.findController(timeoutMs)
+      return this.send(endpoint, api, body, attempt).catch((error: unknown) => {
+        if (!hasCode(error, 'UNREACHABLE') || this.brokers.size === 0) throw error
+        // The named broker may be down and not yet fenced. Every KRaft broker forwards.
+        return this.onAnyNode((it) => this.connections.send(it, api, body, attempt))
+      })
+    })
   }
 
   /** Pass `errorCodes`, so that the request follows a coordinator that has moved. */

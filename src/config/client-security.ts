@@ -6,6 +6,7 @@ import { parseJaasSetting } from './jaas-lookup.ts'
 import { ListenerValues } from './listener-values.ts'
 import { parseProtocolMap, type SecurityProtocol, securityProtocols } from './listeners.ts'
 import { oauthLoginSettings } from './oauth-settings.ts'
+import { plaintext } from './plaintext.ts'
 import { mechanismProblem, type SaslClientSettings, saslMechanisms, usesSasl } from './sasl-settings.ts'
 import type { ConfigLayer, ConfigProblem, PropertyEntry, ServerConfig } from './server-config.ts'
 import { ServerValues } from './server-values.ts'
@@ -21,7 +22,7 @@ export interface ClientSecurity {
   readonly sasl: SaslClientSettings | null
 }
 
-export const plaintext: ClientSecurity = { owner: 'client', protocol: 'PLAINTEXT', tls: undefined, sasl: null }
+export { plaintext }
 
 /** For replica fetchers, transaction markers and other requests to brokers. */
 export function interBrokerSecurity(config: ServerConfig): ClientSecurity {

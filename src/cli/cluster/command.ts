@@ -51,6 +51,10 @@ export function yesOption(): Option {
   return new Option('-y, --yes', 'do not ask for confirmation')
 }
 
+export function dryRunOption(): Option {
+  return new Option('--dry-run', 'show the change without applying it').default(false)
+}
+
 /** Moves shared options from before the subcommand to after it, so that `odradek -b host:9092 topic list` works. */
 export function withSharedOptionsLast(args: readonly string[]): string[] {
   let count = 0

@@ -1,5 +1,8 @@
 import type { Command } from 'commander'
+import { addAclCommands } from './acl.ts'
 import type { Run } from './command.ts'
+import { addCompletionCommands } from './completion.ts'
+import { addConfigCommands } from './config.ts'
 import { addDoctorCommand } from './doctor.ts'
 import { addHealthCommand } from './health.ts'
 import { addNodeCommands } from './node.ts'
@@ -7,6 +10,7 @@ import { addQuorumCommands } from './quorum.ts'
 import { addRebalanceCommands } from './rebalance.ts'
 import type { Terminal } from './terminal.ts'
 import { addTopicCommands } from './topic.ts'
+import { addUserCommands } from './user.ts'
 
 /** Adds the commands that work on a running cluster. The file of a noun only declares them, and imports its actions when one runs. */
 export function addClusterCommands(program: Command, terminal: Terminal): void {
@@ -15,9 +19,13 @@ export function addClusterCommands(program: Command, terminal: Terminal): void {
     terminal.exit(await runCommand(terminal, command.opts(), work))
   }
   addTopicCommands(program, run)
+  addConfigCommands(program, run)
+  addAclCommands(program, run)
+  addUserCommands(program, run)
   addHealthCommand(program, run)
   addNodeCommands(program, run)
   addRebalanceCommands(program, run)
   addQuorumCommands(program, run)
   addDoctorCommand(program, run)
+  addCompletionCommands(program, terminal)
 }

@@ -97,14 +97,15 @@ export class Context {
     }
   }
 
-  /** Returns if the user agrees or passed `--yes`, and throws otherwise. Without a terminal, `--yes` is required unless `optional`. */
-  async confirm(question: string, { optional = false } = {}): Promise<void> {
+  /** Returns if the user agrees or passed `--yes`, and throws otherwise. Without a terminal, `--yes` is required unless `optional`. The `preview` lines precede the question. */
+  async confirm(question: string, { optional = false, preview = [] }: { readonly optional?: boolean; readonly preview?: readonly string[] } = {}): Promise<void> {
     if (this.flags.yes === true) return
     if (this.terminal.stdin.isTTY !== true) {
       if (optional) return
       throw usageError(`${question} Standard input is not a terminal, so pass --yes to confirm.`)
     }
     this.clearProgress()
+    for (const line of preview) this.note(line)
     const { ask } = await import('./prompt.ts')
     const reply = await ask(this.terminal, `${escapeText(question)} [y/N] `, { signal: this.signal })
     if (!/^y(?:es)?$/i.test(reply.trim())) throw new CommandError('Not confirmed. Nothing was changed.')

@@ -1,5 +1,5 @@
 import { AdminError, hasCode } from '../../admin/admin-error.ts'
-import { plaintext } from '../../config/client-security.ts'
+import { plaintext } from '../../config/plaintext.ts'
 import { exitCodes, StartProblem } from '../../node/exit-codes.ts'
 import type { ClusterFlags } from './command.ts'
 import { CommandError, Context } from './context.ts'
@@ -26,9 +26,7 @@ export async function runCommand(terminal: Terminal, flags: ClusterFlags, work: 
   }
   let status: number
   try {
-    const path = flags.commandConfig ?? ''
-    const security = path === '' ? plaintext : (await import('./command-config.ts')).readCommandConfig(path, terminal.env)
-    const context = new Context(terminal, flags, security, abort.signal)
+    const context = await openContext(terminal, flags, abort.signal)
     status = (await work(context).finally(() => context.close())) ?? exitCodes.ok
     await new Promise((resolve) => terminal.stdout.write('', resolve))
   } catch (error) {
@@ -40,6 +38,12 @@ export async function runCommand(terminal: Terminal, flags: ClusterFlags, work: 
   // A reader such as `head` closes the pipe when it has enough.
   if (output.error === null || output.error.code === 'EPIPE') return status
   return fail(`Cannot write the output: ${output.error.message}.`, exitCodes.failed)
+}
+
+export async function openContext(terminal: Terminal, flags: ClusterFlags, signal: AbortSignal): Promise<Context> {
+  const path = flags.commandConfig ?? ''
+  const security = path === '' ? plaintext : (await import('./command-config.ts')).readCommandConfig(path, terminal.env)
+  return new Context(terminal, flags, security, signal)
 }
 
 function messageOf(error: unknown, { commandConfig = '' }: ClusterFlags): string {

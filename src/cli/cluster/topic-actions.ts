@@ -1,22 +1,150 @@
-import { describeCluster } from '../../admin/cluster.ts'
-import { describeConfigs } from '../../admin/configs.ts'
-import { latestTimestamp, listOffsets } from '../../admin/offsets.ts'
-import { describeTopics } from '../../admin/topics.ts'
-import type { Context } from './context.ts'
-import { table } from './output.ts'
+import { hasCode } from '../../admin/admin-error.ts'
+import { alterConfigs } from '../../admin/configs.ts'
+import { createPartitions, createTopic, deleteTopic } from '../../admin/topic-changes.ts'
+import { describeTopicDetails, summarizeTopic } from '../../admin/topic-details.ts'
+import { describeTopics, type TopicDescription } from '../../admin/topics.ts'
+import { changeLines, deletionsOf, settingsOf } from './config-changes.ts'
+import { CommandError, type Context, usageError } from './context.ts'
+import { counted, formatBytes, table } from './output.ts'
+
+interface TopicFlags {
+  readonly partitions?: number
+  readonly replicationFactor?: number
+  readonly config?: readonly string[]
+  readonly dryRun: boolean
+}
+
+export interface CreateFlags extends TopicFlags {
+  readonly replicaAssignment?: readonly (readonly number[])[]
+  readonly ifNotExists?: boolean
+}
+
+export interface AlterFlags extends TopicFlags {
+  readonly throttle?: number
+  readonly deleteConfig?: readonly string[]
+  readonly ifExists?: boolean
+}
+
+export interface DeleteFlags {
+  readonly ifExists?: boolean
+  readonly dryRun: boolean
+}
+
+export interface ListFlags {
+  readonly unhealthy?: boolean
+  readonly excludeInternal?: boolean
+}
+
+export async function create(context: Context, name: string, flags: CreateFlags): Promise<void> {
+  const { partitions, replicationFactor, replicaAssignment: assignment, dryRun } = flags
+  const topic = { name, partitions, replicationFactor, assignment, configs: settingsOf(flags.config ?? []) }
+  try {
+    const created = await createTopic(context.client, topic, { validateOnly: dryRun })
+    const size =
+      created.partitions === null ? '' : ` with ${counted(created.partitions, 'partition')} and replication factor ${created.replicationFactor}`
+    context.print({ ...created, created: !dryRun }, () => [`${dryRun ? 'Would create' : 'Created'} topic ${name}${size}.`])
+  } catch (error) {
+    if (flags.ifNotExists !== true || !hasCode(error, 'TOPIC_ALREADY_EXISTS')) throw error
+    context.print({ name, partitions: null, replicationFactor: null, created: false }, () => [`Topic ${name} already exists.`])
+  }
+}
+
+export async function list(context: Context, { unhealthy = false, excludeInternal = false }: ListFlags): Promise<void> {
+  const topics = (await describeTopics(context.client, null))
+    .map(summarizeTopic)
+    .filter((it) => !(excludeInternal && it.isInternal) && (!unhealthy || it.offlinePartitions + it.underReplicatedPartitions > 0))
+  context.print(topics, () =>
+    context.flags.output === 'name'
+      ? topics.map((it) => it.name)
+      : table(
+          ['NAME', 'PARTITIONS', 'REPLICATION-FACTOR', 'UNDER-REPLICATED', 'OFFLINE'],
+          topics.map((it) => [it.name, it.partitions, it.replicationFactor, it.underReplicatedPartitions, it.offlinePartitions]),
+        ),
+  )
+}
 
 export async function describe(context: Context, name: string): Promise<void> {
-  const { client } = context
-  const partitions = (await describeTopics(client, [name])).flatMap((it) => it.partitions.map((partition) => ({ topic: name, ...partition })))
-  const [{ clusterId }, configs, ends] = await Promise.all([
-    describeCluster(client),
-    describeConfigs(client, [{ type: 'topic', name }]),
-    listOffsets(client, partitions, latestTimestamp, { waitForLeaders: false }),
-  ])
-  context.print({ clusterId, configs, partitions, ends }, () =>
-    table(
-      ['PARTITION', 'LEADER', 'REPLICAS', 'ISR', 'END-OFFSET'],
-      partitions.map((it, at) => [it.partition, it.leader, it.replicas, it.isr, ends[at]?.offset ?? null]),
+  const topic = await describeTopicDetails(context.client, name)
+  const { partitions, configs } = topic
+  const sizeText = (bytes: number | null) => (bytes === null ? null : formatBytes(bytes))
+  const totalBytes = partitions.some((it) => it.sizeBytes === null) ? null : partitions.reduce((sum, it) => sum + (it.sizeBytes ?? 0), 0)
+  context.print(topic, () => [
+    ...table(
+      [],
+      [
+        ['Topic:', name],
+        ['Id:', topic.id],
+        ['Partitions:', partitions.length],
+        ['Replication factor:', topic.replicationFactor],
+        ['Size:', sizeText(totalBytes)],
+        ...(configs === null ? [['Config:', '(not authorized)']] : configs.map((it) => ['Config:', `${it.name}=${it.value ?? ''}`])),
+      ],
     ),
+    '',
+    ...table(
+      ['PARTITION', 'LEADER', 'REPLICAS', 'ISR', 'START-OFFSET', 'END-OFFSET', 'SIZE'],
+      partitions.map((it) => [it.partition, it.leader ?? 'none', it.replicas, it.isr, it.startOffset, it.endOffset, sizeText(it.sizeBytes)]),
+    ),
+  ])
+}
+
+export async function alter(context: Context, name: string, flags: AlterFlags): Promise<void> {
+  const { client } = context
+  const { dryRun } = flags
+  const changes = [...settingsOf(flags.config ?? []), ...deletionsOf(flags.deleteConfig ?? [])]
+  if (flags.partitions === undefined && flags.replicationFactor === undefined && changes.length === 0)
+    throw usageError('Nothing to alter. Pass --partitions, --replication-factor, --config or --delete-config.')
+  const [topic] = await existingTopics(context, [name], flags)
+  if (topic === undefined) return context.print({ name, altered: false }, () => [])
+  const before = summarizeTopic(topic)
+  const { partitions = before.partitions, replicationFactor = before.replicationFactor } = flags
+  if (partitions < before.partitions)
+    throw new CommandError(`Cannot alter topic ${name}: it has ${before.partitions} partitions, and partitions cannot be removed.`)
+  const resource = { type: 'topic', name, changes } as const
+  const apply = async (validateOnly: boolean): Promise<void> => {
+    if (changes.length > 0) await alterConfigs(client, [resource], { validateOnly })
+    if (partitions > before.partitions) await createPartitions(client, name, partitions, { validateOnly })
+  }
+  // Validating first keeps a bad value from leaving the topic half changed. New partitions get the replication factor of the others.
+  await apply(true)
+  const isReassigned =
+    flags.replicationFactor !== undefined &&
+    (await (await import('./topic-replication.ts')).changeReplicationFactor(context, name, replicationFactor, flags))
+  if (!dryRun) await apply(false)
+  const lines = changeLines(resource, dryRun)
+  if (isReassigned) lines.push(`${dryRun ? 'Would change' : 'Changed'} the replication factor of topic ${name} to ${replicationFactor}.`)
+  if (partitions > before.partitions)
+    lines.push(`${dryRun ? 'Would increase' : 'Increased'} the partitions of topic ${name} from ${before.partitions} to ${partitions}.`)
+  context.print({ name, partitions, replicationFactor, altered: !dryRun && lines.length > 0 }, () =>
+    lines.length > 0 ? lines : [`Topic ${name} is unchanged.`],
   )
+}
+
+export async function remove(context: Context, names: readonly string[], flags: DeleteFlags): Promise<void> {
+  const topics = await existingTopics(context, names, flags)
+  const found = topics.map((it) => it.name)
+  if (!flags.dryRun && topics.length > 0) {
+    await context.confirm(`Delete ${found.length === 1 ? 'topic' : 'topics'} ${found.join(', ')} with all records?`, { optional: true })
+    for (const [at, topic] of topics.entries()) {
+      await deleteTopic(context.client, topic).catch((error: unknown) => {
+        if (at > 0) context.note(`Deleted before the failure: ${found.slice(0, at).join(', ')}.`)
+        throw error
+      })
+    }
+  }
+  context.print({ topics: found, deleted: !flags.dryRun }, () => found.map((it) => `${flags.dryRun ? 'Would delete' : 'Deleted'} topic ${it}.`))
+}
+
+async function existingTopics(context: Context, names: readonly string[], { ifExists = false }): Promise<TopicDescription[]> {
+  const topics: TopicDescription[] = []
+  for (const name of new Set(names)) {
+    try {
+      topics.push(...(await describeTopics(context.client, [name])))
+    } catch (error) {
+      if (!hasCode(error, 'UNKNOWN_TOPIC_OR_PARTITION')) throw error
+      if (!ifExists) throw new CommandError(`Topic ${name} does not exist (UNKNOWN_TOPIC_OR_PARTITION).`)
+      context.note(`Topic ${name} does not exist.`)
+    }
+  }
+  return topics
 }

@@ -1,12 +1,60 @@
-import type { Command } from 'commander'
-import { clusterCommand, type Run } from './command.ts'
+import { type Command, InvalidArgumentError, Option } from 'commander'
+import { integerParser, listOption } from '../option-parsers.ts'
+import { clusterCommand, dryRunOption, type Run, yesOption } from './command.ts'
+import { parseRate } from './rebalance.ts'
+import type { AlterFlags, CreateFlags, DeleteFlags, ListFlags } from './topic-actions.ts'
 
 const actions = () => import('./topic-actions.ts')
+const partitionCount = integerParser(1, 2 ** 31 - 1)
+const replicaCount = integerParser(1, 2 ** 15 - 1)
+
+function parseAssignment(text: string): number[][] {
+  if (!/^\d{1,9}(?: *[:,] *\d{1,9})*$/.test(text)) throw new InvalidArgumentError('Expected broker ids, such as 1:2,2:3 for two partitions.')
+  return text.split(',').map((replicas) => replicas.split(':').map(Number))
+}
 
 export function addTopicCommands(program: Command, run: Run): void {
   const topic = program.command('topic').description('create, list, describe, alter and delete topics')
 
-  clusterCommand(topic, 'describe', "show a topic's configuration and partitions")
+  clusterCommand(topic, 'create', 'create a topic')
+    .argument('<name>', 'name of the new topic')
+    .option('-p, --partitions <n>', "number of partitions (default: the brokers' num.partitions)", partitionCount)
+    .option('-r, --replication-factor <n>', "replicas of each partition (default: the brokers' default.replication.factor)", replicaCount)
+    .addOption(
+      new Option('--replica-assignment <1:2,2:3,…>', 'broker ids of each partition, instead of the two counts')
+        .argParser(parseAssignment)
+        .conflicts(['partitions', 'replicationFactor']),
+    )
+    .addOption(listOption('-c, --config <name=value>', 'set a topic property (repeatable)'))
+    .option('--if-not-exists', 'succeed if the topic exists')
+    .addOption(dryRunOption())
+    .action((name: string, flags: CreateFlags, command: Command) => run(command, async (it) => (await actions()).create(it, name, flags)))
+
+  clusterCommand(topic, 'list', 'list topics', ['table', 'json', 'name'])
+    .option('--unhealthy', 'only topics with offline or under-replicated partitions')
+    .option('--exclude-internal', 'omit internal topics, such as __consumer_offsets')
+    .action((flags: ListFlags, command: Command) => run(command, async (it) => (await actions()).list(it, flags)))
+
+  clusterCommand(topic, 'describe', "show a topic's configuration, and the replicas, offsets and size of each partition")
     .argument('<topic>', 'name of the topic')
-    .action((name: string, _flags: unknown, command: Command) => run(command, async (context) => (await actions()).describe(context, name)))
+    .action((name: string, _flags: unknown, command: Command) => run(command, async (it) => (await actions()).describe(it, name)))
+
+  clusterCommand(topic, 'alter', "change a topic's partitions, replication factor or configuration")
+    .argument('<topic>', 'name of the topic')
+    .option('-p, --partitions <n>', 'new number of partitions; keys then map to other partitions', partitionCount)
+    .option('-r, --replication-factor <n>', 'new number of replicas of each partition; waits until they are in sync', replicaCount)
+    .option('--throttle <rate>', 'limit the copying to new replicas to this many bytes per second and broker, such as 10MB', parseRate)
+    .addOption(listOption('-c, --config <name=value>', 'set a topic property (repeatable)'))
+    .addOption(listOption('--delete-config <name>', 'return a topic property to its default (repeatable)'))
+    .option('--if-exists', 'succeed if the topic does not exist')
+    .addOption(dryRunOption())
+    .addOption(yesOption())
+    .action((name: string, flags: AlterFlags, command: Command) => run(command, async (it) => (await actions()).alter(it, name, flags)))
+
+  clusterCommand(topic, 'delete', 'delete topics and their records; asks first in a terminal')
+    .argument('<topic...>', 'names of the topics')
+    .option('--if-exists', 'skip topics that do not exist')
+    .addOption(dryRunOption())
+    .addOption(yesOption())
+    .action((names: string[], flags: DeleteFlags, command: Command) => run(command, async (it) => (await actions()).remove(it, names, flags)))
 }

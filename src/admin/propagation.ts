@@ -1,0 +1,27 @@
+import type { Millis, NodeId } from '../base/units.ts'
+import type { AdminClient, RetryOptions } from './admin-client.ts'
+import { AdminError } from './admin-error.ts'
+
+const propagationMsMax: Millis = 2_000
+
+/**
+ * The controller acknowledges a change before the brokers have applied it. Waits until `isApplied` holds on each live broker, so that the
+ * caller's next step sees the change. The change has succeeded, so a broker that is slow or unreachable causes no error.
+ */
+export async function awaitPropagation(
+  client: AdminClient,
+  isApplied: (broker: NodeId, attempt: RetryOptions) => Promise<boolean>,
+): Promise<void> {
+  const ignoreFailure = (error: unknown): void => {
+    if (!(error instanceof AdminError)) throw error
+  }
+  const options = { timeoutMs: propagationMsMax }
+  const awaitBroker = async (id: NodeId): Promise<void> => {
+    const isSettled = (timeoutMs: Millis) => isApplied(id, { timeoutMs, retry: false }).catch(ignoreFailure)
+    await client.retrying(options, isSettled, (result) => result === false)
+  }
+  await client
+    .metadata([], options)
+    .then(({ brokers }) => Promise.all(brokers.map((it) => awaitBroker(it.nodeId))))
+    .catch(ignoreFailure)
+}

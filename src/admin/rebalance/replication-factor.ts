@@ -1,0 +1,39 @@
+import type { NodeId } from '../../base/units.ts'
+import { AdminError } from '../admin-error.ts'
+import { added, type Move, type Plan, type PlannedBroker, type PlannedPartition, summarize } from './planner.ts'
+
+type Partition = PlannedPartition & { readonly isr: readonly NodeId[] }
+
+/**
+ * Gives each of one topic's partitions `factor` replicas, only by adding or only by removing some. Pure and deterministic. A new replica goes
+ * to the rack, and then to the broker, that has the fewest. The leader stays; replicas outside the ISR are removed first, and then those
+ * of the rack and the broker that have the most.
+ */
+export function planReplicationFactor(brokers: readonly PlannedBroker[], partitions: readonly Partition[], factor: number): Plan {
+  const targets = brokers.filter((it) => it.isUp && !it.isCordoned).map((it) => it.id)
+  const racks = new Map(brokers.map((it) => [it.id, it.rack]))
+  const load = new Map<NodeId, number>()
+  const count = (id: NodeId, change: number): void => void load.set(id, (load.get(id) ?? 0) + change)
+  for (const { replicas } of partitions) for (const id of replicas) count(id, 1)
+  const moves: Move[] = []
+  for (const { topic, partition, replicas, leader, isr, bytes } of partitions) {
+    if (replicas.length === factor) continue
+    const refusal = `Cannot change the replication factor of topic ${topic} to ${factor}`
+    if (leader < 0) throw new AdminError('LEADER_NOT_AVAILABLE', `${refusal}: partition ${partition} has no leader.`)
+    let to = replicas
+    const inRack = (id: NodeId): number => to.filter((it) => racks.get(it) === racks.get(id)).length
+    const byCrowding = (a: NodeId, b: NodeId): number => inRack(a) - inRack(b) || (load.get(a) ?? 0) - (load.get(b) ?? 0) || a - b
+    const byUsefulness = (a: NodeId, b: NodeId): number =>
+      Number(isr.includes(a)) - Number(isr.includes(b)) || Number(a === replicas[0]) - Number(b === replicas[0]) || byCrowding(b, a)
+    while (to.length !== factor) {
+      const grows = to.length < factor
+      const [id] = grows ? added(to, targets).toSorted(byCrowding) : to.filter((it) => it !== leader).sort(byUsefulness)
+      if (id === undefined)
+        throw new AdminError('INVALID_REPLICATION_FACTOR', `${refusal}: the number of available brokers is ${targets.length}.`)
+      to = grows ? [...to, id] : to.filter((it) => it !== id)
+      count(id, grows ? 1 : -1)
+    }
+    moves.push({ topic, partition, from: replicas, to, bytes: bytes * added(replicas, to).length })
+  }
+  return summarize(brokers, partitions, moves)
+}

@@ -1,0 +1,92 @@
+import { NO_UUID, type NodeId } from '../base/units.ts'
+import { apis } from '../protocol/apis.ts'
+import { ErrorCode } from '../protocol/errors.ts'
+import type { MetadataResponse } from '../protocol/messages/metadata.ts'
+import type { AdminClient } from './admin-client.ts'
+import { check, onlyResult } from './admin-error.ts'
+import { awaitPropagation } from './propagation.ts'
+
+export interface NewTopic {
+  readonly name: string
+  /** Defaults to the brokers' `num.partitions`. */
+  readonly partitions?: number | undefined
+  /** Defaults to the brokers' `default.replication.factor`. */
+  readonly replicationFactor?: number | undefined
+  /** The replicas of each partition, instead of the two counts. */
+  readonly assignment?: readonly (readonly NodeId[])[] | undefined
+  readonly configs?: readonly { readonly name: string; readonly value: string }[]
+}
+
+export interface CreatedTopic {
+  readonly name: string
+  /** Null if the user may not describe the topic's configuration. */
+  readonly partitions: number | null
+  readonly replicationFactor: number | null
+}
+
+const serverDefault = -1
+/** DeleteTopics takes a name or an id from this version on. */
+const deleteByIdVersion = 6
+
+/** Rejects with TOPIC_ALREADY_EXISTS if the topic exists. */
+export async function createTopic(client: AdminClient, topic: NewTopic, { validateOnly = false } = {}): Promise<CreatedTopic> {
+  const { name, partitions = serverDefault, replicationFactor = serverDefault, assignment = [], configs = [] } = topic
+  const action = `create topic ${name}`
+  const assignments = assignment.map((brokerIds, partitionIndex) => ({ partitionIndex, brokerIds }))
+  const topics = [{ name, numPartitions: partitions, replicationFactor, assignments, configs }]
+  const response = await client.toController(
+    apis.createTopics,
+    { topics, validateOnly, timeoutMs: client.brokerTimeoutMs },
+    { errorCodes: (it) => it.topics.map(({ errorCode }) => errorCode) },
+  )
+  const result = onlyResult(response.topics, action)
+  check(result.errorCode, action, result.errorMessage)
+  if (!validateOnly) await awaitTopic(client, name, (it) => it.errorCode === ErrorCode.NONE || isHidden(it))
+  const known = (count: number): number | null => (count < 0 ? null : count)
+  return { name, partitions: known(result.numPartitions), replicationFactor: known(result.replicationFactor) }
+}
+
+/** Raises the number of partitions to `count`. */
+export async function createPartitions(client: AdminClient, name: string, count: number, { validateOnly = false } = {}): Promise<void> {
+  const action = `add partitions to topic ${name}`
+  const response = await client.toController(
+    apis.createPartitions,
+    { topics: [{ name, count, assignments: null }], validateOnly, timeoutMs: client.brokerTimeoutMs },
+    { errorCodes: (it) => it.results.map(({ errorCode }) => errorCode) },
+  )
+  const result = onlyResult(response.results, action)
+  check(result.errorCode, action, result.errorMessage)
+  if (!validateOnly) await awaitTopic(client, name, (it) => it.partitions.length >= count || isHidden(it))
+}
+
+/** Deletes the topic that `describeTopics` returned. Its id keeps a topic that was created again under the same name from being deleted. */
+export async function deleteTopic(client: AdminClient, { name, id }: { readonly name: string; readonly id: string }): Promise<void> {
+  const action = `delete topic ${name}`
+  const timeoutMs = client.brokerTimeoutMs
+  const response = await client.toController(
+    apis.deleteTopics,
+    (version) =>
+      version < deleteByIdVersion
+        ? { topicNames: [name], timeoutMs }
+        : { topics: [{ name: id === NO_UUID ? name : null, topicId: id }], timeoutMs },
+    { errorCodes: (it) => it.responses.map(({ errorCode }) => errorCode) },
+  )
+  const { errorCode, errorMessage } = onlyResult(response.responses, action)
+  // An earlier attempt, or another user, has deleted it.
+  const isGone = errorCode === ErrorCode.UNKNOWN_TOPIC_ID || errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+  if (!isGone) check(errorCode, action, errorMessage)
+  await awaitTopic(client, name, (it) => it.errorCode !== ErrorCode.NONE || it.topicId !== id)
+}
+
+type TopicMetadata = MetadataResponse['topics'][number]
+
+function isHidden(topic: TopicMetadata): boolean {
+  return topic.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED
+}
+
+function awaitTopic(client: AdminClient, name: string, isApplied: (topic: TopicMetadata) => boolean): Promise<void> {
+  return awaitPropagation(client, async (broker, attempt) => {
+    const { topics } = await client.toBroker(broker, apis.metadata, { topics: [{ name }], allowAutoTopicCreation: false }, attempt)
+    return topics.every(isApplied)
+  })
+}

@@ -1,0 +1,97 @@
+import { grouped } from '../base/grouped.ts'
+import type { Millis, Offset } from '../base/units.ts'
+import { apis } from '../protocol/apis.ts'
+import type { AdminClient, RetryOptions } from './admin-client.ts'
+import { hasCode, onlyResult } from './admin-error.ts'
+import { type ConfigEntry, describeConfigs } from './configs.ts'
+import { earliestTimestamp, latestTimestamp, listOffsets } from './offsets.ts'
+import { describeTopics, type PartitionDescription, type TopicDescription } from './topics.ts'
+
+export interface TopicSummary {
+  readonly name: string
+  readonly isInternal: boolean
+  readonly partitions: number
+  readonly replicationFactor: number
+  /** Partitions without a leader. */
+  readonly offlinePartitions: number
+  /** Partitions that have a leader and a replica outside the ISR. */
+  readonly underReplicatedPartitions: number
+}
+
+export function summarizeTopic({ name, isInternal, partitions }: TopicDescription): TopicSummary {
+  return {
+    name,
+    isInternal,
+    partitions: partitions.length,
+    // A partition that is being reassigned has extra replicas.
+    replicationFactor: partitions.reduce((least, it) => Math.min(least, it.replicas.length), partitions[0]?.replicas.length ?? 0),
+    offlinePartitions: partitions.filter((it) => it.leader === null).length,
+    underReplicatedPartitions: partitions.filter((it) => it.leader !== null && it.isr.length < it.replicas.length).length,
+  }
+}
+
+/** A value is null if the leader does not respond, or if the user may not read it. */
+export interface PartitionDetails extends PartitionDescription {
+  readonly startOffset: Offset | null
+  readonly endOffset: Offset | null
+  /** The size of the leader's replica. */
+  readonly sizeBytes: number | null
+}
+
+export interface TopicDetails extends TopicDescription {
+  readonly replicationFactor: number
+  /** The topic's own settings. Null if the user may not describe them. */
+  readonly configs: readonly ConfigEntry[] | null
+  readonly partitions: readonly PartitionDetails[]
+}
+
+/** An operator describes a topic during an outage too, so a dead leader must not delay the rest for long. */
+const leaderMsMax: Millis = 3_000
+
+export async function describeTopicDetails(client: AdminClient, name: string): Promise<TopicDetails> {
+  const topic = onlyResult(await describeTopics(client, [name]), `describe topic ${name}`)
+  const all = topic.partitions.map(({ partition }) => ({ topic: name, partition }))
+  const options = { timeoutMs: Math.min(leaderMsMax, client.options.timeoutMs), waitForLeaders: false }
+  const [configs, starts, ends, sizes] = await Promise.all([
+    ownConfigs(client, name),
+    listOffsets(client, all, earliestTimestamp, options),
+    listOffsets(client, all, latestTimestamp, options),
+    leaderSizes(client, topic, { ...options, retry: false }),
+  ])
+  const partitions = topic.partitions.map((it, at) => ({
+    ...it,
+    startOffset: starts[at]?.offset ?? null,
+    endOffset: ends[at]?.offset ?? null,
+    sizeBytes: sizes.get(it.partition) ?? null,
+  }))
+  const { id, isInternal } = topic
+  return { name, id, isInternal, replicationFactor: summarizeTopic(topic).replicationFactor, configs, partitions }
+}
+
+async function ownConfigs(client: AdminClient, name: string): Promise<ConfigEntry[] | null> {
+  try {
+    const described = await describeConfigs(client, [{ type: 'topic', name }])
+    return described.flatMap((it) => it.configs).filter((it) => it.source === 'DYNAMIC_TOPIC_CONFIG')
+  } catch (error) {
+    if (hasCode(error, 'TOPIC_AUTHORIZATION_FAILED')) return null
+    throw error
+  }
+}
+
+async function leaderSizes(client: AdminClient, topic: TopicDescription, options: RetryOptions): Promise<Map<number, number>> {
+  const sizes = new Map<number, number>()
+  await Promise.all(
+    [...grouped(topic.partitions, (it) => it.leader)].map(async ([leader, own]) => {
+      if (leader === null) return
+      const topics = [{ topic: topic.name, partitions: own.map((it) => it.partition) }]
+      try {
+        const { results } = await client.toBroker(leader, apis.describeLogDirs, { topics }, options)
+        for (const replica of results.flatMap((it) => it.topics).flatMap((it) => it.partitions))
+          if (!replica.isFutureKey) sizes.set(replica.partitionIndex, replica.partitionSize)
+      } catch (error) {
+        if (!hasCode(error, 'UNREACHABLE', 'REQUEST_TIMED_OUT', 'BROKER_NOT_AVAILABLE')) throw error
+      }
+    }),
+  )
+  return sizes
+}

@@ -1,0 +1,65 @@
+import { apis } from '../protocol/apis.ts'
+import { ErrorCode } from '../protocol/errors.ts'
+import type { AlterUserScramCredentialsRequestDraft } from '../protocol/messages/alter-user-scram-credentials.ts'
+import { scramMechanismOfType, scramMechanismTypes } from '../security/sasl/scram-credential.ts'
+import { iterationsMax, iterationsMin, saltPassword, type ScramMechanism } from '../security/sasl/scram-keys.ts'
+import type { AdminClient } from './admin-client.ts'
+import { AdminError, check, onlyResult } from './admin-error.ts'
+import { awaitPropagation } from './propagation.ts'
+
+export interface UserCredential {
+  readonly user: string
+  readonly mechanism: ScramMechanism
+  readonly iterations: number
+}
+
+/** The SCRAM credentials of one user, or of all. Ordered by user and mechanism. */
+export async function listUsers(client: AdminClient, user: string | null = null): Promise<UserCredential[]> {
+  const action = user === null ? 'list the users' : `describe user ${user}`
+  const response = await client.toAny(apis.describeUserScramCredentials, { users: user === null ? null : [{ name: user }] })
+  check(response.errorCode, action, response.errorMessage)
+  const credentials = response.results.flatMap((result) => {
+    if (result.errorCode !== ErrorCode.RESOURCE_NOT_FOUND) check(result.errorCode, action, result.errorMessage)
+    return result.credentialInfos.flatMap(({ mechanism: type, iterations }) => {
+      const mechanism = scramMechanismOfType(type)
+      return mechanism === undefined ? [] : [{ user: result.user, mechanism, iterations }]
+    })
+  })
+  return credentials.sort((a, b) => ((a.user === b.user ? a.mechanism < b.mechanism : a.user < b.user) ? -1 : 1))
+}
+
+/** Creates or replaces a credential. The password is salted here, and is not sent. */
+export async function setPassword(client: AdminClient, { user, mechanism, iterations }: UserCredential, password: string): Promise<void> {
+  if (password === '') throw new AdminError('INVALID_ARGUMENT', 'The password is empty.')
+  if (!(iterations >= iterationsMin && iterations <= iterationsMax))
+    throw new AdminError('INVALID_ARGUMENT', `The number of iterations must be from ${iterationsMin} to ${iterationsMax}.`)
+  const salt = Buffer.from(client.ports.entropy.uuid())
+  const saltedPassword = saltPassword(mechanism, password, salt, iterations)
+  const upsertions = [{ name: user, mechanism: scramMechanismTypes[mechanism], iterations, salt, saltedPassword }]
+  await alter(client, { deletions: [], upsertions }, `set the password of user ${user}`)
+  await awaitCredential(client, user, mechanism, true)
+}
+
+/** Open connections of the user stay open, and its ACLs remain. */
+export async function deleteCredential(client: AdminClient, { user, mechanism }: UserCredential): Promise<void> {
+  const deletions = [{ name: user, mechanism: scramMechanismTypes[mechanism] }]
+  await alter(client, { deletions, upsertions: [] }, `delete user ${user}`)
+  await awaitCredential(client, user, mechanism, false)
+}
+
+/** Kafka refuses a request that names a user twice, so each request changes one credential. */
+async function alter(client: AdminClient, body: AlterUserScramCredentialsRequestDraft, action: string): Promise<void> {
+  const { results } = await client.toController(apis.alterUserScramCredentials, body, {
+    errorCodes: (it) => it.results.map(({ errorCode }) => errorCode),
+  })
+  const { errorCode, errorMessage } = onlyResult(results, action)
+  check(errorCode, action, errorMessage)
+}
+
+function awaitCredential(client: AdminClient, name: string, mechanism: ScramMechanism, exists: boolean): Promise<void> {
+  return awaitPropagation(client, async (broker, attempt) => {
+    const { errorCode, results } = await client.toBroker(broker, apis.describeUserScramCredentials, { users: [{ name }] }, attempt)
+    const types = results.flatMap((it) => it.credentialInfos).map((it) => it.mechanism)
+    return errorCode !== ErrorCode.NONE || types.includes(scramMechanismTypes[mechanism]) === exists
+  })
+}

@@ -1,0 +1,97 @@
+import {
+  alterConfigs,
+  type ConfigChange,
+  type ConfigEntry,
+  type ConfigResource,
+  type ConfigSource,
+  describeConfigs,
+  resourceLabel,
+} from '../../admin/configs.ts'
+import { closestName } from '../../base/spelling.ts'
+import { changeLines, deletionsOf, settingsOf } from './config-changes.ts'
+import { CommandError, type Context, usageError } from './context.ts'
+import { table } from './output.ts'
+
+interface ResourceFlags {
+  readonly topic?: string
+  readonly broker?: number
+  readonly cluster?: boolean
+  readonly group?: string
+  readonly brokerLogger?: number
+}
+
+export interface DescribeFlags extends ResourceFlags {
+  readonly all?: boolean
+}
+
+export interface ChangeFlags extends ResourceFlags {
+  readonly dryRun: boolean
+}
+
+const ownSources: Readonly<Record<ConfigResource['type'], ConfigSource>> = {
+  topic: 'DYNAMIC_TOPIC_CONFIG',
+  broker: 'DYNAMIC_BROKER_CONFIG',
+  group: 'DYNAMIC_GROUP_CONFIG',
+  'broker-logger': 'DYNAMIC_BROKER_LOGGER_CONFIG',
+}
+
+export async function describe(context: Context, names: readonly string[], flags: DescribeFlags): Promise<void> {
+  const resource = resourceOf(flags)
+  const entries = await entriesOf(context, resource)
+  const configs =
+    names.length > 0
+      ? names.map((name) => entryNamed(entries, name, resource))
+      : entries.filter((it) => flags.all === true || flags.cluster === true || it.source === ownSources[resource.type])
+  context.print(configs, () =>
+    table(
+      ['NAME', 'VALUE', 'SOURCE'],
+      configs.map((it) => [it.name, it.isSensitive ? '(sensitive)' : it.value, it.source]),
+    ),
+  )
+}
+
+export function set(context: Context, texts: readonly string[], flags: ChangeFlags): Promise<void> {
+  return change(context, settingsOf(texts), flags)
+}
+
+export async function remove(context: Context, names: readonly string[], flags: ChangeFlags): Promise<void> {
+  const [resource, deletions] = [resourceOf(flags), deletionsOf(names)]
+  // A broker accepts the deletion of any name, which would hide a misspelling.
+  const entries = await entriesOf(context, resource)
+  for (const name of names) entryNamed(entries, name, resource)
+  await change(context, deletions, flags)
+}
+
+async function change(context: Context, changes: readonly ConfigChange[], flags: ChangeFlags): Promise<void> {
+  const resource = resourceOf(flags)
+  await alterConfigs(context.client, [{ ...resource, changes }], { validateOnly: flags.dryRun })
+  context.print({ ...resource, configs: changes.map((it) => it.name), altered: !flags.dryRun }, () =>
+    changeLines({ ...resource, changes }, flags.dryRun),
+  )
+}
+
+async function entriesOf(context: Context, resource: ConfigResource): Promise<ConfigEntry[]> {
+  return (await describeConfigs(context.client, [resource])).flatMap((it) => it.configs)
+}
+
+function entryNamed(entries: readonly ConfigEntry[], name: string, resource: ConfigResource): ConfigEntry {
+  const entry = entries.find((it) => it.name === name)
+  if (entry !== undefined) return entry
+  const closest = closestName(
+    name,
+    entries.map((it) => it.name),
+  )
+  throw new CommandError(`There is no property ${name} for ${resourceLabel(resource)}.${closest === undefined ? '' : ` Did you mean ${closest}?`}`)
+}
+
+function resourceOf({ topic, broker, cluster, group, brokerLogger }: ResourceFlags): ConfigResource {
+  const named: ConfigResource[] = []
+  if (topic !== undefined) named.push({ type: 'topic', name: topic })
+  if (broker !== undefined) named.push({ type: 'broker', name: String(broker) })
+  if (cluster === true) named.push({ type: 'broker', name: '' })
+  if (group !== undefined) named.push({ type: 'group', name: group })
+  if (brokerLogger !== undefined) named.push({ type: 'broker-logger', name: String(brokerLogger) })
+  const [resource] = named
+  if (resource === undefined || named.length > 1) throw usageError('Pass exactly one of --topic, --broker, --cluster, --group and --broker-logger.')
+  return resource
+}

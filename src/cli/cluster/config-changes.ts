@@ -1,0 +1,25 @@
+// Configuration changes as the `topic` and `config` commands take and report them.
+import { type ConfigChange, type ResourceChanges, resourceLabel } from '../../admin/configs.ts'
+import { usageError } from './context.ts'
+
+/** Parses `name=value` arguments. The value may contain `=` and `,`; brackets around it, which kafka-configs.sh needs, are removed. */
+export function settingsOf(texts: readonly string[]): Required<ConfigChange>[] {
+  return texts.map((text) => {
+    const [, name, value = ''] = /^\s*([^\s=]+)\s*=(.*)$/s.exec(text) ?? []
+    if (name === undefined) throw usageError(`'${text}' has no value. Write name=value.`)
+    return { name, operation: 'set', value: value.trim().replace(/^\[([^[\]]*)\]$/, '$1') }
+  })
+}
+
+export function deletionsOf(names: readonly string[]): ConfigChange[] {
+  return names.map((name) => {
+    if (name.includes('=')) throw usageError(`Pass only the name of the property to delete: ${name.slice(0, name.indexOf('='))}.`)
+    return { name, operation: 'delete' }
+  })
+}
+
+/** Values are left out, because they may be passwords. */
+export function changeLines(resource: ResourceChanges, dryRun: boolean): string[] {
+  const [set, remove] = dryRun ? ['Would set', 'Would delete'] : ['Set', 'Deleted']
+  return resource.changes.map(({ name, operation }) => `${operation === 'delete' ? remove : set} ${name} for ${resourceLabel(resource)}.`)
+}

@@ -1,0 +1,39 @@
+import { type Command, Option } from 'commander'
+import { integerParser } from '../option-parsers.ts'
+import { clusterCommand, dryRunOption, type Run } from './command.ts'
+import type { ChangeFlags, DescribeFlags } from './config-actions.ts'
+
+const actions = () => import('./config-actions.ts')
+const nodeId = integerParser(0, 2 ** 31 - 1)
+
+function resourceCommand(config: Command, name: string, description: string): Command {
+  const options = [
+    new Option('--topic <topic>', 'a topic'),
+    new Option('--broker <id>', 'one broker').argParser(nodeId),
+    new Option('--cluster', 'the defaults of all brokers'),
+    new Option('--group <group>', 'a consumer group'),
+    new Option('--broker-logger <id>', "a broker's log levels").argParser(nodeId),
+  ]
+  const command = clusterCommand(config, name, description)
+  for (const option of options) command.addOption(option.helpGroup('Resource (exactly one):'))
+  return command
+}
+
+export function addConfigCommands(program: Command, run: Run): void {
+  const config = program.command('config').description('show, change and check configuration')
+
+  resourceCommand(config, 'describe', 'show the properties that are set on a resource')
+    .argument('[name...]', 'show these properties, even if they have their default')
+    .option('--all', 'include defaults and static properties')
+    .action((names: string[], flags: DescribeFlags, command: Command) => run(command, async (it) => (await actions()).describe(it, names, flags)))
+
+  resourceCommand(config, 'set', 'set properties without a restart')
+    .argument('<name=value...>', 'the properties; others keep their values')
+    .addOption(dryRunOption())
+    .action((texts: string[], flags: ChangeFlags, command: Command) => run(command, async (it) => (await actions()).set(it, texts, flags)))
+
+  resourceCommand(config, 'delete', 'return properties to their defaults')
+    .argument('<name...>', 'the properties')
+    .addOption(dryRunOption())
+    .action((names: string[], flags: ChangeFlags, command: Command) => run(command, async (it) => (await actions()).remove(it, names, flags)))
+}

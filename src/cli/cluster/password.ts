@@ -1,0 +1,36 @@
+import { createReadStream } from 'node:fs'
+import { addAbortSignal, type Readable } from 'node:stream'
+import { AdminError } from '../../admin/admin-error.ts'
+import { decodeText } from '../../node/properties-file.ts'
+import { type Context, usageError } from './context.ts'
+import { escapeText } from './output.ts'
+import { ask } from './prompt.ts'
+
+const passwordBytesMax = 65_536
+
+/** A password is never an argument, because the process list and the shell's history would show it. */
+export async function readPassword({ terminal, signal }: Context, user: string, file: string | undefined): Promise<string> {
+  if (file !== undefined && file !== '-') return readLine(createReadStream(file), file, signal)
+  if (terminal.stdin.isTTY !== true) return readLine(terminal.stdin, 'standard input', signal)
+  const password = await ask(terminal, `Password for ${escapeText(user)}: `, { signal, isSecret: true })
+  if (password !== (await ask(terminal, 'Repeat the password: ', { signal, isSecret: true })))
+    throw usageError('The passwords differ. Nothing was changed.')
+  return password
+}
+
+/** Removes only a byte order mark and the final line breaks. */
+async function readLine(stream: Readable, source: string, signal: AbortSignal): Promise<string> {
+  let bytes = Buffer.alloc(0)
+  try {
+    for await (const chunk of addAbortSignal(signal, stream) as AsyncIterable<Buffer>) {
+      bytes = Buffer.concat([bytes, chunk])
+      if (bytes.length > passwordBytesMax) throw new Error(`it is longer than ${passwordBytesMax} bytes`)
+    }
+  } catch (error) {
+    if (signal.aborted) throw new AdminError('CANCELLED', 'The operation was cancelled.')
+    throw usageError(`Cannot read the password from ${source}: ${error instanceof Error ? error.message : String(error)}.`)
+  }
+  const [password = '', ...others] = decodeText(source, bytes).split(/[\r\n]/)
+  if (password === '' || others.some((it) => it !== '')) throw usageError(`Expected the password as the only line of ${source}.`)
+  return password
+}
