@@ -79,6 +79,8 @@ test('a cluster that lost two of three controllers keeps its records and grows b
   const { type, voters, toleratedFailures } = JSON.parse(viaController.stdout)
   assert.deepEqual([type, voters.map(({ id }) => id), toleratedFailures], ['dynamic', [1, 2, 3], 1])
 
+  await cli.ok('config delete --cluster odradek.quorum.recovery.offset')
+
   // The new voters and replicas carry the cluster without the survivor.
   survivor.kill('SIGTERM')
   await survivor.waitDown()

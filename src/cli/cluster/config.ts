@@ -2,6 +2,7 @@ import { type Command, Option } from 'commander'
 import { integerParser } from '../option-parsers.ts'
 import { clusterCommand, dryRunOption, type Run } from './command.ts'
 import type { ChangeFlags, DescribeFlags } from './config-actions.ts'
+import { addConfigCheckCommand } from './config-check.ts'
 
 const actions = () => import('./config-actions.ts')
 const nodeId = integerParser(0, 2 ** 31 - 1)
@@ -25,7 +26,9 @@ export function addConfigCommands(program: Command, run: Run): void {
   resourceCommand(config, 'describe', 'show the properties that are set on a resource')
     .argument('[name...]', 'show these properties, even if they have their default')
     .option('--all', 'include defaults and static properties')
-    .action((names: string[], flags: DescribeFlags, command: Command) => run(command, async (it) => (await actions()).describe(it, names, flags)))
+    .action((names: string[], flags: DescribeFlags, command: Command) =>
+      run(command, async (it) => (await actions()).describe(it, names, flags)),
+    )
 
   resourceCommand(config, 'set', 'set properties without a restart')
     .argument('<name=value...>', 'the properties; others keep their values')
@@ -35,5 +38,9 @@ export function addConfigCommands(program: Command, run: Run): void {
   resourceCommand(config, 'delete', 'return properties to their defaults')
     .argument('<name...>', 'the properties')
     .addOption(dryRunOption())
-    .action((names: string[], flags: ChangeFlags, command: Command) => run(command, async (it) => (await actions()).remove(it, names, flags)))
+    .action((names: string[], flags: ChangeFlags, command: Command) =>
+      run(command, async (it) => (await actions()).remove(it, names, flags)),
+    )
+
+  addConfigCheckCommand(config, run)
 }

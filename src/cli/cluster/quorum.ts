@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander'
 import { integerParser } from '../option-parsers.ts'
-import { clusterCommand, parseEndpoints, type Run, yesOption } from './command.ts'
+import { clusterCommand, dryRunOption, parseEndpoints, type Run, yesOption } from './command.ts'
 import type { AddFlags, RemoveFlags } from './quorum-actions.ts'
 import type { RecoverFlags } from './quorum-recover.ts'
 
@@ -38,7 +38,7 @@ export function addQuorumCommands(program: Command, run: Run): void {
     .addOption(config.conflicts(['endpoint', 'directoryId']))
     .option('--endpoint <host:port>', "address of the controller's listener", parseEndpoints)
     .option('--directory-id <id>', 'directory id of the controller (default: that of the observer with this node id)')
-    .option('--dry-run', 'check the change without applying it', false)
+    .addOption(dryRunOption())
     .action((id: number | undefined, flags: AddFlags, command: Command) =>
       run(command, async (context) => (await actions()).add(context, id, flags)),
     )
@@ -46,7 +46,7 @@ export function addQuorumCommands(program: Command, run: Run): void {
   quorumCommand(quorum, 'remove', 'remove a voter from a dynamic quorum')
     .argument('<id>', 'node id of the controller', parseNodeId)
     .option('--directory-id <id>', 'remove the voter only if it has this directory id')
-    .option('--dry-run', 'check the change without applying it', false)
+    .addOption(dryRunOption())
     .addOption(yesOption())
     .action((id: number, flags: RemoveFlags, command: Command) =>
       run(command, async (context) => (await actions()).remove(context, id, flags)),

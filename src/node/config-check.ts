@@ -1,0 +1,62 @@
+import { existsSync } from 'node:fs'
+import type { Log } from '../base/ports.ts'
+import { TlsSettingError } from '../base/tls-settings.ts'
+import type { Environment } from '../config/environment.ts'
+import { withoutEffect } from '../config/parse-server-config.ts'
+import type { ServerConfig } from '../config/server-config.ts'
+import { tlsListenersOf } from '../server/listener-tls.ts'
+import { jaasFileOf } from './jaas-file.ts'
+import { environmentName, type PlacedProblem, readServerConfig } from './server-properties.ts'
+import { type ServerArguments, sourcesOf } from './server-sources.ts'
+import { SystemClock } from './system/clock.ts'
+import { SystemTlsStores } from './tls/tls-stores.ts'
+
+export interface ConfigFinding {
+  /** An error prevents a start. A note names a Kafka property that has no effect in Odradek. */
+  readonly level: 'error' | 'warning' | 'note'
+  /** The file and line, or the environment variable. */
+  readonly place: string
+  /** Null if the finding is not about one property. */
+  readonly key: string | null
+  readonly message: string
+}
+
+/**
+ * Reads a node's configuration, its JAAS file and its key stores with the code of a real start. It writes no file and opens no socket.
+ * @throws StartProblem if the configuration cannot be read
+ */
+export async function checkConfig(given: ServerArguments, environment: Environment): Promise<readonly ConfigFinding[]> {
+  const findings: ConfigFinding[] = []
+  const logAt = (place: string): Log => ({
+    write: (level, _event, message) => {
+      if (level === 'warn' || level === 'error') findings.push({ level: 'warning', place, key: null, message })
+    },
+  })
+  const { path, variables, overrides } = sourcesOf(given, environment, existsSync, logAt(environmentName))
+  const { config, problems, warnings } = readServerConfig(path, overrides, variables, jaasFileOf(environment))
+  const add = (level: ConfigFinding['level'], { place, name, message }: PlacedProblem): void =>
+    void findings.push({ level, place, key: name, message: `${name} ${message}` })
+  for (const it of problems) add('error', it)
+  for (const it of warnings.toSorted((a, b) => a.line - b.line)) add(it.message === withoutEffect ? 'note' : 'warning', it)
+  const place = path ?? environmentName
+  for (const message of config === null ? [] : await storeProblems(config, logAt(place)))
+    findings.push({ level: 'error', place, key: null, message })
+  return (['error', 'warning', 'note'] as const).flatMap((level) => findings.filter((it) => it.level === level))
+}
+
+/** Listeners often share a store, so each problem is returned once. */
+async function storeProblems(config: ServerConfig, log: Log): Promise<ReadonlySet<string>> {
+  const stores = new SystemTlsStores({ clock: new SystemClock(), log })
+  const problems = new Set<string>()
+  const ensemble = config.zookeeper?.tls ?? null
+  for (const settings of [...tlsListenersOf(config).map(({ initial }) => initial), ...(ensemble === null ? [] : [ensemble])]) {
+    try {
+      await stores.load(settings)
+    } catch (error) {
+      if (!(error instanceof TlsSettingError)) throw error
+      problems.add(error.message)
+    }
+  }
+  stores.close()
+  return problems
+}
