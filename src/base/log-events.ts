@@ -4,12 +4,14 @@
  */
 export const logEvents = {
   Process: {
+    'node-starting': 'Names the version, the cluster id, the listeners and the directories.',
     'node-started': 'The node is serving.',
     'http-listening': 'The HTTP listener is bound. The line gives its address.',
     'node-stopping': 'A controlled shutdown has begun.',
     'node-stopped': 'The node has stopped. Above info level, the shutdown was not clean.',
     'node-cannot-start': 'The node exits because of its configuration, a directory or a port. Apply the remedy in the message.',
     'node-failed': 'The node exits because of a fatal error. Restart it, and report the message if it shows a stack trace.',
+    'log-level-changed': 'The level of a logger was changed through the admin API. The change lasts until the node restarts.',
     'hangup-ignored': 'The node ignored SIGHUP because it has no terminal. Send SIGTERM to stop it.',
     'properties-without-effect': 'The configuration sets Kafka keys that have no effect in Odradek.',
     'dynamic-config-without-effect': 'A dynamic broker, topic or group config was set that has no effect in Odradek.',
@@ -56,6 +58,7 @@ export const logEvents = {
   },
   'Broker lifecycle': {
     'broker-ready': 'The broker is registered and unfenced.',
+    'broker-running': 'The broker serves clients. The line has the words that Testcontainers waits for.',
     'registration-waits': 'The broker cannot register yet. A majority of the controllers must be running.',
     'registration-lost': 'The controller does not know the epoch of this broker.',
     'heartbeat-unanswered': 'No controller responds to heartbeats. Check the quorum and the network.',
@@ -149,6 +152,14 @@ export const logEvents = {
     'coordinator-failed': 'A coordinator partition hit a bug and is reloaded with backoff. Report the stack trace.',
     'coordinator-batch-too-large':
       'The records of a group or transaction exceed `max.message.bytes` of the coordinator’s topic. Raise that setting.',
+    'group-rebalancing': 'A classic group started a rebalance.',
+    'group-stabilized': 'The members of a classic group joined a new generation.',
+    'group-empty': 'The last member of a classic group is gone.',
+    'group-epoch-bumped': 'The members or subscriptions of a consumer-protocol group changed.',
+    'group-member-removed': 'A member left its group, or missed the named deadline.',
+    'group-converted': 'A group changed between the classic and the consumer protocol.',
+    'group-deleted': 'A group was deleted, or expired with its offsets.',
+    'group-lines-suppressed': 'Further lines about groups were dropped by the rate limit.',
     'unknown-group-record': '`__consumer_offsets` contains an unsupported record type, which is skipped.',
   },
   Transactions: {
@@ -180,6 +191,15 @@ export const logEvents = {
     'metadata-log-restored': 'A corrupt metadata log is complete again.',
     'metadata-log-failed': 'The metadata log hit a storage error, and the node exits.',
     'durable-point-unreadable': '`odradek-durable-point` is corrupt.',
+  },
+  'Admin changes': {
+    'topic-created': 'A topic was created.',
+    'topic-deleted': 'A topic was deleted.',
+    'partitions-created': 'A topic got more partitions.',
+    'config-changed': 'A dynamic config was set or removed. The values of passwords and unknown keys are hidden.',
+    'reassignment-started': 'A partition started moving to other replicas.',
+    'reassignment-completed': 'A partition has its new replicas.',
+    'reassignment-cancelled': 'A partition returned to the replicas that it had before its reassignment.',
   },
   ZooKeeper: {
     'controller-deposed': 'ZooKeeper rejected a write, and this controller resigns.',

@@ -1,5 +1,6 @@
 import type { BorrowedBytes } from './borrowed.ts'
 import type { LogEvent } from './log-events.ts'
+import type { LogLevels } from './log-levels.ts'
 import type { TlsChangeRules, TlsSettings } from './tls-settings.ts'
 import type { Millis, Timestamp, Uuid } from './units.ts'
 
@@ -297,5 +298,7 @@ export type LogLevel = 'debug' | 'info' | 'warn' | 'error'
 
 /** A log line has a message for people and fields for programs. `event` is a stable id from log-events.ts. */
 export interface Log {
+  /** The levels that filter this log, if they can be changed at run time. */
+  readonly levels?: LogLevels
   write(level: LogLevel, event: LogEvent, message: string, fields?: Readonly<Record<string, string | number | boolean | null>>): void
 }

@@ -15,6 +15,7 @@ import { ProducerIds } from './api/producer-ids.ts'
 import { addPartitionsToTxn } from './api/transactions/add-partitions-to-txn.ts'
 import type { BrokerContext } from './broker-context.ts'
 import type { BrokerNodeOptions } from './broker-options.ts'
+import { type BrokerStatus, brokerStatus } from './broker-status.ts'
 import { GroupCoordinator } from './coordinators/group-coordinator.ts'
 import { TransactionCoordinator } from './coordinators/transaction-coordinator.ts'
 import { ExporterMetrics } from './lag/exporter-metrics.ts'
@@ -139,6 +140,17 @@ export class BrokerNode {
 
   async collectMetrics(writer: MetricWriter): Promise<void> {
     await this.exporterMetrics.collect(writer)
+  }
+
+  status(): BrokerStatus {
+    const { ports, view, directories } = this.context
+    return brokerStatus({
+      nodeId: this.config.nodeId,
+      image: view.image,
+      lifecycle: this.metadataManager.lifecycle,
+      leaseLeftMs: this.metadataManager.leaseUntil - ports.clock.mono(),
+      offlineDirectories: directories.filter((it) => it.failure !== null).length,
+    })
   }
 
   /** The replicas on this broker, for tests and simulation checkers. */

@@ -32,6 +32,21 @@ export interface GroupsDeps {
   readonly entropy: Entropy
   /** Wall-clock time, for timestamps in records. Sessions use the monotonic `ResultBuilder.now`. */
   wallTime(): Timestamp
+  /** Reports a decision for the log. It must not change any state. */
+  onEvent?(event: GroupEvent): void
+}
+
+/** The member left, or missed the named deadline. */
+export type RemovalReason = 'left' | 'session' | 'join' | 'sync' | 'revocation'
+
+export type GroupEvent = { readonly groupId: string } & (
+  | { readonly kind: 'preparingRebalance'; readonly state: string; readonly generation: number }
+  | { readonly kind: 'stabilized'; readonly generation: number; readonly members: number }
+  | { readonly kind: 'memberRemoved'; readonly memberId: string; readonly reason: RemovalReason }
+)
+
+export function reportRemoval({ deps }: GroupsState, groupId: string, memberId: string, reason: RemovalReason): void {
+  deps.onEvent?.({ kind: 'memberRemoved', groupId, memberId, reason })
 }
 
 export type GroupDeadline = ClassicDeadline | ConsumerDeadline | OffsetsDeadline

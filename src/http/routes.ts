@@ -1,11 +1,14 @@
 import { type Context, Hono } from 'hono'
 import type { Log } from '../base/ports.ts'
 import type { ScrapeOptions } from '../metrics/writer.ts'
+import { type HealthCheck, healthChecks, type Reason } from './health.ts'
 
 /** All that the routes may ask of the node. */
 export interface ServedNode {
   /** The metrics in Prometheus's text format. Rejects with RangeError for an unknown family. */
   scrape(options: ScrapeOptions): Promise<string>
+  /** The reasons why the check fails; empty if it passes. */
+  check(check: HealthCheck): Promise<readonly Reason[]>
 }
 
 /** The routes of a node. They only read, and need no authentication. */
@@ -26,7 +29,12 @@ export function routes(node: ServedNode, log: Log): Hono {
   }
   app.get('/metrics', (c) => scrape(c, {}))
   app.get('/metrics/detailed', (c) => scrape(c, { detailed: true, families: c.req.queries('family') ?? [] }))
-  app.get('/health/live', (c) => c.json({ status: 'ok', reasons: [] }))
+  for (const check of healthChecks) {
+    app.get(`/health/${check}`, async (c) => {
+      const reasons = await node.check(check)
+      return reasons.length === 0 ? c.json({ status: 'ok', reasons }) : c.json({ status: 'failing', reasons }, 503)
+    })
+  }
   const paths = app.routes.filter((it) => it.method === 'GET').map((it) => it.path)
   for (const path of paths) app.all(path, (c) => c.json({ error: 'Use GET or HEAD.' }, 405, { Allow: 'GET, HEAD' }))
   app.notFound((c) => c.json({ error: 'Unknown path.', paths }, 404))

@@ -12,6 +12,8 @@ export interface ThreadStart {
   readonly identity: DirectoryIdentity
   /** `DescriptorBudget.counters` of the process. */
   readonly descriptorCounters: Int32Array
+  /** `LogLevels.slots` of the process. */
+  readonly logLevels: Int8Array
 }
 
 /** Messages from the controller thread to the main thread. */

@@ -1,5 +1,6 @@
 import { parentPort, workerData } from 'node:worker_threads'
 import { assert } from '../base/assert.ts'
+import { LogLevels } from '../base/log-levels.ts'
 import type { Log } from '../base/ports.ts'
 import type { FromController, ThreadStart, ToController } from './controller-messages.ts'
 import { failureOf } from './failures.ts'
@@ -15,7 +16,10 @@ assert(parent !== null, 'the controller must run in a worker thread')
 // Messages between the threads are not validated, because both run the same program.
 const start = workerData as ThreadStart
 const post = (message: FromController): void => parent.postMessage(message)
-const log: Log = { write: (level, event, message, fields) => post({ kind: 'log', level, event, message, fields: fields ?? {} }) }
+const log: Log = {
+  levels: new LogLevels(start.logLevels),
+  write: (level, event, message, fields) => post({ kind: 'log', level, event, message, fields: fields ?? {} }),
+}
 const ports = nodePorts(log, new DescriptorBudget(start.descriptorCounters), start.config.socketListenBacklogSize)
 // The quorum cannot skip a write to its log or its state. While this thread waits, the other voters elect a new leader.
 ports.disk.descriptors.alwaysWait()

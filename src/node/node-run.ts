@@ -1,11 +1,15 @@
+import type { LogLevels } from '../base/log-levels.ts'
 import type { Log } from '../base/ports.ts'
 import type { Millis } from '../base/units.ts'
+import type { BrokerNode } from '../broker/broker-node.ts'
+import type { BrokerStatus } from '../broker/broker-status.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import { Ballast } from '../log/ballast/ballast.ts'
 import { withBallastRetry } from '../log/ballast/ballasted-disk.ts'
 import type { ScrapeOptions } from '../metrics/writer.ts'
 import { beforeLoadingPackages } from '../protocol/compression/native-package.ts'
 import { largeFrames } from '../protocol/frame-memory.ts'
+import type { ControllerStatus } from '../quorum/controller-status.ts'
 import { DescriptorBudget } from '../server/descriptor-budget.ts'
 import { ControllerWorker } from './controller-worker.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
@@ -13,7 +17,8 @@ import { checkFeatureLevels } from './feature-check.ts'
 import { checkDirectories, type Identities, isLargeCleanStart, lockWorkingDirectories } from './log-directories.ts'
 import { watchLoop } from './loop-watch.ts'
 import type { Scraper } from './metrics/scraper.ts'
-import { createBroker, type NodePart } from './parts.ts'
+import { createBroker } from './parts.ts'
+import { logStart } from './start-log.ts'
 import { collectPeriodically } from './system/periodic-gc.ts'
 import { descriptorLimitReader } from './system/descriptor-limit.ts'
 import { suspendOptimizer } from './system/optimizer.ts'
@@ -26,18 +31,22 @@ const descriptorLimitMin = 64
 
 /** Runs one node in this process, with the roles in its configuration. */
 export class NodeRun {
+  /** Whether `start` has resolved. */
+  hasStarted = false
   private readonly ports: NodePorts
+  private readonly logLevels: LogLevels
   private readonly config: ServerConfig
   private readonly propertiesPath: string
   private readonly onFailed: (error: Error) => void
-  private broker: NodePart | null = null
-  private controller: NodePart | null = null
+  private broker: BrokerNode | null = null
+  private controller: ControllerWorker | null = null
   private scraper: Promise<Scraper> | null = null
   private stopping: Promise<boolean> | null = null
 
   /** `onFailed` is called if the broker or the controller fails after it has started. */
-  constructor(log: Log, config: ServerConfig, propertiesPath: string, onFailed: (error: Error) => void) {
+  constructor(log: Required<Log>, config: ServerConfig, propertiesPath: string, onFailed: (error: Error) => void) {
     this.ports = nodePorts(log, DescriptorBudget.create(descriptorLimitReader()), config.socketListenBacklogSize)
+    this.logLevels = log.levels
     this.config = config
     this.propertiesPath = propertiesPath
     this.onFailed = onFailed
@@ -47,8 +56,21 @@ export class NodeRun {
   async maybeServeHttp(mayFallBack: boolean): Promise<void> {
     const { httpListener } = this.config
     if (httpListener === null) return
-    const { serveHttp } = await import('./serve-http.ts')
-    await serveHttp(this.ports, httpListener, this, mayFallBack)
+    const [{ serveHttp }, { HealthSource }] = await Promise.all([import('./serve-http.ts'), import('./health-source.ts')])
+    const health = new HealthSource(this.ports, this.config, this)
+    await serveHttp(this.ports, httpListener, { scrape: (it) => this.scrape(it), check: (it) => health.check(it) }, mayFallBack)
+  }
+
+  get isStopping(): boolean {
+    return this.stopping !== null
+  }
+
+  brokerStatus(): BrokerStatus | null {
+    return this.broker?.status() ?? null
+  }
+
+  controllerStatus(): Promise<ControllerStatus | null> {
+    return this.controller?.status() ?? Promise.resolve(null)
   }
 
   /** Resolves when all roles are serving. Rejects with StartProblem, NetworkError, DiskError. */
@@ -58,6 +80,7 @@ export class NodeRun {
     checkDescriptorLimit(ports.log, ports.connectionBudget)
     beforeLoadingPackages((name) => descriptors.waitingIfShort(() => descriptors.checkAvailable(name)))
     const identities = descriptors.waitingIfShort(() => checkDirectories(ports.disk, config, this.propertiesPath))
+    logStart(ports.log, config, identities)
     checkFeatureLevels(ports.disk, config, this.propertiesPath)
     const ballast = new Ballast(ports, config.metadataLogDir, config.metadataBallastBytes)
     lockWorkingDirectories((path) => withBallastRetry(ballast, () => ports.disk.lockEarly(path)), config)
@@ -67,6 +90,7 @@ export class NodeRun {
     const starting = [this.startController(identities), this.startBroker()]
     try {
       await Promise.all(starting)
+      this.hasStarted = true
       // Loading code and logs blocks the event loop, which is harmless before the node is in service.
       watchLoop(ports.clock, ports.log, 'main', config.brokerSessionTimeoutMs / 4)
     } finally {
@@ -111,7 +135,7 @@ export class NodeRun {
     if (identity === undefined) throw new StartProblem(exitCodes.directory, `${config.metadataLogDir} is not formatted.`)
     this.controller = new ControllerWorker(
       this.ports,
-      { config, identity, descriptorCounters: this.ports.connectionBudget.counters },
+      { config, identity, descriptorCounters: this.ports.connectionBudget.counters, logLevels: this.logLevels.slots },
       this.onFailed,
     )
     await this.controller.start()
@@ -122,7 +146,10 @@ export class NodeRun {
     if (!config.processRoles.includes('broker')) return
     const broker = await createBroker(this.ports, config, (reason) => this.onFailed(new StartProblem(exitCodes.failed, reason)))
     this.broker = broker
-    if (this.stopping === null) await broker.start()
+    if (this.stopping !== null) return
+    await broker.start()
+    // Testcontainers waits for these words of Kafka's BrokerLifecycleManager.
+    this.ports.log.write('info', 'broker-running', 'The broker has been unfenced. Transitioning from RECOVERY to RUNNING.')
   }
 }
 

@@ -1,4 +1,5 @@
 import type { Ports } from '../base/ports.ts'
+import type { BrokerNode } from '../broker/broker-node.ts'
 import type { BrokerNodeOptions } from '../broker/broker-options.ts'
 import type { ServerConfig, ZooKeeperConfig } from '../config/server-config.ts'
 import type { MetricWriter } from '../metrics/writer.ts'
@@ -36,7 +37,7 @@ export async function createController(ports: Ports, start: ThreadStart): Promis
 }
 
 /** `onFatal` is called if the broker cannot continue. @throws DirectoryProblem */
-export async function createBroker(ports: NodePorts, config: ServerConfig, onFatal: (reason: string) => void): Promise<NodePart> {
+export async function createBroker(ports: NodePorts, config: ServerConfig, onFatal: (reason: string) => void): Promise<BrokerNode> {
   const [{ BrokerNode }, { BackupHeartbeatWorker }] = await Promise.all([
     import('../broker/broker-node.ts'),
     import('./backup-heartbeat/backup-heartbeat-worker.ts'),
@@ -49,7 +50,7 @@ export async function createBroker(ports: NodePorts, config: ServerConfig, onFat
     openFilesMax: () => ports.connectionBudget.logFilesMax,
   }
   // A log directory whose meta.properties cannot be opened would count as failed.
-  const create = (all: BrokerNodeOptions): NodePart => ports.disk.descriptors.waitingIfShort(() => new BrokerNode(ports, config, all))
+  const create = (all: BrokerNodeOptions): BrokerNode => ports.disk.descriptors.waitingIfShort(() => new BrokerNode(ports, config, all))
   if (zookeeper === null) return create(options)
   const [{ observerFor }, withEnsemble] = await Promise.all([
     import('../quorum/zookeeper/for-node.ts'),

@@ -4,6 +4,7 @@ import { type Millis, type NodeId, type Offset, partitionName } from '../base/un
 import type { ClusterImage } from '../metadata/image.ts'
 import { NO_LEADER_CHANGE } from '../metadata/partition-image.ts'
 import type { MetadataRecord } from '../metadata/record-types.ts'
+import { adminChangeLines } from './admin-change-lines.ts'
 
 interface Line {
   readonly event: LogEvent
@@ -25,8 +26,8 @@ interface LeaderMove {
 }
 
 /**
- * Logs the active controller's decisions for operators, once they are committed: brokers that are fenced, unfenced or shutting down, and
- * leader changes with the time that the partitions had no leader.
+ * Logs the active controller's decisions for operators, once they are committed: brokers that are fenced, unfenced or shutting down,
+ * leader changes with the time that the partitions had no leader, and changes to topics, configs and assignments.
  */
 export class ControllerEventLog {
   private readonly clock: Clock
@@ -65,6 +66,7 @@ export class ControllerEventLog {
   /** Called before the records are replayed, so `image` is the previous state. */
   onAppended(records: readonly MetadataRecord[], image: ClusterImage, lastOffset: Offset): void {
     const lines = [...this.brokerLines(records, image), ...this.leaderLines(records, image)]
+    for (const line of adminChangeLines(records, image)) lines.push({ ...line, message: () => line.message })
     if (lines.length > 0) this.pending.push({ lastOffset, lines })
   }
 

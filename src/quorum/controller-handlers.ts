@@ -14,6 +14,7 @@ import { within } from '../protocol/schema.ts'
 import { decodePrincipal } from '../security/principal.ts'
 import { apiVersionsHandler, type FeatureVersions } from '../server/api-versions.ts'
 import { authorizedHandlers, type AuthorizingNode } from '../server/authorization/authorized-handlers.ts'
+import { withBrokerLoggers } from '../server/broker-loggers.ts'
 import { delegationTokenHandlers } from '../server/delegation-tokens.ts'
 import { describeAclsHandler } from '../server/describe-acls.ts'
 import { describeUserScramCredentialsHandler } from '../server/describe-scram-credentials.ts'
@@ -45,7 +46,6 @@ const stateMachineApis: readonly ControllerApi[] = [
   'deleteTopics',
   'createPartitions',
   'alterConfigs',
-  'incrementalAlterConfigs',
   'electLeaders',
   'alterPartitionReassignments',
   'listPartitionReassignments',
@@ -94,7 +94,11 @@ export function controllerHandlers(deps: ControllerHandlerDeps, node: Authorizin
     ...saslHandlers,
     updateFeatures: withReleaseUpdates(deps, withKraftVersion(deps.quorum, stateMachineHandler(deps, 'updateFeatures'))),
     describeCluster: describeControllersHandler(deps),
-    describeConfigs: describeConfigsHandler(describedController(deps.config, deps.image)),
+    describeConfigs: describeConfigsHandler(describedController(deps.config, deps.image), deps.log),
+    incrementalAlterConfigs: withBrokerLoggers(
+      { nodeId: deps.config.nodeId, log: deps.log },
+      stateMachineHandler(deps, 'incrementalAlterConfigs'),
+    ),
     describeAcls: describeAclsHandler(deps.image, hasAuthorizer(deps.config)),
     describeUserScramCredentials: describeUserScramCredentialsHandler(deps.image),
     ...delegationTokenHandlers,
@@ -119,7 +123,10 @@ function submitCommand<K extends ControllerApi>(
   })
 }
 
-function stateMachineHandler<K extends ControllerApi>(deps: ControllerHandlerDeps, api: K): Handler<K> {
+function stateMachineHandler<K extends ControllerApi>(
+  deps: ControllerHandlerDeps,
+  api: K,
+): (...args: Parameters<Handler<K>>) => Promise<ControllerResponse<K>> {
   return (request, context) => {
     const command = {
       api,

@@ -197,6 +197,8 @@ export class ControllerNode {
         store: quorum.usesVoting ? 'kraft' : 'zookeeper',
         role: quorum.role,
         leaderId: quorum.leader.id,
+        leaderEndpoint: quorum.leader.endpoint,
+        isCaughtUp: quorum.isCaughtUp,
         voters: quorum.voters.map((it) => it.id),
         progress: quorum.describeQuorum(),
       },

@@ -1,6 +1,7 @@
 import type { Epoch, Millis, NodeId, Offset } from '../base/units.ts'
 import type { Role } from '../raft/roles.ts'
 import type { ControllerCounts } from './controller-stats.ts'
+import type { QuorumEndpoint } from './metadata-quorum.ts'
 import type { QuorumDescription } from './raft-node-options.ts'
 
 /** The values of Kafka's `current-state` metric. With ZooKeeper, a controller is `leader`, `follower` or `unattached`. */
@@ -28,6 +29,9 @@ export interface QuorumStatus {
   readonly role: QuorumRole
   /** NO_NODE while no leader is known. */
   readonly leaderId: NodeId
+  readonly leaderEndpoint: QuorumEndpoint | null
+  /** Whether this node is the leader, or has all records that the leader last reported as committed. */
+  readonly isCaughtUp: boolean
   readonly epoch: Epoch
   readonly highWatermark: Offset
   readonly logEndOffset: Offset

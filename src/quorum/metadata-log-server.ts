@@ -32,6 +32,8 @@ export interface ControllerQuorum extends MetadataQuorum, MetadataLogServer, Vot
   /** The highest epoch that this node has seen; -1 before the log is open. */
   readonly epoch: Epoch
   readonly role: QuorumRole
+  /** Whether this node is the leader, or has all records that the leader last reported as committed. */
+  readonly isCaughtUp: boolean
   /** Whether this quorum uses Vote, BeginQuorumEpoch and EndQuorumEpoch. */
   readonly usesVoting: boolean
   /** The most partitions per topic that the metadata store can hold. */

@@ -139,6 +139,10 @@ export class RaftNode implements ControllerQuorum {
     return machine.role === 'follower' && !machine.isVoter ? 'observer' : machine.role
   }
 
+  get isCaughtUp(): boolean {
+    return this.machine?.isCaughtUp ?? false
+  }
+
   get highWatermark(): Offset {
     return this.machine?.highWatermark ?? 0
   }

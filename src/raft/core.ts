@@ -297,6 +297,7 @@ export class RaftCore {
       fetchAt: now,
       failures: 0,
       download: null,
+      isCaughtUp: false,
       voterRequest: null,
       voterRequestAt: now,
       reported: false,

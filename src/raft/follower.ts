@@ -84,11 +84,13 @@ export function onFetchResponse(core: RaftCore, now: Millis, call: Call, respons
   if (role === null) return
   const wasRepeated = call.request.kind === 'fetch' && call.request.fetchOffset < core.log.endOffset
   if (wasRepeated) return maybeFetch(core, now, role)
+  role.isCaughtUp = false
   if (response.diverging !== null) return truncate(core, now, role, response)
   if (response.snapshotId !== null) return beginDownload(core, now, role, response)
   if (!append(core, call, response.batches, response.votersRecords ?? [])) role.fetchAt = now + core.timing.retryBackoffMs
   core.advanceHighWatermark(Math.min(response.highWatermark, core.log.endOffset))
   maybeRestore(core, now, role, response.highWatermark)
+  role.isCaughtUp = core.loss === null && response.highWatermark > 0 && response.highWatermark <= core.log.endOffset
   maybeRequestVoterChange(core, now, role, response.highWatermark)
   maybeFetch(core, now, role)
 }

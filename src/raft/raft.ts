@@ -132,6 +132,12 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
     return this.core.highWatermark
   }
 
+  /** Whether this node is the leader, or has all records that the leader last reported as committed. */
+  get isCaughtUp(): boolean {
+    const { role } = this.core
+    return role.kind === 'leader' || (role.kind === 'follower' && role.isCaughtUp)
+  }
+
   get logEndOffset(): Offset {
     return this.core.log.endOffset
   }

@@ -198,6 +198,8 @@ export interface Follower {
   /** The number of consecutive failed fetches. */
   failures: number
   download: SnapshotDownload | null
+  /** Whether the last Fetch response brought the log up to the leader's high watermark. */
+  isCaughtUp: boolean
   /** The voter change that this controller has requested for itself, and the earliest time for the next. */
   voterRequest: CallId | null
   voterRequestAt: Millis

@@ -1,3 +1,4 @@
+import type { Log } from '../base/ports.ts'
 import type { NodeId } from '../base/units.ts'
 import { isResourceType, ResourceType } from '../config/alter.ts'
 import {
@@ -12,6 +13,7 @@ import type { BrokerLayers } from '../config/layers.ts'
 import { isValidTopicName } from '../log/directory-names.ts'
 import type { ClusterImage } from '../metadata/image.ts'
 import { ErrorCode } from '../protocol/errors.ts'
+import { describeLoggers } from './broker-loggers.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from './handlers.ts'
 
 /** The broker or controller that serves the request. The handler reads the fields again for each request. */
@@ -27,13 +29,13 @@ type Result = NonNullable<ResponseDraftOf<'describeConfigs'>['results']>[number]
 type Found = { readonly configs: readonly DescribedConfig[] } | { readonly error: ErrorCode; readonly message: string | null }
 
 /**
- * DescribeConfigs (32), versions 1–4, for topics, groups, client metrics, this node and the cluster-wide default (ConfigHelper).
- * Sensitive values are never returned. Broker loggers are not supported.
+ * DescribeConfigs (32), versions 1–4, for topics, groups, client metrics, this node, its loggers and the cluster-wide default (ConfigHelper).
+ * Sensitive values are never returned.
  */
-export function describeConfigsHandler(node: DescribedNode): Handler<'describeConfigs'> {
+export function describeConfigsHandler(node: DescribedNode, log: Log): Handler<'describeConfigs'> {
   return (request, context) => ({
     results: request.resources.map((resource) => {
-      const found = describeResource(node, resource)
+      const found = describeResource(node, log, resource)
       const { resourceType, resourceName } = resource
       if ('error' in found) return { errorCode: found.error, errorMessage: found.message, resourceType, resourceName, configs: [] }
       const configs = wanted(found.configs, resource).map((it) => entry(it, request, context.apiVersion))
@@ -63,7 +65,7 @@ function entry(config: DescribedConfig, request: RequestOf<'describeConfigs'>, v
   }
 }
 
-function describeResource(node: DescribedNode, resource: Resource): Found {
+function describeResource(node: DescribedNode, log: Log, resource: Resource): Found {
   const { resourceType: type, resourceName: name } = resource
   if (!isResourceType(type)) return refused(`Unexpected resource type ${type} for resource ${name}`)
   const { configs } = node.image
@@ -79,7 +81,7 @@ function describeResource(node: DescribedNode, resource: Resource): Found {
       if (name === '') return refused('Client metrics subscription name must not be empty')
       return { configs: describeClientMetrics(configs.of(type, name)) }
     case ResourceType.BROKER_LOGGER:
-      return refused('BROKER_LOGGER resources are not supported.')
+      return describeLoggerResource(node, log, name)
   }
 }
 
@@ -97,6 +99,11 @@ function describeBrokerResource(node: DescribedNode, name: string): Found {
   if (name === '') return { configs: describeDefaultBroker(node.layers.dynamicDefault) }
   const problem = brokerNameProblem(name, node.brokerId, ' or empty string,')
   return problem === null ? { configs: describeBroker(node.layers) } : refused(problem)
+}
+
+function describeLoggerResource(node: DescribedNode, log: Log, name: string): Found {
+  const problem = name === '' ? 'Broker id must not be empty' : brokerNameProblem(name, node.brokerId, '')
+  return problem === null ? { configs: describeLoggers(log) } : refused(problem)
 }
 
 /** A node handles only its own id. Returns Kafka's message for any other name. */

@@ -2,6 +2,7 @@ import { applyAlterOp, AlterOp, isAlterOp, isResourceType, ResourceType, validat
 import { CORDONED_LOG_DIRS, cordonedLogDirsProblem } from '../../config/cordoned-log-dirs.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { withBrokerLoggers } from '../../server/broker-loggers.ts'
 import { brokerNameProblem } from '../../server/describe-configs.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../server/handlers.ts'
 import { tlsChangeProblem } from '../../server/listener-tls.ts'
@@ -22,7 +23,7 @@ interface Resource {
  * remaining resources to the controller. Results are returned in request order (ConfigAdminManager.preprocess and reassemble).
  */
 export function incrementalAlterConfigsHandler(broker: BrokerContext): Handler<'incrementalAlterConfigs'> {
-  return async (request, context) => {
+  return withBrokerLoggers({ nodeId: broker.brokerId, log: broker.log }, async (request, context) => {
     const refusals = refusalsOf(request.resources, (resource) => incrementalRefusal(broker, resource))
     const resources = request.resources.filter((resource) => !refusals.has(resource))
     const results: readonly Result[] =
@@ -30,7 +31,7 @@ export function incrementalAlterConfigsHandler(broker: BrokerContext): Handler<'
         ? []
         : resultsOf(await forward(broker, apis.incrementalAlterConfigs, { ...request, resources }, context), resources)
     return { responses: assembled(request.resources, refusals, results) }
-  }
+  })
 }
 
 export function alterConfigsHandler(broker: BrokerContext): Handler<'alterConfigs'> {
@@ -98,8 +99,9 @@ function invalidRequest(message: string): Refusal {
 /** The checks that do not depend on config values. */
 function shapeRefusal(broker: BrokerContext, resource: Resource, mayBeNull: (index: number) => boolean): Refusal | null {
   const { resourceType, resourceName, configs } = resource
-  if (!isResourceType(resourceType)) return invalidRequest(`Unknown resource type ${resourceType}`)
-  if (resourceType === ResourceType.BROKER_LOGGER) return invalidRequest('BROKER_LOGGER resources are not supported.')
+  // Only AlterConfigs gets here with a logger resource, and that API does not have the type.
+  if (!isResourceType(resourceType) || resourceType === ResourceType.BROKER_LOGGER)
+    return invalidRequest(`Unknown resource type ${resourceType}`)
   if (new Set(configs.map((it) => it.name)).size < configs.length) return invalidRequest('Error due to duplicate config keys')
   const empty = configs.filter((it, i) => it.value === null && !mayBeNull(i)).map((it) => it.name)
   if (empty.length > 0) return invalidRequest(`Null value not supported for : ${empty.join(', ')}`)

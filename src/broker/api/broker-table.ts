@@ -172,7 +172,7 @@ export function brokerHandlers(broker: GroupHandlersContext, table: () => Handle
     metadata: metadataHandler(broker, topicCreator),
     describeCluster: describeClusterHandler(broker),
     describeTopicPartitions: describeTopicPartitionsHandler(broker),
-    describeConfigs: describeConfigsHandler(broker),
+    describeConfigs: describeConfigsHandler(broker, broker.log),
     describeAcls: describeAclsHandler(() => broker.image, hasAuthorizer(broker.config)),
     describeUserScramCredentials: describeUserScramCredentialsHandler(() => broker.image),
     describeClientQuotas: describeClientQuotasHandler(() => broker.image),

@@ -30,7 +30,7 @@ function describeOne(fake: FakeBroker, resourceType: number, resourceName: strin
     includeSynonyms: true,
     includeDocumentation: true,
   }
-  const response = roundTrip(apis.describeConfigs, version, describeConfigsHandler(fake)(request, contextOf(version)))
+  const response = roundTrip(apis.describeConfigs, version, describeConfigsHandler(fake, fake.log)(request, contextOf(version)))
   const result = response.results[0]
   assert.ok(result !== undefined)
   return result
@@ -57,7 +57,7 @@ describe('DescribeConfigs', () => {
     assert.equal(describeOne(fake, topic, 'nope').errorCode, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     assert.equal(describeOne(fake, topic, '../x').errorCode, ErrorCode.INVALID_TOPIC_EXCEPTION)
     assert.equal(describeOne(fake, 3, 'x').errorCode, ErrorCode.INVALID_REQUEST)
-    assert.equal(describeOne(fake, logger, '1').errorCode, ErrorCode.INVALID_REQUEST)
+    assert.equal(describeOne(fake, logger, '2').errorCode, ErrorCode.INVALID_REQUEST)
   })
 
   test('a broker describes itself and the cluster-wide default, but no other broker', () => {
@@ -169,7 +169,7 @@ describe('IncrementalAlterConfigs', () => {
       resource(topic, 'v', ['a', 9, '1']),
       resource(broker, '1', ['num.partitions', 0, '5']),
       resource(broker, '', ['listeners', 0, 'PLAINTEXT://:1']),
-      resource(logger, '1', ['root', 0, 'DEBUG']),
+      resource(logger, '2', ['root', 0, 'DEBUG']),
       resource(99, 'x'),
     ]
     for (const response of await alter(fake, ...refused)) assert.equal(response[2], ErrorCode.INVALID_REQUEST, String(response[1]))

@@ -16,6 +16,7 @@ import { OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
 import type { WakeQueue } from '../replicas/wake-queue.ts'
 import { CoordinatedPartition, type CoordinatorKind } from './coordinated-partition.ts'
 import { CoordinatedPartitions } from './coordinated-partitions.ts'
+import { GroupEventLog } from './group-event-log.ts'
 import { encodeGroupBatch, decodeGroupBatch } from './group-log.ts'
 import { type BrokerView, BrokerGroupsContext } from './groups-context.ts'
 import { partitionOfKey } from './partition-of-key.ts'
@@ -53,6 +54,7 @@ const unavailableErrors: ReadonlySet<ErrorCode> = new Set([
  */
 export class GroupCoordinator implements GroupCoordinatorPort {
   private readonly options: GroupCoordinatorOptions
+  private readonly eventLog: GroupEventLog
   private readonly context: BrokerGroupsContext
   private readonly partitions: CoordinatedPartitions<GroupCommand, GroupLogRecord, GroupReply>
   private readonly unknownKeyTypes = new Set<number>()
@@ -62,7 +64,8 @@ export class GroupCoordinator implements GroupCoordinatorPort {
   constructor(options: GroupCoordinatorOptions) {
     this.options = options
     this.codec = codecOf(options.config.offsetsTopicCompressionCodec)
-    this.context = new BrokerGroupsContext(options)
+    this.eventLog = new GroupEventLog(options)
+    this.context = new BrokerGroupsContext(options, (event) => this.eventLog.onEvent(event))
     this.partitions = new CoordinatedPartitions(
       OFFSETS_TOPIC,
       options.clock,
@@ -86,8 +89,13 @@ export class GroupCoordinator implements GroupCoordinatorPort {
       create: () => new GroupStateMachine(context),
       records: (header, bytes, at) => decodeGroupBatch(header, bytes, at, (keyType) => this.onUnknown(keyType)),
       batch: (records) => encodeGroupBatch(records, options.clock.wall(), this.codec),
-      append: ([first], batch, now) =>
-        first?.type === 'endTransaction' ? hosted.appendMarker(first, now) : hosted.appendAsLeader(batch, now, false, fromCoordinator),
+      append: (records, batch, now) => {
+        const [first] = records
+        if (first?.type === 'endTransaction') return hosted.appendMarker(first, now)
+        const outcome = hosted.appendAsLeader(batch, now, false, fromCoordinator)
+        if (outcome.kind === 'appended') this.eventLog.onAppended(records)
+        return outcome
+      },
       batchBytesMax: () => context.settings.recordBatchBytesMax,
       refuse: refusedReply,
       isRead: (command) => reads.has(command.api),

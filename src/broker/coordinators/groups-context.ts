@@ -2,7 +2,7 @@ import type { Clock, Entropy } from '../../base/ports.ts'
 import type { Timestamp, Uuid } from '../../base/units.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { ConsumerGroupConfig, GroupSettings } from '../../groups/settings.ts'
-import type { GroupsDeps, GroupTopic, GroupTopics } from '../../groups/state.ts'
+import type { GroupEvent, GroupsDeps, GroupTopic, GroupTopics } from '../../groups/state.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
@@ -24,6 +24,7 @@ const GROUP_VERSION = 'group.version'
 /** Gives the group state machines access to the broker's metadata, configuration, clock and randomness. */
 export class BrokerGroupsContext implements GroupsDeps {
   readonly topics: GroupTopics
+  readonly onEvent: (event: GroupEvent) => void
   private readonly broker: BrokerView
   private known: {
     readonly config: ServerConfig
@@ -32,7 +33,8 @@ export class BrokerGroupsContext implements GroupsDeps {
     readonly settings: GroupSettings
   } | null = null
 
-  constructor(broker: BrokerView) {
+  constructor(broker: BrokerView, onEvent: (event: GroupEvent) => void = () => {}) {
+    this.onEvent = onEvent
     this.broker = broker
     this.topics = new ImageTopics(() => broker.image)
   }

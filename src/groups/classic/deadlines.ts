@@ -1,5 +1,5 @@
 import type { ResultBuilder } from '../result-builder.ts'
-import type { GroupsState } from '../state.ts'
+import { type GroupsState, reportRemoval } from '../state.ts'
 import type { ClassicGroup } from './classic-group.ts'
 import { completeJoin, endInitialDelay, prepareRebalance, rebalanceOrCompleteJoin, removeMember } from './rebalance.ts'
 
@@ -37,6 +37,7 @@ function expire(state: GroupsState, result: ResultBuilder, group: ClassicGroup, 
     return completeIfAllJoined(state, result, group)
   }
   if (member.needsNoHeartbeat) return
+  reportRemoval(state, group.groupId, memberId, 'session')
   removeMember(state, result, group, member)
   if (group.state === 'PreparingRebalance') completeIfAllJoined(state, result, group)
   else rebalanceOrCompleteJoin(state, result, group)
@@ -62,6 +63,7 @@ function endSyncPhase(state: GroupsState, result: ResultBuilder, group: ClassicG
   if ((group.state !== 'CompletingRebalance' && group.state !== 'Stable') || members.pendingSync.size === 0) return
   for (const memberId of members.pendingSync) {
     const member = members.get(memberId)
+    reportRemoval(state, group.groupId, memberId, 'sync')
     if (member !== undefined) removeMember(state, result, group, member)
   }
   prepareRebalance(state, result, group)

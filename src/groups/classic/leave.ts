@@ -1,6 +1,6 @@
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { ResultBuilder, TicketedCommand } from '../result-builder.ts'
-import type { GroupsState } from '../state.ts'
+import { type GroupsState, reportRemoval } from '../state.ts'
 import type { ClassicGroup } from './classic-group.ts'
 import { maybeCompleteJoin, prepareRebalance, removeMember } from './rebalance.ts'
 import { noMemberId } from './responses.ts'
@@ -51,6 +51,7 @@ function leave(state: GroupsState, result: ResultBuilder, group: ClassicGroup, {
   }
   const member = memberOf(group, memberId, groupInstanceId)
   if (typeof member === 'number') return member
+  reportRemoval(state, groupId, member.memberId, 'left')
   removeMember(state, result, group, member)
   return ErrorCode.NONE
 }

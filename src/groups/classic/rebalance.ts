@@ -2,7 +2,7 @@ import { assert } from '../../base/assert.ts'
 import type { Millis } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { ResultBuilder } from '../result-builder.ts'
-import type { GroupsState } from '../state.ts'
+import { type GroupsState, reportRemoval } from '../state.ts'
 import type { ClassicGroup } from './classic-group.ts'
 import type { ClassicMember } from './classic-member.ts'
 import { emptiedMetadata, fits, type GroupMetadata, groupMetadataRecord, newGenerationMetadata } from './group-metadata.ts'
@@ -32,6 +32,7 @@ export function rebalanceOrCompleteJoin(state: GroupsState, result: ResultBuilde
 export function prepareRebalance(state: GroupsState, result: ResultBuilder, group: ClassicGroup): void {
   const { deadlines, deps } = state
   const { groupId, members } = group
+  deps.onEvent?.({ kind: 'preparingRebalance', groupId, state: group.state, generation: group.generationId })
   if (group.state === 'CompletingRebalance') abortSyncs(state, result, group, ErrorCode.REBALANCE_IN_PROGRESS)
   deadlines.cancel(syncKey(groupId))
   // This rebalance satisfies a scheduled one, whose deadline would otherwise end the join phase early
@@ -91,6 +92,7 @@ export function endInitialDelay(state: GroupsState, result: ResultBuilder, group
 export function completeJoin(state: GroupsState, result: ResultBuilder, group: ClassicGroup): void {
   assert(group.state === 'PreparingRebalance', `${group.groupId}: cannot complete the join phase in state ${group.state}`)
   const absent = [...group.members.all()].filter((member) => member.awaitingJoin === null && !member.isStatic)
+  for (const { memberId } of absent) reportRemoval(state, group.groupId, memberId, 'join')
   for (const member of absent) removeMember(state, result, group, member)
   if (group.members.size === 0) return becomeEmpty(state, result, group)
   if (!group.electJoinedLeader()) return scheduleJoinRetry(state, result, group)
@@ -110,6 +112,7 @@ function becomeEmpty(state: GroupsState, result: ResultBuilder, group: ClassicGr
 function beginGeneration(state: GroupsState, result: ResultBuilder, group: ClassicGroup): void {
   const { groupId, members, leaderId } = group
   const metadata = newGenerationMetadata(group, state.deps.wallTime())
+  state.deps.onEvent?.({ kind: 'stabilized', groupId, generation: metadata.generation, members: members.size })
   for (const member of members.all()) {
     const join = members.releaseJoin(member)
     const memberList = member.memberId === leaderId ? joinedMembers(group, metadata.protocol) : []

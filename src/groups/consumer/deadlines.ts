@@ -1,5 +1,5 @@
 import type { ResultBuilder } from '../result-builder.ts'
-import type { GroupsState } from '../state.ts'
+import { type GroupsState, reportRemoval } from '../state.ts'
 import { fenceMembers } from './membership.ts'
 
 /** The deadlines of a consumer group. */
@@ -8,6 +8,13 @@ export type ConsumerDeadline =
   | { readonly kind: 'consumerRebalance'; readonly groupId: string; readonly memberId: string; readonly memberEpoch: number }
   | { readonly kind: 'consumerClassicJoin'; readonly groupId: string; readonly memberId: string }
   | { readonly kind: 'consumerClassicSync'; readonly groupId: string; readonly memberId: string }
+
+const removalReasons = {
+  consumerSession: 'session',
+  consumerRebalance: 'revocation',
+  consumerClassicJoin: 'join',
+  consumerClassicSync: 'sync',
+} as const
 
 /**
  * Fences a member whose session, revocation, join or sync deadline has expired. Ignores the deadline if the group or member no longer
@@ -19,5 +26,6 @@ export function onConsumerDeadline(state: GroupsState, result: ResultBuilder, de
   const member = group.members.get(deadline.memberId)
   if (member === undefined) return
   if (deadline.kind === 'consumerRebalance' && member.memberEpoch !== deadline.memberEpoch) return
+  reportRemoval(state, group.groupId, deadline.memberId, removalReasons[deadline.kind])
   fenceMembers(state, result, group, new Set([deadline.memberId]))
 }

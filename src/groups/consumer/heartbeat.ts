@@ -3,7 +3,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import type { GroupRequest, GroupResponse } from '../commands.ts'
 import { fitInOneBatch } from '../offsets/record-size.ts'
 import { ResultBuilder, type TicketedCommand } from '../result-builder.ts'
-import type { GroupsState } from '../state.ts'
+import { type GroupsState, reportRemoval } from '../state.ts'
 import { cancelClassicTimeouts } from './classic/timeouts.ts'
 import {
   type ConsumerMember,
@@ -135,6 +135,7 @@ function leave(state: GroupsState, result: ResultBuilder, request: GroupRequest<
   const member =
     instanceId === null ? (group.members.get(memberId) ?? unknownMember(groupId, memberId)) : staticMember(group, instanceId, memberId)
   if (isRefusal(member)) return member
+  if (memberEpoch !== staticLeaveEpoch) reportRemoval(state, groupId, member.memberId, 'left')
   if (memberEpoch === staticLeaveEpoch) leaveTemporarily(state, result, group, member)
   else fenceMembers(state, result, group, new Set([member.memberId]))
   return { errorCode: ErrorCode.NONE, memberId, memberEpoch, heartbeatIntervalMs: 0 }

@@ -1,12 +1,14 @@
+import type { LogEvent } from '../../base/log-events.ts'
+import { LogLevels } from '../../base/log-levels.ts'
 import type { Log, LogLevel } from '../../base/ports.ts'
 
 type Fields = Readonly<Record<string, string | number | boolean | null>>
 
 export interface LogLinesOptions {
   readonly format: 'text' | 'json'
-  /** Lines below this level are dropped. */
+  /** The initial level of the root logger. */
   readonly level: LogLevel
-  /** Also sends each line of level `info` or above to the parent process over IPC, as `{ level, event, message, fields }`. */
+  /** Also sends each line of level `info` or above to the parent process over IPC, whatever the loggers' levels, as `{ level, event, message, fields }`. */
   readonly toParent: boolean
 }
 
@@ -14,25 +16,30 @@ const order: Readonly<Record<LogLevel, number>> = { debug: 0, info: 1, warn: 2, 
 
 /** Writes `[2026-01-31 12:00:00.123] WARN message (event)`, or one JSON object per line, to standard output. Survives a closed pipe. */
 export class LogLines implements Log {
+  readonly levels: LogLevels
   private readonly options: LogLinesOptions
   private parentIsBehind = false
 
   constructor(options: LogLinesOptions) {
     this.options = options
+    this.levels = LogLevels.create(options.level)
     // Without a listener a closed pipe would end the process.
     process.stdout.on('error', () => {})
     process.stderr.on('error', () => {})
   }
 
-  write(level: LogLevel, event: string, message: string, fields: Fields = {}): void {
-    if (!isAtLeast(level, this.options.level)) return
+  write(level: LogLevel, event: LogEvent, message: string, fields: Fields = {}): void {
+    if (this.levels.isEnabled(level, event)) this.print(level, event, message, fields)
+    if (this.options.toParent && order[level] >= order.info) this.sendToParent(level, { level, event, message, fields })
+  }
+
+  private print(level: LogLevel, event: LogEvent, message: string, fields: Fields): void {
     const now = new Date().toISOString()
     const line =
       this.options.format === 'json'
         ? JSON.stringify({ time: now, level, event, message, ...fields })
         : textLine(now, level, event, message)
     if (process.stdout.writable) process.stdout.write(`${line}\n`)
-    if (this.options.toParent && order[level] >= order.info) this.sendToParent(level, { level, event, message, fields })
   }
 
   /** While the parent is not reading, only errors are sent, so that the IPC queue cannot grow without bound. */
@@ -43,10 +50,6 @@ export class LogLines implements Log {
   }
 }
 
-export function isAtLeast(level: LogLevel, threshold: LogLevel): boolean {
-  return order[level] >= order[threshold]
-}
-
 /** `time` is in ISO 8601 format. */
 export function textLine(time: string, level: LogLevel, event: string, message: string): string {
   return `[${time.slice(0, 10)} ${time.slice(11, 23)}] ${level.toUpperCase()} ${oneLine(message)} (${event})`
@@ -55,7 +58,7 @@ export function textLine(time: string, level: LogLevel, event: string, message: 
 /** Escapes control characters, which text from clients may contain. Tabs and line feeds stay, for stack traces. */
 function oneLine(message: string): string {
   // eslint-disable-next-line no-control-regex
-  return message.replace(/[\u0000-\u0008\u000b-\u001f\u007f]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, '0')}`)
+  return message.replace(/[\u0000-\u0008\u000b-\u001f\u007f-\u009f]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, '0')}`)
 }
 
 export function logLinesFromEnvironment(defaultLevel: LogLevel = 'info'): LogLines {

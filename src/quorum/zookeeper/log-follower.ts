@@ -47,6 +47,7 @@ export class LogFollower {
   private timer: Timer | null = null
   private at: OffsetAndEpoch = { offset: 0, epoch: 0 }
   private highest: Epoch = -1
+  private hasFetched = false
   private committed: Offset = 0
   private lastContactAt: Millis
   private rejectedInEpoch: Epoch = -1
@@ -72,6 +73,11 @@ export class LogFollower {
     return Math.max(this.committed, this.at.offset)
   }
 
+  /** Whether the last fetch succeeded and reached the leader's high watermark. */
+  get isCaughtUp(): boolean {
+    return this.hasFetched && this.at.offset >= this.committed
+  }
+
   /** The time since the last successful fetch or the last leader change. */
   get silentForMs(): Millis {
     return this.ports.clock.mono() - this.lastContactAt
@@ -95,6 +101,7 @@ export class LogFollower {
 
   stop(): void {
     this.generation += 1
+    this.hasFetched = false
     this.timer?.cancel()
     this.peer?.close()
     this.peer = null
@@ -104,7 +111,9 @@ export class LogFollower {
   private async run(generation: number, leader: QuorumLeader, peer: Peer): Promise<void> {
     while (generation === this.generation) {
       const succeeded = await this.fetchOnce(generation, leader, peer)
-      if (generation === this.generation && !succeeded) await this.pause()
+      if (generation !== this.generation || succeeded) continue
+      this.hasFetched = false
+      await this.pause()
     }
   }
 
@@ -151,6 +160,7 @@ export class LogFollower {
       return this.fetchSnapshot(generation, leader, peer, response.snapshotId)
     }
     this.committed = response.highWatermark
+    this.hasFetched = true
     for (const batch of batches) this.deliver(batch)
     return true
   }

@@ -149,6 +149,10 @@ export class ZooKeeperQuorum implements ControllerQuorum {
     return this.known.id === NO_NODE || this.known.id === this.options.nodeId ? 'unattached' : 'follower'
   }
 
+  get isCaughtUp(): boolean {
+    return this.role === 'leader' || this.follower.isCaughtUp
+  }
+
   get highWatermark(): Offset {
     return this.term === null ? this.follower.highWatermark : (this.feed?.endOffset ?? 0)
   }

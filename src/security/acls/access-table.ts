@@ -77,7 +77,7 @@ function onConfigs(operation: Operation) {
   return {
     topic: conditional(operation, 'Topic', 'For each topic resource.'),
     group: conditional(operation, 'Group', 'For each group resource.'),
-    cluster: conditional(operation, 'Cluster', 'For each broker or client metrics resource.'),
+    cluster: conditional(operation, 'Cluster', 'For each broker, broker logger or client metrics resource.'),
   }
 }
 
@@ -193,7 +193,14 @@ export const accessTable = {
   describeDelegationToken: delegationTokens,
   deleteGroups: { rules: { group: onEach('DELETE', 'Group', 'last') } },
   electLeaders: altersCluster,
-  incrementalAlterConfigs: forwarded(onConfigs('ALTER_CONFIGS')),
+  incrementalAlterConfigs: forwarded({
+    ...onConfigs('ALTER_CONFIGS'),
+    controllerLoggers: conditional(
+      'CLUSTER_ACTION',
+      'Cluster',
+      'On a controller listener, for a broker logger resource, instead of the rule above.',
+    ),
+  }),
   alterPartitionReassignments: altersCluster,
   listPartitionReassignments: forwarded({ cluster: onCluster('DESCRIBE') }),
   offsetDelete: { rules: { group: onGroup('DELETE'), topic: onEach('READ', 'Topic', 'first') } },

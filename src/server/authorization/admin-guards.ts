@@ -87,7 +87,18 @@ function configCheck(access: Access, { topic, group, cluster }: ConfigRules): En
 
 function brokerConfigCheck(access: Access, rules: ConfigRules): EntryCheck<ConfigResource> {
   const check = configCheck(access, rules)
-  return (resource) => (resource.resourceType === ResourceType.BROKER ? check(resource) : null)
+  return (resource) => (resource.resourceType === ResourceType.BROKER || isLogger(resource) ? check(resource) : null)
+}
+
+function isLogger({ resourceType }: ConfigResource): boolean {
+  return resourceType === ResourceType.BROKER_LOGGER
+}
+
+const incrementalAlterConfigs: Guard<'incrementalAlterConfigs'> = (request, call) => {
+  const { rules } = accessTable.incrementalAlterConfigs
+  const check = configCheck(call.access, rules)
+  const checkLogger = (): Denial | null => (call.access.authorize(rules.controllerLoggers) ? null : denialOf.Cluster)
+  return call.filterEntries<ConfigResource>(request, (resource) => (isLogger(resource) ? checkLogger() : check(resource)), 'first')
 }
 
 /** The conditional rules of the admin APIs (ControllerApis, ConfigHelper). */
@@ -97,8 +108,7 @@ export const adminGuards: Guards = {
   deleteTopics,
   describeConfigs: (request, call) => call.filterEntries(request, configCheck(call.access, accessTable.describeConfigs.rules)),
   alterConfigs: (request, call) => call.filterEntries(request, configCheck(call.access, accessTable.alterConfigs.rules), 'first'),
-  incrementalAlterConfigs: (request, call) =>
-    call.filterEntries(request, configCheck(call.access, accessTable.incrementalAlterConfigs.rules), 'first'),
+  incrementalAlterConfigs,
   describeCluster: (request, call) => {
     const { operations, controller } = accessTable.describeCluster.rules
     const { access, node } = call
@@ -112,7 +122,7 @@ export const adminGuards: Guards = {
 
 /**
  * A broker validates its own configs before it forwards them, which reads files and names directories in errors. It therefore checks the
- * right first, although the controller checks it again.
+ * right first, although the controller checks it again. A broker's loggers never reach the controller.
  */
 export const brokerConfigGuards: Guards = {
   alterConfigs: (request, call) => call.filterEntries(request, brokerConfigCheck(call.access, accessTable.alterConfigs.rules)),

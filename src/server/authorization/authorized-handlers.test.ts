@@ -211,3 +211,15 @@ test("denials are logged in Kafka's words, once per interval, and at most 20 in 
   report('t')
   assert.match(lines[20] ?? '', /81 more denials were not logged/)
 })
+
+test("changing loggers needs ALTER_CONFIGS on a broker's listener, and CLUSTER_ACTION on a controller's", async () => {
+  const changes = { resources: [{ resourceType: 8, resourceName: '1', configs: [] }] }
+  for (const kind of ['broker', 'controller'] as const) {
+    for (const operation of ['ALTER_CONFIGS', 'CLUSTER_ACTION', 'DESCRIBE_CONFIGS'] as const) {
+      const authorizer = authorizerWith([allow(operation, 'Cluster', CLUSTER_NAME)])
+      const { errors } = await send('incrementalAlterConfigs', authorizer, { kind, changes })
+      const isAllowed = operation === (kind === 'broker' ? 'ALTER_CONFIGS' : 'CLUSTER_ACTION')
+      assert.equal(errors, isAllowed ? '' : 'CLUSTER_AUTHORIZATION_FAILED', `${kind} ${operation}`)
+    }
+  }
+})

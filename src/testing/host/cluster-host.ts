@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { containedErrorEvents } from '../../base/containment.ts'
+import { LogLevels } from '../../base/log-levels.ts'
 import type { Clock, Log, LogLevel, Ports } from '../../base/ports.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
 import type { BrokerNode } from '../../broker/broker-node.ts'
@@ -9,7 +10,7 @@ import { ClusterImage } from '../../metadata/image.ts'
 import { generateSecrets, type Secrets } from '../../node/generated-security.ts'
 import { SystemClock } from '../../node/system/clock.ts'
 import { SystemEntropy } from '../../node/system/entropy.ts'
-import { isAtLeast, textLine } from '../../node/system/log-lines.ts'
+import { textLine } from '../../node/system/log-lines.ts'
 import { SystemNetwork } from '../../node/system/network.ts'
 import { SendBuffers } from '../../node/system/send-buffers.ts'
 import type { Handlers } from '../../server/handlers.ts'
@@ -365,6 +366,7 @@ export class ClusterHost {
   private nodeLog(id: NodeId, source: string): Log {
     const log = this.logOf(source)
     return {
+      ...log,
       write: (level, event, message) => {
         log.write(level, event, message)
         if (containedErrorEvents.has(event)) this.reportFailure(id, new Error(message))
@@ -374,9 +376,11 @@ export class ClusterHost {
 
   private logOf(source: string): Log {
     const { logLevel, writeLine = (line) => void process.stderr.write(`${line}\n`) } = this.options
+    const levels = LogLevels.create(logLevel ?? 'info')
     return {
+      levels,
       write: (level, event, message) => {
-        if (logLevel !== undefined && isAtLeast(level, logLevel))
+        if (logLevel !== undefined && levels.isEnabled(level, event))
           writeLine(textLine(new Date().toISOString(), level, event, `[${source}] ${message}`))
       },
     }

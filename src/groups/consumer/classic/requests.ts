@@ -5,7 +5,7 @@ import { type LeavingMember, leavingMembers, respondToLeave } from '../../classi
 import { pendingResponse, refuseSync } from '../../classic/responses.ts'
 import type { GroupRequest } from '../../commands.ts'
 import type { ResultBuilder, TicketedCommand } from '../../result-builder.ts'
-import type { GroupsState } from '../../state.ts'
+import { type GroupsState, reportRemoval } from '../../state.ts'
 import type { ConsumerGroup } from '../consumer-group.ts'
 import type { ConsumerMember } from '../consumer-member.ts'
 import { GroupDraft } from '../group-draft.ts'
@@ -113,6 +113,7 @@ function leave(state: GroupsState, result: ResultBuilder, group: ConsumerGroup, 
     return { ...leaver, errorCode: ErrorCode.NONE }
   })
   respondToLeave(result, command, { errorCode: ErrorCode.NONE, members })
+  for (const memberId of removed) reportRemoval(state, group.groupId, memberId, 'left')
   if (removed.size > 0) fenceMembers(state, result, group, removed)
 }
 

@@ -1,0 +1,89 @@
+import type { LogEvent } from '../../base/log-events.ts'
+import { quoted } from '../../base/log-text.ts'
+import type { Clock, Log } from '../../base/ports.ts'
+import type { Millis } from '../../base/units.ts'
+import type { GroupLogRecord } from '../../groups/records/group-record.ts'
+import type { GroupEvent, RemovalReason } from '../../groups/state.ts'
+
+/** Clients decide how often groups change, so a broker writes at most this many lines per window, and counts the rest. */
+export const groupLinesPerWindowMax = 200
+export const groupLineWindowMs: Millis = 10_000
+
+const removalTexts: Readonly<Record<RemovalReason, string>> = {
+  left: 'has left the group',
+  session: 'has failed, removing it from the group: its session expired',
+  join: 'has failed, removing it from the group: it did not rejoin within the rebalance timeout',
+  sync: 'has failed, removing it from the group: it did not send SyncGroup within the rebalance timeout',
+  revocation: 'has failed, removing it from the group: it did not revoke its partitions within the rebalance timeout',
+}
+
+/** Logs the changes that this broker's coordinator decides. Loading a partition logs nothing. */
+export class GroupEventLog {
+  private readonly clock: Clock
+  private readonly log: Log
+  private windowEndsAt: Millis = -Infinity
+  private linesInWindow = 0
+  private suppressed = 0
+
+  constructor(ports: { readonly clock: Clock; readonly log: Log }) {
+    this.clock = ports.clock
+    this.log = ports.log
+  }
+
+  onEvent(event: GroupEvent): void {
+    const { groupId } = event
+    if (event.kind === 'memberRemoved') {
+      this.write(
+        'group-member-removed',
+        groupId,
+        (group) => `Member ${quoted(event.memberId)} in group ${group} ${removalTexts[event.reason]}`,
+      )
+    } else if (event.kind === 'preparingRebalance') {
+      const text = `in state ${event.state} with old generation ${event.generation}`
+      this.write('group-rebalancing', groupId, (group) => `Preparing to rebalance group ${group} ${text}`)
+    } else {
+      const text = `generation ${event.generation} with ${event.members} ${event.members === 1 ? 'member' : 'members'}`
+      this.write('group-stabilized', groupId, (group) => `Stabilized group ${group} ${text}`)
+    }
+  }
+
+  onAppended(records: readonly GroupLogRecord[]): void {
+    for (const record of records) {
+      if (record.type === 'groupMetadata') {
+        const { value } = record
+        if (value === null) this.onRemoved(record.key.group, records)
+        else if (value.members.length === 0 && value.generation > 0)
+          this.write('group-empty', record.key.group, (group) => `Group ${group} with generation ${value.generation} is now empty`)
+      } else if (record.type === 'consumerGroupMetadata') {
+        const { value } = record
+        if (value === null) this.onRemoved(record.key.groupId, records)
+        else this.write('group-epoch-bumped', record.key.groupId, (group) => `Bumped group epoch of ${group} to ${value.epoch}`)
+      }
+    }
+  }
+
+  /** A conversion removes the group of one type and writes the group of the other in the same batch. */
+  private onRemoved(groupId: string, batch: readonly GroupLogRecord[]): void {
+    const last = batch.at(-1)
+    const isConverted = last !== undefined && 'value' in last && last.value !== null
+    if (isConverted) this.write('group-converted', groupId, (group) => `Converted group ${group} to the other group protocol`)
+    else this.write('group-deleted', groupId, (group) => `Deleted group ${group}`)
+  }
+
+  private write(event: LogEvent, groupId: string, message: (group: string) => string): void {
+    if (this.log.levels?.isEnabled('info', event) === false) return
+    const now = this.clock.mono()
+    if (now >= this.windowEndsAt) {
+      this.windowEndsAt = now + groupLineWindowMs
+      this.linesInWindow = 0
+    }
+    this.linesInWindow += 1
+    if (this.linesInWindow <= groupLinesPerWindowMax) return this.log.write('info', event, message(quoted(groupId)), { groupId })
+    this.suppressed += 1
+    if (this.suppressed > 1) return
+    this.clock.after(this.windowEndsAt - now, () => {
+      this.log.write('info', 'group-lines-suppressed', `Suppressed ${this.suppressed} more lines about groups`)
+      this.suppressed = 0
+    })
+  }
+}

@@ -1,0 +1,74 @@
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { connect, type Socket } from 'node:net'
+import test, { type TestContext } from 'node:test'
+import { type HttpLimits, httpLimits, HttpListener } from './listener.ts'
+import { routes, type ServedNode } from './routes.ts'
+
+const node: ServedNode = {
+  scrape: ({ families = [] }) => {
+    if (families.includes('slow')) return new Promise(() => {})
+    if (families.includes('bug')) return Promise.reject(new TypeError('secret detail'))
+    return families.length > 0 ? Promise.reject(new RangeError('Unknown family.')) : Promise.resolve('up 1\n')
+  },
+  check: (check) => Promise.resolve(check === 'live' ? [] : [{ code: 'starting', message: 'Starting.' }]),
+}
+
+async function setUp(t: TestContext, limits: Partial<HttpLimits> = {}) {
+  const events: string[] = []
+  const log = { write: (_: string, event: string) => void events.push(event) }
+  const listener = new HttpListener({ log, connectionBudget: { add: () => {} } }, routes(node, log).fetch, { ...httpLimits, ...limits })
+  const port = await listener.listen({ host: '127.0.0.1', port: 0 })
+  t.after(() => listener.close())
+  const open = async (text: string): Promise<{ socket: Socket; received: Promise<string> }> => {
+    const socket = connect(port, '127.0.0.1').on('error', () => {})
+    let received = ''
+    socket.on('data', (chunk) => (received += String(chunk)))
+    await once(socket, 'connect')
+    socket.write(text)
+    return { socket, received: new Promise((resolve) => socket.once('close', () => resolve(received))) }
+  }
+  const send = async (line: string, headers = ''): Promise<string> =>
+    (await open(`${line} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n${headers}\r\n`)).received
+  return { open, send, events }
+}
+
+test('each route responds with its status and type', async (t) => {
+  const { send, events } = await setUp(t)
+  assert.match(await send('GET /health/live'), /^HTTP\/1.1 200.*application\/json.*{"status":"ok","reasons":\[]}$/s)
+  assert.match(await send('GET /health/in-sync'), /^HTTP\/1.1 503.*"reasons":\[{"code":"starting"/s)
+  assert.match(await send('HEAD /health/ready'), /^HTTP\/1.1 503.*\r\n\r\n$/s)
+  assert.match(await send('GET /metrics'), /^HTTP\/1.1 200.*text\/plain; version=0.0.4.*up 1\n$/s)
+  assert.match(await send('GET /metrics/detailed?family=x'), /^HTTP\/1.1 400.*Unknown family/s)
+  assert.match(await send('POST /metrics'), /^HTTP\/1.1 405.*GET, HEAD/s)
+  assert.match(await send('GET /'), /^HTTP\/1.1 404.*\/health\/quorum/s)
+  assert.deepEqual(events, [])
+  assert.match(await send('GET /metrics/detailed?family=bug'), /^HTTP\/1.1 500(?!.*secret)/s)
+  assert.deepEqual(events, ['request-failed'])
+})
+
+test('malformed and oversized requests are rejected', async (t) => {
+  const { send, open } = await setUp(t, { headerBytesMax: 1_024 })
+  assert.match(await send('GET /health/live', `X: ${'x'.repeat(2_000)}\r\n`), /^HTTP\/1.1 431/)
+  assert.match(await (await open('\0\0\0\u0012\0\u0012')).received, /^HTTP\/1.1 400/)
+  assert.match(await send('GET /health/live'), /^HTTP\/1.1 200/)
+})
+
+test('a request that never ends is closed', async (t) => {
+  const { open } = await setUp(t, { requestTimeoutMs: 40 })
+  assert.match(await (await open('GET /health/live HTTP/1.1\r\n')).received, /^HTTP\/1.1 408/)
+})
+
+test('at the connection limit, a probe replaces the oldest connection', async (t) => {
+  const { open, send } = await setUp(t, { connectionsMax: 2 })
+  const [oldest, other] = [await open('GET /'), await open('GET /')]
+  assert.match(await send('GET /health/live'), /^HTTP\/1.1 200/)
+  assert.equal(await oldest.received, '')
+  assert.equal(other.socket.destroyed, false)
+})
+
+test('a connection with too many pipelined requests is closed', async (t) => {
+  const { open } = await setUp(t)
+  const request = 'GET /metrics/detailed?family=slow HTTP/1.1\r\nHost: x\r\n\r\n'
+  assert.equal(await (await open(request.repeat(httpLimits.pendingRequestsMax + 1))).received, '')
+})
