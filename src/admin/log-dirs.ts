@@ -33,7 +33,8 @@ export async function describeLogs(
     return { failure: null, directories, sizes }
   } catch (error) {
     if (!hasCode(error, 'UNREACHABLE', 'REQUEST_TIMED_OUT', 'BROKER_NOT_AVAILABLE')) throw error
-    return { failure: error.message, directories: [], sizes: new Map() }
+    const failure = error.code === 'REQUEST_TIMED_OUT' ? 'The request timed out.' : error.message
+    return { failure, directories: [], sizes: new Map() }
   }
 }
 

@@ -63,14 +63,16 @@ export function planLeaderDrain(state: ClusterState, id: NodeId): Move[] {
  */
 export async function drainLeaders(client: AdminClient, id: NodeId, moves: readonly Move[]): Promise<string[]> {
   const reordered = moves.filter((it) => it.from[0] !== it.to[0])
+  // Outdated metadata can list the old and new replicas of a move together. The controller then refuses the list.
+  const options = { keepFactor: true }
   const restore = async (refused: ReadonlyMap<string, unknown>): Promise<void> => {
     const targets = reordered.filter((it) => !refused.has(nameOf(it))).map((it) => ({ ...it, to: it.from }))
-    const [error] = (await reassign(client, targets)).values()
+    const [error] = (await reassign(client, targets, options)).values()
     if (error !== undefined) throw error
   }
   let refused = new Map<string, AdminError>()
   try {
-    refused = await reassign(client, reordered)
+    refused = await reassign(client, reordered, options)
     await electPreferredLeaders(client, moves)
   } finally {
     await restore(refused)

@@ -152,7 +152,7 @@ function brokerProblems({ id, address, isFenced, failure, directories }: BrokerS
     const name = address === null ? `Broker ${id} is fenced or not registered` : `Broker ${id} (${address}) is fenced`
     return [problem('broker-fenced', [id], `${name}: it is stopped, starting, or cut off from the controller.`)]
   }
-  if (failure !== null) return [problem('broker-unreachable', [id], `Broker ${id} does not respond: ${failure}`)]
+  if (failure !== null) return [problem('broker-unreachable', [id], `Broker ${id} does not respond. ${failure}`)]
   return directories
     .filter((it) => it.isOffline)
     .map(({ path }) => problem('directory-offline', [id], `Log directory ${path} of broker ${id} is offline.`))

@@ -28,11 +28,38 @@ export async function readClusterState(client: AdminClient): Promise<ClusterStat
 export async function readHealthState(client: AdminClient, { sizes = false } = {}): Promise<HealthState> {
   // An unreachable cluster is an error, and must not pass for a lost quorum.
   await client.metadata([])
-  const quorum = await readQuorum(client)
-  const state = await readWith(client, quorum.kind === 'unavailable' ? [] : await listReassignments(client), sizes)
+  const { quorum, reassignments } = await askController(client)
+  const state = await readWith(client, reassignments, sizes)
   const topics = [...new Set(state.partitions.map((it) => it.topic))].map((name) => ({ type: 'topic' as const, name }))
   const configs = await describeConfigs(client, topics, { keys: ['min.insync.replicas'], ignoreMissing: true })
   return { ...state, quorum, minIsr: new Map(configs.map((it) => [it.name, Number(it.configs[0]?.value ?? 1)])) }
+}
+
+/**
+ * A voter counts as caught up for some seconds after it has stopped. This waits until each voter has either fetched again or lost that
+ * status, so that a state read afterwards does not count a stopped voter.
+ */
+export async function waitForVoterFetches(client: AdminClient): Promise<void> {
+  const { clock } = client.ports
+  const start = clock.mono()
+  const isUncertain = async (): Promise<boolean> => {
+    const elapsedMs = clock.mono() - start
+    const quorum = await readQuorum(client)
+    return quorum.kind === 'kraft' && quorum.voters.some((it) => it.isCaughtUp && (it.lastCaughtUpAgoMs ?? 0) > elapsedMs)
+  }
+  await client.retrying({ timeoutMs: responseMsMax }, isUncertain, (it) => it)
+}
+
+async function askController(client: AdminClient): Promise<{ quorum: QuorumState; reassignments: readonly Reassignment[] }> {
+  const quorum = await readQuorum(client)
+  try {
+    if (quorum.kind !== 'unavailable')
+      return { quorum, reassignments: await listReassignments(client, { timeoutMs: probeTimeoutMs(client) }) }
+  } catch (error) {
+    // A leader that has just lost its majority still describes the quorum.
+    if (!hasCode(error, 'REQUEST_TIMED_OUT', 'NOT_CONTROLLER')) throw error
+  }
+  return { quorum: { kind: 'unavailable' }, reassignments: [] }
 }
 
 async function readWith(client: AdminClient, reassignments: readonly Reassignment[], sizes: boolean): Promise<ClusterState> {

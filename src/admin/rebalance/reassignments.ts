@@ -47,7 +47,11 @@ export async function listReassignments(client: AdminClient, options: RetryOptio
 }
 
 /** Returns the errors by partition name. A partition that was deleted, or has nothing left to cancel, is not an error. */
-export async function reassign(client: AdminClient, targets: readonly Target[]): Promise<Map<string, AdminError>> {
+export async function reassign(
+  client: AdminClient,
+  targets: readonly Target[],
+  { keepFactor = false } = {},
+): Promise<Map<string, AdminError>> {
   const errors = new Map<string, AdminError>()
   const harmless: readonly number[] = [ErrorCode.NONE, ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]
   for (const batch of batches(targets)) {
@@ -55,7 +59,13 @@ export async function reassign(client: AdminClient, targets: readonly Target[]):
       name,
       partitions: own.map((it) => ({ partitionIndex: it.partition, replicas: it.to })),
     }))
-    const response = await client.toAny(apis.alterPartitionReassignments, { topics, timeoutMs: client.brokerTimeoutMs }, topLevelCode)
+    // Version 0 cannot forbid a change of the replication factor.
+    const body = (version: number) => ({
+      topics,
+      timeoutMs: client.brokerTimeoutMs,
+      allowReplicationFactorChange: !keepFactor || version < 1,
+    })
+    const response = await client.toAny(apis.alterPartitionReassignments, body, topLevelCode)
     check(response.errorCode, 'reassign partitions', response.errorMessage)
     for (const { name: topic, partitions } of response.responses) {
       for (const { partitionIndex, errorCode, errorMessage } of partitions) {

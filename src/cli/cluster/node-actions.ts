@@ -1,7 +1,7 @@
 import { hasCode } from '../../admin/admin-error.ts'
 import type { HealthState } from '../../admin/health/cluster-state.ts'
 import { evaluateStop, partitionList } from '../../admin/health/evaluate.ts'
-import { readClusterState, readHealthState, readQuorum } from '../../admin/health/read-state.ts'
+import { readClusterState, readHealthState, readQuorum, waitForVoterFetches } from '../../admin/health/read-state.ts'
 import {
   checkRemovable,
   drainLeaders,
@@ -52,6 +52,7 @@ export async function drain(context: Context, id: NodeId, flags: DrainFlags): Pr
   if (flags.throttle !== undefined || flags.detach === true || flags.disableRackAware === true)
     throw usageError('--throttle, --detach and --disable-rack-aware need --replicas. Without it, only leadership moves.')
   const read = async (): Promise<HealthState> => {
+    await waitForVoterFetches(context.client)
     const state = await readHealthState(context.client)
     if (!isVoter(state, id)) requireBroker(state, id)
     return state
