@@ -172,6 +172,7 @@ export const logEvents = {
   },
   'Controller and quorum': {
     'quorum-not-voter': 'This controller started as an observer. Add it with `kafka-metadata-quorum add-controller`, or enable auto-join.',
+    'quorum-old-voter': 'A controller from before `quorum recover` asked for votes or claimed to lead. Stop it and format it.',
     'quorum-voters': 'The voters of a dynamic quorum, logged at start-up and after each change.',
     'voter-change-rejected': "The quorum leader rejected this controller's request to join or to update its address. It is retried.",
     'quorum-leader': 'The leader of the metadata quorum changed.',

@@ -4,6 +4,7 @@ import { DiskError, type Ports, type Timer } from '../base/ports.ts'
 import { Prng } from '../base/prng.ts'
 import { type Epoch, type Millis, NEVER, NO_NODE, NO_UUID, type NodeId, type Offset, type Timestamp } from '../base/units.ts'
 import { yieldToEventLoop } from '../base/time-slices.ts'
+import { recoveryGaps } from '../metadata/quorum-recovery.ts'
 import type { LogOutline, OffsetAndEpoch } from '../raft/log-shape.ts'
 import type { RaftEffect, RaftInput, RaftReply, RaftRequest, ReplicaState, VoterChange, VoterChangeResult } from '../raft/messages.ts'
 import { Raft } from '../raft/raft.ts'
@@ -62,6 +63,7 @@ export class RaftNode implements ControllerQuorum {
   /** The response that the machine is processing. */
   private inbound: InboundResponse | null = null
   private snapshotting = false
+  private lastOldVoter: NodeId = NO_NODE
   private status: 'new' | 'running' | 'stopping' | 'stopped' = 'new'
   private stopping: Promise<void> | null = null
   private onShutdown: (() => void) | null = null
@@ -299,8 +301,21 @@ export class RaftNode implements ControllerQuorum {
   /** A leader keeps serving requests during shutdown, because it needs the followers' fetches to commit its last records. */
   handleRequest(request: RaftRequest, maxBytes: number, leaderEndpoint: QuorumEndpoint | null = null): Promise<OutboundResponse> {
     if (this.machine === null || this.isStopped()) return Promise.resolve({ reply: this.unavailableReply(), records: [], chunk: null })
+    this.maybeReportOldVoter(request)
     if ('leaderId' in request) this.addresses.onLeaderReported(request.leaderId, request.epoch, leaderEndpoint)
     return this.pendingRequests.register(maxBytes, (ticket) => this.input({ kind: 'request', ticket, request }))
+  }
+
+  /** No voter misses this many elections, so the sender belongs to the quorum that `quorum recover` replaced. */
+  private maybeReportOldVoter(request: RaftRequest): void {
+    if (this.epoch - request.epoch < recoveryGaps.epochs / 2) return
+    const id = request.kind === 'vote' ? request.candidate.id : 'leaderId' in request ? request.leaderId : null
+    if (id === null || id === this.lastOldVoter) return
+    this.lastOldVoter = id
+    const message =
+      `Controller ${id} acts as a voter in epoch ${request.epoch}, from before the quorum was recovered. With other old voters it can form a ` +
+      'second quorum. Stop it, remove controller.quorum.voters from its configuration, and format it with --no-initial-controllers'
+    this.ports.log.write('error', 'quorum-old-voter', message, { nodeId: this.options.nodeId, voter: id, epoch: request.epoch })
   }
 
   changeVoters(change: VoterChange): Promise<VoterChangeResult> {

@@ -109,6 +109,7 @@ test('old voters that formed a second quorum are reported, and give it up, once 
     () => [2, 3].every((id) => recoveryOffsetOf(world.node(id).incarnation?.controller.image ?? world.image()) !== null),
     10_000,
   )
+  assert.ok(lines.some(({ event, node }) => event === 'quorum-old-voter' && node === 1))
   await produce(world, 't', 'c')
   await world.until(() => world.partition('t', 0)?.isr.length === 3, 10_000)
   assert.equal(world.activeController(), 1)
