@@ -17,6 +17,9 @@ const { brokerConfigs } = await load('config/broker-configs.js')
 const { groupConfigs, topicConfigs } = await load('config/topic-configs.js')
 const { accessTable } = await load('security/acls/access-table.js')
 const { logEvents } = await load('base/log-events.js')
+const { catalogue } = await load('metrics/catalogue.js')
+const { seriesPerFamilyMax } = await load('metrics/writer.js')
+const { softwareSeriesMax } = await load('server/collect-metrics.js')
 
 const generatedNote = '_Generated from the code by `npm run reference`. Do not edit._'
 
@@ -212,12 +215,55 @@ so base alerts on them. The wording of messages can change.
 ${sections.join('\n')}`
 }
 
+function metricsPage() {
+  const sections = catalogue.map(({ title, families }) => {
+    const rows = families.map(({ name, type, labels, help }) => `| \`${name}\` | ${type} | ${labels.join(', ')} | ${help} |`)
+    return `## ${title}\n\n| Name | Type | Labels | Meaning |\n|---|---|---|---|\n${rows.join('\n')}\n`
+  })
+  return `# Metrics
+
+${generatedNote}
+
+A node with \`odradek.http.listener\` serves these families at \`/metrics\`, in Prometheus's text format. Names that start with \`kafka_\` follow the
+JMX exporter's rules, as Strimzi configures them, or kafka_exporter. The exceptions are \`kafka_log_dir_*\` and \`kafka_consumergroup_lag_seconds\`, which
+only Odradek has, like the \`odradek_\` families. The response also has prom-client's \`process_*\` and \`nodejs_*\` families.
+
+- Traffic families have a series per topic, and one without \`topic\` for the whole broker. Select one kind with \`{topic=""}\` or \`{topic!=""}\`.
+- A topic's series disappear when its last replica leaves the broker. Requests for partitions that are not on the broker count only as request errors.
+- Quantiles cover the last one to two minutes. They overstate a duration by at most a quarter, and read 0 below 16 µs or without recent samples.
+- Request and connection families cover the broker's listeners, not the controller's. An API other than Produce and Fetch appears with its first request.
+
+## The cardinality guard
+
+A family with more than ${seriesPerFamilyMax} series is left out of \`/metrics\`, except for its broker-wide series. \`odradek_metrics_omitted_series\` then names
+it. \`/metrics/detailed\` has no such limit and no process metrics, and \`family\` parameters restrict it:
+
+\`\`\`sh
+curl 'http://127.0.0.1:9644/metrics/detailed?family=kafka_log_log_size&family=kafka_log_log_logendoffset'
+\`\`\`
+
+Clients choose the names of their software, so each listener reports its ${softwareSeriesMax} most frequent names and versions, and the rest as \`other\`. No series
+has a client's id, address or user name.
+
+## Kafka metrics that Odradek does not have
+
+| Metric | Reason |
+|---|---|
+| \`kafka_network_requestchannel_requestqueuesize\` | There is no request queue: requests wait unread in their sockets. See \`odradek_connections_paused\` and the idle share. |
+| \`jvm_*\`, \`java_lang_*\` | There is no JVM. See \`nodejs_*\`. |
+| \`…persec\` names of Confluent's rules and Strimzi's Metrics Reporter | The same values are in the \`…_total\` counters. |
+| Quota metrics per user and client id | Clients could create any number of series. See \`odradek_throttled_responses_total\` and the \`client-throttled\` log event. |
+
+${sections.join('\n')}`
+}
+
 const pages = {
   'apis.md': apisPage,
   'authorization.md': authorizationPage,
   'configuration.md': configurationPage,
   'cli.md': cliPage,
   'log-events.md': logEventsPage,
+  'metrics.md': metricsPage,
 }
 let stale = 0
 for (const [name, generate] of Object.entries(pages)) {

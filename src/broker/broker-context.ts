@@ -2,8 +2,10 @@ import type { ContainedErrors } from '../base/containment.ts'
 import type { Ports } from '../base/ports.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { DirectoryIdentity, LogDirectory } from '../log/log-directory.ts'
+import type { Histogram } from '../metrics/histogram.ts'
 import type { BrokerNodeOptions } from './broker-options.ts'
 import type { MetadataView } from './metadata/metadata-view.ts'
+import type { BrokerTraffic } from './metrics/traffic.ts'
 import type { TopicSettingsCache } from './replicas/topic-settings.ts'
 import type { WakeQueue } from './replicas/wake-queue.ts'
 
@@ -19,4 +21,7 @@ export interface BrokerContext {
   readonly view: MetadataView
   readonly settings: TopicSettingsCache
   readonly wakeQueue: WakeQueue
+  readonly traffic: BrokerTraffic
+  /** The durations of log flushes. */
+  readonly flushTimes: Histogram
 }

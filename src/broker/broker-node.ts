@@ -7,6 +7,7 @@ import type { ServerConfig } from '../config/server-config.ts'
 import { OpenFiles } from '../log/open-files.ts'
 import { TailBudget } from '../log/tail.ts'
 import type { ClusterImage } from '../metadata/image.ts'
+import { Histogram } from '../metrics/histogram.ts'
 import type { MetricWriter } from '../metrics/writer.ts'
 import { apis } from '../protocol/apis.ts'
 import type { HandlerTable } from '../server/handlers.ts'
@@ -26,6 +27,8 @@ import { servedDirectories } from './log-dirs/served-directories.ts'
 import { BrokerChannel } from './metadata/broker-channel.ts'
 import { MetadataManager } from './metadata/metadata-manager.ts'
 import { MetadataView } from './metadata/metadata-view.ts'
+import { collectBroker } from './metrics/collect-broker.ts'
+import { BrokerTraffic, type TrafficSnapshot } from './metrics/traffic.ts'
 import type { HostedPartition } from './replicas/hosted-partition.ts'
 import { ReplicaManager } from './replicas/replica-manager.ts'
 import { TopicSettingsCache } from './replicas/topic-settings.ts'
@@ -62,6 +65,7 @@ export class BrokerNode {
   private readonly verifier: PartitionVerifier
   private readonly markerWriter: MarkerWriter
   private readonly exporterMetrics: ExporterMetrics
+  private hasStarted = false
   private stopping: Promise<void> | null = null
 
   /** Opens and locks the log directories. @throws DirectoryProblem */
@@ -104,6 +108,7 @@ export class BrokerNode {
     this.logDirs.start()
     this.groups.start()
     this.transactions.start()
+    this.hasStarted = true
     const ms = Math.round(clock.mono() - startedAt)
     log.write('info', 'broker-ready', `Broker ${nodeId} started in ${ms} ms`, { nodeId, ms })
   }
@@ -139,7 +144,16 @@ export class BrokerNode {
   }
 
   async collectMetrics(writer: MetricWriter): Promise<void> {
+    const { context, replicas, logDirs, hasStarted } = this
+    this.listeners.collectMetrics(writer)
+    this.transactions.collectMetrics(writer)
+    await collectBroker(writer, { context, replicas, logDirs, hasStarted, lifecycle: this.metadataManager.lifecycle.state })
     await this.exporterMetrics.collect(writer)
+  }
+
+  /** The bytes and records that clients have written and read, in total and by topic. Much cheaper than a scrape. */
+  traffic(): TrafficSnapshot {
+    return this.context.traffic.snapshot()
   }
 
   status(): BrokerStatus {
@@ -178,7 +192,9 @@ export class BrokerNode {
     const { config, containedErrors } = this
     const view = new MetadataView(config)
     const files = new OpenFiles(ports.disk, options.openFilesMax ?? openFilesMaxDefault)
-    const shared = { files, tail: new TailBudget({ tailBytesMax, tailBytesPerLogMax }, ports.disk) }
+    const flushTimes = new Histogram()
+    const onFlushed = (elapsed: Millis): void => flushTimes.record(elapsed, ports.clock.mono())
+    const shared = { files, tail: new TailBudget({ tailBytesMax, tailBytesPerLogMax }, ports.disk), onFlushed }
     const { directories, identity } = openDirectories(ports, config, shared, {
       onOffline: (path, error) => this.logDirs.onOffline(path, error),
       onCorruption: (topic, partition, error) => this.replicas.hosted.onCorruption(topic, partition, error),
@@ -194,6 +210,8 @@ export class BrokerNode {
       view,
       settings,
       wakeQueue,
+      traffic: new BrokerTraffic(ports.clock),
+      flushTimes,
     }
   }
 

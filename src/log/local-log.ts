@@ -703,6 +703,7 @@ export class LocalLog {
   private async flushOnce(scope: FlushScope): Promise<void> {
     this.checkUsable()
     const flush = { target: scope === 'rolled' ? this.active.baseOffset : this.end }
+    const startedAt = this.ports.clock.mono()
     this.flushes.add(flush)
     try {
       for (const { segment, flag, paths } of this.unsyncedFiles(scope, flush.target)) {
@@ -722,6 +723,7 @@ export class LocalLog {
       if (scope !== 'records' || this.directoryUnsynced) await this.syncDirectory()
       this.checkUsable()
       this.flushed = Math.max(this.flushed, flush.target)
+      this.options.shared.onFlushed?.(this.ports.clock.mono() - startedAt)
     } catch (error) {
       // If the epoch checkpoint cannot be replaced for lack of space, the old file is intact and no log data is lost.
       const isHarmless = isOutOfFiles(error) || (isOutOfSpace(error) && error.path.startsWith(this.epochPath))

@@ -1,5 +1,5 @@
 import type { Clock, Disk, DiskError, Log } from '../base/ports.ts'
-import type { Offset, Uuid } from '../base/units.ts'
+import type { Millis, Offset, Uuid } from '../base/units.ts'
 import type { LogConfig } from './log-config.ts'
 import type { OpenFiles } from './open-files.ts'
 import type { CorruptLogError } from './outcomes.ts'
@@ -22,6 +22,8 @@ export interface LogShared {
   readonly files: OpenFiles
   /** The memory budget for recent batches. */
   readonly tail: TailBudget
+  /** Called after each asynchronous flush that succeeds. */
+  readonly onFlushed?: (elapsed: Millis) => void
 }
 
 export interface PartitionLogOptions {

@@ -1,10 +1,22 @@
+import { brokerFamilies, transactionFamilies } from './families/broker.ts'
 import { controllerFamilies, quorumFamilies } from './families/controller.ts'
 import { groupFamilies, topicFamilies } from './families/kafka-exporter.ts'
+import { logFamilies } from './families/logs.ts'
+import { replicaFamilies } from './families/replicas.ts'
+import { connectionFamilies, requestFamilies } from './families/requests.ts'
 import { scrapeFamilies } from './families/scrape.ts'
+import { trafficFamilies } from './families/traffic.ts'
 import { type FamilyGroup, familyGroup } from './family.ts'
 
 /** Every family except Node's process metrics, in the order of the reference page. */
 export const catalogue: readonly FamilyGroup[] = [
+  familyGroup('Broker state', brokerFamilies),
+  familyGroup('Replication', replicaFamilies),
+  familyGroup('Traffic', trafficFamilies),
+  familyGroup('Requests and saturation', requestFamilies),
+  familyGroup('Connections', connectionFamilies),
+  familyGroup('Logs and disks', logFamilies),
+  familyGroup('Transactions', transactionFamilies),
   familyGroup('Controller', controllerFamilies),
   familyGroup('Metadata quorum', quorumFamilies),
   familyGroup('Topics (kafka_exporter)', topicFamilies),

@@ -1,9 +1,24 @@
 import type { Millis } from '../base/units.ts'
 
-/** Bucket 0 holds durations up to 1/64 ms, and each later bucket is 19 % wider than the one before. The last one starts at 59 minutes. */
-const bucketsPerDoubling = 4
-const firstBoundMs: Millis = 1 / 64
-const buckets = 28 * bucketsPerDoubling + 1
+/**
+ * Durations are counted in units of 1/256 ms, up to 70 minutes. Each power of two has four buckets, so a bucket's upper bound overstates a
+ * duration by at most a quarter. Bucket 0 holds durations below four units, and reads as 0.
+ */
+const unitsPerMs = 256
+const unitsMax = 2 ** 30 - 1
+const buckets = 28 * 4 + 1
+
+function bucketOf(elapsed: Millis): number {
+  const units = Math.min(elapsed * unitsPerMs, unitsMax) | 0
+  if (units < 4) return 0
+  const shift = 29 - Math.clz32(units)
+  return shift * 4 + (units >> shift) - 3
+}
+
+function upperBoundOf(bucket: number): Millis {
+  return bucket === 0 ? 0 : ((((bucket - 1) % 4) + 5) * 2 ** ((bucket - 1) >> 2)) / unitsPerMs
+}
+
 /** Quantiles cover the current and the previous window. */
 const windowMs: Millis = 60_000
 
@@ -14,10 +29,22 @@ export class Histogram {
   private previous = new Uint32Array(buckets)
   private windowEndsAt: Millis = -Infinity
 
+  /** A snapshot of the samples of all `parts`, to be read at `now`. */
+  static merge(parts: readonly Histogram[], now: Millis): Histogram {
+    const merged = new Histogram()
+    merged.rotate(now)
+    for (const part of parts) {
+      if (now >= part.windowEndsAt) part.rotate(now)
+      merged.count += part.count
+      for (let bucket = 0; bucket < buckets; bucket += 1) merged.current[bucket] = merged.samplesIn(bucket) + part.samplesIn(bucket)
+    }
+    return merged
+  }
+
   /** `now` is on the monotonic clock. */
   record(elapsed: Millis, now: Millis): void {
     if (now >= this.windowEndsAt) this.rotate(now)
-    const bucket = elapsed > firstBoundMs ? Math.min(buckets - 1, Math.ceil(Math.log2(elapsed / firstBoundMs) * bucketsPerDoubling)) : 0
+    const bucket = bucketOf(elapsed)
     this.current[bucket] = (this.current[bucket] ?? 0) + 1
     this.count += 1
   }
@@ -25,18 +52,21 @@ export class Histogram {
   /** An upper bound for each of the ascending `fractions` (0..1), or 0 if there is no recent sample. */
   quantiles(fractions: readonly number[], now: Millis): Millis[] {
     if (now >= this.windowEndsAt) this.rotate(now)
-    const samplesIn = (bucket: number): number => (this.current[bucket] ?? 0) + (this.previous[bucket] ?? 0)
     let total = 0
-    for (let bucket = 0; bucket < buckets; bucket += 1) total += samplesIn(bucket)
+    for (let bucket = 0; bucket < buckets; bucket += 1) total += this.samplesIn(bucket)
     let bucket = 0
-    let seen = samplesIn(0)
+    let seen = this.samplesIn(0)
     return fractions.map((fraction) => {
       while (seen < total * fraction && bucket < buckets - 1) {
         bucket += 1
-        seen += samplesIn(bucket)
+        seen += this.samplesIn(bucket)
       }
-      return total === 0 ? 0 : firstBoundMs * 2 ** (bucket / bucketsPerDoubling)
+      return upperBoundOf(bucket)
     })
+  }
+
+  private samplesIn(bucket: number): number {
+    return (this.current[bucket] ?? 0) + (this.previous[bucket] ?? 0)
   }
 
   private rotate(now: Millis): void {

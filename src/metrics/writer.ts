@@ -24,11 +24,11 @@ export function labels(values: Readonly<Record<string, string | number>>): Label
 
 const noLabels = labels({})
 /** The format has no escape for control characters other than the line feed, and the output is often read in a terminal. */
-const needsEscape = /[\\"\p{Cc}]/gu
-const escapes: Readonly<Record<string, string>> = { '\\': '\\\\', '"': '\\"', '\n': '\\n' }
+const needsEscape = /\\x|[\\"\p{Cc}]/gu
+const escapes: Readonly<Record<string, string>> = { '\\x': '\\\\x5cx', '\\': '\\\\', '"': '\\"', '\n': '\\n' }
 
 function escapeValue(value: string): string {
-  // A visible code keeps distinct values distinct; Prometheus rejects duplicate series.
+  // Prometheus rejects duplicate series, so a control character gets a visible code, and so does a backslash that looks like one.
   return value.replace(needsEscape, (found) => escapes[found] ?? `\\\\x${found.charCodeAt(0).toString(16).padStart(2, '0')}`)
 }
 

@@ -18,7 +18,7 @@ import type { ListenerSecurity } from './listener-security.ts'
 import type { ListenerTls } from './listener-tls.ts'
 import type { MemoryBudget } from './memory-budget.ts'
 import { type InFlightRequest, Pipeline } from './pipeline.ts'
-import type { RequestMetrics } from './request-metrics.ts'
+import type { ConnectionCounts, RequestMetrics, RequestTimes } from './request-metrics.ts'
 import type { SaslListener } from './sasl-listener.ts'
 import { SaslSession } from './sasl-session.ts'
 import type { NodeQuotas } from './throttling/request-throttle.ts'
@@ -37,6 +37,7 @@ export interface ConnectionHost {
   readonly memory: MemoryBudget
   readonly timeBudget: TimeBudget
   readonly metrics: RequestMetrics
+  readonly counts: ConnectionCounts
   readonly containedErrors: ContainedErrors
   now(): Millis
   after(delayMs: Millis, run: () => void): Timer
@@ -48,8 +49,10 @@ export interface ConnectionHost {
 }
 
 /** A dispatched request. It stays queued until its response and all earlier ones are ready. */
-interface Slot extends InFlightRequest {
+interface Slot extends InFlightRequest, RequestTimes {
   readonly receivedAt: Millis
+  handledAt: Millis
+  respondedAt: Millis
   /** Undefined while the request is pending, and empty if it has no response. */
   response: readonly Buffer[] | undefined
   responseBytes: number
@@ -88,6 +91,10 @@ export class ServerConnection implements ConnectionContext {
   private readonly slots: Slot[] = []
   private readonly pipeline: Pipeline
   private outgoing: Buffer[] = []
+  /** The requests whose responses are in `outgoing`. */
+  private outgoingSlots: Slot[] = []
+  /** The last write, until the socket has taken it. */
+  private sending: { readonly slots: readonly Slot[]; readonly since: Millis } | null = null
   /** Bytes of the responses in `slots` and `outgoing`. */
   private unsentBytes = 0
   private awaitsDrain = false
@@ -104,6 +111,7 @@ export class ServerConnection implements ConnectionContext {
   private chargedIncomplete = 0
   private chargedUnread = 0
   private lastActivity: Millis
+  private lastReadAt: Millis = 0
   private lastPending = 0
   private endingSince: Millis = 0
   private closers: TurnoverMap<() => void, true> | null = null
@@ -144,16 +152,38 @@ export class ServerConnection implements ConnectionContext {
       onAuthenticated: (principal) => {
         this.principal = principal
         this.isLoggingIn = false
+        host.counts.authenticated += 1
         this.assembler.frameBytesMax = host.limits.requestBytesMax
         host.admission.onAuthenticated(this)
       },
       drain: () => this.drain(),
-      report: (level, event, message) => host.report(level, event, message),
+      report: (level, event, message) => {
+        if (event === 'authentication-failed') host.counts.authenticationFailed += 1
+        host.report(level, event, message)
+      },
     })
   }
 
   get isOpen(): boolean {
     return this.state === 'open' || this.state === 'draining'
+  }
+
+  get isPaused(): boolean {
+    return this.pausedAt !== null
+  }
+
+  /** The number of responses that are ready but not written. */
+  get unsentResponses(): number {
+    return this.outgoingSlots.length + this.slots.filter(({ responseBytes }) => responseBytes > 0).length
+  }
+
+  /** The API key of each request whose handler is waiting. */
+  waitingApiKeys(): number[] {
+    return this.slots.filter(({ response }) => response === undefined).map(({ apiKey }) => apiKey)
+  }
+
+  countResponse(apiKey: number, response: object): void {
+    this.host.metrics.of(apiKey, this.exempt).onResponse(apiKey, response, this.lastActivity)
   }
 
   get responseMemory(): ResponseMemory {
@@ -225,16 +255,19 @@ export class ServerConnection implements ConnectionContext {
 
   private onHandshake(peerSubject: string | null): void {
     const userOf = this.host.tls?.userOf ?? null
-    if (userOf === null || peerSubject === null) return
-    const user = userOf(peerSubject)
-    if (user !== null) this.principal = userPrincipal(user)
-    else this.onHandshakeFailed(`no rule of ssl.principal.mapping.rules matches ${JSON.stringify(peerSubject)}`)
+    if (userOf !== null && peerSubject !== null) {
+      const user = userOf(peerSubject)
+      if (user === null) return this.onHandshakeFailed(`no rule of ssl.principal.mapping.rules matches ${JSON.stringify(peerSubject)}`)
+      this.principal = userPrincipal(user)
+    }
+    if (this.sasl === null) this.host.counts.authenticated += 1
   }
 
   private onHandshakeFailed(cause: string): void {
     const from = `${this.clientHost}:${this.clientPort} on ${this.listenerName}`
     this.host.report('warn', 'tls-handshake-failed', `Failed authentication with ${from} (SSL handshake failed): ${cause}.`)
-    this.host.metrics.connectionsClosedForError += 1
+    this.host.counts.authenticationFailed += 1
+    this.host.counts.closedForError += 1
     this.destroy()
   }
 
@@ -243,7 +276,7 @@ export class ServerConnection implements ConnectionContext {
     const wrongProtocol = this.hasSentBytes ? null : wrongProtocolOf(bytes)
     if (wrongProtocol !== null) return this.fail(new MalformedError(wrongProtocol))
     this.hasSentBytes = true
-    this.lastActivity = this.host.now()
+    this.lastActivity = this.lastReadAt = this.host.now()
     this.assembler.push(bytes)
     this.takeRequests()
   }
@@ -251,6 +284,7 @@ export class ServerConnection implements ConnectionContext {
   private onDrain(): void {
     this.awaitsDrain = false
     this.lastActivity = this.host.now()
+    this.onSent(this.lastActivity)
     this.flush()
     this.takeRequests()
   }
@@ -264,7 +298,7 @@ export class ServerConnection implements ConnectionContext {
         const frame = this.assembler.next()
         if (frame === null) break
         const begin = this.host.now()
-        this.take(frame)
+        this.take(frame, begin)
         if (this.isClient) this.host.timeBudget.spend(this.host.now() - begin)
       }
     } catch (error) {
@@ -327,7 +361,7 @@ export class ServerConnection implements ConnectionContext {
     this.host.memory.hasIncomplete(this, false)
   }
 
-  private take(frame: BorrowedBytes): void {
+  private take(frame: BorrowedBytes, now: Millis): void {
     this.releaseIncomplete()
     // A client id identifies a node only after the login.
     if (!this.hasSentRequest && !this.isLoggingIn) {
@@ -337,8 +371,13 @@ export class ServerConnection implements ConnectionContext {
     }
     const slot: Slot = {
       apiKey: frame.length >= 2 ? frame.readInt16BE(0) : -1,
+      apiVersion: frame.length >= 4 ? frame.readInt16BE(2) : -1,
       requestBytes: frame.length,
       receivedAt: this.lastActivity,
+      readAt: this.lastReadAt,
+      dispatchedAt: now,
+      handledAt: now,
+      respondedAt: now,
       response: undefined,
       responseBytes: 0,
     }
@@ -346,13 +385,14 @@ export class ServerConnection implements ConnectionContext {
     this.pipeline.add(slot)
     if (slot.apiKey === apis.saslHandshake.key && this.sasl === null) this.reportUnexpectedSasl()
     const response = this.sasl?.intercept(frame, slot.receivedAt) ?? dispatch(this.host.handlers, this, frame, slot.receivedAt)
+    slot.handledAt = this.host.now()
     if (response instanceof Promise) {
       response.then(
-        (later) => this.onResponse(slot, later),
+        (later) => this.onResponse(slot, later, this.host.now()),
         (error: unknown) => this.fail(error),
       )
     } else {
-      this.onResponse(slot, response)
+      this.onResponse(slot, response, slot.handledAt)
     }
   }
 
@@ -362,16 +402,14 @@ export class ServerConnection implements ConnectionContext {
     this.host.report('warn', 'unsupported-request', `Refused a SASL login from ${from}: this listener does not use SASL. ${remedy}`)
   }
 
-  private onResponse(slot: Slot, response: readonly Buffer[] | null): void {
+  private onResponse(slot: Slot, response: readonly Buffer[] | null, now: Millis): void {
     if (this.state === 'closed' || this.state === 'ending') return
     assert(slot.response === undefined, 'a request gets only one response')
     slot.response = response ?? emptyResponse
     for (const part of slot.response) slot.responseBytes += part.length
     this.unsentBytes += slot.responseBytes
     this.pipeline.remove(slot)
-    const now = this.host.now()
-    this.host.metrics.record(slot.apiKey, now - slot.receivedAt)
-    this.lastActivity = now
+    this.lastActivity = slot.respondedAt = now
     this.chargeUnread()
     this.moveCompleted()
     this.takeRequests()
@@ -382,6 +420,8 @@ export class ServerConnection implements ConnectionContext {
     for (let slot = this.slots[0]; slot?.response !== undefined; slot = this.slots[0]) {
       this.slots.shift()
       this.outgoing.push(...slot.response)
+      if (slot.responseBytes > 0) this.outgoingSlots.push(slot)
+      else this.countRequest(slot, slot.respondedAt, slot.respondedAt)
     }
     if (this.outgoing.length > 0 || this.state === 'draining') this.flushSoon()
   }
@@ -400,11 +440,25 @@ export class ServerConnection implements ConnectionContext {
       const buffers = this.outgoing
       this.outgoing = []
       for (const buffer of buffers) this.unsentBytes -= buffer.length
+      this.sending = { slots: this.outgoingSlots, since: this.host.now() }
+      this.outgoingSlots = []
       this.awaitsDrain = !this.connection.write(buffers)
+      if (!this.awaitsDrain) this.onSent(this.host.now())
     }
     this.chargeUnread()
     if (this.state === 'draining' && this.slots.length === 0 && this.outgoing.length === 0) this.end()
     else if (this.pausedAt !== null) this.takeRequests()
+  }
+
+  private onSent(now: Millis): void {
+    const { sending } = this
+    this.sending = null
+    if (sending !== null) for (const slot of sending.slots) this.countRequest(slot, sending.since, now)
+  }
+
+  private countRequest(slot: Slot, writtenAt: Millis, now: Millis): void {
+    // A frame of a SASL exchange may be a bare token, without an API key.
+    if (this.host.handlers.has(slot.apiKey)) this.host.metrics.of(slot.apiKey, this.exempt).onSent(slot, writtenAt, now)
   }
 
   private chargeUnread(): void {
@@ -443,7 +497,7 @@ export class ServerConnection implements ConnectionContext {
 
   /** Sends the responses that are ready, but does not wait for a peer that is not reading. */
   private closeForError(): void {
-    this.host.metrics.connectionsClosedForError += 1
+    this.host.counts.closedForError += 1
     this.state = 'draining'
     this.slots.length = 0
     this.flush()
@@ -468,6 +522,8 @@ export class ServerConnection implements ConnectionContext {
     this.chargedIncomplete = this.chargedUnread = 0
     this.slots.length = 0
     this.outgoing = []
+    this.outgoingSlots = []
+    this.sending = null
     this.runClosers()
     this.host.onClosed(this)
   }

@@ -39,6 +39,8 @@ export interface ConnectionContext {
   readonly isOpen: boolean
   /** Calls `run` once when the connection closes for any reason, or immediately if it is closed. Returns a function that unregisters it. */
   onClose(run: () => void): () => void
+  /** Counts a response's errors and throttle time in the metrics. */
+  countResponse?(apiKey: number, response: object): void
   /** For the ApiVersions handler. */
   setClientSoftware(name: string, version: string): void
   /** Blocks the connection's later requests until the returned function is called. For a request that yields and must not be overtaken. */
@@ -138,8 +140,11 @@ function bind<Request extends Schema, Response extends Schema>(
   handler: AnyHandler<Request, Response>,
   keepsBytes: () => boolean,
 ): ServedApi {
-  const frame = (response: HandlerResult<Draft<Response>>, context: RequestContext): Buffer[] | null =>
-    response === noResponse ? null : writeResponse(api, context.apiVersion, context.correlationId, response)
+  const frame = (response: HandlerResult<Draft<Response>>, context: RequestContext): Buffer[] | null => {
+    if (response === noResponse) return null
+    context.connection.countResponse?.(api.key, response)
+    return writeResponse(api, context.apiVersion, context.correlationId, response)
+  }
   const serveThrottled = (body: Reader, context: RequestContext, throttle: RequestThrottle): ReturnType<ServedApi['serve']> => {
     const request = codec(api.request, context.apiVersion).read(body)
     throttle.onDecoded(request, body.position + body.remaining)

@@ -10,7 +10,7 @@ import { type ConnectionLimits, defaultLimits, type ServerLimits } from './limit
 import type { ListenerSecurity } from './listener-security.ts'
 import type { ListenerTls } from './listener-tls.ts'
 import { MemoryBudget } from './memory-budget.ts'
-import { RequestMetrics } from './request-metrics.ts'
+import { ConnectionCounts, RequestMetrics } from './request-metrics.ts'
 import { TimeBudget } from './time-budget.ts'
 
 export type ServerPorts = Pick<Ports, 'clock' | 'network' | 'log' | 'connectionBudget'>
@@ -41,6 +41,8 @@ export interface Server {
   readonly port: number
   /** The number of open connections. */
   readonly connectionCount: number
+  readonly connections: ReadonlySet<ServerConnection>
+  readonly counts: Readonly<ConnectionCounts>
   /**
    * Stops accepting connections and requests, sends the responses to in-flight requests, and closes the remaining connections after
    * `graceMs`. Idempotent.
@@ -74,10 +76,11 @@ class ListeningServer implements Server, ConnectionHost {
   readonly timeBudget: TimeBudget
   readonly metrics: RequestMetrics
   readonly containedErrors: ContainedErrors
+  readonly counts = new ConnectionCounts()
+  readonly connections = new Set<ServerConnection>()
   private readonly ports: ServerPorts
   private readonly address: { readonly host: string; readonly port: number }
   private listener: Listener | null = null
-  private readonly connections = new Set<ServerConnection>()
   private nextId = 1
   private due: ServerConnection[] = []
   private checkTimer: Timer | null = null
@@ -96,7 +99,7 @@ class ListeningServer implements Server, ConnectionHost {
       acceptsNodes: options.isInterBroker === true || options.listenerKind === 'controller',
       requiresLogin: options.security?.sasl !== undefined,
       limits: options.connectionLimits ?? (() => this.limits),
-      onRefused: () => void (this.metrics.connectionsRefused += 1),
+      onRefused: () => void (this.counts.refused += 1),
     })
     this.security = options.security ?? {}
     this.tls = options.tls
@@ -144,7 +147,7 @@ class ListeningServer implements Server, ConnectionHost {
   private adopt(connection: Connection): ServerConnection {
     const adopted = new ServerConnection(this, connection, this.nextId)
     this.nextId += 1
-    this.metrics.connectionsOpened += 1
+    this.counts.opened += 1
     this.connections.add(adopted)
     return adopted
   }

@@ -3,6 +3,8 @@ import type { DiskError } from '../../base/ports.ts'
 import { type Epoch, type Millis, NEVER, type NodeId } from '../../base/units.ts'
 import { printable } from '../../config/look-alikes.ts'
 import { TRANSACTION_VERSION } from '../../metadata/supported-features.ts'
+import { transactionFamilies } from '../../metrics/families/broker.ts'
+import { labels, type MetricWriter } from '../../metrics/writer.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { WriteTxnMarkersRequest, WriteTxnMarkersResponseDraft } from '../../protocol/messages/write-txn-markers.ts'
@@ -61,6 +63,7 @@ export class TransactionCoordinator implements TransactionCoordinatorPort {
   private readonly partitions: CoordinatedPartitions<TransactionCommand, TransactionRecord, TransactionReply>
   private readonly channel: BrokerChannel
   private readonly sender: MarkerSender
+  private readonly counts = { commit: 0, abort: 0, timedOut: 0 }
   private hasLoggedUnknownRecord = false
   private nextExpiry: Millis = NEVER
 
@@ -69,7 +72,7 @@ export class TransactionCoordinator implements TransactionCoordinatorPort {
     this.context = context
     this.options = options
     this.producerIds = options.producerIds
-    this.deps = stateMachineDeps(context, options.producerIds)
+    this.deps = stateMachineDeps(context, options.producerIds, this.counts)
     this.partitions = new CoordinatedPartitions(TRANSACTIONS_TOPIC, ports.clock, (hosted) => this.coordinate(hosted))
     this.channel = new BrokerChannel(ports, view, `broker-${config.nodeId}-txn-marker-sender`)
     this.sender = new MarkerSender({
@@ -84,6 +87,12 @@ export class TransactionCoordinator implements TransactionCoordinatorPort {
 
   get isWritingMarkers(): boolean {
     return this.sender.size > 0
+  }
+
+  collectMetrics(writer: MetricWriter): void {
+    for (const result of ['commit', 'abort'] as const) writer.add(transactionFamilies.completed, this.counts[result], labels({ result }))
+    writer.add(transactionFamilies.timedOut, this.counts.timedOut)
+    writer.add(transactionFamilies.awaitingMarkers, this.sender.size)
   }
 
   start(): void {
@@ -188,8 +197,9 @@ export class TransactionCoordinator implements TransactionCoordinatorPort {
     const complete = (owner: MarkerOwner, transaction: PreparedTransaction): void => {
       if (owner !== current) return
       coordinated().submit({ api: 'markersWritten', transaction }, (reply) => {
-        if (reply.api === 'markersWritten' && reply.response.errorCode === ErrorCode.NONE) return
-        this.context.ports.clock.after(completeRetryMs, () => complete(owner, transaction))
+        const isComplete = reply.api === 'markersWritten' && reply.response.errorCode === ErrorCode.NONE
+        if (isComplete) this.counts[transaction.committed ? 'commit' : 'abort'] += 1
+        else this.context.ports.clock.after(completeRetryMs, () => complete(owner, transaction))
       })
     }
     const newOwner = (coordinatorEpoch: Epoch): MarkerOwner => {
@@ -223,7 +233,11 @@ function isRead(command: TransactionCommand): boolean {
   return command.api === 'describeTransaction' || command.api === 'listTransactions' || command.api === 'skipTime'
 }
 
-function stateMachineDeps({ ports, config, view, settings }: BrokerContext, producerIds: ProducerIds): TransactionsDeps {
+function stateMachineDeps(
+  { ports, config, view, settings }: BrokerContext,
+  producerIds: ProducerIds,
+  counts: { timedOut: number },
+): TransactionsDeps {
   return {
     get settings() {
       return {
@@ -236,12 +250,14 @@ function stateMachineDeps({ ports, config, view, settings }: BrokerContext, prod
     wallTime: () => ports.clock.wall(),
     nextProducerId: () => producerIds.take(),
     hasPartition: (topic, partition) => view.image.topics.byName(topic)?.partitions[partition] !== undefined,
-    onTimeout: (transactionalId) =>
+    onTimeout: (transactionalId) => {
+      counts.timedOut += 1
       ports.log.write(
         'info',
         'transaction-timed-out',
         `Starting rollback of ongoing transaction for transactionalId ${printable(transactionalId)} due to timeout`,
-      ),
+      )
+    },
   }
 }
 

@@ -1,9 +1,13 @@
 import type { ServerConfig } from '../../config/server-config.ts'
+import { requestFamilies } from '../../metrics/families/requests.ts'
+import type { MetricWriter } from '../../metrics/writer.ts'
 import { mayActAsNode, type Requester } from '../../security/acls/authorizer.ts'
+import { collectConnections, collectRequests } from '../../server/collect-metrics.ts'
 import type { HandlerTable } from '../../server/handlers.ts'
 import type { ConnectionLimits } from '../../server/limits.ts'
 import { followerOfTlsSettings, listenerTlsOf, tlsListenersOf } from '../../server/listener-tls.ts'
 import { MemoryBudget } from '../../server/memory-budget.ts'
+import { RequestMetrics } from '../../server/request-metrics.ts'
 import { type SaslListenerDeps, saslSecurity } from '../../server/sasl-listener.ts'
 import { type Server, serve } from '../../server/serve.ts'
 import { ConnectionRates } from '../../server/throttling/connection-rates.ts'
@@ -17,22 +21,28 @@ const stopGraceMs = 1_000
 export class Listeners {
   readonly gate = new StartupGate()
   private readonly context: BrokerContext
+  private readonly memory: MemoryBudget
+  private readonly metrics = new RequestMetrics()
   private servers: readonly Server[] = []
 
   constructor(context: BrokerContext) {
+    const { queuedMaxRequestBytes } = context.config
+    const requestBytesMax = queuedMaxRequestBytes > 0 ? queuedMaxRequestBytes : Number.MAX_SAFE_INTEGER
     this.context = context
+    this.memory = new MemoryBudget(requestBytesMax, context.options.responseBytesMax)
   }
 
   /** Rejects with NetworkError if a listener cannot bind. */
   async start(table: HandlerTable): Promise<void> {
-    const { ports, view, options } = this.context
+    const { ports, view } = this.context
     const { config } = view
-    const { listeners, controllerListenerNames, interBrokerListenerName, queuedMaxRequestBytes } = config
+    const { listeners, controllerListenerNames, interBrokerListenerName } = config
     const shared = {
       listenerKind: 'broker',
       containedErrors: ports.containedErrors,
       limits: { ...connectionLimits(config), requestBytesMax: config.socketRequestMaxBytes, idleMsMax: config.connectionsMaxIdleMs },
-      memory: new MemoryBudget(queuedMaxRequestBytes > 0 ? queuedMaxRequestBytes : Number.MAX_SAFE_INTEGER, options.responseBytesMax),
+      memory: this.memory,
+      metrics: this.metrics,
       connectionLimits: () => connectionLimits(view.config),
     } as const
     const isNode = (peer: Requester): boolean => mayActAsNode(view.acls?.authorizer, peer)
@@ -86,6 +96,13 @@ export class Listeners {
     const follow = followerOfTlsSettings(ports, view.config)
     follow(view.image)
     view.subscribe(() => follow(view.image))
+  }
+
+  collectMetrics(writer: MetricWriter): void {
+    collectRequests(writer, this.metrics, this.context.ports.clock.mono())
+    collectConnections(writer, this.servers)
+    writer.add(requestFamilies.requestMemory, this.memory.requestBytes)
+    writer.add(requestFamilies.responseMemory, this.memory.responseBytes)
   }
 
   async stop(): Promise<void> {

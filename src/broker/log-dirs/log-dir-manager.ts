@@ -20,6 +20,8 @@ import { BackgroundTasks } from './background-tasks.ts'
 
 /** Loads and closes the log directories, handles full, slow and failed disks, and runs the background tasks on the logs. */
 export class LogDirManager {
+  /** The progress of `load`: the logs that are left, by directory path. */
+  readonly logsToLoad = new Map<string, number>()
   private readonly context: BrokerContext
   private readonly failures: DirectoryFailureHandler
   private readonly spaceMonitor: DiskSpaceMonitor
@@ -83,7 +85,8 @@ export class LogDirManager {
   /** Opens and recovers all logs and starts the disk monitors. Resolves with the inputs of the registration. Rejects with DiskError. */
   async load(): Promise<{ readonly previousBrokerEpoch: Offset; readonly incarnationId: Uuid }> {
     const { ports, directories, settings } = this.context
-    const previousBrokerEpoch = await openAllLogs(ports, directories, (topic) => settings.of(topic).log)
+    const onProgress = (path: string, remaining: number): void => void this.logsToLoad.set(path, remaining)
+    const previousBrokerEpoch = await openAllLogs(ports, directories, (topic) => settings.of(topic).log, onProgress)
     const incarnationId = createIncarnationId(ports, previousBrokerEpoch)
     this.spaceMonitor.start()
     this.slowDiskMonitor.start()
@@ -129,6 +132,10 @@ export class LogDirManager {
         this.context.ports.log.write('error', 'log-directory-not-closed', message)
       }
     }
+  }
+
+  isSlow(directory: LogDirectory): boolean {
+    return this.slowDiskMonitor.isSlow(directory)
   }
 
   onOffline(path: string, error: DiskError): void {

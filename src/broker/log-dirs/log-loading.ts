@@ -16,10 +16,12 @@ export async function openAllLogs(
   { clock, disk, log }: Pick<Ports, 'clock' | 'disk' | 'log'>,
   directories: readonly LogDirectory[],
   configOf: (topic: string) => LogConfig,
+  onProgress: (path: string, remaining: number) => void,
 ): Promise<Offset> {
   const started = clock.mono()
   let loggedAt = started
   const onOpened = (path: string) => (done: number, all: number) => {
+    onProgress(path, all - done)
     const now = clock.mono()
     if (done === all || now - loggedAt < progressEveryMs) return
     loggedAt = now

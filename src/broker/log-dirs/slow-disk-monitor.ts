@@ -69,6 +69,10 @@ export class SlowDiskMonitor {
     this.disks = new Map(options.directories.map((it) => [it, fresh()]))
   }
 
+  isSlow(directory: LogDirectory): boolean {
+    return this.disks.get(directory)?.latency.isSlow === true
+  }
+
   start(): void {
     if (this.options.slowMs > 0) this.scheduleCheck()
   }

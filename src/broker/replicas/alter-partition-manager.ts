@@ -31,6 +31,8 @@ interface PendingProposal {
  * superseded the older ones.
  */
 export class AlterPartitionManager {
+  /** The number of sent proposals that failed. */
+  failures = 0
   private readonly clock: Clock
   private readonly log: Log
   private readonly channel: ControllerChannel
@@ -98,7 +100,11 @@ export class AlterPartitionManager {
       )
     }
     const results = resultsOf(response)
-    for (const it of batch) complete(it, results.get(it.proposal.topicId)?.get(it.partition.partition) ?? missingResult(response))
+    for (const it of batch) {
+      const result = results.get(it.proposal.topicId)?.get(it.partition.partition) ?? missingResult(response)
+      if (result.error !== ErrorCode.NONE) this.failures += 1
+      complete(it, result)
+    }
   }
 
   private buildRequest(batch: readonly PendingProposal[]) {

@@ -288,6 +288,7 @@ export class FetchLoop {
     partition: HostedPartition,
     offsets: { readonly leaderEpoch: Epoch; readonly highWatermark: Offset; readonly logStartOffset: Offset },
   ): void {
+    partition.leaderHighWatermark = offsets.highWatermark
     partition.step({ type: 'leaderResponded', leaderEpoch: offsets.leaderEpoch, highWatermark: offsets.highWatermark })
     // Follow the leader's log start offset, up to the local log end. The next fetch reports it, which advances the leader's low watermark.
     if (offsets.logStartOffset <= partition.log.logStartOffset) return

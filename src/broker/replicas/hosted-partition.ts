@@ -19,6 +19,7 @@ import {
   PartitionReplica,
   type PartitionReplicaOptions,
 } from '../../replication/partition-replica.ts'
+import type { BrokerTraffic, Traffic } from '../metrics/traffic.ts'
 import { type DurableCallback, GroupCommit } from './group-commit.ts'
 import { type TransactionMarker, VerificationGuards } from './verification-guard.ts'
 import type { Sleeper, WakeQueue } from './wake-queue.ts'
@@ -27,6 +28,7 @@ import type { Sleeper, WakeQueue } from './wake-queue.ts'
 export interface PartitionDeps {
   readonly clock: Clock
   readonly wakeQueue: WakeQueue
+  readonly traffic: BrokerTraffic
   proposeIsr(partition: HostedPartition, effect: Extract<PartitionEffect, { type: 'proposeIsr' }>): void
   follow(partition: HostedPartition, leader: NodeId, epoch: Epoch): void
   /** Stops fetching the partition, for example because this broker leads it or it has no leader. */
@@ -57,6 +59,12 @@ export class HostedPartition implements Sleeper {
   readonly topicId: Uuid
   readonly name: string
   readonly replica: PartitionReplica
+  /** The counters of the partition's topic. */
+  readonly traffic: Traffic
+  /** The replicas that a reassignment is adding. */
+  addingReplicas: readonly NodeId[] = []
+  /** From the latest fetch response; null before the first. */
+  leaderHighWatermark: Offset | null = null
   /** The running move to another log directory, if any. */
   move: { readonly future: PartitionLog | null; truncated(): void } | null = null
   private currentLog: PartitionLog
@@ -84,6 +92,7 @@ export class HostedPartition implements Sleeper {
     this.currentDirectory = directory
     this.replica = new PartitionReplica(options)
     this.deps = deps
+    this.traffic = deps.traffic.addReplica(this)
     this.groupCommit = new GroupCommit(log, deps.clock, () => this.onDurableOffsetChanged())
     this.isDiskFull = directory.isFull
   }
@@ -98,6 +107,12 @@ export class HostedPartition implements Sleeper {
 
   get isLeader(): boolean {
     return this.replica.role === 'leader'
+  }
+
+  /** How far the log is behind `leaderHighWatermark`. Null unless the replica follows a leader. */
+  get followerLag(): number | null {
+    if (this.following === null || this.leaderHighWatermark === null) return null
+    return Math.max(0, this.leaderHighWatermark - this.log.logEndOffset)
   }
 
   /** Created on first use, because most partitions have no transactions. */
@@ -163,6 +178,7 @@ export class HostedPartition implements Sleeper {
   assign(assignment: PartitionAssignment): void {
     const { replica } = this
     const { isInSyncFollower, leaderEpoch } = replica
+    this.addingReplicas = assignment.addingReplicas
     this.step({ type: 'assigned', assignment })
     if (isInSyncFollower && (!replica.isInSyncFollower || replica.leaderEpoch !== leaderEpoch)) this.deps.wakeFetches(this)
   }
@@ -193,7 +209,9 @@ export class HostedPartition implements Sleeper {
     assert(this.isLeader, `this broker is not the leader of ${this.name}`)
     this.requireFreeSpace()
     const outcome = this.log.appendAsLeader(records, this.replica.leaderEpoch, now, isLent, origin)
-    if (outcome.kind === 'appended') this.onAppended()
+    if (outcome.kind !== 'appended') return outcome
+    this.traffic.onLeaderAppend(outcome.bytes, outcome.recordCount)
+    this.onAppended()
     return outcome
   }
 
@@ -229,7 +247,9 @@ export class HostedPartition implements Sleeper {
     if (start !== null) this.move?.truncated()
     const outcome = this.log.appendAsFollower(records, epoch)
     if (start !== null) this.log.advanceLogStartOffset(Math.min(start, this.log.logEndOffset))
-    if (outcome.kind === 'appended' && outcome.batches > 0) this.stepAppended()
+    if (outcome.kind !== 'appended' || outcome.batches === 0) return outcome
+    this.traffic.onFollowerAppend(outcome.bytes, this.addingReplicas.includes(this.replica.options.brokerId))
+    this.stepAppended()
     return outcome
   }
 
@@ -375,6 +395,7 @@ export class HostedPartition implements Sleeper {
     this.following = null
     this.deps.unfollow(this)
     this.deps.wakeQueue.cancel(this)
+    this.deps.traffic.removeReplica(this)
     assert(this.produces.size === 0, `${this.name} still has ${this.produces.size} pending produces`)
   }
 }

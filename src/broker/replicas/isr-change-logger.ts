@@ -12,8 +12,10 @@ interface Change {
   count: number
 }
 
-/** Logs ISR changes. Partitions with the same change at about the same time share one line. */
+/** Logs and counts ISR changes. Partitions with the same change at about the same time share one line. */
 export class IsrChangeLogger {
+  shrunk = 0
+  expanded = 0
   private readonly clock: Clock
   private readonly log: Log
   private readonly before = new WeakMap<HostedPartition, readonly NodeId[]>()
@@ -34,6 +36,8 @@ export class IsrChangeLogger {
     this.before.set(partition, [...isr])
     if (before === undefined || before.length === isr.length) return
     const grew = isr.length > before.length
+    if (grew) this.expanded += 1
+    else this.shrunk += 1
     const transition = `from ${formatIsr(before)} to ${formatIsr(isr)}`
     const change = this.changes.get(transition)
     if (change !== undefined) change.count += 1

@@ -39,6 +39,9 @@ export class ReplicaManager {
   readonly leaderThrottle: LeaderThrottle
   readonly assignments: DirectoryAssignments
   readonly moves: ReplicaMoves
+  readonly quarantine: Quarantine
+  readonly proposals: AlterPartitionManager
+  readonly isrChanges: IsrChangeLogger
   readonly longAppends: LongAppendOptions
   /** Orders the long appends of producers, and the short appends and markers that arrive during them. */
   readonly appendQueues = new AppendQueues()
@@ -52,6 +55,9 @@ export class ReplicaManager {
     this.longAppends = options.longAppends ?? longAppendDefaults
     this.assignments = new DirectoryAssignments(ports, metadata.channel, brokerId, brokerEpoch)
     const quarantine = new Quarantine(brokerId, this.assignments, ports.log)
+    this.quarantine = quarantine
+    this.proposals = new AlterPartitionManager(ports, metadata.channel, brokerId, brokerEpoch)
+    this.isrChanges = new IsrChangeLogger(ports)
     this.moves = createReplicaMoves(ports, config, {
       directories,
       settings,
@@ -77,7 +83,7 @@ export class ReplicaManager {
       directories,
       isCordoned,
       hasUnknownDirectories: directories.length < config.logDirs.length,
-      deps: this.createPartitionDeps(context, new AlterPartitionManager(ports, metadata.channel, brokerId, brokerEpoch), events),
+      deps: this.createPartitionDeps(context, events),
       assignments: this.assignments,
       quarantine,
       moves: this.moves,
@@ -129,17 +135,14 @@ export class ReplicaManager {
     return highWatermarks
   }
 
-  private createPartitionDeps(
-    { ports, config, wakeQueue }: BrokerContext,
-    proposals: AlterPartitionManager,
-    events: ReplicaEvents,
-  ): PartitionDeps {
-    const isrLogger = new IsrChangeLogger(ports)
+  private createPartitionDeps({ ports, config, wakeQueue, traffic }: BrokerContext, events: ReplicaEvents): PartitionDeps {
+    const { proposals, isrChanges } = this
     // Followers that serve consumers need each new high watermark at once, so it wakes their fetches like a change of state.
     const highWatermarkTouch = replicaSelectorOf(config.staticConfig) === null ? 'highWatermark' : 'state'
     return {
       clock: ports.clock,
       wakeQueue,
+      traffic,
       proposeIsr: (partition, effect) => proposals.propose(partition, effect),
       follow: (partition, leader, epoch) => {
         ports.log.write('debug', 'became-follower', `${partition.name}: became follower of broker ${leader} at leader epoch ${epoch}`)
@@ -147,11 +150,11 @@ export class ReplicaManager {
       },
       unfollow: (partition) => this.fetchers.unfollow(partition),
       isrChanged: (partition, isr) => {
-        if (partition.isLeader) isrLogger.onIsrChanged(partition, isr)
+        if (partition.isLeader) isrChanges.onIsrChanged(partition, isr)
       },
       becameLeader: (partition) => {
         ports.log.write('debug', 'became-leader', `${partition.name}: became leader at leader epoch ${partition.replica.leaderEpoch}`)
-        isrLogger.onBecameLeader(partition)
+        isrChanges.onBecameLeader(partition)
       },
       wakeFetches: (partition) => this.sessions.touch(partition.topicId, partition.partition, 'state'),
       touched: (partition, kind) => {

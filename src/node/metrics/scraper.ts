@@ -2,13 +2,16 @@ import { collectDefaultMetrics, Registry } from 'prom-client'
 import { ContainedErrors } from '../../base/containment.ts'
 import type { Log } from '../../base/ports.ts'
 import { isFamilyName } from '../../metrics/catalogue.ts'
+import { requestFamilies } from '../../metrics/families/requests.ts'
 import { scrapeFamilies } from '../../metrics/families/scrape.ts'
 import { MetricWriter, type ScrapeOptions } from '../../metrics/writer.ts'
 import type { MetricCollector } from '../parts.ts'
+import { LoopIdle } from './loop-idle.ts'
 
 /** Serves the scrapes of one node. It is created by the first scrape, so a node that is never scraped does not sample its event loop. */
 export class Scraper {
   private readonly processMetrics = new Registry()
+  private readonly loopIdle = new LoopIdle()
   private readonly containedErrors: ContainedErrors
 
   constructor(log: Log) {
@@ -27,6 +30,9 @@ export class Scraper {
     const results = await Promise.allSettled(collectors.map(async (collector) => collector.collectMetrics?.(writer)))
     const failures = results.filter((result) => result.status === 'rejected')
     for (const { reason } of failures) this.containedErrors.report('task', 'Some metrics are missing from a scrape', reason)
+    const idle = this.loopIdle.read()
+    writer.add(requestFamilies.handlerIdle, idle)
+    writer.add(requestFamilies.networkIdle, idle)
     writer.add(scrapeFamilies.failedCollectors, failures.length)
     return writer.finish() + (detailed || families.length > 0 ? '' : await this.processMetrics.metrics())
   }

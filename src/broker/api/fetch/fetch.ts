@@ -51,6 +51,8 @@ interface Found extends PartitionResult {
   readonly data: FetchedPartition
   /** Counts towards `fetch.min.bytes`. Infinity if more data exists than fits, so that waiting would not help. */
   readonly bytes: number
+  /** The source of `data.records`, if the log was read. */
+  readonly read: Read | null
 }
 
 const readCommittedLevel = 1
@@ -369,11 +371,20 @@ class FetchOperation implements FetchWaiter, Sleeper {
     return allowance === 0 ? null : Math.min(allowance, partitionMaxBytes)
   }
 
-  private recordReplicatedBytes(results: readonly PartitionResult[]): void {
-    for (const { partition, data } of results) {
+  /** Counts a response in the topics' traffic and the replication throttle. */
+  private recordSent(results: readonly Found[]): void {
+    const { leaderThrottle } = this.deps
+    const { replicaId } = this.fetcher
+    for (const { partition, data, read } of results) {
       const hosted = this.deps.hosted.get(partition.topicId, partition.partition)
-      const bytes = [data.records ?? []].flat().reduce((sum, piece) => sum + piece.length, 0)
-      if (hosted !== undefined && bytes > 0) this.deps.leaderThrottle.onSent(hosted, this.fetcher.replicaId, bytes)
+      hosted?.traffic.onFetch(data.errorCode ?? ErrorCode.NONE)
+      if (hosted === undefined || read === null || read.sizeBytes === 0 || data.errorCode !== ErrorCode.NONE) continue
+      if (isFollower(this.fetcher)) {
+        hosted.traffic.onSentToFollower(read.sizeBytes, hosted.addingReplicas.includes(replicaId))
+        if (leaderThrottle.isLimited) leaderThrottle.onSent(hosted, replicaId, read.sizeBytes)
+      } else {
+        hosted.traffic.onSentToConsumer(read.sizeBytes, Math.max(0, read.endOffset - partition.fetchOffset))
+      }
     }
   }
 
@@ -393,7 +404,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
       budget.take(read)
       this.hold(read.sizeBytes)
       const hasMore = isLeftOut || (read.sizeBytes > 0 && read.endOffset < end)
-      return found(requested, fetched(hosted, requested, this.fetcher, read), hasMore ? Infinity : read.sizeBytes, isLeftOut)
+      return found(requested, fetched(hosted, requested, this.fetcher, read), hasMore ? Infinity : read.sizeBytes, isLeftOut, read)
     }
     // The disk failed, the data is corrupt, or the log was deleted during the read.
     const failed = (error: unknown): Found => {
@@ -437,7 +448,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
     return { ...withoutRecords(partition.partition, ErrorCode.NOT_LEADER_OR_FOLLOWER), currentLeader: this.hints.note(state) }
   }
 
-  private respond(results: readonly PartitionResult[]): FetchResponse {
+  private respond(results: readonly Found[]): FetchResponse {
     if (this.throttle?.admitFetch(this.heldBytes) === false) {
       this.hold(-this.heldBytes)
       return this.session.throttled()
@@ -446,7 +457,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
       const hosted = this.deps.hosted.get(requested.topicId, requested.partition)
       return hosted === undefined ? null : offsetsFor(hosted, requested, this.fetcher)
     }
-    if (this.deps.leaderThrottle.isLimited && isFollower(this.fetcher)) this.recordReplicatedBytes(results)
+    this.recordSent(results)
     // A follower may ignore the response to a superseded fetch, so overdue offsets are not sent in it.
     const overdue = this.superseded ? undefined : offsetsOf
     const { errorCode, sessionId, responses } = this.session.respond(results, this.deps.clock.mono(), overdue)
@@ -455,8 +466,8 @@ class FetchOperation implements FetchWaiter, Sleeper {
   }
 }
 
-function found(partition: SessionPartition, data: FetchedPartition, bytes = 0, isLeftOut = false): Found {
-  return { partition, data, bytes, isLeftOut }
+function found(partition: SessionPartition, data: FetchedPartition, bytes = 0, isLeftOut = false, read: Read | null = null): Found {
+  return { partition, data, bytes, isLeftOut, read }
 }
 
 /** The bytes left in a response. The first batch is returned whole, whatever its size (KIP-74). */

@@ -282,6 +282,9 @@ class ProduceOperation implements BatchSource {
     // If the commit needed no follower, the callback has already set the final result.
     if (results[at] === pending) results[at] = first
     this.firstError ??= errorOf(results[at])
+    const { hosted } = this.deps
+    const partition = hosted.get(topicKey, index) ?? hosted.byName(topicKey, index)
+    partition?.traffic.onProduce(first.errorCode ?? ErrorCode.NONE, records?.length ?? 0)
   }
 
   finish(): Outcome | Promise<Outcome> {

@@ -1,0 +1,18 @@
+import { counter, gauge } from '../family.ts'
+
+export const brokerFamilies = {
+  state: gauge(
+    'kafka_server_kafkaserver_brokerstate',
+    '1 starting, 2 recovery, 3 running, 6 pending controlled shutdown, 7 shutting down.',
+  ),
+  isFenced: gauge('odradek_broker_fenced', '1 while the broker knows that it is fenced.'),
+  containedErrors: counter('odradek_contained_errors_total', 'Bugs that failed a request, a task or a coordinator of the broker.', [
+    'scope',
+  ]),
+}
+
+export const transactionFamilies = {
+  completed: counter('odradek_transactions_completed_total', 'Transactions that this coordinator committed or aborted.', ['result']),
+  timedOut: counter('odradek_transactions_timed_out_total', 'Transactions that exceeded their transaction.timeout.ms.'),
+  awaitingMarkers: gauge('odradek_transactions_awaiting_markers', 'Ended transactions whose markers are not all written.'),
+}

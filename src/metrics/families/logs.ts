@@ -1,0 +1,21 @@
+import { counter, gauge, quantiles } from '../family.ts'
+
+const partition = ['topic', 'partition']
+
+export const logFamilies = {
+  size: gauge('kafka_log_log_size', "Bytes in the replica's segments.", partition),
+  startOffset: gauge('kafka_log_log_logstartoffset', 'The log start offset.', partition),
+  endOffset: gauge('kafka_log_log_logendoffset', 'The log end offset.', partition),
+  segments: gauge('kafka_log_log_numlogsegments', 'The number of segments.', partition),
+  flushTime: quantiles('kafka_log_logflushstats_logflushrateandtimems', 'Milliseconds to flush a log to disk.'),
+  offlineDirectories: gauge(
+    'kafka_log_logmanager_offlinelogdirectorycount',
+    'Entries of log.dirs that have failed or could not be opened.',
+  ),
+  logsToRecover: gauge('kafka_log_logmanager_remaininglogstorecover', 'Logs that are still to be loaded at startup.', ['dir']),
+  freeBytes: gauge('kafka_log_dir_free_bytes', "Free space on the directory's file system.", ['dir']),
+  totalBytes: gauge('kafka_log_dir_total_bytes', "The size of the directory's file system.", ['dir']),
+  isFull: gauge('odradek_log_dir_full', '1 while the directory rejects appends for lack of space.', ['dir']),
+  isSlow: gauge('odradek_log_dir_slow', "1 while the directory's fsyncs are slow.", ['dir']),
+  corruptReplicas: counter('odradek_corrupt_replicas_total', 'Replicas in which corruption was found.'),
+}
