@@ -13,7 +13,7 @@ const integration = [
   /^test\/groups\/(accounting|log-compatibility|failover|scale)\./,
   /^test\/deploy\//,
   /^test\/security\/(clients|differential)\./,
-  /^test\/cli\/(admin|admin-failures|demo|dev-plain|dev-secure|dev-terminal|signals)\./,
+  /^test\/cli\/(admin|admin-failures|demo|dev-plain|dev-secure|dev-terminal|records|records-faults|signals)\./,
   /^test\/testing\/secure\./,
   /^dist\/broker\/log-dirs\/moves\/replica-moves\./,
   /^dist\/broker\/cluster-tests\/exporter-metrics\./,

@@ -9,7 +9,6 @@ import type { FetchResponse } from '../protocol/messages/fetch.ts'
 import type { MetadataResponse } from '../protocol/messages/metadata.ts'
 import { addToSequence, batchHeaders } from '../protocol/records/batch-header.ts'
 import { buildBatch, type NewRecord } from '../protocol/records/batch-builder.ts'
-import { readControlRecord } from '../protocol/records/control-batches.ts'
 import { type DecodedRecord, decodeRecords } from '../protocol/records/records.ts'
 import type { Draft, Message, Schema } from '../protocol/schema.ts'
 import { scramMechanismTypes } from '../security/sasl/scram-credential.ts'
@@ -17,6 +16,7 @@ import { iterationsMin, saltPassword, type ScramMechanism } from '../security/sa
 import { Connections, type Endpoint } from './connections.ts'
 import { withDialer } from './dialer.ts'
 import { PeerError, type PeerPorts, type RequestOptions } from './peer.ts'
+import { VisibleBatches } from './visible-batches.ts'
 
 /** A broker returned an error that is not retriable, or that persisted until the timeout. */
 export class ApiError extends Error {
@@ -361,21 +361,10 @@ function dataRecords(bytes: Buffer | null, offset: Offset, aborted: AbortedTrans
   const records: DecodedRecord[] = []
   let nextOffset = offset
   if (bytes === null) return { records, nextOffset }
-  const upcoming = aborted.toSorted((a, b) => b.firstOffset - a.firstOffset)
-  const abortedProducers = new Set<number>()
-  for (const { at, header } of batchHeaders(bytes)) {
-    nextOffset = Math.max(nextOffset, header.lastOffset + 1)
-    for (let next = upcoming.at(-1); next !== undefined && next.firstOffset <= header.lastOffset; next = upcoming.at(-1)) {
-      abortedProducers.add(next.producerId)
-      upcoming.pop()
-    }
-    const isAborted = header.isTransactional && abortedProducers.has(header.producerId)
-    if (header.isControl) {
-      if (isAborted && decodeRecords(bytes, at).some((it) => readControlRecord(it).type === 'ABORT'))
-        abortedProducers.delete(header.producerId)
-    } else if (!isAborted) {
-      for (const record of decodeRecords(bytes, at)) if (record.offset >= offset) records.push(record)
-    }
+  const visible = new VisibleBatches(bytes, aborted)
+  for (const batch of batchHeaders(bytes)) {
+    nextOffset = Math.max(nextOffset, batch.header.lastOffset + 1)
+    if (visible.admit(batch)) for (const record of decodeRecords(bytes, batch.at)) if (record.offset >= offset) records.push(record)
   }
   return { records, nextOffset }
 }

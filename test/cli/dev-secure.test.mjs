@@ -39,9 +39,14 @@ test('--secure can be turned on and off, and its client settings survive restart
     const logs = output + readFileSync(join(data, 'node-1', 'server.log'), 'utf8')
     assert.ok(!logs.includes(adminPassword) && !logs.includes(nodePassword))
     assert.doesNotMatch(logs, /without-effect|no effect|backslash/)
-    await t.test('the printed kcat commands work', { skip: without('kcat') }, async () => {
+    await t.test('the printed produce and consume commands work', async () => {
       const [produce, consume] = output.match(/(?<=^ {2}(?:produce|consume) +)\S.*/gm)
       const { stdout } = await promisify(execFile)('sh', ['-c', `${produce} && ${consume} -e`], { timeout: 60_000 })
+      assert.equal(stdout, 'first\nhello\n')
+    })
+    await t.test('the printed kcat command works', { skip: without('kcat') }, async () => {
+      const [consume] = output.match(/(?<=^ {2}kcat +)\S.*/m)
+      const { stdout } = await promisify(execFile)('sh', ['-c', `${consume} -e`], { timeout: 60_000 })
       assert.equal(stdout, 'first\nhello\n')
     })
     await t.test("Kafka's tools work", { skip: without('java') }, async () => {

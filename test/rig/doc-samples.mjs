@@ -16,3 +16,12 @@ export function samplesOf(page, heading, language = '[jt]s') {
   assert.ok(blocks.length > 0, `${page} has no sample under the heading "${heading}"`)
   return blocks.join('\n')
 }
+
+/** Returns the lines of the first indented block after a line that starts with `lead`. @param {string} page @param {string} lead */
+export function commandsOf(page, lead) {
+  const lines = readFileSync(join(root, page), 'utf8').split('\n')
+  const leadAt = lines.findIndex((line) => line.startsWith(lead))
+  const from = lines.findIndex((line, at) => at > leadAt && line.startsWith('    '))
+  assert.ok(leadAt >= 0 && from >= 0, `${page} has no commands after "${lead}"`)
+  return lines.slice(from, lines.indexOf('', from)).map((line) => line.trim())
+}

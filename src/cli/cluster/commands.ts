@@ -8,6 +8,8 @@ import { addHealthCommand } from './health.ts'
 import { addNodeCommands } from './node.ts'
 import { addQuorumCommands } from './quorum.ts'
 import { addRebalanceCommands } from './rebalance.ts'
+import { addGroupCommands } from './group.ts'
+import { addRecordCommands } from './records.ts'
 import type { Terminal } from './terminal.ts'
 import { addTopicCommands } from './topic.ts'
 import { addUserCommands } from './user.ts'
@@ -19,6 +21,8 @@ export function addClusterCommands(program: Command, terminal: Terminal): void {
     terminal.exit(await runCommand(terminal, command.opts(), work))
   }
   addTopicCommands(program, run)
+  addRecordCommands(program, run)
+  addGroupCommands(program, run)
   addConfigCommands(program, run)
   addAclCommands(program, run)
   addUserCommands(program, run)

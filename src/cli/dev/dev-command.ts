@@ -8,6 +8,7 @@ import { formatOf, layOut, type Layout, type LayoutOptions, secureLayout, wasSec
 import { LayoutProblem } from './layout-problem.ts'
 import { hasSignals, NodeProcess } from './node-process.ts'
 import { checkPortsAreFree } from './ports-free.ts'
+import { programName } from './program-name.ts'
 import type { SecureFiles } from './secure-files.ts'
 import { EventPrinter } from './event-printer.ts'
 
@@ -158,8 +159,8 @@ class DevCluster {
     const first = `127.0.0.1:${this.layout.nodes[0]?.port}`
     if (this.secureFiles !== null) return void this.announceSecure(this.secureFiles, first)
     this.announce([
-      `  produce   echo hello | kcat -b ${first} -t greetings -P -X acks=all`,
-      `  consume   kcat -b ${first} -t greetings -C -o beginning`,
+      `  produce   echo hello | ${programName()} produce greetings -b ${first}`,
+      `  consume   ${programName()} consume greetings -b ${first} --from start`,
       `  Java      props.put("bootstrap.servers", "${this.layout.bootstrap}");  // then use KafkaProducer, KafkaConsumer or Admin`,
     ])
   }

@@ -5,6 +5,7 @@ import { adminUser, clientMechanism } from '../../node/generated-security.ts'
 import { loadServerConfig } from '../../node/server-properties.ts'
 import { systemPorts } from '../../node/system/ports.ts'
 import type { Layout } from './layout.ts'
+import { programName, shellQuoted } from './program-name.ts'
 import type { SecureFiles } from './secure-files.ts'
 
 const timeoutMs = 30_000
@@ -29,17 +30,14 @@ export async function createAdminUser(layout: Layout, { secrets }: SecureFiles):
 }
 
 export function usageLines({ ca, java, librdkafka, node }: SecureFiles, firstBroker: string): readonly string[] {
+  const settings = `-b ${firstBroker} --command-config ${shellQuoted(java)}`
   return [
     `SASL_SSL with an authorizer. These files log in as the super user ${adminUser}; the CA certificate is ${ca}.`,
     '',
-    `  produce   echo hello | kcat -F ${quoted(librdkafka)} -t greetings -P -X acks=all`,
-    `  consume   kcat -F ${quoted(librdkafka)} -t greetings -C -o beginning`,
-    `  Java      kafka-topics --bootstrap-server ${firstBroker} --command-config ${quoted(java)} --list`,
+    `  produce   echo hello | ${programName()} produce greetings ${settings}`,
+    `  consume   ${programName()} consume greetings ${settings} --from start`,
+    `  kcat      kcat -F ${shellQuoted(librdkafka)} -t greetings -C -o beginning`,
+    `  Java      kafka-topics --bootstrap-server ${firstBroker} --command-config ${shellQuoted(java)} --list`,
     `  Node      new Kafka(JSON.parse(fs.readFileSync(${JSON.stringify(node)}, 'utf8')))  // kafkajs`,
   ]
-}
-
-/** For a POSIX shell. */
-function quoted(path: string): string {
-  return /^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`
 }

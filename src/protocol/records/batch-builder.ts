@@ -33,7 +33,7 @@ export interface NewRecord {
   readonly value: Buffer | null
   /** Defaults to the batch's timestamp. */
   readonly timestamp?: Timestamp
-  readonly headers?: readonly { readonly key: string; readonly value: Buffer | null }[]
+  readonly headers?: readonly { readonly key: string | Buffer; readonly value: Buffer | null }[]
 }
 
 export interface BatchOptions {
@@ -153,7 +153,7 @@ function writeNullable(writer: Writer, bytes: Buffer | null): void {
   if (bytes !== null) writer.raw(bytes)
 }
 
-function writeHeaders(writer: Writer, headers: readonly { readonly key: string; readonly value: Buffer | null }[]): void {
+function writeHeaders(writer: Writer, headers: readonly { readonly key: string | Buffer; readonly value: Buffer | null }[]): void {
   writer.varint(headers.length)
   for (const { key, value } of headers) {
     const name = Buffer.from(key)

@@ -1,0 +1,30 @@
+import { apis } from '../../protocol/apis.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import type { AdminClient } from '../admin-client.ts'
+import { brokerError, check, onlyResult } from '../admin-error.ts'
+import { findGroup } from './describe-group.ts'
+
+const activeReason = 'it has active members; stop its consumers first'
+
+/** Deletes a group and its committed offsets. `validateOnly` only checks that the group exists and has no members. */
+export async function deleteGroup(client: AdminClient, groupId: string, { validateOnly = false } = {}): Promise<void> {
+  const action = `delete group ${groupId}`
+  if (validateOnly) {
+    const group = await findGroup(client, groupId)
+    if (group === null) throw brokerError(ErrorCode.GROUP_ID_NOT_FOUND, action)
+    if (group.members.length > 0) throw brokerError(ErrorCode.NON_EMPTY_GROUP, action, activeReason)
+    return
+  }
+  let attempts = 0
+  const body = () => {
+    attempts += 1
+    return { groupsNames: [groupId] }
+  }
+  const response = await client.toCoordinator(groupId, apis.deleteGroups, body, {
+    errorCodes: (it) => it.results.map(({ errorCode }) => errorCode),
+  })
+  const { errorCode } = onlyResult(response.results, action)
+  // An earlier attempt whose response was lost may have deleted it.
+  if (attempts > 1 && errorCode === ErrorCode.GROUP_ID_NOT_FOUND) return
+  check(errorCode, action, errorCode === ErrorCode.NON_EMPTY_GROUP ? activeReason : null)
+}

@@ -1,0 +1,77 @@
+import { type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
+import { apis } from '../../protocol/apis.ts'
+import type { ErrorName } from '../../protocol/errors.ts'
+import type { AdminClient } from '../admin-client.ts'
+import { check, onlyResult } from '../admin-error.ts'
+import { latestTimestamp, listOffsets } from '../offsets.ts'
+import { firstTimestamps } from '../records/read-records.ts'
+import { type GroupDescription, groupErrorCodes } from './describe-group.ts'
+
+export interface CommittedOffset extends TopicPartition {
+  readonly offset: Offset
+}
+
+export interface PartitionLag extends TopicPartition {
+  readonly committedOffset: Offset | null
+  /** The high watermark. Null if `error` is set. */
+  readonly endOffset: Offset | null
+  readonly lag: number | null
+  /** The age of the first record at or after the committed offset. Null if that record cannot be read or has no timestamp. */
+  readonly lagSeconds: number | null
+  readonly memberId: string | null
+  readonly error: ErrorName | null
+}
+
+/** Version 10 identifies topics only by id. */
+const offsetFetchByNameMax = 9
+
+export function byTopicAndPartition(a: TopicPartition, b: TopicPartition): number {
+  if (a.topic === b.topic) return a.partition - b.partition
+  return a.topic < b.topic ? -1 : 1
+}
+
+export async function committedOffsets(client: AdminClient, groupId: string): Promise<CommittedOffset[]> {
+  const action = `fetch the offsets of group ${groupId}`
+  const options = { versionMax: offsetFetchByNameMax, errorCodes: groupErrorCodes }
+  const response = await client.toCoordinator(groupId, apis.offsetFetch, { groups: [{ groupId, topics: null }] }, options)
+  const group = onlyResult(response.groups, action)
+  check(group.errorCode, action)
+  return group.topics.flatMap(({ name: topic, partitions }) =>
+    partitions.flatMap(({ partitionIndex: partition, committedOffset: offset, errorCode }) => {
+      check(errorCode, action)
+      return offset < 0 ? [] : [{ topic, partition, offset }]
+    }),
+  )
+}
+
+/** Covers the partitions that are assigned or have a committed offset. `seconds` costs a small fetch from each lagging partition. */
+export async function groupLag(client: AdminClient, group: GroupDescription, { seconds = true } = {}): Promise<PartitionLag[]> {
+  const known = new Map<string, TopicPartition & { readonly offset?: Offset; readonly memberId?: string }>()
+  for (const it of await committedOffsets(client, group.groupId)) known.set(partitionName(it.topic, it.partition), it)
+  for (const { memberId, assignment } of group.members) {
+    for (const { topic, partitions } of assignment) {
+      for (const partition of partitions) {
+        const name = partitionName(topic, partition)
+        known.set(name, { ...known.get(name), topic, partition, memberId })
+      }
+    }
+  }
+  const partitions = [...known.values()].sort(byTopicAndPartition)
+  const ends = await listOffsets(client, partitions, latestTimestamp, { waitForLeaders: false })
+  const rows = partitions.map(({ topic, partition, offset = null, memberId = null }, at) => {
+    const { offset: endOffset = null, error = null } = ends[at] ?? {}
+    const lag = offset === null || endOffset === null ? null : Math.max(0, endOffset - offset)
+    return { topic, partition, committedOffset: offset, endOffset, lag, memberId, error }
+  })
+  const lagging = rows.flatMap(({ topic, partition, committedOffset: offset, endOffset }) =>
+    seconds && offset !== null && endOffset !== null ? [{ topic, partition, offset, endOffset }] : [],
+  )
+  const timestamps = await firstTimestamps(client, lagging)
+  const now = client.ports.clock.wall()
+  return rows.map((row) => {
+    const name = partitionName(row.topic, row.partition)
+    // A lag that consists only of transaction markers has no age.
+    const timestamp = row.lag === 0 || timestamps.get(name) === null ? now : Number(timestamps.get(name) ?? -1)
+    return { ...row, lagSeconds: timestamp < 0 ? null : Math.round(Math.max(0, now - timestamp)) / 1000 }
+  })
+}

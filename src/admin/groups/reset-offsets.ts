@@ -1,0 +1,99 @@
+import { grouped } from '../../base/grouped.ts'
+import { type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
+import { apis } from '../../protocol/apis.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import type { AdminClient } from '../admin-client.ts'
+import { AdminError, check } from '../admin-error.ts'
+import { type Position, resolvePosition, selectPartitions } from '../records/positions.ts'
+import { findGroup } from './describe-group.ts'
+import { byTopicAndPartition, committedOffsets } from './group-lag.ts'
+
+export type ResetTarget = Position | { readonly type: 'shift'; readonly by: number }
+
+export interface TopicSelection {
+  readonly topic: string
+  /** Default: all. */
+  readonly partitions?: readonly number[] | undefined
+}
+
+export interface OffsetChange extends TopicPartition {
+  readonly committedOffset: Offset | null
+  readonly newOffset: Offset
+  /** The high watermark. */
+  readonly endOffset: Offset
+}
+
+export interface ResetPlan {
+  readonly groupId: string
+  readonly changes: readonly OffsetChange[]
+}
+
+/** Version 10 identifies topics only by id. */
+const offsetCommitByNameMax = 9
+
+/**
+ * Computes the new offsets, within each log, and changes nothing. Without `topics`, it covers the partitions that have a committed offset.
+ * As in Kafka, the group need not exist. Rejects with NON_EMPTY_GROUP if it has members.
+ */
+export async function planReset(
+  client: AdminClient,
+  groupId: string,
+  target: ResetTarget,
+  topics: readonly TopicSelection[] = [],
+): Promise<ResetPlan> {
+  const group = await findGroup(client, groupId)
+  if (group !== null && group.members.length > 0) throw activeGroupError(groupId)
+  const committed = group === null ? [] : await committedOffsets(client, groupId)
+  const chosen = await Promise.all(topics.map((it) => selectPartitions(client, it.topic, it.partitions)))
+  const nameOf = (at: TopicPartition): string => partitionName(at.topic, at.partition)
+  const partitions = [...new Map((topics.length === 0 ? committed : chosen.flat()).map((it) => [nameOf(it), it])).values()]
+  if (partitions.length === 0) {
+    const reason = group === null ? 'it does not exist' : 'it has no committed offsets'
+    throw new AdminError('GROUP_ID_NOT_FOUND', `Cannot reset group ${groupId}: ${reason}. Name a topic to set its first offsets.`)
+  }
+  const offsets = new Map(committed.map((it) => [nameOf(it), it.offset]))
+  const resolved = await resolvePosition(client, partitions.sort(byTopicAndPartition), target.type === 'shift' ? { type: 'end' } : target)
+  const changes = resolved.map((it): OffsetChange => {
+    const { topic, partition, logStartOffset, endOffset } = it
+    const committedOffset = offsets.get(nameOf(it)) ?? null
+    if (target.type !== 'shift') return { topic, partition, committedOffset, newOffset: it.offset, endOffset }
+    if (committedOffset === null)
+      throw new AdminError('INVALID_REQUEST', `Cannot shift ${nameOf(it)}: group ${groupId} has no committed offset for it.`)
+    return {
+      topic,
+      partition,
+      committedOffset,
+      newOffset: Math.max(logStartOffset, Math.min(endOffset, committedOffset + target.by)),
+      endOffset,
+    }
+  })
+  return { groupId, changes }
+}
+
+/** Commits the plan's offsets. The coordinator refuses them if a member has joined since the plan. */
+export async function applyReset(client: AdminClient, { groupId, changes }: ResetPlan): Promise<void> {
+  const topics = [...grouped(changes, (it) => it.topic)].map(([name, own]) => ({
+    name,
+    partitions: own.map((it) => ({ partitionIndex: it.partition, committedOffset: it.newOffset, committedMetadata: '' })),
+  }))
+  const response = await client.toCoordinator(
+    groupId,
+    apis.offsetCommit,
+    { groupId, topics },
+    {
+      versionMax: offsetCommitByNameMax,
+      errorCodes: (it) => it.topics.flatMap(({ partitions }) => partitions.map(({ errorCode }) => errorCode)),
+    },
+  )
+  const results = response.topics.flatMap(({ name, partitions }) => partitions.map((it) => ({ name, ...it })))
+  const committedCount = results.filter((it) => it.errorCode === ErrorCode.NONE).length
+  const others = committedCount === 0 ? '' : ` (${committedCount} of ${results.length} offsets were reset)`
+  for (const { name, partitionIndex, errorCode } of results) {
+    if (errorCode === ErrorCode.UNKNOWN_MEMBER_ID || errorCode === ErrorCode.REBALANCE_IN_PROGRESS) throw activeGroupError(groupId)
+    check(errorCode, `reset the offset of group ${groupId} for ${partitionName(name, partitionIndex)}${others}`)
+  }
+}
+
+function activeGroupError(groupId: string): AdminError {
+  return new AdminError('NON_EMPTY_GROUP', `Cannot reset group ${groupId}: it has active members. Stop its consumers first.`)
+}

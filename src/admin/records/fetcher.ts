@@ -1,0 +1,320 @@
+import { addTo, grouped } from '../../base/grouped.ts'
+import { TimeSlices } from '../../base/time-slices.ts'
+import { type Millis, type NodeId, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
+import { VisibleBatches } from '../../client/visible-batches.ts'
+import { apis } from '../../protocol/apis.ts'
+import { CodecUnavailableError, DecompressedTooLargeError } from '../../protocol/compression/outcomes.ts'
+import type { Pause } from '../../protocol/compression/work-budget.ts'
+import { ErrorCode, isRetriable } from '../../protocol/errors.ts'
+import type { FetchResponse } from '../../protocol/messages/fetch.ts'
+import { MalformedError } from '../../protocol/reader.ts'
+import { batchHeaders } from '../../protocol/records/batch-header.ts'
+import type { AdminClient } from '../admin-client.ts'
+import { AdminError, brokerError } from '../admin-error.ts'
+import { batchRecords } from './batch-records.ts'
+import { isConnectionFailure, LeaderCache, retryBackoffMs, singleAttempt, unavailability } from './leader-cache.ts'
+import { resolvePosition } from './positions.ts'
+import type { ConsumedRecord } from './topic-record.ts'
+
+export interface OffsetRange extends TopicPartition {
+  readonly offset: Offset
+  readonly endOffset: Offset
+}
+
+export interface FetcherOptions {
+  /** False continues beyond the end offsets, without end. */
+  readonly toEnd: boolean
+  readonly readCommitted?: boolean | undefined
+  /** Takes one record from each range. */
+  readonly firstOnly?: boolean
+  /** Without it, a partition that cannot be read rejects the iteration. */
+  readonly onUnreadable?: (at: TopicPartition) => void
+  /** A larger batch is an error; default 128 MiB. */
+  readonly decompressedBytesMax?: number | undefined
+  /** The partitions that are added to this topic later are read too, from their start. */
+  readonly growingTopic?: string | undefined
+}
+
+export interface ReadProgress {
+  readonly bytesFetched: number
+  /** Offsets include transaction markers, aborted records and gaps from compaction. */
+  readonly offsetsRead: number
+  /** Up to the end offsets; without `toEnd`, up to the latest known ends. */
+  readonly offsetsRemaining: number
+}
+
+/** Retention or truncation has removed the offset that was to be read next. */
+export interface OffsetReset extends TopicPartition {
+  readonly from: Offset
+  readonly to: Offset
+}
+
+export interface RecordPage {
+  /** Empty if the page only reports progress. */
+  readonly records: readonly ConsumedRecord[]
+  readonly progress: ReadProgress
+  readonly reset?: OffsetReset
+}
+
+interface Cursor extends TopicPartition {
+  offset: Offset
+  endOffset: Offset
+  /** The time spent on failed attempts since the last success. The time that the caller takes does not count. */
+  failingMs: Millis
+}
+
+/** The outcome of one request. Without a response, all its partitions have `errorCode`. */
+interface Fetched {
+  readonly leader: NodeId
+  readonly cursors: readonly Cursor[]
+  readonly response: FetchResponse | null
+  readonly errorCode: number
+  readonly tookMs: Millis
+}
+
+type PartitionData = FetchResponse['responses'][number]['partitions'][number]
+
+/** Versions 13 and later identify topics only by id. */
+const fetchByNameMax = 12
+const fetchWaitMs: Millis = 500
+/** As in Kafka, the first batch of a response may exceed these limits. */
+const responseBytesMax = 4 * 1024 * 1024
+const partitionBytesMax = 1024 * 1024
+const firstRecordBytesMax = 32 * 1024
+const decompressedBytesMaxDefault = 128 * 1024 * 1024
+const pageRecordsMax = 500
+
+/**
+ * Reads offset ranges from their leaders.
+ *
+ * A cursor is idle → in a request → being decoded → idle again, or finished. Each leader has at most one request in flight or undecoded,
+ * and requests are sent only while the caller iterates. Memory is therefore bounded by one response per broker and one decompressed batch.
+ * A cursor advances only past decoded batches, so a retry on a new leader neither skips nor repeats records.
+ */
+export class Fetcher {
+  private readonly client: AdminClient
+  private readonly options: FetcherOptions
+  private readonly leaders: LeaderCache
+  private slices: TimeSlices
+  /** Unfinished cursors. One that received data moves to the back, so that a full response does not starve the others. */
+  private readonly cursors: Set<Cursor>
+  private readonly busyCursors = new Set<Cursor>()
+  private readonly busyLeaders = new Set<NodeId>()
+  private readonly completed: Promise<Fetched>[] = []
+  private onCompleted = (): void => {}
+  private partitionCount: number
+  private bytesFetched = 0
+  private offsetsRead = 0
+
+  /** Closing the client cancels the requests in flight. */
+  constructor(client: AdminClient, ranges: readonly OffsetRange[], options: FetcherOptions) {
+    this.client = client
+    this.options = options
+    this.leaders = new LeaderCache(client, [...new Set(ranges.map((it) => it.topic))])
+    this.slices = new TimeSlices(client.ports.clock)
+    this.partitionCount = ranges.length
+    const cursors = ranges.map(({ topic, partition, offset, endOffset }) => ({ topic, partition, offset, endOffset, failingMs: 0 }))
+    this.cursors = new Set(cursors.filter((it) => !this.isFinished(it)))
+  }
+
+  /** The first page is empty. Later ones come at least once per response, also when no record has arrived. */
+  async *pages(): AsyncGenerator<RecordPage, void, undefined> {
+    yield this.page([])
+    const { clock } = this.client.ports
+    while (this.cursors.size > 0) {
+      const startedAt = clock.mono()
+      await this.leaders.maybeRefresh()
+      this.addNewPartitions()
+      this.sendRequests(startedAt)
+      const fetched = await this.nextCompleted()
+      yield* this.process(fetched)
+      this.busyLeaders.delete(fetched.leader)
+      for (const cursor of fetched.cursors) this.busyCursors.delete(cursor)
+    }
+  }
+
+  private addNewPartitions(): void {
+    const topic = this.options.growingTopic
+    if (topic === undefined) return
+    while (this.partitionCount < this.leaders.partitionCount(topic))
+      this.cursors.add({ topic, partition: this.partitionCount++, offset: 0, endOffset: 0, failingMs: 0 })
+  }
+
+  private sendRequests(startedAt: Millis): void {
+    const byLeader = new Map<NodeId, Cursor[]>()
+    for (const cursor of this.cursors) {
+      const { id } = this.leaders.leaderOf(cursor)
+      if (!this.busyCursors.has(cursor) && !this.busyLeaders.has(id)) addTo(byLeader, id, cursor)
+    }
+    for (const [leader, cursors] of byLeader) {
+      this.busyLeaders.add(leader)
+      for (const cursor of cursors) this.busyCursors.add(cursor)
+      const request = this.fetch(leader, cursors, startedAt)
+      const complete = (): void => {
+        this.completed.push(request)
+        this.onCompleted()
+      }
+      request.then(complete, complete)
+    }
+  }
+
+  private async nextCompleted(): Promise<Fetched> {
+    for (;;) {
+      const next = this.completed.shift()
+      if (next !== undefined) return next
+      await new Promise<void>((resolve) => (this.onCompleted = resolve))
+    }
+  }
+
+  /** The partitions without a leader share the leader -1, for which this only waits. */
+  private async fetch(leader: NodeId, cursors: readonly Cursor[], startedAt: Millis): Promise<Fetched> {
+    const { client, options } = this
+    const outcome = (response: FetchResponse | null, errorCode: number): Fetched => {
+      return { leader, cursors, response, errorCode, tookMs: client.ports.clock.mono() - startedAt }
+    }
+    const partitionMaxBytes = options.firstOnly === true ? firstRecordBytesMax : partitionBytesMax
+    const topics = [...grouped(cursors, (it) => it.topic)].map(([topic, own]) => ({
+      topic,
+      partitions: own.map((it) => ({
+        partition: it.partition,
+        currentLeaderEpoch: this.leaders.leaderOf(it).epoch,
+        fetchOffset: it.offset,
+        partitionMaxBytes,
+      })),
+    }))
+    if (leader < 0 || cursors.every((it) => it.failingMs > 0)) await client.sleep(retryBackoffMs)
+    if (leader < 0) return outcome(null, ErrorCode.NONE)
+    const isolationLevel = options.readCommitted === true ? 1 : 0
+    const body = { maxWaitMs: fetchWaitMs, minBytes: 1, maxBytes: responseBytesMax, isolationLevel, topics }
+    const attempt = { retry: false, timeoutMs: singleAttempt(client).timeoutMs + fetchWaitMs, versionMax: fetchByNameMax }
+    try {
+      const response = await client.toBroker(leader, apis.fetch, body, { ...attempt, connection: 'fetch' })
+      return outcome(response, response.errorCode)
+    } catch (error) {
+      if (!isConnectionFailure(error)) throw error
+      return outcome(null, ErrorCode.NETWORK_EXCEPTION)
+    }
+  }
+
+  private async *process({ cursors, response, errorCode, tookMs }: Fetched): AsyncGenerator<RecordPage, void, undefined> {
+    const results = new Map<string, PartitionData>()
+    let responseBytes = 0
+    for (const { topic, partitions } of response?.responses ?? []) {
+      for (const data of partitions) {
+        results.set(partitionName(topic, data.partitionIndex), data)
+        responseBytes += data.records?.length ?? 0
+      }
+    }
+    this.bytesFetched += responseBytes
+    const isExhausted = responseBytes === 0 && response?.throttleTimeMs === 0
+    for (const cursor of cursors) {
+      const data = results.get(partitionName(cursor.topic, cursor.partition))
+      try {
+        if (data?.errorCode === ErrorCode.NONE) yield* this.advance(cursor, data, isExhausted)
+        else if (data?.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) yield await this.resetOffset(cursor, tookMs)
+        else if (data !== undefined) this.onError(cursor, data.errorCode, tookMs)
+        // The response of a throttled request has no partitions.
+        else if (response === null || errorCode !== ErrorCode.NONE)
+          this.onError(cursor, errorCode || this.leaders.leaderOf(cursor).errorCode || ErrorCode.LEADER_NOT_AVAILABLE, tookMs)
+      } catch (error) {
+        if (this.options.onUnreadable === undefined || !(error instanceof AdminError) || error.code === 'CANCELLED') throw error
+        this.options.onUnreadable(cursor)
+        this.cursors.delete(cursor)
+      }
+      if (this.isFinished(cursor)) this.cursors.delete(cursor)
+    }
+    yield this.page([])
+    if (response !== null && response.throttleTimeMs > 0) await this.client.sleep(response.throttleTimeMs)
+  }
+
+  private async *advance(cursor: Cursor, data: PartitionData, isExhausted: boolean): AsyncGenerator<RecordPage, void, undefined> {
+    const visibleEnd = this.options.readCommitted === true ? data.lastStableOffset : data.highWatermark
+    cursor.failingMs = 0
+    if (!this.options.toEnd) cursor.endOffset = visibleEnd
+    // The broker had capacity and returned nothing, so compaction has removed the rest of the range.
+    else if (isExhausted && visibleEnd >= cursor.endOffset) this.moveTo(cursor, cursor.endOffset)
+    const before = cursor.offset
+    const records: ConsumedRecord[] = []
+    try {
+      for (const record of this.decode(cursor, data)) {
+        if (typeof record === 'object') records.push(record)
+        if (records.length < pageRecordsMax && !this.slices.isOver) continue
+        if (records.length > 0) yield this.page(records.splice(0))
+        if (!this.slices.isOver) continue
+        // Unlike `slices.next()`, this pause rejects when the client is closed.
+        await this.client.sleep(0)
+        this.slices = new TimeSlices(this.client.ports.clock)
+      }
+    } catch (error) {
+      if (!(error instanceof MalformedError || error instanceof DecompressedTooLargeError || error instanceof CodecUnavailableError))
+        throw error
+      if (records.length > 0) yield this.page(records)
+      const place = `${partitionName(cursor.topic, cursor.partition)} at offset ${cursor.offset}`
+      throw new AdminError('CORRUPT_MESSAGE', `Cannot decode ${place}: ${error.message}. Start at a later offset to skip the batch.`)
+    }
+    if (records.length > 0) yield this.page(records)
+    if (cursor.offset > before && this.cursors.delete(cursor)) this.cursors.add(cursor)
+  }
+
+  private *decode(
+    cursor: Cursor,
+    { records: bytes, abortedTransactions }: PartitionData,
+  ): Generator<ConsumedRecord | Pause, void, undefined> {
+    if (bytes === null) return
+    const { toEnd, firstOnly = false, decompressedBytesMax = decompressedBytesMaxDefault } = this.options
+    const visible = new VisibleBatches(bytes, abortedTransactions ?? [])
+    for (const batch of batchHeaders(bytes)) {
+      if (this.isFinished(cursor)) return
+      for (const record of visible.admit(batch) ? batchRecords(cursor, bytes, batch, decompressedBytesMax) : []) {
+        if (typeof record !== 'object' || record.offset < cursor.offset) yield
+        else if (toEnd && record.offset >= cursor.endOffset) break
+        else {
+          this.moveTo(cursor, firstOnly ? cursor.endOffset : record.offset + 1)
+          yield record
+          if (firstOnly) return
+        }
+      }
+      this.moveTo(cursor, batch.header.lastOffset + 1)
+      yield
+    }
+  }
+
+  private async resetOffset(cursor: Cursor, tookMs: Millis): Promise<RecordPage> {
+    const { topic, partition, offset: from } = cursor
+    const [resolved] = await resolvePosition(this.client, [cursor], { type: 'offset', offset: from })
+    if (resolved === undefined || resolved.offset === from) {
+      this.onError(cursor, ErrorCode.OFFSET_NOT_AVAILABLE, tookMs)
+      return this.page([])
+    }
+    cursor.offset = resolved.offset
+    cursor.endOffset = Math.min(cursor.endOffset, resolved.endOffset)
+    return { ...this.page([]), reset: { topic, partition, from, to: resolved.offset } }
+  }
+
+  private onError(cursor: Cursor, errorCode: number, tookMs: Millis): void {
+    cursor.failingMs += Math.max(1, tookMs)
+    this.leaders.invalidate()
+    if (!isRetriable(errorCode) || cursor.failingMs >= this.client.options.timeoutMs)
+      throw brokerError(
+        errorCode,
+        `read ${partitionName(cursor.topic, cursor.partition)} at offset ${cursor.offset}`,
+        unavailability(errorCode),
+      )
+  }
+
+  private moveTo(cursor: Cursor, offset: Offset): void {
+    const step = Math.max(0, (this.options.toEnd ? Math.min(offset, cursor.endOffset) : offset) - cursor.offset)
+    cursor.offset += step
+    this.offsetsRead += step
+  }
+
+  private isFinished({ offset, endOffset }: Cursor): boolean {
+    return this.options.toEnd && offset >= endOffset
+  }
+
+  private page(records: readonly ConsumedRecord[]): RecordPage {
+    let offsetsRemaining = 0
+    for (const { offset, endOffset } of this.cursors) offsetsRemaining += Math.max(0, endOffset - offset)
+    return { records, progress: { bytesFetched: this.bytesFetched, offsetsRead: this.offsetsRead, offsetsRemaining } }
+  }
+}

@@ -1,0 +1,90 @@
+import { type Millis, NO_NODE, type TopicPartition } from '../../base/units.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import type { MetadataResponse } from '../../protocol/messages/metadata.ts'
+import type { AdminClient, RetryOptions } from '../admin-client.ts'
+import { hasCode } from '../admin-error.ts'
+
+export interface Leader {
+  /** -1 if there is none. */
+  readonly id: number
+  readonly epoch: number
+  /** The reason why there is none. */
+  readonly errorCode: number
+}
+
+/** The pause before a failed produce or fetch request is repeated. */
+export const retryBackoffMs: Millis = 50
+/** New partitions are noticed after this time. */
+const metadataAgeMsMax: Millis = 30_000
+const attemptsPerTimeout = 3
+
+/** One attempt takes only a part of the client's timeout, so that time remains for a hung broker's successor. */
+export function singleAttempt(client: AdminClient): Required<RetryOptions> {
+  return { timeoutMs: Math.ceil(client.options.timeoutMs / attemptsPerTimeout), retry: false }
+}
+
+export function isConnectionFailure(error: unknown): boolean {
+  return hasCode(error, 'UNREACHABLE', 'REQUEST_TIMED_OUT', 'BROKER_NOT_AVAILABLE')
+}
+
+/** Explains the errors that outlast the timeout during an outage. */
+export function unavailability(errorCode: number): string | null {
+  if (errorCode === ErrorCode.NETWORK_EXCEPTION) return 'the leader did not respond within the timeout'
+  if (errorCode === ErrorCode.LEADER_NOT_AVAILABLE) return 'the partition has no leader'
+  return errorCode === ErrorCode.NOT_ENOUGH_REPLICAS ? 'the ISR is smaller than min.insync.replicas' : null
+}
+
+/** The partition leaders of some topics, for a stream of requests that must not each cost a Metadata request. */
+export class LeaderCache {
+  private readonly client: AdminClient
+  private readonly topics: readonly string[]
+  private readonly leaders = new Map<string, readonly Leader[]>()
+  private readonly topicErrors = new Map<string, number>()
+  private refreshAt: Millis = -Infinity
+
+  constructor(client: AdminClient, topics: readonly string[]) {
+    this.client = client
+    this.topics = topics
+  }
+
+  leaderOf({ topic, partition }: TopicPartition): Leader {
+    const errorCode = this.topicErrors.get(topic) ?? ErrorCode.NETWORK_EXCEPTION
+    const leader = errorCode === ErrorCode.NONE ? this.leaders.get(topic)?.[partition] : undefined
+    return leader ?? { id: NO_NODE, epoch: -1, errorCode: errorCode || ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }
+  }
+
+  /** The last known count; an error does not reset it. */
+  partitionCount(topic: string): number {
+    return this.leaders.get(topic)?.length ?? 0
+  }
+
+  invalidate(): void {
+    this.refreshAt = -Infinity
+  }
+
+  /** Keeps the old leaders if the broker does not respond. The next call then asks another one. */
+  async maybeRefresh(): Promise<void> {
+    if (this.client.ports.clock.mono() < this.refreshAt) return
+    try {
+      this.update(await this.client.metadata(this.topics, singleAttempt(this.client)))
+    } catch (error) {
+      if (!isConnectionFailure(error)) throw error
+    }
+  }
+
+  update({ topics }: MetadataResponse): void {
+    this.refreshAt = this.client.ports.clock.mono() + metadataAgeMsMax
+    for (const { name, errorCode, partitions } of topics) {
+      this.topicErrors.set(name ?? '', errorCode)
+      if (errorCode !== ErrorCode.NONE) continue
+      const leaders = partitions
+        .toSorted((a, b) => a.partitionIndex - b.partitionIndex)
+        .map((it) => ({
+          id: it.leaderId,
+          epoch: it.leaderEpoch,
+          errorCode: it.leaderId < 0 ? ErrorCode.LEADER_NOT_AVAILABLE : ErrorCode.NONE,
+        }))
+      this.leaders.set(name ?? '', leaders)
+    }
+  }
+}

@@ -1,0 +1,50 @@
+import type { Int64 } from '../../base/int64.ts'
+import { partitionName, type TopicPartition } from '../../base/units.ts'
+import { AdminClient } from '../admin-client.ts'
+import { Fetcher, type FetcherOptions, type OffsetRange, type RecordPage } from './fetcher.ts'
+import { type Position, resolvePosition, selectPartitions } from './positions.ts'
+
+export interface ReadOptions extends Pick<FetcherOptions, 'toEnd' | 'readCommitted' | 'decompressedBytesMax'> {
+  readonly topic: string
+  /** Default: all. */
+  readonly partitions?: readonly number[] | undefined
+  readonly from: Position
+  /** The iteration ends after this many records. */
+  readonly recordsMax?: number | undefined
+  /** Aborting this signal or that of the client rejects the iteration with CANCELLED. */
+  readonly signal?: AbortSignal
+}
+
+/**
+ * Reads a topic without a consumer group, in order within each partition. It fetches only as fast as the caller iterates, and decodes in
+ * time slices. It has connections of its own, which close when the iteration ends for any reason.
+ */
+export async function* readRecords(client: AdminClient, options: ReadOptions): AsyncGenerator<RecordPage, void, undefined> {
+  const { topic, partitions, from, toEnd, readCommitted = false, decompressedBytesMax, signal } = options
+  const own = new AdminClient(client.ports, client.options)
+  signal?.addEventListener('abort', own.close)
+  if (signal?.aborted === true) own.close()
+  try {
+    const ranges = await resolvePosition(own, await selectPartitions(own, topic, partitions), from, { readCommitted })
+    const growingTopic = toEnd || partitions !== undefined ? undefined : topic
+    let remaining = options.recordsMax ?? Infinity
+    for await (const page of new Fetcher(own, ranges, { toEnd, readCommitted, decompressedBytesMax, growingTopic }).pages()) {
+      yield page.records.length > remaining ? { ...page, records: page.records.slice(0, remaining) } : page
+      remaining -= page.records.length
+      if (remaining <= 0) return
+    }
+  } finally {
+    signal?.removeEventListener('abort', own.close)
+    own.close()
+  }
+}
+
+/** The timestamp of each range's first record, by partition name; null if it has no record. Omits ranges that cannot be read. */
+export async function firstTimestamps(client: AdminClient, ranges: readonly OffsetRange[]): Promise<Map<string, Int64 | null>> {
+  const timestamps = new Map<string, Int64 | null>(ranges.map((it) => [partitionName(it.topic, it.partition), null]))
+  const onUnreadable = ({ topic, partition }: TopicPartition): void => void timestamps.delete(partitionName(topic, partition))
+  for await (const { records } of new Fetcher(client, ranges, { toEnd: true, firstOnly: true, onUnreadable }).pages()) {
+    for (const { topic, partition, timestamp } of records) timestamps.set(partitionName(topic, partition), timestamp)
+  }
+  return timestamps
+}

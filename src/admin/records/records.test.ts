@@ -1,0 +1,58 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import fc from 'fast-check'
+import { DecompressedTooLargeError } from '../../protocol/compression/outcomes.ts'
+import { buildBatch } from '../../protocol/records/batch-builder.ts'
+import { readBatchHeader } from '../../protocol/records/batch-header.ts'
+import { batchRecords } from './batch-records.ts'
+import { murmur2 } from './partitioner.ts'
+import { parseJsonRecord, recordToJson } from './record-json.ts'
+
+const stepsOf = (bytes: Buffer, bytesMax = 2 ** 30) => [
+  ...batchRecords({ topic: 't', partition: 0 }, bytes, { at: 0, header: readBatchHeader(bytes, 0) }, bytesMax),
+]
+
+test("murmur2 returns the values of Kafka's Utils.murmur2", () => {
+  const hashes = ['21', 'foobar', 'a-little-bit-long-string', 'abc'].map((it) => murmur2(Buffer.from(it)))
+  assert.deepEqual(hashes, [-973932308, -790332482, -985981536, 479470107])
+})
+
+test('any record survives a batch and JSON', () => {
+  const bytes = fc.oneof(fc.uint8Array(), fc.string({ unit: 'binary' }), fc.constantFrom('\ufeffa', '\ufffd')).map((it) => Buffer.from(it))
+  const headers = fc.array(fc.tuple(bytes, fc.option(bytes)).map(([key, value]) => ({ key, value })))
+  const record = fc
+    .tuple(fc.option(bytes), fc.option(bytes), headers, fc.integer({ min: -1, max: Number.MAX_SAFE_INTEGER - 1 }))
+    .map(([key, value, list, timestamp]) => ({ partition: 0, timestamp, key, value, headers: list }))
+  const property = fc.property(fc.array(record, { minLength: 1, maxLength: 4 }), (records) => {
+    const decoded = stepsOf(buildBatch({}, records)).filter((it) => typeof it === 'object')
+    assert.deepEqual(
+      decoded.map((it) => parseJsonRecord(Buffer.from(JSON.stringify(recordToJson(it))))),
+      records,
+    )
+  })
+  fc.assert(property, { seed: 1, numRuns: 200 })
+})
+
+test('JSON input that would lose data is refused', () => {
+  const reasons = {
+    '[]': /JSON object/,
+    '{}': /"value" is missing/,
+    '{"value":"a","payload":1}': /unknown field "payload"/,
+    '{"value":{"a":1}}': /must be a string/,
+    '{"value":{"base64":"a*b"}}': /base64/,
+    '{"value":"\\ud800"}': /surrogate/,
+    '{"value":"\xff"}': /UTF-8/,
+    '{"value":null,"timestamp":1.5}': /"timestamp"/,
+    '{"value":null,"headers":{"a":"b"}}': /must be a list/,
+    '{"value":null,"headers":[{"value":"b"}]}': /headers\[0\]\.key/,
+  }
+  for (const [text, reason] of Object.entries(reasons)) assert.throws(() => parseJsonRecord(Buffer.from(text, 'latin1')), reason)
+})
+
+test('decoding pauses within a large batch, and refuses an oversized or corrupt one', () => {
+  const batch = buildBatch({}, [{ value: Buffer.alloc(2_000_000) }])
+  assert.ok(stepsOf(batch).findIndex((it) => typeof it === 'object') >= 7)
+  assert.throws(() => stepsOf(buildBatch({ codec: 'gzip' }, [{ value: Buffer.alloc(2_000) }]), 1_000), DecompressedTooLargeError)
+  batch.writeUInt8(1, 1_999_000)
+  assert.throws(() => stepsOf(batch), /checksum/)
+})

@@ -1,0 +1,33 @@
+import type { Int64 } from '../../base/int64.ts'
+import type { Offset, Timestamp, TopicPartition } from '../../base/units.ts'
+
+/** The key is bytes, because brokers accept header keys that are not valid UTF-8. */
+export interface RawHeader {
+  readonly key: Buffer
+  readonly value: Buffer | null
+}
+
+interface RecordContent {
+  readonly key: Buffer | null
+  readonly value: Buffer | null
+  readonly headers: readonly RawHeader[]
+}
+
+/** The buffers are views into a fetch response or a decompressed batch. A caller that keeps a few of many records should copy them. */
+export interface ConsumedRecord extends TopicPartition, RecordContent {
+  readonly offset: Offset
+  /** -1 means none. */
+  readonly timestamp: Int64
+}
+
+export interface RecordToProduce extends RecordContent {
+  /** Default: the partitioner's choice. */
+  readonly partition?: number | undefined
+  /** Default: the current time. */
+  readonly timestamp?: Timestamp | undefined
+}
+
+/** A record cannot be parsed or cannot be produced. The records before it are not affected. */
+export class InvalidRecordError extends Error {
+  override readonly name = 'InvalidRecordError'
+}

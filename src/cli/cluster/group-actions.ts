@@ -1,0 +1,129 @@
+import { AdminError } from '../../admin/admin-error.ts'
+import { deleteGroup } from '../../admin/groups/delete-group.ts'
+import { describeGroup, type GroupMember } from '../../admin/groups/describe-group.ts'
+import { groupLag } from '../../admin/groups/group-lag.ts'
+import { listGroups } from '../../admin/groups/list-groups.ts'
+import { applyReset, planReset, type ResetTarget, type TopicSelection } from '../../admin/groups/reset-offsets.ts'
+import type { Position } from '../../admin/records/positions.ts'
+import { type Context, usageError } from './context.ts'
+import { counted, table } from './output.ts'
+
+export interface ListFlags {
+  readonly type?: string
+  readonly state?: string
+}
+
+export interface ResetFlags {
+  readonly to?: Position
+  readonly shiftBy?: number
+  readonly topic: readonly string[]
+  readonly dryRun?: boolean
+  readonly execute?: boolean
+}
+
+const states = ['Empty', 'Stable', 'PreparingRebalance', 'CompletingRebalance', 'Assigning', 'Reconciling', 'NotReady', 'Dead']
+
+export async function list(context: Context, flags: ListFlags): Promise<void> {
+  const state = states.find((it) => it.toLowerCase() === flags.state?.toLowerCase())
+  if (flags.state !== undefined && state === undefined)
+    throw usageError(`Unknown state '${flags.state}'. The states are ${states.join(', ')}.`)
+  const groups = (await listGroups(context.client)).filter((it) => it.type === (flags.type ?? it.type) && it.state === (state ?? it.state))
+  context.print(groups, () =>
+    table(
+      ['GROUP', 'TYPE', 'STATE', 'PROTOCOL', 'COORDINATOR'],
+      groups.map((it) => [it.groupId, it.type, it.state, it.protocolType || null, it.coordinator]),
+    ),
+  )
+}
+
+export async function describe(context: Context, groupId: string): Promise<void> {
+  const group = await describeGroup(context.client, groupId)
+  const partitions = await groupLag(context.client, group)
+  const lag = partitions.reduce((sum, it) => sum + (it.lag ?? 0), 0)
+  const clientIds = new Map(group.members.map((it) => [it.memberId, it.clientId]))
+  const section = (lines: readonly string[]): string[] => (lines.length > 1 ? ['', ...lines] : [])
+  const unknownCount = partitions.filter((it) => it.lag === null).length
+  context.print({ ...group, lag, partitions }, () => [
+    ...table(
+      [],
+      [
+        ['Group', groupId],
+        ['Type', group.type],
+        ['State', group.state],
+        ['Assignor', group.assignor],
+        ['Members', group.members.length],
+        ['Lag', `${lag}${unknownCount === 0 ? '' : ` (unknown for ${counted(unknownCount, 'partition')})`}`],
+      ],
+    ),
+    ...section(
+      table(
+        ['TOPIC', 'PARTITION', 'COMMITTED', 'END', 'LAG', 'LAG-SECONDS', 'CLIENT-ID'],
+        partitions.map((it) => [
+          it.topic,
+          it.partition,
+          it.committedOffset,
+          it.endOffset ?? it.error,
+          it.lag,
+          it.lagSeconds?.toFixed(1) ?? null,
+          it.memberId === null ? null : (clientIds.get(it.memberId) ?? null),
+        ]),
+      ),
+    ),
+    ...section(
+      table(
+        ['MEMBER-ID', 'INSTANCE-ID', 'CLIENT-ID', 'HOST', 'ASSIGNMENT'],
+        group.members.map((it) => [it.memberId, it.instanceId, it.clientId, it.host, assignmentText(it)]),
+      ),
+    ),
+  ])
+}
+
+function assignmentText({ assignment }: GroupMember): string | null {
+  return assignment.map(({ topic, partitions }) => `${topic}:${partitions.join(',')}`).join(' ') || null
+}
+
+export async function reset(
+  context: Context,
+  groupId: string,
+  { to, shiftBy, topic, dryRun = false, execute = false }: ResetFlags,
+): Promise<void> {
+  const target: ResetTarget | undefined = shiftBy === undefined ? to : { type: 'shift', by: shiftBy }
+  if (target === undefined) throw usageError('Pass the new position with --to or --shift-by.')
+  const plan = await planReset(context.client, groupId, target, topic.map(parseSelection))
+  const lines = table(
+    ['TOPIC', 'PARTITION', 'COMMITTED', 'NEW-OFFSET', 'NEW-LAG'],
+    plan.changes.map((it) => [it.topic, it.partition, it.committedOffset, it.newOffset, it.endOffset - it.newOffset]),
+  )
+  const offsets = `${counted(plan.changes.length, 'offset')} of group ${groupId}`
+  const asks = !dryRun && !execute && context.flags.yes !== true
+  if (asks) {
+    for (const line of lines) context.note(line)
+    await context.confirm(`Reset ${offsets}?`)
+  }
+  if (!dryRun) await applyReset(context.client, plan)
+  context.print({ ...plan, isApplied: !dryRun }, () => (asks ? [] : lines))
+  context.note(dryRun ? 'Dry run: nothing was changed. Pass --execute to commit these offsets.' : `Reset ${offsets}.`)
+}
+
+function parseSelection(text: string): TopicSelection {
+  const [, topic, partitions] = /^([^:]+)(?::(\d{1,9}(?:,\d{1,9})*))?$/.exec(text) ?? []
+  if (topic === undefined) throw usageError(`Invalid --topic '${text}': expected a name, or a name with partitions such as orders:0,1.`)
+  return { topic, partitions: partitions?.split(',').map(Number) }
+}
+
+export async function remove(context: Context, ids: readonly string[], { dryRun = false }: { readonly dryRun?: boolean }): Promise<void> {
+  const groupIds = [...new Set(ids)]
+  for (const groupId of groupIds) await deleteGroup(context.client, groupId, { validateOnly: true })
+  if (!dryRun) {
+    await context.confirm(`Delete ${groupIds.length === 1 ? 'group' : 'groups'} ${groupIds.join(', ')} and the committed offsets?`, {
+      optional: true,
+    })
+    for (const [at, groupId] of groupIds.entries()) {
+      await deleteGroup(context.client, groupId).catch((error: unknown) => {
+        if (at === 0 || !(error instanceof AdminError)) throw error
+        throw new AdminError(error.code, `${error.message} Already deleted: ${groupIds.slice(0, at).join(', ')}.`)
+      })
+    }
+  }
+  context.print({ groupIds, isApplied: !dryRun }, () => groupIds.map((it) => `${dryRun ? 'Would delete' : 'Deleted'} group ${it}.`))
+}

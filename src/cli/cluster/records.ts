@@ -1,0 +1,63 @@
+import { type Command, InvalidArgumentError, Option } from 'commander'
+import { integerParser, listOption, parseDuration } from '../option-parsers.ts'
+import { clusterCommand, type Run } from './command.ts'
+import type { ConsumeFlags } from './consume-action.ts'
+import { positionParser } from './positions.ts'
+import type { ProduceFlags } from './produce-action.ts'
+
+const parsePartition = integerParser(0, 2 ** 31 - 1)
+
+function parseSeparator(text: string): string {
+  if (text === '') throw new InvalidArgumentError('Expected at least one character.')
+  return text === '\\t' ? '\t' : text
+}
+
+export function addRecordCommands(program: Command, run: Run): void {
+  clusterCommand(program, 'produce', 'write each line of standard input to a topic')
+    .argument('<topic>', 'name of the topic')
+    .addOption(
+      new Option('-i, --input <format>', 'text: a line is a value; json: the output of consume -o json')
+        .choices(['text', 'json'])
+        .default('text'),
+    )
+    .option('-k, --key <key>', 'key of the records')
+    .addOption(
+      new Option('-K, --key-separator <text>', 'split each line into key and value at this text; \\t is a tab')
+        .argParser(parseSeparator)
+        .conflicts('key'),
+    )
+    .addOption(listOption('-H, --header <name=value>', 'add a header to the records (repeatable)').default([], 'none'))
+    .option('-p, --partition <n>', 'partition of the records (default: by key)', parsePartition)
+    .addOption(new Option('--keep-partition', 'with -i json, use the partition of each input record').conflicts('partition'))
+    .addOption(
+      new Option('-z, --compression <codec>', 'compression codec').choices(['none', 'gzip', 'snappy', 'lz4', 'zstd']).default('none'),
+    )
+    .action((topic: string, flags: ProduceFlags, command: Command) =>
+      run(command, async (context) => (await import('./produce-action.ts')).produce(context, topic, flags)),
+    )
+
+  clusterCommand(program, 'consume', "print a topic's records, without a consumer group", ['text', 'json'])
+    .argument('<topic>', 'name of the topic')
+    .option(
+      '--from <position>',
+      'start, end, an offset, -N for the last N offsets, or a time (default: end; start with --to-end)',
+      positionParser,
+    )
+    .option('-n, --max-records <n>', 'exit after this many records', integerParser(1, Number.MAX_SAFE_INTEGER))
+    .option('-e, --to-end', 'exit at the current end of the topic')
+    .option('--idle-timeout <duration>', 'exit when no record has arrived for this time', parseDuration)
+    .option('-p, --partition <n,…>', 'partitions to read (repeatable; default: all)', (text, before: readonly number[] | undefined) => [
+      ...(before ?? []),
+      ...text.split(',').map(parsePartition),
+    ])
+    .addOption(
+      new Option('--isolation-level <level>', 'read_committed omits open and aborted transactions')
+        .choices(['read_uncommitted', 'read_committed'])
+        .default('read_uncommitted'),
+    )
+    .option('-K, --key-separator <text>', 'print the key and this text before each value; \\t is a tab', parseSeparator)
+    .option('--raw', 'print the exact bytes, without escaping control characters')
+    .action((topic: string, flags: ConsumeFlags, command: Command) =>
+      run(command, async (context) => (await import('./consume-action.ts')).consume(context, topic, flags)),
+    )
+}

@@ -1,0 +1,16 @@
+import { basename } from 'node:path'
+import { runsInForeground } from '../../node/launcher.ts'
+
+/** The shell words that run this program in another terminal, derived from how the user started it. */
+export function programName(): string {
+  if (runsInForeground(process.env['npm_lifecycle_script'] ?? '', 'dev')) return 'npx odradek'
+  const script = process.argv[1] ?? 'odradek'
+  if (basename(script) !== 'odradek') return `node ${shellQuoted(script)}`
+  const isOnPath = (process.env['PATH'] ?? '').split(':').some((directory) => `${directory}/odradek` === script)
+  return isOnPath ? 'odradek' : shellQuoted(script)
+}
+
+/** For a POSIX shell. */
+export function shellQuoted(path: string): string {
+  return /^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`
+}
