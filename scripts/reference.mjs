@@ -1,9 +1,10 @@
 // npm run reference: generates the pages of docs/reference from the code. With --check it writes nothing, lists the stale pages, and exits
 // with status 1 if there are any.
-import { spawnSync } from 'node:child_process'
+import { execFileSync } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { Command } from 'commander'
 import { prepare, root } from './prepare.mjs'
 
 const check = process.argv.includes('--check')
@@ -20,6 +21,8 @@ const { logEvents } = await load('base/log-events.js')
 const { catalogue } = await load('metrics/catalogue.js')
 const { seriesPerFamilyMax } = await load('metrics/writer.js')
 const { softwareSeriesMax } = await load('server/collect-metrics.js')
+const { addClusterCommands } = await load('cli/cluster/commands.js')
+const { processTerminal } = await load('cli/cluster/terminal.js')
 
 const generatedNote = '_Generated from the code by `npm run reference`. Do not edit._'
 
@@ -154,28 +157,32 @@ Groups: ${withoutEffect(groupConfigs)}.
 `
 }
 
-const commands = [
-  [],
-  ['dev'],
-  ['server'],
-  ['storage'],
-  ['storage', 'random-uuid'],
-  ['storage', 'format'],
-  ['storage', 'info'],
-  ['migrate'],
-  ['migrate', 'from-zookeeper'],
-  ['migrate', 'to-zookeeper'],
-]
+/** Loading main.js runs the program, so its own commands need a process each. The many cluster commands do not. @param {string[]} words */
+function helpOf(words) {
+  let text = ''
+  const program = new Command('odradek').configureOutput({ writeOut: (it) => void (text += it), getOutHelpWidth: () => 80 })
+  addClusterCommands(program, processTerminal)
+  /** @type {Command | undefined} */
+  let command = program
+  for (const word of words) command = command?.commands.find((it) => it.name() === word)
+  if (command === undefined || command === program)
+    return execFileSync(process.execPath, [join(dist, 'cli', 'main.js'), ...words, '--help'], { encoding: 'utf8' })
+  command.outputHelp()
+  return text
+}
+
+/** The help of a command, followed by that of every subcommand that it lists. @param {string[]} words @returns {string[]} */
+function helpSections(words) {
+  const help = helpOf(words)
+  const listed = /^Commands:\n((?: .*\n)+)/m.exec(help)?.[1] ?? ''
+  const names = listed.match(/(?<=^ {2})[\w-]+/gm)?.filter((name) => name !== 'help') ?? []
+  const nested = names.flatMap((name) => helpSections([...words, name]))
+  const heading = `${words.length > 1 ? '###' : '##'} ${['odradek', ...words].join(' ')}`
+  return [`${heading}\n\n\`\`\`\n${help.trimEnd()}\n\`\`\`\n`, ...nested]
+}
 
 function cliPage() {
-  const parts = commands.map((words) => {
-    const { stdout, status } = spawnSync(process.execPath, [join(dist, 'cli', 'main.js'), ...words, '--help'], {
-      encoding: 'utf8',
-      env: { ...process.env, COLUMNS: '100', NO_COLOR: '1' },
-    })
-    if (status !== 0) throw new Error(`odradek ${words.join(' ')} --help exited with status ${status}`)
-    return `## odradek${words.map((it) => ` ${it}`).join('')}\n\n\`\`\`\n${stdout.trimEnd()}\n\`\`\`\n`
-  })
+  const parts = helpSections([])
   return `# Command line
 
 ${generatedNote}
@@ -186,9 +193,11 @@ In a source checkout, run \`odradek\` as \`node dist/app/main.js\` after \`npm r
 |---|---|
 | 0 | Success |
 | 1 | Failure |
+| 2 | \`health\`, \`doctor\` or a check of \`node\` found a problem in the cluster |
 | 64 | Invalid arguments or configuration |
 | 70 | A log directory is locked, is not formatted, or belongs to another cluster or node |
 | 71 | A port is in use, or binding it is not permitted |
+| 130 | SIGINT or SIGTERM interrupted a command that works on a cluster |
 
 A failing command prints the cause and a remedy to standard error. \`odradek server\` prints them as the last line of its log, on standard output.
 
