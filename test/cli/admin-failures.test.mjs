@@ -6,6 +6,7 @@ import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { after, before, test } from 'node:test'
+import { pathToFileURL } from 'node:url'
 import { startCluster } from 'odradek/testing'
 import { cliFor } from '../rig/cli.mjs'
 import { freePorts, temporaryDirectory, until } from '../rig/processes.mjs'
@@ -36,8 +37,8 @@ function cliAs({ username, password }, ...overrides) {
   return cliFor(cluster.bootstrapServers, '--command-config', fileWith([...lines, ...overrides].join('\n')))
 }
 
-async function fails(cli, words, status, message) {
-  const result = await cli.run(words)
+async function fails(cli, words, status, message, options) {
+  const result = await cli.run(words, options)
   assert.match(result.stderr, message)
   assert.deepEqual([result.status, result.stdout, result.stderr.trimEnd().split('\n').length], [status, '', 1])
 }
@@ -77,6 +78,17 @@ test('wrong security settings give one message each', async () => {
   await fails(cliAs(cluster.admin, 'ssl.truststore.location='), 'topic list', 1, /certificate/)
   await fails(cliAs(cluster.admin, 'security.protocol=TLS'), 'topic list', 64, /:6: security\.protocol must be one of/)
   await fails(cliFor(cluster.bootstrapServers, '--command-config', join(directory, 'missing')), 'topic list', 64, /Cannot read.*missing/)
+})
+
+test('a disabled SASL mechanism is reported with the enabled ones', async () => {
+  // The secure cluster enables SCRAM and PLAIN, which leaves OAUTHBEARER.
+  const claims = { sub: 'admin', exp: Math.floor(Date.now() / 1000) + 3600 }
+  const token = [{ alg: 'RS256' }, claims, 'signature'].map((it) => Buffer.from(JSON.stringify(it)).toString('base64url')).join('.')
+  const url = pathToFileURL(fileWith(token)).href
+  const jaas = 'sasl.jaas.config=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required;'
+  const cli = cliAs(cluster.admin, 'sasl.mechanism=OAUTHBEARER', jaas, `sasl.oauthbearer.token.endpoint.url=${url}`)
+  const env = { KAFKA_OPTS: `-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=${url}` }
+  await fails(cli, 'topic list', 1, /^Authentication with .*not enabled.*enabled mechanisms are \[.*SCRAM-SHA-256/, { env })
 })
 
 test('an unreachable cluster fails without waiting for the timeout', async () => {
