@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { cliFor, spawnCli } from '../rig/cli.mjs'
-import { startCluster, underTest, until } from '../rig/cluster.mjs'
+import { startCluster, until } from '../rig/cluster.mjs'
+import { shells } from './shell-completion.mjs'
 
 let cluster, cli, bootstrap
 before(async () => {
@@ -108,11 +109,17 @@ test('config names a misspelt property, a missing resource and an unknown broker
 })
 
 test('the producer and consumer shortcuts create and delete the ACLs of kafka-acls.sh', async () => {
-  const listed = async (filter) => (await cli.json(`acl list ${filter}`)).map((it) => `${it.resourceType} ${it.resourceName} ${it.operation}`)
+  const listed = async (filter) =>
+    (await cli.json(`acl list ${filter}`)).map((it) => `${it.resourceType} ${it.resourceName} ${it.operation}`)
   await cli.ok('acl create --allow-principal User:app --producer --consumer --topic pay --group g --transactional-id tx')
   await cli.ok('acl create --deny-principal User:eve --deny-host 192.0.2.1 --operation Read --topic pa --resource-pattern-type prefixed')
   const onTopic = ['CREATE', 'DESCRIBE', 'READ', 'WRITE'].map((it) => `TOPIC pay ${it}`)
-  assert.deepEqual(await listed('--principal User:app'), ['GROUP g READ', ...onTopic, 'TRANSACTIONAL_ID tx DESCRIBE', 'TRANSACTIONAL_ID tx WRITE'])
+  assert.deepEqual(await listed('--principal User:app'), [
+    'GROUP g READ',
+    ...onTopic,
+    'TRANSACTIONAL_ID tx DESCRIBE',
+    'TRANSACTIONAL_ID tx WRITE',
+  ])
   assert.deepEqual(await listed('--topic pay'), ['TOPIC pa READ', ...onTopic])
 
   assert.equal((await cli.json('acl delete --topic pay --dry-run')).length, 4)
@@ -148,7 +155,7 @@ test('a user is created, listed and deleted', async () => {
   await fails('user delete carol', 1, /User carol does not exist/)
 })
 
-test('completion offers commands, and the topics of the cluster on the command line', { skip: underTest === 'kafka' }, async () => {
+test('completion offers commands, and the topics of the cluster on the command line', async () => {
   const complete = async (...words) => (await spawnCli(['complete', '--', ...words])).stdout.split('\n').map((it) => it.split('\t')[0])
   const results = await Promise.all([
     complete('topic', 'de'),
@@ -163,3 +170,13 @@ test('completion offers commands, and the topics of the cluster on the command l
     [':0', ''],
   ])
 })
+
+for (const [name, { installed, candidates }] of Object.entries(shells)) {
+  test(`${name} completes topics and groups, except names that it would interpret`, { skip: !installed && 'not installed' }, async () => {
+    await cli.ok('topic create invoices -p 1 --if-not-exists')
+    for (const group of ['billing', 'bi$(echo x)', 'bi x', 'bi;x', 'bi\nbix', 'bi\u001b[2J'])
+      await cli.ok(['group', 'reset', group, '--topic', 'invoices', '--to', 'start', '--yes'])
+    const lines = ['group describe -b $BROKERS bi', `config set -b '${bootstrap}' --topic=inv`]
+    assert.deepEqual(await Promise.all(lines.map((it) => candidates(it, { BROKERS: bootstrap }))), [['billing'], ['invoices']])
+  })
+}

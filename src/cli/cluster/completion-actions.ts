@@ -6,7 +6,7 @@ import type { Terminal } from './terminal.ts'
 
 /** A key press must not wait long for an unreachable cluster. */
 const lookupMsMax: Millis = 1_500
-/** The bash script expands each candidate, so a name with other characters could run a command. Any client can choose a group's name. */
+/** bash and zsh insert a candidate unquoted, so a name with other characters could run a command. Any client can choose a group's name. */
 const safeName = /^[\w.@+][\w.@+/-]*$/
 
 type Kind = 'topic' | 'group' | 'file'
@@ -20,10 +20,28 @@ class CandidatesNeeded extends Error {
   }
 }
 
+/**
+ * The library's bash script cannot be sourced twice, evaluates the command line, and does not complete `--option=value`.
+ * The last line of the candidates is a directive; `:0` leaves the word to bash, which completes file names.
+ */
+const bashScript = `__odradek_complete() {
+  local cur words cword candidate description
+  _get_comp_words_by_ref -n =: cur words cword
+  COMPREPLY=()
+  while IFS=$'\\t' read -r candidate description; do
+    case $candidate in
+      :0) ;;
+      :*) compopt +o default 2>/dev/null ;;
+      *) COMPREPLY+=("$candidate") ;;
+    esac
+  done < <(odradek complete -- "\${words[@]:1:cword-1}" "$cur" 2>/dev/null)
+}
+complete -o default -F __odradek_complete odradek
+`
+
 export function printScript(shell: string, terminal: Terminal): void {
-  script(shell, 'odradek', 'odradek')
-  // Without `-o default`, bash does not fall back to file names.
-  if (shell === 'bash') terminal.stdout.write('complete -o default -F __odradek_complete odradek\n')
+  if (shell === 'bash') terminal.stdout.write(bashScript)
+  else script(shell, 'odradek', 'odradek')
 }
 
 /** The last word is the one to complete. */
@@ -72,7 +90,7 @@ async function namesInCluster(kind: 'topic' | 'group', words: readonly string[],
   const abort = new AbortController()
   const timer = setTimeout(() => abort.abort(), lookupMsMax)
   try {
-    const { client } = await openContext(terminal, connectionFlags(words), abort.signal)
+    const { client } = await openContext(terminal, connectionFlags(words.map((it) => shellValue(it, terminal.env))), abort.signal)
     const { topics, brokers } = await client.metadata(kind === 'topic' ? null : [])
     if (kind === 'topic') return topics.flatMap((it) => it.name ?? []).sort()
     const lists = await Promise.allSettled(brokers.map((it) => client.toBroker(it.nodeId, apis.listGroups, {}, { retry: false })))
@@ -83,6 +101,15 @@ async function namesInCluster(kind: 'topic' | 'group', words: readonly string[],
     clearTimeout(timer)
     abort.abort()
   }
+}
+
+/** The shells pass words as typed. This removes enclosing quotes, and expands `~/` and exported variables. */
+function shellValue(word: string, env: Terminal['env']): string {
+  if (/^'.*'$/.test(word)) return word.slice(1, -1)
+  return word
+    .replace(/^~\//, () => '$HOME/')
+    .replace(/^"(.*)"$/, '$1')
+    .replace(/\$(?:(\w+)|\{(\w+)\})/g, (_, plain?: string, braced?: string) => env[plain ?? braced ?? ''] ?? '')
 }
 
 function connectionFlags(words: readonly string[]): ClusterFlags {
