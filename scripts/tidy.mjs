@@ -140,6 +140,7 @@ const ENTRIES = new Set([
   'testing/index.ts',
   'testing/cluster-thread.ts',
   'cli/main.ts',
+  'cli/kafka-tools/main.ts',
   'node/server-main.ts',
   'node/controller-thread.ts',
   'node/tls/test-authority.ts',

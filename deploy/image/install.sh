@@ -1,0 +1,19 @@
+#!/usr/bin/env bash
+# Installs the scripts at the paths of the apache/kafka and confluentinc/cp-kafka images, below the directory $1. They expect the package in
+# opt/odradek there. Each script finds that directory from its own path, so tests can run it outside a container.
+set -euo pipefail
+root=${1%/}
+cd "$(dirname "${BASH_SOURCE[0]}")"
+
+mkdir -p "$root"/etc/kafka/{docker,secrets} "$root/etc/confluent/docker" "$root/opt/kafka/bin"
+install -m 755 kafka/{environment,health,run} "$root/etc/kafka/docker"
+install -m 755 confluent/{configure,ensure,run} "$root/etc/confluent/docker"
+install -m 755 kafka-tool "$root/opt/kafka/bin"
+ln -s ../../mnt/shared/config "$root/opt/kafka/config"
+
+# kafka-tool refuses the names that it does not translate, and names the replacement.
+for tool in kafka-{topics,console-producer,console-consumer,broker-api-versions,cluster,storage,server-start} \
+  kafka-{acls,configs,consumer-groups,metadata-quorum,reassign-partitions} zookeeper-server-start; do
+  ln -s kafka-tool "$root/opt/kafka/bin/$tool"
+  ln -s kafka-tool "$root/opt/kafka/bin/$tool.sh"
+done

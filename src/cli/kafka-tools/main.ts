@@ -1,0 +1,26 @@
+// The entry point of Kafka's tool names in the container image. The first argument is the tool's name.
+import { CommanderError } from 'commander'
+import { exitCodes } from '../../node/exit-codes.ts'
+import { runCommand } from '../cluster/run.ts'
+import { processTerminal } from '../cluster/terminal.ts'
+import { perform } from './actions.ts'
+import { parseTool, type ToolCall } from './parse-tool.ts'
+import { writeProperties } from './write-properties.ts'
+
+async function main([name = '', ...args]: readonly string[]): Promise<void> {
+  if (name === 'write-properties') return writeProperties(args[0] ?? '', process.env)
+  let call: ToolCall
+  try {
+    call = parseTool(name, args, processTerminal)
+  } catch (error) {
+    if (!(error instanceof CommanderError)) throw error
+    return processTerminal.exit(error.exitCode === 0 ? exitCodes.ok : exitCodes.usage)
+  }
+  const { flags, action } = call
+  const status = await runCommand(processTerminal, flags, (context) => perform(context, action))
+  if (status !== exitCodes.ok || action.kind !== 'records') return processTerminal.exit(status)
+  process.argv.splice(2, Infinity, ...action.odradekArguments)
+  await import('../main.ts')
+}
+
+await main(process.argv.slice(2))
