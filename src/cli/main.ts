@@ -1,6 +1,7 @@
 #!/usr/bin/env node
 import { fileURLToPath } from 'node:url'
 import { Command, InvalidArgumentError, Option } from 'commander'
+import { version } from '../base/version.ts'
 import { exitCodes } from '../node/exit-codes.ts'
 import { withSharedOptionsLast } from './cluster/command.ts'
 import { addClusterCommands } from './cluster/commands.ts'
@@ -12,7 +13,7 @@ import type { FormatFlags } from './storage-command.ts'
 /** Subcommands import their code lazily, so `odradek --help` does not load the broker. */
 const program = new Command('odradek')
   .description('A highly available message broker that implements the Apache Kafka protocol.')
-  .version('0.1.0')
+  .version(version)
   .showHelpAfterError()
   .exitOverride((error) => process.exit(error.exitCode === 0 ? 0 : exitCodes.usage))
 
