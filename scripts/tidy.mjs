@@ -187,12 +187,11 @@ for (const name of documents) {
 for (const { name } of missingPlatforms(JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8')).packages))
   report(join(root, 'package-lock.json'), 0, `${name} is missing: run node scripts/lock.mjs`)
 
-// These files cannot read package.json, so they repeat its version.
+// Pure code cannot read package.json, so one file repeats its version.
 const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
-for (const name of ['cli/main.ts', 'client/negotiation.ts']) {
-  if (!readFileSync(join(src, name), 'utf8').includes(`'${version}'`))
-    report(join(src, name), 0, `does not contain version ${version} from package.json`)
-}
+const versionFile = join(src, 'base', 'version.ts')
+if (!readFileSync(versionFile, 'utf8').includes(`'${version}'`))
+  report(versionFile, 0, `does not contain version ${version} from package.json`)
 
 // Unfinished work and disabled tests.
 for (const file of [

@@ -1,3 +1,4 @@
+import { version } from '../base/version.ts'
 import { type Millis, NO_UUID, type NodeId, type Uuid } from '../base/units.ts'
 import { KRAFT_VERSION } from '../metadata/supported-features.ts'
 import { apis } from '../protocol/apis.ts'
@@ -109,7 +110,7 @@ export function spareVoters(voters: readonly Pick<QuorumReplica, 'isCaughtUp'>[]
 
 /** Through a broker, Odradek over ZooKeeper passes for `static` unless the client may describe that broker's configuration. */
 export async function quorumType(client: AdminClient): Promise<QuorumType> {
-  const software = { clientSoftwareName: 'odradek', clientSoftwareVersion: '0.1.0' }
+  const software = { clientSoftwareName: 'odradek', clientSoftwareVersion: version }
   const { finalizedFeatures } = await client.toAny(apis.apiVersions, software)
   if (finalizedFeatures.some(({ name, maxVersionLevel }) => name === KRAFT_VERSION && maxVersionLevel > 0)) return 'dynamic'
   const isController = (await client.version(apis.metadata)) === undefined

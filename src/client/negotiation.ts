@@ -1,3 +1,4 @@
+import { version as odradekVersion } from '../base/version.ts'
 import type { Api } from '../protocol/apis.ts'
 import { apis } from '../protocol/apis.ts'
 import { errorName, ErrorCode } from '../protocol/errors.ts'
@@ -32,7 +33,7 @@ export class PeerVersions {
 
 /** In every version, the response header is only a correlation id, and the body starts with the error code. */
 const errorCodeAt = 4
-const software = { clientSoftwareName: 'odradek', clientSoftwareVersion: '0.1.0' }
+const software = { clientSoftwareName: 'odradek', clientSoftwareVersion: odradekVersion }
 
 /** Requests the peer's versions with the latest ApiVersions version, and falls back to version 0 (KIP-511). Rejects with PeerError. */
 export async function negotiate(peer: Peer, options: RequestOptions): Promise<PeerVersions> {
