@@ -30,7 +30,7 @@ const DIRECTORIES = {
   server: { layer: 3, ioClass: 'ported' },
   quorum: { layer: 4, ioClass: 'ported' },
   broker: { layer: 4, ioClass: 'ported', mayImport: ['quorum'] },
-  http: { layer: 4, ioClass: 'shell' },
+  http: { layer: 4, ioClass: 'shell', mayImport: ['admin', 'broker'] },
   admin: { layer: 4, ioClass: 'ported' },
   node: { layer: 5, ioClass: 'shell' },
   sim: { layer: 5, ioClass: 'shell' },

@@ -1,7 +1,7 @@
 import { addTo } from '../base/grouped.ts'
 import { type Millis, type NodeId, partitionName, type TopicPartition } from '../base/units.ts'
 import { Connections, type Endpoint, type RequestBody } from '../client/connections.ts'
-import { withDialer } from '../client/dialer.ts'
+import { type Dialer, withDialer } from '../client/dialer.ts'
 import { PeerError, type PeerPorts } from '../client/peer.ts'
 import type { ClientSecurity } from '../config/client-security.ts'
 import { plaintext } from '../config/plaintext.ts'
@@ -18,6 +18,8 @@ export interface AdminClientOptions {
   /** Some brokers of the cluster, or some controllers for the APIs that controllers serve. */
   readonly bootstrap: readonly Endpoint[]
   readonly security?: ClientSecurity
+  /** A dialer for `security` that several clients share. By default, the client has its own. */
+  readonly dialer?: Dialer
   readonly clientId?: string
   /** The time for one request, including its retries. */
   readonly timeoutMs: Millis
@@ -89,7 +91,7 @@ export class AdminClient {
   private isClosed = false
 
   constructor(ports: PeerPorts, options: AdminClientOptions) {
-    this.ports = withDialer(ports, options.security ?? plaintext)
+    this.ports = options.dialer === undefined ? withDialer(ports, options.security ?? plaintext) : { ...ports, dialer: options.dialer }
     this.options = options
     this.connections = new Connections(this.ports, { clientId: options.clientId ?? 'odradek-admin', dialTimeoutMs })
     options.signal?.addEventListener('abort', this.close)
@@ -221,7 +223,9 @@ export class AdminClient {
       const { topics } = await this.metadata([...new Set(pending.map((it) => it.topic))], { timeoutMs })
       const topicErrors = new Map(topics.map((it) => [it.name, it.errorCode]))
       const leaders = new Map(
-        topics.flatMap(({ name, partitions: all }) => all.map((it) => [partitionName(name ?? '', it.partitionIndex), it.leaderId] as const)),
+        topics.flatMap(({ name, partitions: all }) =>
+          all.map((it) => [partitionName(name ?? '', it.partitionIndex), it.leaderId] as const),
+        ),
       )
       const byLeader = new Map<NodeId, P[]>()
       for (const at of pending) {
@@ -331,7 +335,11 @@ export class AdminClient {
       const { controllerId } = await this.metadata([], { timeoutMs })
       return this.brokers.get(controllerId) ?? this.preferred ?? this.bootstrap()
     }
-    const response = await this.toAny(apis.describeCluster, { endpointType: controllerEndpointType, includeClusterAuthorizedOperations: false }, { timeoutMs })
+    const response = await this.toAny(
+      apis.describeCluster,
+      { endpointType: controllerEndpointType, includeClusterAuthorizedOperations: false },
+      { timeoutMs },
+    )
     check(response.errorCode, 'find the active controller', response.errorMessage)
     const active = response.brokers.find((it) => it.brokerId === response.controllerId)
     if (active === undefined) throw brokerError(ErrorCode.NOT_CONTROLLER, 'find the active controller', 'the quorum has no leader')

@@ -4,6 +4,7 @@ import type { Millis, Offset } from '../base/units.ts'
 import { withDialer } from '../client/dialer.ts'
 import { interBrokerSecurity } from '../config/client-security.ts'
 import type { ServerConfig } from '../config/server-config.ts'
+import type { Authorizer } from '../security/acls/authorizer.ts'
 import { OpenFiles } from '../log/open-files.ts'
 import { TailBudget } from '../log/tail.ts'
 import type { ClusterImage } from '../metadata/image.ts'
@@ -181,6 +182,12 @@ export class BrokerNode {
   get metadata(): { readonly image: ClusterImage; readonly offset: Offset } {
     const { view } = this.context
     return { image: view.image, offset: view.appliedOffset }
+  }
+
+  /** The current ACLs and SASL settings. The authorizer is null if none is configured. */
+  get security(): { readonly authorizer: Authorizer | null; readonly sasl: ServerConfig['sasl'] } {
+    const { view } = this.context
+    return { authorizer: view.acls?.authorizer ?? null, sasl: view.config.sasl }
   }
 
   /** The number of requests and partitions that wait for a deadline. Tests use it to detect leaks. */

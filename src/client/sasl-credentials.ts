@@ -32,6 +32,7 @@ export function saslCredentials(ports: CredentialPorts, settings: SaslClientSett
     case 'SCRAM-SHA-512':
       return { mechanism, exchange: scramExchanges(ports, new ScramClient(settings.mechanism, settings.username, settings.password)) }
     case 'OAUTHBEARER': {
+      if ('token' in settings) return { mechanism, exchange: () => oauthBearerClientExchange(settings.token, new Map(), () => {}) }
       const { http } = ports
       assert(http !== undefined, 'OAUTHBEARER needs the HTTP port')
       const tokens = new AccessTokens({ ...ports, http }, settings)

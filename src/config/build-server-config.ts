@@ -1,5 +1,6 @@
 import type { NodeId } from '../base/units.ts'
 import type { Addresses } from './addresses.ts'
+import { consoleConfigOf } from './console-configs.ts'
 import { groupConfigsOf } from './group-configs.ts'
 import { transactionConfigsOf } from './transaction-configs.ts'
 import { parseConnectionOverrides, parseHostPort } from './listeners.ts'
@@ -94,6 +95,8 @@ export function buildServerConfig(
     logDirSpaceCheckIntervalMs: values.number('odradek.log.dir.space.check.interval.ms'),
     metadataBallastBytes: values.number('odradek.metadata.ballast.bytes'),
     httpListener: parseHostPort(values.text('odradek.http.listener') ?? '') ?? null,
+    httpSslEnable: values.boolean('odradek.http.ssl.enable'),
+    console: consoleConfigOf(values),
     transactionPartitionVerificationEnable: values.boolean('transaction.partition.verification.enable'),
     addPartitionsToTxnRetryBackoffMs: values.number('add.partitions.to.txn.retry.backoff.ms'),
     addPartitionsToTxnRetryBackoffMaxMs: values.number('add.partitions.to.txn.retry.backoff.max.ms'),

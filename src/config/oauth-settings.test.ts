@@ -51,7 +51,7 @@ test("Kafka's settings for OAUTHBEARER give the validator and the node's login, 
   )
   const { listeners, interBroker } = parsed.config.sasl
   const mechanism = listeners.get('INTERNAL')?.mechanisms[0]
-  assert.ok(mechanism?.name === 'OAUTHBEARER' && interBroker?.mechanism === 'OAUTHBEARER')
+  assert.ok(mechanism?.name === 'OAUTHBEARER' && interBroker?.mechanism === 'OAUTHBEARER' && 'client' in interBroker)
   assert.deepEqual([mechanism.validator.audiences, mechanism.validator.subClaimName], [['kafka', 'other'], 'name'])
   assert.deepEqual([interBroker.client?.id, interBroker.scope, [...interBroker.extensions]], ['node', 'a', [['zone', 'b']]])
   const update = new Map([

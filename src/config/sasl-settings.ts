@@ -39,6 +39,8 @@ export interface SaslListenerSettings {
 export type SaslClientSettings =
   | { readonly mechanism: 'PLAIN' | 'SCRAM-SHA-256' | 'SCRAM-SHA-512'; readonly username: string; readonly password: string }
   | ({ readonly mechanism: 'OAUTHBEARER' } & OAuthLoginSettings)
+  /** A token that a console user supplied. */
+  | { readonly mechanism: 'OAUTHBEARER'; readonly token: string }
 
 export interface SaslSettings {
   /** The SASL listeners of this node, by name. */

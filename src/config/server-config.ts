@@ -1,5 +1,6 @@
 import type { TlsSettings } from '../base/tls-settings.ts'
 import type { Millis, NodeId } from '../base/units.ts'
+import type { ConsoleConfig } from './console-configs.ts'
 import type { GroupConfigs } from './group-configs.ts'
 import type { TransactionConfigs } from './transaction-configs.ts'
 import type { HostPort, ListenerAddress, VoterAddress } from './listeners.ts'
@@ -132,6 +133,8 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs, TransactionCo
   readonly metadataBallastBytes: number
   /** Null if the node serves no HTTP. */
   readonly httpListener: HostPort | null
+  readonly httpSslEnable: boolean
+  readonly console: ConsoleConfig
   /** 0 disables scrubbing. */
   readonly logScrubBytesPerSecond: number
   readonly logScrubIntervalMs: Millis

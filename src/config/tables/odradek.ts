@@ -1,10 +1,39 @@
-import { atLeast, between, long, string } from '../config-key.ts'
+import { atLeast, between, boolean, list, long, string } from '../config-key.ts'
 import type { ConfigKey } from '../config-key.ts'
 
 /** Keys that Kafka does not have. All start with `odradek.`. */
 export const odradekRows: readonly ConfigKey[] = [
   string('odradek.http.listener', null, 'medium', {
     does: 'The `host:port` of the [HTTP listener](http.md) for metrics and health checks. An empty host binds to all interfaces. If unset, the node serves no HTTP.',
+  }),
+  boolean('odradek.http.ssl.enable', false, 'medium', {
+    does: "Whether the HTTP listener serves HTTPS, with the certificate of the console's Kafka listener, of another TLS listener, or of `ssl.keystore.*`.",
+  }),
+  boolean('odradek.console.enable', true, 'medium', {
+    does: 'Whether the HTTP listener serves the console and its API. Metrics and health checks do not depend on it.',
+  }),
+  boolean('odradek.console.read.only', false, 'medium', {
+    does: 'Whether the console and its API refuse every change, whatever the ACLs allow.',
+  }),
+  boolean('odradek.console.allow.remote.anonymous', false, 'medium', {
+    does: 'Whether a broker without SASL serves the console to other machines. Everyone who can reach the HTTP listener then has full access.',
+  }),
+  boolean('odradek.console.allow.plaintext.login', false, 'low', {
+    does: 'Whether other machines may log in to the console over plain HTTP. Set it behind a proxy that provides HTTPS.',
+  }),
+  list('odradek.console.allowed.hosts', '', 'low', {
+    does: "Further host names, without ports, under which the console is served. IP addresses, `localhost`, the machine's name and the advertised hosts are always allowed.",
+  }),
+  string('odradek.console.listener.name', null, 'low', {
+    does: 'The Kafka listener through which the console acts. By default it is the first SASL listener for clients, or the inter-broker listener.',
+  }),
+  long('odradek.console.session.idle.ms', 1_800_000, 'low', {
+    valid: atLeast(10_000),
+    does: 'A console session ends after this time without a request or an open page.',
+  }),
+  long('odradek.console.session.max.ms', 43_200_000, 'low', {
+    valid: atLeast(10_000),
+    does: 'A console session ends this long after its login.',
   }),
   long('odradek.log.dir.low.space.bytes', -1, 'medium', {
     valid: atLeast(-1),

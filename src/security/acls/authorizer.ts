@@ -97,6 +97,20 @@ export class Authorizer {
     return found ?? 'DefaultDeny'
   }
 
+  /** Whether a proxy could give the requester more rights: a DENY names the requester's host, or an ALLOW names a host of the proxy. */
+  mayGainThrough(requester: Requester, isProxyHost: (host: string) => boolean): boolean {
+    if (this.isSuperUser(requester)) return false
+    const { principal, clientHost } = requester
+    // A client on the proxy's machine can connect from each of its addresses anyway.
+    if (isProxyHost(clientHost)) return false
+    for (const type of Object.values(AclResource)) {
+      const byPrincipal = this.index.ofType(type)
+      for (const name of [principal.text, WILDCARD_PRINCIPAL])
+        for (const acl of byPrincipal.get(name) ?? []) if (isDenial(acl) ? acl.host === clientHost : isProxyHost(acl.host)) return true
+    }
+    return false
+  }
+
   /** Whether the operation is allowed on at least one resource of the type (Authorizer.authorizeByResourceType). Nothing is implied. */
   allowsAny(requester: Requester, operation: Operation, resource: Resource): boolean {
     if (this.allows(requester, operation, resource, probeName)) return true
