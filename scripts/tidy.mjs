@@ -137,6 +137,7 @@ for (const file of sources) {
 
 // Unused files. Entry points are started by name, so nothing imports them.
 const ENTRIES = new Set([
+  'http/access/console-access.ts',
   'testing/index.ts',
   'testing/cluster-thread.ts',
   'cli/main.ts',

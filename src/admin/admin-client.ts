@@ -320,7 +320,7 @@ export class AdminClient {
     this.bootstrapped ??= Promise.any(this.options.bootstrap.map(contact)).catch((all: AggregateError) => {
       this.bootstrapped = null
       const unexpected: unknown = all.errors.find((it) => !(it instanceof PeerError))
-      throw unexpected ?? bootstrapError(failures, (this.options.security ?? plaintext).protocol)
+      throw unexpected instanceof Error ? unexpected : bootstrapError(failures, (this.options.security ?? plaintext).protocol)
     })
     return this.bootstrapped
   }

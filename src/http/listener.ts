@@ -1,5 +1,7 @@
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
+import { createServer, type IncomingMessage, type Server, type ServerOptions, type ServerResponse } from 'node:http'
+import { createServer as createSecureServer } from 'node:https'
 import type { Socket } from 'node:net'
+import { type SecureContextOptions, TLSSocket } from 'node:tls'
 import { getRequestListener } from '@hono/node-server'
 import { assert } from '../base/assert.ts'
 import type { ConnectionBudget, Log } from '../base/ports.ts'
@@ -29,6 +31,8 @@ export const httpLimits: HttpLimits = {
 export interface HttpListenerDeps {
   readonly log: Log
   readonly connectionBudget: Pick<ConnectionBudget, 'add'>
+  /** The current certificate, for HTTPS. It returns another object after a reload. */
+  readonly certificate?: () => SecureContextOptions
 }
 
 /** The HTTP socket of a node and its limits. It does not keep the process alive. */
@@ -50,7 +54,8 @@ export class HttpListener {
       connectionsCheckingInterval: Math.ceil(limits.requestTimeoutMs / 4),
       keepAliveTimeout: limits.idleTimeoutMs,
     }
-    this.server = createServer(options, (request, response) => {
+    this.server = deps.certificate === undefined ? createServer(options) : secureServer(options, deps.certificate)
+    this.server.on('request', (request, response) => {
       if (this.admit(request, response)) void handle(request, response)
     })
     this.server.timeout = limits.idleTimeoutMs
@@ -103,7 +108,9 @@ export class HttpListener {
   }
 
   /** Node handles every pipelined request at once and buffers the responses, so a client that reads nothing has to be closed. */
-  private admit({ socket }: IncomingMessage, response: ServerResponse): boolean {
+  private admit(request: IncomingMessage, response: ServerResponse): boolean {
+    // Node.js links a TLS socket to its TCP socket only through this undocumented property.
+    const socket: Socket = request.socket instanceof TLSSocket ? Reflect.get(request.socket, '_parent') : request.socket
     const connection = this.connections.get(socket)
     this.connections.delete(socket)
     if (connection === undefined || connection.pending >= this.limits.pendingRequestsMax) {
@@ -115,4 +122,14 @@ export class HttpListener {
     response.once('close', () => (connection.pending -= 1))
     return true
   }
+}
+
+function secureServer(options: ServerOptions, certificate: () => SecureContextOptions): Server {
+  let current = certificate()
+  const server = createSecureServer({ ...options, ...current, handshakeTimeout: options.requestTimeout })
+  return server.prependListener('connection', () => {
+    if (certificate() === current) return
+    current = certificate()
+    server.setSecureContext(current)
+  })
 }

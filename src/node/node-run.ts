@@ -58,7 +58,15 @@ export class NodeRun {
     if (httpListener === null) return
     const [{ serveHttp }, { HealthSource }] = await Promise.all([import('./serve-http.ts'), import('./health-source.ts')])
     const health = new HealthSource(this.ports, this.config, this)
-    await serveHttp(this.ports, httpListener, { scrape: (it) => this.scrape(it), check: (it) => health.check(it) }, mayFallBack)
+    const certificate = this.config.httpSslEnable
+      ? await import('./https.ts').then((it) => it.httpsCertificate(this.ports, this.config))
+      : {}
+    await serveHttp(
+      { ...this.ports, ...certificate },
+      httpListener,
+      { scrape: (it) => this.scrape(it), check: (it) => health.check(it) },
+      mayFallBack,
+    )
   }
 
   get isStopping(): boolean {

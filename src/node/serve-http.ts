@@ -19,7 +19,12 @@ export async function serveHttp(deps: HttpListenerDeps, address: HostPort, node:
       throw new StartProblem(exitCodes.port, bindAdvice(error, address))
     })
   const host = address.host.includes(':') ? `[${address.host}]` : address.host || '0.0.0.0'
-  deps.log.write('info', 'http-listening', `Serving metrics and health endpoints at http://${host}:${port}`, { port })
+  deps.log.write(
+    'info',
+    'http-listening',
+    `Serving metrics and health endpoints at ${deps.certificate === undefined ? 'http' : 'https'}://${host}:${port}`,
+    { port },
+  )
 }
 
 function bindAdvice(error: NodeJS.ErrnoException, { host, port }: HostPort): string {

@@ -44,7 +44,8 @@ export function checkOrigin({ headers, url }: Request, socket: ClientSocket): vo
   // A proxy may terminate TLS, so a page from https is also accepted on a plain socket.
   const isOwn = origin === undefined || origin === `https://${host}` || (origin === `http://${host}` && socket.encrypted !== true)
   const site = headers.get('sec-fetch-site') ?? 'none'
-  const isForeignCall = site !== 'none' && site !== 'same-origin' && new URL(url).pathname.startsWith('/api/')
+  // The router decodes paths, so an escape in the first segment could hide its name.
+  const isForeignCall = site !== 'none' && site !== 'same-origin' && /^\/(?:api\/|[^/]*%)/.test(new URL(url).pathname)
   if (isOwn && !isForeignCall) return
   throw new AccessError('ACCESS_DENIED', 'Requests from other origins are refused. A proxy must pass the Host header on unchanged.')
 }

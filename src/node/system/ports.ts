@@ -16,6 +16,7 @@ export interface SystemPorts extends Ports {
 
 export interface NodePorts extends SystemPorts {
   readonly connectionBudget: DescriptorBudget
+  readonly tlsStores: SystemNetwork['tlsStores']
 }
 
 /** The real ports for command-line tools. */
