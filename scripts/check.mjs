@@ -17,6 +17,7 @@ function bin(packageName, command = packageName) {
 
 const formatted = [
   'src/**/*.ts',
+  'console/**/*.{ts,tsx,css}',
   'examples/typescript/*.ts',
   'examples/testing/*.js',
   'scripts/**/*.mjs',
@@ -33,7 +34,8 @@ const formatting = [
   ...formatted,
 ]
 const others = [
-  ['lint', bin('oxlint'), '--type-aware', '--deny-warnings', 'src', 'scripts', 'test', 'bench', 'examples'],
+  ['lint', bin('oxlint'), '--type-aware', '--deny-warnings', 'src', 'console', 'scripts', 'test', 'bench', 'examples'],
+  ['console types', bin('typescript', 'tsc'), '-p', 'console'],
   ['example types', bin('typescript', 'tsc'), '-p', 'examples/typescript', '--noEmit'],
   ['reference pages', join(root, 'scripts', 'reference.mjs'), '--check'],
   ['project rules', join(root, 'scripts', 'tidy.mjs')],

@@ -1,4 +1,4 @@
-// Prepares a checkout: installs the locked packages and compiles. Each step is skipped if its output is up to date.
+// Prepares a checkout: installs the locked packages, compiles, and builds the console. Each step is skipped if its output is up to date.
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
@@ -10,6 +10,7 @@ export const root = dirname(dirname(fileURLToPath(import.meta.url)))
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
 const dist = join(root, 'dist')
 const stampFile = join(dist, '.stamp')
+const consoleStampFile = join(dist, '.console-stamp')
 
 // --ignore-scripts keeps npm from running this script again. The next flags override settings inherited from an npm that runs this script.
 const installArguments = [
@@ -25,20 +26,20 @@ const installArguments = [
 const tsc = join(root, 'node_modules', 'typescript', 'bin', 'tsc')
 
 /** A hash of the path, size and modification time of every source. An unchanged stamp means that nothing needs compiling. */
-function sourceStamp() {
+function sourceStamp(sources, settings) {
   const hash = createHash('sha1')
   const visit = (directory) => {
     for (const entry of readdirSync(directory, { withFileTypes: true })) {
       const path = join(directory, entry.name)
       if (entry.isDirectory()) visit(path)
-      else if (entry.name.endsWith('.ts')) {
+      else {
         const { size, mtimeMs } = statSync(path)
         hash.update(`${path}\0${size}\0${mtimeMs}\n`)
       }
     }
   }
-  visit(join(root, 'src'))
-  hash.update(readFileSync(join(root, 'tsconfig.json')))
+  visit(join(root, sources))
+  hash.update(readFileSync(join(root, settings)))
   return hash.digest('hex')
 }
 
@@ -78,7 +79,7 @@ function removeStaleOutput() {
   if (!existsSync(dist)) return
   for (const name of readdirSync(dist, { recursive: true, encoding: 'utf8' })) {
     const source = name.replace(/\.(js|js\.map|d\.ts)$/, '.ts')
-    if (source !== name && !existsSync(join(root, 'src', source))) rmSync(join(dist, name))
+    if (source !== name && !name.startsWith('console') && !existsSync(join(root, 'src', source))) rmSync(join(dist, name))
   }
 }
 
@@ -131,19 +132,40 @@ function bundle() {
   }
 }
 
+const isCurrent = (file, stamp) => existsSync(file) && readFileSync(file, 'utf8') === stamp
+
+/**
+ * Builds console/ into dist/console. Vite needs a native binary, and the broker works without the console, so a platform on which Vite does
+ * not load gets a warning. An error in the console's sources fails the build.
+ */
+function buildConsole() {
+  const stamp = sourceStamp('console', 'package-lock.json')
+  if (isCurrent(consoleStampFile, stamp)) return
+  rmSync(consoleStampFile, { force: true })
+  const script = `const vite = await import('vite').catch((error) => console.error('The console was not built, because Vite does not run here:', error.message))
+    await vite?.build({ root: 'console' })`
+  runOrExit('Building the console', { command: process.execPath, args: ['--input-type=module', '--eval', script] })
+  writeFileSync(consoleStampFile, stamp)
+}
+
+function buildProgram() {
+  const stamp = sourceStamp('src', 'tsconfig.json')
+  if (isCurrent(stampFile, stamp)) return
+  rmSync(stampFile, { force: true })
+  removeStaleOutput()
+  compile()
+  bundle()
+  writeFileSync(stampFile, stamp)
+}
+
 export function prepare() {
   if (major < 20 || (major === 20 && minor < 19)) {
     process.stderr.write(`Odradek needs Node 20.19 or newer; this is ${process.version}.\n`)
     process.exit(1)
   }
   if (!installed()) runOrExit('Installing packages', npmCommand(installArguments))
-  const stamp = sourceStamp()
-  if (existsSync(stampFile) && readFileSync(stampFile, 'utf8') === stamp) return
-  rmSync(stampFile, { force: true })
-  removeStaleOutput()
-  compile()
-  bundle()
-  writeFileSync(stampFile, stamp)
+  buildProgram()
+  buildConsole()
 }
 
 /**

@@ -31,7 +31,7 @@ function run(cwd, command, ...args) {
 /** A copy of the working tree's sources, with nothing installed or compiled. */
 function freshClone() {
   const directory = temporaryDirectory('clone')
-  for (const name of ['src', 'scripts', 'package.json', 'package-lock.json', 'tsconfig.json', '.gitignore', '.npmrc']) {
+  for (const name of ['src', 'console', 'scripts', 'package.json', 'package-lock.json', 'tsconfig.json', '.gitignore', '.npmrc']) {
     cpSync(join(root, name), join(directory, name), { recursive: true })
   }
   return directory

@@ -1,0 +1,9 @@
+import './styles/tokens.css'
+import './styles/base.css'
+import './styles/components.css'
+import { render } from 'preact'
+import { App } from './layout/app.tsx'
+import { interceptLinks } from './lib/router.ts'
+
+interceptLinks()
+render(<App />, document.body)

@@ -1,0 +1,67 @@
+import type { ComponentChildren } from 'preact'
+import { useEffect } from 'preact/hooks'
+import { visible } from '../lib/format.ts'
+
+interface Link {
+  readonly label: string
+  readonly href: string
+}
+
+interface Slots {
+  readonly subtitle?: ComponentChildren
+  readonly actions?: ComponentChildren
+  readonly children?: ComponentChildren
+}
+
+export function Page({ title, crumbs = [], subtitle, actions, children }: Slots & { title: string; crumbs?: readonly Link[] }) {
+  useEffect(() => void (document.title = `${visible(title)} · Odradek`), [title])
+  return (
+    <div class="page stack">
+      <header class="page-header row">
+        <div class="grow">
+          <div class="page-title">
+            {crumbs.map((crumb) => (
+              <span key={crumb.href} class="crumb">
+                <a href={crumb.href}>{visible(crumb.label)}</a>
+              </span>
+            ))}
+            <h1>{visible(title)}</h1>
+          </div>
+          {subtitle && <div class="muted">{subtitle}</div>}
+        </div>
+        {actions && <div class="row">{actions}</div>}
+      </header>
+      {children}
+    </div>
+  )
+}
+
+/** `flush` removes the padding, for a table. */
+export function Card({ title, subtitle, actions, flush, children }: Slots & { title?: ComponentChildren; flush?: boolean }) {
+  return (
+    <section class="card" aria-label={typeof title === 'string' ? title : undefined}>
+      {(title || actions) && (
+        <header class="row">
+          <div class="grow">
+            {title && <h2>{title}</h2>}
+            {subtitle && <div class="small muted">{subtitle}</div>}
+          </div>
+          {actions && <div class="row">{actions}</div>}
+        </header>
+      )}
+      <div class={flush ? 'card-flush' : 'card-body stack'}>{children}</div>
+    </section>
+  )
+}
+
+export function Tabs({ label, tabs }: { label: string; tabs: readonly (Link & { readonly current: boolean })[] }) {
+  return (
+    <nav class="tabs" aria-label={label}>
+      {tabs.map((tab) => (
+        <a key={tab.label} href={tab.href} aria-current={tab.current ? 'page' : undefined}>
+          {tab.label}
+        </a>
+      ))}
+    </nav>
+  )
+}

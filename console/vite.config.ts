@@ -1,0 +1,14 @@
+import { defineConfig } from 'vite'
+
+export default defineConfig({
+  logLevel: 'warn',
+  build: {
+    outDir: '../dist/console',
+    emptyOutDir: true,
+    // The content security policy allows no data: URLs.
+    assetsInlineLimit: 0,
+    // One script, so that every view still opens after the node that served the page has died.
+    modulePreload: false,
+    license: { fileName: 'licenses.txt' },
+  },
+})
