@@ -168,6 +168,11 @@ export class BrokerNode {
     })
   }
 
+  /** Whether a controller has confirmed this broker's session recently. Otherwise its metadata may be stale. */
+  get hasSession(): boolean {
+    return this.metadataManager.leaseUntil > this.context.ports.clock.mono()
+  }
+
   /** The replicas on this broker, for tests and simulation checkers. */
   get partitions(): Iterable<HostedPartition> {
     return this.replicas.hosted.all()
@@ -188,6 +193,11 @@ export class BrokerNode {
   get security(): { readonly authorizer: Authorizer | null; readonly sasl: ServerConfig['sasl'] } {
     const { view } = this.context
     return { authorizer: view.acls?.authorizer ?? null, sasl: view.config.sasl }
+  }
+
+  /** Calls `listener` while a change of the metadata is applied, so it must be quick and must not throw. Returns a function that unsubscribes. */
+  onMetadataChange(listener: () => void): () => void {
+    return this.context.view.subscribe(listener)
   }
 
   /** The number of requests and partitions that wait for a deadline. Tests use it to detect leaks. */

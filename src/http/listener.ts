@@ -2,14 +2,17 @@ import { createServer, type IncomingMessage, type Server, type ServerOptions, ty
 import { createServer as createSecureServer } from 'node:https'
 import type { Socket } from 'node:net'
 import { type SecureContextOptions, TLSSocket } from 'node:tls'
-import { getRequestListener } from '@hono/node-server'
+import { getRequestListener, type Http2Bindings, type HttpBindings } from '@hono/node-server'
 import { assert } from '../base/assert.ts'
 import type { ConnectionBudget, Log } from '../base/ports.ts'
 import type { Millis } from '../base/units.ts'
 import type { HostPort } from '../config/listeners.ts'
 
 export interface HttpLimits {
-  /** A further connection closes the one that has gone longest without a request, so idle clients cannot lock out a probe. */
+  /**
+   * A further connection closes the one that has gone longest without a request, so idle clients cannot lock out a probe. Connections with a
+   * response in progress, such as an event stream, are closed last.
+   */
   readonly connectionsMax: number
   /** Pipelined requests that one connection may have waiting for a response. */
   readonly pendingRequestsMax: number
@@ -28,6 +31,8 @@ export const httpLimits: HttpLimits = {
   idleTimeoutMs: 75_000,
 }
 
+export type Respond = (request: Request, bindings: HttpBindings | Http2Bindings) => Response | Promise<Response>
+
 export interface HttpListenerDeps {
   readonly log: Log
   readonly connectionBudget: Pick<ConnectionBudget, 'add'>
@@ -43,7 +48,7 @@ export class HttpListener {
   /** The number of pending requests of each connection, ordered by the time of its last request. */
   private readonly connections = new Map<Socket, { pending: number }>()
 
-  constructor(deps: HttpListenerDeps, respond: (request: Request) => Response | Promise<Response>, limits = httpLimits) {
+  constructor(deps: HttpListenerDeps, respond: Respond, limits = httpLimits) {
     this.deps = deps
     this.limits = limits
     const handle = getRequestListener(respond, { overrideGlobalObjects: false, hostname: 'localhost' })
@@ -93,7 +98,7 @@ export class HttpListener {
 
   private onConnection(socket: Socket): void {
     const { connections, deps } = this
-    const [oldest] = connections.keys()
+    const [oldest] = [...connections].find(([, { pending }]) => pending === 0) ?? [...connections][0] ?? []
     if (oldest !== undefined && connections.size >= this.limits.connectionsMax) {
       connections.delete(oldest)
       oldest.destroy()

@@ -4,6 +4,8 @@ import type { Millis } from '../base/units.ts'
 import type { BrokerNode } from '../broker/broker-node.ts'
 import type { BrokerStatus } from '../broker/broker-status.ts'
 import type { ServerConfig } from '../config/server-config.ts'
+import type { ConsoleNode } from '../http/api/context.ts'
+import type { ServedNode } from '../http/routes.ts'
 import { Ballast } from '../log/ballast/ballast.ts'
 import { withBallastRetry } from '../log/ballast/ballasted-disk.ts'
 import type { ScrapeOptions } from '../metrics/writer.ts'
@@ -38,6 +40,7 @@ export class NodeRun {
   private readonly config: ServerConfig
   private readonly propertiesPath: string
   private readonly onFailed: (error: Error) => void
+  private readonly stopped = new AbortController()
   private broker: BrokerNode | null = null
   private controller: ControllerWorker | null = null
   private scraper: Promise<Scraper> | null = null
@@ -61,12 +64,19 @@ export class NodeRun {
     const certificate = this.config.httpSslEnable
       ? await import('./https.ts').then((it) => it.httpsCertificate(this.ports, this.config))
       : {}
-    await serveHttp(
-      { ...this.ports, ...certificate },
-      httpListener,
-      { scrape: (it) => this.scrape(it), check: (it) => health.check(it) },
-      mayFallBack,
-    )
+    const startedBroker = (): BrokerNode | null => (this.hasStarted ? this.broker : null)
+    const node: ServedNode & ConsoleNode = {
+      config: this.config,
+      ports: this.ports,
+      stopped: this.stopped.signal,
+      get broker() {
+        return startedBroker()
+      },
+      controllerStatus: () => this.controllerStatus(),
+      scrape: (it) => this.scrape(it),
+      check: (it) => health.check(it),
+    }
+    await serveHttp({ ...this.ports, ...certificate }, httpListener, node, mayFallBack)
   }
 
   get isStopping(): boolean {
@@ -123,6 +133,7 @@ export class NodeRun {
   }
 
   private async stopGracefully(): Promise<boolean> {
+    this.stopped.abort()
     let timer: NodeJS.Timeout | undefined
     const late = new Promise<boolean>((resolve) => {
       timer = setTimeout(() => resolve(false), stopMsMax)

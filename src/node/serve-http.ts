@@ -1,5 +1,7 @@
 import type { HostPort } from '../config/listeners.ts'
-import { HttpListener, type HttpListenerDeps } from '../http/listener.ts'
+import type { ConsoleNode } from '../http/api/context.ts'
+import { isConsoleRequest } from '../http/console-paths.ts'
+import { HttpListener, type HttpListenerDeps, type Respond } from '../http/listener.ts'
 import { routes, type ServedNode } from '../http/routes.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
 
@@ -7,8 +9,19 @@ import { exitCodes, StartProblem } from './exit-codes.ts'
  * Serves HTTP until the process exits, so that the health endpoints also respond during a shutdown. With `mayFallBack`, any free port
  * replaces one that cannot be bound. Rejects with StartProblem.
  */
-export async function serveHttp(deps: HttpListenerDeps, address: HostPort, node: ServedNode, mayFallBack: boolean): Promise<void> {
-  const listener = new HttpListener(deps, routes(node, deps.log).fetch)
+export async function serveHttp(
+  deps: HttpListenerDeps,
+  address: HostPort,
+  node: ServedNode & ConsoleNode,
+  mayFallBack: boolean,
+): Promise<void> {
+  const monitoring = routes(node, deps.log)
+  let consoleApp: Promise<Respond> | null = null
+  const listener = new HttpListener(deps, async (request, bindings) => {
+    if (!node.config.console.isEnabled || !isConsoleRequest(request)) return monitoring.fetch(request)
+    consoleApp ??= import('../http/console.ts').then(({ createConsole }) => createConsole(node).fetch)
+    return (await consoleApp)(request, bindings)
+  })
   const port = await listener
     .listen(address)
     .catch((error: unknown) => {

@@ -1,4 +1,5 @@
 import { basename } from 'node:path'
+import { shellQuoted } from '../../base/shell-quoted.ts'
 import { runsInForeground } from '../../node/launcher.ts'
 
 /** The shell words that run this program in another terminal, derived from how the user started it. */
@@ -8,9 +9,4 @@ export function programName(): string {
   if (basename(script) !== 'odradek') return `node ${shellQuoted(script)}`
   const isOnPath = (process.env['PATH'] ?? '').split(':').some((directory) => `${directory}/odradek` === script)
   return isOnPath ? 'odradek' : shellQuoted(script)
-}
-
-/** For a POSIX shell. */
-export function shellQuoted(path: string): string {
-  return /^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`
 }

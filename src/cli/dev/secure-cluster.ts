@@ -5,7 +5,8 @@ import { adminUser, clientMechanism } from '../../node/generated-security.ts'
 import { loadServerConfig } from '../../node/server-properties.ts'
 import { systemPorts } from '../../node/system/ports.ts'
 import type { Layout } from './layout.ts'
-import { programName, shellQuoted } from './program-name.ts'
+import { shellQuoted } from '../../base/shell-quoted.ts'
+import { programName } from './program-name.ts'
 import type { SecureFiles } from './secure-files.ts'
 
 const timeoutMs = 30_000

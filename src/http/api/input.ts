@@ -1,0 +1,65 @@
+// Reads and validates the path parameters, query and body of a request.
+import * as v from 'valibot'
+import type { HttpContext } from './context.ts'
+import { ApiError } from './errors.ts'
+
+export const bodyBytesMaxDefault = 1024 * 1024
+/** Validation errors quote the rejected value, which can be as long as the body. */
+const messageLengthMax = 300
+
+export type Fields = v.GenericSchema & { readonly entries: v.ObjectEntries }
+
+export function parse<S extends v.GenericSchema>(schema: S, value: unknown, part: string): v.InferOutput<S> {
+  const result = v.safeParse(schema, value, { abortEarly: true })
+  if (result.success) return result.output
+  const [issue] = result.issues
+  const path = v.getDotPath(issue)
+  const problem = path !== null && issue.input === undefined ? 'A value is required' : issue.message.replace(/\.$/, '')
+  const message = `Invalid ${path === null ? part : `'${path}' in the ${part}`}. ${problem}`
+  throw new ApiError(400, 'INVALID_REQUEST', `${message.slice(0, messageLengthMax)}.`)
+}
+
+/** Unknown parameters are errors, because a misspelled `dryRun` would otherwise apply the change. */
+export function queryOf(http: HttpContext, fields: v.ObjectEntries): Record<string, unknown> {
+  const entries = Object.entries(http.req.queries()).map(([name, values]) => {
+    const field = Object.hasOwn(fields, name) ? fields[name] : undefined
+    if (field === undefined) {
+      const known = Object.keys(fields).join(', ') || 'none'
+      throw new ApiError(400, 'INVALID_REQUEST', `Unknown query parameter '${name}'. This route takes: ${known}.`)
+    }
+    return [name, isList(field) || values.length > 1 ? values : values[0]] as const
+  })
+  return Object.fromEntries(entries)
+}
+
+function isList(schema: object): boolean {
+  if ('wrapped' in schema && typeof schema.wrapped === 'object' && schema.wrapped !== null) return isList(schema.wrapped)
+  return 'type' in schema && schema.type === 'array'
+}
+
+/** Undefined for an empty body. */
+export async function bodyOf(http: HttpContext, bytesMax: number): Promise<unknown> {
+  const tooLarge = (): ApiError => new ApiError(413, 'REQUEST_TOO_LARGE', `The body is larger than ${bytesMax} bytes.`)
+  if (Number(http.req.header('Content-Length')) > bytesMax) throw tooLarge()
+  const chunks: Uint8Array[] = []
+  let size = 0
+  try {
+    const body: AsyncIterable<Uint8Array> = http.env.incoming.iterator({ destroyOnReturn: false })
+    for await (const chunk of body) {
+      size += chunk.length
+      if (size > bytesMax) break
+      chunks.push(chunk)
+    }
+  } catch {
+    throw new ApiError(400, 'INVALID_REQUEST', 'The connection closed before the end of the body.')
+  }
+  if (size > bytesMax) throw tooLarge()
+  if (size === 0) return undefined
+  if (!/^application\/json\s*(;|$)/i.test(http.req.header('Content-Type') ?? ''))
+    throw new ApiError(415, 'INVALID_REQUEST', "Send the body with 'Content-Type: application/json'.")
+  try {
+    return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(Buffer.concat(chunks)))
+  } catch {
+    throw new ApiError(400, 'INVALID_REQUEST', 'The body is not valid JSON.')
+  }
+}

@@ -1,0 +1,177 @@
+// A route is declared once. Its validation, its OpenAPI operation and the types that the browser imports all come from the declaration.
+import * as v from 'valibot'
+import { perNode, type Exchange, type RequestContext } from './context.ts'
+import { ApiError, apiErrorOf } from './errors.ts'
+import { EventStream } from './event-stream.ts'
+import { bodyBytesMaxDefault, bodyOf, type Fields, parse, queryOf } from './input.ts'
+import { openContext } from './request-context.ts'
+
+export const apiPrefix = '/api/v1'
+/** Half of the listener's connections, so that streams leave room for requests and probes. */
+export const streamsMax = 32
+
+type Schema = v.GenericSchema
+type Method = 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE'
+type Awaitable<T> = T | Promise<T>
+type DeepReadonly<T> = T extends object ? { readonly [Key in keyof T]: DeepReadonly<T[Key]> } : T
+
+/** The values that a schema describes. */
+export type Shape<S extends Schema> = DeepReadonly<v.InferOutput<S>>
+
+interface Declaration<Params extends Fields = Fields, Query extends Fields = Fields, Body extends Schema = Schema> {
+  /** The OpenAPI operation id. */
+  readonly id: string
+  /** Relative to the API's prefix, with parameters in braces: `/topics/{topic}`. */
+  readonly path: string
+  readonly summary: string
+  readonly params?: Params
+  readonly query?: Query
+  readonly body?: Body
+  readonly bodyBytesMax?: number
+  /** Other statuses than 200 that come with the normal response body, and their meaning. */
+  readonly statuses?: Readonly<Record<number, string>>
+}
+
+export interface Input<Params extends Fields, Query extends Fields, Body extends Schema> {
+  readonly params: v.InferOutput<Params>
+  readonly query: v.InferOutput<Query>
+  readonly body: v.InferOutput<Body>
+}
+
+export interface Route extends Declaration {
+  readonly method: Method
+  readonly response?: Schema
+  /** Only a change has it: the response to `?dryRun=true`. */
+  readonly impact?: Schema
+  /** Only a stream has them. */
+  readonly events?: Readonly<Record<string, Schema>>
+  respond(context: Exchange): Promise<Response>
+}
+
+/** A path or query value. */
+export function integerParam(min: number, max = Number.MAX_SAFE_INTEGER) {
+  const digits = v.regex(/^-?\d+$/, 'It must be an integer')
+  return v.pipe(v.string(), digits, v.transform(Number), v.number(), v.integer(), v.minValue(min), v.maxValue(max))
+}
+
+/** A path or query value. */
+export const booleanParam = v.pipe(
+  v.picklist(['true', 'false']),
+  v.transform((it) => it === 'true'),
+  v.boolean(),
+)
+
+/** A route that changes nothing. POST is for an input that does not fit in a query. */
+export function route<Params extends Fields, Query extends Fields, Body extends Schema, Output extends Schema>(
+  declaration: Declaration<Params, Query, Body> & {
+    readonly method: 'GET' | 'POST'
+    readonly response: Output
+    readonly handle: (context: RequestContext, input: Input<Params, Query, Body>) => Awaitable<NoInfer<Shape<Output>>>
+  },
+): Route {
+  return {
+    ...declaration,
+    async respond(request) {
+      const context = await openContext(request)
+      return json(request, await declaration.handle(context, await readInput(request, declaration)))
+    },
+  }
+}
+
+export const dryRunParam = v.optional(booleanParam)
+
+/** A route that changes the cluster. With `?dryRun=true` it returns the impact and the equivalent command instead. */
+export function change<
+  Params extends Fields,
+  Query extends Fields,
+  Body extends Schema,
+  Impact extends v.GenericSchema<unknown, { readonly command: string }>,
+  Output extends Schema,
+>(
+  declaration: Declaration<Params, Query, Body> & {
+    readonly method: Exclude<Method, 'GET'>
+    /** Details from the body for the audit line, which has the method and URL. No secrets and no record contents. */
+    readonly audit?: (input: Input<Params, Query, Body>) => string
+    readonly impact: Impact
+    readonly response: Output
+    readonly preview: (context: RequestContext, input: Input<Params, Query, Body>) => Awaitable<NoInfer<Shape<Impact>>>
+    readonly apply: (context: RequestContext, input: Input<Params, Query, Body>) => Promise<NoInfer<Shape<Output>>>
+  },
+): Route {
+  return {
+    ...declaration,
+    async respond(request) {
+      const { http, access } = request
+      const context = await openContext(request)
+      const input = await readInput(request, declaration, { dryRun: dryRunParam })
+      if (parse(dryRunParam, http.req.query('dryRun'), 'dryRun') === true) return json(request, await declaration.preview(context, input))
+      const { pathname, search } = new URL(http.req.url)
+      const action = [declaration.method, pathname + search, declaration.audit?.(input)].filter((it) => it !== undefined).join(' ')
+      const apply = () => declaration.apply(context, input)
+      return json(request, await access.change(context.caller, action, apply))
+    },
+  }
+}
+
+const openStreams = perNode(() => new Set<AbortSignal>())
+
+/** Server-sent events. The stream ends when `open` settles; a rejection becomes a last event named `failure`. */
+export function streamRoute<Params extends Fields, Query extends Fields, Events extends Readonly<Record<string, Schema>>>(
+  declaration: Declaration<Params, Query, never> & {
+    readonly events: Events
+    readonly open: (
+      context: RequestContext,
+      input: Input<Params, Query, never>,
+      stream: EventStream<{ [Name in keyof Events]: Shape<Events[Name]> }>,
+    ) => Promise<void>
+  },
+): Route {
+  return {
+    ...declaration,
+    method: 'GET',
+    async respond(request) {
+      const { node, http } = request
+      const context = await openContext(request)
+      const input = await readInput(request, declaration)
+      const { signal } = context
+      const streams = openStreams(node)
+      if (streams.size >= streamsMax)
+        throw new ApiError(429, 'TOO_MANY_STREAMS', `This node serves ${streamsMax} event streams. Close a page, or use another broker.`)
+      const stream = new EventStream(node.ports.clock, signal)
+      const run = async (): Promise<void> => {
+        streams.add(signal)
+        signal.addEventListener('abort', () => streams.delete(signal))
+        try {
+          await declaration.open(context, input, stream)
+        } catch (error) {
+          if (signal.aborted) return
+          const { code, message } = apiErrorOf(error, node.ports.log, declaration.path)
+          stream.publish('failure', { code, message })
+        }
+        stream.end()
+      }
+      if (!signal.aborted) void run()
+      // X-Accel-Buffering keeps nginx from holding events back.
+      return http.body(stream.body, 200, { 'Content-Type': 'text/event-stream', 'Transfer-Encoding': 'chunked', 'X-Accel-Buffering': 'no' })
+    },
+  }
+}
+
+async function readInput<Params extends Fields, Query extends Fields, Body extends Schema>(
+  { http }: Exchange,
+  { params, query, body, bodyBytesMax = bodyBytesMaxDefault }: Declaration<Params, Query, Body>,
+  commonFields: v.ObjectEntries = {},
+): Promise<Input<Params, Query, Body>> {
+  const given = Object.entries(queryOf(http, { ...query?.entries, ...commonFields }))
+  const own = Object.fromEntries(given.filter(([name]) => !(name in commonFields)))
+  return {
+    params: params && parse(params, http.req.param(), 'path'),
+    query: query && parse(query, own, 'query'),
+    body: body && parse(body, await bodyOf(http, bodyBytesMax), 'body'),
+  }
+}
+
+function json({ http }: Exchange, body: unknown): Response {
+  http.header('Content-Type', 'application/json')
+  return http.newResponse(JSON.stringify(body))
+}
