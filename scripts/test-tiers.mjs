@@ -11,7 +11,7 @@ const integration = [
   stockClients,
   /^test\/(abuse|chaos|config|elections|examples|failover|groups-assignors|groups-records|install|log|quorum|storage|transactions|transactions-coordinator|wire|zookeeper)\//,
   /^test\/groups\/(accounting|log-compatibility|failover|scale)\./,
-  /^test\/(deploy|http|monitoring)\//,
+  /^test\/(console|deploy|http|monitoring)\//,
   /^test\/security\/(clients|differential)\./,
   /^test\/cli\/(admin|admin-failures|demo|dev-plain|dev-secure|dev-terminal|records|records-faults|signals)\./,
   /^test\/testing\/secure\./,
@@ -60,7 +60,7 @@ const againInFull = [
 const paired = [
   /^test\/(config|elections|examples|groups-assignors|groups-records|install|transactions|transactions-coordinator|wire)\//,
   /^test\/zookeeper\/(?!cluster|server-settings)/,
-  /^test\/(deploy|http|monitoring)\//,
+  /^test\/(console|deploy|http|monitoring)\//,
   /^test\/cli\/(admin|admin-failures|records|records-faults)\./,
   /^test\/groups\/log-compatibility\./,
   /^test\/deploy\/(clusters|manifests|scripts)\./,

@@ -1,10 +1,15 @@
-import { useEffect } from 'preact/hooks'
-import { openEvents } from '../lib/events.ts'
+import type { SessionView } from '../../src/http/access/session-view.ts'
+import { useEffect, useState } from 'preact/hooks'
+import { toApiError } from '../lib/api.ts'
+import { connection, openEvents } from '../lib/events.ts'
 import { useLocation } from '../lib/router.ts'
-import { Tabs } from '../ui/index.ts'
+import { loadSession, logOut, session, sessionError } from '../lib/session.ts'
+import { useStore } from '../lib/store.ts'
+import { Button, Card, Empty, ErrorState, Loading, Notice, Page, Tabs, Text } from '../ui/index.ts'
 import { routes } from '../views.tsx'
 import { CurrentView } from './current-view.tsx'
 import { Frame } from './frame.tsx'
+import { Login } from './login.tsx'
 
 function Navigation() {
   const section = `/${useLocation().pathname.split('/')[1] ?? ''}`
@@ -12,11 +17,62 @@ function Navigation() {
   return <Tabs label="Views" tabs={tabs} />
 }
 
-export function App() {
+const LIVE = { open: ['ok', 'Live'], connecting: ['neutral', 'Connecting'], lost: ['bad', 'Disconnected'] } as const
+
+function Console({ view }: { view: SessionView }) {
   useEffect(openEvents, [])
+  const state = useStore(connection)
+  const [logoutError, setLogoutError] = useState<string>()
+  const [tone, label] = LIVE[state]
+  const status = (
+    <>
+      <span class={`live tone-${tone}`}>{label}</span>
+      {view.user !== null && view.access === 'logged-in' && (
+        <>
+          <span class="user small wide">
+            <Text value={view.user} />
+          </span>
+          <Button small variant="quiet" onClick={() => void logOut().catch((error: unknown) => setLogoutError(toApiError(error).message))}>
+            Log out
+          </Button>
+        </>
+      )}
+    </>
+  )
   return (
-    <Frame nav={<Navigation />}>
+    <Frame nav={<Navigation />} status={status}>
+      {state === 'lost' && (
+        <Notice tone="bad" title={`The connection to ${location.host} is lost.`}>
+          The page shows the last known state, and reconnects when the node responds. Every other broker also serves the console.
+        </Notice>
+      )}
+      {logoutError !== undefined && (
+        <Notice tone="bad" title="You are still logged in.">
+          {logoutError}
+        </Notice>
+      )}
+      {view.readOnly && <Notice tone="neutral" title="This console is read-only." />}
       <CurrentView />
+    </Frame>
+  )
+}
+
+export function App() {
+  const view = useStore(session)
+  const error = useStore(sessionError)
+  if (view === undefined) return <Frame>{error === undefined ? <Loading /> : <ErrorState error={error} onRetry={loadSession} />}</Frame>
+  if (view.access === 'open' || view.access === 'logged-in') return <Console key={view.user} view={view} />
+  return (
+    <Frame>
+      {view.access === 'login-required' ? (
+        <Login methods={view.methods} />
+      ) : (
+        <Page title="Access refused">
+          <Card>
+            <Empty title="This node does not serve the console to you">{view.reason}</Empty>
+          </Card>
+        </Page>
+      )}
     </Frame>
   )
 }

@@ -17,8 +17,8 @@ export class ApiError extends Error {
   }
 }
 
-/** True from a response with status 401 until the next login. */
-export const loginRequired = new Store(false)
+/** The number of responses with status 401, each of which means that the session may have ended. */
+export const unauthorized = new Store(0)
 
 export const apiPath = (...segments: readonly (string | number)[]): string => `/${segments.map(encodeURIComponent).join('/')}`
 
@@ -33,7 +33,7 @@ export function toApiError(error: unknown): ApiError {
 }
 
 export async function errorOf(response: Response): Promise<ApiError> {
-  if (response.status === 401) loginRequired.set(true)
+  if (response.status === 401) unauthorized.set(unauthorized.value + 1)
   const body = (await response.json().catch(() => undefined)) as { code?: string; message?: string } | undefined
   return new ApiError(response.status, body?.code ?? '', body?.message ?? `The node responded with status ${response.status}.`)
 }

@@ -4,8 +4,11 @@ import { apiUrl } from './api.ts'
 import { Store, useStore } from './store.ts'
 
 const RECONNECT_MS = 1000
+/** The node sends a heartbeat every second. A paused node or a network partition leaves the connection open, but silent. */
+const SILENCE_MS = 4000
 
 export const connection = new Store<'connecting' | 'open' | 'lost'>('connecting')
+export const failedAttempts = new Store(0)
 const listeners = new Map<string, Set<(data: unknown) => void>>()
 let source: EventSource | undefined
 
@@ -29,12 +32,20 @@ export function openEvents(): () => void {
     source = new EventSource(apiUrl('/events'))
     for (const name of listeners.keys()) source.addEventListener(name, dispatch)
     source.addEventListener('open', () => connection.set('open'))
-    // EventSource does not reconnect after an error status.
-    source.addEventListener('error', () => {
-      close()
-      connection.set('lost')
-      timer = window.setTimeout(open, RECONNECT_MS)
-    })
+    source.addEventListener('heartbeat', expectHeartbeat)
+    source.addEventListener('error', reconnect)
+    expectHeartbeat()
+  }
+  const expectHeartbeat = () => {
+    clearTimeout(timer)
+    timer = window.setTimeout(reconnect, SILENCE_MS)
+  }
+  // EventSource itself does not reconnect after an error status.
+  const reconnect = () => {
+    close()
+    timer = window.setTimeout(open, RECONNECT_MS)
+    connection.set('lost')
+    failedAttempts.set(failedAttempts.value + 1)
   }
   open()
   document.addEventListener('visibilitychange', open)

@@ -1,0 +1,63 @@
+import { useState } from 'preact/hooks'
+import type { LoginMethod } from '../../src/http/access/session-view.ts'
+import { toApiError } from '../lib/api.ts'
+import { visible } from '../lib/format.ts'
+import { logIn } from '../lib/session.ts'
+import { Button, Card, Notice, Page, Segmented, TextField } from '../ui/index.ts'
+
+const LABELS: Readonly<Record<LoginMethod, string>> = { password: 'SASL user', token: 'OAuth' }
+
+export function Login({ methods }: { methods: readonly LoginMethod[] }) {
+  const [method, setMethod] = useState(methods[0] ?? 'password')
+  const [username, setUsername] = useState('')
+  const [password, setPassword] = useState('')
+  const [token, setToken] = useState('')
+  const [busy, setBusy] = useState(false)
+  const [error, setError] = useState<string>()
+  const submit = (event: Event) => {
+    event.preventDefault()
+    setBusy(true)
+    setError(undefined)
+    logIn(method === 'token' ? { token: token.trim() } : { username, password }).catch((thrown: unknown) => {
+      setError(toApiError(thrown).message)
+      setBusy(false)
+    })
+  }
+  return (
+    <div class="login">
+      <Page title="Log in" subtitle="Use your Kafka credentials. Your ACLs decide what you can see and change.">
+        <Card>
+          <form class="stack" onSubmit={submit}>
+            {methods.length > 1 && (
+              <Segmented
+                label="Method"
+                value={method}
+                onValue={setMethod}
+                options={methods.map((value) => ({ value, label: LABELS[value] }))}
+              />
+            )}
+            {method === 'token' ? (
+              <TextField key="token" label="Access token" type="password" value={token} onValue={setToken} required autofocus />
+            ) : (
+              <>
+                <TextField label="User name" autocomplete="username" value={username} onValue={setUsername} required autofocus />
+                <TextField
+                  label="Password"
+                  type="password"
+                  autocomplete="current-password"
+                  value={password}
+                  onValue={setPassword}
+                  required
+                />
+              </>
+            )}
+            {error !== undefined && <Notice tone="bad">{visible(error)}</Notice>}
+            <Button type="submit" variant="primary" busy={busy}>
+              Log in
+            </Button>
+          </form>
+        </Card>
+      </Page>
+    </div>
+  )
+}
