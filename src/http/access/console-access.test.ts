@@ -118,11 +118,25 @@ test('takes a remote login only over HTTPS, unless a setting allows plain HTTP',
 test('logs one line for each change, without the text of its error', async () => {
   const caller = { user: 'a\nb', address: '192.0.2.7' }
   const { access, lines } = setUp()
-  await access.change(caller, 'DELETE /x\n', () => {})
-  await assert.rejects(access.change(caller, 'PATCH /y', () => Promise.reject(new AdminError('INVALID_CONFIG', 'a secret'))))
+  await access.change(
+    caller,
+    () => 'DELETE /x\n',
+    () => {},
+  )
+  await assert.rejects(
+    access.change(
+      caller,
+      () => 'PATCH /y',
+      () => Promise.reject(new AdminError('INVALID_CONFIG', 'a secret')),
+    ),
+  )
   const readOnly = setUp('PLAINTEXT', { 'odradek.console.read.only': 'true' })
   await assert.rejects(
-    readOnly.access.change(caller, 'POST /z', () => assert.fail()),
+    readOnly.access.change(
+      caller,
+      () => 'POST /z',
+      () => assert.fail(),
+    ),
     { code: 'READ_ONLY' },
   )
   const outcomes = ['DELETE /x\\u000A: OK', 'PATCH /y: INVALID_CONFIG', 'POST /z: READ_ONLY']

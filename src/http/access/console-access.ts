@@ -93,10 +93,10 @@ export class ConsoleAccess {
   }
 
   /** Runs a change unless the console is read-only, and logs its outcome. `action` must hold no secret and no record contents. */
-  async change<T>({ user, address }: Pick<Caller, 'user' | 'address'>, action: string, run: () => T | Promise<T>): Promise<T> {
+  async change<T>({ user, address }: Pick<Caller, 'user' | 'address'>, action: () => string, run: () => T | Promise<T>): Promise<T> {
     const { config, ports } = this.deps
     const audit = (outcome: string): void => {
-      const text = printable(action.slice(0, auditTextCharsMax))
+      const text = printable(action().slice(0, auditTextCharsMax))
       const message = `Console change by user ${nameInLog(user ?? 'ANONYMOUS')} from ${address}: ${text}: ${outcome}`
       ports.log.write('info', 'console-change', message, { user: printable(user ?? 'ANONYMOUS'), address, outcome })
     }

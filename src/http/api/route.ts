@@ -103,12 +103,18 @@ export function change<
     async respond(request) {
       const { http, access } = request
       const context = await openContext(request)
-      const input = await readInput(request, declaration, { dryRun: dryRunParam })
-      if (parse(dryRunParam, http.req.query('dryRun'), 'dryRun') === true) return json(request, await declaration.preview(context, input))
+      const read = () => readInput(request, declaration, { dryRun: dryRunParam })
+      if (parse(dryRunParam, http.req.query('dryRun'), 'dryRun') === true)
+        return json(request, await declaration.preview(context, await read()))
       const { pathname, search } = new URL(http.req.url)
-      const action = [declaration.method, pathname + search, declaration.audit?.(input)].filter((it) => it !== undefined).join(' ')
-      const apply = () => declaration.apply(context, input)
-      return json(request, await access.change(context.caller, action, apply))
+      const action = [declaration.method, pathname + search]
+      // The input is read as part of the change, so that a malformed request is logged too.
+      const apply = async () => {
+        const input = await read()
+        if (declaration.audit !== undefined) action.push(declaration.audit(input))
+        return declaration.apply(context, input)
+      }
+      return json(request, await access.change(context.caller, () => action.join(' '), apply))
     },
   }
 }

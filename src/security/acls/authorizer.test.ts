@@ -95,3 +95,13 @@ test('SEC-10: after random additions and removals, the index decides like a scan
     }
   }
 })
+
+test('a proxy could favour a user only through a DENY for its host, or an ALLOW for the host of the proxy', () => {
+  const gains = (acl: Acl, requester = alice) => authorizerWith([acl]).mayGainThrough(requester, (host) => host === '10.0.0.9')
+  assert.ok(gains(deny('READ', 'Group', 'g', { host: alice.clientHost })))
+  assert.ok(gains(allow('READ', 'Topic', 't', { host: '10.0.0.9', principal: 'User:*' })))
+  assert.ok(!gains(allow('READ', 'Topic', 't', { host: '10.0.0.9', principal: 'User:*' }), admin))
+  assert.ok(!gains(allow('READ', 'Topic', 't', { host: '10.0.0.9', principal: 'User:bob' })))
+  assert.ok(!gains(allow('READ', 'Topic', 't', { host: '10.0.0.2' })))
+  assert.ok(!gains(deny('READ', 'Topic', 't')))
+})
