@@ -78,7 +78,8 @@ export function filtersOf({ principals, resources, patternType, operations, role
   if (roles.length > 0 && !types.has('TOPIC')) throw invalid('The ACLs of a producer or consumer need a topic.')
   if (roles.includes('consumer') && !types.has('GROUP')) throw invalid('The ACLs of a consumer need a group.')
   for (const { principal } of principals) {
-    if (principal !== undefined && !/^[^:]+:./s.test(principal)) throw invalid(`A principal needs a type and a name, as in User:${principal}.`)
+    if (principal !== undefined && !/^[^:]+:./s.test(principal))
+      throw invalid(`A principal needs a type and a name, as in User:${principal}.`)
   }
   const operationsOn = (type: AclFilter['resourceType']): readonly AclFilter['operation'][] => {
     if (roles.length === 0 || type === undefined) return operations.length > 0 ? operations : [undefined]

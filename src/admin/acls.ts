@@ -32,7 +32,11 @@ export async function createAcls(client: AdminClient, acls: readonly AclBinding[
       operation: codeOf('operation', acl.operation),
       permissionType: codeOf('permission', acl.permission),
     }))
-    const { results } = await client.toController(apis.createAcls, { creations }, { errorCodes: (it) => it.results.map((r) => r.errorCode) })
+    const { results } = await client.toController(
+      apis.createAcls,
+      { creations },
+      { errorCodes: (it) => it.results.map((r) => r.errorCode) },
+    )
     for (const { errorCode, errorMessage } of results) check(errorCode, 'create the ACLs', errorMessage)
   }
   await awaitLast(client, acls, true)

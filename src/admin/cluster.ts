@@ -20,7 +20,10 @@ export interface ClusterDescription {
 const fencedBrokersVersion = 2
 
 export async function describeCluster(client: AdminClient): Promise<ClusterDescription> {
-  const response = await client.toAny(apis.describeCluster, (version) => ({ includeClusterAuthorizedOperations: false, includeFencedBrokers: version >= fencedBrokersVersion }))
+  const response = await client.toAny(apis.describeCluster, (version) => ({
+    includeClusterAuthorizedOperations: false,
+    includeFencedBrokers: version >= fencedBrokersVersion,
+  }))
   check(response.errorCode, 'describe the cluster', response.errorMessage)
   const brokers = response.brokers.map(({ brokerId, host, port, rack, isFenced }) => ({ id: brokerId, host, port, rack, isFenced }))
   return { clusterId: response.clusterId, brokers: brokers.toSorted((a, b) => a.id - b.id) }

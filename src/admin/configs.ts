@@ -68,7 +68,9 @@ export async function describeConfigs(
   const described = new Map<ConfigResource, ResourceConfigs>()
   await inBatches(resources, async (broker, batch) => {
     const body = { resources: batch.map((it) => ({ ...wireResource(it), configurationKeys: keys ?? null })) }
-    const { results } = await (broker === null ? client.toAny(apis.describeConfigs, body) : client.toBroker(broker, apis.describeConfigs, body))
+    const { results } = await (broker === null
+      ? client.toAny(apis.describeConfigs, body)
+      : client.toBroker(broker, apis.describeConfigs, body))
     for (const [resource, result] of matched(batch, results)) {
       if (ignoreMissing && result.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) continue
       check(result.errorCode, `describe the configuration of ${resourceLabel(resource)}`, result.errorMessage)

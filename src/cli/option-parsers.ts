@@ -23,6 +23,7 @@ const durationMsMax = 2 ** 31 - 1
 export function parseDuration(text: string): Millis {
   const [, amount, unit = 'ms'] = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)?$/.exec(text) ?? []
   const value = Math.ceil(Number(amount) * (unitsMs[unit] ?? 1))
-  if (!(value >= 1 && value <= durationMsMax)) throw new InvalidArgumentError('Expected a duration from 1ms to 24d, such as 500ms, 30s or 5m.')
+  if (!(value >= 1 && value <= durationMsMax))
+    throw new InvalidArgumentError('Expected a duration from 1ms to 24d, such as 500ms, 30s or 5m.')
   return value
 }

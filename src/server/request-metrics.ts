@@ -60,7 +60,8 @@ export class ApiMetrics {
 
   private countInProduce(response: ResponseDraftOf<'produce'>): number {
     let found = 0
-    for (const { partitionResponses = [] } of response.responses ?? []) for (const { errorCode } of partitionResponses) found += this.count(errorCode)
+    for (const { partitionResponses = [] } of response.responses ?? [])
+      for (const { errorCode } of partitionResponses) found += this.count(errorCode)
     return found
   }
 

@@ -80,6 +80,7 @@ export function cliFor(bootstrap, ...shared) {
     assert.equal(status, 0, `${String(words)}: ${stderr}`)
     return stdout
   }
-  const json = async (words, options) => JSON.parse(await ok(['-o', 'json', ...(typeof words === 'string' ? words.split(' ') : words)], options))
+  const json = async (words, options) =>
+    JSON.parse(await ok(['-o', 'json', ...(typeof words === 'string' ? words.split(' ') : words)], options))
   return { run, ok, json, spawn: (words, options) => spawnCli(argsOf(words), options) }
 }

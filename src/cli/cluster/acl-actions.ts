@@ -49,7 +49,9 @@ export async function remove(context: Context, flags: AclFlags): Promise<void> {
     await deleteAcls(context.client, acls)
   }
   context.print(acls, () => (acls.length === 0 ? [] : aclTable(acls)))
-  context.note(acls.length === 0 ? 'No ACL matches.' : `${flags.dryRun === true ? 'Would delete' : 'Deleted'} ${counted(acls.length, 'ACL')}.`)
+  context.note(
+    acls.length === 0 ? 'No ACL matches.' : `${flags.dryRun === true ? 'Would delete' : 'Deleted'} ${counted(acls.length, 'ACL')}.`,
+  )
 }
 
 function aclTable(acls: readonly AclBinding[]): string[] {
@@ -60,7 +62,8 @@ function aclTable(acls: readonly AclBinding[]): string[] {
 }
 
 function selectionOf(flags: AclFlags): AclSelection {
-  const resources = (resourceType: AclName<'resourceType'>, names: Names = []) => names.map((resourceName) => ({ resourceType, resourceName }))
+  const resources = (resourceType: AclName<'resourceType'>, names: Names = []) =>
+    names.map((resourceName) => ({ resourceType, resourceName }))
   return {
     principals: [
       ...(flags.principal ?? []).map((principal) => ({ principal })),

@@ -31,7 +31,12 @@ export function parseEndpoints(text: string): Endpoint[] {
 }
 
 /** Adds a subcommand with the shared options. The first of `formats` is the default of `--output`. */
-export function clusterCommand(parent: Command, name: string, description: string, formats: readonly string[] = ['table', 'json']): Command {
+export function clusterCommand(
+  parent: Command,
+  name: string,
+  description: string,
+  formats: readonly string[] = ['table', 'json'],
+): Command {
   const options = [
     new Option('-b, --bootstrap-server <host:port,…>', 'brokers to connect to')
       .env('ODRADEK_BOOTSTRAP_SERVER')
@@ -39,7 +44,9 @@ export function clusterCommand(parent: Command, name: string, description: strin
       .default([{ host: '127.0.0.1', port: defaultPort }], `127.0.0.1:${defaultPort}`),
     new Option('--command-config <file>', 'client properties file with TLS and SASL settings').env('ODRADEK_COMMAND_CONFIG'),
     new Option('-o, --output <format>', 'output format').choices(formats).default(formats[0]),
-    new Option('--timeout <duration>', 'time limit of each request, with its retries').argParser(parseDuration).default(timeoutMsDefault, '15s'),
+    new Option('--timeout <duration>', 'time limit of each request, with its retries')
+      .argParser(parseDuration)
+      .default(timeoutMsDefault, '15s'),
   ]
   const command = parent.command(name).description(description)
   for (const option of options) command.addOption(option.helpGroup('Cluster options:'))

@@ -81,7 +81,9 @@ function entryNamed(entries: readonly ConfigEntry[], name: string, resource: Con
     name,
     entries.map((it) => it.name),
   )
-  throw new CommandError(`There is no property ${name} for ${resourceLabel(resource)}.${closest === undefined ? '' : ` Did you mean ${closest}?`}`)
+  throw new CommandError(
+    `There is no property ${name} for ${resourceLabel(resource)}.${closest === undefined ? '' : ` Did you mean ${closest}?`}`,
+  )
 }
 
 function resourceOf({ topic, broker, cluster, group, brokerLogger }: ResourceFlags): ConfigResource {
@@ -92,6 +94,7 @@ function resourceOf({ topic, broker, cluster, group, brokerLogger }: ResourceFla
   if (group !== undefined) named.push({ type: 'group', name: group })
   if (brokerLogger !== undefined) named.push({ type: 'broker-logger', name: String(brokerLogger) })
   const [resource] = named
-  if (resource === undefined || named.length > 1) throw usageError('Pass exactly one of --topic, --broker, --cluster, --group and --broker-logger.')
+  if (resource === undefined || named.length > 1)
+    throw usageError('Pass exactly one of --topic, --broker, --cluster, --group and --broker-logger.')
   return resource
 }

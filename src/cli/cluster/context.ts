@@ -98,7 +98,10 @@ export class Context {
   }
 
   /** Returns if the user agrees or passed `--yes`, and throws otherwise. Without a terminal, `--yes` is required unless `optional`. The `preview` lines precede the question. */
-  async confirm(question: string, { optional = false, preview = [] }: { readonly optional?: boolean; readonly preview?: readonly string[] } = {}): Promise<void> {
+  async confirm(
+    question: string,
+    { optional = false, preview = [] }: { readonly optional?: boolean; readonly preview?: readonly string[] } = {},
+  ): Promise<void> {
     if (this.flags.yes === true) return
     if (this.terminal.stdin.isTTY !== true) {
       if (optional) return

@@ -9,7 +9,11 @@ import type { Terminal } from './terminal.ts'
 const keepAliveMs = 60_000
 
 /** Returns the exit status. An error becomes one line on stderr. */
-export async function runCommand(terminal: Terminal, flags: ClusterFlags, work: (context: Context) => Promise<number | void>): Promise<number> {
+export async function runCommand(
+  terminal: Terminal,
+  flags: ClusterFlags,
+  work: (context: Context) => Promise<number | void>,
+): Promise<number> {
   const abort = new AbortController()
   const output: { error: NodeJS.ErrnoException | null } = { error: null }
   terminal.onInterrupt(() => abort.abort())

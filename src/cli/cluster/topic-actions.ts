@@ -41,7 +41,9 @@ export async function create(context: Context, name: string, flags: CreateFlags)
   try {
     const created = await createTopic(context.client, topic, { validateOnly: dryRun })
     const size =
-      created.partitions === null ? '' : ` with ${counted(created.partitions, 'partition')} and replication factor ${created.replicationFactor}`
+      created.partitions === null
+        ? ''
+        : ` with ${counted(created.partitions, 'partition')} and replication factor ${created.replicationFactor}`
     context.print({ ...created, created: !dryRun }, () => [`${dryRun ? 'Would create' : 'Created'} topic ${name}${size}.`])
   } catch (error) {
     if (flags.ifNotExists !== true || !hasCode(error, 'TOPIC_ALREADY_EXISTS')) throw error
@@ -83,7 +85,15 @@ export async function describe(context: Context, name: string): Promise<void> {
     '',
     ...table(
       ['PARTITION', 'LEADER', 'REPLICAS', 'ISR', 'START-OFFSET', 'END-OFFSET', 'SIZE'],
-      partitions.map((it) => [it.partition, it.leader ?? 'none', it.replicas, it.isr, it.startOffset, it.endOffset, sizeText(it.sizeBytes)]),
+      partitions.map((it) => [
+        it.partition,
+        it.leader ?? 'none',
+        it.replicas,
+        it.isr,
+        it.startOffset,
+        it.endOffset,
+        sizeText(it.sizeBytes),
+      ]),
     ),
   ])
 }
@@ -132,7 +142,9 @@ export async function remove(context: Context, names: readonly string[], flags: 
       })
     }
   }
-  context.print({ topics: found, deleted: !flags.dryRun }, () => found.map((it) => `${flags.dryRun ? 'Would delete' : 'Deleted'} topic ${it}.`))
+  context.print({ topics: found, deleted: !flags.dryRun }, () =>
+    found.map((it) => `${flags.dryRun ? 'Would delete' : 'Deleted'} topic ${it}.`),
+  )
 }
 
 async function existingTopics(context: Context, names: readonly string[], { ifExists = false }): Promise<TopicDescription[]> {

@@ -9,7 +9,8 @@ const partitionCount = integerParser(1, 2 ** 31 - 1)
 const replicaCount = integerParser(1, 2 ** 15 - 1)
 
 function parseAssignment(text: string): number[][] {
-  if (!/^\d{1,9}(?: *[:,] *\d{1,9})*$/.test(text)) throw new InvalidArgumentError('Expected broker ids, such as 1:2,2:3 for two partitions.')
+  if (!/^\d{1,9}(?: *[:,] *\d{1,9})*$/.test(text))
+    throw new InvalidArgumentError('Expected broker ids, such as 1:2,2:3 for two partitions.')
   return text.split(',').map((replicas) => replicas.split(':').map(Number))
 }
 
@@ -56,5 +57,7 @@ export function addTopicCommands(program: Command, run: Run): void {
     .option('--if-exists', 'skip topics that do not exist')
     .addOption(dryRunOption())
     .addOption(yesOption())
-    .action((names: string[], flags: DeleteFlags, command: Command) => run(command, async (it) => (await actions()).remove(it, names, flags)))
+    .action((names: string[], flags: DeleteFlags, command: Command) =>
+      run(command, async (it) => (await actions()).remove(it, names, flags)),
+    )
 }
