@@ -24,6 +24,7 @@ const integration = [
   /^dist\/raft\/simulation\./,
   /^dist\/sim\/boundaries\/boundaries\./,
   /^dist\/sim\/campaign\/campaign\./,
+  /^dist\/sim\/timeline\./,
   /^dist\/testing\/host\/(faults|storage)\./,
 ]
 

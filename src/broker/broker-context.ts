@@ -4,6 +4,7 @@ import type { ServerConfig } from '../config/server-config.ts'
 import type { DirectoryIdentity, LogDirectory } from '../log/log-directory.ts'
 import type { Histogram } from '../metrics/histogram.ts'
 import type { BrokerNodeOptions } from './broker-options.ts'
+import type { HistoryRecorder } from './metadata/history-recorder.ts'
 import type { MetadataView } from './metadata/metadata-view.ts'
 import type { BrokerTraffic } from './metrics/traffic.ts'
 import type { TopicSettingsCache } from './replicas/topic-settings.ts'
@@ -19,6 +20,7 @@ export interface BrokerContext {
   /** The entries of `log.dirs` that could be opened. */
   readonly directories: readonly LogDirectory[]
   readonly view: MetadataView
+  readonly history: HistoryRecorder
   readonly settings: TopicSettingsCache
   readonly wakeQueue: WakeQueue
   readonly traffic: BrokerTraffic

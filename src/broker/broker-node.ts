@@ -7,6 +7,7 @@ import type { ServerConfig } from '../config/server-config.ts'
 import type { Authorizer } from '../security/acls/authorizer.ts'
 import { OpenFiles } from '../log/open-files.ts'
 import { TailBudget } from '../log/tail.ts'
+import type { ClusterHistory } from '../metadata/history-entry.ts'
 import type { ClusterImage } from '../metadata/image.ts'
 import { Histogram } from '../metrics/histogram.ts'
 import type { MetricWriter } from '../metrics/writer.ts'
@@ -26,6 +27,7 @@ import { openDirectories } from './log-dirs/directories.ts'
 import { LogDirManager } from './log-dirs/log-dir-manager.ts'
 import { servedDirectories } from './log-dirs/served-directories.ts'
 import { BrokerChannel } from './metadata/broker-channel.ts'
+import { HistoryRecorder } from './metadata/history-recorder.ts'
 import { MetadataManager } from './metadata/metadata-manager.ts'
 import { MetadataView } from './metadata/metadata-view.ts'
 import { collectBroker } from './metrics/collect-broker.ts'
@@ -200,6 +202,11 @@ export class BrokerNode {
     return this.context.view.subscribe(listener)
   }
 
+  /** The latest fencings, elections and ISR changes in the metadata log. */
+  get history(): ClusterHistory {
+    return this.context.history
+  }
+
   /** The number of requests and partitions that wait for a deadline. Tests use it to detect leaks. */
   get pendingDeadlines(): number {
     return this.context.wakeQueue.size
@@ -227,6 +234,7 @@ export class BrokerNode {
       view,
       settings,
       wakeQueue,
+      history: new HistoryRecorder(ports.clock, config.nodeId),
       traffic: new BrokerTraffic(ports.clock),
       flushTimes,
     }
@@ -308,6 +316,7 @@ export class BrokerNode {
       hosted,
       sessions,
       leaderThrottle,
+      contacts: this.context.history.contacts,
       moves,
       longAppends,
       appendQueues,

@@ -1,5 +1,5 @@
 import { assert } from '../base/assert.ts'
-import type { Epoch, Offset, Timestamp } from '../base/units.ts'
+import type { Epoch, NodeId, Offset, Timestamp } from '../base/units.ts'
 import { encode } from '../protocol/codec.ts'
 import {
   leaderChangeMessage,
@@ -180,6 +180,13 @@ export function controlRecordsOf({ header: parsed, bytes }: MetadataBatch): read
     if (key === null || key.length < 4) throw new MalformedError('a control record has no type')
     return { type: key.readInt16BE(2), value }
   })
+}
+
+/** The leader that a LeaderChange record in the batch names. @throws MalformedError */
+export function leaderIdOf(batch: MetadataBatch): NodeId | undefined {
+  const value = controlRecordsOf(batch).find((it) => it.type === controlType.leaderChange)?.value
+  // Every version of the message starts with its version and the leader's id.
+  return value === undefined ? undefined : new Reader(value, 2).int32()
 }
 
 function* recordsOf({ header: parsed, bytes }: MetadataBatch): Generator<{ readonly key: Buffer | null; readonly value: Buffer }> {

@@ -69,6 +69,8 @@ export interface CommittedBatch {
   /** The quorum's epoch in which the records were appended. */
   readonly epoch: Epoch
   readonly appendTime: Timestamp
+  /** The new leader, if this is the control batch that begins a KRaft epoch. */
+  readonly leaderId?: NodeId | undefined
   /**
    * The record values in order, starting at `baseOffset`. Each iteration reads them lazily from the batch. Empty for a control batch (a
    * leader change), which only occupies an offset. @throws MalformedError

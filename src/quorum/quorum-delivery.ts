@@ -1,7 +1,7 @@
 import type { Offset } from '../base/units.ts'
 import { MalformedError } from '../protocol/reader.ts'
 import type { OffsetAndEpoch } from '../raft/log-shape.ts'
-import { eachValueOf } from './metadata-batch.ts'
+import { eachValueOf, leaderIdOf } from './metadata-batch.ts'
 import type { MetadataLog } from './metadata-log.ts'
 import type { MetadataSnapshot, QuorumListener } from './metadata-quorum.ts'
 
@@ -98,6 +98,7 @@ export class QuorumDelivery {
         lastOffset: header.lastOffset,
         epoch: header.leaderEpoch,
         appendTime: header.maxTimestamp,
+        leaderId: leaderIdOf(batch),
         values: eachValueOf(batch),
       })
     }

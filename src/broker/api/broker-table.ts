@@ -36,6 +36,7 @@ import { describeLogDirsHandler } from './describe-log-dirs.ts'
 import { describeProducersHandler } from './describe-producers.ts'
 import { describeTopicPartitionsHandler } from './describe-topic-partitions.ts'
 import { featureVersions } from './features.ts'
+import type { PeerContacts } from '../metadata/peer-contacts.ts'
 import { fetchHandler } from './fetch/fetch.ts'
 import type { GroupHandlersContext } from './groups/context.ts'
 import { groupHandlers } from './groups/group-handlers.ts'
@@ -56,6 +57,7 @@ export interface BrokerParts {
   readonly settings: TopicSettingsCache
   readonly hosted: HostedPartitions
   readonly sessions: FetchSessions
+  readonly contacts: PeerContacts
   readonly leaderThrottle: LeaderThrottle
   readonly channel: ControllerChannel
   readonly lifecycle: BrokerLifecycle
@@ -84,6 +86,7 @@ export function brokerTable(parts: BrokerParts): HandlerTable {
     hosted,
     sessions,
     leaderThrottle: parts.leaderThrottle,
+    contacts: parts.contacts,
     settings,
     deletedTopics: view.deletedTopics,
     longAppends: parts.longAppends,

@@ -35,7 +35,7 @@ export class MetadataManager {
     this.heartbeatChannel = createChannel()
     this.channel = createChannel()
     this.lifecycle = this.createLifecycle()
-    this.publisher = new MetadataPublisher(ports, view, this.lifecycle, subscribers, options)
+    this.publisher = new MetadataPublisher(context, this.lifecycle, subscribers, options)
   }
 
   get kraftVersion(): number {
@@ -55,7 +55,8 @@ export class MetadataManager {
       onSnapshot: (snapshot) => this.publisher.onSnapshot(snapshot),
       onLeader: () => {},
       onResigned: () => {},
-      onLeaderChange: () => {
+      onLeaderChange: (leader) => {
+        this.context.history.onLeaderChange(leader)
         this.heartbeatChannel.onLeaderChange()
         this.channel.onLeaderChange()
       },

@@ -1,11 +1,13 @@
-import type { Log, Ports } from '../../base/ports.ts'
+import type { Log } from '../../base/ports.ts'
 import type { Offset } from '../../base/units.ts'
 import type { MetadataRecord } from '../../metadata/record-types.ts'
 import type { CommittedBatch, MetadataSnapshot } from '../../quorum/metadata-quorum.ts'
+import type { BrokerContext } from '../broker-context.ts'
 import type { GroupCoordinator } from '../coordinators/group-coordinator.ts'
 import type { StartupGate } from '../listeners/startup-gate.ts'
 import type { ReplicaManager } from '../replicas/replica-manager.ts'
 import { warnAboutIneffectiveConfigs } from './config-warnings.ts'
+import type { HistoryRecorder } from './history-recorder.ts'
 import type { BrokerLifecycle } from './lifecycle.ts'
 import { type MetadataLoaderOptions, MetadataLoader } from './metadata-loader.ts'
 import type { MetadataView } from './metadata-view.ts'
@@ -21,23 +23,24 @@ export interface MetadataSubscribers {
 export class MetadataPublisher {
   private readonly log: Log
   private readonly view: MetadataView
+  private readonly history: HistoryRecorder
   private readonly lifecycle: BrokerLifecycle
   private readonly subscribers: () => MetadataSubscribers
   private readonly loader: MetadataLoader
   private replicasState: 'waiting' | 'starting' | 'started' = 'waiting'
 
   constructor(
-    { clock, log }: Pick<Ports, 'clock' | 'log'>,
-    view: MetadataView,
+    { ports: { clock, log }, view, history }: Pick<BrokerContext, 'ports' | 'view' | 'history'>,
     lifecycle: BrokerLifecycle,
     subscribers: () => MetadataSubscribers,
     options: MetadataLoaderOptions,
   ) {
     this.log = log
     this.view = view
+    this.history = history
     this.lifecycle = lifecycle
     this.subscribers = subscribers
-    this.loader = new MetadataLoader(clock, (batch, records) => this.apply(batch.lastOffset, records), options)
+    this.loader = new MetadataLoader(clock, (batch, records) => this.apply(batch, records), options)
   }
 
   /** The offset up to which the broker has acted on the metadata; -1 until its replicas are open. */
@@ -54,7 +57,9 @@ export class MetadataPublisher {
     const { replicas, groups } = this.subscribers()
     this.loader.clear()
     const namesBefore = [...view.image.topics.names()]
+    const imageBefore = view.image
     view.replaceWith(snapshot)
+    this.history.onSnapshot(snapshot, imageBefore, view.image)
     groups.onMetadataReplaced(namesBefore)
     if (this.replicasState !== 'waiting') replicas.hosted.resync()
     this.maybeStartReplicas()
@@ -74,11 +79,12 @@ export class MetadataPublisher {
     this.loader.clear()
   }
 
-  private apply(lastOffset: Offset, records: readonly MetadataRecord[]): void {
+  private apply(batch: CommittedBatch, records: readonly MetadataRecord[]): void {
     const { view, lifecycle } = this
     const { replicas, groups } = this.subscribers()
     const cordonedBefore = view.cordonedLogDirs
-    const changes = view.apply(lastOffset, records)
+    const changes = view.apply(batch.lastOffset, records)
+    this.history.onBatch(batch, changes)
     if (this.replicasState !== 'waiting') {
       replicas.hosted.apply(changes)
       warnAboutIneffectiveConfigs(this.log, view.config.nodeId, records)

@@ -16,6 +16,7 @@ import { truncationOffset } from '../../replication/truncation.ts'
 import type { HostedPartition } from './hosted-partition.ts'
 import type { HostedPartitions } from './hosted-partitions.ts'
 import { type AppendQueues, discardWriteAhead, type LongAppendOptions, writeAhead } from '../api/produce/long-appends.ts'
+import type { PeerContacts } from '../metadata/peer-contacts.ts'
 import { FetchLogger } from './fetch-logger.ts'
 import type { FollowerThrottle } from './follower-throttle.ts'
 import { leaderOffsets } from './leader-offsets.ts'
@@ -31,6 +32,7 @@ export interface FetchLoopDeps {
   readonly ports: Ports
   readonly hosted: HostedPartitions
   readonly throttle: FollowerThrottle
+  readonly contacts: PeerContacts
   /** This broker's epoch, which followers send with each fetch (KIP-903). */
   brokerEpoch(): number
   /** The leader's inter-broker endpoint; undefined if the metadata has none. */
@@ -107,6 +109,7 @@ export class FetchLoop {
 
   stop(): void {
     this.stopped = true
+    this.deps.contacts.forgetLeader(this.leader)
     this.timer?.cancel()
     this.dropConnection()
   }
@@ -173,6 +176,7 @@ export class FetchLoop {
     try {
       await this.connected().requestInPlace(apis.fetch, apis.fetch.versionMax, request, options, (response) => {
         if (isStale()) return undefined
+        this.deps.contacts.onLeaderResponse(this.leader)
         const actions = this.fetcher.onResponse(this.deps.ports.clock.mono(), response)
         if (recordBytesOf(actions) >= this.longAppends.fromBytes) return this.applyInSlices(actions.map(retainRecords))
         for (const action of actions) this.apply(action)
@@ -183,6 +187,7 @@ export class FetchLoop {
     } catch (error) {
       if (!(error instanceof PeerError)) throw error
       if (isStale()) return
+      this.deps.contacts.onLeaderFailure(this.leader, error.code === 'ECLOSED' || error.code === 'ECONNREFUSED')
       this.dropConnection()
       this.sendFetches()
     }

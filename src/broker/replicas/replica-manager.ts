@@ -103,6 +103,7 @@ export class ReplicaManager {
         ports,
         hosted: this.hosted,
         throttle: this.followerThrottle,
+        contacts: context.history.contacts,
         longAppends: this.longAppends,
         brokerEpoch,
         endpointOf: (leader) => view.interBrokerEndpoint(leader),

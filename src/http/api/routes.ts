@@ -2,11 +2,13 @@ import { eventsRoute } from './events.ts'
 import { openApiRoute } from './openapi.ts'
 import type { Route } from './route.ts'
 import { sessionRoutes } from './session.ts'
+import { incidentsRoute } from './timeline.ts'
 
 /** Every route of the API. The first match responds, so a fixed path precedes a path with a parameter in the same place. */
 export const apiRoutes: readonly Route[] = [
   // One line per resource.
   ...sessionRoutes,
+  incidentsRoute,
   eventsRoute,
   openApiRoute(() => apiRoutes),
 ]

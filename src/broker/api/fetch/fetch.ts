@@ -27,6 +27,7 @@ import type { TopicSettingsCache } from '../../replicas/topic-settings.ts'
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../../replicas/hosted-partitions.ts'
 import type { LeaderThrottle } from '../../replicas/leader-throttle.ts'
+import type { PeerContacts } from '../../metadata/peer-contacts.ts'
 import { LeaderHints } from '../leader-hints.ts'
 import type { Sleeper, WakeQueue } from '../../replicas/wake-queue.ts'
 
@@ -38,6 +39,7 @@ export interface FetchDeps {
   readonly sessions: FetchSessions
   readonly settings: TopicSettingsCache
   readonly leaderThrottle: LeaderThrottle
+  readonly contacts: PeerContacts
   /** `fetch.max.bytes`: caps a response to a consumer. */
   readonly fetchMaxBytes: number
   /** `replica.fetch.response.max.bytes`: caps a response to a follower. */
@@ -135,8 +137,11 @@ class FetchOperation implements FetchWaiter, Sleeper {
       leaders: context.apiVersion >= firstVersionWithLeaders,
       endpoints: context.apiVersion >= firstVersionWithEndpoints,
     })
-    // Exempt followers from the request memory budget, because replication is what frees it.
-    if (isFollower(this.fetcher) && deps.image.brokers.byId(this.fetcher.replicaId) !== undefined) context.connection.exemptFromBudget()
+    if (isFollower(this.fetcher) && deps.image.brokers.byId(replicaId) !== undefined) {
+      // Exempt followers from the request memory budget, because replication is what frees it.
+      context.connection.exemptFromBudget()
+      deps.contacts.onFollowerFetch(replicaId, context.connection)
+    }
     this.access = accessOf(context)
     const client = { principal: context.principal.text, aclVersion: this.access.aclVersion }
     this.session = deps.sessions.open(request, context.apiVersion, isFollower(this.fetcher), now, client)

@@ -1,0 +1,71 @@
+import { useState } from 'preact/hooks'
+import type { Timeline } from '../../src/http/api/timeline.ts'
+import { apiUrl } from '../lib/api.ts'
+import { useData } from '../lib/data.ts'
+import { count, dateTime } from '../lib/format.ts'
+import { Card, Empty, Loaded, Page } from '../ui/index.ts'
+import { Events } from './timeline/events.tsx'
+import { Figures, type IncidentProps, IncidentStatus, PhaseBar } from './timeline/figures.tsx'
+
+export function TimelineView() {
+  const timeline = useData<Timeline>('/incidents', { refreshOn: ['metadata'] })
+  const since = timeline.data?.since ?? null
+  const exportLink = (timeline.data?.incidents.length ?? 0) > 0 && (
+    <a class="button" href={apiUrl('/incidents')} download="incidents.json">
+      Export JSON
+    </a>
+  )
+  return (
+    <Page
+      title="Timeline"
+      subtitle={`Failovers, elections and ISR changes from the metadata log${since === null ? '' : `, since ${dateTime(since)}`}`}
+      actions={exportLink}
+    >
+      <Loaded of={timeline}>
+        {(data) =>
+          data.incidents.length === 0 ? (
+            <Card>
+              <Empty title="No incidents">
+                When a broker stops or fails, the failover appears here as it happens: how soon it was detected, how long partitions had no
+                leader, and when every replica was back in sync. To watch one, kill a node of an <code>odradek dev</code> cluster.
+              </Empty>
+            </Card>
+          ) : (
+            data.incidents.map((it, index) => <IncidentCard key={it.id} incident={it} timeline={data} isLatest={index === 0} />)
+          )
+        }
+      </Loaded>
+    </Page>
+  )
+}
+
+function IncidentCard({ incident, timeline, isLatest }: IncidentProps & { isLatest: boolean }) {
+  const [choice, setChoice] = useState<boolean>()
+  const isOpen = choice ?? (isLatest || incident.endedAt === null)
+  const hasFigures = incident.phases.length > 0
+  return (
+    <article class="card card-body stack incident" aria-label={incident.title}>
+      <div>
+        <div class="row">
+          <h2>{incident.title}</h2>
+          <IncidentStatus incident={incident} />
+          <time class="incident-time small muted">{dateTime(incident.startedAt, { millis: true })}</time>
+        </div>
+        <p class="muted">{incident.summary}</p>
+      </div>
+      {hasFigures && <Figures incident={incident} timeline={timeline} />}
+      <PhaseBar incident={incident} timeline={timeline} />
+      <details class="incident-events" open={isOpen}>
+        <summary
+          onClick={(event) => {
+            event.preventDefault()
+            setChoice(!isOpen)
+          }}
+        >
+          Events <span class="muted">{count(incident.events.length + incident.omittedEvents)}</span>
+        </summary>
+        {isOpen && <Events incident={incident} nodeId={timeline.nodeId} />}
+      </details>
+    </article>
+  )
+}

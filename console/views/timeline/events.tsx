@@ -1,0 +1,65 @@
+import type { Incident } from '../../../src/http/api/timeline.ts'
+import { count, plural } from '../../lib/format.ts'
+import { href } from '../../lib/router.ts'
+import { Replicas, Text } from '../../ui/index.ts'
+import type { Tone } from '../../ui/values.tsx'
+
+type IncidentEvent = Incident['events'][number]
+
+const TONES: Readonly<Record<IncidentEvent['type'], Tone>> = {
+  connectionLost: 'bad',
+  lastMessage: 'bad',
+  offline: 'bad',
+  fenced: 'warn',
+  controlledShutdown: 'warn',
+  isrShrunk: 'warn',
+  controllerElected: 'info',
+  leaderElected: 'info',
+  registered: 'neutral',
+  unregistered: 'neutral',
+  snapshot: 'neutral',
+  unfenced: 'ok',
+  isrExpanded: 'ok',
+}
+
+function Partitions({ event: { text, partitions, partitionCount } }: { event: IncidentEvent }) {
+  return (
+    <details>
+      <summary>{text}</summary>
+      <ul class="event-partitions">
+        {partitions.map(({ topic, partition, replicas, ...change }) => (
+          <li key={`${topic}-${partition}`}>
+            <a href={href(['topics', topic])}>
+              <Text value={`${topic}-${partition}`} />
+            </a>
+            <span class="nowrap">
+              <Replicas replicas={replicas} isr={change.isrBefore} leader={change.leaderBefore} /> <span class="muted">→</span>{' '}
+              <Replicas replicas={replicas} isr={change.isr} leader={change.leader} />
+            </span>
+          </li>
+        ))}
+        {partitionCount > partitions.length && <li class="muted">and {count(partitionCount - partitions.length)} more</li>}
+      </ul>
+    </details>
+  )
+}
+
+export function Events({ incident: { events, omittedEvents }, nodeId }: { incident: Incident; nodeId: number }) {
+  return (
+    <ol class="events">
+      {events.map((event, index) => (
+        <li key={index} class={`tone-${TONES[event.type]}`}>
+          <span class="event-time mono">+{count(event.offsetMs)} ms</span>
+          <span class="event-dot" />
+          <div class="event-text">
+            {omittedEvents > 0 && index === events.length - 1 && <div class="muted">After {plural(omittedEvents, 'omitted event')}:</div>}
+            {event.partitionCount > 0 ? <Partitions event={event} /> : event.text}
+          </div>
+          <span class="event-source small muted">
+            {event.metadataOffset === null ? `seen by node ${nodeId}` : `offset ${event.metadataOffset}`}
+          </span>
+        </li>
+      ))}
+    </ol>
+  )
+}

@@ -1,0 +1,23 @@
+import type { Timeline } from '../../../src/http/api/timeline.ts'
+import { useData } from '../../lib/data.ts'
+import { dateTime } from '../../lib/format.ts'
+import { Card } from '../../ui/index.ts'
+import { Figures, IncidentStatus, PhaseBar } from './figures.tsx'
+
+/** Renders nothing if there is no incident, or if the user may not see the timeline. */
+export function LatestIncident() {
+  const { data: timeline } = useData<Timeline>('/incidents', { query: { limit: 1 }, refreshOn: ['metadata'] })
+  const incident = timeline?.incidents[0]
+  if (timeline === undefined || incident === undefined) return null
+  return (
+    <Card title="Latest incident" actions={<a href="/timeline">Open the timeline</a>}>
+      <div class="row">
+        <strong>{incident.title}</strong>
+        <IncidentStatus incident={incident} />
+        <span class="small muted">{dateTime(incident.startedAt)}</span>
+      </div>
+      <Figures compact incident={incident} timeline={timeline} />
+      <PhaseBar incident={incident} timeline={timeline} />
+    </Card>
+  )
+}

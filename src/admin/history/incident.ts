@@ -1,0 +1,73 @@
+import type { Millis, NodeId, Offset, Timestamp } from '../../base/units.ts'
+import type { PartitionTransition } from '../../metadata/history-entry.ts'
+
+export const incidentKinds = ['brokerLost', 'controlledShutdown', 'controllerChange', 'isrShrink', 'leaderChange'] as const
+export type IncidentKind = (typeof incidentKinds)[number]
+
+export const eventTypes = [
+  'connectionLost',
+  'lastMessage',
+  'controllerElected',
+  'controlledShutdown',
+  'fenced',
+  'registered',
+  'unfenced',
+  'unregistered',
+  'leaderElected',
+  'offline',
+  'isrShrunk',
+  'isrExpanded',
+  'snapshot',
+] as const
+export type EventType = (typeof eventTypes)[number]
+
+export const phaseTypes = ['undetected', 'offline', 'brokerDown', 'catchingUp'] as const
+export type PhaseType = (typeof phaseTypes)[number]
+
+/** `ongoing`: `ms` is the value so far. `none`: there is nothing to measure. `ms` is null for `unknown` and `none`. */
+export const figureStates = ['measured', 'atMost', 'atLeast', 'ongoing', 'unknown', 'none'] as const
+
+export interface Figure {
+  readonly state: (typeof figureStates)[number]
+  readonly ms: Millis | null
+  /** What the figure is measured from, or why there is none. */
+  readonly basis: string
+}
+
+export interface IncidentEvent {
+  readonly type: EventType
+  /** The time since the start of the incident. */
+  readonly offsetMs: Millis
+  /** Null for an observation of this node. */
+  readonly metadataOffset: Offset | null
+  readonly text: string
+  readonly partitionCount: number
+  /** The first few of `partitionCount`. */
+  readonly partitions: readonly PartitionTransition[]
+}
+
+export interface Phase {
+  readonly type: PhaseType
+  readonly fromMs: Millis
+  /** Null while it lasts. */
+  readonly toMs: Millis | null
+}
+
+export interface Incident {
+  /** The metadata offset of its first batch, which is the same on every node. */
+  readonly id: Offset
+  readonly kind: IncidentKind
+  readonly title: string
+  readonly summary: string
+  readonly brokers: readonly NodeId[]
+  readonly startedAt: Timestamp
+  /** Null while it lasts. */
+  readonly endedAt: Timestamp | null
+  readonly detection: Figure
+  readonly withoutLeader: Figure
+  readonly fullSync: Figure
+  readonly phases: readonly Phase[]
+  readonly events: readonly IncidentEvent[]
+  /** The number of events left out before the last one. */
+  readonly omittedEvents: number
+}

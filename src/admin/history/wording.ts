@@ -1,0 +1,67 @@
+import type { NodeId } from '../../base/units.ts'
+import type { ControllerTransition } from '../../metadata/history-entry.ts'
+import type { IncidentState } from './incident-state.ts'
+
+export function partitionsText(count: number): string {
+  return `${count.toLocaleString('en-US')} ${count === 1 ? 'partition' : 'partitions'}`
+}
+
+/** "broker 1", or "brokers 1, 2 and 3". */
+export function brokersText(ids: Iterable<NodeId>): string {
+  const sorted = [...new Set(ids)].sort((a, b) => a - b)
+  return sorted.length === 1 ? `broker ${sorted.join()}` : `brokers ${sorted.slice(0, -1).join(', ')} and ${sorted.at(-1)}`
+}
+
+export function capitalized(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1)
+}
+
+export function controllerText({ id, previousId }: ControllerTransition): string {
+  if (id === null) return 'A new active controller was elected'
+  if (id === previousId) return `Node ${id} was elected active controller again`
+  return `Node ${id} became the active controller${previousId === null ? '' : ` in place of node ${previousId}`}`
+}
+
+export function titleOf(state: IncidentState): string {
+  const outages = [...state.outages.values()]
+  switch (state.kind) {
+    case 'brokerLost':
+      return `${capitalized(brokersText(outages.filter((it) => !it.isControlled).map((it) => it.id)))} lost`
+    case 'controlledShutdown':
+      return `Controlled ${outages.every((it) => it.isBack) ? 'restart' : 'shutdown'} of ${brokersText(state.outages.keys())}`
+    case 'isrShrink':
+      return state.shrunkBrokers.size === 0 ? 'Partitions offline' : `${capitalized(brokersText(state.shrunkBrokers))} out of sync`
+    case 'controllerChange':
+      return 'Controller change'
+    case 'leaderChange':
+      return 'Leader change'
+  }
+}
+
+export function summaryOf(state: IncidentState): string {
+  const sentences = causesOf(state)
+  if (state.controller !== null) sentences.push(controllerText(state.controller))
+  if (state.wentOffline.size > 0) sentences.push(`${partitionsText(state.wentOffline.size)} went offline`)
+  if (state.moved.size > 0) sentences.push(`${partitionsText(state.moved.size)} got a new leader`)
+  return [...sentences, ...outcomeOf(state)].map((it) => `${capitalized(it)}.`).join(' ')
+}
+
+function causesOf({ outages, shrunkBrokers }: IncidentState): string[] {
+  const lost = [...outages.values()].filter((it) => !it.isControlled).map((it) => it.id)
+  const stopped = [...outages.keys()].filter((id) => !lost.includes(id))
+  const lagging = [...shrunkBrokers].filter((id) => !outages.has(id))
+  return [
+    ...(lost.length > 0 ? [`the controller fenced ${brokersText(lost)}`] : []),
+    ...(stopped.length > 0 ? [`${brokersText(stopped)} performed a controlled shutdown`] : []),
+    ...(lagging.length > 0 ? [`${brokersText(lagging)} left an ISR without being fenced`] : []),
+  ]
+}
+
+function outcomeOf({ offline, down, outOfSync, phases }: IncidentState): readonly string[] {
+  const away = [...down.values()].filter((it) => !it.isBack).map((it) => it.id)
+  if (offline.size > 0) return [`${partitionsText(offline.size)} still ${offline.size === 1 ? 'has' : 'have'} no leader`]
+  if (away.length > 0) return [`${brokersText(away)} ${away.length === 1 ? 'is' : 'are'} still down`]
+  if (outOfSync.size > 0) return [`${partitionsText(outOfSync.size)} ${outOfSync.size === 1 ? 'is' : 'are'} still under-replicated`]
+  if (down.size > 0) return [`${brokersText(down.keys())} ${down.size === 1 ? 'is' : 'are'} starting`]
+  return phases.length > 0 ? ['the affected replicas are in sync again'] : []
+}

@@ -1,0 +1,113 @@
+import type { Clock } from '../../base/ports.ts'
+import { type Epoch, type Millis, NO_NODE, type NodeId, type Timestamp } from '../../base/units.ts'
+import type { ClusterChanges } from '../../metadata/changes.ts'
+import {
+  type BrokerTransition,
+  brokerTransitionType,
+  changesBetween,
+  type ClusterHistory,
+  type ControllerTransition,
+  type HistoryEntry,
+  partitionTransitions,
+} from '../../metadata/history-entry.ts'
+import type { ClusterImage } from '../../metadata/image.ts'
+import type { CommittedBatch, MetadataSnapshot, QuorumLeader } from '../../quorum/metadata-quorum.ts'
+import { PeerContacts } from './peer-contacts.ts'
+
+/** The history holds this many changes, of about 100 bytes each. An entry itself counts as `entryWeight` changes. */
+export const historyChangesMax = 100_000
+const entryWeight = 5
+/** A batch that arrives later than this is being replayed, and the current state of the connections says nothing about it. */
+const liveBatchAgeMsMax: Millis = 2_000
+
+type Position = Pick<CommittedBatch, 'lastOffset' | 'epoch' | 'appendTime' | 'leaderId'>
+
+/**
+ * Keeps the latest changes to availability as the broker applies the metadata log. A restarted broker replays the log from the controller's
+ * latest snapshot, which rebuilds the history from there. It has no timer, and a batch without such changes leaves nothing behind.
+ */
+export class HistoryRecorder implements ClusterHistory {
+  readonly contacts: PeerContacts
+  since: Timestamp | null = null
+  private readonly clock: Clock
+  private readonly nodeId: NodeId
+  private readonly changesMax: number
+  /** A Set iterates in insertion order, and drops its oldest member in constant time. */
+  private readonly kept = new Set<HistoryEntry>()
+  private weight = 0
+  private controller: { readonly epoch: Epoch; readonly id: NodeId | null } | null = null
+  private observedLeader: QuorumLeader | null = null
+
+  constructor(clock: Clock, nodeId: NodeId, changesMax = historyChangesMax) {
+    this.clock = clock
+    this.nodeId = nodeId
+    this.changesMax = changesMax
+    this.contacts = new PeerContacts(clock)
+  }
+
+  entries(): readonly HistoryEntry[] {
+    return [...this.kept]
+  }
+
+  /** The log names its leaders only with KRaft, and a snapshot never does. */
+  onLeaderChange(leader: QuorumLeader): void {
+    if (leader.id !== NO_NODE) this.observedLeader = leader
+  }
+
+  /** Call it before the replicas react to the changes, which closes the connections to a fenced leader. */
+  onBatch(batch: Position, changes: ClusterChanges): void {
+    this.record(batch, changes, false)
+  }
+
+  onSnapshot({ endOffset, epoch, lastContainedTimestamp }: MetadataSnapshot, before: ClusterImage, after: ClusterImage): void {
+    if (lastContainedTimestamp <= 0) return
+    const position = { lastOffset: endOffset - 1, epoch, appendTime: lastContainedTimestamp }
+    if (this.since !== null) return this.record(position, changesBetween(before, after), true)
+    this.since = lastContainedTimestamp
+    this.controllerChange(position)
+  }
+
+  private record(position: Position, changes: ClusterChanges, isFromSnapshot: boolean): void {
+    const { lastOffset: offset, appendTime: at } = position
+    this.since ??= at
+    const controller = this.controllerChange(position)
+    const partitions = partitionTransitions(changes)
+    const isLive = !isFromSnapshot && this.clock.wall() - at <= liveBatchAgeMsMax
+    const brokers: BrokerTransition[] = []
+    for (const { id, before, after } of changes.brokers.values()) {
+      const type = brokerTransitionType(before, after)
+      if (type === null) continue
+      const hasFailed = isLive && (type === 'fenced' || type === 'replaced')
+      const isFollower = hasFailed && partitions.some((it) => it.leaderBefore === this.nodeId && it.isrBefore.includes(id))
+      brokers.push({ id, type, contact: hasFailed ? this.contacts.contactWith(id, isFollower) : null })
+    }
+    const deletedTopics = Array.from(changes.topicsDeleted.values(), (it) => it.name)
+    if (controller === null && brokers.length + partitions.length + deletedTopics.length === 0) return
+    this.keep({ offset, at, isFromSnapshot, controller, brokers, partitions, deletedTopics })
+  }
+
+  /** Null for the first epoch in the history, which replaces no known controller. */
+  private controllerChange({ epoch, leaderId }: Position): ControllerTransition | null {
+    const previous = this.controller
+    const observedId = this.observedLeader?.epoch === epoch ? this.observedLeader.id : null
+    if (previous?.epoch === epoch && previous.id !== null) return null
+    const id = leaderId ?? observedId
+    this.controller = { epoch, id }
+    return previous === null || previous.epoch === epoch ? null : { epoch, id, previousId: previous.id }
+  }
+
+  private keep(entry: HistoryEntry): void {
+    this.kept.add(entry)
+    this.weight += weightOf(entry)
+    for (const oldest of this.kept) {
+      if (this.weight <= this.changesMax || oldest === entry) return
+      this.kept.delete(oldest)
+      this.weight -= weightOf(oldest)
+      this.since = oldest.at
+    }
+  }
+}
+
+function weightOf({ brokers, partitions, deletedTopics }: HistoryEntry): number {
+  return entryWeight + brokers.length + partitions.length + deletedTopics.length
+}

@@ -1,0 +1,62 @@
+import type { Clock } from '../../base/ports.ts'
+import type { Millis, NodeId } from '../../base/units.ts'
+import type { Contact } from '../../metadata/history-entry.ts'
+import type { ConnectionContext } from '../../server/handlers.ts'
+
+interface Link {
+  lastMessageAt: Millis
+  /** The first failure since the last message. It is a broken connection, or another failure such as a timeout. */
+  failure: { readonly at: Millis; readonly isBroken: boolean } | null
+}
+
+/** When this broker last exchanged replication traffic with each other broker, and when that connection broke. */
+export class PeerContacts {
+  private readonly clock: Clock
+  private readonly leaders = new Map<NodeId, Link>()
+  private readonly followers = new Map<NodeId, Link & { readonly connectionId: number; unwatch(): void }>()
+
+  constructor(clock: Clock) {
+    this.clock = clock
+  }
+
+  onLeaderResponse(leader: NodeId): void {
+    const link = this.leaders.get(leader)
+    if (link?.failure === null) link.lastMessageAt = this.clock.mono()
+    else this.leaders.set(leader, { lastMessageAt: this.clock.mono(), failure: null })
+  }
+
+  onLeaderFailure(leader: NodeId, isBroken: boolean): void {
+    const link = this.leaders.get(leader)
+    if (link !== undefined) link.failure ??= { at: this.clock.mono(), isBroken }
+  }
+
+  /** This broker follows no partition of that leader any more, so its silence means nothing. */
+  forgetLeader(leader: NodeId): void {
+    this.leaders.delete(leader)
+  }
+
+  onFollowerFetch(follower: NodeId, connection: Pick<ConnectionContext, 'id' | 'onClose'>): void {
+    const known = this.followers.get(follower)
+    if (known?.connectionId === connection.id) {
+      known.lastMessageAt = this.clock.mono()
+      return
+    }
+    const link: Link & { connectionId: number } = { connectionId: connection.id, lastMessageAt: this.clock.mono(), failure: null }
+    known?.unwatch()
+    const unwatch = connection.onClose(() => (link.failure = { at: this.clock.mono(), isBroken: true }))
+    this.followers.set(follower, Object.assign(link, { unwatch }))
+  }
+
+  /** A follower closes its connection when it has nothing left to fetch, so that connection counts only if `isFollower`. */
+  contactWith(id: NodeId, isFollower: boolean): Contact | null {
+    const links = [this.leaders.get(id), isFollower ? this.followers.get(id) : undefined].filter((it) => it !== undefined)
+    if (links.length === 0) return null
+    const lastMessageAt = Math.max(...links.map((it) => it.lastMessageAt))
+    // A connection that broke before the last message on the other one does not mark the failure.
+    const breaks = links.flatMap(({ failure }) => (failure?.isBroken === true && failure.at >= lastMessageAt ? [failure.at] : []))
+    const now = this.clock.mono()
+    return breaks.length > 0
+      ? { kind: 'connectionLost', agoMs: now - Math.min(...breaks) }
+      : { kind: 'lastMessage', agoMs: now - lastMessageAt }
+  }
+}

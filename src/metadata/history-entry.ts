@@ -1,0 +1,93 @@
+import type { Epoch, Millis, NodeId, Offset, Timestamp } from '../base/units.ts'
+import type { BrokerImage } from './brokers-image.ts'
+import { changedPartitions, ChangeLog, type ClusterChanges } from './changes.ts'
+import type { ClusterImage } from './image.ts'
+
+/** This node's last evidence about a broker before it was fenced. The metadata log does not hold the moment of a failure. */
+export interface Contact {
+  /** A replication connection broke, which a crash causes at once; or the broker became silent after its last replication message. */
+  readonly kind: 'connectionLost' | 'lastMessage'
+  /** The time since then, on this node's monotonic clock. */
+  readonly agoMs: Millis
+}
+
+export interface BrokerTransition {
+  readonly id: NodeId
+  /** `replaced`: a new process registered while the previous one was still unfenced. */
+  readonly type: 'registered' | 'replaced' | 'unfenced' | 'controlledShutdown' | 'fenced' | 'unregistered'
+  readonly contact: Contact | null
+}
+
+export interface PartitionTransition {
+  readonly topic: string
+  readonly partition: number
+  readonly leaderBefore: NodeId
+  readonly leader: NodeId
+  readonly isrBefore: readonly NodeId[]
+  readonly isr: readonly NodeId[]
+  readonly replicas: readonly NodeId[]
+}
+
+export interface ControllerTransition {
+  readonly epoch: Epoch
+  /** Null if neither the log nor this node's observations name the controller. */
+  readonly id: NodeId | null
+  readonly previousId: NodeId | null
+}
+
+/** The changes to availability in one batch of the metadata log. */
+export interface HistoryEntry {
+  readonly offset: Offset
+  /** The batch's append time, on the active controller's clock. */
+  readonly at: Timestamp
+  /** The entry is the difference between two images, so its changes happened at unknown times up to `at`. */
+  readonly isFromSnapshot: boolean
+  readonly controller: ControllerTransition | null
+  readonly brokers: readonly BrokerTransition[]
+  readonly partitions: readonly PartitionTransition[]
+  readonly deletedTopics: readonly string[]
+}
+
+export interface ClusterHistory {
+  /** The history is complete from this time; null before the first batch. */
+  readonly since: Timestamp | null
+  /** Oldest first. */
+  entries(): readonly HistoryEntry[]
+}
+
+export function brokerTransitionType(before: BrokerImage | undefined, after: BrokerImage | undefined): BrokerTransition['type'] | null {
+  if (after === undefined) return before === undefined ? null : 'unregistered'
+  if (before === undefined) return 'registered'
+  if (before.epoch !== after.epoch) return before.fenced ? 'registered' : 'replaced'
+  if (before.fenced !== after.fenced) return after.fenced ? 'fenced' : 'unfenced'
+  return after.inControlledShutdown && !before.inControlledShutdown ? 'controlledShutdown' : null
+}
+
+/** The changes of leader, ISR or replicas. New partitions have none. */
+export function partitionTransitions(changes: ClusterChanges): readonly PartitionTransition[] {
+  const transitions: PartitionTransition[] = []
+  for (const { topic, partition, before, after } of changedPartitions(changes)) {
+    if (before === undefined) continue
+    const { leader, isr, replicas } = after
+    if (before.leader === leader && isSameList(before.isr, isr) && isSameList(before.replicas, replicas)) continue
+    transitions.push({ topic: topic.name, partition, leaderBefore: before.leader, leader, isrBefore: before.isr, isr, replicas })
+  }
+  return transitions
+}
+
+/** The changes to brokers and partitions that a snapshot skipped. */
+export function changesBetween(before: ClusterImage, after: ClusterImage): ClusterChanges {
+  const changes = new ChangeLog()
+  for (const { id } of [...before.brokers.all(), ...after.brokers.all()])
+    changes.brokerChanged(id, before.brokers.byId(id), after.brokers.byId(id))
+  for (const old of before.topics.all()) {
+    const topic = after.topics.byId(old.id)
+    if (topic === undefined) changes.topicDeleted(old)
+    else for (const it of topic.partitions) if (it !== undefined) changes.partitionChanged(topic, old.partitions[it.partition], it)
+  }
+  return changes
+}
+
+function isSameList(a: readonly NodeId[], b: readonly NodeId[]): boolean {
+  return a === b || (a.length === b.length && a.every((id, at) => id === b[at]))
+}

@@ -1,0 +1,109 @@
+import assert from 'node:assert/strict'
+import { describe, test } from 'node:test'
+import type { Incident } from '../admin/history/incident.ts'
+import { readTimeline } from '../admin/history/timeline.ts'
+import type { NodeId } from '../base/units.ts'
+import { createTopic } from './cluster-requests.ts'
+import { ClusterWorld } from './cluster-world.ts'
+
+const ids = [1, 2, 3]
+
+async function cluster(quorum: 'kraft' | 'zookeeper', partitions = 6) {
+  const world = new ClusterWorld(3, 7, {}, { quorum })
+  await world.startAll()
+  await createTopic(world, 't', 3, {}, partitions)
+  const pass = (ms: number) => world.run(new Promise<void>((resolve) => world.clientPorts().clock.after(ms, resolve)), 2 * ms)
+  await pass(1_000)
+  const incidents = async (id: NodeId): Promise<readonly Incident[]> => {
+    const { incarnation, clock } = world.node(id)
+    assert.ok(incarnation !== null)
+    return (await world.run(readTimeline(incarnation.broker.history, clock))).incidents
+  }
+  const only = async (id: NodeId): Promise<Incident> => {
+    const [incident, ...others] = await incidents(id)
+    assert.ok(incident !== undefined)
+    assert.deepEqual(others, [])
+    return incident
+  }
+  /** The true time from now until the witness sees the broker fenced. */
+  const untilFenced = (id: NodeId, witness: NodeId) =>
+    world.until(() => world.node(witness).incarnation?.broker.metadata.image.brokers.byId(id)?.fenced === true, 30_000)
+  const restart = async (id: NodeId): Promise<void> => {
+    world.start(id)
+    await world.untilAllServe()
+    await pass(2_000)
+  }
+  const controller = world.activeController()
+  const [other, witness] = ids.filter((id) => id !== controller)
+  assert.ok(controller !== null && other !== undefined && witness !== undefined)
+  return { world, pass, incidents, only, untilFenced, restart, controller, other, witness }
+}
+
+function assertNear(actual: number | null, expected: number): void {
+  assert.ok(actual !== null && Math.abs(actual - expected) <= 15, `${actual} ms is not near ${expected} ms`)
+}
+
+const logged = (incident: Incident) => incident.events.filter((it) => it.metadataOffset !== null).map((it) => [it.metadataOffset, it.type])
+
+for (const quorum of ['kraft', 'zookeeper'] as const) {
+  describe(`the timeline of a simulated cluster (${quorum})`, () => {
+    test('a killed broker is measured from the kill, and its restart ends the incident on every node', async () => {
+      const { world, incidents, only, untilFenced, restart, other, witness } = await cluster(quorum)
+      assert.deepEqual(await incidents(witness), [])
+      world.kill(other)
+      const trueMs = await untilFenced(other, witness)
+      const open = await only(witness)
+      assert.deepEqual([open.title, open.endedAt, open.detection.state], [`Broker ${other} lost`, null, 'measured'])
+      assertNear(open.detection.ms, trueMs)
+      assertNear(open.withoutLeader.ms, trueMs)
+
+      await restart(other)
+      const ended = await only(witness)
+      assert.equal(ended.fullSync.state, 'measured')
+      const replayed = await only(other)
+      assert.deepEqual([replayed.id, replayed.endedAt, logged(replayed)], [ended.id, ended.endedAt, logged(ended)])
+      assert.equal(replayed.detection.state, 'unknown')
+
+      // The restarted broker leads nothing, so only its fetch connection shows the second kill.
+      world.kill(other)
+      const secondMs = await untilFenced(other, witness)
+      const [second] = await incidents(witness)
+      assertNear(second?.detection.ms ?? null, secondMs)
+      assert.equal(second?.withoutLeader.state, 'none')
+    })
+
+    test('the loss of the active controller and of its broker is one incident', async () => {
+      const { world, only, untilFenced, restart, controller, witness } = await cluster(quorum)
+      world.kill(controller)
+      const trueMs = await untilFenced(controller, witness)
+      await restart(controller)
+      const incident = await only(witness)
+      assertNear(incident.detection.ms, trueMs)
+      assert.match(
+        incident.summary,
+        new RegExp(`Node ${world.activeController()} became the active controller in place of node ${controller}`),
+      )
+      assert.notEqual(incident.endedAt, null)
+    })
+
+    test('a paused broker gets an upper bound', async () => {
+      const { world, only, untilFenced, other, witness } = await cluster(quorum)
+      world.freeze(other)
+      const trueMs = await untilFenced(other, witness)
+      const { detection } = await only(witness)
+      assert.equal(detection.state, 'atMost')
+      assert.ok(detection.ms !== null && detection.ms >= trueMs - 15 && detection.ms <= trueMs + 2_100, `${detection.ms} for ${trueMs}`)
+    })
+
+    test('a controlled restart leaves no partition without a leader', async () => {
+      const { world, only, restart, other, witness } = await cluster(quorum)
+      await world.stop(other)
+      await restart(other)
+      const { title, detection, withoutLeader, fullSync } = await only(witness)
+      assert.deepEqual(
+        [title, detection.state, withoutLeader.state, fullSync.state],
+        [`Controlled restart of broker ${other}`, 'none', 'none', 'measured'],
+      )
+    })
+  })
+}
