@@ -21,6 +21,7 @@ export function* batchRecords(
   bytes: Buffer,
   { at, header }: BatchAt,
   decompressedBytesMax: number,
+  headersMax = Infinity,
 ): Generator<ConsumedRecord | Pause, void, undefined> {
   const end = at + header.sizeBytes
   const checksum = new IncrementalCrcCheck(bytes, at, end)
@@ -35,6 +36,7 @@ export function* batchRecords(
   const field = (from: number, length: number): Buffer | null => (length < 0 ? null : plain.subarray(from, from + length))
   for (let index = 0; index < header.recordCount; index += 1) {
     cursor.next()
+    if (cursor.headerCount > headersMax) throw new MalformedError(`a record has more than ${headersMax} headers`)
     yield {
       topic,
       partition,

@@ -8,7 +8,7 @@ import type { Pause } from '../../protocol/compression/work-budget.ts'
 import { ErrorCode, isRetriable } from '../../protocol/errors.ts'
 import type { FetchResponse } from '../../protocol/messages/fetch.ts'
 import { MalformedError } from '../../protocol/reader.ts'
-import { batchHeaders } from '../../protocol/records/batch-header.ts'
+import { type BatchAt, batchHeaders } from '../../protocol/records/batch-header.ts'
 import type { AdminClient } from '../admin-client.ts'
 import { AdminError, brokerError } from '../admin-error.ts'
 import { batchRecords } from './batch-records.ts'
@@ -28,7 +28,13 @@ export interface FetcherOptions {
   /** Takes one record from each range. */
   readonly firstOnly?: boolean
   /** Without it, a partition that cannot be read rejects the iteration. */
-  readonly onUnreadable?: (at: TopicPartition) => void
+  readonly onUnreadable?: (at: TopicPartition, error: AdminError) => void
+  /** Without it, a batch that cannot be decoded makes its partition unreadable. With it, the rest of the batch is skipped. */
+  readonly onUndecodable?: (batch: OffsetRange, reason: string) => void
+  /** A record with more headers cannot be decoded; default: no limit. */
+  readonly headersMax?: number
+  /** The bytes to request from each partition; default 1 MiB. */
+  readonly partitionBytesMax?: number
   /** A larger batch is an error; default 128 MiB. */
   readonly decompressedBytesMax?: number | undefined
   /** The partitions that are added to this topic later are read too, from their start. */
@@ -79,10 +85,14 @@ const fetchByNameMax = 12
 const fetchWaitMs: Millis = 500
 /** As in Kafka, the first batch of a response may exceed these limits. */
 const responseBytesMax = 4 * 1024 * 1024
-const partitionBytesMax = 1024 * 1024
+const partitionBytesMaxDefault = 1024 * 1024
 const firstRecordBytesMax = 32 * 1024
 const decompressedBytesMaxDefault = 128 * 1024 * 1024
 const pageRecordsMax = 500
+
+function isDecodingError(error: unknown): error is Error {
+  return error instanceof MalformedError || error instanceof DecompressedTooLargeError || error instanceof CodecUnavailableError
+}
 
 /**
  * Reads offset ranges from their leaders.
@@ -172,7 +182,7 @@ export class Fetcher {
     const outcome = (response: FetchResponse | null, errorCode: number): Fetched => {
       return { leader, cursors, response, errorCode, tookMs: client.ports.clock.mono() - startedAt }
     }
-    const partitionMaxBytes = options.firstOnly === true ? firstRecordBytesMax : partitionBytesMax
+    const partitionMaxBytes = options.firstOnly === true ? firstRecordBytesMax : (options.partitionBytesMax ?? partitionBytesMaxDefault)
     const topics = [...grouped(cursors, (it) => it.topic)].map(([topic, own]) => ({
       topic,
       partitions: own.map((it) => ({
@@ -218,7 +228,7 @@ export class Fetcher {
           this.onError(cursor, errorCode || this.leaders.leaderOf(cursor).errorCode || ErrorCode.LEADER_NOT_AVAILABLE, tookMs)
       } catch (error) {
         if (this.options.onUnreadable === undefined || !(error instanceof AdminError) || error.code === 'CANCELLED') throw error
-        this.options.onUnreadable(cursor)
+        this.options.onUnreadable(cursor, error)
         this.cursors.delete(cursor)
       }
       if (this.isFinished(cursor)) this.cursors.delete(cursor)
@@ -246,8 +256,7 @@ export class Fetcher {
         this.slices = new TimeSlices(this.client.ports.clock)
       }
     } catch (error) {
-      if (!(error instanceof MalformedError || error instanceof DecompressedTooLargeError || error instanceof CodecUnavailableError))
-        throw error
+      if (!isDecodingError(error)) throw error
       if (records.length > 0) yield this.page(records)
       const place = `${partitionName(cursor.topic, cursor.partition)} at offset ${cursor.offset}`
       throw new AdminError('CORRUPT_MESSAGE', `Cannot decode ${place}: ${error.message}. Start at a later offset to skip the batch.`)
@@ -261,11 +270,11 @@ export class Fetcher {
     { records: bytes, abortedTransactions }: PartitionData,
   ): Generator<ConsumedRecord | Pause, void, undefined> {
     if (bytes === null) return
-    const { toEnd, firstOnly = false, decompressedBytesMax = decompressedBytesMaxDefault } = this.options
+    const { toEnd, firstOnly = false } = this.options
     const visible = new VisibleBatches(bytes, abortedTransactions ?? [])
     for (const batch of batchHeaders(bytes)) {
       if (this.isFinished(cursor)) return
-      for (const record of visible.admit(batch) ? batchRecords(cursor, bytes, batch, decompressedBytesMax) : []) {
+      for (const record of visible.admit(batch) ? this.recordsOf(cursor, bytes, batch) : []) {
         if (typeof record !== 'object' || record.offset < cursor.offset) yield
         else if (toEnd && record.offset >= cursor.endOffset) break
         else {
@@ -276,6 +285,16 @@ export class Fetcher {
       }
       this.moveTo(cursor, batch.header.lastOffset + 1)
       yield
+    }
+  }
+
+  private *recordsOf({ topic, partition }: Cursor, bytes: Buffer, batch: BatchAt): Generator<ConsumedRecord | Pause, void, undefined> {
+    const { decompressedBytesMax = decompressedBytesMaxDefault, headersMax, onUndecodable } = this.options
+    try {
+      yield* batchRecords({ topic, partition }, bytes, batch, decompressedBytesMax, headersMax)
+    } catch (error) {
+      if (onUndecodable === undefined || !isDecodingError(error)) throw error
+      onUndecodable({ topic, partition, offset: batch.header.baseOffset, endOffset: batch.header.lastOffset + 1 }, error.message)
     }
   }
 

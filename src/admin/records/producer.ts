@@ -1,5 +1,5 @@
 import { grouped } from '../../base/grouped.ts'
-import { type Millis, type NodeId, partitionName } from '../../base/units.ts'
+import { type Millis, type NodeId, type Offset, partitionName } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode, isRetriable } from '../../protocol/errors.ts'
 import type { ProduceResponse } from '../../protocol/messages/produce.ts'
@@ -18,6 +18,8 @@ export interface ProducerOptions {
   readonly codec?: Codec
   /** Called when the producer has failed, so that a caller who waits for input can stop. `flush` rejects with the reason. */
   readonly onFailure?: () => void
+  /** Called for each acknowledged batch. The offset is -1 if the broker does not know it, which can follow a retry. */
+  readonly onWritten?: (partition: number, baseOffset: Offset) => void
 }
 
 /** A broker refused the content of a record. */
@@ -242,7 +244,11 @@ export class Producer {
     }
   }
 
-  private onOutcome(queue: PartitionQueue, batch: Batch, { errorCode, errorMessage = null, recordErrors = [] }: Outcome): void {
+  private onOutcome(
+    queue: PartitionQueue,
+    batch: Batch,
+    { errorCode, baseOffset = -1, errorMessage = null, recordErrors = [] }: Outcome,
+  ): void {
     const { entries } = batch
     const sizeBytes = entries.reduce((sum, it) => sum + it.sizeBytes, 0)
     const isTooLarge = tooLargeCodes.has(errorCode)
@@ -255,6 +261,7 @@ export class Producer {
       queue.batch = null
       queue.sequence = addToSequence(queue.sequence, entries.length)
       this.writtenCount += entries.length
+      this.options.onWritten?.(queue.partition, baseOffset)
       this.bufferedBytes -= sizeBytes
     } else if (isRetriable(errorCode)) {
       this.leaders.invalidate()

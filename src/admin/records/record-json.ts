@@ -55,7 +55,7 @@ export function parseJsonRecord(bytes: Buffer): RecordToProduce {
 }
 
 /** Null unless the bytes are valid UTF-8. */
-function utf8TextOf(bytes: Buffer): string | null {
+export function utf8TextOf(bytes: Buffer): string | null {
   const text = bytes.toString()
   return !text.includes('\ufffd') || Buffer.from(text).equals(bytes) ? text : null
 }

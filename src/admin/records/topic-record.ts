@@ -31,3 +31,8 @@ export interface RecordToProduce extends RecordContent {
 export class InvalidRecordError extends Error {
   override readonly name = 'InvalidRecordError'
 }
+
+/** The size of the key, the value and the headers. */
+export function contentBytes({ key, value, headers }: RecordContent): number {
+  return headers.reduce((sum, it) => sum + it.key.length + (it.value?.length ?? 0), (key?.length ?? 0) + (value?.length ?? 0))
+}

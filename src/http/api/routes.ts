@@ -1,5 +1,6 @@
 import { eventsRoute } from './events.ts'
 import { openApiRoute } from './openapi.ts'
+import { recordRoutes } from './records.ts'
 import type { Route } from './route.ts'
 import { sessionRoutes } from './session.ts'
 import { incidentsRoute } from './timeline.ts'
@@ -9,6 +10,7 @@ export const apiRoutes: readonly Route[] = [
   // One line per resource.
   ...sessionRoutes,
   incidentsRoute,
+  ...recordRoutes,
   eventsRoute,
   openApiRoute(() => apiRoutes),
 ]

@@ -1,0 +1,76 @@
+import type { RecordExcerpt } from '../../../src/admin/records/record-excerpt.ts'
+import { apiPath } from '../../lib/api.ts'
+import { useData } from '../../lib/data.ts'
+import { count, dateTime } from '../../lib/format.ts'
+import { href } from '../../lib/router.ts'
+import { CopyButton, Dialog, Facts, Loaded } from '../../ui/index.ts'
+import { FieldLine, FieldViewer } from './field.tsx'
+
+/** The last millisecond that a Date can hold. */
+const dateMsMax = 8.64e15
+
+export function timestampText(timestamp: string | null): string {
+  if (timestamp === null) return 'none'
+  return Math.abs(Number(timestamp)) > dateMsMax ? timestamp : dateTime(Number(timestamp), { millis: true })
+}
+
+/** `place` is `partition:offset`. */
+export function RecordDialog({ topic, place, onClose }: { topic: string; place: string; onClose: () => void }) {
+  const [partition = '', offset = ''] = place.split(':')
+  const record = useData<RecordExcerpt>(apiPath('topics', topic, 'partitions', partition, 'records', offset))
+  const link = location.origin + href(['topics', topic, 'messages'], { record: place })
+  return (
+    <Dialog title={`Partition ${partition}, offset ${offset}`} onClose={onClose}>
+      <Loaded of={record}>
+        {({ timestamp, key, value, headers, headerCount }) => (
+          <div class="stack record-details">
+            <Facts
+              items={[
+                [
+                  'Timestamp',
+                  <>
+                    {timestampText(timestamp)} <span class="muted mono">{timestamp}</span>
+                  </>,
+                ],
+                [
+                  'Link',
+                  <span class="row">
+                    <a class="record-link" href={link}>
+                      {link}
+                    </a>
+                    <CopyButton text={link} />
+                  </span>,
+                ],
+              ]}
+            />
+            <FieldViewer name="Key" field={key} />
+            <FieldViewer name="Value" field={value} nullLabel="null (tombstone)" />
+            <section aria-label="Headers">
+              <div class="row">
+                <h3>Headers</h3>
+                <span class="muted small">
+                  {headers.length < headerCount && `first ${count(headers.length)} of `}
+                  {headerCount === 0 ? 'none' : count(headerCount)}
+                </span>
+              </div>
+              {headerCount > 0 && (
+                <dl class="record-field record-headers">
+                  {headers.map((header) => (
+                    <>
+                      <dt>
+                        <FieldLine field={header.key} charsMax={Infinity} />
+                      </dt>
+                      <dd>
+                        <FieldLine field={header.value} charsMax={Infinity} />
+                      </dd>
+                    </>
+                  ))}
+                </dl>
+              )}
+            </section>
+          </div>
+        )}
+      </Loaded>
+    </Dialog>
+  )
+}

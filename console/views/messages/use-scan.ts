@@ -1,0 +1,70 @@
+import { useEffect, useRef, useState } from 'preact/hooks'
+import type { RecordExcerpt } from '../../../src/admin/records/record-excerpt.ts'
+import type { ScanUpdate } from '../../../src/admin/records/scan-update.ts'
+import { ApiError } from '../../lib/api.ts'
+import { scanUpdates } from './scan-updates.ts'
+
+/** The list drops its earliest arrivals beyond this number. */
+export const listedRecordsMax = 500
+
+const noCounts = { scanned: 0, matched: 0, skipped: 0, bytesRead: 0 }
+
+export interface ScanState {
+  /** In order of arrival. */
+  readonly records: readonly RecordExcerpt[]
+  /** Summed over the first request and its continuations. */
+  readonly counts: typeof noCounts
+  readonly last: ScanUpdate | null
+  readonly isRunning: boolean
+  readonly error: ApiError | null
+}
+
+export interface Scan extends ScanState {
+  readonly stop: () => void
+  readonly resume: () => void
+  readonly restart: () => void
+}
+
+const initial: ScanState = { records: [], counts: noCounts, last: null, isRunning: true, error: null }
+
+/** Runs a scan or a live tail, and starts again when the request changes. Stopping closes the connection, which ends the broker's work. */
+export function useScan(path: string, query: Record<string, string | undefined>): Scan {
+  const [state, setState] = useState(initial)
+  const running = useRef<AbortController | null>(null)
+
+  async function run(before: ScanState): Promise<void> {
+    running.current?.abort()
+    const { signal } = (running.current = new AbortController())
+    let current: ScanState = { ...before, isRunning: true, error: null }
+    setState(current)
+    try {
+      for await (const last of scanUpdates(path, { ...query, cursor: before.last?.cursor ?? undefined }, signal)) {
+        if (signal.aborted) return
+        const counts = { ...before.counts }
+        for (const name of ['scanned', 'matched', 'skipped', 'bytesRead'] as const) counts[name] += last[name]
+        current = { ...current, records: [...current.records, ...last.records].slice(-listedRecordsMax), counts, last }
+        setState(current)
+      }
+    } catch (error) {
+      if (signal.aborted) return
+      if (!(error instanceof ApiError)) throw error
+      current = { ...current, error }
+    }
+    if (!signal.aborted) setState({ ...current, isRunning: false })
+  }
+
+  useEffect(() => {
+    void run(initial)
+    return () => running.current?.abort()
+  }, [path, JSON.stringify(query)])
+
+  return {
+    ...state,
+    stop: () => {
+      running.current?.abort()
+      setState((it) => ({ ...it, isRunning: false }))
+    },
+    resume: () => void run(state),
+    restart: () => void run(initial),
+  }
+}

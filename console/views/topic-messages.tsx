@@ -1,0 +1,218 @@
+import { useEffect, useState } from 'preact/hooks'
+import type { RecordExcerpt } from '../../src/admin/records/record-excerpt.ts'
+import type { ProducedRecord } from '../../src/http/api/records.ts'
+import { apiPath } from '../lib/api.ts'
+import { bytes, count } from '../lib/format.ts'
+import { href, navigate, useLocation } from '../lib/router.ts'
+import { Button, Card, Empty, ErrorState, Loading, Notice, SelectField, Table, Text, TextField } from '../ui/index.ts'
+import { FieldLine } from './messages/field.tsx'
+import { ProduceDialog } from './messages/produce-dialog.tsx'
+import { RecordDialog, timestampText } from './messages/record-dialog.tsx'
+import { canResume, ScanStatus } from './messages/scan-status.tsx'
+import { listedRecordsMax, useScan } from './messages/use-scan.ts'
+import './topic-messages.css'
+
+type Query = Record<string, string | undefined>
+
+const pageRecords = 50
+const starts = [
+  { value: '', label: 'Newest' },
+  { value: 'oldest', label: 'Oldest' },
+  { value: 'offset', label: 'From an offset' },
+  { value: 'time', label: 'From a time' },
+  { value: 'live', label: 'Live tail' },
+]
+const isolationLevels = [
+  { value: '', label: 'All records' },
+  { value: 'read_committed', label: 'Committed only' },
+]
+
+function requestOf({ from, at, partition, filter, isolation }: Query): Query {
+  const common = { partition, filter, isolationLevel: isolation }
+  if (from === 'live') return common
+  const position = from === 'offset' ? { offset: at } : from === 'time' ? { timestamp: at } : { from }
+  return { ...common, ...position, limit: String(pageRecords) }
+}
+
+/** The value of a datetime-local field. */
+function localTime(timestamp: number): string {
+  const date = new Date(timestamp - new Date(timestamp).getTimezoneOffset() * 60_000)
+  return Number.isNaN(date.getTime()) ? '' : date.toISOString().slice(0, 16)
+}
+
+export function TopicMessages({ topic, partitionCount }: { topic: string; partitionCount: number }) {
+  const query: Query = Object.fromEntries(useLocation().searchParams)
+  const link = (changes: Query): string =>
+    href(['topics', topic, 'messages'], Object.fromEntries(Object.entries({ ...query, ...changes }).filter(([, value]) => value)))
+  const { from = '', at = '', filter = '' } = query
+  const isLive = from === 'live'
+  const scan = useScan(apiPath('topics', topic, 'records', isLive ? 'tail' : 'scan'), requestOf(query))
+  const [draft, setDraft] = useState({ at, filter })
+  useEffect(() => setDraft({ at: from === 'time' ? localTime(Number(at)) : at, filter }), [from, at, filter])
+  const [isProducing, setProducing] = useState(false)
+  const [produced, setProduced] = useState<ProducedRecord | null>(null)
+  const partitions = Array.from({ length: partitionCount }, (_, it) => ({ value: String(it), label: String(it) }))
+
+  const search = (event: Event): void => {
+    event.preventDefault()
+    const position = from === 'time' ? String(new Date(draft.at).getTime()) : draft.at
+    if (position === at && draft.filter === filter) scan.restart()
+    else navigate(link({ at: position, filter: draft.filter }))
+  }
+  const startAt = (start: string): void => {
+    const hourAgo = (Math.floor(Date.now() / 60_000) - 60) * 60_000
+    navigate(link({ from: start, at: start === 'time' ? String(hourAgo) : start === 'offset' ? '0' : undefined }))
+  }
+  const onProduced = (outcome: ProducedRecord): void => {
+    setProducing(false)
+    setProduced(outcome)
+    if (from === '') scan.restart()
+  }
+  const placeOf = (it: ProducedRecord): string => `${it.partition}:${it.offset}`
+
+  return (
+    <div class="stack">
+      <form class="toolbar messages-toolbar" onSubmit={search}>
+        <SelectField label="Show" value={from} onValue={startAt} options={starts} />
+        {(from === 'offset' || from === 'time') && (
+          <TextField
+            label={from === 'time' ? 'Local time' : 'Offset'}
+            type={from === 'time' ? 'datetime-local' : 'number'}
+            value={draft.at}
+            onValue={(it) => setDraft({ ...draft, at: it })}
+            required
+          />
+        )}
+        <SelectField
+          label="Partition"
+          value={query['partition'] ?? ''}
+          onValue={(partition) => navigate(link({ partition }))}
+          options={[{ value: '', label: 'All' }, ...partitions]}
+        />
+        <SelectField
+          label="Transactions"
+          value={query['isolation'] ?? ''}
+          onValue={(isolation) => navigate(link({ isolation }))}
+          options={isolationLevels}
+        />
+        <div class="messages-filter">
+          <TextField
+            label="Filter"
+            placeholder="Text in the key, value or headers"
+            value={draft.filter}
+            onValue={(it) => setDraft({ ...draft, filter: it })}
+          />
+        </div>
+        <Button type="submit">Search</Button>
+        <Button variant="primary" changes onClick={() => setProducing(true)}>
+          Produce a record
+        </Button>
+      </form>
+      {produced !== null && (
+        <Notice
+          tone="ok"
+          actions={
+            <Button small variant="quiet" onClick={() => setProduced(null)}>
+              Dismiss
+            </Button>
+          }
+        >
+          Produced a record to partition {produced.partition}
+          {produced.offset !== null && (
+            <>
+              {' '}
+              at <a href={link({ record: placeOf(produced) })}>offset {produced.offset}</a>
+            </>
+          )}
+          .
+        </Notice>
+      )}
+      {scan.last !== null && scan.last.warnings.length > 0 && (
+        <Notice tone="warn" title="Some records could not be read">
+          {scan.last.warnings.map((it) => (
+            <div>
+              <Text value={it.message} />
+            </div>
+          ))}
+        </Notice>
+      )}
+      {scan.error !== null && <ErrorState error={scan.error} onRetry={scan.resume} />}
+      {(scan.error === null || scan.records.length > 0) && (
+        <Card flush>
+          <ScanStatus scan={scan} isLive={isLive} />
+          {scan.records.length > 0 ? (
+            <div class="messages-list">
+              <Table<RecordExcerpt>
+                label="Records"
+                rows={isLive ? [...scan.records].reverse() : scan.records}
+                rowKey={placeOf}
+                pageSize={listedRecordsMax}
+                columns={[
+                  { header: 'Timestamp', wide: true, cell: (it) => <span class="num muted">{timestampText(it.timestamp)}</span> },
+                  { header: 'Partition', numeric: true, cell: (it) => it.partition },
+                  { header: 'Offset', numeric: true, cell: (it) => <a href={link({ record: placeOf(it) })}>{it.offset}</a> },
+                  {
+                    header: 'Key',
+                    wide: true,
+                    cell: (it) => (
+                      <div class="record-key">
+                        <FieldLine field={it.key} />
+                      </div>
+                    ),
+                  },
+                  {
+                    header: 'Value',
+                    cell: (it) => (
+                      <a class="record-value" tabIndex={-1} href={link({ record: placeOf(it) })}>
+                        <FieldLine field={it.value} nullLabel="tombstone" />
+                      </a>
+                    ),
+                  },
+                  {
+                    header: 'Size',
+                    numeric: true,
+                    wide: true,
+                    cell: (it) => <span class="muted">{it.value && bytes(it.value.sizeBytes)}</span>,
+                  },
+                ]}
+              />
+            </div>
+          ) : isLive && scan.last !== null ? (
+            <Empty title="Waiting for records">New records appear here as producers write them.</Empty>
+          ) : scan.isRunning ? (
+            <Loading />
+          ) : canResume(scan) ? (
+            <Empty title="No records so far">Continue the scan to search the rest.</Empty>
+          ) : (
+            <Empty title={filter === '' ? 'No records' : 'No matching records'}>
+              {filter === '' && from === '' ? 'Produce a record to see it here.' : 'Change the filter or the starting point.'}
+            </Empty>
+          )}
+          {scan.records.length >= pageRecords && (
+            <div class="scan-footer row">
+              <span class="muted small grow">
+                {scan.counts.matched > scan.records.length
+                  ? `The list keeps the last ${count(listedRecordsMax)} records that it loaded.`
+                  : `${count(scan.records.length)} records`}
+              </span>
+              {!isLive && scan.last?.cursor !== null && (
+                <Button small busy={scan.isRunning} onClick={scan.resume}>
+                  Load more
+                </Button>
+              )}
+            </div>
+          )}
+        </Card>
+      )}
+      {query['record'] !== undefined && (
+        <RecordDialog
+          key={query['record']}
+          topic={topic}
+          place={query['record']}
+          onClose={() => navigate(link({ record: undefined }), { replace: true })}
+        />
+      )}
+      {isProducing && <ProduceDialog topic={topic} partitions={partitions} onProduced={onProduced} onClose={() => setProducing(false)} />}
+    </div>
+  )
+}

@@ -1,0 +1,119 @@
+import { TimeSlices } from '../../base/time-slices.ts'
+import type { Offset, TopicPartition } from '../../base/units.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import type { AdminClient } from '../admin-client.ts'
+import { type AdminError, brokerError } from '../admin-error.ts'
+import { listOffsets } from '../offsets.ts'
+import { Fetcher, type OffsetRange } from './fetcher.ts'
+import { containsText } from './text-filter.ts'
+import { type ConsumedRecord, contentBytes } from './topic-record.ts'
+
+export interface TopicReaderOptions {
+  readonly topic: string
+  readonly readCommitted: boolean
+  /** Empty matches every record. */
+  readonly filter: string
+}
+
+/** A part of the topic that was not read. */
+export interface ReadWarning {
+  readonly partition: number
+  readonly message: string
+}
+
+export interface ReadRecord {
+  readonly record: ConsumedRecord
+  readonly isMatch: boolean
+}
+
+/** These limits are below those of the command line, because the reader shares its memory with a broker. */
+const decompressedBytesMax = 32 * 1024 * 1024
+const headersMax = 10_000
+const warningsMax = 20
+/** One pass over the partitions requests about this many bytes. */
+const passBytes = 2 * 1024 * 1024
+const partitionBytesMin = 16 * 1024
+const listTimeoutMs = 2_000
+
+/** Reads and filters one topic in time slices. An unavailable partition or an undecodable batch becomes a warning, and the rest is read. */
+export class TopicReader {
+  /** The greater of the fetched and the decompressed bytes, summed over all reads. */
+  bytesRead = 0
+  readonly warnings: ReadWarning[] = []
+  readonly unavailable = new Set<number>()
+  private readonly client: AdminClient
+  private readonly options: TopicReaderOptions
+
+  constructor(client: AdminClient, options: TopicReaderOptions) {
+    this.client = client
+    this.options = options
+  }
+
+  /** ListOffsets by partition. Omits unavailable partitions, and those without a record at or after the timestamp. */
+  async offsets(partitions: readonly TopicPartition[], timestamp: number): Promise<Map<number, Offset>> {
+    const options = { readCommitted: this.options.readCommitted, waitForLeaders: false, timeoutMs: listTimeoutMs }
+    const available = partitions.filter((it) => !this.unavailable.has(it.partition))
+    const offsets = new Map<number, Offset>()
+    for (const at of await listOffsets(this.client, available, timestamp, options)) {
+      if (at.error !== null) this.onUnreadable(at, brokerError(ErrorCode[at.error], `read partition ${at.partition}`))
+      else if (at.offset !== null) offsets.set(at.partition, at.offset)
+    }
+    return offsets
+  }
+
+  /** Yields the records of the ranges in pages, which are empty while nothing arrives. */
+  async *read(ranges: readonly OffsetRange[], toEnd: boolean): AsyncGenerator<ReadRecord[], void, undefined> {
+    const { client } = this
+    const { readCommitted, filter } = this.options
+    const fetcher = new Fetcher(client, ranges, {
+      toEnd,
+      readCommitted,
+      decompressedBytesMax,
+      headersMax,
+      partitionBytesMax: Math.max(partitionBytesMin, Math.floor(passBytes / Math.max(2, ranges.length))),
+      onUnreadable: (at, error) => this.onUnreadable(at, error),
+      onUndecodable: ({ partition, offset, endOffset }, reason) => {
+        this.bytesRead += decompressedBytesMax
+        this.warn(
+          partition,
+          `Skipped the batch at offsets ${offset} to ${endOffset - 1} of partition ${partition}: ${reason}. Try "odradek consume".`,
+        )
+      },
+    })
+    let [counted, decodedBytes] = [0, 0]
+    let slices = new TimeSlices(client.ports.clock)
+    for await (const { records, progress } of fetcher.pages()) {
+      const page: ReadRecord[] = []
+      for (const record of records) {
+        decodedBytes += contentBytes(record)
+        page.push({ record, isMatch: filter === '' || (await matches(record)) })
+      }
+      const total = Math.max(decodedBytes, progress.bytesFetched)
+      this.bytesRead += total - counted
+      counted = total
+      yield page
+    }
+
+    async function matches(record: ConsumedRecord): Promise<boolean> {
+      for (const search = containsText(record, filter); ;) {
+        const step = search.next()
+        if (slices.isOver) {
+          await client.sleep(0)
+          slices = new TimeSlices(client.ports.clock)
+        }
+        if (step.done === true) return step.value
+      }
+    }
+  }
+
+  private onUnreadable({ partition }: TopicPartition, error: AdminError): void {
+    if (error.code === 'TOPIC_AUTHORIZATION_FAILED' || error.code === 'UNKNOWN_TOPIC_OR_PARTITION') throw error
+    this.unavailable.add(partition)
+    this.warn(partition, error.message)
+  }
+
+  private warn(partition: number, message: string): void {
+    if (this.warnings.length < warningsMax && !this.warnings.some((it) => it.message === message))
+      this.warnings.push({ partition, message })
+  }
+}
