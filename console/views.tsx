@@ -1,6 +1,10 @@
 // The views and their URLs. The first matching path wins, and the navigation follows this order.
 import type { Route } from './lib/router.ts'
 import { TimelineView } from './views/timeline.tsx'
+import { GroupView } from './views/group.tsx'
+import { GroupsView } from './views/groups.tsx'
+import { TopicView } from './views/topic.tsx'
+import { TopicsView } from './views/topics.tsx'
 
 export const routes: readonly Route[] = [
   // Overview
@@ -9,10 +13,16 @@ export const routes: readonly Route[] = [
   { path: '/timeline', view: TimelineView, nav: 'Timeline' },
 
   // Topics
+  { path: '/topics', view: TopicsView, nav: 'Topics' },
+  { path: '/topics/:topic', view: TopicView },
+  { path: '/topics/:topic/groups', view: TopicView },
+  { path: '/topics/:topic/configuration', view: TopicView },
 
   // Messages
 
   // Groups
+  { path: '/groups', view: GroupsView, nav: 'Groups' },
+  { path: '/groups/:groupId', view: GroupView },
 
   // Maintenance
 ]

@@ -4,6 +4,7 @@ import { ErrorCode } from '../protocol/errors.ts'
 import type { MetadataResponse } from '../protocol/messages/metadata.ts'
 import type { AdminClient } from './admin-client.ts'
 import { check, onlyResult } from './admin-error.ts'
+import type { ResourceChanges } from './configs.ts'
 import { awaitPropagation } from './propagation.ts'
 
 export interface NewTopic {
@@ -25,11 +26,39 @@ export interface CreatedTopic {
 }
 
 const serverDefault = -1
+const topicResourceType = 2
+const topicConfigSource = 1
 /** DeleteTopics takes a name or an id from this version on. */
 const deleteByIdVersion = 6
 
 /** Rejects with TOPIC_ALREADY_EXISTS if the topic exists. */
 export async function createTopic(client: AdminClient, topic: NewTopic, { validateOnly = false } = {}): Promise<CreatedTopic> {
+  const { name } = topic
+  const result = await sendCreation(client, topic, validateOnly)
+  if (!validateOnly) await awaitTopic(client, name, (it) => it.errorCode === ErrorCode.NONE || isHidden(it))
+  return { name, partitions: known(result.numPartitions), replicationFactor: known(result.replicationFactor) }
+}
+
+/** Validates a new topic, and returns the settings that it would get. */
+export async function previewTopic(
+  client: AdminClient,
+  topic: NewTopic,
+): Promise<CreatedTopic & { readonly minInsyncReplicas: number | null }> {
+  const { numPartitions, replicationFactor, configs } = await sendCreation(client, topic, true)
+  const minIsr = configs?.find((it) => it.name === 'min.insync.replicas')?.value ?? null
+  return {
+    name: topic.name,
+    partitions: known(numPartitions),
+    replicationFactor: known(replicationFactor),
+    minInsyncReplicas: minIsr === null ? null : Number(minIsr),
+  }
+}
+
+function known(count: number): number | null {
+  return count < 0 ? null : count
+}
+
+async function sendCreation(client: AdminClient, topic: NewTopic, validateOnly: boolean) {
   const { name, partitions = serverDefault, replicationFactor = serverDefault, assignment = [], configs = [] } = topic
   const action = `create topic ${name}`
   const assignments = assignment.map((brokerIds, partitionIndex) => ({ partitionIndex, brokerIds }))
@@ -41,9 +70,7 @@ export async function createTopic(client: AdminClient, topic: NewTopic, { valida
   )
   const result = onlyResult(response.topics, action)
   check(result.errorCode, action, result.errorMessage)
-  if (!validateOnly) await awaitTopic(client, name, (it) => it.errorCode === ErrorCode.NONE || isHidden(it))
-  const known = (count: number): number | null => (count < 0 ? null : count)
-  return { name, partitions: known(result.numPartitions), replicationFactor: known(result.replicationFactor) }
+  return result
 }
 
 /** Raises the number of partitions to `count`. */
@@ -76,6 +103,20 @@ export async function deleteTopic(client: AdminClient, { name, id }: { readonly 
   const isGone = errorCode === ErrorCode.UNKNOWN_TOPIC_ID || errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
   if (!isGone) check(errorCode, action, errorMessage)
   await awaitTopic(client, name, (it) => it.errorCode !== ErrorCode.NONE || it.topicId !== id)
+}
+
+/** Waits until the brokers describe a topic's altered properties. */
+export function awaitTopicConfigs(client: AdminClient, { name, changes }: ResourceChanges): Promise<void> {
+  const resources = [{ resourceType: topicResourceType, resourceName: name, configurationKeys: changes.map((it) => it.name) }]
+  return awaitPropagation(client, async (broker, attempt) => {
+    const { results } = await client.toBroker(broker, apis.describeConfigs, { resources }, attempt)
+    return results
+      .flatMap((it) => it.configs)
+      .every(({ name: key, value, configSource }) => {
+        const wanted = changes.find((it) => it.name === key)?.value
+        return configSource === topicConfigSource ? value === wanted : wanted === undefined
+      })
+  })
 }
 
 type TopicMetadata = MetadataResponse['topics'][number]

@@ -1,9 +1,10 @@
 import { grouped } from '../base/grouped.ts'
-import type { Millis, Offset } from '../base/units.ts'
-import { apis } from '../protocol/apis.ts'
-import type { AdminClient, RetryOptions } from './admin-client.ts'
+import { type Offset, partitionName } from '../base/units.ts'
+import type { AdminClient } from './admin-client.ts'
 import { hasCode, onlyResult } from './admin-error.ts'
+import { briefWait } from './brief-wait.ts'
 import { type ConfigEntry, describeConfigs } from './configs.ts'
+import { describeLogs } from './log-dirs.ts'
 import { earliestTimestamp, latestTimestamp, listOffsets } from './offsets.ts'
 import { describeTopics, type PartitionDescription, type TopicDescription } from './topics.ts'
 
@@ -45,24 +46,21 @@ export interface TopicDetails extends TopicDescription {
   readonly partitions: readonly PartitionDetails[]
 }
 
-/** An operator describes a topic during an outage too, so a dead leader must not delay the rest for long. */
-const leaderMsMax: Millis = 3_000
-
 export async function describeTopicDetails(client: AdminClient, name: string): Promise<TopicDetails> {
   const topic = onlyResult(await describeTopics(client, [name]), `describe topic ${name}`)
   const all = topic.partitions.map(({ partition }) => ({ topic: name, partition }))
-  const options = { timeoutMs: Math.min(leaderMsMax, client.options.timeoutMs), waitForLeaders: false }
+  const options = { ...briefWait(client), waitForLeaders: false }
   const [configs, starts, ends, sizes] = await Promise.all([
     ownConfigs(client, name),
     listOffsets(client, all, earliestTimestamp, options),
     listOffsets(client, all, latestTimestamp, options),
-    leaderSizes(client, topic, { ...options, retry: false }),
+    leaderSizes(client, [topic]),
   ])
   const partitions = topic.partitions.map((it, at) => ({
     ...it,
     startOffset: starts[at]?.offset ?? null,
     endOffset: ends[at]?.offset ?? null,
-    sizeBytes: sizes.get(it.partition) ?? null,
+    sizeBytes: sizes.get(partitionName(name, it.partition)) ?? null,
   }))
   const { id, isInternal } = topic
   return { name, id, isInternal, replicationFactor: summarizeTopic(topic).replicationFactor, configs, partitions }
@@ -78,18 +76,18 @@ async function ownConfigs(client: AdminClient, name: string): Promise<ConfigEntr
   }
 }
 
-async function leaderSizes(client: AdminClient, topic: TopicDescription, options: RetryOptions): Promise<Map<number, number>> {
-  const sizes = new Map<number, number>()
+/** The sizes of the leaders' replicas, by partition name. Omits leaders that do not respond, and all if the user may not describe the cluster. */
+export async function leaderSizes(client: AdminClient, topics: readonly TopicDescription[]): Promise<Map<string, number>> {
+  const all = topics.flatMap(({ name, partitions }) => partitions.map(({ partition, leader }) => ({ topic: name, partition, leader })))
+  const sizes = new Map<string, number>()
   await Promise.all(
-    [...grouped(topic.partitions, (it) => it.leader)].map(async ([leader, own]) => {
+    [...grouped(all, (it) => it.leader)].map(async ([leader, own]) => {
       if (leader === null) return
-      const topics = [{ topic: topic.name, partitions: own.map((it) => it.partition) }]
       try {
-        const { results } = await client.toBroker(leader, apis.describeLogDirs, { topics }, options)
-        for (const replica of results.flatMap((it) => it.topics).flatMap((it) => it.partitions))
-          if (!replica.isFutureKey) sizes.set(replica.partitionIndex, replica.partitionSize)
+        const logs = await describeLogs(client, leader, own, { ...briefWait(client), retry: false })
+        for (const [name, bytes] of logs.sizes) sizes.set(name, bytes)
       } catch (error) {
-        if (!hasCode(error, 'UNREACHABLE', 'REQUEST_TIMED_OUT', 'BROKER_NOT_AVAILABLE')) throw error
+        if (!hasCode(error, 'CLUSTER_AUTHORIZATION_FAILED')) throw error
       }
     }),
   )

@@ -3,6 +3,7 @@ import { apis } from '../../protocol/apis.ts'
 import type { ErrorName } from '../../protocol/errors.ts'
 import type { AdminClient } from '../admin-client.ts'
 import { check, onlyResult } from '../admin-error.ts'
+import { briefWait } from '../brief-wait.ts'
 import { latestTimestamp, listOffsets } from '../offsets.ts'
 import { firstTimestamps } from '../records/read-records.ts'
 import { type GroupDescription, groupErrorCodes } from './describe-group.ts'
@@ -23,7 +24,7 @@ export interface PartitionLag extends TopicPartition {
 }
 
 /** Version 10 identifies topics only by id. */
-const offsetFetchByNameMax = 9
+export const offsetFetchByNameMax = 9
 
 export function byTopicAndPartition(a: TopicPartition, b: TopicPartition): number {
   if (a.topic === b.topic) return a.partition - b.partition
@@ -57,7 +58,7 @@ export async function groupLag(client: AdminClient, group: GroupDescription, { s
     }
   }
   const partitions = [...known.values()].sort(byTopicAndPartition)
-  const ends = await listOffsets(client, partitions, latestTimestamp, { waitForLeaders: false })
+  const ends = await listOffsets(client, partitions, latestTimestamp, { ...briefWait(client), waitForLeaders: false })
   const rows = partitions.map(({ topic, partition, offset = null, memberId = null }, at) => {
     const { offset: endOffset = null, error = null } = ends[at] ?? {}
     const lag = offset === null || endOffset === null ? null : Math.max(0, endOffset - offset)

@@ -1,7 +1,8 @@
 import type { NodeId } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
-import type { AdminClient } from '../admin-client.ts'
+import type { AdminClient, RetryOptions } from '../admin-client.ts'
 import { check } from '../admin-error.ts'
+import { briefWait, isUnavailable } from '../brief-wait.ts'
 
 export interface GroupListing {
   readonly groupId: string
@@ -16,20 +17,39 @@ export interface GroupListing {
 /** The groups of every type that the user may describe, ordered by id. */
 export async function listGroups(client: AdminClient): Promise<GroupListing[]> {
   const { brokers } = await client.metadata([])
+  return merged(await Promise.all(brokers.map(({ nodeId }) => groupsOf(client, nodeId, {}))))
+}
+
+/** Like `listGroups`, but omits the groups of brokers that do not respond soon, and names those brokers. */
+export async function listAvailableGroups(client: AdminClient): Promise<{ groups: GroupListing[]; unavailableBrokers: NodeId[] }> {
+  const { brokers } = await client.metadata([])
+  const unavailableBrokers: NodeId[] = []
   const lists = await Promise.all(
-    brokers.map(async ({ nodeId }) => {
-      const { errorCode, groups } = await client.toBroker(nodeId, apis.listGroups, {}, { errorCodes: (it) => [it.errorCode] })
-      check(errorCode, `list the groups of broker ${nodeId}`)
-      return groups.map(({ groupId, groupType, groupState, protocolType }) => ({
-        groupId,
-        type: groupType.toLowerCase() || 'classic',
-        state: groupState,
-        protocolType,
-        coordinator: nodeId,
-      }))
-    }),
+    brokers.map(({ nodeId }) =>
+      groupsOf(client, nodeId, briefWait(client)).catch((error: unknown) => {
+        if (!isUnavailable(error)) throw error
+        unavailableBrokers.push(nodeId)
+        return []
+      }),
+    ),
   )
-  // Two brokers list a group while its coordinator moves.
+  return { groups: merged(lists), unavailableBrokers: unavailableBrokers.sort((a, b) => a - b) }
+}
+
+async function groupsOf(client: AdminClient, broker: NodeId, options: RetryOptions): Promise<GroupListing[]> {
+  const { errorCode, groups } = await client.toBroker(broker, apis.listGroups, {}, { ...options, errorCodes: (it) => [it.errorCode] })
+  check(errorCode, `list the groups of broker ${broker}`)
+  return groups.map(({ groupId, groupType, groupState, protocolType }) => ({
+    groupId,
+    type: groupType.toLowerCase() || 'classic',
+    state: groupState,
+    protocolType,
+    coordinator: broker,
+  }))
+}
+
+/** Two brokers list a group while its coordinator moves. */
+function merged(lists: readonly (readonly GroupListing[])[]): GroupListing[] {
   const byId = new Map(lists.flat().map((it) => [it.groupId, it]))
   return [...byId.values()].sort((a, b) => (a.groupId < b.groupId ? -1 : 1))
 }

@@ -12,3 +12,8 @@ export function commandLine({ admin }: Pick<RequestContext, 'admin'>, words: rea
   const end = words.includes('--') ? words.indexOf('--') : words.length
   return ['odradek', ...words.toSpliced(end, 0, ...options)].map(shellQuoted).join(' ')
 }
+
+/** An operand and its command's options, in an order that keeps the operand from being read as an option. */
+export function withOperand(operand: string, options: readonly string[] = []): string[] {
+  return operand.startsWith('-') ? [...options, '--', operand] : [operand, ...options]
+}

@@ -1,13 +1,19 @@
 import { eventsRoute } from './events.ts'
+import { groupRoutes } from './groups.ts'
 import { openApiRoute } from './openapi.ts'
 import { recordRoutes } from './records.ts'
 import type { Route } from './route.ts'
 import { sessionRoutes } from './session.ts'
 import { incidentsRoute } from './timeline.ts'
+import { topicChangeRoutes } from './topic-changes.ts'
+import { topicRoutes } from './topics.ts'
 
 /** Every route of the API. The first match responds, so a fixed path precedes a path with a parameter in the same place. */
 export const apiRoutes: readonly Route[] = [
   // One line per resource.
+  ...topicRoutes,
+  ...topicChangeRoutes,
+  ...groupRoutes,
   ...sessionRoutes,
   incidentsRoute,
   ...recordRoutes,

@@ -1,0 +1,85 @@
+import { useState } from 'preact/hooks'
+import type { TopicList } from '../../src/http/api/topics.ts'
+import { useData } from '../lib/data.ts'
+import { bytes, count, plural } from '../lib/format.ts'
+import { href, useLocation } from '../lib/router.ts'
+import { Button, Card, Checkbox, Empty, Loaded, Page, Table, Text } from '../ui/index.ts'
+import { known } from './lists/known.tsx'
+import { ListControls, Pager, useServerList } from './lists/server-list.tsx'
+import './topics.css'
+import { CreateTopic } from './topics/create-topic.tsx'
+import { TopicHealth } from './topics/topic-health.tsx'
+
+const refreshMs = 10_000
+const sorts = [
+  { value: 'name', label: 'Name', order: 'asc' },
+  { value: 'sizeBytes', label: 'Largest size', order: 'desc' },
+  { value: 'partitions', label: 'Most partitions', order: 'desc' },
+  { value: 'replicationFactor', label: 'Fewest replicas', order: 'asc' },
+  { value: 'underReplicatedPartitions', label: 'Most under-replicated', order: 'desc' },
+  { value: 'offlinePartitions', label: 'Most offline', order: 'desc' },
+] as const
+
+export function TopicsView() {
+  const list = useServerList(sorts)
+  const includeInternal = useLocation().searchParams.get('internal') === 'true'
+  const page = useData<TopicList>('/topics', {
+    query: { ...list.query, includeInternal: String(includeInternal) },
+    refreshOn: ['metadata'],
+    everyMs: refreshMs,
+  })
+  const [isCreating, setCreating] = useState(false)
+  const createButton = (
+    <Button variant="primary" changes onClick={() => setCreating(true)}>
+      Create topic
+    </Button>
+  )
+  const hidden = page.data?.hiddenInternal ?? 0
+  const subtitle = page.data && `${plural(page.data.total, 'topic')}${hidden > 0 ? `, ${count(hidden)} internal hidden` : ''}`
+  return (
+    <Page title="Topics" subtitle={subtitle} actions={createButton}>
+      <div class="toolbar">
+        <ListControls list={list} label="Search topics" />
+        <Checkbox label="Show internal topics" checked={includeInternal} onValue={(it) => list.set('internal', it ? 'true' : '')} />
+      </div>
+      <Loaded of={page}>
+        {({ topics, total }) => (
+          <>
+            <Card flush>
+              {total > 0 ? (
+                <Table
+                  label="Topics"
+                  rows={topics}
+                  rowKey={(it) => it.name}
+                  columns={[
+                    {
+                      header: 'Topic',
+                      cell: (it) => (
+                        <a href={href(['topics', it.name])}>
+                          <Text value={it.name} />
+                        </a>
+                      ),
+                    },
+                    {
+                      header: 'State',
+                      cell: (it) => <TopicHealth offline={it.offlinePartitions} underReplicated={it.underReplicatedPartitions} />,
+                    },
+                    { header: 'Partitions', numeric: true, cell: (it) => count(it.partitions) },
+                    { header: 'Replication factor', numeric: true, wide: true, cell: (it) => it.replicationFactor },
+                    { header: 'Size', numeric: true, wide: true, cell: (it) => known(it.sizeBytes, bytes) },
+                  ]}
+                />
+              ) : list.search === '' ? (
+                <Empty title="No topics">Create a topic to start. Topics that you may not describe are not listed.</Empty>
+              ) : (
+                <Empty title="No topic matches">The search finds any part of a name.</Empty>
+              )}
+            </Card>
+            <Pager list={list} total={total} />
+          </>
+        )}
+      </Loaded>
+      {isCreating && <CreateTopic onClose={() => setCreating(false)} />}
+    </Page>
+  )
+}

@@ -1,0 +1,145 @@
+import { useState } from 'preact/hooks'
+import type { ConfigAlteration } from '../../../src/http/api/topic-changes.ts'
+import type { TopicConfigs } from '../../../src/http/api/topics.ts'
+import { api, apiPath } from '../../lib/api.ts'
+import { useData } from '../../lib/data.ts'
+import { bytes, duration } from '../../lib/format.ts'
+import { useQueryParam } from '../../lib/router.ts'
+import { Badge, Button, Card, Checkbox, ConfirmDialog, Loaded, Notice, SearchField, Table, Text, TextField } from '../../ui/index.ts'
+import { FormDialog } from '../lists/form-dialog.tsx'
+
+type Entry = TopicConfigs['configs'][number]
+
+const sourceLabels: Readonly<Record<string, string>> = {
+  DYNAMIC_BROKER_CONFIG: 'Broker',
+  DYNAMIC_DEFAULT_BROKER_CONFIG: 'Cluster',
+  STATIC_BROKER_CONFIG: 'Broker file',
+  DEFAULT_CONFIG: 'Default',
+}
+
+/** A duration or size in everyday units; empty for other values. */
+function inUnits(name: string, value: string | null): string {
+  const format = name.endsWith('.ms') ? duration : name.endsWith('.bytes') ? bytes : null
+  if (format === null || value === null || !/^-?\d+$/.test(value)) return ''
+  if (Number(value) > Number.MAX_SAFE_INTEGER || (value === '-1' && name.startsWith('retention.'))) return 'unlimited'
+  return Number(value) >= 1000 ? format(Number(value)) : ''
+}
+
+function Value({ name, value }: { readonly name: string; readonly value: string | null }) {
+  if (value === null || value === '') return <span class="muted">Empty</span>
+  return (
+    <>
+      <span class="mono">
+        <Text value={value} />
+      </span>{' '}
+      <span class="muted small nowrap">{inUnits(name, value)}</span>
+    </>
+  )
+}
+
+export function Configuration({ topic }: { readonly topic: string }) {
+  const configs = useData<TopicConfigs>(apiPath('topics', topic, 'configs'))
+  const [search, setSearch] = useQueryParam('search')
+  const [editing, setEditing] = useState<Entry>()
+  const shown = (all: readonly Entry[]) =>
+    all.filter((it) => it.name.includes(search.trim().toLowerCase())).toSorted((a, b) => Number(b.isOverride) - Number(a.isOverride))
+  return (
+    <>
+      <div class="toolbar">
+        <SearchField label="Search properties" value={search} onValue={setSearch} />
+      </div>
+      <Loaded of={configs}>
+        {(data) => (
+          <Card flush>
+            <Table
+              label="Configuration"
+              rows={shown(data.configs)}
+              rowKey={(it) => it.name}
+              empty="No property matches."
+              columns={[
+                {
+                  header: 'Property',
+                  cell: (it) => (
+                    <span class="mono">
+                      <Text value={it.name} />
+                    </span>
+                  ),
+                },
+                { header: 'Value', cell: (it) => <Value name={it.name} value={it.value} /> },
+                {
+                  header: 'Source',
+                  cell: (it) =>
+                    it.isOverride ? <Badge tone="info">Override</Badge> : <span class="muted">{sourceLabels[it.source] ?? it.source}</span>,
+                },
+                {
+                  header: 'Action',
+                  numeric: true,
+                  cell: (it) => (
+                    <Button variant="quiet" small changes disabled={it.isReadOnly} onClick={() => setEditing(it)}>
+                      Edit<span class="sr-only"> {it.name}</span>
+                    </Button>
+                  ),
+                },
+              ]}
+            />
+          </Card>
+        )}
+      </Loaded>
+      {editing && <EditProperty topic={topic} entry={editing} onDone={configs.reload} onClose={() => setEditing(undefined)} />}
+    </>
+  )
+}
+
+interface EditPropertyProps {
+  readonly topic: string
+  readonly entry: Entry
+  readonly onDone: () => void
+  readonly onClose: () => void
+}
+
+function EditProperty({ topic, entry, onDone, onClose }: EditPropertyProps) {
+  const { name } = entry
+  const [value, setValue] = useState(entry.value ?? '')
+  const [isRemoved, setRemoved] = useState(false)
+  const [isReviewing, setReviewing] = useState(false)
+  const body = isRemoved ? { delete: [name] } : { set: [{ name, value: value.trim() }] }
+  const send = (dryRun: boolean) =>
+    api<ConfigAlteration>('PATCH', apiPath('topics', topic, 'configs'), { query: { dryRun: String(dryRun) }, body })
+  if (!isReviewing) {
+    return (
+      <FormDialog title={`Edit ${name}`} isValid onReview={() => setReviewing(true)} onClose={onClose}>
+        {!isRemoved && <TextField label="Value" value={value} onValue={setValue} hint={inUnits(name, value.trim())} mono autofocus />}
+        {entry.isOverride && <Checkbox label="Remove the override and use the default" checked={isRemoved} onValue={setRemoved} />}
+      </FormDialog>
+    )
+  }
+  return (
+    <ConfirmDialog
+      title={`Alter topic ${topic}`}
+      confirmLabel="Apply change"
+      preview={() => send(true)}
+      impact={({ changes, warnings }) => (
+        <>
+          <Table
+            label="Changes"
+            rows={changes}
+            rowKey={(it) => it.name}
+            columns={[
+              { header: 'Property', cell: (it) => <span class="mono">{it.name}</span> },
+              { header: 'Current', cell: (it) => <Value name={it.name} value={it.oldValue} /> },
+              { header: 'New', cell: (it) => <Value name={it.name} value={it.newValue} /> },
+            ]}
+          />
+          {warnings.map((it) => (
+            <Notice key={it} tone="warn">
+              {it}
+            </Notice>
+          ))}
+        </>
+      )}
+      apply={() => send(false)}
+      onDone={onDone}
+      onClose={onClose}
+    />
+  )
+}

@@ -1,0 +1,97 @@
+// The lag of many groups at once: one OffsetFetch per coordinator and batch, and one ListOffsets per leader.
+import { grouped } from '../../base/grouped.ts'
+import { type NodeId, partitionName, type TopicPartition } from '../../base/units.ts'
+import { apis } from '../../protocol/apis.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import type { AdminClient } from '../admin-client.ts'
+import { briefWait, isUnavailable } from '../brief-wait.ts'
+import { latestTimestamp, listOffsets } from '../offsets.ts'
+import { matching, pageOf, type PageQuery, totalOf } from '../paging.ts'
+import { type CommittedOffset, offsetFetchByNameMax } from './group-lag.ts'
+import { type GroupListing, listAvailableGroups } from './list-groups.ts'
+
+export const groupSortKeys = ['groupId', 'state', 'type', 'lag'] as const
+/** Bounds the size of one response. */
+const groupsPerRequestMax = 100
+
+export interface GroupRow extends GroupListing {
+  /** The topics with committed offsets. */
+  readonly topics: readonly string[]
+  /** In records. Null without committed offsets, or if a coordinator or leader does not respond. */
+  readonly lag: number | null
+}
+
+export interface GroupPage {
+  readonly groups: readonly GroupRow[]
+  /** The groups that match, on all pages. */
+  readonly total: number
+  /** The groups that these brokers coordinate may be missing. */
+  readonly unavailableBrokers: readonly NodeId[]
+}
+
+/** With `topic`, covers only the groups that have committed offsets for it, and only their lag on it. */
+export async function listGroupPage(
+  client: AdminClient,
+  query: PageQuery<(typeof groupSortKeys)[number]> & { readonly topic?: string | undefined },
+): Promise<GroupPage> {
+  const { sort, topic } = query
+  const { groups, unavailableBrokers } = await listAvailableGroups(client)
+  const found = matching(groups, query.search, (it) => it.groupId)
+  const needsAllOffsets = sort === 'lag' || topic !== undefined
+  const candidates = needsAllOffsets ? found : pageOf(found, query, (it) => it[sort])
+  const { offsets, failedBrokers } = await fetchOffsets(client, candidates, topic)
+  const rows = await withLag(client, candidates, offsets)
+  const missing = { unavailableBrokers: [...new Set([...unavailableBrokers, ...failedBrokers])].sort((a, b) => a - b) }
+  if (!needsAllOffsets) return { groups: rows, total: found.length, ...missing }
+  const shown = rows.filter((it) => topic === undefined || it.topics.length > 0)
+  return { groups: pageOf(shown, query, (it) => it[sort]), total: shown.length, ...missing }
+}
+
+async function fetchOffsets(client: AdminClient, groups: readonly GroupListing[], onlyTopic: string | undefined) {
+  const offsets = new Map<string, CommittedOffset[]>()
+  const failedBrokers: NodeId[] = []
+  const options = { ...briefWait(client), retry: false, versionMax: offsetFetchByNameMax }
+  const fetchFrom = async (broker: NodeId, own: readonly GroupListing[]): Promise<void> => {
+    for (let at = 0; at < own.length; at += groupsPerRequestMax) {
+      const body = { groups: own.slice(at, at + groupsPerRequestMax).map(({ groupId }) => ({ groupId, topics: null })) }
+      for (const { groupId, errorCode, topics } of (await client.toBroker(broker, apis.offsetFetch, body, options)).groups) {
+        if (errorCode !== ErrorCode.NONE) continue
+        const committed = topics
+          .filter(({ name }) => name === (onlyTopic ?? name))
+          .flatMap(({ name, partitions }) =>
+            partitions.map((it) => ({ topic: name, partition: it.partitionIndex, offset: it.committedOffset })),
+          )
+          .filter((it) => it.offset >= 0)
+        offsets.set(groupId, committed)
+      }
+    }
+  }
+  await Promise.all(
+    [...grouped(groups, (it) => it.coordinator)].map(([broker, own]) =>
+      fetchFrom(broker, own).catch((error: unknown) => {
+        if (!isUnavailable(error)) throw error
+        failedBrokers.push(broker)
+      }),
+    ),
+  )
+  return { offsets, failedBrokers }
+}
+
+async function withLag(
+  client: AdminClient,
+  groups: readonly GroupListing[],
+  offsets: ReadonlyMap<string, readonly CommittedOffset[]>,
+): Promise<GroupRow[]> {
+  const nameOf = (at: TopicPartition): string => partitionName(at.topic, at.partition)
+  const partitions = [...new Map([...offsets.values()].flat().map((it) => [nameOf(it), it])).values()]
+  const listed = await listOffsets(client, partitions, latestTimestamp, { ...briefWait(client), retry: false })
+  const ends = new Map(listed.map((it) => [nameOf(it), it.offset]))
+  const lagOf = (committed: CommittedOffset): number | null => {
+    const end = ends.get(nameOf(committed)) ?? null
+    return end === null ? null : Math.max(0, end - committed.offset)
+  }
+  return groups.map((group) => {
+    const own = offsets.get(group.groupId) ?? []
+    return { ...group, topics: [...new Set(own.map((it) => it.topic))].sort(), lag: own.length === 0 ? null : totalOf(own.map(lagOf)) }
+  })
+}

@@ -1,0 +1,50 @@
+import { partitionName } from '../base/units.ts'
+import type { AdminClient } from './admin-client.ts'
+import { matching, pageOf, type PageQuery, totalOf } from './paging.ts'
+import { leaderSizes, summarizeTopic, type TopicSummary } from './topic-details.ts'
+import { describeTopics, type TopicDescription } from './topics.ts'
+
+export const topicSortKeys = [
+  'name',
+  'partitions',
+  'replicationFactor',
+  'sizeBytes',
+  'underReplicatedPartitions',
+  'offlinePartitions',
+] as const
+
+export interface TopicRow extends TopicSummary {
+  /** The sum over the leaders' replicas. Null if a size is unknown. */
+  readonly sizeBytes: number | null
+}
+
+export interface TopicPage {
+  readonly topics: readonly TopicRow[]
+  /** The topics that match, on all pages. */
+  readonly total: number
+  /** Internal topics that match the search and were left out. */
+  readonly hiddenInternal: number
+}
+
+/** Asks the brokers only for the sizes on the page, unless the order depends on them. */
+export async function listTopicPage(
+  client: AdminClient,
+  query: PageQuery<(typeof topicSortKeys)[number]> & { readonly includeInternal: boolean },
+): Promise<TopicPage> {
+  const { sort } = query
+  const found = matching(await describeTopics(client, null), query.search, (it) => it.name)
+  const shown = found.filter((it) => query.includeInternal || !it.isInternal)
+  const counts = { total: shown.length, hiddenInternal: found.length - shown.length }
+  if (sort === 'sizeBytes') return { topics: pageOf(await withSizes(client, shown), query, (it) => it.sizeBytes), ...counts }
+  const summaries = shown.map((topic) => ({ topic, value: summarizeTopic(topic)[sort] }))
+  const page = pageOf(summaries, query, (it) => it.value).map((it) => it.topic)
+  return { topics: await withSizes(client, page), ...counts }
+}
+
+async function withSizes(client: AdminClient, topics: readonly TopicDescription[]): Promise<TopicRow[]> {
+  const sizes = await leaderSizes(client, topics)
+  return topics.map((topic) => ({
+    ...summarizeTopic(topic),
+    sizeBytes: totalOf(topic.partitions.map((it) => sizes.get(partitionName(topic.name, it.partition)) ?? null)),
+  }))
+}

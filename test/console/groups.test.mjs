@@ -1,0 +1,56 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import kafkajs from 'kafkajs'
+import { assertNoSidewaysScroll, startBrowser, withoutChromium } from '../rig/browser.mjs'
+import { cliFor } from '../rig/cli.mjs'
+import { startCluster } from '../rig/cluster.mjs'
+
+const groupId = 'team/<b id="injected">billing</b> 100%'
+const clientId = 'app/<img id="injected" src=x>'
+
+test('a group with HTML in its ids is shown as text, and is reset and deleted once it is empty', { skip: withoutChromium }, async (t) => {
+  const properties = { 'offsets.topic.num.partitions': '1', 'group.initial.rebalance.delay.ms': '0' }
+  const cluster = await startCluster({ kind: 'odradek', security: 'plaintext', nodes: 1, http: true, properties })
+  const browser = await startBrowser()
+  const kafka = new kafkajs.Kafka({ clientId, brokers: [cluster.bootstrap], logLevel: kafkajs.logLevel.NOTHING })
+  const consumer = kafka.consumer({ groupId, maxWaitTimeInMs: 100 })
+  const page = await browser.open(t, `${cluster.nodes[0].httpUrl}/groups`)
+  t.after(() => consumer.disconnect().finally(() => Promise.all([browser.stop(), cluster.stop()])))
+  await page.getByText('No groups', { exact: true }).waitFor()
+
+  const cli = cliFor(cluster.bootstrap)
+  await cli.ok('topic create orders -p 1')
+  await cli.ok('produce orders', { input: 'record\n'.repeat(10) })
+  await cli.ok(['group', 'reset', groupId, '--topic', 'orders', '--to', '4', '--execute'])
+  await consumer.subscribe({ topic: 'orders' })
+  await consumer.run({ autoCommit: false, eachMessage: async () => {} })
+
+  await page.reload()
+  await page
+    .getByRole('row', { name: /Stable classic orders 1 6$/ })
+    .getByRole('link', { name: groupId })
+    .click()
+  await page.reload()
+  await page.getByRole('heading', { name: groupId }).waitFor()
+  await page.getByRole('table', { name: 'Members' }).getByText(clientId, { exact: true }).waitFor()
+  await page.getByRole('row', { name: /^orders 0 4 10 6 \d/ }).waitFor()
+  assert.equal(await page.locator('#injected').count(), 0)
+  await assertNoSidewaysScroll(page)
+
+  const dialog = page.getByRole('dialog')
+  const press = (name, within = dialog) => within.getByRole('button', { name, exact: true }).click()
+  await press('Reset offsets', page)
+  await dialog.getByText('The group has 1 active member').waitFor()
+  await consumer.disconnect()
+  await press('Review')
+  await dialog.getByText('skips 0 records and reads 4 records again').waitFor()
+  await dialog.getByText(`odradek group reset '${groupId}' --to start --execute`).waitFor()
+  await press('Reset offsets')
+  await page.getByRole('row', { name: /^orders 0 0 10 10 / }).waitFor()
+
+  await press('Delete', page)
+  await dialog.getByText('1 committed offset in 1 topic').waitFor()
+  assert.equal(await page.locator('#injected').count(), 0)
+  await press('Delete group')
+  await page.getByText('No groups', { exact: true }).waitFor()
+})
