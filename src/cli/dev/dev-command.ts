@@ -1,7 +1,10 @@
 import { exitCodes } from '../../node/exit-codes.ts'
+import { adminUser } from '../../node/generated-security.ts'
 import { listenForStop } from '../../node/stop-requests.ts'
 import { SystemClock } from '../../node/system/clock.ts'
 import type { ZooKeeperEnsemble } from '../ensemble/launcher.ts'
+import { ConsoleRequests } from './console-requests.ts'
+import { LoadControl } from './load-control.ts'
 import { quorumOf, ensemblePorts, zookeeperConnect } from './metadata-quorum.ts'
 import { keyHelp, type KeyCommand, readKeys } from './keys.ts'
 import { formatOf, layOut, type Layout, type LayoutOptions, secureLayout, wasSecured } from './layout.ts'
@@ -111,6 +114,8 @@ class DevCluster {
   private readonly printer: EventPrinter
   private readonly started: number
   private readonly nodes: readonly NodeProcess[]
+  private readonly load: LoadControl
+  private readonly consoleRequests: ConsoleRequests
   private readonly ready = new Set<number>()
   private readonly restarting = new Set<NodeProcess>()
   private announced = false
@@ -134,10 +139,20 @@ class DevCluster {
             // During shutdown the nodes report losing each other, which is expected.
             if (!this.ending || event.level === 'error') this.printer.event(node.place.id, event)
             if (event.event === 'broker-ready') this.onReady(node.place.id)
+            if (event.event === 'http-listening') this.sendOrigins()
           },
+          onRequest: (node, request) => this.consoleRequests.respond(node, request),
           onExit: (node, { how, wanted }) => this.onExit(node, wanted, how),
         }),
     )
+    this.load = new LoadControl(layout, printer)
+    this.consoleRequests = new ConsoleRequests({
+      nodes: this.nodes,
+      isKraft: layout.quorum.kind === 'kraft',
+      load: this.load,
+      // One key pauses and resumes.
+      act: (action, node) => void this.act(action === 'resume' ? 'pause' : action, node),
+    })
   }
 
   start(stopped: AbortSignal, onQuitKey: () => void): void {
@@ -150,6 +165,12 @@ class DevCluster {
 
   killAll(): void {
     for (const node of this.nodes) node.kill()
+  }
+
+  /** A console may connect to its siblings, to find a live one when its own node is down. */
+  private sendOrigins(): void {
+    const origins = this.nodes.filter((it) => it.httpPort !== 0).map((it) => it.url)
+    for (const node of this.nodes) node.send({ origins })
   }
 
   private onReady(id: number): void {
@@ -184,11 +205,15 @@ class DevCluster {
     printer.line('')
     printer.line(printer.paint('bold', `Ready in ${seconds} s: ${this.nodes.length} nodes at ${layout.bootstrap}`))
     printer.line(`Data in ${layout.directory}${layout.isTemporary ? ' (deleted on exit)' : ''}; each node logs to node-N/server.log there.`)
-    printer.line(`Metrics (/metrics) and health (/health/ready) at ${this.nodes.map((it) => `http://127.0.0.1:${it.httpPort}`).join(', ')}`)
+    printer.line(`Metrics (/metrics) and health (/health/ready) at ${this.nodes.map((it) => it.url).join(', ')}`)
     const connect = zookeeperConnect(layout.quorum)
     if (connect !== null) printer.line(`Metadata is in ZooKeeper: zkCli.sh -server ${connect}`)
     printer.line('')
     for (const line of usage) printer.line(line)
+    printer.line(
+      `\n${printer.paint('bold', `Console: ${this.nodes[0]?.url}`)}  Start the demo load there, kill a node, and watch the failover.`,
+    )
+    if (this.secureFiles !== null) printer.line(`Log in as ${adminUser}, with sasl.password from ${this.secureFiles.librdkafka}`)
     if (process.stdin.isTTY) printer.line(`\n${keyHelp}`)
     else printer.line('\nSend SIGINT or SIGTERM to shut down all nodes.')
     printer.line('')
@@ -212,6 +237,8 @@ class DevCluster {
     switch (command.action) {
       case 'help':
         return this.printer.line(keyHelp)
+      case 'load':
+        return this.load.status.state === 'stopped' ? this.load.start() : this.load.stop()
       case 'status':
         return this.printer.line((await this.status()).join('\n'))
       case 'quit':
@@ -223,6 +250,7 @@ class DevCluster {
 
   private async act(action: 'kill' | 'pause' | 'stop' | 'restart', node: NodeProcess): Promise<void> {
     const { id } = node.place
+    if (this.ending) return
     if (action !== 'restart' && node.state === 'down') return this.printer.note(`node ${id} is already down`)
     switch (action) {
       case 'kill':
@@ -256,13 +284,15 @@ class DevCluster {
 
   private async status(): Promise<readonly string[]> {
     const { statusLines } = await import('./status.ts')
-    return statusLines(this.nodes, this.layout, this.ensemble)
+    const lines = await statusLines(this.nodes, this.layout, this.ensemble)
+    return this.load.summary === null ? lines : [...lines, `  ${this.load.summary}`]
   }
 
   private async quit(): Promise<void> {
     if (this.ending) return
     this.ending = true
     this.releaseKeys()
+    this.load.close()
     this.printer.note('stopping all nodes')
     const deadline = setTimeout(() => this.killAll(), stopTimeoutMs)
     await Promise.all(this.nodes.map((node) => node.stop()))

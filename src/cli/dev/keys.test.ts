@@ -25,8 +25,8 @@ test('whitespace may separate the letter from the number, as in the help line', 
 
 test('cluster-wide commands take no number', () => {
   assert.deepEqual(
-    press('sh?q').map(({ action }) => action),
-    ['status', 'help', 'help', 'quit'],
+    press('lsh?q').map(({ action }) => action),
+    ['load', 'status', 'help', 'help', 'quit'],
   )
 })
 

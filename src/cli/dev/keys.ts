@@ -2,16 +2,17 @@ import type { ReadStream } from 'node:tty'
 
 /** A keyboard command. `node` is 0 for cluster-wide commands. */
 export interface KeyCommand {
-  readonly action: 'kill' | 'pause' | 'stop' | 'restart' | 'status' | 'help' | 'quit'
+  readonly action: 'kill' | 'pause' | 'stop' | 'restart' | 'load' | 'status' | 'help' | 'quit'
   readonly node: number
 }
 
 const nodeCommands: Readonly<Record<string, KeyCommand['action']>> = { k: 'kill', p: 'pause', t: 'stop', r: 'restart' }
-const clusterCommands: Readonly<Record<string, KeyCommand['action']>> = { s: 'status', h: 'help', '?': 'help', q: 'quit' }
+const clusterCommands: Readonly<Record<string, KeyCommand['action']>> = { l: 'load', s: 'status', h: 'help', '?': 'help', q: 'quit' }
 const controlC = '\u0003'
 const controlD = '\u0004'
 
-export const keyHelp = 'keys: k 1 kill · p 1 pause or resume · t 1 stop · r 1 restart (1 is the node number) · s status · q quit'
+export const keyHelp =
+  'keys: k 1 kill · p 1 pause or resume · t 1 stop · r 1 restart (1 is the node number) · l demo load · s status · q quit'
 
 /** Parses a letter and, for most commands, a node number. Whitespace between them is ignored; any other key cancels the letter. */
 export class KeyReader {

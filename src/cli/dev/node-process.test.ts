@@ -29,7 +29,11 @@ test('on Windows a node is stopped through its IPC channel, and is never sent SI
   }
   const exits: string[] = []
   const node = await new Promise<NodeProcess>((onEvent) => {
-    new NodeProcess(place, path, { onEvent, onExit: (_node, { how }) => void exits.push(how) }).start()
+    new NodeProcess(place, path, {
+      onEvent,
+      onRequest: () => assert.fail('the program sends no request'),
+      onExit: (_node, { how }) => void exits.push(how),
+    }).start()
   })
   Object.defineProperty(process, 'platform', { value: 'win32' })
   node.pause()

@@ -1,5 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { closeSync, openSync } from 'node:fs'
+import type { DevRequest, DevResponse, FromSupervisor, NodeState, ToSupervisor } from '../../http/dev-supervisor.ts'
 import type { NodeLayout } from './layout.ts'
 
 /** A log event that a node sends to its parent over IPC (see node/system/log-lines.ts). */
@@ -10,10 +11,10 @@ export interface NodeEvent {
   readonly fields: Readonly<Record<string, string | number | boolean | null>>
 }
 
-export type NodeState = 'starting' | 'running' | 'paused' | 'stopping' | 'down'
-
 export interface NodeProcessEvents {
   onEvent(node: NodeProcess, event: NodeEvent): void
+  /** A request of the node's console. */
+  onRequest(node: NodeProcess, request: DevRequest): DevResponse
   /** `how` is the signal or the exit status. `wanted` is true if `dev` stopped or killed the node. */
   onExit(node: NodeProcess, end: { readonly how: string; readonly wanted: boolean }): void
 }
@@ -45,6 +46,16 @@ export class NodeProcess {
     return this.child?.pid
   }
 
+  /** The origin of the node's console. */
+  get url(): string {
+    return `http://127.0.0.1:${this.httpPort}`
+  }
+
+  /** A node that has exited misses the message. */
+  send(message: FromSupervisor): void {
+    if (this.child?.connected === true) this.child.send(message, () => {})
+  }
+
   /** Does nothing if the node is running. */
   start(): void {
     if (this.child !== null) return
@@ -53,7 +64,12 @@ export class NodeProcess {
     const child = spawn(process.execPath, [...nodeFlags, this.program, 'server', this.place.propertiesFile, ...http], {
       stdio: ['ignore', log, log, 'ipc'],
       // The node itself falls back to a free port, because another process could take a port that was probed here.
-      env: { ...process.env, ODRADEK_EVENTS: 'ipc', ODRADEK_HTTP_PORT: this.place.isHttpPortRequired ? 'required' : 'preferred' },
+      env: {
+        ...process.env,
+        ODRADEK_EVENTS: 'ipc',
+        ODRADEK_SUPERVISOR: 'dev',
+        ODRADEK_HTTP_PORT: this.place.isHttpPortRequired ? 'required' : 'preferred',
+      },
       // In its own process group, the node does not receive the terminal's Ctrl-C. This process does, and shuts the nodes down.
       detached: true,
       windowsHide: true,
@@ -61,8 +77,10 @@ export class NodeProcess {
     closeSync(log)
     this.child = child
     this.state = 'starting'
-    child.on('message', (message) => {
-      const event = message as NodeEvent
+    child.on('message', (message: NodeEvent | ToSupervisor) => {
+      if (this.child !== child && 'request' in message) return
+      if ('request' in message) return this.send({ requestId: message.requestId, response: this.events.onRequest(this, message.request) })
+      const event = message
       if (event.event === 'broker-ready' && this.state === 'starting') this.state = 'running'
       if (event.event === 'http-listening') this.httpPort = Number(event.fields['port'])
       this.events.onEvent(this, event)

@@ -20,7 +20,7 @@ export async function statusLines(
 ): Promise<readonly string[]> {
   const rows = nodes.map((node) => {
     const memory = node.pid === undefined ? '' : `${residentMebibytes(node.pid)} MiB`
-    return `  node ${node.place.id}  127.0.0.1:${node.place.port}  ${node.state.padEnd(8)}  ${node.pid === undefined ? '' : `pid ${node.pid}`}  ${memory}  http://127.0.0.1:${node.httpPort}`
+    return `  node ${node.place.id}  127.0.0.1:${node.place.port}  ${node.state.padEnd(8)}  ${node.pid === undefined ? '' : `pid ${node.pid}`}  ${memory}  ${node.url}`
   })
   return [...rows, ...(ensemble === null ? [] : [await ensembleLine(ensemble)]), ...(await clusterLines(nodes, layout))]
 }
