@@ -83,6 +83,19 @@ describe('a three-node cluster', () => {
     assert.ok(!existsSync(place))
   })
 
+  test('a second cluster finds the default HTTP port taken, and prints the free port that it uses instead', async () => {
+    const start = async (/** @type {string} */ name) => {
+      const it = dev(join(directory, name), await freeDevPort(), '--nodes', '1')
+      const [, url] = /Console: (\S+)/.exec(await it.waitForOutput(/Console: http:\S+ /)) ?? []
+      assert.equal((await fetch(`${url}/health/live`)).status, 200)
+      return { it, url }
+    }
+    const [first, second] = [await start('http-first'), await start('http-second')]
+    assert.notEqual(first.url, second.url)
+    for (const { it } of [first, second]) it.child.kill('SIGTERM')
+    for (const { it } of [first, second]) assert.equal((await it.ended).code, 0)
+  })
+
   test('an unexpected node exit is reported with its cause, and the other nodes keep running', async () => {
     const data = join(directory, 'ends')
     const it = dev(data, await freeDevPort())
@@ -116,6 +129,16 @@ describe('start-up errors explain what to do', () => {
       await refused(['dev', '--data', join(directory, 'port'), '--port', String(port)], 71, advice)
       await new Promise((resolve) => server.close(() => resolve(undefined)))
     }
+  })
+
+  test('a port from --http-port is in use', async (t) => {
+    const port = await freeDevPort()
+    const taken = port + 1
+    const server = createServer()
+    await new Promise((resolve) => server.listen(taken, '127.0.0.1', () => resolve(undefined)))
+    t.after(() => server.close())
+    const args = ['dev', '--data', join(directory, 'http-port'), '--nodes', '1', '--port', String(port), '--http-port', String(taken)]
+    await refused(args, 71, new RegExp(`Port ${taken} is in use\\. Stop the process .*or use other ports: --http-port ${taken + 100}`))
   })
 
   test('a running cluster uses the data directory, even on other ports, and is not disturbed', async () => {
