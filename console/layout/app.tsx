@@ -1,12 +1,14 @@
 import type { SessionView } from '../../src/http/access/session-view.ts'
 import { useEffect, useState } from 'preact/hooks'
 import { toApiError } from '../lib/api.ts'
+import { watchDevCluster } from '../lib/dev-cluster.ts'
 import { connection, openEvents } from '../lib/events.ts'
 import { useLocation } from '../lib/router.ts'
 import { loadSession, logOut, session, sessionError } from '../lib/session.ts'
 import { useStore } from '../lib/store.ts'
 import { Button, Card, Empty, ErrorState, Loading, Notice, Page, Tabs, Text } from '../ui/index.ts'
 import { routes } from '../views.tsx'
+import { MovedNotice } from '../views/dev-controls.tsx'
 import { CurrentView } from './current-view.tsx'
 import { Frame } from './frame.tsx'
 import { Login } from './login.tsx'
@@ -21,6 +23,7 @@ const LIVE = { open: ['ok', 'Live'], connecting: ['neutral', 'Connecting'], lost
 
 function Console({ view }: { view: SessionView }) {
   useEffect(openEvents, [])
+  useEffect(watchDevCluster, [])
   const state = useStore(connection)
   const [logoutError, setLogoutError] = useState<string>()
   const [tone, label] = LIVE[state]
@@ -52,6 +55,7 @@ function Console({ view }: { view: SessionView }) {
         </Notice>
       )}
       {view.readOnly && <Notice tone="neutral" title="This console is read-only." />}
+      <MovedNotice />
       <CurrentView />
     </Frame>
   )

@@ -45,6 +45,7 @@ export function Dialog({ title, onClose, onSubmit, footer, children }: DialogPro
 interface ConfirmProps<Preview> {
   readonly title: string
   readonly confirmLabel: string
+  readonly commandLabel?: string
   readonly danger?: boolean | undefined
   /** A name that the user must type before an irreversible change. */
   readonly typeToConfirm?: string | undefined
@@ -93,7 +94,7 @@ export function ConfirmDialog<Preview extends { readonly command: string }>(prop
         <>
           <div class="stack">{props.impact(preview)}</div>
           <div class="field">
-            <span class="label">Equivalent command</span>
+            <span class="label">{props.commandLabel ?? 'Equivalent command'}</span>
             <Command command={preview.command} />
           </div>
           {typeToConfirm !== undefined && (

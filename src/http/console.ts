@@ -2,6 +2,7 @@ import { Hono } from 'hono'
 import { AccessError } from './access/access-error.ts'
 import { ConsoleAccess } from './access/console-access.ts'
 import type { ConsoleEnv, ConsoleNode } from './api/context.ts'
+import { servedRoutes } from './api/dev.ts'
 import { ApiError, apiErrorOf } from './api/errors.ts'
 import { apiPrefix, type Route } from './api/route.ts'
 import { apiRoutes } from './api/routes.ts'
@@ -17,7 +18,7 @@ export interface ConsoleOptions {
 /** The console's files and its API. */
 export function createConsole(node: ConsoleNode, options: ConsoleOptions = {}): Hono<ConsoleEnv> {
   const { config, ports } = node
-  const { routes = apiRoutes } = options
+  const routes = servedRoutes(options.routes ?? apiRoutes, node)
   const app = new Hono<ConsoleEnv>()
   app.use(async (http, next) => {
     await next()
@@ -29,7 +30,7 @@ export function createConsole(node: ConsoleNode, options: ConsoleOptions = {}): 
     return app.all('*', (http) => http.html(controllerPage(node), 404, { 'Content-Security-Policy': "default-src 'none'" }))
   }
 
-  const access = new ConsoleAccess({ ports, config, broker: () => node.broker })
+  const access = new ConsoleAccess({ ports, config, broker: () => node.broker, siblingOrigins: () => node.supervisor?.origins ?? [] })
   app.use(async (http, next) => {
     await next()
     for (const [name, value] of Object.entries(access.headers())) http.res.headers.set(name, value)

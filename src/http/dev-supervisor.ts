@@ -6,6 +6,8 @@ export type NodeState = (typeof nodeStates)[number]
 export const nodeActions = ['kill', 'pause', 'resume', 'restart'] as const
 export type NodeAction = (typeof nodeActions)[number]
 
+export const loadStates = ['stopped', 'starting', 'running', 'waiting', 'stopping'] as const
+
 export interface DevNode {
   readonly id: number
   readonly state: NodeState
@@ -15,7 +17,7 @@ export interface DevNode {
 
 export interface LoadStatus {
   /** `waiting`: the cluster has not accepted records for a second. `stopping`: the reader is catching up with the producer. */
-  readonly state: 'stopped' | 'starting' | 'running' | 'waiting' | 'stopping'
+  readonly state: (typeof loadStates)[number]
   readonly topic: string
   readonly group: string
   readonly acknowledged: number

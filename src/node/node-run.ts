@@ -21,6 +21,7 @@ import { watchLoop } from './loop-watch.ts'
 import type { Scraper } from './metrics/scraper.ts'
 import { createBroker } from './parts.ts'
 import { logStart } from './start-log.ts'
+import { maybeConnectToSupervisor } from './supervisor-channel.ts'
 import { collectPeriodically } from './system/periodic-gc.ts'
 import { descriptorLimitReader } from './system/descriptor-limit.ts'
 import { suspendOptimizer } from './system/optimizer.ts'
@@ -69,6 +70,7 @@ export class NodeRun {
       config: this.config,
       ports: this.ports,
       stopped: this.stopped.signal,
+      supervisor: maybeConnectToSupervisor(),
       get broker() {
         return startedBroker()
       },

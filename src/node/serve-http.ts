@@ -32,12 +32,8 @@ export async function serveHttp(
       throw new StartProblem(exitCodes.port, bindAdvice(error, address))
     })
   const host = address.host.includes(':') ? `[${address.host}]` : address.host || '0.0.0.0'
-  deps.log.write(
-    'info',
-    'http-listening',
-    `Serving metrics and health endpoints at ${deps.certificate === undefined ? 'http' : 'https'}://${host}:${port}`,
-    { port },
-  )
+  const scheme = deps.certificate === undefined ? 'http' : 'https'
+  deps.log.write('info', 'http-listening', `Serving metrics and health endpoints at ${scheme}://${host}:${port}`, { port, scheme })
 }
 
 function bindAdvice(error: NodeJS.ErrnoException, { host, port }: HostPort): string {

@@ -6,6 +6,11 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
 import kafkajs from 'kafkajs'
+import { ClusterClient } from '../../dist/client/cluster-client.js'
+import { interBrokerSecurity } from '../../dist/config/client-security.js'
+import { loadServerConfig } from '../../dist/node/server-properties.js'
+import { systemPorts } from '../../dist/node/system/ports.js'
+import { apiOf } from '../rig/api.mjs'
 import { toolProcess } from '../rig/java.mjs'
 import { without } from '../rig/peers.mjs'
 import { produceAndConsume, stockClient } from '../rig/plain-server.mjs'
@@ -38,6 +43,24 @@ test('--secure can be turned on and off, and its client settings survive restart
     const { adminPassword, nodePassword } = JSON.parse(files()['secrets.json'])
     const logs = output + readFileSync(join(data, 'node-1', 'server.log'), 'utf8')
     assert.ok(!logs.includes(adminPassword) && !logs.includes(nodePassword))
+
+    await t.test('the printed login controls the nodes, and a user without ALTER on the cluster cannot', async () => {
+      const [, url, file] = /Console: (\S+).*\nLog in as admin, with sasl\.password from (.*)/.exec(output) ?? []
+      const password = /^sasl\.password=(.*)$/m.exec(readFileSync(file ?? '', 'utf8'))?.[1]
+      const as = (/** @type {string} */ login) => apiOf(url, { Authorization: `Basic ${Buffer.from(login).toString('base64')}` })
+      assert.equal((await as(`admin:${password}`).request('POST', '/dev/nodes/2/kill?dryRun=true', {})).status, 200)
+      assert.equal((await apiOf(url).request('POST', '/dev/nodes/2/kill', {})).status, 401)
+      const client = new ClusterClient(systemPorts({ write: () => {} }), {
+        bootstrap: [{ host: '127.0.0.1', port }],
+        clientId: 'test',
+        security: interBrokerSecurity(loadServerConfig(join(data, 'node-1', 'server.properties'), [], { write: () => {} })),
+      })
+      await client.setScramPassword('guest', 'SCRAM-SHA-256', 'guest-secret', { timeoutMs: 30_000 })
+      await client.waitForScramUser('guest', { timeoutMs: 30_000 }).finally(() => client.close())
+      assert.equal((await as('guest:guest-secret').request('GET', '/dev/cluster')).status, 403)
+      for (const path of ['/dev/nodes/2/kill', '/dev/load/start'])
+        assert.equal((await as('guest:guest-secret').request('POST', path, {})).status, 403)
+    })
     assert.doesNotMatch(logs, /without-effect|no effect|backslash/)
     await t.test('the printed produce and consume commands work', async () => {
       const [produce, consume] = output.match(/(?<=^ {2}(?:produce|consume) +)\S.*/gm)

@@ -28,6 +28,7 @@ export class NodeProcess {
   state: NodeState = 'down'
   /** The port that the node last bound. A restart asks for it again. */
   httpPort: number
+  private httpScheme = 'http'
   private child: ChildProcess | null = null
   private askedToStop: ChildProcess | null = null
   private exited: Promise<void> = Promise.resolve()
@@ -48,7 +49,7 @@ export class NodeProcess {
 
   /** The origin of the node's console. */
   get url(): string {
-    return `http://127.0.0.1:${this.httpPort}`
+    return `${this.httpScheme}://127.0.0.1:${this.httpPort}`
   }
 
   /** A node that has exited misses the message. */
@@ -82,7 +83,10 @@ export class NodeProcess {
       if ('request' in message) return this.send({ requestId: message.requestId, response: this.events.onRequest(this, message.request) })
       const event = message
       if (event.event === 'broker-ready' && this.state === 'starting') this.state = 'running'
-      if (event.event === 'http-listening') this.httpPort = Number(event.fields['port'])
+      if (event.event === 'http-listening') {
+        this.httpPort = Number(event.fields['port'])
+        this.httpScheme = String(event.fields['scheme'])
+      }
       this.events.onEvent(this, event)
     })
     this.exited = new Promise((resolve) => {

@@ -8,6 +8,7 @@ import type { ServerConfig } from '../../config/server-config.ts'
 import type { ControllerStatus } from '../../quorum/controller-status.ts'
 import type { Caller } from '../access/caller.ts'
 import type { ConsoleAccess } from '../access/console-access.ts'
+import type { DevSupervisor } from '../dev-supervisor.ts'
 
 export interface ConsoleEnv {
   Bindings: HttpBindings
@@ -22,6 +23,8 @@ export interface ConsoleNode {
   readonly broker: BrokerNode | null
   /** Aborted when the node begins to shut down. */
   readonly stopped: AbortSignal
+  /** Null unless `odradek dev` started the node. */
+  readonly supervisor: DevSupervisor | null
   /** Null without a controller, or if its thread does not respond. */
   controllerStatus(): Promise<ControllerStatus | null>
 }

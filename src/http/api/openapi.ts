@@ -1,18 +1,19 @@
 // The OpenAPI 3.1 document, generated from the declarations of the routes.
 import { type JsonSchema, toJsonSchema } from '@valibot/to-json-schema'
 import * as v from 'valibot'
+import { type ConsoleNode, perNode } from './context.ts'
 import { errorBody } from './errors.ts'
 import { apiPrefix, dryRunParam, route, type Route } from './route.ts'
 
-export function openApiRoute(routes: () => readonly Route[]): Route {
-  let document: Record<string, unknown> | null = null
+export function openApiRoute(routes: (node: ConsoleNode) => readonly Route[]): Route {
+  const documentOf = perNode((node) => openApiDocument(routes(node)))
   return route({
     id: 'getOpenApi',
     method: 'GET',
     path: '/openapi.json',
     summary: 'Describe this API',
     response: v.record(v.string(), v.unknown()),
-    handle: () => (document ??= openApiDocument(routes())),
+    handle: ({ node }) => documentOf(node),
   })
 }
 

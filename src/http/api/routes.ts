@@ -1,3 +1,4 @@
+import { devRoutes, servedRoutes } from './dev.ts'
 import { eventsRoute } from './events.ts'
 import { groupRoutes } from './groups.ts'
 import { openApiRoute } from './openapi.ts'
@@ -18,5 +19,6 @@ export const apiRoutes: readonly Route[] = [
   incidentsRoute,
   ...recordRoutes,
   eventsRoute,
-  openApiRoute(() => apiRoutes),
+  ...devRoutes,
+  openApiRoute((node) => servedRoutes(apiRoutes, node)),
 ]

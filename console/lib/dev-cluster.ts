@@ -1,0 +1,73 @@
+// Under `odradek dev`: follows the node processes, and moves the page to another node when its own node fails.
+import type { DevCluster } from '../../src/http/api/dev.ts'
+import { api, toApiError } from './api.ts'
+import { Store } from './store.ts'
+
+const POLL_MS = 400
+/** A paused node keeps its connections open, so only a timeout detects it. */
+const TIMEOUT_MS = 2000
+const MOVED_FROM = '#moved-from-node-'
+
+/** Undefined outside of `odradek dev`, and for a user who may not control the cluster. */
+export const devCluster = new Store<DevCluster | undefined>(undefined)
+/** False while `devCluster` is out of date. */
+export const devClusterIsCurrent = new Store(true)
+/** The node that served this page before it moved here. */
+export const movedFrom = new Store(takeMovedFrom())
+
+function takeMovedFrom(): number | undefined {
+  if (!location.hash.startsWith(MOVED_FROM)) return undefined
+  const id = Number(location.hash.slice(MOVED_FROM.length))
+  history.replaceState(history.state, '', location.pathname + location.search)
+  return Number.isInteger(id) ? id : undefined
+}
+
+/** Resolves with true if the page is leaving. */
+async function moveToSibling({ nodes, servingNodeId }: DevCluster): Promise<boolean> {
+  // The response of another origin is opaque, but its arrival shows that the node is alive.
+  const probe = async ({ url }: DevCluster['nodes'][number]) => {
+    await fetch(`${url}/health/live`, { mode: 'no-cors', signal: AbortSignal.timeout(TIMEOUT_MS) })
+    return url
+  }
+  const siblings = nodes.filter((it) => it.id !== servingNodeId)
+  // The states may be old, so the other nodes are the second choice.
+  for (const candidates of [siblings.filter((it) => it.state === 'running'), siblings.filter((it) => it.state !== 'running')]) {
+    const url = await Promise.any(candidates.map(probe)).catch(() => undefined)
+    if (url === undefined) continue
+    location.replace(`${url}${location.pathname}${location.search}${MOVED_FROM}${servingNodeId}`)
+    return true
+  }
+  return false
+}
+
+/** Resolves with false if there is nothing more to follow. */
+async function poll(): Promise<boolean> {
+  try {
+    const cluster = await api<DevCluster>('GET', '/dev/cluster', { signal: AbortSignal.timeout(TIMEOUT_MS) })
+    devCluster.set(cluster)
+    devClusterIsCurrent.set(true)
+    const isLeaving = cluster.nodes.some((it) => it.id === cluster.servingNodeId && it.state === 'stopping')
+    return !(isLeaving && (await moveToSibling(cluster)))
+  } catch (error) {
+    const { status } = toApiError(error)
+    if (status === 401 || status === 403 || status === 404) {
+      devCluster.set(undefined)
+      return false
+    }
+    devClusterIsCurrent.set(false)
+    const isNodeDown = status === 0 || status === 503
+    return !(isNodeDown && devCluster.value !== undefined && (await moveToSibling(devCluster.value)))
+  }
+}
+
+/** Polls until the returned function is called. Outside of `odradek dev` it ends after one request. */
+export function watchDevCluster(): () => void {
+  const stopped = new AbortController()
+  const watch = async () => {
+    // The first request is also sent from a hidden tab, so that the page knows the other nodes.
+    while (!stopped.signal.aborted && ((document.hidden && devCluster.value !== undefined) || (await poll())))
+      await new Promise((resolve) => setTimeout(resolve, POLL_MS))
+  }
+  void watch()
+  return () => stopped.abort()
+}
