@@ -5,9 +5,11 @@ import { GroupView } from './views/group.tsx'
 import { GroupsView } from './views/groups.tsx'
 import { TopicView } from './views/topic.tsx'
 import { TopicsView } from './views/topics.tsx'
+import { Overview } from './views/overview.tsx'
 
 export const routes: readonly Route[] = [
   // Overview
+  { path: '/', view: Overview, nav: 'Overview' },
 
   // Timeline
   { path: '/timeline', view: TimelineView, nav: 'Timeline' },

@@ -1,12 +1,16 @@
 import type { SessionView } from '../../src/http/access/session-view.ts'
 import { useEffect, useState } from 'preact/hooks'
+import type { ClusterOverview } from '../../src/http/api/cluster.ts'
 import { toApiError } from '../lib/api.ts'
 import { watchDevCluster } from '../lib/dev-cluster.ts'
+import { ClusterContext, verdictOf } from '../lib/cluster.ts'
+import { useData } from '../lib/data.ts'
 import { connection, openEvents } from '../lib/events.ts'
 import { useLocation } from '../lib/router.ts'
 import { loadSession, logOut, session, sessionError } from '../lib/session.ts'
 import { useStore } from '../lib/store.ts'
-import { Button, Card, Empty, ErrorState, Loading, Notice, Page, Tabs, Text } from '../ui/index.ts'
+import { collectThroughput } from '../lib/throughput.ts'
+import { Badge, Button, Card, Empty, ErrorState, Loading, Notice, Page, Tabs, Text, ToneIcon } from '../ui/index.ts'
 import { routes } from '../views.tsx'
 import { MovedNotice } from '../views/dev-controls.tsx'
 import { CurrentView } from './current-view.tsx'
@@ -21,14 +25,43 @@ function Navigation() {
 
 const LIVE = { open: ['ok', 'Live'], connecting: ['neutral', 'Connecting'], lost: ['bad', 'Disconnected'] } as const
 
+/** A lost quorum or an unreachable broker changes no metadata, so only asking again reveals it. */
+const CLUSTER_POLL_MS = 2000
+
+function ClusterStatus({ cluster }: { cluster: ClusterOverview }) {
+  const { tone, label } = verdictOf(cluster)
+  return (
+    <a href="/" aria-label={`Cluster status: ${label}`}>
+      <Badge tone={tone}>
+        <ToneIcon tone={tone} />
+        {label}
+      </Badge>
+    </a>
+  )
+}
+
+function StaleView({ cluster: { quorum, view } }: { cluster: ClusterOverview }) {
+  return (
+    <Notice
+      tone="warn"
+      title={quorum.isAvailable ? `Node ${view.nodeId} has no contact with the active controller.` : 'The metadata quorum is lost.'}
+    >
+      The page shows this node's view (node {view.nodeId}), which may be out of date.
+    </Notice>
+  )
+}
+
 function Console({ view }: { view: SessionView }) {
   useEffect(openEvents, [])
   useEffect(watchDevCluster, [])
+  useEffect(collectThroughput, [])
+  const cluster = useData<ClusterOverview>('/cluster', { refreshOn: ['metadata'], everyMs: CLUSTER_POLL_MS })
   const state = useStore(connection)
   const [logoutError, setLogoutError] = useState<string>()
   const [tone, label] = LIVE[state]
   const status = (
     <>
+      {state !== 'lost' && cluster.data && <ClusterStatus cluster={cluster.data} />}
       <span class={`live tone-${tone}`}>{label}</span>
       {view.user !== null && view.access === 'logged-in' && (
         <>
@@ -49,6 +82,7 @@ function Console({ view }: { view: SessionView }) {
           The page shows the last known state, and reconnects when the node responds. Every other broker also serves the console.
         </Notice>
       )}
+      {state !== 'lost' && cluster.data?.view.isStale && <StaleView cluster={cluster.data} />}
       {logoutError !== undefined && (
         <Notice tone="bad" title="You are still logged in.">
           {logoutError}
@@ -56,7 +90,9 @@ function Console({ view }: { view: SessionView }) {
       )}
       {view.readOnly && <Notice tone="neutral" title="This console is read-only." />}
       <MovedNotice />
-      <CurrentView />
+      <ClusterContext.Provider value={cluster}>
+        <CurrentView />
+      </ClusterContext.Provider>
     </Frame>
   )
 }

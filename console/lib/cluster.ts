@@ -1,0 +1,16 @@
+import type { ClusterOverview } from '../../src/http/api/cluster.ts'
+import { createContext } from 'preact'
+import { useContext } from 'preact/hooks'
+import type { Tone } from '../ui/index.ts'
+import type { Data } from './data.ts'
+
+/** The layout loads the state of the cluster once, for its status badge and for the views. */
+export const ClusterContext = createContext<Data<ClusterOverview>>({ reload() {} })
+
+export const useCluster = (): Data<ClusterOverview> => useContext(ClusterContext)
+
+export function verdictOf({ healthy, quorum, partitions }: ClusterOverview): { tone: Tone; label: string } {
+  if (!quorum.isAvailable) return { tone: 'bad', label: 'No quorum' }
+  if (partitions.offline > 0 || partitions.underMinIsr > 0) return { tone: 'bad', label: 'Unhealthy' }
+  return healthy ? { tone: 'ok', label: 'Healthy' } : { tone: 'warn', label: 'Degraded' }
+}

@@ -1,0 +1,115 @@
+// One row per broker. A small cluster gets a cell for each replica, and a large one gets a bar of each broker's replicas by role.
+import type { ClusterOverview, Placement as Partition } from '../../../src/http/api/cluster.ts'
+import { grouped } from '../../../src/base/grouped.ts'
+import { count, plural } from '../../lib/format.ts'
+import { href } from '../../lib/router.ts'
+import { Card, Empty } from '../../ui/index.ts'
+import { type Broker, BrokerState } from './tables.tsx'
+
+const ROLES = { leader: 'Leader', follower: 'In-sync follower', lagging: 'Not in sync' } as const
+
+function roleOf({ leader, replicas, isr }: Partition, broker: number): keyof typeof ROLES | undefined {
+  if (!replicas.includes(broker)) return undefined
+  if (leader === broker) return 'leader'
+  return leader !== null && isr.includes(broker) ? 'follower' : 'lagging'
+}
+
+function Cells({ brokers, partitions }: { brokers: readonly Broker[]; partitions: readonly Partition[] }) {
+  return (
+    <div class="placement-cells">
+      {[...grouped(partitions, (it) => it.topic)].map(([topic, own]) => {
+        const leaders = own.map((it) => `partition ${it.partition}: ${it.leader === null ? 'none' : `broker ${it.leader}`}`)
+        return (
+          <div key={topic} class="placement-topic" style={{ '--columns': String(own.length) }}>
+            <a href={href(['topics', topic])} title={topic}>
+              {topic}
+            </a>
+            <div role="img" aria-label={`Leaders of ${topic}. ${leaders.join(', ')}`}>
+              {brokers.flatMap(({ id }) =>
+                own.map((it) => {
+                  const role = roleOf(it, id)
+                  return (
+                    <span
+                      key={`${id} ${it.partition}`}
+                      class={`cell ${role ?? ''}`}
+                      title={role && `${topic}-${it.partition} on broker ${id}: ${ROLES[role]}`}
+                    >
+                      {role && <span>{it.partition}</span>}
+                    </span>
+                  )
+                }),
+              )}
+            </div>
+          </div>
+        )
+      })}
+    </div>
+  )
+}
+
+function Bars({ brokers }: { brokers: readonly Broker[] }) {
+  const most = Math.max(1, ...brokers.map((it) => it.leaders + it.followers + it.outOfSync))
+  return (
+    <div class="placement-bars">
+      {brokers.map(({ id, leaders, followers, outOfSync }) => {
+        const parts = [
+          ['leader', leaders],
+          ['follower', followers],
+          ['lagging', outOfSync],
+        ] as const
+        const summary = `Broker ${id}. ${parts.map(([role, value]) => `${ROLES[role]}: ${count(value)}`).join(', ')}`
+        return (
+          <div key={id} role="img" aria-label={summary} title={summary}>
+            {parts.map(
+              ([role, value]) =>
+                value > 0 && (
+                  <span key={role} class={`cell ${role}`} style={{ width: `${(value / most) * 100}%` }}>
+                    <span>{count(value)}</span>
+                  </span>
+                ),
+            )}
+          </div>
+        )
+      })}
+    </div>
+  )
+}
+
+export function Placement({ cluster: { brokers, placements, partitions } }: { cluster: ClusterOverview }) {
+  const cells = placements !== null && placements.length > 0 ? placements : undefined
+  if (partitions.total === 0) {
+    const action = (
+      <a class="button" href="/topics">
+        Go to topics
+      </a>
+    )
+    return (
+      <Card title="Leaders and followers">
+        <Empty title="No partitions" action={action}>
+          Create a topic to see where its replicas are.
+        </Empty>
+      </Card>
+    )
+  }
+  const legend = Object.entries(ROLES).map(([role, label]) => (
+    <span class="legend small muted">
+      <span class={`cell ${role}`} />
+      {label}
+    </span>
+  ))
+  const subtitle = cells ? 'One column per partition, without internal topics' : `The replicas of ${plural(partitions.total, 'partition')}`
+  return (
+    <Card title="Leaders and followers" subtitle={subtitle} actions={legend}>
+      <div class={`placement ${brokers.length > 9 ? 'dense' : ''}`}>
+        <div class="placement-brokers">
+          {brokers.map(({ id, state }) => (
+            <div key={id}>
+              Broker {id} {state !== 'up' && <BrokerState state={state} />}
+            </div>
+          ))}
+        </div>
+        {cells ? <Cells brokers={brokers} partitions={cells} /> : <Bars brokers={brokers} />}
+      </div>
+    </Card>
+  )
+}
