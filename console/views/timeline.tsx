@@ -4,6 +4,7 @@ import { apiUrl } from '../lib/api.ts'
 import { useData } from '../lib/data.ts'
 import { count, dateTime } from '../lib/format.ts'
 import { Card, Empty, Loaded, Page } from '../ui/index.ts'
+import { DevControls } from './dev-controls.tsx'
 import { Events } from './timeline/events.tsx'
 import { Figures, type IncidentProps, IncidentStatus, PhaseBar } from './timeline/figures.tsx'
 
@@ -21,6 +22,7 @@ export function TimelineView() {
       subtitle={`Failovers, elections and ISR changes from the metadata log${since === null ? '' : `, since ${dateTime(since)}`}`}
       actions={exportLink}
     >
+      <DevControls />
       <Loaded of={timeline}>
         {(data) =>
           data.incidents.length === 0 ? (
