@@ -170,6 +170,15 @@ export class BrokerNode {
     })
   }
 
+  get clusterId(): string {
+    return this.context.identity.clusterId
+  }
+
+  /** The topic's effective `min.insync.replicas`. */
+  minIsrOf(topic: string): number {
+    return this.context.settings.of(topic).topic.minInsyncReplicas
+  }
+
   /** Whether a controller has confirmed this broker's session recently. Otherwise its metadata may be stale. */
   get hasSession(): boolean {
     return this.metadataManager.leaseUntil > this.context.ports.clock.mono()

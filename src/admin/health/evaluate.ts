@@ -4,16 +4,18 @@ import { type NodeId, partitionName } from '../../base/units.ts'
 import { abbreviated } from '../abbreviated.ts'
 import { type BrokerState, type HealthState, isReassigning, isUp, type PartitionState, type VoterState } from './cluster-state.ts'
 
-export type ProblemKind =
-  | 'quorum-unavailable'
-  | 'voter-behind'
-  | 'broker-fenced'
-  | 'broker-unreachable'
-  | 'directory-offline'
-  | 'offline'
-  | 'under-min-isr'
-  | 'under-replicated'
-  | 'quorum-majority'
+export const problemKinds = [
+  'quorum-unavailable',
+  'voter-behind',
+  'broker-fenced',
+  'broker-unreachable',
+  'directory-offline',
+  'offline',
+  'under-min-isr',
+  'under-replicated',
+  'quorum-majority',
+] as const
+export type ProblemKind = (typeof problemKinds)[number]
 
 export interface Problem {
   readonly kind: ProblemKind
@@ -106,12 +108,12 @@ export function partitionList(names: readonly string[]): string {
 }
 
 /** Like Kafka's leaders, this caps the setting at the replication factor. */
-function minIsrOf(state: HealthState, { topic, replicas, adding }: PartitionState): number {
+export function minIsrOf(state: HealthState, { topic, replicas, adding }: PartitionState): number {
   return Math.min(state.minIsr.get(topic) ?? 1, replicas.length - adding.length)
 }
 
 /** A replica that a reassignment is still copying is not missing. */
-function outOfSync({ replicas, isr, adding }: PartitionState): readonly NodeId[] {
+export function outOfSync({ replicas, isr, adding }: PartitionState): readonly NodeId[] {
   return replicas.filter((id) => !isr.includes(id) && !adding.includes(id))
 }
 

@@ -4,6 +4,7 @@ import * as v from 'valibot'
 import type { Millis } from '../../base/units.ts'
 import { type Feed, feed, pause } from './feed.ts'
 import { type Shape, streamRoute } from './route.ts'
+import { throughputFeed } from './throughput.ts'
 
 const heartbeatIntervalMs: Millis = 1_000
 /** Pages reload their data on each notification, so a burst of changes is reported at this interval. */
@@ -50,7 +51,7 @@ const heartbeatFeed = feed({
   },
 })
 
-const feeds: readonly Feed[] = [heartbeatFeed, metadataFeed]
+const feeds: readonly Feed[] = [heartbeatFeed, metadataFeed, throughputFeed]
 
 export const eventsRoute = streamRoute({
   id: 'streamEvents',

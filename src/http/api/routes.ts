@@ -1,4 +1,5 @@
 import { devRoutes, servedRoutes } from './dev.ts'
+import { clusterRoute } from './cluster.ts'
 import { eventsRoute } from './events.ts'
 import { groupRoutes } from './groups.ts'
 import { openApiRoute } from './openapi.ts'
@@ -18,6 +19,7 @@ export const apiRoutes: readonly Route[] = [
   ...sessionRoutes,
   incidentsRoute,
   ...recordRoutes,
+  clusterRoute,
   eventsRoute,
   ...devRoutes,
   openApiRoute((node) => servedRoutes(apiRoutes, node)),
