@@ -3,8 +3,8 @@ import type { Figure } from './incident.ts'
 import { failedAt, type IncidentState, type LeaderLoss, type Outage } from './incident-state.ts'
 
 const origins = {
-  connectionLost: 'From the broken replication connection',
-  lastMessage: 'From the last replication message before the silence',
+  connectionLost: 'From the broken connection',
+  lastMessage: "From the broker's last message",
   log: 'From the metadata record',
   unobserved: 'From the fencing; this node did not observe the failure',
 } as const
@@ -58,6 +58,6 @@ export function fullSyncOf(state: IncidentState, now: Timestamp): Figure {
   if (state.phases.length === 0) return none('No replica left an ISR')
   const { at, source } = startOf(state)
   if (state.endedAt === null) return { state: 'ongoing', ms: Math.max(0, now - at), basis: origins[source] }
-  const basis = source === 'unobserved' ? origins.unobserved : `${origins[source]} until all replicas were back`
+  const basis = source === 'unobserved' ? origins.unobserved : `${origins[source]} to the last replica's return`
   return { state: stateOfSource[source], ms: state.endedAt - at, basis }
 }

@@ -57,7 +57,10 @@ describe('incidents', () => {
   test('a lost broker has its figures, phases and events', () => {
     const incident = only([lost(broke(20)), ...returns])
     assert.deepEqual(figures(incident), ['measured 20', 'measured 20', 'measured 4520'])
-    assert.equal(incident.summary, 'The controller fenced broker 1. 1 partition got a new leader. The affected replicas are in sync again.')
+    assert.equal(
+      incident.summary,
+      'The controller fenced broker 1. Leadership of 1 partition moved. The affected replicas are in sync again.',
+    )
     assert.deepEqual(
       incident.phases.map((it) => `${it.type} ${it.fromMs}-${it.toMs}`),
       ['undetected 0-20', 'brokerDown 20-4020', 'catchingUp 4020-4520'],

@@ -41,8 +41,12 @@ export function titleOf(state: IncidentState): string {
 export function summaryOf(state: IncidentState): string {
   const sentences = causesOf(state)
   if (state.controller !== null) sentences.push(controllerText(state.controller))
-  if (state.wentOffline.size > 0) sentences.push(`${partitionsText(state.wentOffline.size)} went offline`)
-  if (state.moved.size > 0) sentences.push(`${partitionsText(state.moved.size)} got a new leader`)
+  // No sentence starts with a number, because the previous one may end with a node's id.
+  const effects = [
+    ...(state.moved.size > 0 ? [`leadership of ${partitionsText(state.moved.size)} moved`] : []),
+    ...(state.wentOffline.size > 0 ? [`no replica could take over ${partitionsText(state.wentOffline.size)}`] : []),
+  ]
+  if (effects.length > 0) sentences.push(effects.join(', and '))
   return [...sentences, ...outcomeOf(state)].map((it) => `${capitalized(it)}.`).join(' ')
 }
 
@@ -59,9 +63,9 @@ function causesOf({ outages, shrunkBrokers }: IncidentState): string[] {
 
 function outcomeOf({ offline, down, outOfSync, phases }: IncidentState): readonly string[] {
   const away = [...down.values()].filter((it) => !it.isBack).map((it) => it.id)
-  if (offline.size > 0) return [`${partitionsText(offline.size)} still ${offline.size === 1 ? 'has' : 'have'} no leader`]
+  if (offline.size > 0) return [`there is still no leader for ${partitionsText(offline.size)}`]
   if (away.length > 0) return [`${brokersText(away)} ${away.length === 1 ? 'is' : 'are'} still down`]
-  if (outOfSync.size > 0) return [`${partitionsText(outOfSync.size)} ${outOfSync.size === 1 ? 'is' : 'are'} still under-replicated`]
+  if (outOfSync.size > 0) return [`replicas of ${partitionsText(outOfSync.size)} are still catching up`]
   if (down.size > 0) return [`${brokersText(down.keys())} ${down.size === 1 ? 'is' : 'are'} starting`]
   return phases.length > 0 ? ['the affected replicas are in sync again'] : []
 }
