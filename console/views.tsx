@@ -6,6 +6,7 @@ import { GroupsView } from './views/groups.tsx'
 import { TopicView } from './views/topic.tsx'
 import { TopicsView } from './views/topics.tsx'
 import { Overview } from './views/overview.tsx'
+import { MaintenanceView } from './views/maintenance.tsx'
 
 export const routes: readonly Route[] = [
   // Overview
@@ -27,4 +28,5 @@ export const routes: readonly Route[] = [
   { path: '/groups/:groupId', view: GroupView },
 
   // Maintenance
+  { path: '/maintenance', view: MaintenanceView, nav: 'Maintenance' },
 ]

@@ -112,7 +112,7 @@ function bundle() {
         logLevel: 'silent',
         ...options,
       })
-    build(['cli/main.js', 'node/controller-thread.js', 'node/backup-heartbeat/backup-heartbeat-thread.js'], {
+    build(['cli/main.js', 'node/controller-thread.js', 'http/api/planner-thread.js', 'node/backup-heartbeat/backup-heartbeat-thread.js'], {
       splitting: true,
       entryNames: '[name]',
       outdir: app,

@@ -141,7 +141,6 @@ const ENTRIES = new Set([
   'testing/index.ts',
   'testing/cluster-thread.ts',
   'cli/main.ts',
-  'http/api/command.ts',
   'cli/kafka-tools/main.ts',
   'node/server-main.ts',
   'node/controller-thread.ts',

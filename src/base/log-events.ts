@@ -204,6 +204,7 @@ export const logEvents = {
     'reassignment-started': 'A partition started moving to other replicas.',
     'reassignment-completed': 'A partition has its new replicas.',
     'reassignment-cancelled': 'A partition returned to the replicas that it had before its reassignment.',
+    'rebalance-job-failed': 'The node stopped following a rebalance. Run `odradek rebalance status` to remove its throttle.',
   },
   ZooKeeper: {
     'controller-deposed': 'ZooKeeper rejected a write, and this controller resigns.',

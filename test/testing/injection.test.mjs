@@ -190,7 +190,7 @@ test("the server's bundle contains no injection code", () => {
     }
     return texts.join('\n')
   }
-  const server = codeOf('main.js', 'controller-thread.js', 'backup-heartbeat-thread.js')
+  const server = codeOf('main.js', 'controller-thread.js', 'planner-thread.js', 'backup-heartbeat-thread.js')
   const injection = /FailureInjector|failNext|dropNextResponse|dist\/testing\//
   assert.ok(server.includes('function brokerTable('))
   assert.equal(injection.exec(server)?.[0], undefined)

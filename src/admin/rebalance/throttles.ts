@@ -57,7 +57,7 @@ export async function applySteps(client: AdminClient, steps: Throttle['steps']):
  * not count against the rate. Removes the rates after the last move. `known` adds entries that a broker may not show yet, or that were
  * deleted with their topic.
  */
-async function releaseThrottles(client: AdminClient, known: readonly ThrottleEntry[] = []): Promise<Released> {
+export async function releaseThrottles(client: AdminClient, known: readonly ThrottleEntry[] = []): Promise<Released> {
   const lists = await readLists(client)
   const entries = distinctEntries([...ownEntries(lists), ...known])
   if (entries.length === 0) return { unthrottled: 0, leadersElected: 0, ratesLeft: [], kept: [] }
@@ -82,6 +82,17 @@ export async function maybeReleaseThrottles(client: AdminClient, known: readonly
   } catch (error) {
     if (known.length > 0 || !hasCode(error, 'TOPIC_AUTHORIZATION_FAILED', 'CLUSTER_AUTHORIZATION_FAILED')) throw error
     return { unthrottled: 0, leadersElected: 0, ratesLeft: [], kept: [] }
+  }
+}
+
+/** The partitions and brokers that are still throttled for moves that are over. Changes nothing. */
+export async function findLeftoverThrottle(client: AdminClient): Promise<{ partitions: string[]; brokers: NodeId[] }> {
+  const entries = ownEntries(await readLists(client))
+  const moving = new Set(entries.length === 0 ? [] : (await listReassignments(client)).map(nameOf))
+  const needsRates = entries.some((it) => moving.has(nameOf(it)))
+  return {
+    partitions: [...new Set(entries.filter((it) => !marksRate(it)).map(nameOf))].filter((it) => !moving.has(it)),
+    brokers: needsRates ? [] : [...new Set(entries.filter(marksRate).map((it) => it.broker))].sort((a, b) => a - b),
   }
 }
 

@@ -1,4 +1,5 @@
 import type { AdminClient } from '../../admin/admin-client.ts'
+import type { Millis } from '../../base/units.ts'
 import type { Operation, Resource } from '../../security/acls/acl.ts'
 
 /** The sender of one admitted request. */
@@ -11,8 +12,8 @@ export interface Caller {
   readonly admin: AdminClient
   /** Aborts when the client leaves, the session ends or the caller is released. */
   readonly signal: AbortSignal
-  /** Another client of this user, for work that outlives the request and the session. Its owner closes it. */
-  readonly createAdmin: () => AdminClient
+  /** Another client of this user, for work that outlives the request and the session. Its owner closes it, or aborts `signal`. */
+  readonly createAdmin: (signal?: AbortSignal, timeoutMs?: Millis) => AdminClient
   /** Asks this broker's authorizer, for data that does not come through `admin`. Always true without an authorizer. */
   readonly may: (operation: Operation, resource: Resource, name: string) => boolean
   readonly mayDescribeCluster: () => boolean

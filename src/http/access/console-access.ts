@@ -228,7 +228,7 @@ export class ConsoleAccess {
     const may: Caller['may'] = (operation, resource, name) =>
       !isRestricted || broker()?.security.authorizer?.allows(requester, operation, resource, name) === true
     const mayDescribeCluster = (): boolean => may('DESCRIBE', 'Cluster', CLUSTER_NAME)
-    return { user, address, admin, signal: controller.signal, createAdmin: () => connect(), may, mayDescribeCluster, release }
+    return { user, address, admin, signal: controller.signal, createAdmin: connect, may, mayDescribeCluster, release }
   }
 }
 

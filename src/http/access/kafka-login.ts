@@ -25,7 +25,7 @@ export interface KafkaLoginDeps {
 }
 
 /** Creates clients of one user. Aborting the signal closes the client. */
-export type Connect = (signal?: AbortSignal) => AdminClient
+export type Connect = (signal?: AbortSignal, timeoutMs?: Millis) => AdminClient
 
 /** A way to log in that has not been tried. `user` is the principal's name if the login succeeds. */
 export interface Candidate {
@@ -95,8 +95,9 @@ export class KafkaLogin {
     const current = initial && (tlsStores?.currentOf(initial) ?? initial)
     const tls = current && { ...current, owner: 'the console', keystore: null, keyPassword: { ...current.keyPassword, value: null } }
     const security: ClientSecurity = { owner: 'the console', protocol: this.listener.protocol, tls, sasl }
-    const options = { security, dialer: new Dialer(ports, security), clientId: 'odradek-console', timeoutMs: requestTimeoutMs }
-    return (signal) => new AdminClient(ports, { ...options, bootstrap: [this.endpoint()], ...(signal === undefined ? {} : { signal }) })
+    const options = { security, dialer: new Dialer(ports, security), clientId: 'odradek-console' }
+    return (signal, timeoutMs = requestTimeoutMs) =>
+      new AdminClient(ports, { ...options, timeoutMs, bootstrap: [this.endpoint()], ...(signal === undefined ? {} : { signal }) })
   }
 
   /** The advertised address, which the certificate names. The registration has the real port of a listener on port 0. */

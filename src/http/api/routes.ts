@@ -1,9 +1,11 @@
 import { devRoutes, servedRoutes } from './dev.ts'
 import { clusterRoute } from './cluster.ts'
+import { brokerRoutes } from './brokers.ts'
 import { eventsRoute } from './events.ts'
 import { groupRoutes } from './groups.ts'
 import { openApiRoute } from './openapi.ts'
 import { recordRoutes } from './records.ts'
+import { reassignmentRoutes } from './reassignments.ts'
 import type { Route } from './route.ts'
 import { sessionRoutes } from './session.ts'
 import { incidentsRoute } from './timeline.ts'
@@ -20,6 +22,8 @@ export const apiRoutes: readonly Route[] = [
   incidentsRoute,
   ...recordRoutes,
   clusterRoute,
+  ...brokerRoutes,
+  ...reassignmentRoutes,
   eventsRoute,
   ...devRoutes,
   openApiRoute((node) => servedRoutes(apiRoutes, node)),

@@ -1,0 +1,88 @@
+// Follows the moves that a node's HTTP API has started, so that their throttle is removed and their preferred leaders are elected without
+// the client that asked for them. The cluster holds all state (decision 0051), so a job that is lost leaves only a throttle behind.
+//
+// running → finished | cancelled | failed. At most one job runs, and a new one replaces it. Only a running job has a client or a timer.
+import type { Log } from '../../base/ports.ts'
+import type { Millis } from '../../base/units.ts'
+import type { AdminClient } from '../admin-client.ts'
+import { hasCode } from '../admin-error.ts'
+import { followMoves, type Started } from './rebalance.ts'
+
+export interface JobStatus {
+  /** `cancelled` means that some partition ended on other replicas than planned. */
+  readonly state: 'running' | 'finished' | 'cancelled' | 'failed'
+  readonly partitions: number
+  readonly bytes: number
+  readonly bytesPerSecond: number | null
+  readonly error: string | null
+}
+
+const retryMs: Millis = 5000
+/** How long a job retries while the cluster does not respond. */
+export const outageMsMax: Millis = 60 * 60_000
+/** Moves under a throttle below their write traffic never end. */
+export const jobMsMax: Millis = 7 * 24 * 60 * 60_000
+/** The time for a job to notice that its moves are over, and to remove their throttle. */
+const finishMsMax: Millis = 3000
+
+export class RebalanceJob {
+  status: JobStatus | null = null
+  private readonly log: Log
+  private readonly follow: typeof followMoves
+  private client: AdminClient | null = null
+  private done: Promise<void> = Promise.resolve()
+
+  constructor(log: Log, follow = followMoves) {
+    this.log = log
+    this.follow = follow
+  }
+
+  /** Takes ownership of `client`. */
+  start(client: AdminClient, started: Started, size: Pick<JobStatus, 'partitions' | 'bytes' | 'bytesPerSecond'>): void {
+    this.stop()
+    this.client = client
+    this.status = { ...size, state: 'running', error: null }
+    const end = (state: JobStatus['state'], error: string | null): void => {
+      if (this.client !== client) return
+      this.stop()
+      this.status = { ...size, state, error }
+      if (error === null) return
+      const remedy = 'The moves continue. When they are over, run "odradek rebalance status" to remove their throttle.'
+      this.log.write('warn', 'rebalance-job-failed', `Stopped following a rebalance. ${error} ${remedy}`)
+    }
+    this.done = this.run(client, started).then(
+      (state) => end(state, null),
+      (error: unknown) => end('failed', error instanceof Error ? error.message : String(error)),
+    )
+  }
+
+  /** Call this before starting new moves: a job that is finishing could remove their throttle rates. */
+  async waitForEnd(client: AdminClient): Promise<void> {
+    if (this.client !== null) await Promise.race([this.done, client.sleep(finishMsMax)])
+  }
+
+  readonly stop = (): void => {
+    this.client?.close()
+    this.client = null
+    this.status = null
+  }
+
+  private async run(client: AdminClient, started: Started): Promise<'finished' | 'cancelled'> {
+    const { clock } = client.ports
+    const startedAt = clock.mono()
+    let respondedAt = startedAt
+    const onProgress = (): void => {
+      respondedAt = clock.mono()
+      if (respondedAt - startedAt > jobMsMax) throw new Error(`The moves did not finish within ${jobMsMax / 3_600_000} hours.`)
+    }
+    for (;;) {
+      try {
+        return (await this.follow(client, started, onProgress)).notMoved.length === 0 ? 'finished' : 'cancelled'
+      } catch (error) {
+        const isOutage = hasCode(error, 'UNREACHABLE', 'REQUEST_TIMED_OUT', 'NOT_CONTROLLER', 'BROKER_NOT_AVAILABLE')
+        if (!isOutage || clock.mono() - respondedAt > outageMsMax) throw error
+      }
+      await client.sleep(retryMs)
+    }
+  }
+}
