@@ -22,6 +22,7 @@ export const routes: readonly Route[] = [
   { path: '/topics/:topic/configuration', view: TopicView },
 
   // Messages
+  { path: '/topics/:topic/messages', view: TopicView },
 
   // Groups
   { path: '/groups', view: GroupsView, nav: 'Groups' },

@@ -68,7 +68,7 @@ export function TopicMessages({ topic, partitionCount }: { topic: string; partit
     setProduced(outcome)
     if (from === '') scan.restart()
   }
-  const placeOf = (it: ProducedRecord): string => `${it.partition}:${it.offset}`
+  const placeOf = (it: ProducedRecord): string => `${it.partition}-${it.offset}`
 
   return (
     <div class="stack">

@@ -6,6 +6,7 @@ import { plural } from '../lib/format.ts'
 import { href, useLocation, type ViewProps } from '../lib/router.ts'
 import { Button, Loaded, Page, Tabs } from '../ui/index.ts'
 import { GroupList } from './groups/group-list.tsx'
+import { TopicMessages } from './topic-messages.tsx'
 import { AddPartitions } from './topics/add-partitions.tsx'
 import { Configuration } from './topics/configuration.tsx'
 import { DeleteTopic } from './topics/delete-topic.tsx'
@@ -14,6 +15,7 @@ import { Partitions } from './topics/partitions.tsx'
 const refreshMs = 3_000
 const tabs = [
   { label: 'Partitions', segment: '' },
+  { label: 'Messages', segment: 'messages' },
   { label: 'Groups', segment: 'groups' },
   { label: 'Configuration', segment: 'configuration' },
 ]
@@ -52,6 +54,7 @@ export function TopicView({ params: { topic: name } }: ViewProps<'topic'>) {
         {(it) => (
           <>
             {tab === '' && <Partitions topic={it} />}
+            {tab === 'messages' && <TopicMessages key={name} topic={name} partitionCount={it.partitions.length} />}
             {tab === 'groups' && <GroupList topic={name} />}
             {tab === 'configuration' && <Configuration topic={name} />}
           </>

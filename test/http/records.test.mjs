@@ -82,6 +82,17 @@ test('pages are merged by timestamp in both directions, without gaps or repeats'
   assert.deepEqual((await scanAll('mixed', 'from=oldest&limit=70')).values, numbered(0, mixedCount))
 })
 
+test('the counts of the pages of a filtered scan add up to the topic', async () => {
+  for (const from of ['newest', 'oldest']) {
+    const { pages } = await scanAll('mixed', `from=${from}&filter=7&limit=40`)
+    assert.equal(pages[0].scanned + pages[0].offsetsRemaining, mixedCount)
+    assert.equal(
+      pages.reduce((sum, it) => sum + it.scanned, 0),
+      mixedCount,
+    )
+  }
+})
+
 test('a scan starts at an offset or a time', async () => {
   assert.deepEqual((await scan('mixed', 'partition=1&offset=3&limit=2')).values, ['n15', 'n20'])
   assert.deepEqual((await scan('mixed', `timestamp=${startedAt + 595}`)).values, numbered(595, 600))
@@ -106,12 +117,8 @@ test('a filter searches keys, values and headers in any case, also across chunks
 test('a scan stops at its byte limit, and continues from there', async () => {
   const { pages, values } = await scanAll('mixed', 'filter=n1&bytesMax=1&limit=500')
   assert.equal(pages[0].stopReason, 'byte-limit')
-  assert.deepEqual(
-    values.sort(),
-    numbered(0, mixedCount)
-      .filter((it) => it.startsWith('n1'))
-      .sort(),
-  )
+  const wanted = numbered(0, mixedCount).filter((it) => it.startsWith('n1'))
+  assert.deepEqual([values.length, new Set(values)], [wanted.length, new Set(wanted)])
 })
 
 test('a compressible large record is cut, and a batch above the limits is skipped with a warning', async () => {
@@ -243,7 +250,7 @@ test('a preview writes nothing, and its command produces the same record as the 
   await promisify(execFile)('sh', ['-c', `odradek() { "$NODE" "$MAIN" "$@"; }; ${impact.command}`], {
     env: { ...process.env, NODE: process.execPath, MAIN: main },
   })
-  const [second, first] = (await scan('forms')).records.map(({ offset, timestamp, ...content }) => content)
+  const [second, first] = (await scan('forms')).records.map(({ partition, key, value, headers }) => ({ partition, key, value, headers }))
   assert.equal(first.value.data, record.value)
   assert.deepEqual(second, first)
 })

@@ -14,9 +14,9 @@ export function timestampText(timestamp: string | null): string {
   return Math.abs(Number(timestamp)) > dateMsMax ? timestamp : dateTime(Number(timestamp), { millis: true })
 }
 
-/** `place` is `partition:offset`. */
+/** `place` is `PARTITION-OFFSET`. */
 export function RecordDialog({ topic, place, onClose }: { topic: string; place: string; onClose: () => void }) {
-  const [partition = '', offset = ''] = place.split(':')
+  const [partition = '', offset = ''] = place.split('-')
   const record = useData<RecordExcerpt>(apiPath('topics', topic, 'partitions', partition, 'records', offset))
   const link = location.origin + href(['topics', topic, 'messages'], { record: place })
   return (

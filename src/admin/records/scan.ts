@@ -36,6 +36,8 @@ interface PartitionScan {
   windowOffsets: number
   /** Matches that have not been returned, in scan order. */
   queue: Match[]
+  /** The index of the record at which the last window ended. */
+  lastIndex: number
   /** The timestamp at which the last window ended. */
   reached: Int64 | null
 }
@@ -118,7 +120,7 @@ export class Scan {
       else if (cursor === null && from.type === 'offset') wanted = from.offset
       const at = Math.max(start, Math.min(end, wanted))
       const [low, high] = this.isBackward ? [start, at] : [at, end]
-      return [{ partition, low, high, windowOffsets: windowOffsetsFirst, queue: [], reached: null }]
+      return [{ partition, low, high, windowOffsets: windowOffsetsFirst, queue: [], lastIndex: 0, reached: null }]
     })
   }
 
@@ -171,8 +173,8 @@ export class Scan {
     const last = isOverfull ? scan.queue.at(-1) : undefined
     if (this.isBackward) scan.high = last?.excerpt.offset ?? offset
     else scan.low = last === undefined ? endOffset : last.excerpt.offset + 1
-    if (last === undefined) this.scanned += recordCount
-    else this.scanned += this.isBackward ? recordCount - last.index : last.index + 1
+    scan.lastIndex = last?.index ?? (this.isBackward ? 0 : recordCount - 1)
+    this.scanned += this.isBackward ? recordCount - scan.lastIndex : scan.lastIndex + 1
     scan.reached = last?.timestamp ?? reached ?? scan.reached
     if (!isOverfull && mayGrow && scan.low < scan.high) scan.windowOffsets *= windowGrowth
   }
@@ -221,14 +223,17 @@ export class Scan {
   private update(records: readonly RecordExcerpt[], stopReason: StopReason | null): ScanUpdate {
     this.updatedAt = this.client.ports.clock.mono()
     const offsets = [...this.postponed]
-    let offsetsRemaining = 0
-    for (const { partition, queue, low, high } of this.partitions) {
-      const next = queue[0]?.excerpt.offset
-      if (next !== undefined) offsets.push([partition, this.isBackward ? next + 1 : next])
-      else if (low < high) offsets.push([partition, this.isBackward ? high : low])
-      offsetsRemaining += high - low
+    const { isBackward, matched } = this
+    let [scanned, offsetsRemaining] = [this.scanned, 0]
+    for (const { partition, queue, lastIndex, low, high } of this.partitions) {
+      const [next] = queue
+      // A continuation reads the records from the first queued match on again, so they do not count yet.
+      if (next !== undefined) scanned -= Math.abs(lastIndex - next.index) + 1
+      const position = isBackward ? (next?.excerpt.offset ?? high - 1) + 1 : (next?.excerpt.offset ?? low)
+      const remaining = isBackward ? position - low : high - position
+      if (remaining > 0) offsets.push([partition, position])
+      offsetsRemaining += remaining
     }
-    const { scanned, matched } = this
     const { bytesRead, warnings } = this.reader
     return {
       records,
