@@ -137,7 +137,6 @@ for (const file of sources) {
 
 // Unused files. Entry points are started by name, so nothing imports them.
 const ENTRIES = new Set([
-  'http/access/console-access.ts',
   'testing/index.ts',
   'testing/cluster-thread.ts',
   'cli/main.ts',
