@@ -68,7 +68,7 @@ async function measureThroughput(subject, isScraped) {
   const topic = await subject.topic(6)
   const scrapeAll = () => Promise.all(subject.cluster.nodes.map(scrape))
   if (isScraped) await scrapeAll()
-  const timer = isScraped ? setInterval(scrapeAll, Number(values['scrape-every-ms'])) : undefined
+  const timer = isScraped ? setInterval(() => void scrapeAll(), Number(values['scrape-every-ms'])) : undefined
   const { bytes, seconds } = await generate({
     kind: 'produce',
     topic,
