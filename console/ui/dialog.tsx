@@ -31,8 +31,10 @@ export function Dialog({ title, onClose, onSubmit, footer, children }: DialogPro
     event.stopPropagation()
     onSubmit?.()
   }
+  // The browser reports the closing of a removed dialog too, when another dialog may have taken its place.
+  const closed = () => element.current?.isConnected === true && onClose()
   return (
-    <dialog ref={element} class="dialog" aria-labelledby={titleId} onClose={onClose}>
+    <dialog ref={element} class="dialog" aria-labelledby={titleId} onClose={closed}>
       <Frame class="dialog-frame" onSubmit={submit}>
         <h2 id={titleId}>{visible(title)}</h2>
         <div class="dialog-body stack">{children}</div>

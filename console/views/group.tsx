@@ -5,7 +5,6 @@ import { useData } from '../lib/data.ts'
 import { count, duration, plural } from '../lib/format.ts'
 import { href, navigate, type ViewProps } from '../lib/router.ts'
 import { Badge, Button, Card, ConfirmDialog, Loaded, Notice, Page, Stat, Stats, Table, Text } from '../ui/index.ts'
-import { GroupState } from './groups/group-list.tsx'
 import { ResetOffsets } from './groups/reset-offsets.tsx'
 import { FormDialog } from './lists/form-dialog.tsx'
 import { known } from './lists/known.tsx'
@@ -24,7 +23,7 @@ export function GroupView({ params: { groupId } }: ViewProps<'groupId'>) {
       <Button changes onClick={() => setDialog('Reset offsets')}>
         Reset offsets
       </Button>
-      <Button variant="danger" changes onClick={() => setDialog('Delete group')}>
+      <Button changes onClick={() => setDialog('Delete group')}>
         Delete
       </Button>
     </>
@@ -52,7 +51,7 @@ function Details({ group }: { readonly group: Group }) {
   return (
     <>
       <Stats>
-        <Stat label="State" value={<GroupState state={group.state} />} hint={`Type: ${group.type}`} />
+        <Stat label="State" value={group.state} hint={`Type: ${group.type}`} />
         <Stat
           label="Members"
           value={count(members.length)}
@@ -153,7 +152,7 @@ function ActiveGroup({
 }) {
   return (
     <FormDialog title={title} isValid={false} onReview={onClose} onClose={onClose}>
-      <Notice tone="warn" title={`The group has ${plural(memberCount, 'active member')}`}>
+      <Notice tone="warn" title={`The group has ${plural(memberCount, 'active member')}.`}>
         A running consumer keeps its own position, and its next commit would undo this change. Stop the consumers first. This dialog
         continues when the group is empty.
       </Notice>

@@ -32,7 +32,7 @@ export function TopicView({ params: { topic: name } }: ViewProps<'topic'>) {
       <Button changes onClick={() => setDialog('partitions')}>
         Add partitions
       </Button>
-      <Button variant="danger" changes onClick={() => setDialog('delete')}>
+      <Button changes onClick={() => setDialog('delete')}>
         Delete
       </Button>
     </>

@@ -15,7 +15,10 @@ test('a group with HTML in its ids is shown as text, and is reset and deleted on
   const kafka = new kafkajs.Kafka({ clientId, brokers: [cluster.bootstrap], logLevel: kafkajs.logLevel.NOTHING })
   const consumer = kafka.consumer({ groupId, maxWaitTimeInMs: 100 })
   const page = await browser.open(t, `${cluster.nodes[0].httpUrl}/groups`)
-  t.after(() => consumer.disconnect().finally(() => Promise.all([browser.stop(), cluster.stop()])))
+  t.after(async () => {
+    await Promise.allSettled([consumer.disconnect(), browser.stop()])
+    await cluster.stop()
+  })
   await page.getByText('No groups', { exact: true }).waitFor()
 
   const cli = cliFor(cluster.bootstrap)

@@ -43,7 +43,7 @@ describe('the topic views', { skip: withoutChromium }, () => {
     await press('Review')
     await dialog.getByRole('row', { name: /retention.ms 604800000.* 3600000/ }).waitFor()
     await press('Apply change')
-    await page.getByRole('row', { name: /^retention.ms 3600000.*Override/ }).waitFor()
+    await page.getByRole('row', { name: /^retention.ms Override 3600000/ }).waitFor()
     await assertNoSidewaysScroll(page)
 
     await press('Delete', page)

@@ -5,6 +5,7 @@ import { apiOf } from '../rig/api.mjs'
 import { cliFor, runCli } from '../rig/cli.mjs'
 import { startCluster, until } from '../rig/cluster.mjs'
 import { ConsumerMember } from '../rig/raw-groups.mjs'
+import { ask } from '../rig/wire.mjs'
 
 let cluster, api, cli
 
@@ -138,6 +139,16 @@ test('a reset counts the records that are skipped or read again, and its command
   )
   await runCommand(await send('DELETE', `${path}?dryRun=true`))
   assert.deepEqual(await refusal('GET', path), [404, 'GROUP_ID_NOT_FOUND'])
+})
+
+test('a reset does not count deleted records as skipped', async () => {
+  await createWithRecords('expiring', 5)
+  await send('POST', '/groups/late/reset', { to: 'start', topics: [{ topic: 'expiring' }] })
+  const [{ leader }] = (await api.get('/topics/expiring')).partitions
+  const topics = [{ name: 'expiring', partitions: [{ partitionIndex: 0, offset: 3 }] }]
+  await ask(cluster.nodes.find((it) => it.id === leader).port, 'deleteRecords', 2, { topics, timeoutMs: 30_000 })
+  const { changes, skipped } = await send('POST', '/groups/late/reset?dryRun=true', { to: 'start' })
+  assert.deepEqual([changes[0].newOffset, skipped], [3, 0])
 })
 
 test('an active group is neither reset nor deleted', async (t) => {

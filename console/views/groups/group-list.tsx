@@ -15,7 +15,7 @@ const sorts = [
   { value: 'type', label: 'Type', order: 'asc' },
 ] as const
 
-export function GroupState({ state }: { readonly state: string }) {
+function GroupState({ state }: { readonly state: string }) {
   return <Badge tone={state === 'Stable' ? 'ok' : state === 'Empty' || state === 'Dead' ? 'neutral' : 'warn'}>{state}</Badge>
 }
 
@@ -37,7 +37,7 @@ export function GroupList({ topic }: { readonly topic?: string }) {
         {({ groups, total, unavailableBrokers }) => (
           <>
             {unavailableBrokers.length > 0 && (
-              <Notice tone="warn" title={`No response from broker ${unavailableBrokers.join(', ')}`}>
+              <Notice tone="warn" title={`No response from broker ${unavailableBrokers.join(', ')}.`}>
                 Some groups may be missing until their coordinator has moved.
               </Notice>
             )}

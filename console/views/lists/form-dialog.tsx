@@ -1,5 +1,4 @@
 import type { ComponentChildren } from 'preact'
-import { useLayoutEffect, useRef } from 'preact/hooks'
 import { Button, Dialog } from '../../ui/index.ts'
 
 interface FormDialogProps {
@@ -12,9 +11,6 @@ interface FormDialogProps {
 
 /** The first step of a change. The caller then shows a ConfirmDialog. */
 export function FormDialog({ title, isValid, onReview, onClose, children }: FormDialogProps) {
-  // The browser reports the closing of a removed dialog too, when the next step has taken its place.
-  const isMounted = useRef(true)
-  useLayoutEffect(() => () => void (isMounted.current = false), [])
   const footer = (
     <>
       <Button onClick={onClose}>Cancel</Button>
@@ -24,7 +20,7 @@ export function FormDialog({ title, isValid, onReview, onClose, children }: Form
     </>
   )
   return (
-    <Dialog title={title} onClose={() => isMounted.current && onClose()} onSubmit={onReview} footer={footer}>
+    <Dialog title={title} onClose={onClose} onSubmit={onReview} footer={footer}>
       {children}
     </Dialog>
   )

@@ -45,7 +45,7 @@ export function AddPartitions({ topic, current, onDone, onClose }: AddPartitions
           <p>
             The topic grows from {count(it.previousCount)} to {plural(it.count, 'partition')}. Partitions cannot be removed.
           </p>
-          <Notice tone="warn" title="Keys will map to other partitions">
+          <Notice tone="warn" title="Keys will map to other partitions.">
             With the default partitioner, about {Math.round(it.movedKeyShare * 100)}% of the keys move. Existing records stay in place, so
             consumers may read a key's new records before its old ones, and compaction does not remove the old ones.
           </Notice>

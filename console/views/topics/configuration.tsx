@@ -11,6 +11,7 @@ import { FormDialog } from '../lists/form-dialog.tsx'
 type Entry = TopicConfigs['configs'][number]
 
 const sourceLabels: Readonly<Record<string, string>> = {
+  DYNAMIC_TOPIC_CONFIG: 'Topic',
   DYNAMIC_BROKER_CONFIG: 'Broker',
   DYNAMIC_DEFAULT_BROKER_CONFIG: 'Cluster',
   STATIC_BROKER_CONFIG: 'Broker file',
@@ -60,17 +61,16 @@ export function Configuration({ topic }: { readonly topic: string }) {
                 {
                   header: 'Property',
                   cell: (it) => (
-                    <span class="mono">
-                      <Text value={it.name} />
-                    </span>
+                    <>
+                      <span class="mono">
+                        <Text value={it.name} />
+                      </span>{' '}
+                      {it.isOverride && <Badge tone="info">Override</Badge>}
+                    </>
                   ),
                 },
                 { header: 'Value', cell: (it) => <Value name={it.name} value={it.value} /> },
-                {
-                  header: 'Source',
-                  cell: (it) =>
-                    it.isOverride ? <Badge tone="info">Override</Badge> : <span class="muted">{sourceLabels[it.source] ?? it.source}</span>,
-                },
+                { header: 'Source', wide: true, cell: (it) => <span class="muted">{sourceLabels[it.source] ?? it.source}</span> },
                 {
                   header: 'Action',
                   numeric: true,
@@ -127,7 +127,7 @@ function EditProperty({ topic, entry, onDone, onClose }: EditPropertyProps) {
             columns={[
               { header: 'Property', cell: (it) => <span class="mono">{it.name}</span> },
               { header: 'Current', cell: (it) => <Value name={it.name} value={it.oldValue} /> },
-              { header: 'New', cell: (it) => <Value name={it.name} value={it.newValue} /> },
+              { header: 'New', cell: (it) => (it.newValue === null ? 'The default' : <Value name={it.name} value={it.newValue} />) },
             ]}
           />
           {warnings.map((it) => (

@@ -111,7 +111,7 @@ function Tolerance({ of: { replicationFactor, minInsyncReplicas, toleratedFailur
   return (
     <Notice
       tone={writes > 0 && records > 0 ? 'ok' : 'warn'}
-      title={`Replication factor ${replicationFactor}, minimum ISR ${minInsyncReplicas}`}
+      title={`Replication factor ${replicationFactor}, minimum ISR ${minInsyncReplicas}.`}
     >
       {writes === 0
         ? 'Writes with acks=all stop when one broker is down.'

@@ -25,7 +25,7 @@ export function DeleteTopic({ topic, onClose }: { readonly topic: string; readon
             ]}
           />
           {it.groupCount > 0 && (
-            <Notice tone="warn" title={`Deletes the committed offsets of ${plural(it.groupCount, 'group')}`}>
+            <Notice tone="warn" title={`Deletes the committed offsets of ${plural(it.groupCount, 'group')}:`}>
               <Text value={it.groups.map(({ groupId, state }) => `${groupId} (${state})`).join(', ')} />
               {it.groupCount > it.groups.length && ` and ${count(it.groupCount - it.groups.length)} more`}
             </Notice>

@@ -19,6 +19,7 @@ export interface TopicSelection {
 export interface OffsetChange extends TopicPartition {
   readonly committedOffset: Offset | null
   readonly newOffset: Offset
+  readonly logStartOffset: Offset
   /** The high watermark. */
   readonly endOffset: Offset
 }
@@ -56,7 +57,7 @@ export async function planReset(
   const changes = resolved.map((it): OffsetChange => {
     const { topic, partition, logStartOffset, endOffset } = it
     const committedOffset = offsets.get(nameOf(it)) ?? null
-    if (target.type !== 'shift') return { topic, partition, committedOffset, newOffset: it.offset, endOffset }
+    if (target.type !== 'shift') return { topic, partition, committedOffset, newOffset: it.offset, logStartOffset, endOffset }
     if (committedOffset === null)
       throw new AdminError('INVALID_REQUEST', `Cannot shift ${nameOf(it)}: group ${groupId} has no committed offset for it.`)
     return {
@@ -64,6 +65,7 @@ export async function planReset(
       partition,
       committedOffset,
       newOffset: Math.max(logStartOffset, Math.min(endOffset, committedOffset + target.by)),
+      logStartOffset,
       endOffset,
     }
   })
@@ -71,7 +73,10 @@ export async function planReset(
 }
 
 /** Commits the plan's offsets. The coordinator refuses them if a member has joined since the plan. */
-export async function applyReset(client: AdminClient, { groupId, changes }: ResetPlan): Promise<void> {
+export async function applyReset(
+  client: AdminClient,
+  { groupId, changes }: { readonly groupId: string; readonly changes: readonly (TopicPartition & { readonly newOffset: Offset })[] },
+): Promise<void> {
   const topics = [...grouped(changes, (it) => it.topic)].map(([name, own]) => ({
     name,
     partitions: own.map((it) => ({ partitionIndex: it.partition, committedOffset: it.newOffset, committedMetadata: '' })),

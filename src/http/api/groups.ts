@@ -129,8 +129,9 @@ function plan(admin: AdminClient, groupId: string, body: Shape<typeof resetReque
 }
 
 function resultOf(reset: ResetPlan): Shape<typeof resetResult> {
-  const changes = reset.changes.map((it) => {
-    const distance = it.newOffset - (it.committedOffset ?? it.newOffset)
+  const changes = reset.changes.map(({ logStartOffset, ...it }) => {
+    // A committed offset may lie outside the log, where there are no records to skip.
+    const distance = it.newOffset - Math.max(logStartOffset, Math.min(it.endOffset, it.committedOffset ?? it.newOffset))
     return { ...it, skipped: Math.max(0, distance), readAgain: Math.max(0, -distance) }
   })
   const total = (key: 'skipped' | 'readAgain'): number => changes.reduce((sum, it) => sum + it[key], 0)
