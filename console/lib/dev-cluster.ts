@@ -15,6 +15,8 @@ export const devClusterIsCurrent = new Store(true)
 /** The node that served this page before it moved here. */
 export const movedFrom = new Store(takeMovedFrom())
 
+let isLeaving = false
+
 function takeMovedFrom(): number | undefined {
   if (!location.hash.startsWith(MOVED_FROM)) return undefined
   const id = Number(location.hash.slice(MOVED_FROM.length))
@@ -34,20 +36,30 @@ async function moveToSibling({ nodes, servingNodeId }: DevCluster): Promise<bool
   for (const candidates of [siblings.filter((it) => it.state === 'running'), siblings.filter((it) => it.state !== 'running')]) {
     const url = await Promise.any(candidates.map(probe)).catch(() => undefined)
     if (url === undefined) continue
-    location.replace(`${url}${location.pathname}${location.search}${MOVED_FROM}${servingNodeId}`)
+    // A second call would restart the navigation.
+    if (!isLeaving) location.replace(`${url}${location.pathname}${location.search}${MOVED_FROM}${servingNodeId}`)
+    isLeaving = true
     return true
   }
   return false
 }
 
+/** Resolves with true if the page is leaving. */
+async function update(cluster: DevCluster): Promise<boolean> {
+  devCluster.set(cluster)
+  devClusterIsCurrent.set(true)
+  return cluster.nodes.some((it) => it.id === cluster.servingNodeId && it.state === 'stopping') && (await moveToSibling(cluster))
+}
+
+/** Applies an action. If it takes this page's node down, the page moves without waiting for a failed request. */
+export async function applyDevAction(path: string): Promise<void> {
+  await update(await api<DevCluster>('POST', path))
+}
+
 /** Resolves with false if there is nothing more to follow. */
 async function poll(): Promise<boolean> {
   try {
-    const cluster = await api<DevCluster>('GET', '/dev/cluster', { signal: AbortSignal.timeout(TIMEOUT_MS) })
-    devCluster.set(cluster)
-    devClusterIsCurrent.set(true)
-    const isLeaving = cluster.nodes.some((it) => it.id === cluster.servingNodeId && it.state === 'stopping')
-    return !(isLeaving && (await moveToSibling(cluster)))
+    return !(await update(await api<DevCluster>('GET', '/dev/cluster', { signal: AbortSignal.timeout(TIMEOUT_MS) })))
   } catch (error) {
     const { status } = toApiError(error)
     if (status === 401 || status === 403 || status === 404) {

@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks'
 import type { DevCluster, DevImpact } from '../../src/http/api/dev.ts'
 import type { NodeAction, NodeState } from '../../src/http/dev-supervisor.ts'
 import { api, apiPath, toApiError } from '../lib/api.ts'
-import { devCluster, devClusterIsCurrent, movedFrom } from '../lib/dev-cluster.ts'
+import { applyDevAction, devCluster, devClusterIsCurrent, movedFrom } from '../lib/dev-cluster.ts'
 import { count, duration } from '../lib/format.ts'
 import { href } from '../lib/router.ts'
 import { useStore } from '../lib/store.ts'
@@ -14,7 +14,6 @@ type DevNode = DevCluster['nodes'][number]
 const TONES: Readonly<Record<NodeState, Tone>> = { starting: 'info', running: 'ok', paused: 'warn', stopping: 'info', down: 'bad' }
 const LABELS: Readonly<Record<NodeAction, string>> = { kill: 'Kill', pause: 'Pause', resume: 'Resume', restart: 'Restart' }
 
-const post = async (path: string): Promise<void> => devCluster.set(await api<DevCluster>('POST', path))
 const pathOf = (id: number, action: NodeAction): string => apiPath('dev', 'nodes', id, action)
 const bringsBack = ({ state }: DevNode, action: NodeAction): boolean => action === 'resume' || (action === 'restart' && state === 'down')
 
@@ -23,8 +22,8 @@ function Hint({ cluster: { nodes, load } }: { cluster: DevCluster }) {
   if (absent !== undefined)
     return (
       <>
-        See the failover on the <a href="/timeline">timeline</a>, then {absent.state === 'down' ? 'restart' : 'resume'} node {absent.id} and
-        watch it catch up.
+        See the failover {location.pathname === '/timeline' ? 'below' : <a href="/timeline">on the timeline</a>}, then{' '}
+        {absent.state === 'down' ? 'restart' : 'resume'} node {absent.id} and watch it catch up.
       </>
     )
   if (nodes.length < 3) return <>A failover needs three nodes. Start the cluster without --nodes to see one.</>
@@ -100,7 +99,7 @@ function NodeDialog(props: { id: number; action: NodeAction; isServing: boolean;
           {isServing && <p>Node {id} serves this page, so the page will move to another node.</p>}
         </>
       )}
-      apply={() => post(path)}
+      apply={() => applyDevAction(path)}
       onClose={onClose}
     />
   )
@@ -117,7 +116,7 @@ export function DevControls() {
 
   const send = (path: string) => {
     setError(undefined)
-    post(path).catch((thrown: unknown) => setError(toApiError(thrown).message))
+    applyDevAction(path).catch((thrown: unknown) => setError(toApiError(thrown).message))
   }
   const act = (node: DevNode, action: NodeAction) =>
     bringsBack(node, action) ? send(pathOf(node.id, action)) : setConfirming({ id: node.id, action })
