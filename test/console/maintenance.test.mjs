@@ -1,5 +1,4 @@
 // The Maintenance view. The tests are the steps of one scenario, and share a cluster.
-import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { assertNoSidewaysScroll, startBrowser, withoutChromium } from '../rig/browser.mjs'
 import { until } from '../rig/cluster.mjs'
