@@ -1,10 +1,11 @@
 import './layout.css'
 import type { ComponentChildren } from 'preact'
-import { useEffect, useLayoutEffect, useRef } from 'preact/hooks'
+import { useEffect, useRef } from 'preact/hooks'
 import { useLocation } from '../lib/router.ts'
 import { ThemeToggle } from './theme-toggle.tsx'
 
-const LOGO = 'm12 0 3.2 6.5 7.2-.5-4 6 4 6-7.2-.5L12 24l-3.2-6.5-7.2.5 4-6-4-6 7.2.5zm0 9a3 3 0 1 0 0 6 3 3 0 0 0 0-6'
+/** A spool of thread. */
+const LOGO = 'M2 2h20v4H2zm3 6h14v3H5zm0 5h14v3H5zm-3 5h20v4H2z'
 
 function focusSearch(event: KeyboardEvent): void {
   if (event.key !== '/' || event.ctrlKey || event.metaKey || event.altKey) return
@@ -22,7 +23,7 @@ export function Frame({ nav, status, children }: { nav?: ComponentChildren; stat
   const { pathname } = useLocation()
   const focusedPath = useRef(pathname)
   // After a navigation, the keyboard and screen readers continue in the new view.
-  useLayoutEffect(() => {
+  useEffect(() => {
     if (focusedPath.current !== pathname && main.current?.contains(document.activeElement) === false)
       main.current.focus({ preventScroll: true })
     focusedPath.current = pathname

@@ -2,7 +2,7 @@ import type { ThroughputEvent } from '../../src/http/api/throughput.ts'
 import { onEvent } from './events.ts'
 import { Store } from './store.ts'
 
-export const THROUGHPUT_SPAN_MS = 120_000
+const THROUGHPUT_SPAN_MS = 120_000
 
 /** Oldest first. */
 export const samples = new Store<readonly ThroughputEvent[]>([])

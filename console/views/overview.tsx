@@ -12,12 +12,15 @@ import { LatestIncident } from './timeline/latest-incident.tsx'
 
 const PROBLEMS_SHOWN = 5
 
+/** The table of partitions at risk lists them. */
+const withoutPartitionNames = (message: string) => message.replace(/^(\d+ partitions) \([^)]*\)/, '$1')
+
 function Problems({ problems }: { problems: ClusterOverview['problems'] }) {
   return (
     <ul>
       {problems.map(({ message }) => (
         <li>
-          <Text value={message} />
+          <Text value={withoutPartitionNames(message)} />
         </li>
       ))}
     </ul>
@@ -78,8 +81,8 @@ export function Overview() {
         {(cluster) => (
           <>
             <Health cluster={cluster} />
-            <Counts cluster={cluster} />
             <Placement cluster={cluster} />
+            <Counts cluster={cluster} />
             <div class="overview-columns">
               <Throughput />
               <Controllers quorum={cluster.quorum} />

@@ -34,7 +34,7 @@ describe('the overview', { skip: withoutChromium }, () => {
     await page.getByRole('heading', { name: 'Page not found' }).waitFor()
     for (const key of ['Tab', 'Enter', 'Tab', 'Enter']) await page.keyboard.press(key)
     await page.getByRole('heading', { name: 'Overview' }).waitFor()
-    assert.equal(await page.evaluate('document.activeElement.id'), 'main')
+    await page.locator('main:focus').waitFor()
 
     const light = await background()
     await page.getByRole('button', { name: 'Use the dark theme' }).press('Enter')

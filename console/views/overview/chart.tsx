@@ -19,7 +19,7 @@ export interface Series {
 interface ChartProps {
   readonly label: string
   readonly timesMs: number[]
-  readonly spanMs: number
+  readonly minSpanMs: number
   readonly series: readonly Series[]
   readonly format: (value: number) => string
   /** The index of the sample under the pointer. */
@@ -32,7 +32,7 @@ function colorOf(element: HTMLElement, token: string): string {
   return getComputedStyle(element).color
 }
 
-export function Chart({ label, timesMs, spanMs, series, format, onCursor }: ChartProps) {
+export function Chart({ label, timesMs, minSpanMs, series, format, onCursor }: ChartProps) {
   const container = useRef<HTMLDivElement>(null)
   const plot = useRef<UPlot | undefined>(undefined)
   const currentTheme = useStore(theme)
@@ -51,7 +51,7 @@ export function Chart({ label, timesMs, spanMs, series, format, onCursor }: Char
       cursor: { y: false, drag: { x: false, y: false } },
       hooks: { setCursor: [(it) => onCursor(it.cursor.idx ?? undefined)] },
       scales: {
-        x: { range: (it) => [(it.data[0].at(-1) ?? 0) - spanMs, it.data[0].at(-1) ?? 0] },
+        x: { range: (it) => [Math.min(it.data[0][0] ?? 0, (it.data[0].at(-1) ?? 0) - minSpanMs), it.data[0].at(-1) ?? 0] },
         y: { range: (_, __, max) => [0, Math.max(max * 1.15, 1000)] },
       },
       axes: [

@@ -2,12 +2,14 @@ import { useState } from 'preact/hooks'
 import type { ThroughputEvent } from '../../../src/http/api/throughput.ts'
 import { bytes, compact, time } from '../../lib/format.ts'
 import { useStore } from '../../lib/store.ts'
-import { samples, THROUGHPUT_SPAN_MS } from '../../lib/throughput.ts'
+import { samples } from '../../lib/throughput.ts'
 import { Badge, Card, Loading } from '../../ui/index.ts'
 import { Chart } from './chart.tsx'
 
 /** A longer time without a sample is drawn as a gap. */
 const GAP_MS = 15_000
+
+const MIN_SPAN_MS = 30_000
 
 const rate = (value: number) => `${bytes(value)}/s`
 
@@ -54,7 +56,7 @@ export function Throughput() {
       <Chart
         label="Bytes written and read per second, over the last two minutes"
         timesMs={points.map((it) => it.timeMs)}
-        spanMs={THROUGHPUT_SPAN_MS}
+        minSpanMs={MIN_SPAN_MS}
         format={rate}
         onCursor={setCursor}
         series={[
