@@ -53,7 +53,7 @@ export async function api<T>(
     method,
     signal: signal ?? null,
     headers: method === 'GET' ? {} : { 'content-type': 'application/json' },
-    body: body === undefined ? null : JSON.stringify(body),
+    ...(body === undefined ? {} : { body: JSON.stringify(body) }),
   }).catch((error: unknown) => {
     throw signal?.aborted === true ? error : new ApiError(0, '', `The node at ${location.host} did not respond. Check that it is running.`)
   })

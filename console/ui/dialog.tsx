@@ -100,7 +100,17 @@ export function ConfirmDialog<Preview extends { readonly command: string }>(prop
             <Command command={preview.command} />
           </div>
           {typeToConfirm !== undefined && (
-            <TextField label={`Type ${visible(typeToConfirm)} to confirm`} value={typed} onValue={setTyped} mono autofocus />
+            <TextField
+              label={
+                <>
+                  Type <code>{visible(typeToConfirm)}</code> to confirm
+                </>
+              }
+              value={typed}
+              onValue={setTyped}
+              mono
+              autofocus
+            />
           )}
         </>
       )}

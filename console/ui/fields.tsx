@@ -17,7 +17,7 @@ interface Options<T> {
   readonly options: readonly { readonly value: T; readonly label: string }[]
 }
 
-function Field({ id, label, hint, error, children }: Help & { id: string; label: string; children: ComponentChildren }) {
+function Field({ id, label, hint, error, children }: Help & { id: string; label: ComponentChildren; children: ComponentChildren }) {
   return (
     <div class="field">
       <label class="label" for={id}>
@@ -33,7 +33,8 @@ function Field({ id, label, hint, error, children }: Help & { id: string; label:
   )
 }
 
-interface TextFieldProps extends ValueProps<string>, Help {
+interface TextFieldProps extends Omit<ValueProps<string>, 'label'>, Help {
+  readonly label: ComponentChildren
   readonly type?: 'text' | 'number' | 'password' | 'datetime-local'
   readonly placeholder?: string | undefined
   readonly autocomplete?: string
@@ -59,8 +60,7 @@ export function TextField({ label, onValue, hint, error, type = 'text', multilin
   }
   return (
     <Field id={id} label={label} hint={hint} error={error}>
-      {/* Preact's types accept no union of input types. */}
-      {multiline ? <textarea rows={5} {...shared} /> : <input ref={input} type={type as 'text'} {...shared} />}
+      {multiline ? <textarea rows={5} {...shared} /> : <input ref={input} type={type} {...shared} />}
     </Field>
   )
 }

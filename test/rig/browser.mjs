@@ -19,7 +19,7 @@ export async function startBrowser() {
   return {
     /**
      * Opens a page with its own cookies. The test fails if the page throws or violates the content security policy.
-     * @param {import('node:test').TestContext | undefined} t @param {string} url
+     * @param {{ after(hook: () => Promise<void>): void } | undefined} t @param {string} url
      * @param {{ width?: number, height?: number, theme?: 'light' | 'dark' }} [options]
      */
     async open(t, url, { width = 1280, height = 800, theme = 'light' } = {}) {
