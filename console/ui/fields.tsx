@@ -48,6 +48,8 @@ export function TextField({ label, onValue, hint, error, type = 'text', multilin
   const id = useId()
   const input = useRef<HTMLInputElement>(null)
   useEffect(() => void (autofocus && input.current?.focus()), [])
+  // Preact's types accept no union of input types.
+  const typeAttribute = { type } as { type: 'text' }
   const shared = {
     autocomplete: 'off',
     ...rest,
@@ -60,7 +62,7 @@ export function TextField({ label, onValue, hint, error, type = 'text', multilin
   }
   return (
     <Field id={id} label={label} hint={hint} error={error}>
-      {multiline ? <textarea rows={5} {...shared} /> : <input ref={input} type={type} {...shared} />}
+      {multiline ? <textarea rows={5} {...shared} /> : <input ref={input} {...typeAttribute} {...shared} />}
     </Field>
   )
 }

@@ -75,7 +75,12 @@ function ScopeForm(props: Pick<Props, 'brokers'> & { readonly initial: Scope; re
         options={[{ value: 'even', label: 'Spread replicas and leaders evenly' }, ...drains]}
       />
       {scope.goal === 'even' && (
-        <TextField label="Topics" placeholder="All, or orders,payments" value={scope.topics} onValue={(topics) => setScope({ ...scope, topics })} />
+        <TextField
+          label="Topics"
+          placeholder="All, or orders,payments"
+          value={scope.topics}
+          onValue={(topics) => setScope({ ...scope, topics })}
+        />
       )}
       {brokers.some((it) => it.rack !== null) && (
         <Checkbox label="Ignore racks" checked={scope.ignoreRacks} onValue={(ignoreRacks) => setScope({ ...scope, ignoreRacks })} />
