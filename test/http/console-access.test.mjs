@@ -1,22 +1,28 @@
 // Who may use the console's API on a secured cluster, and as which user. The tables cover every declared route.
 import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { get } from 'node:https'
 import { text } from 'node:stream/consumers'
 import { after, before, test } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
+import { createAcls } from '../../dist/admin/acls.js'
 import { deleteCredential, setPassword } from '../../dist/admin/users.js'
 import { apiRoutes } from '../../dist/http/api/routes.js'
 import { apiOf } from '../rig/api.mjs'
 import { startCluster, until } from '../rig/cluster.mjs'
-import { basic, scramOf, superUserOf } from '../rig/console-users.mjs'
+import { basic, createData, scramOf, superUserOf } from '../rig/console-users.mjs'
 import { IdentityProvider } from '../rig/identity-provider.mjs'
+import { clusterId } from '../rig/node.mjs'
 
 const json = { 'Content-Type': 'application/json' }
-const guarded = apiRoutes.filter((it) => it.path !== '/session')
+const guarded = apiRoutes.filter((it) => it.path !== '/session' && !it.path.startsWith('/dev/'))
 const topic = 'hidden-topic'
 const group = 'hidden-group'
-const pathOf = (route) => route.path.replace(/\{(\w+)\}/g, (_, name) => ({ topic, group })[name] ?? '1')
+const value = 'hidden-value'
+const pathOf = (route) => route.path.replace(/\{(\w+)\}/g, (_, name) => ({ topic, groupId: group, offset: '0' })[name] ?? '1')
 
 let provider, cluster, admin
 /** Node 1 takes changes, node 2 is read-only, node 3 serves HTTPS without the console. */
@@ -45,7 +51,11 @@ before(async () => {
     kind: 'odradek',
     security: 'sasl_ssl',
     http: true,
-    properties: { ...provider.listenerProperties('SASL_SSL'), 'sasl.enabled.mechanisms': 'PLAIN,SCRAM-SHA-512,OAUTHBEARER' },
+    properties: {
+      ...provider.listenerProperties('SASL_SSL'),
+      'sasl.enabled.mechanisms': 'PLAIN,SCRAM-SHA-512,OAUTHBEARER',
+      'offsets.topic.num.partitions': 1,
+    },
     perNode: async () => [
       {},
       { 'odradek.console.read.only': 'true' },
@@ -53,7 +63,7 @@ before(async () => {
     ],
   })
   admin = superUserOf(cluster)
-  await cluster.ask('createTopics', 7, { topics: [{ name: topic, numPartitions: 2, replicationFactor: 3 }], timeoutMs: 30_000 })
+  await createData(admin, { topic, group, value })
   for (const id of [1, 2]) await until('the API serves', async () => (await send('GET', '/openapi.json', basic('admin'), null, id)).ok)
   await addUser('nobody')
 })
@@ -97,6 +107,59 @@ test('a read-only console refuses and logs every change', async () => {
     others.filter((it) => it.method !== 'GET' && it.method !== 'POST'),
     [],
   )
+})
+
+/** A valid body for each change that takes one. */
+const bodies = {
+  'POST /topics': { name: 'created' },
+  'PATCH /topics/{topic}/configs': { set: [{ name: 'retention.ms', value: '12345678' }] },
+  'POST /topics/{topic}/partitions': { count: 3 },
+  'POST /topics/{topic}/records': { value: 'produced', partition: 1 },
+  'POST /groups/{groupId}/reset': { to: 'start' },
+  'POST /reassignments': { clusterId, moves: [{ topic, partition: 0, from: [1, 2, 3], to: [1, 2] }] },
+  'PUT /reassignments/throttle': { bytesPerSecond: 1_000_000 },
+}
+
+test('a user without ACLs gets an empty list or a refusal from every route', async () => {
+  const api = apiOf(urlOf(1), { ...json, ...basic('nobody') })
+  const lists = ['/topics', '/groups']
+  for (const route of guarded.filter((it) => !['/openapi.json', '/events'].includes(it.path))) {
+    const name = `${route.method} ${route.path}`
+    if (route.events !== undefined) {
+      const first = await (await api.events(pathOf(route))).read()
+      assert.deepEqual([first.name, first.data.code], ['failure', 'TOPIC_AUTHORIZATION_FAILED'], name)
+      continue
+    }
+    assert.equal(name in bodies, route.body !== undefined, `${name} needs an entry in bodies`)
+    for (const query of route.impact === undefined ? [''] : ['?dryRun=true', '']) {
+      const { status, body } = await api.request(route.method, pathOf(route) + query, bodies[name])
+      const response = `${name}${query}: ${JSON.stringify(body)}`
+      // These routes consider only the topics that the user may describe, so they may succeed with nothing to report or remove.
+      if (route.path.endsWith('/leftover-throttle') && status === 200) assert.deepEqual([body.partitions, body.brokers], [[], []], response)
+      else assert.equal(status, route.method === 'GET' && lists.includes(route.path) ? 200 : 403, response)
+      // An error may repeat a name that the request contained.
+      for (const secret of [topic, group, value].filter((it) => !(pathOf(route) + JSON.stringify(bodies[name])).includes(it)))
+        assert.ok(!response.includes(secret), response)
+    }
+  }
+  const line = `Console change by user "nobody" from 127.0.0.1: DELETE /api/v1/topics/${topic}: TOPIC_AUTHORIZATION_FAILED`
+  await until(line, () => logOf(1).includes(line))
+  assert.doesNotMatch(logOf(1), /Console change by user "nobody".*((?<!leftover-throttle): OK|produced)/)
+})
+
+test('DESCRIBE on the cluster shows no topic, and READ on a topic shows its records but allows no change', async () => {
+  await addUser('viewer')
+  const api = apiOf(urlOf(1), { ...json, ...basic('viewer') })
+  const acl = { principal: 'User:viewer', host: '*', permission: 'ALLOW', patternType: 'LITERAL' }
+  await createAcls(admin, [{ ...acl, operation: 'DESCRIBE', resourceType: 'CLUSTER', resourceName: 'kafka-cluster' }])
+  await until('the ACL applies', async () => (await api.request('GET', '/cluster')).status === 200)
+  for (const path of ['/cluster', '/incidents', '/topics', '/brokers'])
+    assert.ok(!JSON.stringify(await api.get(path)).includes(topic), path)
+  await createAcls(admin, [{ ...acl, operation: 'READ', resourceType: 'TOPIC', resourceName: topic }])
+  const read = () => api.request('GET', `/topics/${topic}/partitions/1/records/0`)
+  await until('the record is readable', async () => JSON.stringify((await read()).body).includes(value))
+  assert.equal((await api.request('POST', `/topics/${topic}/records`, { value: 'produced' })).status, 403)
+  assert.equal((await api.request('DELETE', `/topics/${topic}`)).status, 403)
 })
 
 test('a login sets a cookie for this node, and a logout ends the session and its stream', async () => {
@@ -147,4 +210,12 @@ test('HTTPS presents the certificate of the broker, and a node without the conso
     return response.statusCode
   }
   assert.deepEqual(await Promise.all(['/health/live', '/', '/api/v1/session', '/api/v1/openapi.json'].map(statusOf)), [200, 404, 404, 404])
+})
+
+test("the image's health check follows HTTPS", async () => {
+  const script = fileURLToPath(new URL('../../deploy/image/kafka/health', import.meta.url))
+  const env = { ...process.env, KAFKA_ODRADEK_HTTP_LISTENER: new URL(urlOf(3)).host, KAFKA_ODRADEK_HTTP_SSL_ENABLE: 'true' }
+  const check = (name) => promisify(execFile)('bash', [script, name], { env })
+  assert.match((await check('live')).stdout, /"ok"/)
+  await assert.rejects(check('unknown'), { code: 1 })
 })
