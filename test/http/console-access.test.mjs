@@ -10,6 +10,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { createAcls } from '../../dist/admin/acls.js'
 import { deleteCredential, setPassword } from '../../dist/admin/users.js'
+import { streamsPerUserMax } from '../../dist/http/api/route.js'
 import { apiRoutes } from '../../dist/http/api/routes.js'
 import { apiOf } from '../rig/api.mjs'
 import { startCluster, until } from '../rig/cluster.mjs'
@@ -170,6 +171,17 @@ test('a login sets a cookie for this node, and a logout ends the session and its
   assert.match((await send('DELETE', '/session', cookie)).headers.get('set-cookie'), /Max-Age=0/)
   while ((await events.read()) !== null);
   assert.equal((await send('GET', '/openapi.json', cookie)).status, 401)
+})
+
+test('one user cannot take all event streams', async () => {
+  await addUser('watcher')
+  const cookie = await logIn('watcher')
+  const streams = await Promise.all(Array.from({ length: streamsPerUserMax }, () => send('GET', '/events', cookie)))
+  assert.deepEqual(new Set(streams.map((it) => it.status)), new Set([200]))
+  assert.equal((await send('GET', '/events', cookie)).status, 429)
+  const other = await send('GET', '/events', basic('nobody'))
+  assert.equal(other.status, 200)
+  await Promise.all([...streams, other].map((it) => it.body.cancel()))
 })
 
 test('a bearer token logs in as its subject', async () => {

@@ -9,6 +9,8 @@ import { openContext } from './request-context.ts'
 export const apiPrefix = '/api/v1'
 /** Half of the listener's connections, so that streams leave room for requests and probes. */
 export const streamsMax = 32
+/** One user must not lock the others out. Hidden tabs hold no stream. */
+export const streamsPerUserMax = 12
 
 type Schema = v.GenericSchema
 type Method = 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE'
@@ -119,7 +121,7 @@ export function change<
   }
 }
 
-const openStreams = perNode(() => new Set<AbortSignal>())
+const openStreams = perNode(() => new Map<AbortSignal, string | null>())
 
 /** Server-sent events. The stream ends when `open` settles; a rejection becomes a last event named `failure`. */
 export function streamRoute<Params extends Fields, Query extends Fields, Events extends Readonly<Record<string, Schema>>>(
@@ -140,12 +142,15 @@ export function streamRoute<Params extends Fields, Query extends Fields, Events 
       const context = await openContext(request)
       const input = await readInput(request, declaration)
       const { signal } = context
+      const { user } = context.caller
       const streams = openStreams(node)
       if (streams.size >= streamsMax)
         throw new ApiError(429, 'TOO_MANY_STREAMS', `This node serves ${streamsMax} event streams. Close a page, or use another broker.`)
+      if (user !== null && [...streams.values()].filter((it) => it === user).length >= streamsPerUserMax)
+        throw new ApiError(429, 'TOO_MANY_STREAMS', `A user may open ${streamsPerUserMax} event streams on a node. Close a page.`)
       const stream = new EventStream(node.ports.clock, signal)
       const run = async (): Promise<void> => {
-        streams.add(signal)
+        streams.set(signal, user)
         signal.addEventListener('abort', () => streams.delete(signal))
         try {
           await declaration.open(context, input, stream)
