@@ -10,7 +10,7 @@ COPY . .
 RUN npm pack \
     && mkdir /opt/odradek \
     && tar -xzf odradek-*.tgz -C /opt/odradek --strip-components=1 \
-    && cp package-lock.json /opt/odradek \
+    && cp package-lock.json .npmrc /opt/odradek \
     && cd /opt/odradek \
     && npm ci --omit=dev --ignore-scripts
 
