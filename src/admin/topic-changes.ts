@@ -35,7 +35,7 @@ const deleteByIdVersion = 6
 export async function createTopic(client: AdminClient, topic: NewTopic, { validateOnly = false } = {}): Promise<CreatedTopic> {
   const { name } = topic
   const result = await sendCreation(client, topic, validateOnly)
-  if (!validateOnly) await awaitTopic(client, name, (it) => it.errorCode === ErrorCode.NONE || isHidden(it))
+  if (!validateOnly) await awaitTopicChange(client, name, (it) => it.errorCode === ErrorCode.NONE || isHidden(it))
   return { name, partitions: known(result.numPartitions), replicationFactor: known(result.replicationFactor) }
 }
 
@@ -83,7 +83,7 @@ export async function createPartitions(client: AdminClient, name: string, count:
   )
   const result = onlyResult(response.results, action)
   check(result.errorCode, action, result.errorMessage)
-  if (!validateOnly) await awaitTopic(client, name, (it) => it.partitions.length >= count || isHidden(it))
+  if (!validateOnly) await awaitTopicChange(client, name, (it) => it.partitions.length >= count || isHidden(it))
 }
 
 /** Deletes the topic that `describeTopics` returned. Its id keeps a topic that was created again under the same name from being deleted. */
@@ -102,7 +102,7 @@ export async function deleteTopic(client: AdminClient, { name, id }: { readonly 
   // An earlier attempt, or another user, has deleted it.
   const isGone = errorCode === ErrorCode.UNKNOWN_TOPIC_ID || errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
   if (!isGone) check(errorCode, action, errorMessage)
-  await awaitTopic(client, name, (it) => it.errorCode !== ErrorCode.NONE || it.topicId !== id)
+  await awaitTopicChange(client, name, (it) => it.errorCode !== ErrorCode.NONE || it.topicId !== id)
 }
 
 /** Waits until the brokers describe a topic's altered properties. */
@@ -125,7 +125,7 @@ function isHidden(topic: TopicMetadata): boolean {
   return topic.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED
 }
 
-function awaitTopic(client: AdminClient, name: string, isApplied: (topic: TopicMetadata) => boolean): Promise<void> {
+function awaitTopicChange(client: AdminClient, name: string, isApplied: (topic: TopicMetadata) => boolean): Promise<void> {
   return awaitPropagation(client, async (broker, attempt) => {
     const { topics } = await client.toBroker(broker, apis.metadata, { topics: [{ name }], allowAutoTopicCreation: false }, attempt)
     return topics.every(isApplied)

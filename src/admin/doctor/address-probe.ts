@@ -116,7 +116,7 @@ async function protocolMismatch(
   if (overTls !== null) return found([overTls.length > 0 ? 'SASL_SSL' : 'SSL'], overTls)
   const plain = await saslMechanismsOf(context, plaintext, address)
   if (plain !== null) return found([plain.length > 0 ? 'SASL_PLAINTEXT' : 'PLAINTEXT'], plain)
-  return !hasVersions && security.tls === undefined && (await usesTls(context, address)) ? found(['SSL', 'SASL_SSL']) : null
+  return !hasVersions && security.tls === undefined && (await acceptsTls(context, address)) ? found(['SSL', 'SASL_SSL']) : null
 }
 
 /** The listener's SASL mechanisms, which are empty if it does not use SASL. Null if no Kafka listener responds over this transport. */
@@ -135,7 +135,7 @@ async function saslMechanismsOf(context: ProbeContext, security: ClientSecurity,
 }
 
 /** A certificate or an alert proves TLS, even if the handshake then fails. */
-async function usesTls({ ports, timeoutMs }: ProbeContext, { host, port }: Endpoint): Promise<boolean> {
+async function acceptsTls({ ports, timeoutMs }: ProbeContext, { host, port }: Endpoint): Promise<boolean> {
   const parsed = parseClientProperties([{ name: 'security.protocol', value: 'SSL', line: 0 }])
   if (!('security' in parsed)) return false
   try {
