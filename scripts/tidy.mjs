@@ -25,6 +25,7 @@ const DIRECTORIES = {
   controller: { layer: 3, ioClass: 'pure' },
   znodes: { layer: 3, ioClass: 'pure' },
   groups: { layer: 3, ioClass: 'pure' },
+  share: { layer: 3, ioClass: 'pure' },
   transactions: { layer: 3, ioClass: 'pure' },
   client: { layer: 3, ioClass: 'ported' },
   server: { layer: 3, ioClass: 'ported' },

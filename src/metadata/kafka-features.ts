@@ -1,4 +1,4 @@
-import { ELR_VERSION, GROUP_VERSION, KRAFT_VERSION, TRANSACTION_VERSION } from './supported-features.ts'
+import { ELR_VERSION, GROUP_VERSION, KRAFT_VERSION, SHARE_VERSION, STREAMS_VERSION, TRANSACTION_VERSION } from './supported-features.ts'
 
 export interface KafkaFeatureLevel {
   readonly level: number
@@ -23,8 +23,8 @@ export const kafkaFeatures: ReadonlyMap<string, readonly KafkaFeatureLevel[]> = 
   ],
   [GROUP_VERSION, [{ level: 1, defaultSince: 22 }]],
   [ELR_VERSION, [{ level: 1, defaultSince: 26, requires: 23 }]],
-  ['share.version', [{ level: 1, defaultSince: 28 }]],
-  ['streams.version', [{ level: 1, defaultSince: 29 }]],
+  [SHARE_VERSION, [{ level: 1, defaultSince: 28 }]],
+  [STREAMS_VERSION, [{ level: 1, defaultSince: 29 }]],
 ])
 
 /** The level that Kafka gives a new cluster (Feature.defaultLevel). */

@@ -5,6 +5,8 @@ export const KRAFT_VERSION = 'kraft.version'
 export const TRANSACTION_VERSION = 'transaction.version'
 export const GROUP_VERSION = 'group.version'
 export const ELR_VERSION = 'eligible.leader.replicas.version'
+export const SHARE_VERSION = 'share.version'
+export const STREAMS_VERSION = 'streams.version'
 
 export interface FeatureRange {
   readonly name: string
@@ -21,8 +23,7 @@ export interface FeatureRange {
  * - `group.version` 1 is the consumer protocol (KIP-848).
  * - `eligible.leader.replicas.version` 1 is ELR (KIP-966). At 0, the last ISR member never leaves the ISR.
  * - `kraft.version` 1 is a dynamic quorum (KIP-853). Its level is a control record of the quorum, never a FeatureLevelRecord.
- *
- * Features that support only level 0 are listed so that `kafka-features` shows them.
+ * - `share.version` 1 is share groups (KIP-932), and `streams.version` 1 is streams groups (KIP-1071).
  */
 export const supportedFeatures: readonly FeatureRange[] = [
   { name: METADATA_VERSION, min: METADATA_VERSION_MIN, max: METADATA_VERSION_LATEST },
@@ -30,8 +31,8 @@ export const supportedFeatures: readonly FeatureRange[] = [
   { name: TRANSACTION_VERSION, min: 0, max: 2 },
   { name: GROUP_VERSION, min: 0, max: 1 },
   { name: ELR_VERSION, min: 0, max: 1 },
-  { name: 'share.version', min: 0, max: 0 },
-  { name: 'streams.version', min: 0, max: 0 },
+  { name: SHARE_VERSION, min: 0, max: 1 },
+  { name: STREAMS_VERSION, min: 0, max: 1 },
 ]
 
 /** The finalized levels as ApiVersions reports them: those of the metadata, and the quorum's kraft.version unless it is 0. */
@@ -46,11 +47,13 @@ export function supportedFeature(name: string): FeatureRange | undefined {
 
 /**
  * The lowest `metadata.version` at which a new cluster gets each level (GroupVersion.GV_1: 4.0-IV0; TransactionVersion.TV_2: 4.0-IV2;
- * EligibleLeaderReplicasVersion.ELRV_1: 4.1-IV0).
+ * EligibleLeaderReplicasVersion.ELRV_1: 4.1-IV0; ShareVersion.SV_1: 4.2-IV0; StreamsVersion.SV_1: 4.2-IV1).
  */
 const startsWith: readonly { readonly name: string; readonly level: number; readonly metadataVersion: number }[] = [
   { name: GROUP_VERSION, level: 1, metadataVersion: 22 },
   { name: ELR_VERSION, level: 1, metadataVersion: 26 },
+  { name: SHARE_VERSION, level: 1, metadataVersion: 28 },
+  { name: STREAMS_VERSION, level: 1, metadataVersion: 29 },
   { name: TRANSACTION_VERSION, level: 2, metadataVersion: 24 },
 ]
 

@@ -71,6 +71,20 @@ import { describeClientQuotasRequest, describeClientQuotasResponse } from './mes
 import { alterClientQuotasRequest, alterClientQuotasResponse } from './messages/alter-client-quotas.ts'
 import { describeUserScramCredentialsRequest, describeUserScramCredentialsResponse } from './messages/describe-user-scram-credentials.ts'
 import { alterUserScramCredentialsRequest, alterUserScramCredentialsResponse } from './messages/alter-user-scram-credentials.ts'
+import { shareGroupHeartbeatRequest, shareGroupHeartbeatResponse } from './messages/share-group-heartbeat.ts'
+import { shareGroupDescribeRequest, shareGroupDescribeResponse } from './messages/share-group-describe.ts'
+import { shareFetchRequest, shareFetchResponse } from './messages/share-fetch.ts'
+import { shareAcknowledgeRequest, shareAcknowledgeResponse } from './messages/share-acknowledge.ts'
+import { initializeShareGroupStateRequest, initializeShareGroupStateResponse } from './messages/initialize-share-group-state.ts'
+import { readShareGroupStateRequest, readShareGroupStateResponse } from './messages/read-share-group-state.ts'
+import { writeShareGroupStateRequest, writeShareGroupStateResponse } from './messages/write-share-group-state.ts'
+import { deleteShareGroupStateRequest, deleteShareGroupStateResponse } from './messages/delete-share-group-state.ts'
+import { readShareGroupStateSummaryRequest, readShareGroupStateSummaryResponse } from './messages/read-share-group-state-summary.ts'
+import { streamsGroupHeartbeatRequest, streamsGroupHeartbeatResponse } from './messages/streams-group-heartbeat.ts'
+import { streamsGroupDescribeRequest, streamsGroupDescribeResponse } from './messages/streams-group-describe.ts'
+import { describeShareGroupOffsetsRequest, describeShareGroupOffsetsResponse } from './messages/describe-share-group-offsets.ts'
+import { alterShareGroupOffsetsRequest, alterShareGroupOffsetsResponse } from './messages/alter-share-group-offsets.ts'
+import { deleteShareGroupOffsetsRequest, deleteShareGroupOffsetsResponse } from './messages/delete-share-group-offsets.ts'
 import type { Schema } from './schema.ts'
 
 /** Which kind of listener serves an API. */
@@ -267,9 +281,63 @@ export const apis = {
     0,
     0,
   ),
+  shareGroupHeartbeat: api(76, 'ShareGroupHeartbeat', shareGroupHeartbeatRequest, shareGroupHeartbeatResponse, ['broker'], 1, 1),
+  shareGroupDescribe: api(77, 'ShareGroupDescribe', shareGroupDescribeRequest, shareGroupDescribeResponse, ['broker'], 1, 1),
+  shareFetch: api(78, 'ShareFetch', shareFetchRequest, shareFetchResponse, ['broker'], 1, 2),
+  shareAcknowledge: api(79, 'ShareAcknowledge', shareAcknowledgeRequest, shareAcknowledgeResponse, ['broker'], 1, 2),
   addRaftVoter: api(80, 'AddRaftVoter', addRaftVoterRequest, addRaftVoterResponse, ['broker', 'controller'], 0, 1),
   removeRaftVoter: api(81, 'RemoveRaftVoter', removeRaftVoterRequest, removeRaftVoterResponse, ['broker', 'controller'], 0, 0),
   updateRaftVoter: api(82, 'UpdateRaftVoter', updateRaftVoterRequest, updateRaftVoterResponse, ['controller'], 0, 0),
+  initializeShareGroupState: api(
+    83,
+    'InitializeShareGroupState',
+    initializeShareGroupStateRequest,
+    initializeShareGroupStateResponse,
+    ['broker'],
+    0,
+    0,
+  ),
+  readShareGroupState: api(84, 'ReadShareGroupState', readShareGroupStateRequest, readShareGroupStateResponse, ['broker'], 0, 0),
+  writeShareGroupState: api(85, 'WriteShareGroupState', writeShareGroupStateRequest, writeShareGroupStateResponse, ['broker'], 0, 1),
+  deleteShareGroupState: api(86, 'DeleteShareGroupState', deleteShareGroupStateRequest, deleteShareGroupStateResponse, ['broker'], 0, 0),
+  readShareGroupStateSummary: api(
+    87,
+    'ReadShareGroupStateSummary',
+    readShareGroupStateSummaryRequest,
+    readShareGroupStateSummaryResponse,
+    ['broker'],
+    0,
+    1,
+  ),
+  streamsGroupHeartbeat: api(88, 'StreamsGroupHeartbeat', streamsGroupHeartbeatRequest, streamsGroupHeartbeatResponse, ['broker'], 0, 0),
+  streamsGroupDescribe: api(89, 'StreamsGroupDescribe', streamsGroupDescribeRequest, streamsGroupDescribeResponse, ['broker'], 0, 0),
+  describeShareGroupOffsets: api(
+    90,
+    'DescribeShareGroupOffsets',
+    describeShareGroupOffsetsRequest,
+    describeShareGroupOffsetsResponse,
+    ['broker'],
+    0,
+    1,
+  ),
+  alterShareGroupOffsets: api(
+    91,
+    'AlterShareGroupOffsets',
+    alterShareGroupOffsetsRequest,
+    alterShareGroupOffsetsResponse,
+    ['broker'],
+    0,
+    0,
+  ),
+  deleteShareGroupOffsets: api(
+    92,
+    'DeleteShareGroupOffsets',
+    deleteShareGroupOffsetsRequest,
+    deleteShareGroupOffsetsResponse,
+    ['broker'],
+    0,
+    0,
+  ),
 } as const
 
 export type ApiName = keyof typeof apis

@@ -250,7 +250,40 @@ export const accessTable = {
   assignReplicasToDirs: betweenNodes,
   listConfigResources: { rules: { cluster: onCluster('DESCRIBE_CONFIGS') } },
   describeTopicPartitions: { rules: { topic: conditional('DESCRIBE', 'Topic', 'For each topic. A list of all topics omits the others.') } },
+  shareGroupHeartbeat: {
+    rules: { group: onGroup('READ'), topic: conditional('DESCRIBE', 'Topic', 'For every subscribed topic name.') },
+  },
+  shareGroupDescribe: {
+    rules: {
+      group: onEach('DESCRIBE', 'Group', 'first'),
+      topic: conditional('DESCRIBE', 'Topic', "For every topic in a group's assignments, or that group fails."),
+    },
+  },
+  shareFetch: { rules: { group: onGroup('READ'), topic: conditional('READ', 'Topic', 'For each topic.') } },
+  shareAcknowledge: { rules: { group: onGroup('READ'), topic: conditional('READ', 'Topic', 'For each topic.') } },
   addRaftVoter: altersCluster,
   removeRaftVoter: altersCluster,
   updateRaftVoter: betweenNodes,
+  initializeShareGroupState: betweenNodes,
+  readShareGroupState: betweenNodes,
+  writeShareGroupState: betweenNodes,
+  deleteShareGroupState: betweenNodes,
+  readShareGroupStateSummary: betweenNodes,
+  streamsGroupHeartbeat: {
+    rules: { group: onGroup('READ'), topic: conditional('DESCRIBE', 'Topic', 'For every topic of the topology.') },
+  },
+  streamsGroupDescribe: {
+    rules: {
+      group: onEach('DESCRIBE', 'Group', 'first'),
+      topic: conditional('DESCRIBE', 'Topic', "For every topic of a group's topology, or that group fails."),
+    },
+  },
+  describeShareGroupOffsets: {
+    rules: {
+      group: onEach('DESCRIBE', 'Group', 'last'),
+      topic: conditional('DESCRIBE', 'Topic', 'For each topic. A list of all topics omits the others.'),
+    },
+  },
+  alterShareGroupOffsets: { rules: { group: onGroup('READ'), topic: conditional('READ', 'Topic', 'For each topic.') } },
+  deleteShareGroupOffsets: { rules: { group: onGroup('DELETE'), topic: conditional('READ', 'Topic', 'For each topic.') } },
 } as const satisfies { readonly [Name in ApiName]: ApiAccess<keyof Message<(typeof apis)[Name]['request']>> }

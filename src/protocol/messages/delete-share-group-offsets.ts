@@ -1,0 +1,34 @@
+import { type Draft, int16, int32, message, type Message, string, structs, uuid } from '../schema.ts'
+
+export const deleteShareGroupOffsetsRequest = message(
+  'DeleteShareGroupOffsetsRequest',
+  92,
+  { versions: '0', flexible: '0+' },
+  {
+    groupId: string('0+'),
+    topics: structs('0+', {
+      topicName: string('0+'),
+    }),
+  },
+)
+export type DeleteShareGroupOffsetsRequest = Message<typeof deleteShareGroupOffsetsRequest>
+export type DeleteShareGroupOffsetsRequestDraft = Draft<typeof deleteShareGroupOffsetsRequest>
+
+export const deleteShareGroupOffsetsResponse = message(
+  'DeleteShareGroupOffsetsResponse',
+  92,
+  { versions: '0', flexible: '0+' },
+  {
+    throttleTimeMs: int32('0+'),
+    errorCode: int16('0+'),
+    errorMessage: string('0+', { nullable: '0+', default: null }),
+    responses: structs('0+', {
+      topicName: string('0+'),
+      topicId: uuid('0+'),
+      errorCode: int16('0+'),
+      errorMessage: string('0+', { nullable: '0+', default: null }),
+    }),
+  },
+)
+export type DeleteShareGroupOffsetsResponse = Message<typeof deleteShareGroupOffsetsResponse>
+export type DeleteShareGroupOffsetsResponseDraft = Draft<typeof deleteShareGroupOffsetsResponse>

@@ -1,0 +1,41 @@
+import { type Draft, int16, int32, int64, message, type Message, string, structs, uuid } from '../schema.ts'
+
+export const readShareGroupStateSummaryRequest = message(
+  'ReadShareGroupStateSummaryRequest',
+  87,
+  { versions: '0-1', flexible: '0+' },
+  {
+    groupId: string('0+'),
+    topics: structs('0+', {
+      topicId: uuid('0+'),
+      partitions: structs('0+', {
+        partition: int32('0+'),
+        leaderEpoch: int32('0+'),
+      }),
+    }),
+  },
+)
+export type ReadShareGroupStateSummaryRequest = Message<typeof readShareGroupStateSummaryRequest>
+export type ReadShareGroupStateSummaryRequestDraft = Draft<typeof readShareGroupStateSummaryRequest>
+
+export const readShareGroupStateSummaryResponse = message(
+  'ReadShareGroupStateSummaryResponse',
+  87,
+  { versions: '0-1', flexible: '0+' },
+  {
+    results: structs('0+', {
+      topicId: uuid('0+'),
+      partitions: structs('0+', {
+        partition: int32('0+'),
+        errorCode: int16('0+'),
+        errorMessage: string('0+', { nullable: '0+', default: null }),
+        stateEpoch: int32('0+'),
+        leaderEpoch: int32('0+'),
+        startOffset: int64('0+'),
+        deliveryCompleteCount: int32('1+', { default: -1, ignorable: true }),
+      }),
+    }),
+  },
+)
+export type ReadShareGroupStateSummaryResponse = Message<typeof readShareGroupStateSummaryResponse>
+export type ReadShareGroupStateSummaryResponseDraft = Draft<typeof readShareGroupStateSummaryResponse>

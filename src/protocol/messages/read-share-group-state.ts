@@ -1,0 +1,45 @@
+import { type Draft, int16, int32, int64, int8, message, type Message, string, structs, uuid } from '../schema.ts'
+
+export const readShareGroupStateRequest = message(
+  'ReadShareGroupStateRequest',
+  84,
+  { versions: '0', flexible: '0+' },
+  {
+    groupId: string('0+'),
+    topics: structs('0+', {
+      topicId: uuid('0+'),
+      partitions: structs('0+', {
+        partition: int32('0+'),
+        leaderEpoch: int32('0+'),
+      }),
+    }),
+  },
+)
+export type ReadShareGroupStateRequest = Message<typeof readShareGroupStateRequest>
+export type ReadShareGroupStateRequestDraft = Draft<typeof readShareGroupStateRequest>
+
+export const readShareGroupStateResponse = message(
+  'ReadShareGroupStateResponse',
+  84,
+  { versions: '0', flexible: '0+' },
+  {
+    results: structs('0+', {
+      topicId: uuid('0+'),
+      partitions: structs('0+', {
+        partition: int32('0+'),
+        errorCode: int16('0+'),
+        errorMessage: string('0+', { nullable: '0+', default: null }),
+        stateEpoch: int32('0+'),
+        startOffset: int64('0+'),
+        stateBatches: structs('0+', {
+          firstOffset: int64('0+'),
+          lastOffset: int64('0+'),
+          deliveryState: int8('0+'),
+          deliveryCount: int16('0+'),
+        }),
+      }),
+    }),
+  },
+)
+export type ReadShareGroupStateResponse = Message<typeof readShareGroupStateResponse>
+export type ReadShareGroupStateResponseDraft = Draft<typeof readShareGroupStateResponse>
