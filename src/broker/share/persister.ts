@@ -1,0 +1,25 @@
+import type { Epoch } from '../../base/units.ts'
+import type {
+  ReadStateResult,
+  SharePartitionKey,
+  StateInitialization,
+  StateResult,
+  StateSummaryResult,
+  StateWrite,
+} from '../../share/state/share-state.ts'
+
+/**
+ * Reads and writes the state of share-partitions at their share coordinators (Kafka's Persister). Errors are values. A call retries while
+ * its coordinator moves or loads, and resolves with COORDINATOR_NOT_AVAILABLE at its time limit; a write may still commit after that.
+ * Calls for one share-partition take effect in the order in which they were made.
+ */
+export interface Persister {
+  /** FENCED_STATE_EPOCH if the stored state epoch is higher. */
+  initialize(key: SharePartitionKey, state: StateInitialization): Promise<StateResult>
+  /** Also stores `leaderEpoch`, which fences earlier leaders. INVALID_REQUEST if the share-partition is not initialized. */
+  read(key: SharePartitionKey, leaderEpoch: Epoch): Promise<ReadStateResult>
+  /** Resolves with NONE once the change is committed. FENCED_LEADER_EPOCH or FENCED_STATE_EPOCH if a stored epoch is higher. */
+  write(key: SharePartitionKey, write: StateWrite): Promise<StateResult>
+  delete(key: SharePartitionKey): Promise<StateResult>
+  readSummary(key: SharePartitionKey): Promise<StateSummaryResult>
+}
