@@ -1,6 +1,7 @@
 import { assert } from '../base/assert.ts'
 import { atLeast, type ConfigKey, long } from './config-key.ts'
 import { cleanerRows } from './tables/cleaner.ts'
+import { deadLetterBrokerRows } from './tables/dead-letters.ts'
 import { groupsRows } from './tables/groups.ts'
 import { networkRows } from './tables/network.ts'
 import { nodeRows } from './tables/node.ts'
@@ -26,6 +27,7 @@ export const brokerConfigs: ReadonlyMap<string, ConfigKey> = byName([
   ...quorumRows,
   ...groupsRows,
   ...shareGroupsRows,
+  ...deadLetterBrokerRows,
   ...transactionsRows,
   ...securityRows,
   ...oauthRows,

@@ -1,10 +1,11 @@
 import { brokerConfigs } from './broker-configs.ts'
+import { deadLetterTopicProblem } from './dead-letter-configs.ts'
 import { brokerText } from './layers.ts'
 import type { ConfigLayer } from './server-config.ts'
 import { groupConfigs } from './topic-configs.ts'
 import { asNumber, parseValue, validateValue } from './values.ts'
 
-/** Every group config key starts with one of these group types. */
+/** The group types that have a session timeout and a heartbeat interval. */
 const groupTypes = ['consumer', 'share', 'streams']
 /** The upper bound of this key does not follow the naming pattern of the others. */
 const standbyReplicas = { name: 'streams.num.standby.replicas', max: 'group.streams.max.standby.replicas' }
@@ -24,7 +25,7 @@ export function validateGroupConfigs(configs: ConfigLayer, broker: ConfigLayer):
     const problem = boundsProblem(configs, broker, name)
     if (problem !== null) return problem
   }
-  return sessionProblem(configs, broker)
+  return sessionProblem(configs, broker) ?? deadLetterTopicProblem(configs)
 }
 
 function boundsProblem(configs: ConfigLayer, broker: ConfigLayer, name: string): string | null {

@@ -2,11 +2,12 @@ import { assert } from '../base/assert.ts'
 import { byName } from './broker-configs.ts'
 import type { ConfigKey } from './config-key.ts'
 import { clientMetricsRows } from './tables/client-metrics.ts'
+import { deadLetterGroupRows, deadLetterTopicRows } from './tables/dead-letters.ts'
 import { groupResourcesRows } from './tables/group-resources.ts'
 import { topicRows } from './tables/topics.ts'
 
-export const topicConfigs: ReadonlyMap<string, ConfigKey> = byName(topicRows)
-export const groupConfigs: ReadonlyMap<string, ConfigKey> = byName(groupResourcesRows)
+export const topicConfigs: ReadonlyMap<string, ConfigKey> = byName([...topicRows, ...deadLetterTopicRows])
+export const groupConfigs: ReadonlyMap<string, ConfigKey> = byName([...groupResourcesRows, ...deadLetterGroupRows])
 export const clientMetricsConfigs: ReadonlyMap<string, ConfigKey> = byName(clientMetricsRows)
 
 type Unit = 'same' | 'ms' | 'minutes' | 'hours'

@@ -5,6 +5,7 @@ import { logFamilies } from './families/logs.ts'
 import { replicaFamilies } from './families/replicas.ts'
 import { connectionFamilies, requestFamilies } from './families/requests.ts'
 import { scrapeFamilies } from './families/scrape.ts'
+import { deadLetterFamilies, shareFamilies } from './families/share-groups.ts'
 import { trafficFamilies } from './families/traffic.ts'
 import { type FamilyGroup, familyGroup } from './family.ts'
 
@@ -21,6 +22,8 @@ export const catalogue: readonly FamilyGroup[] = [
   familyGroup('Metadata quorum', quorumFamilies),
   familyGroup('Topics (kafka_exporter)', topicFamilies),
   familyGroup('Consumer groups', groupFamilies),
+  familyGroup('Share-partitions and share sessions', shareFamilies),
+  familyGroup('Dead-letter topics', deadLetterFamilies),
   familyGroup('The scrape', scrapeFamilies),
 ]
 

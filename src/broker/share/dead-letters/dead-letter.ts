@@ -1,0 +1,47 @@
+import type { Offset, Uuid } from '../../../base/units.ts'
+import type { NewRecord } from '../../../protocol/records/batch-builder.ts'
+
+export type DeadLetterCause = 'rejected' | 'delivery-limit'
+
+/** Consecutive records of one share-partition that are durably in the state Archiving (KIP-1191). */
+export interface DeadLetter {
+  readonly groupId: string
+  readonly topicId: Uuid
+  readonly topic: string
+  readonly partition: number
+  readonly firstOffset: Offset
+  readonly lastOffset: Offset
+  readonly deliveryCount: number
+  readonly cause: DeadLetterCause
+}
+
+/** The share-partitions' view of the dead-letter writer. */
+export interface DeadLetters {
+  /** Whether the group names a dead-letter topic. The topic may be missing or unwritable. */
+  isEnabled(groupId: string): boolean
+  /**
+   * Retries until the records may be archived, and then calls `onWritten`, never synchronously. Returns a function that cancels the
+   * write, for a share-partition that is discarded. The next leader writes the records again.
+   */
+  write(letter: DeadLetter, onWritten: () => void): () => void
+}
+
+/** The texts of ShareGroupDLQManager. Consumers of a dead-letter topic match on them. */
+const causeMessages: Readonly<Record<DeadLetterCause, string>> = {
+  rejected: 'Offset rejected by client.',
+  'delivery-limit': 'Offset delivery count exceeded the threshold.',
+}
+
+/** The dead-letter record for one offset, as Kafka 4.4.0 writes it. A copy has the key and value of the source, but not its headers. */
+export function deadLetterRecord(letter: DeadLetter, offset: Offset, source: Pick<NewRecord, 'key' | 'value'> | undefined): NewRecord {
+  const context = {
+    topic: letter.topic,
+    partition: letter.partition,
+    offset,
+    group: letter.groupId,
+    'delivery.count': letter.deliveryCount,
+    message: causeMessages[letter.cause],
+  }
+  const headers = Object.entries(context).map(([name, value]) => ({ key: `__dlq.errors.${name}`, value: Buffer.from(String(value)) }))
+  return { key: source?.key ?? null, value: source?.value ?? null, headers }
+}
