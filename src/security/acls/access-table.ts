@@ -270,7 +270,12 @@ export const accessTable = {
   deleteShareGroupState: betweenNodes,
   readShareGroupStateSummary: betweenNodes,
   streamsGroupHeartbeat: {
-    rules: { group: onGroup('READ'), topic: conditional('DESCRIBE', 'Topic', 'For every topic of the topology.') },
+    rules: {
+      group: onGroup('READ'),
+      topic: conditional('DESCRIBE', 'Topic', 'For every topic of the topology.'),
+      createAny: conditional('CREATE', 'Cluster', 'To create any missing internal topic of the topology.'),
+      create: conditional('CREATE', 'Topic', 'Instead, for every missing internal topic.'),
+    },
   },
   streamsGroupDescribe: {
     rules: {
