@@ -165,6 +165,11 @@ export const logEvents = {
     'group-lines-suppressed': 'Further lines about groups were dropped by the rate limit.',
     'unknown-group-record': '`__consumer_offsets` contains an unsupported record type, which is skipped.',
   },
+  'Dead-letter topics': {
+    'dead-letters-held': 'Records of a share group cannot be written to its dead-letter topic. The line says what to do; retries continue.',
+    'dead-letters-skipped': 'Held records were archived without a dead letter, because their group no longer names a dead-letter topic.',
+    'dead-letters-without-copy': 'Dead letters have only headers, because retention or compaction removed their records first.',
+  },
   Transactions: {
     'transaction-timed-out': 'A transaction exceeded its `transaction.timeout.ms`. The coordinator aborts it and fences its producer.',
     'transaction-markers-stuck':

@@ -36,6 +36,7 @@ import type { HostedPartition } from './replicas/hosted-partition.ts'
 import { ReplicaManager } from './replicas/replica-manager.ts'
 import { TopicSettingsCache } from './replicas/topic-settings.ts'
 import { WakeQueue } from './replicas/wake-queue.ts'
+import { DeadLetterWriter } from './share/dead-letters/dead-letter-writer.ts'
 import { MarkerWriter } from './transactions/marker-writer.ts'
 import { PartitionVerifier } from './transactions/partition-verifier.ts'
 
@@ -57,6 +58,7 @@ const openFilesMaxDefault = 512
 export class BrokerNode {
   readonly config: ServerConfig
   readonly containedErrors: ContainedErrors
+  readonly deadLetters: DeadLetterWriter
   private readonly context: BrokerContext
   private readonly listeners: Listeners
   private readonly metadataManager: MetadataManager
@@ -93,6 +95,7 @@ export class BrokerNode {
     this.verifierChannel = new BrokerChannel(this.context.ports, this.context.view, `broker-${config.nodeId}-txn-verifier`)
     this.verifier = this.createVerifier()
     this.markerWriter = this.createMarkerWriter()
+    this.deadLetters = this.createDeadLetterWriter()
     this.groups = this.createGroupCoordinator()
     this.transactions = this.createTransactionCoordinator()
     this.logDirs = new LogDirManager(this.context, this.metadataManager, this.replicas)
@@ -126,6 +129,7 @@ export class BrokerNode {
     await this.metadataManager.beginShutdown()
     await this.logDirs.stop()
     this.verifierChannel.close()
+    this.deadLetters.stop()
     this.exporterMetrics.close()
     this.transactions.stop()
     this.groups.stop()
@@ -150,6 +154,7 @@ export class BrokerNode {
     const { context, replicas, logDirs, hasStarted } = this
     this.listeners.collectMetrics(writer)
     this.transactions.collectMetrics(writer)
+    this.deadLetters.collectMetrics(writer)
     await collectBroker(writer, { context, replicas, logDirs, hasStarted, lifecycle: this.metadataManager.lifecycle.state })
     await this.exporterMetrics.collect(writer)
   }
@@ -288,6 +293,16 @@ export class BrokerNode {
       hosted,
       appendQueues,
       completeOffsets: (partition, marker) => this.groups.completeTransaction(partition, marker),
+      onDiskError: (partition, error) => this.logDirs.onDiskError(partition, error),
+    })
+  }
+
+  private createDeadLetterWriter(): DeadLetterWriter {
+    const { hosted, appendQueues } = this.replicas
+    return new DeadLetterWriter(this.context, {
+      hosted,
+      appendQueues,
+      controller: this.metadataManager.channel,
       onDiskError: (partition, error) => this.logDirs.onDiskError(partition, error),
     })
   }

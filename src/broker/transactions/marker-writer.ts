@@ -1,24 +1,19 @@
-import { type Clock, DiskError } from '../../base/ports.ts'
+import type { Clock } from '../../base/ports.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { WriteTxnMarkersRequest, WriteTxnMarkersResponse } from '../../protocol/messages/write-txn-markers.ts'
-import type { AppendQueues } from '../api/produce/long-appends.ts'
 import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
-import type { HostedPartition } from '../replicas/hosted-partition.ts'
+import { appendAndCommit, type AppendDeps } from '../replicas/append-and-commit.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
 import type { TransactionMarker } from '../replicas/verification-guard.ts'
 
-export interface MarkerWriterDeps {
+export interface MarkerWriterDeps extends AppendDeps {
   readonly clock: Clock
   readonly view: { readonly config: ServerConfig }
   readonly hosted: Pick<HostedPartitions, 'byName'>
-  readonly appendQueues: AppendQueues
   /** The group coordinator writes the markers of `__consumer_offsets`, because they make pending offsets visible or discard them. */
   completeOffsets(partition: number, marker: TransactionMarker): Promise<ErrorCode>
-  onDiskError(partition: HostedPartition, error: DiskError): void
 }
-
-const acksAll = -1
 
 /**
  * WriteTxnMarkers (27), versions 1–2, from a transaction coordinator or from `kafka-transactions abort`. Each marker is appended as with
@@ -47,7 +42,7 @@ export class MarkerWriter {
   }
 
   private async writeOne(topic: string, index: number, marker: TransactionMarker): Promise<ErrorCode> {
-    const { hosted, appendQueues } = this.deps
+    const { hosted, clock, view } = this.deps
     const partition = hosted.byName(topic, index)
     // As in Kafka, also for a partition that only other brokers host.
     if (partition === undefined) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
@@ -55,23 +50,7 @@ export class MarkerWriter {
     if (topic === OFFSETS_TOPIC) return this.deps.completeOffsets(index, marker)
     // A client can add such a partition to its transaction, but cannot write to it.
     if (topic === TRANSACTIONS_TOPIC) return ErrorCode.NONE
-    return new Promise((resolve, reject) => {
-      appendQueues.runBetweenLongAppends(partition, () => this.append(partition, marker, resolve)).catch(reject)
-    })
-  }
-
-  private append(partition: HostedPartition, marker: TransactionMarker, done: (error: ErrorCode) => void): void {
-    const { clock, view } = this.deps
-    const leadership = partition.replica.appendError(acksAll)
-    if (leadership !== ErrorCode.NONE) return done(leadership)
-    try {
-      const outcome = partition.appendMarker(marker, clock.wall())
-      if (outcome.kind === 'refused') return done(outcome.error)
-      partition.awaitCommit(outcome.lastOffset, clock.mono() + view.config.requestTimeoutMs, done)
-    } catch (error) {
-      if (!(error instanceof DiskError)) throw error
-      this.deps.onDiskError(partition, error)
-      done(ErrorCode.KAFKA_STORAGE_ERROR)
-    }
+    const deadline = clock.mono() + view.config.requestTimeoutMs
+    return appendAndCommit(this.deps, partition, deadline, () => partition.appendMarker(marker, clock.wall()))
   }
 }

@@ -22,6 +22,7 @@ import { internalTopics } from '../../../protocol/internal-topics.ts'
 import type { PartitionVerifier } from '../../transactions/partition-verifier.ts'
 import { FirstBatchOrder } from './first-batch-order.ts'
 import { type AppendQueues, discardWriteAhead, type LongAppendOptions, writeAhead } from './long-appends.ts'
+import { produceRulesOf } from './produce-rules.ts'
 import { type AppendCheck, type BatchSource, type ProducedBatch, TransactionalAppends } from './transactional-appends.ts'
 import { type RequestRefusal, transactionalRefusal } from './transactional-request.ts'
 
@@ -346,20 +347,7 @@ class ProduceOperation implements BatchSource {
     if (partition === undefined) return this.notHosted(name, index)
     const leadership = partition.replica.appendError(this.request.acks)
     if (leadership !== ErrorCode.NONE) return this.refusedWithHint(partition, leadership)
-    const settings = this.deps.settings.of(name)
-    const rules = {
-      apiVersion: this.context.apiVersion,
-      maxMessageBytes: settings.log.maxMessageBytes,
-      segmentBytes: settings.log.segmentBytes,
-      compacted: settings.log.cleanupCompact,
-      timestampType: settings.log.timestampType,
-      timestampBeforeMaxMs: settings.log.timestampBeforeMaxMs,
-      timestampAfterMaxMs: settings.log.timestampAfterMaxMs,
-      compressionType: settings.log.compressionType,
-      compressionLevel: settings.compressionLevel,
-      now: this.deps.clock.wall(),
-    }
-    return { partition, rules }
+    return { partition, rules: produceRulesOf(this.deps.settings.of(name), this.context.apiVersion, this.deps.clock.wall()) }
   }
 
   /** Checks again after a yield that the partition can take the append. Returns the error result, or null. */

@@ -1,0 +1,19 @@
+import type { Timestamp } from '../../../base/units.ts'
+import type { ProduceRules } from '../../../protocol/records/leader-checks.ts'
+import type { TopicSettings } from '../../replicas/topic-settings.ts'
+
+/** The rules by which a leader validates a batch for a topic. */
+export function produceRulesOf({ log, compressionLevel }: TopicSettings, apiVersion: number, now: Timestamp): ProduceRules {
+  return {
+    apiVersion,
+    maxMessageBytes: log.maxMessageBytes,
+    segmentBytes: log.segmentBytes,
+    compacted: log.cleanupCompact,
+    timestampType: log.timestampType,
+    timestampBeforeMaxMs: log.timestampBeforeMaxMs,
+    timestampAfterMaxMs: log.timestampAfterMaxMs,
+    compressionType: log.compressionType,
+    compressionLevel,
+    now,
+  }
+}
