@@ -148,10 +148,10 @@ export const logEvents = {
     'scrub-failed': 'The scrubber could not read a log.',
   },
   'Group coordinator': {
-    'coordinator-loaded': 'This broker loaded a partition of `__consumer_offsets` or `__transaction_state` and is its coordinator.',
-    'coordinator-unloaded': 'This broker stopped coordinating a partition of `__consumer_offsets` or `__transaction_state`.',
-    'coordinator-load-failed':
-      'A partition of `__consumer_offsets` or `__transaction_state` cannot be read. Move its leadership to another replica.',
+    'coordinator-loaded':
+      'This broker loaded a partition of `__consumer_offsets`, `__transaction_state` or `__share_group_state` and is its coordinator.',
+    'coordinator-unloaded': 'This broker stopped coordinating a partition of an internal topic.',
+    'coordinator-load-failed': 'A partition of an internal topic cannot be read. Move its leadership to another replica.',
     'coordinator-failed': 'A coordinator partition hit a bug and is reloaded with backoff. Report the stack trace.',
     'coordinator-batch-too-large':
       'The records of a group or transaction exceed `max.message.bytes` of the coordinator’s topic. Raise that setting.',
@@ -176,6 +176,7 @@ export const logEvents = {
       'A transaction cannot complete because a partition does not accept its marker. Restore its leader and ISR.',
     'transaction-marker-fenced': 'A partition rejected a transaction marker because it has seen a newer coordinator or producer epoch.',
     'transactions-unavailable': 'A registered broker runs a release without transactions. Upgrade or unregister it.',
+    'unknown-share-state-record': '`__share_group_state` contains a record in an unsupported format, which is skipped.',
     'unknown-transaction-record': '`__transaction_state` contains a record in an unsupported format, which is skipped.',
   },
   'Controller and quorum': {

@@ -37,6 +37,8 @@ import { ReplicaManager } from './replicas/replica-manager.ts'
 import { TopicSettingsCache } from './replicas/topic-settings.ts'
 import { WakeQueue } from './replicas/wake-queue.ts'
 import { DeadLetterWriter } from './share/dead-letters/dead-letter-writer.ts'
+import type { Persister } from './share/persister.ts'
+import { ShareStateService } from './share/share-state-service.ts'
 import { MarkerWriter } from './transactions/marker-writer.ts'
 import { PartitionVerifier } from './transactions/partition-verifier.ts'
 
@@ -65,6 +67,7 @@ export class BrokerNode {
   private readonly replicas: ReplicaManager
   private readonly groups: GroupCoordinator
   private readonly transactions: TransactionCoordinator
+  private readonly shareState: ShareStateService
   private readonly logDirs: LogDirManager
   private readonly verifierChannel: BrokerChannel
   private readonly verifier: PartitionVerifier
@@ -88,6 +91,7 @@ export class BrokerNode {
       onPartitionChanged: (partition) => {
         this.groups.onTouched(partition)
         this.transactions.onTouched(partition)
+        this.shareState.coordinator.onTouched(partition)
       },
       onDiskError: (partition, error) => this.logDirs.onDiskError(partition, error),
       onOutOfSpace: (directory) => this.logDirs.onOutOfSpace(directory),
@@ -96,6 +100,10 @@ export class BrokerNode {
     this.verifier = this.createVerifier()
     this.markerWriter = this.createMarkerWriter()
     this.deadLetters = this.createDeadLetterWriter()
+    this.shareState = new ShareStateService(this.context, this.metadataManager.channel, {
+      leaseUntil: () => this.metadataManager.leaseUntil,
+      onDiskError: (partition, error) => this.logDirs.onDiskError(partition, error),
+    })
     this.groups = this.createGroupCoordinator()
     this.transactions = this.createTransactionCoordinator()
     this.logDirs = new LogDirManager(this.context, this.metadataManager, this.replicas)
@@ -114,6 +122,7 @@ export class BrokerNode {
     this.logDirs.start()
     this.groups.start()
     this.transactions.start()
+    this.shareState.coordinator.start()
     this.hasStarted = true
     const ms = Math.round(clock.mono() - startedAt)
     log.write('info', 'broker-ready', `Broker ${nodeId} started in ${ms} ms`, { nodeId, ms })
@@ -133,6 +142,7 @@ export class BrokerNode {
     this.exporterMetrics.close()
     this.transactions.stop()
     this.groups.stop()
+    this.shareState.stop()
     const highWatermarks = this.replicas.stop()
     await this.listeners.stop()
     await this.metadataManager.stop()
@@ -192,6 +202,11 @@ export class BrokerNode {
   /** The replicas on this broker, for tests and simulation checkers. */
   get partitions(): Iterable<HostedPartition> {
     return this.replicas.hosted.all()
+  }
+
+  /** The stored state of share-partitions, for tests and simulation checkers. */
+  get sharePersister(): Persister {
+    return this.shareState.persister
   }
 
   /** Whether a transaction that this broker coordinates is waiting for its markers. */
@@ -351,6 +366,7 @@ export class BrokerNode {
       kraftVersion: () => this.metadataManager.kraftVersion,
       groups: this.groups,
       transactions: this.transactions,
+      shareCoordinator: this.shareState.coordinator,
       gate: this.listeners.gate,
       wrapHandlers: options.wrapHandlers,
       directories: servedDirectories(ports.disk, directories, hosted, moves),

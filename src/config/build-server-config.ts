@@ -2,6 +2,7 @@ import type { NodeId } from '../base/units.ts'
 import type { Addresses } from './addresses.ts'
 import { consoleConfigOf } from './console-configs.ts'
 import { groupConfigsOf } from './group-configs.ts'
+import { shareCoordinatorConfigsOf } from './share-coordinator-configs.ts'
 import { transactionConfigsOf } from './transaction-configs.ts'
 import { parseConnectionOverrides, parseHostPort } from './listeners.ts'
 import { quotaConfigsOf } from './quota-configs.ts'
@@ -44,6 +45,7 @@ export function buildServerConfig(
     topicDefaults: topicConfigOf(noLayer, values.layer),
     ...groupConfigsOf(values),
     ...transactionConfigsOf(values),
+    ...shareCoordinatorConfigsOf(values),
     controllerQuorumElectionTimeoutMs: values.number('controller.quorum.election.timeout.ms'),
     controllerQuorumFetchTimeoutMs: values.number('controller.quorum.fetch.timeout.ms'),
     controllerQuorumElectionBackoffMaxMs: values.number('controller.quorum.election.backoff.max.ms'),

@@ -2,6 +2,7 @@ import type { TlsSettings } from '../base/tls-settings.ts'
 import type { Millis, NodeId } from '../base/units.ts'
 import type { ConsoleConfig } from './console-configs.ts'
 import type { GroupConfigs } from './group-configs.ts'
+import type { ShareCoordinatorConfigs } from './share-coordinator-configs.ts'
 import type { TransactionConfigs } from './transaction-configs.ts'
 import type { HostPort, ListenerAddress, VoterAddress } from './listeners.ts'
 import type { QuotaConfigs } from './quota-configs.ts'
@@ -43,7 +44,7 @@ export interface ZooKeeperConfig {
  * The typed configuration of a node. Field names are Kafka's keys in camel case, with Kafka's units. Longs beyond the safe integer range
  * (Kafka's "unlimited") become `Number.MAX_SAFE_INTEGER`. The special values -1 and 0 keep their meaning.
  */
-export interface ServerConfig extends TopicDefaults, GroupConfigs, TransactionConfigs {
+export interface ServerConfig extends TopicDefaults, GroupConfigs, ShareCoordinatorConfigs, TransactionConfigs {
   /** The unparsed properties: the static layer of DescribeConfigs. */
   readonly staticConfig: ConfigLayer
 

@@ -302,6 +302,8 @@ export async function startCluster({
       'num.partitions': 1,
       'default.replication.factor': replicas,
       'offsets.topic.replication.factor': replicas,
+      'share.coordinator.state.topic.replication.factor': replicas,
+      'share.coordinator.state.topic.min.isr': Math.min(2, count),
       'min.insync.replicas': Math.min(2, count),
     }
     return new Node({

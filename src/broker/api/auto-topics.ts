@@ -4,9 +4,8 @@ import { apis } from '../../protocol/apis.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import type { Message } from '../../protocol/schema.ts'
 import type { RequestContext, RequestOf } from '../../server/handlers.ts'
-import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
-import type { BrokerContext } from './context.ts'
-import { forward } from './forwarding.ts'
+import { OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
+import { forward, type ForwardingContext } from './forwarding.ts'
 import { isInternalTopic, isValidTopicName } from './topic-entries.ts'
 
 /** Limits on auto-created topics per request and in flight. Topics beyond them are created when the client retries. */
@@ -23,6 +22,7 @@ const coordinatorTopicWarningIntervalMs: Millis = 30_000
 const coordinatorTopics: ReadonlyMap<string, { readonly feature: string; readonly key: string }> = new Map([
   [OFFSETS_TOPIC, { feature: 'consumer groups', key: 'offsets.topic.replication.factor' }],
   [TRANSACTIONS_TOPIC, { feature: 'transactions', key: 'transaction.state.log.replication.factor' }],
+  [SHARE_STATE_TOPIC, { feature: 'share groups', key: 'share.coordinator.state.topic.replication.factor' }],
 ])
 
 /**
@@ -30,12 +30,12 @@ const coordinatorTopics: ReadonlyMap<string, { readonly feature: string; readonl
  * flight.
  */
 export class AutoTopicCreator {
-  private readonly broker: BrokerContext
+  private readonly broker: ForwardingContext
   private readonly inFlight = new Set<string>()
   /** The latest failure to create each coordinator's topic. */
   private readonly failures = new Map<string, { readonly retryAt: Millis; readonly warning: string; readonly warnedAt: Millis }>()
 
-  constructor(broker: BrokerContext) {
+  constructor(broker: ForwardingContext) {
     this.broker = broker
   }
 
@@ -133,6 +133,7 @@ interface CreatableTopic {
  */
 function creatableTopic(name: string, config: ServerConfig): CreatableTopic {
   if (name === TRANSACTIONS_TOPIC) return transactionsTopic(config)
+  if (name === SHARE_STATE_TOPIC) return shareStateTopic(config)
   if (name !== OFFSETS_TOPIC) {
     const numPartitions = config.staticConfig.has('num.partitions') ? config.numPartitions : controllerDefault
     const replicationFactor = config.staticConfig.has('default.replication.factor') ? config.defaultReplicationFactor : controllerDefault
@@ -147,6 +148,27 @@ function creatableTopic(name: string, config: ServerConfig): CreatableTopic {
       { name: 'cleanup.policy', value: 'compact' },
       { name: 'compression.type', value: 'producer' },
       { name: 'segment.bytes', value: String(config.offsetsTopicSegmentBytes) },
+    ],
+  }
+}
+
+/**
+ * ShareCoordinatorService.shareGroupStateTopicConfigs. The coordinator prunes the topic, so it has no retention. Kafka leaves
+ * `retention.bytes` to the broker's default, which would delete live snapshots.
+ */
+function shareStateTopic(config: ServerConfig): CreatableTopic {
+  return {
+    name: SHARE_STATE_TOPIC,
+    numPartitions: config.shareCoordinatorStateTopicNumPartitions,
+    replicationFactor: config.shareCoordinatorStateTopicReplicationFactor,
+    assignments: [],
+    configs: [
+      { name: 'cleanup.policy', value: 'delete' },
+      { name: 'compression.type', value: 'producer' },
+      { name: 'min.insync.replicas', value: String(config.shareCoordinatorStateTopicMinIsr) },
+      { name: 'retention.bytes', value: '-1' },
+      { name: 'retention.ms', value: '-1' },
+      { name: 'segment.bytes', value: String(config.shareCoordinatorStateTopicSegmentBytes) },
     ],
   }
 }

@@ -46,6 +46,7 @@ import { metadataHandler } from './metadata.ts'
 import { offsetForLeaderEpochHandler } from './offset-for-leader-epoch.ts'
 import type { AppendQueues, LongAppendOptions } from './produce/long-appends.ts'
 import { produceHandler } from './produce/produce.ts'
+import { type ShareCoordinatorPort, shareStateHandlers } from './share/share-state-handlers.ts'
 import type { TransactionCoordinatorPort } from './transactions/context.ts'
 import { transactionHandlers } from './transactions/transaction-handlers.ts'
 
@@ -63,6 +64,7 @@ export interface BrokerParts {
   readonly lifecycle: BrokerLifecycle
   readonly groups: GroupCoordinator
   readonly transactions: TransactionCoordinatorPort
+  readonly shareCoordinator: ShareCoordinatorPort
   readonly gate: StartupGate
   readonly wakeQueue: WakeQueue
   readonly directories: readonly ServedDirectory[]
@@ -108,6 +110,7 @@ export function brokerTable(parts: BrokerParts): HandlerTable {
   const handlers: Handlers = {
     ...others,
     ...transactionHandlers(context, parts.transactions),
+    ...shareStateHandlers(parts.shareCoordinator),
     produce: produceHandler(shared),
     fetch: fetchHandler(shared),
     writeTxnMarkers: (request) => parts.markerWriter.write(request),

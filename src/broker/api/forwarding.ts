@@ -23,6 +23,8 @@ import type { BrokerContext } from './context.ts'
  */
 export type Forwarded<Res> = { readonly response: Res } | { readonly error: ErrorCode }
 
+export type ForwardingContext = Pick<BrokerContext, 'clock' | 'log' | 'config' | 'controller' | 'metadataOffset' | 'waitForMetadata'>
+
 /** Longest time that a response waits for this broker's metadata to catch up with the controller. */
 export const metadataWaitMsMax: Millis = 5_000
 /** Share of a request's own `timeoutMs` after which the wait ends, so that the response arrives before the client gives up. */
@@ -34,7 +36,7 @@ const requestTimeoutShare = 0.8
  * negotiates versions again.
  */
 export async function forward<Req extends Schema, Res extends Schema>(
-  broker: BrokerContext,
+  broker: ForwardingContext,
   api: Api<Req, Res>,
   body: Message<Req>,
   context: RequestContext,
@@ -78,7 +80,7 @@ function timeoutOf(request: object): Millis {
 }
 
 /** A wait that times out is not an error for the client: the change is committed, and a retry would fail (TOPIC_ALREADY_EXISTS). */
-async function catchUp(broker: BrokerContext, apiName: string, offset: Offset, clientDeadline: Millis): Promise<void> {
+async function catchUp(broker: ForwardingContext, apiName: string, offset: Offset, clientDeadline: Millis): Promise<void> {
   const waitMs = Math.max(0, Math.min(metadataWaitMsMax, clientDeadline - broker.clock.mono()))
   if (await broker.waitForMetadata(offset, waitMs)) return
   broker.log.write(

@@ -303,6 +303,8 @@ function properties(place: NodeLayout, all: readonly NodeLayout[], options: Layo
     `transaction.state.log.replication.factor=${replicas}`,
     `min.insync.replicas=${minIsr}`,
     `transaction.state.log.min.isr=${minIsr}`,
+    `share.coordinator.state.topic.replication.factor=${replicas}`,
+    `share.coordinator.state.topic.min.isr=${minIsr}`,
     'group.initial.rebalance.delay.ms=0',
   ]
   const given = new Set(options.set.map(nameOf))

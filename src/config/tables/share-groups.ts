@@ -28,16 +28,47 @@ export const shareGroupsRows: readonly ConfigKey[] = [
   int('group.share.session.timeout.ms', 45000, 'medium', { valid: atLeast(1) }),
   int('share.coordinator.append.linger.ms', -1, 'medium', { valid: atLeast(-1) }),
   int('share.coordinator.cached.buffer.max.bytes', 1048588, 'medium', { mode: 'cluster-wide', valid: atLeast(524288) }),
-  int('share.coordinator.cold.partition.snapshot.interval.ms', 300000, 'low', { valid: atLeast(1), internal: true }),
-  int('share.coordinator.load.buffer.size', 5242880, 'high', { valid: atLeast(1) }),
-  int('share.coordinator.snapshot.update.records.per.snapshot', 500, 'medium', { valid: between(0, 500) }),
-  int('share.coordinator.state.topic.compression.codec', 0, 'high'),
-  short('share.coordinator.state.topic.min.isr', 2, 'high', { valid: atLeast(1) }),
-  int('share.coordinator.state.topic.num.partitions', 50, 'high', { valid: atLeast(1) }),
-  int('share.coordinator.state.topic.prune.interval.ms', 300000, 'low', { valid: atLeast(1), internal: true }),
-  short('share.coordinator.state.topic.replication.factor', 3, 'high', { valid: atLeast(1) }),
-  int('share.coordinator.state.topic.segment.bytes', 104857600, 'high', { valid: atLeast(1) }),
+  int('share.coordinator.cold.partition.snapshot.interval.ms', 300000, 'low', {
+    valid: atLeast(1),
+    internal: true,
+    does: 'Age at which the snapshot of an idle share-partition is written again, so that older records can be pruned.',
+  }),
+  int('share.coordinator.load.buffer.size', 5242880, 'high', {
+    valid: atLeast(1),
+    does: 'Bytes read at a time while loading a partition of `__share_group_state`.',
+  }),
+  int('share.coordinator.snapshot.update.records.per.snapshot', 500, 'medium', {
+    valid: between(0, 500),
+    does: 'Number of update records between two snapshots of a share-partition.',
+  }),
+  int('share.coordinator.state.topic.compression.codec', 0, 'high', {
+    does: 'Compression of `__share_group_state`: 1 (gzip), 2 (snappy), 3 (lz4) or 4 (zstd). Any other value means none.',
+  }),
+  short('share.coordinator.state.topic.min.isr', 2, 'high', {
+    valid: atLeast(1),
+    does: '`min.insync.replicas` of `__share_group_state`. Applies when the topic is created.',
+  }),
+  int('share.coordinator.state.topic.num.partitions', 50, 'high', {
+    valid: atLeast(1),
+    does: 'Number of partitions of `__share_group_state`. Applies when the topic is created.',
+  }),
+  int('share.coordinator.state.topic.prune.interval.ms', 300000, 'low', {
+    valid: atLeast(1),
+    internal: true,
+    does: 'Interval between deletions of the records in `__share_group_state` that later snapshots have replaced.',
+  }),
+  short('share.coordinator.state.topic.replication.factor', 3, 'high', {
+    valid: atLeast(1),
+    does: 'Replication factor of `__share_group_state`. Creating the topic fails until this many brokers are available.',
+  }),
+  int('share.coordinator.state.topic.segment.bytes', 104857600, 'high', {
+    valid: atLeast(1),
+    does: '`segment.bytes` of `__share_group_state`. Applies when the topic is created.',
+  }),
   int('share.coordinator.threads', 1, 'medium', { valid: atLeast(1) }),
-  int('share.coordinator.write.timeout.ms', 5000, 'high', { valid: atLeast(1) }),
+  int('share.coordinator.write.timeout.ms', 5000, 'high', {
+    valid: atLeast(1),
+    does: 'Time after which a write to `__share_group_state` that is not committed fails and is retried.',
+  }),
   int('share.fetch.purgatory.purge.interval.requests', 1000, 'medium'),
 ]

@@ -42,7 +42,8 @@ export const controlBit = 0x20
 export const deleteHorizonBit = 0x40
 
 const INT32_MAX = 0x7fff_ffff
-const CODECS = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const
+/** By id. */
+export const CODECS = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const
 
 export type Codec = (typeof CODECS)[number]
 export type TimestampType = 'CreateTime' | 'LogAppendTime'

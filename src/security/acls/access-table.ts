@@ -123,6 +123,7 @@ export const accessTable = {
     rules: {
       group: conditional('DESCRIBE', 'Group', 'For each group.'),
       transactionalId: conditional('DESCRIBE', 'TransactionalId', 'For each transactional id.'),
+      share: conditional('CLUSTER_ACTION', 'Cluster', 'To find share coordinators, which only brokers do.'),
     },
   },
   joinGroup: groupMember,

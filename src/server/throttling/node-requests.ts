@@ -24,6 +24,18 @@ const controllerApisOfNodes: ReadonlySet<number> = new Set(
   ].map((api) => api.key),
 )
 
+/** Brokers send these to the coordinators and partition leaders on other brokers. */
+const brokerApisOfNodes: ReadonlySet<number> = new Set(
+  [
+    apis.writeTxnMarkers,
+    apis.initializeShareGroupState,
+    apis.readShareGroupState,
+    apis.writeShareGroupState,
+    apis.deleteShareGroupState,
+    apis.readShareGroupStateSummary,
+  ].map((api) => api.key),
+)
+
 /** Whether a decoded request claims to come from another node. Any client can make the claim, so it needs authorization. */
 export function isNodeRequest(request: object, { apiKey, apiVersion, connection }: RequestContext): boolean {
   if (connection.listenerKind === 'controller') return controllerApisOfNodes.has(apiKey)
@@ -38,6 +50,6 @@ export function isNodeRequest(request: object, { apiKey, apiVersion, connection 
     case apis.addPartitionsToTxn.key:
       return apiVersion >= firstBatchedAddPartitionsVersion
     default:
-      return apiKey === apis.writeTxnMarkers.key
+      return brokerApisOfNodes.has(apiKey)
   }
 }

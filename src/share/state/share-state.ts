@@ -59,3 +59,12 @@ export interface StateSummaryResult extends StateResult {
 export function coordinatorKeyOf({ groupId, topicId, partition }: SharePartitionKey): string {
   return `${groupId}:${topicId}:${partition}`
 }
+
+const coordinatorKeyPattern = /^(.*):([\w-]{22})(?:==)?:([+-]?\d{1,10})$/s
+
+/** The inverse of `coordinatorKeyOf`; null if the text is not a key. The group id may contain colons. */
+export function parseCoordinatorKey(text: string): SharePartitionKey | null {
+  const [, groupId = '', topicId = '', digits] = coordinatorKeyPattern.exec(text) ?? []
+  const partition = Number(digits)
+  return groupId.trim() === '' || partition !== (partition | 0) ? null : { groupId, topicId, partition }
+}

@@ -4,10 +4,11 @@ import { accessTable } from '../../../security/acls/access-table.ts'
 import { accessOf } from '../../../server/authorization/access.ts'
 import { denialOf } from '../../../server/authorization/denials.ts'
 import type { Handler, RequestContext } from '../../../server/handlers.ts'
+import { coordinatorKeyOf, parseCoordinatorKey } from '../../../share/state/share-state.ts'
 import { endpointOf } from '../topic-entries.ts'
 import { partitionOfKey } from '../../coordinators/partition-of-key.ts'
 import { brokerWithoutTransactions } from '../../coordinators/transaction-support.ts'
-import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../../protocol/internal-topics.ts'
+import { OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC } from '../../../protocol/internal-topics.ts'
 import type { AutoTopicCreator } from '../auto-topics.ts'
 import type { GroupHandlersContext } from './context.ts'
 
@@ -29,12 +30,13 @@ interface Found {
 }
 
 const firstVersionWithKeys = 4
+const firstVersionWithShare = 6
 const upgradeWarningIntervalMs: Millis = 60_000
 
 /**
- * FindCoordinator (10), versions 0–6, with several keys from version 4. The coordinator of a group or transactional id is the leader of its
- * partition of `__consumer_offsets` or `__transaction_state`, which the first request creates. Until that leader is reachable on the request's
- * listener, the response is the retriable COORDINATOR_NOT_AVAILABLE. Share coordinators are not supported.
+ * FindCoordinator (10), versions 0–6, with several keys from version 4. The coordinator of a group, transactional id or share-partition is
+ * the leader of its partition of `__consumer_offsets`, `__transaction_state` or `__share_group_state`, which the first request creates. Until
+ * that leader is reachable on the request's listener, the response is the retriable COORDINATOR_NOT_AVAILABLE.
  */
 export function findCoordinatorHandler(broker: GroupHandlersContext, topicCreator: AutoTopicCreator): Handler<'findCoordinator'> {
   const deps: Deps = { broker, topicCreator, nextUpgradeWarning: -Infinity }
@@ -58,10 +60,20 @@ function findByType(deps: Deps, keyType: number, key: string, context: RequestCo
     case CoordinatorType.TRANSACTION:
       return refusalDuringUpgrade(deps) ?? findLeader(deps, TRANSACTIONS_TOPIC, key, context)
     case CoordinatorType.SHARE:
-      return failed(ErrorCode.INVALID_REQUEST, 'This cluster does not serve share groups.')
+      return findShareCoordinator(deps, key, context)
     default:
       return failed(ErrorCode.INVALID_REQUEST, `Unknown coordinator type ${keyType}`)
   }
+}
+
+function findShareCoordinator(deps: Deps, key: string, context: RequestContext): Found {
+  if (context.apiVersion < firstVersionWithShare)
+    return failed(ErrorCode.INVALID_REQUEST, `Share coordinators need version ${firstVersionWithShare} of FindCoordinator.`)
+  if (!accessOf(context).authorize(accessTable.findCoordinator.rules.share))
+    return failed(denialOf.Cluster.errorCode, denialOf.Cluster.errorMessage ?? '')
+  const parsed = parseCoordinatorKey(key)
+  if (parsed === null) return failed(ErrorCode.INVALID_REQUEST, 'The key of a share coordinator must be groupId:topicId:partition.')
+  return findLeader(deps, SHARE_STATE_TOPIC, coordinatorKeyOf(parsed), context)
 }
 
 function refusalDuringUpgrade(deps: Deps): Found | null {

@@ -1,0 +1,44 @@
+import type { Uuid } from '../../../base/units.ts'
+import type { Handlers } from '../../../server/handlers.ts'
+import type { ShareStateReply, ShareStateRequest } from '../../../share/state/commands.ts'
+import type { SharePartitionKey } from '../../../share/state/share-state.ts'
+
+/** The handlers' view of the share coordinator. */
+export interface ShareCoordinatorPort {
+  submit(request: ShareStateRequest): Promise<ShareStateReply>
+}
+
+interface StateRequest<Partition> {
+  readonly groupId: string
+  readonly topics: readonly { readonly topicId: Uuid; readonly partitions: readonly Partition[] }[]
+}
+
+/**
+ * InitializeShareGroupState (83), ReadShareGroupState (84), WriteShareGroupState (85), DeleteShareGroupState (86) and
+ * ReadShareGroupStateSummary (87), which brokers send to share coordinators. Each partition has its own result, because each may belong to a
+ * different partition of `__share_group_state`. As in Kafka, they are served at every level of `share.version`, and a request without a
+ * group id, or with a topic without partitions, gets no results.
+ */
+export function shareStateHandlers(coordinator: ShareCoordinatorPort): Handlers {
+  async function serve<Partition extends { readonly partition: number }>(
+    { groupId, topics }: StateRequest<Partition>,
+    requestOf: (key: SharePartitionKey, entry: Partition) => ShareStateRequest,
+  ) {
+    if (groupId === '' || topics.some((it) => it.partitions.length === 0)) return { results: [] }
+    const results = topics.map(async ({ topicId, partitions }) => {
+      const replies = partitions.map(async (entry) => {
+        const { partition } = entry
+        return { partition, ...(await coordinator.submit(requestOf({ groupId, topicId, partition }, entry))) }
+      })
+      return { topicId, partitions: await Promise.all(replies) }
+    })
+    return { results: await Promise.all(results) }
+  }
+  return {
+    initializeShareGroupState: (request) => serve(request, (key, state) => ({ api: 'initialize', key, state })),
+    readShareGroupState: (request) => serve(request, (key, { leaderEpoch }) => ({ api: 'read', key, leaderEpoch })),
+    writeShareGroupState: (request) => serve(request, (key, write) => ({ api: 'write', key, write })),
+    deleteShareGroupState: (request) => serve(request, (key) => ({ api: 'delete', key })),
+    readShareGroupStateSummary: (request) => serve(request, (key) => ({ api: 'readSummary', key })),
+  }
+}

@@ -1,0 +1,180 @@
+import { DiskError } from '../../base/ports.ts'
+import { type Millis, NEVER, type Offset } from '../../base/units.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import { SHARE_STATE_TOPIC } from '../../protocol/internal-topics.ts'
+import { buildBatch } from '../../protocol/records/batch-builder.ts'
+import { type BatchHeader, CODECS } from '../../protocol/records/batch-header.ts'
+import { decodeRecords } from '../../protocol/records/records.ts'
+import { failureReply, type ShareStateCommand, type ShareStateReply, type ShareStateRequest } from '../../share/state/commands.ts'
+import { decodeShareStateRecord, encodeShareStateRecord, type ShareStateRecord } from '../../share/state/records.ts'
+import { ShareStateMachine } from '../../share/state/share-state-machine.ts'
+import { coordinatorKeyOf } from '../../share/state/share-state.ts'
+import type { ShareCoordinatorPort } from '../api/share/share-state-handlers.ts'
+import type { BrokerContext } from '../broker-context.ts'
+import type { HostedPartition } from '../replicas/hosted-partition.ts'
+import { CoordinatedPartition, type CoordinatorKind } from './coordinated-partition.ts'
+import { CoordinatedPartitions } from './coordinated-partitions.ts'
+import { partitionOfKey } from './partition-of-key.ts'
+
+export interface ShareCoordinatorOptions {
+  /** The end of the broker's lease from the controller. Until then, no other broker can take over its leader partitions. */
+  leaseUntil(): Millis
+  onDiskError(partition: HostedPartition, error: DiskError): void
+}
+
+type Coordinated = CoordinatedPartition<ShareStateCommand, ShareStateRecord, ShareStateReply>
+
+/**
+ * The share coordinator: one state machine for each partition of `__share_group_state` that this broker leads. The topic has neither
+ * retention nor compaction. The coordinator prunes it instead, by moving the log start offset to the oldest snapshot that is still needed.
+ */
+export class ShareCoordinator implements ShareCoordinatorPort {
+  private readonly context: BrokerContext
+  private readonly options: ShareCoordinatorOptions
+  private readonly partitions: CoordinatedPartitions<ShareStateCommand, ShareStateRecord, ShareStateReply>
+  /** The prune offset that the previous round found, by replica. */
+  private readonly pruneOffsets = new WeakMap<HostedPartition, Offset>()
+  private nextPrune: Millis = NEVER
+  private nextColdSnapshot: Millis = NEVER
+  private isTopicCheckScheduled = false
+  private hasLoggedUnknownRecord = false
+
+  constructor(context: BrokerContext, options: ShareCoordinatorOptions) {
+    this.context = context
+    this.options = options
+    this.partitions = new CoordinatedPartitions(SHARE_STATE_TOPIC, context.ports.clock, (hosted) => this.coordinate(hosted))
+    context.view.subscribe(() => this.scheduleTopicCheck())
+  }
+
+  start(): void {
+    const { ports, config, wakeQueue } = this.context
+    this.nextPrune = ports.clock.mono() + config.shareCoordinatorStateTopicPruneIntervalMs
+    this.nextColdSnapshot = ports.clock.mono() + config.shareCoordinatorColdPartitionSnapshotIntervalMs
+    wakeQueue.schedule(this)
+  }
+
+  /** Fails pending requests with NOT_COORDINATOR. */
+  stop(): void {
+    this.nextPrune = this.nextColdSnapshot = NEVER
+    this.partitions.stop()
+  }
+
+  onTouched(partition: HostedPartition): void {
+    this.partitions.onTouched(partition)
+  }
+
+  submit(request: ShareStateRequest): Promise<ShareStateReply> {
+    const topic = this.context.view.image.topics.byName(SHARE_STATE_TOPIC)
+    const coordinated = topic && this.partitions.get(partitionOfKey(coordinatorKeyOf(request.key), topic.partitions.length))
+    if (coordinated === undefined) return Promise.resolve(refusal('NOT_COORDINATOR'))
+    return new Promise((resolve) => coordinated.submit(request, resolve))
+  }
+
+  wakeAt(): Millis {
+    return Math.min(this.nextPrune, this.nextColdSnapshot)
+  }
+
+  wake(now: Millis): void {
+    const { config, view } = this.context
+    if (now >= this.nextColdSnapshot) {
+      this.nextColdSnapshot = now + config.shareCoordinatorColdPartitionSnapshotIntervalMs
+      this.partitions.broadcast({ api: 'snapshotColdPartitions' })
+    }
+    if (now >= this.nextPrune) {
+      this.nextPrune = now + config.shareCoordinatorStateTopicPruneIntervalMs
+      view.image.topics.byName(SHARE_STATE_TOPIC)?.partitions.forEach((_, index) => this.prune(index))
+    }
+  }
+
+  /**
+   * The reply waits until the snapshots are committed. They take effect one round later, when every replica has also had time to write them
+   * to disk; otherwise a power loss could remove a share-partition's new snapshot after pruning has removed its old one.
+   */
+  private prune(index: number): void {
+    const hosted = this.partitions.replicaOf(index)
+    if (hosted === undefined) return
+    this.partitions.get(index)?.submit({ api: 'findPruneOffset' }, ({ errorCode, pruneOffset }) => {
+      if (errorCode !== ErrorCode.NONE || !hosted.isLeader) return
+      const target = Math.min(pruneOffset, this.pruneOffsets.get(hosted) ?? 0)
+      this.pruneOffsets.set(hosted, pruneOffset)
+      try {
+        hosted.moveLogStart(target)
+      } catch (error) {
+        if (!(error instanceof DiskError)) throw error
+        this.options.onDiskError(hosted, error)
+      }
+    })
+  }
+
+  private scheduleTopicCheck(): void {
+    if (this.isTopicCheckScheduled || this.partitions.size === 0) return
+    this.isTopicCheckScheduled = true
+    this.context.ports.clock.endOfIteration(() => {
+      this.isTopicCheckScheduled = false
+      for (const coordinated of this.partitions.all()) {
+        const { stateMachine } = coordinated
+        if (stateMachine instanceof ShareStateMachine && stateMachine.hasDeletedTopics)
+          coordinated.submit({ api: 'removeDeletedTopics' }, () => {})
+      }
+    })
+  }
+
+  private coordinate(hosted: HostedPartition): Coordinated {
+    const { ports, config, wakeQueue } = this.context
+    return new CoordinatedPartition(hosted, this.kind(), {
+      ...ports,
+      wakeQueue,
+      commitTimeoutMs: config.shareCoordinatorWriteTimeoutMs,
+      loadChunkBytes: config.shareCoordinatorLoadBufferSize,
+      leaseUntil: () => this.options.leaseUntil(),
+      onDiskError: (error) => this.options.onDiskError(hosted, error),
+    })
+  }
+
+  private kind(): CoordinatorKind<ShareStateCommand, ShareStateRecord, ShareStateReply> {
+    const { ports, config, view, settings } = this.context
+    const codec = CODECS[config.shareCoordinatorStateTopicCompressionCodec] ?? 'none'
+    const batchBytesMax = (): number => settings.of(SHARE_STATE_TOPIC).log.maxMessageBytes
+    return {
+      names: { state: 'share group state', entities: 'share-partitions' },
+      create: () =>
+        new ShareStateMachine({
+          updatesPerSnapshot: config.shareCoordinatorSnapshotUpdateRecordsPerSnapshot,
+          coldSnapshotIntervalMs: config.shareCoordinatorColdPartitionSnapshotIntervalMs,
+          batchBytesMax,
+          wallTime: () => ports.clock.wall(),
+          partitionCount: (topicId) => view.image.topics.byId(topicId)?.partitions.length ?? 0,
+        }),
+      records: (header, bytes, at) => this.decodeBatch(header, bytes, at),
+      batch: (records) => buildBatch({ timestamp: ports.clock.wall(), codec }, records.map(encodeShareStateRecord)),
+      batchBytesMax,
+      refuse: (_command, error) => refusal(error),
+      isRead: ({ api }) => api === 'readSummary' || api === 'findPruneOffset',
+      // A successful write always appends a record, which a deposed leader cannot commit. The other requests may append nothing.
+      needsLease: ({ api }) => api === 'initialize' || api === 'read' || api === 'delete' || api === 'readSummary',
+      activate: { api: 'removeDeletedTopics' },
+    }
+  }
+
+  /** @throws MalformedError, DecompressedTooLargeError, CodecUnavailableError */
+  private decodeBatch(header: BatchHeader, bytes: Buffer, at: number): readonly ShareStateRecord[] {
+    if (header.isControl) return []
+    const records: ShareStateRecord[] = []
+    for (const { key, value } of decodeRecords(bytes, at)) {
+      const record = decodeShareStateRecord(key, value)
+      if (record.type === 'unknown') this.onUnknown(record.reason)
+      else records.push({ ...record, batchOffset: header.baseOffset })
+    }
+    return records
+  }
+
+  private onUnknown(reason: string): void {
+    if (this.hasLoggedUnknownRecord) return
+    this.hasLoggedUnknownRecord = true
+    this.context.ports.log.write('warn', 'unknown-share-state-record', `Ignoring unsupported records in ${SHARE_STATE_TOPIC}: ${reason}`)
+  }
+}
+
+function refusal(error: keyof typeof ErrorCode): ShareStateReply {
+  return failureReply(ErrorCode[error], `The share coordinator cannot serve this share-partition: ${error}.`)
+}

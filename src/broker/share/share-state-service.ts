@@ -1,0 +1,49 @@
+import { SHARE_STATE_TOPIC } from '../../protocol/internal-topics.ts'
+import { AutoTopicCreator } from '../api/auto-topics.ts'
+import type { ControllerRequests } from '../api/context.ts'
+import type { BrokerContext } from '../broker-context.ts'
+import { ShareCoordinator, type ShareCoordinatorOptions } from '../coordinators/share-coordinator.ts'
+import { BrokerChannel } from '../metadata/broker-channel.ts'
+import { CoordinatorPersister } from './coordinator-persister.ts'
+import { sendStateRequests } from './state-requests.ts'
+
+/** Connects this broker's share coordinator, and the persister that reaches it and the coordinators on other brokers. */
+export class ShareStateService {
+  readonly coordinator: ShareCoordinator
+  readonly persister: CoordinatorPersister
+  private readonly channel: BrokerChannel
+
+  constructor(context: BrokerContext, controller: ControllerRequests, options: ShareCoordinatorOptions) {
+    const { ports, config, view } = context
+    const topicCreator = new AutoTopicCreator({
+      ...ports,
+      controller,
+      get config() {
+        return view.config
+      },
+      get metadataOffset() {
+        return view.appliedOffset
+      },
+      waitForMetadata: (offset, timeoutMs) => view.waitForOffset(ports.clock, offset, timeoutMs),
+    })
+    this.coordinator = new ShareCoordinator(context, options)
+    this.channel = new BrokerChannel(ports, view, `broker-${config.nodeId}-share-persister`)
+    this.persister = new CoordinatorPersister({
+      ...ports,
+      brokerId: config.nodeId,
+      image: () => view.image,
+      createStateTopic: () => topicCreator.createMissing([SHARE_STATE_TOPIC], null),
+      send: (brokerId, batch, timeoutMs) =>
+        brokerId === config.nodeId
+          ? Promise.all(batch.requests.map((it) => this.coordinator.submit(it)))
+          : sendStateRequests(this.channel, brokerId, batch, timeoutMs),
+    })
+    view.subscribe(() => this.persister.onMetadata())
+  }
+
+  stop(): void {
+    this.persister.stop()
+    this.coordinator.stop()
+    this.channel.close()
+  }
+}
