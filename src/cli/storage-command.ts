@@ -1,5 +1,5 @@
 import { failureOf } from '../node/failures.ts'
-import { describeLevels, featureDependencies, versionMapping } from '../node/feature-arguments.ts'
+import { featureDependencies, versionMapping } from '../node/feature-arguments.ts'
 import { downgradeBootstrap } from '../node/feature-check.ts'
 import type { InitialControllers } from '../node/initial-controllers.ts'
 import { checkDirectories, lockDirectories } from '../node/log-directories.ts'
@@ -56,13 +56,10 @@ function initialControllersOf({ standalone, initialControllers }: FormatFlags): 
   return initialControllers === false ? 'none' : { list: initialControllers }
 }
 
-/** Like `kafka-storage version-mapping`. The note goes to standard error, so that standard output matches Kafka's. */
+/** Like `kafka-storage version-mapping`. */
 export function printVersionMapping(releaseVersion: string | undefined): void {
   attempt(() => {
-    const { lines, unsupported } = versionMapping(releaseVersion)
-    process.stdout.write(`${lines.join('\n')}\n`)
-    if (unsupported.length === 0) return
-    process.stderr.write(`Odradek does not support ${describeLevels(unsupported)}. 'storage format' uses the highest supported levels.\n`)
+    process.stdout.write(`${versionMapping(releaseVersion).join('\n')}\n`)
   })
 }
 

@@ -8,19 +8,15 @@ const levels = (release: string | undefined, ...features: string[]): string =>
     .join(' ')
 
 test('--feature overrides the defaults of the release, and level 0 is not stored', () => {
-  assert.equal(levels(undefined, 'group.version=0', 'transaction.version=0'), 'metadata.version=30 eligible.leader.replicas.version=1')
+  assert.equal(
+    levels(undefined, 'group.version=0', 'transaction.version=0'),
+    'metadata.version=30 eligible.leader.replicas.version=1 share.version=1 streams.version=1',
+  )
   assert.equal(levels('3.9.1', 'group.version=1', 'kraft.version=0'), 'metadata.version=21 group.version=1')
   assert.equal(levels(undefined, 'metadata.version=25'), 'metadata.version=25 group.version=1 transaction.version=2')
   assert.equal(levels(undefined, 'metadata.version=23'), 'metadata.version=23 group.version=1')
   assert.equal(levels('3.9', 'transaction.version=1'), 'metadata.version=21 transaction.version=1')
   assert.deepEqual(initialFeatures('3.9', ['kraft.version=1'], true).levels, [{ name: 'metadata.version', featureLevel: 21 }])
-})
-
-test('an unsupported level is named with the flag that lowers it', () => {
-  assert.throws(() => levels(undefined, 'streams.version=1', 'share.version=1'), {
-    exitCode: 64,
-    message: /not support streams.version=1, share.version=1.*--feature streams.version=0 --feature share.version=0/,
-  })
 })
 
 test('invalid, unknown and contradictory features are rejected', () => {
@@ -37,8 +33,8 @@ test('invalid, unknown and contradictory features are rejected', () => {
 })
 
 test('version-mapping and feature-dependencies print the lines of kafka-storage', () => {
-  assert.equal(versionMapping(undefined).lines[0], 'metadata.version=30 (4.3-IV0)')
-  assert.deepEqual(versionMapping('4.0.1').lines, [
+  assert.equal(versionMapping(undefined)[0], 'metadata.version=30 (4.3-IV0)')
+  assert.deepEqual(versionMapping('4.0.1'), [
     'metadata.version=25 (4.0.1)',
     'kraft.version=1',
     'transaction.version=2',

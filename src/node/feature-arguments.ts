@@ -72,12 +72,6 @@ export function initialFeatures(
   checkDependencies(new Map([...given, [METADATA_VERSION, release.level]]))
   checkKraftVersion(given.get(KRAFT_VERSION), isDynamicQuorum)
   given.delete(KRAFT_VERSION)
-  const unsupported = unsupportedLevels(given)
-  if (unsupported.length > 0) {
-    throw invalid(
-      `Odradek does not support ${describeLevels(unsupported)}. Nothing was formatted. Format with ${loweringFlags(unsupported)}.`,
-    )
-  }
   const levels = new Map([...initialLevels(release.level).map((it) => [it.name, it.featureLevel] as const), ...given])
   return { release, levels: [...levels].filter(([, level]) => level > 0).map(([name, featureLevel]) => ({ name, featureLevel })) }
 }
@@ -115,16 +109,10 @@ export function loweringFlags(levels: readonly UnsupportedLevel[]): string {
 }
 
 /** The output lines of `kafka-storage version-mapping`. */
-export function versionMapping(releaseVersion: string | undefined): {
-  readonly lines: readonly string[]
-  readonly unsupported: readonly UnsupportedLevel[]
-} {
+export function versionMapping(releaseVersion: string | undefined): readonly string[] {
   const { level, name } = findRelease(releaseVersion)
-  const defaults = new Map([...kafkaFeatures.keys()].map((feature) => [feature, kafkaDefaultLevel(feature, level)]))
-  return {
-    lines: [`${METADATA_VERSION}=${level} (${releaseVersion ?? name})`, ...[...defaults].map((entry) => entry.join('='))],
-    unsupported: unsupportedLevels(defaults),
-  }
+  const defaults = [...kafkaFeatures.keys()].map((feature) => `${feature}=${kafkaDefaultLevel(feature, level)}`)
+  return [`${METADATA_VERSION}=${level} (${releaseVersion ?? name})`, ...defaults]
 }
 
 /** The output lines of `kafka-storage feature-dependencies`. */

@@ -14,10 +14,10 @@ type Levels = Record<string, number>
 
 const logDirectory = '/a/__cluster_metadata-0'
 const supported = { 'metadata.version': 30, 'eligible.leader.replicas.version': 1, 'group.version': 1, 'transaction.version': 2 }
-/** The levels that `kafka-storage format` of Kafka 4.3.1 writes. */
-const kafkaDefaults = { ...supported, 'share.version': 1, 'streams.version': 1 }
+/** The levels of a later Kafka release. */
+const laterLevels = { ...supported, 'share.version': 2, 'streams.version': 2 }
 const lowered = { 'share.version': 0, 'streams.version': 0 }
-const flags = '--feature share.version=0 --feature streams.version=0'
+const flags = '--feature share.version=1 --feature streams.version=1'
 
 const records = (levels: Levels) => featureLevelRecords(Object.entries(levels).map(([name, featureLevel]) => ({ name, featureLevel })))
 const batch = (baseOffset: number, values: readonly Buffer[]) => dataBatch({ baseOffset, epoch: 1, timestamp: 0 }, values)
@@ -25,7 +25,7 @@ const batch = (baseOffset: number, values: readonly Buffer[]) => dataBatch({ bas
 function formattedByKafka(others: readonly Buffer[] = []) {
   const disk = new MemoryDisk()
   disk.makeDirectory(logDirectory)
-  writeBootstrap(disk, '/a', [...records(kafkaDefaults), ...others], 0)
+  writeBootstrap(disk, '/a', [...records(laterLevels), ...others], 0)
   return {
     disk,
     check: (config = configOf(staticController)) => checkFeatureLevels(disk, config, 'server.properties'),
@@ -43,7 +43,7 @@ function formattedByKafka(others: readonly Buffer[] = []) {
 test('unsupported bootstrap levels are named with a command that lowers them and keeps the other records', () => {
   const other = encodeRecord({ type: 'noOp', version: 0, message: {} })
   const { disk, check, downgrade } = formattedByKafka([other])
-  const message = new RegExp(`share.version=1, streams.version=1.*storage downgrade --config server.properties ${flags}'`)
+  const message = new RegExp(`share.version=2, streams.version=2.*storage downgrade --config server.properties ${flags}'`)
   assert.throws(check, { exitCode: 70, message })
   downgrade('share.version=0', 'streams.version=0')
   check()
@@ -65,18 +65,18 @@ test('a broker, and a controller that joins a dynamic quorum, do not use their b
 test('the last level in the log counts, across segments and read chunks', () => {
   const { check, segment } = formattedByKafka()
   const filler = [Buffer.alloc(700_000, 7)]
-  segment(0, batch(0, filler), batch(1, filler), batch(2, records(kafkaDefaults)))
+  segment(0, batch(0, filler), batch(1, filler), batch(2, records(laterLevels)))
   assert.throws(check, { exitCode: 70, message: new RegExp(`kafka-features --bootstrap-server <host:port> downgrade ${flags}'`) })
-  assert.throws(() => check(configOf(staticBroker)), /streams.version=1.*stale copy/)
+  assert.throws(() => check(configOf(staticBroker)), /streams.version=2.*stale copy/)
   segment(8, batch(8, [Buffer.alloc(1_500_000, 7), ...records(lowered)]))
   assert.doesNotThrow(check)
 })
 
 test('the latest snapshot replaces the records before it, and later records override it', () => {
   const { check, segment, snapshot } = formattedByKafka()
-  segment(0, batch(0, records(kafkaDefaults)))
-  snapshot(6, kafkaDefaults)
-  assert.throws(check, /streams.version=1/)
+  segment(0, batch(0, records(laterLevels)))
+  snapshot(6, laterLevels)
+  assert.throws(check, /streams.version=2/)
   snapshot(9, supported)
   assert.doesNotThrow(check)
   segment(9, batch(9, records({ 'future.version': 3, 'metadata.version': 31 })))
@@ -87,11 +87,11 @@ test('the latest snapshot replaces the records before it, and later records over
 
 test('a torn write does not hide a level, and corruption is left to the controller', () => {
   const { check, segment } = formattedByKafka()
-  const first = batch(0, records(kafkaDefaults))
+  const first = batch(0, records(laterLevels))
   const second = batch(6, records(lowered))
   for (const tail of [second.subarray(0, 10), second.subarray(0, -1), Buffer.alloc(4096)]) {
     segment(0, first, tail)
-    assert.throws(check, /streams.version=1/)
+    assert.throws(check, /streams.version=2/)
   }
   segment(0, first, Buffer.concat([second.subarray(0, -1), Buffer.of(9)]))
   assert.doesNotThrow(check)
@@ -104,7 +104,7 @@ test('storage downgrade rejects an upgrade, a broken dependency and a node that 
   assert.throws(() => downgrade('metadata.version=0'), /Unknown release/)
   assert.throws(() => downgrade('kraft.version=0'), /cannot be lowered/)
   assert.throws(() => downgrade('shared.version=0'), /Unknown feature/)
-  segment(0, batch(0, records(kafkaDefaults)))
+  segment(0, batch(0, records(laterLevels)))
   assert.throws(() => downgrade('share.version=0'), /has already run.*kafka-features downgrade/)
-  assert.deepEqual(Object.fromEntries(featureLevelsIn(readBootstrap(disk, '/a') ?? [])), kafkaDefaults)
+  assert.deepEqual(Object.fromEntries(featureLevelsIn(readBootstrap(disk, '/a') ?? [])), laterLevels)
 })

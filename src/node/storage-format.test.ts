@@ -68,6 +68,8 @@ test('format writes meta.properties to each directory, and the bootstrap records
       { name: 'metadata.version', featureLevel: 30 },
       { name: 'group.version', featureLevel: 1 },
       { name: 'eligible.leader.replicas.version', featureLevel: 1 },
+      { name: 'share.version', featureLevel: 1 },
+      { name: 'streams.version', featureLevel: 1 },
       { name: 'transaction.version', featureLevel: 2 },
     ],
   )

@@ -103,23 +103,22 @@ for (const quorum of quorums) {
       const featureUpdates = Object.entries(levels).map(([feature, maxVersionLevel]) => ({ feature, maxVersionLevel, upgradeType }))
       return world.run(world.peer(1).request(apis.updateFeatures, 2, { featureUpdates, validateOnly }, options))
     }
-    const unsupported = { 'share.version': 1, 'streams.version': 1 }
     const release = {
       'metadata.version': 30,
       'kraft.version': 1,
       'group.version': 1,
       'transaction.version': 2,
       'eligible.leader.replicas.version': 1,
-      ...unsupported,
+      'share.version': 1,
+      'streams.version': 1,
     }
     const level = (name: string) => world.image().features.level(name)
     const warnings = () => world.lines.filter((line) => line.includes('warn features-skipped'))
-    assert.equal((await update({ 'group.version': 0, 'transaction.version': 0 }, 2)).errorCode, ErrorCode.NONE)
+    assert.equal((await update({ 'group.version': 0, 'transaction.version': 0, 'share.version': 0 }, 2)).errorCode, ErrorCode.NONE)
 
     for (const levels of [
       { 'transaction.version': 3 },
-      { 'share.version': 1 },
-      { 'metadata.version': 30, ...unsupported },
+      { 'metadata.version': 30, 'streams.version': 2 },
       { ...release, 'share.version': 2 },
     ])
       assert.equal((await update(levels)).errorCode, ErrorCode.INVALID_UPDATE_VERSION)
@@ -127,8 +126,8 @@ for (const quorum of quorums) {
     assert.deepEqual([level('group.version'), warnings()], [0, []])
 
     assert.equal((await update(release)).errorCode, ErrorCode.NONE)
-    assert.deepEqual(['group.version', 'transaction.version', ...Object.keys(unsupported)].map(level), [1, 2, 0, 0])
-    assert.match(warnings().join('\n'), /stay at level 0: .*share\.version, streams\.version\./)
+    assert.deepEqual(['group.version', 'transaction.version', 'share.version'].map(level), [1, 2, 1])
+    assert.match(warnings().join('\n'), quorum === 'kraft' ? /^$/ : /stay at level 0: kraft\.version\./)
   })
 }
 

@@ -1,6 +1,6 @@
 import type { Log } from '../base/ports.ts'
 import { kafkaDefaultLevel, kafkaFeatures } from '../metadata/kafka-features.ts'
-import { KRAFT_VERSION, METADATA_VERSION, supportedFeature } from '../metadata/supported-features.ts'
+import { KRAFT_VERSION, METADATA_VERSION } from '../metadata/supported-features.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import type { Handler, RequestOf } from '../server/handlers.ts'
 import type { ControllerQuorum } from './metadata-log-server.ts'
@@ -17,12 +17,12 @@ const releaseUpdateVersionMin = 2
 
 /**
  * Handles `kafka-features upgrade --release-version` and its `downgrade`. The tool ignores the supported ranges and sends every level of
- * that Kafka release in one atomic request. Such a request moves the supported features; the others stay disabled, with a warning, because
- * clients act on finalized levels. Any other request for an unsupported level reaches `update` unchanged, and fails there.
+ * that Kafka release in one atomic request. With ZooKeeper, such a request leaves `kraft.version` at 0, with a warning, and moves the other
+ * features. Any other request for an unsupported level reaches `update` unchanged, and fails there.
  */
 export function withReleaseUpdates(deps: Deps, update: Handler<'updateFeatures'>): Handler<'updateFeatures'> {
   const isUnsupported = ({ feature, maxVersionLevel }: Update): boolean =>
-    maxVersionLevel > 0 && (supportedFeature(feature)?.max === 0 || (feature === KRAFT_VERSION && !deps.quorum.usesVoting))
+    maxVersionLevel > 0 && feature === KRAFT_VERSION && !deps.quorum.usesVoting
   return async (request, context) => {
     const isRelease = context.apiVersion >= releaseUpdateVersionMin && namesRelease(request.featureUpdates)
     const skipped = isRelease ? request.featureUpdates.filter(isUnsupported) : []

@@ -120,8 +120,7 @@ describe("Kafka's tools with dedicated controllers", { skip: without('java') }, 
     )
   })
 
-  const ownLevels = { skip: underTest === 'kafka' && 'Kafka supports every feature' }
-  test('features upgrade --release-version 4.3 enables the supported features, and no others', ownLevels, async () => {
+  test('features upgrade --release-version 4.3 enables every feature of the release', async () => {
     const isFinalized = async (feature, level) =>
       new RegExp(`Feature: ${feature}\\s.*FinalizedVersionLevel: ${level}\\s`).test(await run('features', ...atController(1), 'describe'))
     for (const bootstrap of [atBroker(), atController(2)]) {
@@ -131,9 +130,6 @@ describe("Kafka's tools with dedicated controllers", { skip: without('java') }, 
       await until('group.version is enabled', () => isFinalized('group.version', 1), slow)
     }
     assert.ok(await isFinalized('transaction.version', 2))
-    for (const feature of ['share.version', 'streams.version']) assert.ok(await isFinalized(feature, 0), feature)
-    const explicit = await java.tool('features', ...atBroker(), 'upgrade', '--feature', 'share.version=1')
-    assert.equal(explicit.status, 1)
-    assert.match(explicit.out, /does not support this feature/)
+    for (const feature of ['share.version', 'streams.version']) assert.ok(await isFinalized(feature, 1), feature)
   })
 })

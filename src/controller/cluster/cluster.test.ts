@@ -71,7 +71,7 @@ test('metadata.version can be upgraded to a level all nodes support, and downgra
   assert.match(update(controller, 'metadata.version', -1), /A feature version cannot be less than 0/)
   assert.match(update(controller, 'metadata.version', 22, 0), /^INVALID_REQUEST/)
   assert.equal(update(controller, 'metadata.version', 30), 'NONE')
-  assert.match(update(controller, 'share.version', 1), /Local controller 100 does not support this feature/)
+  assert.match(update(controller, 'share.version', 2), /Local controller 100 only supports versions 0-1/)
   assert.match(update(controller, 'unheard.of', 1), /does not support this feature/)
 })
 
