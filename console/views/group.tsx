@@ -28,9 +28,9 @@ export function GroupView({ params: { groupId } }: ViewProps<'groupId'>) {
       </Button>
     </>
   )
-  const dialogOf = (title: string, { members, partitions }: Group) => {
+  const dialogOf = (title: string, { type, members, partitions }: Group) => {
     if (members.length > 0) return <ActiveGroup title={title} memberCount={members.length} onClose={close} />
-    if (title === 'Delete group') return <DeleteGroup groupId={groupId} onClose={close} />
+    if (title === 'Delete group') return <DeleteGroup groupId={groupId} isShare={type === 'share'} onClose={close} />
     return <ResetOffsets groupId={groupId} topics={[...new Set(partitions.map((it) => it.topic))]} onDone={group.reload} onClose={close} />
   }
   return (
@@ -44,6 +44,9 @@ export function GroupView({ params: { groupId } }: ViewProps<'groupId'>) {
 function Details({ group }: { readonly group: Group }) {
   const { members, partitions } = group
   const clientIds = new Map(members.map((it) => [it.memberId, it.clientId]))
+  const isShare = group.type === 'share'
+  const readerCount = ({ topic, partition }: Group['partitions'][number]) =>
+    members.filter((it) => it.assignment.some((own) => own.topic === topic && own.partitions.includes(partition))).length
   const lags = partitions.flatMap((it) => it.lag ?? [])
   const ages = partitions.flatMap((it) => it.lagSeconds ?? [])
   const hintFor = (values: readonly number[], hint: string) =>
@@ -85,7 +88,7 @@ function Details({ group }: { readonly group: Group }) {
               ),
             },
             { header: 'Partition', numeric: true, cell: (it) => it.partition },
-            { header: 'Committed', numeric: true, wide: true, cell: (it) => known(it.committedOffset, count) },
+            { header: isShare ? 'Start offset' : 'Committed', numeric: true, wide: true, cell: (it) => known(it.committedOffset, count) },
             {
               header: 'End offset',
               numeric: true,
@@ -94,12 +97,14 @@ function Details({ group }: { readonly group: Group }) {
             },
             { header: 'Lag', numeric: true, cell: (it) => known(it.lag, count), sort: (it) => it.lag ?? -1 },
             { header: 'Lag (time)', numeric: true, cell: (it) => known(it.lagSeconds, age), sort: (it) => it.lagSeconds ?? -1 },
-            {
-              header: 'Client id',
-              wide: true,
-              cell: (it) =>
-                it.memberId === null ? <span class="muted">Unassigned</span> : <Text value={clientIds.get(it.memberId) ?? ''} />,
-            },
+            isShare
+              ? { header: 'Members', numeric: true, wide: true, cell: readerCount }
+              : {
+                  header: 'Client id',
+                  wide: true,
+                  cell: (it) =>
+                    it.memberId === null ? <span class="muted">Unassigned</span> : <Text value={clientIds.get(it.memberId) ?? ''} />,
+                },
           ]}
         />
       </Card>
@@ -134,11 +139,20 @@ function Details({ group }: { readonly group: Group }) {
                   ))
                 ),
             },
+            ...(group.type === 'streams' ? [{ header: 'Tasks', cell: taskList }] : []),
           ]}
         />
       </Card>
     </>
   )
+}
+
+function taskList({ tasks }: Group['members'][number]) {
+  return Object.entries(tasks ?? {}).map(([role, names]) => (
+    <div key={role}>
+      <span class="muted">{role}</span> <Text value={names.join(', ') || 'none'} />
+    </div>
+  ))
 }
 
 function ActiveGroup({
@@ -160,7 +174,7 @@ function ActiveGroup({
   )
 }
 
-function DeleteGroup({ groupId, onClose }: { readonly groupId: string; readonly onClose: () => void }) {
+function DeleteGroup({ groupId, isShare, onClose }: { readonly groupId: string; readonly isShare: boolean; readonly onClose: () => void }) {
   const send = (dryRun: boolean) => api<GroupDeletion>('DELETE', apiPath('groups', groupId), { query: { dryRun: String(dryRun) } })
   return (
     <ConfirmDialog
@@ -174,8 +188,9 @@ function DeleteGroup({ groupId, onClose }: { readonly groupId: string; readonly 
           <strong>
             <Text value={groupId} />
           </strong>{' '}
-          and {plural(it.offsetCount, 'committed offset')} in {plural(it.topics.length, 'topic')}. A consumer that joins later starts where
-          its <code>auto.offset.reset</code> says.
+          and {plural(it.offsetCount, isShare ? 'start offset' : 'committed offset')} in {plural(it.topics.length, 'topic')}. A consumer
+          that joins later starts where
+          <code>{isShare ? 'share.auto.offset.reset' : 'auto.offset.reset'}</code> says.
         </p>
       )}
       apply={() => send(false)}

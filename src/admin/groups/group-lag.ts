@@ -7,9 +7,13 @@ import { briefWait } from '../brief-wait.ts'
 import { latestTimestamp, listOffsets } from '../offsets.ts'
 import { firstTimestamps } from '../records/read-records.ts'
 import { type GroupDescription, groupErrorCodes } from './describe-group.ts'
+import { shareOffsets } from './share-offsets.ts'
 
+/** For a share group, the start offset. */
 export interface CommittedOffset extends TopicPartition {
   readonly offset: Offset
+  /** Only a share group's coordinator reports the lag. */
+  readonly lag?: number | null
 }
 
 export interface PartitionLag extends TopicPartition {
@@ -19,6 +23,7 @@ export interface PartitionLag extends TopicPartition {
   readonly lag: number | null
   /** The age of the first record at or after the committed offset. Null if that record cannot be read or has no timestamp. */
   readonly lagSeconds: number | null
+  /** Null in a share group, whose members read the same partitions. */
   readonly memberId: string | null
   readonly error: ErrorName | null
 }
@@ -31,7 +36,13 @@ export function byTopicAndPartition(a: TopicPartition, b: TopicPartition): numbe
   return a.topic < b.topic ? -1 : 1
 }
 
-export async function committedOffsets(client: AdminClient, groupId: string): Promise<CommittedOffset[]> {
+export function lagBehind(endOffset: Offset | null, committed: CommittedOffset | undefined): number | null {
+  if (committed === undefined || endOffset === null) return null
+  return committed.lag ?? Math.max(0, endOffset - committed.offset)
+}
+
+export async function committedOffsets(client: AdminClient, { groupId, type }: GroupDescription): Promise<CommittedOffset[]> {
+  if (type === 'share') return shareOffsets(client, groupId)
   const action = `fetch the offsets of group ${groupId}`
   const options = { versionMax: offsetFetchByNameMax, errorCodes: groupErrorCodes }
   const response = await client.toCoordinator(groupId, apis.offsetFetch, { groups: [{ groupId, topics: null }] }, options)
@@ -47,22 +58,29 @@ export async function committedOffsets(client: AdminClient, groupId: string): Pr
 
 /** Covers the partitions that are assigned or have a committed offset. `seconds` costs a small fetch from each lagging partition. */
 export async function groupLag(client: AdminClient, group: GroupDescription, { seconds = true } = {}): Promise<PartitionLag[]> {
-  const known = new Map<string, TopicPartition & { readonly offset?: Offset; readonly memberId?: string }>()
-  for (const it of await committedOffsets(client, group.groupId)) known.set(partitionName(it.topic, it.partition), it)
+  const known = new Map<string, TopicPartition & { readonly committed?: CommittedOffset; readonly memberId?: string }>()
+  for (const it of await committedOffsets(client, group)) known.set(partitionName(it.topic, it.partition), { ...it, committed: it })
   for (const { memberId, assignment } of group.members) {
     for (const { topic, partitions } of assignment) {
       for (const partition of partitions) {
         const name = partitionName(topic, partition)
-        known.set(name, { ...known.get(name), topic, partition, memberId })
+        known.set(name, { ...known.get(name), topic, partition, ...(group.type === 'share' ? {} : { memberId }) })
       }
     }
   }
   const partitions = [...known.values()].sort(byTopicAndPartition)
   const ends = await listOffsets(client, partitions, latestTimestamp, { ...briefWait(client), waitForLeaders: false })
-  const rows = partitions.map(({ topic, partition, offset = null, memberId = null }, at) => {
+  const rows = partitions.map(({ topic, partition, committed, memberId = null }, at) => {
     const { offset: endOffset = null, error = null } = ends[at] ?? {}
-    const lag = offset === null || endOffset === null ? null : Math.max(0, endOffset - offset)
-    return { topic, partition, committedOffset: offset, endOffset, lag, memberId, error }
+    return {
+      topic,
+      partition,
+      committedOffset: committed?.offset ?? null,
+      endOffset,
+      lag: lagBehind(endOffset, committed),
+      memberId,
+      error,
+    }
   })
   const lagging = rows.flatMap(({ topic, partition, committedOffset: offset, endOffset }) =>
     seconds && offset !== null && endOffset !== null ? [{ topic, partition, offset, endOffset }] : [],

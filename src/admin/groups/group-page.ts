@@ -1,4 +1,4 @@
-// The lag of many groups at once: one OffsetFetch per coordinator and batch, and one ListOffsets per leader.
+// The lag of many groups at once: one request for offsets per coordinator and batch, and one ListOffsets per leader.
 import { grouped } from '../../base/grouped.ts'
 import { type NodeId, partitionName, type TopicPartition } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
@@ -7,8 +7,9 @@ import type { AdminClient } from '../admin-client.ts'
 import { briefWait, isUnavailable } from '../brief-wait.ts'
 import { latestTimestamp, listOffsets } from '../offsets.ts'
 import { matching, pageOf, type PageQuery, totalOf } from '../paging.ts'
-import { type CommittedOffset, offsetFetchByNameMax } from './group-lag.ts'
+import { type CommittedOffset, lagBehind, offsetFetchByNameMax } from './group-lag.ts'
 import { type GroupListing, listAvailableGroups } from './list-groups.ts'
+import { shareOffsetsIn } from './share-offsets.ts'
 
 export const groupSortKeys = ['groupId', 'state', 'type', 'lag'] as const
 /** Bounds the size of one response. */
@@ -50,19 +51,16 @@ export async function listGroupPage(
 async function fetchOffsets(client: AdminClient, groups: readonly GroupListing[], onlyTopic: string | undefined) {
   const offsets = new Map<string, CommittedOffset[]>()
   const failedBrokers: NodeId[] = []
-  const options = { ...briefWait(client), retry: false, versionMax: offsetFetchByNameMax }
   const fetchFrom = async (broker: NodeId, own: readonly GroupListing[]): Promise<void> => {
-    for (let at = 0; at < own.length; at += groupsPerRequestMax) {
-      const body = { groups: own.slice(at, at + groupsPerRequestMax).map(({ groupId }) => ({ groupId, topics: null })) }
-      for (const { groupId, errorCode, topics } of (await client.toBroker(broker, apis.offsetFetch, body, options)).groups) {
-        if (errorCode !== ErrorCode.NONE) continue
-        const committed = topics
-          .filter(({ name }) => name === (onlyTopic ?? name))
-          .flatMap(({ name, partitions }) =>
-            partitions.map((it) => ({ topic: name, partition: it.partitionIndex, offset: it.committedOffset })),
+    for (const [fetch, ofType] of grouped(own, (it) => (it.type === 'share' ? fetchShareOffsets : fetchCommittedOffsets))) {
+      for (let at = 0; at < ofType.length; at += groupsPerRequestMax) {
+        const body = { groups: ofType.slice(at, at + groupsPerRequestMax).map(({ groupId }) => ({ groupId, topics: null })) }
+        for (const [groupId, all] of await fetch(client, broker, body)) {
+          offsets.set(
+            groupId,
+            all.filter((it) => it.topic === (onlyTopic ?? it.topic)),
           )
-          .filter((it) => it.offset >= 0)
-        offsets.set(groupId, committed)
+        }
       }
     }
   }
@@ -77,6 +75,29 @@ async function fetchOffsets(client: AdminClient, groups: readonly GroupListing[]
   return { offsets, failedBrokers }
 }
 
+type AllOffsetsRequest = { readonly groups: readonly { readonly groupId: string; readonly topics: null }[] }
+type OffsetsByGroup = (readonly [groupId: string, offsets: readonly CommittedOffset[]])[]
+
+async function fetchCommittedOffsets(client: AdminClient, broker: NodeId, body: AllOffsetsRequest): Promise<OffsetsByGroup> {
+  const options = { ...briefWait(client), retry: false, versionMax: offsetFetchByNameMax }
+  const { groups } = await client.toBroker(broker, apis.offsetFetch, body, options)
+  return groups
+    .filter((it) => it.errorCode === ErrorCode.NONE)
+    .map(({ groupId, topics }) => [
+      groupId,
+      topics
+        .flatMap(({ name, partitions }) =>
+          partitions.map((it) => ({ topic: name, partition: it.partitionIndex, offset: it.committedOffset })),
+        )
+        .filter((it) => it.offset >= 0),
+    ])
+}
+
+async function fetchShareOffsets(client: AdminClient, broker: NodeId, body: AllOffsetsRequest): Promise<OffsetsByGroup> {
+  const { groups } = await client.toBroker(broker, apis.describeShareGroupOffsets, body, { ...briefWait(client), retry: false })
+  return groups.map((it) => [it.groupId, shareOffsetsIn(it)])
+}
+
 async function withLag(
   client: AdminClient,
   groups: readonly GroupListing[],
@@ -86,12 +107,12 @@ async function withLag(
   const partitions = [...new Map([...offsets.values()].flat().map((it) => [nameOf(it), it])).values()]
   const listed = await listOffsets(client, partitions, latestTimestamp, { ...briefWait(client), retry: false })
   const ends = new Map(listed.map((it) => [nameOf(it), it.offset]))
-  const lagOf = (committed: CommittedOffset): number | null => {
-    const end = ends.get(nameOf(committed)) ?? null
-    return end === null ? null : Math.max(0, end - committed.offset)
-  }
   return groups.map((group) => {
     const own = offsets.get(group.groupId) ?? []
-    return { ...group, topics: [...new Set(own.map((it) => it.topic))].sort(), lag: own.length === 0 ? null : totalOf(own.map(lagOf)) }
+    return {
+      ...group,
+      topics: [...new Set(own.map((it) => it.topic))].sort(),
+      lag: own.length === 0 ? null : totalOf(own.map((it) => lagBehind(ends.get(nameOf(it)) ?? null, it))),
+    }
   })
 }

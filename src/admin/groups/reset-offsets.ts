@@ -7,6 +7,7 @@ import { AdminError, check } from '../admin-error.ts'
 import { type Position, resolvePosition, selectPartitions } from '../records/positions.ts'
 import { findGroup } from './describe-group.ts'
 import { byTopicAndPartition, committedOffsets } from './group-lag.ts'
+import { alterShareOffsets } from './share-offsets.ts'
 
 export type ResetTarget = Position | { readonly type: 'shift'; readonly by: number }
 
@@ -26,6 +27,8 @@ export interface OffsetChange extends TopicPartition {
 
 export interface ResetPlan {
   readonly groupId: string
+  /** Set if the offsets are a share group's start offsets. */
+  readonly isShare?: true
   readonly changes: readonly OffsetChange[]
 }
 
@@ -34,17 +37,20 @@ const offsetCommitByNameMax = 9
 
 /**
  * Computes the new offsets, within each log, and changes nothing. Without `topics`, it covers the partitions that have a committed offset.
- * As in Kafka, the group need not exist. Rejects with NON_EMPTY_GROUP if it has members.
+ * As in Kafka, the group need not exist; `share` then makes it a share group. Rejects with NON_EMPTY_GROUP if it has members.
  */
 export async function planReset(
   client: AdminClient,
   groupId: string,
   target: ResetTarget,
   topics: readonly TopicSelection[] = [],
+  { share = false } = {},
 ): Promise<ResetPlan> {
   const group = await findGroup(client, groupId)
   if (group !== null && group.members.length > 0) throw activeGroupError(groupId)
-  const committed = group === null ? [] : await committedOffsets(client, groupId)
+  if (share && group !== null && group.type !== 'share')
+    throw new AdminError('INVALID_ARGUMENT', `Group ${groupId} is a ${group.type} group, not a share group.`)
+  const committed = group === null ? [] : await committedOffsets(client, group)
   const chosen = await Promise.all(topics.map((it) => selectPartitions(client, it.topic, it.partitions)))
   const nameOf = (at: TopicPartition): string => partitionName(at.topic, at.partition)
   const partitions = [...new Map((topics.length === 0 ? committed : chosen.flat()).map((it) => [nameOf(it), it])).values()]
@@ -69,14 +75,22 @@ export async function planReset(
       endOffset,
     }
   })
-  return { groupId, changes }
+  return { groupId, ...(share || group?.type === 'share' ? { isShare: true } : {}), changes }
 }
 
 /** Commits the plan's offsets. The coordinator refuses them if a member has joined since the plan. */
 export async function applyReset(
   client: AdminClient,
-  { groupId, changes }: { readonly groupId: string; readonly changes: readonly (TopicPartition & { readonly newOffset: Offset })[] },
+  {
+    groupId,
+    isShare,
+    changes,
+  }: Omit<ResetPlan, 'changes'> & { readonly changes: readonly (TopicPartition & { readonly newOffset: Offset })[] },
 ): Promise<void> {
+  if (isShare) {
+    if (!(await alterShareOffsets(client, groupId, changes))) throw activeGroupError(groupId)
+    return
+  }
   const topics = [...grouped(changes, (it) => it.topic)].map(([name, own]) => ({
     name,
     partitions: own.map((it) => ({ partitionIndex: it.partition, committedOffset: it.newOffset, committedMetadata: '' })),

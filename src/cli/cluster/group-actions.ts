@@ -1,7 +1,7 @@
 import { AdminError } from '../../admin/admin-error.ts'
 import { deleteGroup } from '../../admin/groups/delete-group.ts'
 import { describeGroup, type GroupMember } from '../../admin/groups/describe-group.ts'
-import { groupLag } from '../../admin/groups/group-lag.ts'
+import { groupLag, type PartitionLag } from '../../admin/groups/group-lag.ts'
 import { listGroups } from '../../admin/groups/list-groups.ts'
 import { applyReset, planReset, type ResetTarget, type TopicSelection } from '../../admin/groups/reset-offsets.ts'
 import type { Position } from '../../admin/records/positions.ts'
@@ -17,6 +17,7 @@ export interface ResetFlags {
   readonly to?: Position
   readonly shiftBy?: number
   readonly topic: readonly string[]
+  readonly share?: boolean
   readonly dryRun?: boolean
   readonly execute?: boolean
 }
@@ -42,6 +43,11 @@ export async function describe(context: Context, groupId: string): Promise<void>
   const lag = partitions.reduce((sum, it) => sum + (it.lag ?? 0), 0)
   const clientIds = new Map(group.members.map((it) => [it.memberId, it.clientId]))
   const section = (lines: readonly string[]): string[] => (lines.length > 1 ? ['', ...lines] : [])
+  const isShare = group.type === 'share'
+  const readers = ({ topic, partition, memberId }: PartitionLag): string | number | null =>
+    isShare
+      ? group.members.filter((it) => it.assignment.some((own) => own.topic === topic && own.partitions.includes(partition))).length
+      : (clientIds.get(memberId ?? '') ?? null)
   const unknownCount = partitions.filter((it) => it.lag === null).length
   context.print({ ...group, lag, partitions }, () => [
     ...table(
@@ -57,7 +63,7 @@ export async function describe(context: Context, groupId: string): Promise<void>
     ),
     ...section(
       table(
-        ['TOPIC', 'PARTITION', 'COMMITTED', 'END', 'LAG', 'LAG-SECONDS', 'CLIENT-ID'],
+        ['TOPIC', 'PARTITION', isShare ? 'START' : 'COMMITTED', 'END', 'LAG', 'LAG-SECONDS', isShare ? 'MEMBERS' : 'CLIENT-ID'],
         partitions.map((it) => [
           it.topic,
           it.partition,
@@ -65,7 +71,7 @@ export async function describe(context: Context, groupId: string): Promise<void>
           it.endOffset ?? it.error,
           it.lag,
           it.lagSeconds?.toFixed(1) ?? null,
-          it.memberId === null ? null : (clientIds.get(it.memberId) ?? null),
+          readers(it),
         ]),
       ),
     ),
@@ -78,20 +84,27 @@ export async function describe(context: Context, groupId: string): Promise<void>
   ])
 }
 
-function assignmentText({ assignment }: GroupMember): string | null {
+function assignmentText({ assignment, tasks }: GroupMember): string | null {
+  if (tasks !== undefined) {
+    return (
+      Object.entries(tasks)
+        .flatMap(([role, names]) => (names.length === 0 ? [] : `${role}:${names.join(',')}`))
+        .join(' ') || null
+    )
+  }
   return assignment.map(({ topic, partitions }) => `${topic}:${partitions.join(',')}`).join(' ') || null
 }
 
 export async function reset(
   context: Context,
   groupId: string,
-  { to, shiftBy, topic, dryRun = false, execute = false }: ResetFlags,
+  { to, shiftBy, topic, share = false, dryRun = false, execute = false }: ResetFlags,
 ): Promise<void> {
   const target: ResetTarget | undefined = shiftBy === undefined ? to : { type: 'shift', by: shiftBy }
   if (target === undefined) throw usageError('Pass the new position with --to or --shift-by.')
-  const plan = await planReset(context.client, groupId, target, topic.map(parseSelection))
+  const plan = await planReset(context.client, groupId, target, topic.map(parseSelection), { share })
   const lines = table(
-    ['TOPIC', 'PARTITION', 'COMMITTED', 'NEW-OFFSET', 'NEW-LAG'],
+    ['TOPIC', 'PARTITION', plan.isShare ? 'START' : 'COMMITTED', 'NEW-OFFSET', 'NEW-LAG'],
     plan.changes.map((it) => [it.topic, it.partition, it.committedOffset, it.newOffset, it.endOffset - it.newOffset]),
   )
   const offsets = `${counted(plan.changes.length, 'offset')} of group ${groupId}`

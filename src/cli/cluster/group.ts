@@ -7,7 +7,7 @@ import { positionParser } from './positions.ts'
 const actions = () => import('./group-actions.ts')
 
 export function addGroupCommands(program: Command, run: Run): void {
-  const group = program.command('group').description('list, describe, reset and delete consumer groups')
+  const group = program.command('group').description('list, describe, reset and delete consumer, share and streams groups')
 
   clusterCommand(group, 'list', 'list the groups of all types')
     .addOption(new Option('--type <type>', 'only groups of this type').choices(['classic', 'consumer', 'share', 'streams']))
@@ -27,6 +27,7 @@ export function addGroupCommands(program: Command, run: Run): void {
         .conflicts('to'),
     )
     .addOption(listOption('--topic <topic[:partition,…]>', 'partitions to reset (repeatable)').default([], 'those with committed offsets'))
+    .option('--share', 'create the group as a share group if it does not exist')
     .addOption(new Option('--dry-run', 'only show the new offsets').conflicts('execute'))
     .option('--execute', 'commit the new offsets without asking')
     .addOption(yesOption())

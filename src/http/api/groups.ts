@@ -47,17 +47,20 @@ const group = v.object({
       clientId: v.string(),
       host: v.string(),
       assignment: v.array(v.object({ topic: v.string(), partitions: v.array(v.number()) })),
+      tasks: v.optional(
+        v.pipe(v.object({ active: v.array(v.string()), standby: v.array(v.string()) }), v.description('Only in a streams group.')),
+      ),
     }),
   ),
   partitions: v.array(
     v.object({
       topic: v.string(),
       partition: v.number(),
-      committedOffset: numberOrNull,
+      committedOffset: v.pipe(numberOrNull, v.description('In a share group, the start offset.')),
       endOffset: numberOrNull,
       lag: numberOrNull,
       lagSeconds: v.pipe(numberOrNull, v.description('The age of the first unread record. Null without READ on the topic.')),
-      memberId: v.nullable(v.string()),
+      memberId: v.pipe(v.nullable(v.string()), v.description('Null in a share group, whose members read the same partitions.')),
       error: v.pipe(v.nullable(v.string()), v.description('Why the end offset is unknown.')),
     }),
   ),
@@ -195,7 +198,7 @@ export const groupRoutes = [
     response: v.object({ groupId: v.string() }),
     preview: async (context, { params: { groupId } }) => {
       await deleteGroup(context.admin, groupId, { validateOnly: true })
-      const offsets = await committedOffsets(context.admin, groupId)
+      const offsets = await committedOffsets(context.admin, await describeGroup(context.admin, groupId))
       return {
         command: commandLine(context, ['group', 'delete', ...withOperand(groupId)]),
         offsetCount: offsets.length,
