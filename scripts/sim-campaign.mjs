@@ -16,10 +16,10 @@ function load(dist, name) {
 }
 
 /** Runs `count` seeds starting at `from`, or as many as fit into `minutes`. Resolves with the exit status. */
-export async function runCampaign({ dist, quorum, from, count, minutes, jobs, savesResults }) {
+export async function runCampaign({ dist, quorum, workload, from, count, minutes, jobs, savesResults }) {
   const { addReport, emptyTotals, resultsHeader, resultsRow, nextSeed } = await load(dist, 'results')
-  // One file per quorum type, because the same seed is a different run in each.
-  const resultsPath = join(resultsDirectory, `results-${quorum}.md`)
+  // One file per quorum type and workload, because the same seed is a different run in each.
+  const resultsPath = join(resultsDirectory, `results-${quorum}${workload === 'mixed' ? '' : `-${workload}`}.md`)
   const known = existsSync(resultsPath) ? readFileSync(resultsPath, 'utf8') : resultsHeader
   const first = from ?? (minutes === null ? 1 : nextSeed(known))
   const totals = emptyTotals()
@@ -33,7 +33,7 @@ export async function runCampaign({ dist, quorum, from, count, minutes, jobs, sa
   }
   const timer = setInterval(printProgress, progressMs)
   const processes = Array.from({ length: jobs ?? availableParallelism() }, () =>
-    runProcess([dist, quorum], take, (result) => onResult(result, quorum, totals, addReport)),
+    runProcess([dist, quorum, workload], take, (result) => onResult(result, { quorum, workload }, totals, addReport)),
   )
   await Promise.all(processes)
   clearInterval(timer)
@@ -48,10 +48,10 @@ export async function runCampaign({ dist, quorum, from, count, minutes, jobs, sa
   return totals.findings.length === 0 ? 0 : 1
 }
 
-function onResult({ seed, report, failure }, quorum, totals, addReport) {
+function onResult({ seed, report, failure }, { quorum, workload }, totals, addReport) {
   if (failure === null) return addReport(totals, report)
   totals.findings.push({ seed, rule: failure.rule })
-  const again = quorum === 'kraft' ? '' : ` --quorum ${quorum}`
+  const again = (quorum === 'kraft' ? '' : ` --quorum ${quorum}`) + (workload === 'mixed' ? '' : ` --workload ${workload}`)
   process.stdout.write(
     `${failure.description}\nTo reproduce: npm run sim -- --kind cluster${again} --seed ${seed} --explain   (--shrink minimizes the faults)\n\n`,
   )
@@ -113,10 +113,11 @@ function progressOf(totals) {
 }
 
 /** Runs one seed, and optionally prints its timeline or shrinks its faults. Resolves with the exit status. */
-export async function runOne({ dist, quorum, seed, explain, shrinks }) {
+export async function runOne({ dist, quorum, workload, seed, explain, shrinks }) {
   const { runSeed, describeFailure } = await load(dist, 'run-seed')
-  if (shrinks) return shrinkOne(dist, quorum, seed, describeFailure)
-  const { report, failure, options, explained, timeline } = await runSeed(seed, { overrides: { quorum } })
+  const overrides = { quorum, workload }
+  if (shrinks) return shrinkOne(dist, overrides, seed, describeFailure)
+  const { report, failure, options, explained, timeline } = await runSeed(seed, { overrides })
   if (explain) process.stdout.write(`Seed ${seed}\n${explained}\n\nAll options: ${options}\n\n${timeline}\n\n`)
   if (failure !== null) {
     process.stdout.write(explain ? `The seed violates ${failure.rule}: ${failure.message}\n` : describeFailure(failure))
@@ -130,9 +131,9 @@ export async function runOne({ dist, quorum, seed, explain, shrinks }) {
   return 0
 }
 
-async function shrinkOne(dist, quorum, seed, describeFailure) {
+async function shrinkOne(dist, overrides, seed, describeFailure) {
   const { shrink } = await load(dist, 'shrink')
-  const shrunk = await shrink(seed, { quorum })
+  const shrunk = await shrink(seed, overrides)
   if (shrunk === null) {
     process.stdout.write(`seed ${seed} passed\n`)
     return 0

@@ -2,11 +2,11 @@
 import { pathToFileURL } from 'node:url'
 import { join } from 'node:path'
 
-const [dist, quorum] = process.argv.slice(2)
+const [dist, quorum, workload] = process.argv.slice(2)
 const { runSeed, describeFailure } = await import(pathToFileURL(join(dist, 'sim', 'campaign', 'run-seed.js')).href)
 
 async function runAndReport(seed) {
-  const { report, failure } = await runSeed(seed, { overrides: { quorum } })
+  const { report, failure } = await runSeed(seed, { overrides: { quorum, workload } })
   process.send({ seed, report, failure: failure === null ? null : { rule: failure.rule, description: describeFailure(failure) } })
 }
 

@@ -7,6 +7,7 @@
 //   … --ledger                                                       append the campaign's results to .build/sim/results-QUORUM.md
 //   npm run sim -- --kind cluster --seed 17 [--explain | --shrink]   one seed: its result, its timeline, or the fewest faults that fail it
 //   … --quorum zookeeper                                             use a simulated ZooKeeper ensemble, and inject faults into it too
+//   … --workload share                                               run a share group in place of the other groups and the transactions
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { optionsOf } from './options.mjs'
@@ -19,6 +20,7 @@ const values = optionsOf({
   only: { type: 'string' },
   kind: { type: 'string' },
   quorum: { type: 'string', default: 'kraft' },
+  workload: { type: 'string', default: 'mixed' },
   minutes: { type: 'string' },
   jobs: { type: 'string' },
   seed: { type: 'string' },
@@ -26,7 +28,7 @@ const values = optionsOf({
   shrink: { type: 'boolean', default: false },
   ledger: { type: 'boolean', default: false },
 })
-const { seeds: seedsGiven, from: fromGiven, minutes, jobs, seed, quorum } = values
+const { seeds: seedsGiven, from: fromGiven, minutes, jobs, seed, quorum, workload } = values
 if (![seedsGiven, fromGiven, jobs, seed].every((it) => it === undefined || (Number.isSafeInteger(Number(it)) && Number(it) > 0))) {
   process.stderr.write('usage: npm run sim -- [--seeds N] [--from N] [--only NAME | --kind cluster ...]   (N is a positive integer)\n')
   process.exit(64)
@@ -35,21 +37,26 @@ if (quorum !== 'kraft' && quorum !== 'zookeeper') {
   process.stderr.write('--quorum takes kraft or zookeeper\n')
   process.exit(64)
 }
+if (workload !== 'mixed' && workload !== 'share') {
+  process.stderr.write('--workload takes mixed or share\n')
+  process.exit(64)
+}
 const seeds = Number(seedsGiven ?? '1000')
 const from = Number(fromGiven ?? '1')
 if (process.env.ODRADEK_DIST === undefined) prepare()
 const dist = resolve(process.env.ODRADEK_DIST ?? join(root, 'dist'))
 const only = values.kind ?? values.only
-if (only === 'cluster' || seed !== undefined || minutes !== undefined) {
+if (only === 'cluster' || workload === 'share' || seed !== undefined || minutes !== undefined) {
   const { runCampaign, runOne } = await import('./sim-campaign.mjs')
-  if (seed !== undefined) process.exit(await runOne({ dist, quorum, seed: Number(seed), explain: values.explain, shrinks: values.shrink }))
+  if (seed !== undefined)
+    process.exit(await runOne({ dist, quorum, workload, seed: Number(seed), explain: values.explain, shrinks: values.shrink }))
   const limits = {
     from: fromGiven === undefined ? null : from,
     count: seedsGiven === undefined && minutes !== undefined ? Infinity : seeds,
     minutes: minutes === undefined ? null : Number(minutes),
     jobs: jobs === undefined ? null : Number(jobs),
   }
-  process.exit(await runCampaign({ dist, quorum, ...limits, savesResults: values.ledger }))
+  process.exit(await runCampaign({ dist, quorum, workload, ...limits, savesResults: values.ledger }))
 }
 const load = (...names) => import(pathToFileURL(join(dist, 'sim', ...names)).href)
 const { simulate } = await load('raft-simulation.js')

@@ -126,7 +126,7 @@ export async function fetchRaw(
   }
 }
 
-function recordsIn(bytes: Buffer | null): readonly DecodedRecord[] {
+export function recordsIn(bytes: Buffer | null): readonly DecodedRecord[] {
   return bytes === null ? [] : [...batchHeaders(bytes)].flatMap(({ at }) => decodeRecords(bytes, at))
 }
 

@@ -22,6 +22,8 @@ import { laggingNodes, dispensable, obstacles } from './progress.ts'
 import { drain } from './clients/reader.ts'
 import { QuorumChecker } from './quorum-checker.ts'
 import { ReplicaChecker } from './replica-checker.ts'
+import { shareProperties } from './share/options.ts'
+import { sharePlacesOf, ShareWorkload } from './share/workload.ts'
 import { transactionPlacesOf, TransactionWorkload } from './transactions/workload.ts'
 import { EventLog } from './event-log.ts'
 import { checkInvariant, Violation } from './violation.ts'
@@ -71,6 +73,7 @@ export class CampaignRun {
   private readonly context: ClientContext
   private readonly workload: Workload
   private readonly transactions: TransactionWorkload | null
+  private readonly share: ShareWorkload | null
   private uncaught: Error | null = null
   private nextCheckAt = 0
   private healedMs = 0
@@ -83,7 +86,7 @@ export class CampaignRun {
     this.world = this.createWorld()
     this.networkFaults = new NetworkFaults(this.world.network, { ...defaultLink, jitterMs: options.jitterMs })
     this.recorder = new HistoryRecorder((line) => this.digest.add(this.world.clock.mono(), line))
-    const clients = [...placesOf(options), ...transactionPlacesOf(options.transactions)]
+    const clients = [...placesOf(options), ...transactionPlacesOf(options.transactions), ...sharePlacesOf(options.share)]
     this.corruption = new CorruptionTracker(this.world)
     this.nodes = new Nodes(this.world, this.networkFaults, this.eventLog, clients, this.corruption)
     this.lossPolicy = new DataLossPolicy(this.world, this.nodes, this.corruption, options.durable)
@@ -94,6 +97,7 @@ export class CampaignRun {
     this.context = { world, recorder: this.recorder, eventLog, seed: options.seed, topic, partitions: options.partitions, topicId: null }
     this.workload = new Workload(options, this.context)
     this.transactions = options.transactions === null ? null : new TransactionWorkload(options.transactions, this.context, corruption)
+    this.share = options.share === null ? null : new ShareWorkload(options.share, this.context, options.replicationFactor)
   }
 
   private createWorld(): ClusterWorld {
@@ -134,6 +138,7 @@ export class CampaignRun {
     const configs = { ...settings, 'min.insync.replicas': '2' }
     this.context.topicId = await createTopic(world, topic, options.replicationFactor, configs, options.partitions)
     await this.transactions?.prepare(options.replicationFactor, configs)
+    await this.share?.start()
     this.eventLog.record('campaign', `${options.nodes} nodes are serving; faults begin`)
     this.workload.start()
     this.transactions?.start()
@@ -209,6 +214,7 @@ export class CampaignRun {
     this.eventLog.record('campaign', 'faults end')
     this.workload.stopDisruptions()
     this.transactions?.stopDisruptions()
+    this.share?.stopDisruptions()
     const away = this.options.healsInTwoSteps ? this.pickNodeToKeepDown() : null
     this.faults.endAll()
     if (away !== null) {
@@ -295,6 +301,11 @@ export class CampaignRun {
       await this.untilIdle()
       this.transactions.checker.checkReplicas()
     }
+    if (this.share !== null) {
+      await this.share.finish((ms) => this.passUntil(world.clock.mono() + ms))
+      await this.untilIdle()
+      this.share.check()
+    }
     this.replicaChecker.checkAtEnd()
     if (this.quorumChecker instanceof EnsembleChecker) this.quorumChecker.checkAtEnd()
     else this.quorumChecker.check((id) => this.nodes.isStopping(id))
@@ -364,6 +375,7 @@ function propertiesOf(options: CampaignOptions): Record<string, string> {
     'group.consumer.min.heartbeat.interval.ms': '200',
     'group.consumer.heartbeat.interval.ms': '400',
     ...(hasSilentFaults(options) ? { ...silentProperties, 'odradek.log.scrub.interval.ms': String(options.scrubMs) } : {}),
+    ...(options.share === null ? {} : shareProperties(options.share)),
     ...boundaryPropertiesOf(options),
     ...(options.durable ? durableProperties : {}),
     ...apart,

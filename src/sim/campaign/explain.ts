@@ -1,10 +1,11 @@
 import type { EnsembleOptions } from './ensemble-options.ts'
 import type { CampaignOptions } from './options.ts'
+import type { ShareOptions } from './share/options.ts'
 import type { TransactionOptions } from './transactions/options.ts'
 
 /** Describes a run for a reader who is new to timelines. */
 export function explainOptions(options: CampaignOptions): string {
-  const { ensemble, transactions } = options
+  const { ensemble, transactions, share } = options
   const quorumSettings = ensemble === null ? [] : [describeZooKeeper(ensemble)]
   return [
     describeCluster(options),
@@ -12,6 +13,7 @@ export function explainOptions(options: CampaignOptions): string {
     describeEnvironment(options),
     describeClients(options),
     ...(transactions === null ? [] : [describeTransactionalClients(transactions)]),
+    ...(share === null ? [] : [describeShareGroup(share)]),
     describeFaults(options),
     howToRead,
   ].join('\n')
@@ -61,6 +63,11 @@ function describeTransactionalClients({ level, upgradeAfterMs, producers, hasCop
     `The transactions: ${countOf(producers, 'producer')}${hasCopier ? ', a copier' : ''} and a read_committed reader on topic "transactional", ` +
     `with a timeout of ${timeoutMs} ms; transaction.version is ${level}${upgrade}.`
   )
+}
+
+function describeShareGroup({ consumers, deliveryCountLimit, createsDeadLetterTopicLate }: ShareOptions): string {
+  const created = createsDeadLetterTopicLate ? 'after' : 'before'
+  return `The share group: ${countOf(consumers, 'consumer')} and a delivery limit of ${deliveryCountLimit}. Its dead-letter topic is created ${created} the faults.`
 }
 
 function describeFaults({ faults, faultsMs, faultsAtOnceMax, healsInTwoSteps }: CampaignOptions): string {

@@ -7,6 +7,7 @@ import type { Place } from '../network-links.ts'
 import { EnsembleFaults } from './ensemble-faults.ts'
 import { type FaultKind, isOfEnsemble, type PlannedFault, type Target, targetName } from './fault-kinds.ts'
 import type { CorruptionTracker } from './corruption-tracker.ts'
+import { shareStateTopic } from './share/options.ts'
 import type { Nodes } from './nodes.ts'
 import type { DataLossPolicy } from './data-loss-policy.ts'
 import { CorruptionFaults } from './corruption-faults.ts'
@@ -140,7 +141,10 @@ export class Faults {
     if (target.kind === 'controller') return world.activeController()
     if (target.kind === 'server' || target.kind === 'serverLeader') return null
     if (![...world.nodes.values()].some((it) => it.incarnation !== null)) return null
-    if (target.kind === 'coordinator') return idOrNull(world.leaderOf('__consumer_offsets', 0))
+    if (target.kind === 'coordinator') {
+      // With a share group, the share coordinator is the one that holds the delivery state.
+      return idOrNull(world.leaderOf(world.partition(shareStateTopic, 0) === undefined ? '__consumer_offsets' : shareStateTopic, 0))
+    }
     const partition = world.partition(topic, target.partition)
     if (partition === undefined) return null
     if (target.kind === 'leader') return idOrNull(partition.leader)

@@ -2,7 +2,8 @@ import { Prng } from '../../base/prng.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
 import { describeEnsemble, drawEnsemble, type EnsembleOptions } from './ensemble-options.ts'
 import { durableFaultKinds, faultKinds, type FaultKind, silentFaultKinds } from './fault-kinds.ts'
-import { describeTransactions, drawTransactions, type TransactionOptions } from './transactions/options.ts'
+import { drawShare, type ShareOptions } from './share/options.ts'
+import { drawTransactions, type TransactionOptions } from './transactions/options.ts'
 
 /** The cluster, clients and fault kinds of one run. */
 export interface CampaignOptions {
@@ -52,15 +53,21 @@ export interface CampaignOptions {
   readonly hasBoundarySettings: boolean
   /** Null in a run without transactional clients. */
   readonly transactions: TransactionOptions | null
+  /** Null in a run without a share group. */
+  readonly share: ShareOptions | null
   /** The ZooKeeper ensemble; null in KRaft mode. */
   readonly ensemble: EnsembleOptions | null
 }
 
 /** Options that the caller fixes and the seed does not draw. */
-export type OptionOverrides = Partial<Omit<CampaignOptions, 'seed'>> & { readonly quorum?: 'kraft' | 'zookeeper' }
+export type OptionOverrides = Partial<Omit<CampaignOptions, 'seed'>> & {
+  readonly quorum?: 'kraft' | 'zookeeper'
+  /** `share` runs a share group in place of the other groups and the transactions. */
+  readonly workload?: 'mixed' | 'share'
+}
 
 /** Draws only fault kinds that the guarantees cover. Other combinations must be requested through `faults`. */
-export function drawOptions(seed: number, { quorum = 'kraft', ...overrides }: OptionOverrides = {}): CampaignOptions {
+export function drawOptions(seed: number, { quorum = 'kraft', workload = 'mixed', ...overrides }: OptionOverrides = {}): CampaignOptions {
   const prng = new Prng(seed + 7_000_003)
   const nodes = prng.chance(0.15) ? 5 : 3
   const drawn: CampaignOptions = {
@@ -93,12 +100,19 @@ export function drawOptions(seed: number, { quorum = 'kraft', ...overrides }: Op
     longAppendBytes: prng.pick([16_777_216, 16_777_216, 1_000, 200]),
     hasBoundarySettings: prng.chance(0.4),
     transactions: drawTransactions(seed),
+    share: null,
     ensemble: quorum === 'kraft' ? null : drawEnsemble(seed),
   }
-  const merged = { ...drawn, ...overrides }
+  const merged = { ...drawn, ...(workload === 'share' ? shareWorkloadOf(drawn) : {}), ...overrides }
   if (overrides.faults !== undefined) return merged
   if (!merged.durable) return { ...merged, faults: [...merged.faults, ...silentFaultsOf(seed)] }
   return { ...merged, faults: [...new Set<FaultKind>([...merged.faults, 'powerCut', ...durableFaultKinds])] }
+}
+
+/** Few other clients and a short, dense fault schedule keep a seed cheap. */
+function shareWorkloadOf({ seed, faultsMs, pauseMsMax }: CampaignOptions): Partial<CampaignOptions> {
+  const clients = { producers: 1, readers: 0, classicMembers: 0, consumerMembers: 0, transactions: null }
+  return { ...clients, share: drawShare(seed), faultsMs: faultsMs / 2, pauseMsMax: Math.min(pauseMsMax, 1_800) }
 }
 
 /** Clock rates are off by up to 2 %, far more than real clocks. */
@@ -126,10 +140,17 @@ export function hasSilentFaults({ faults }: CampaignOptions): boolean {
 }
 
 export function describeOptions(options: CampaignOptions): string {
-  const { clockRates, faults, ensemble, transactions, ...rest } = options
-  const plain = Object.entries(rest).map(([name, value]) => `${name} ${value}`)
+  const { clockRates, faults, ensemble, transactions, share, ...rest } = options
+  const plain = describeFields(rest)
   const rates = [...clockRates].map(([id, rate]) => `${id}: ${rate.toFixed(4)}`).join(', ')
   const quorumSettings = ensemble === null ? [] : [`ensemble (${describeEnsemble(ensemble)})`]
-  const transactional = `transactions (${transactions === null ? 'none' : describeTransactions(transactions)})`
-  return [...plain, transactional, `clocks (${rates})`, `faults ${faults.join(' ')}`, ...quorumSettings].join(', ')
+  const transactional = `transactions (${transactions === null ? 'none' : describeFields(transactions)})`
+  const shareGroup = share === null ? [] : [`share group (${describeFields(share)})`]
+  return [plain, transactional, ...shareGroup, `clocks (${rates})`, `faults ${faults.join(' ')}`, ...quorumSettings].join(', ')
+}
+
+function describeFields(options: object): string {
+  return Object.entries(options)
+    .map(([name, value]) => `${name} ${String(value)}`)
+    .join(', ')
 }

@@ -40,9 +40,3 @@ export function drawTransactions(seed: number): TransactionOptions | null {
     startsWithCoordinators: prng.chance(0.85),
   }
 }
-
-export function describeTransactions(options: TransactionOptions): string {
-  return Object.entries(options)
-    .map(([name, value]) => `${name} ${String(value)}`)
-    .join(', ')
-}

@@ -1,0 +1,120 @@
+/**
+ * Checks what the share consumers observed against the final logs (Q-1 to Q-5 in docs/internals/testing.md).
+ *
+ * Locks live in the leader's memory, as in Kafka. A leader change therefore ends them, and a deposed leader that has not yet noticed can
+ * deliver records whose acknowledgements it can no longer store. The rules compare deliveries by leader epoch for that reason.
+ */
+import type { Epoch, Millis, Offset } from '../../../base/units.ts'
+import { checkInvariant } from '../violation.ts'
+
+/** One request. The broker served it in one of the leader epochs from `firstEpoch` to `lastEpoch`. */
+export interface Exchange {
+  readonly sentAt: Millis
+  readonly receivedAt: Millis
+  readonly firstEpoch: Epoch
+  readonly lastEpoch: Epoch
+}
+
+export interface Delivery extends Exchange {
+  readonly consumer: string
+  readonly partition: number
+  readonly offset: Offset
+  readonly value: string
+  readonly deliveryCount: number
+  /** The broker releases a session's records when its connection closes. The session certainly existed until `aliveAt`. */
+  readonly session: { readonly aliveAt: Millis }
+  /** The lock cannot expire before this time. */
+  lockedUntil: Millis
+  /** The acknowledgement that the consumer sent. `confirmed` is null if it failed or had no response. */
+  outcome: { readonly type: 'accept' | 'release' | 'reject'; readonly sentAt: Millis; confirmed: Exchange | null } | null
+}
+
+export interface SourceRecord {
+  readonly partition: number
+  readonly offset: Offset
+  readonly value: string
+}
+
+export interface DeadLetterRecord extends SourceRecord {
+  readonly deliveryCount: number
+}
+
+export interface ShareHistory {
+  readonly records: readonly SourceRecord[]
+  readonly deliveries: readonly Delivery[]
+  readonly deadLetters: readonly DeadLetterRecord[]
+  readonly deliveryCountLimit: number
+}
+
+/** Call when the group's start offsets have reached the ends of the logs. @throws Violation */
+export function checkShareHistory({ records, deliveries, deadLetters, deliveryCountLimit }: ShareHistory): void {
+  const byRecord = new Map(
+    records.map((it) => [keyOf(it), { ...it, deliveries: new Array<Delivery>(), letters: new Array<DeadLetterRecord>() }]),
+  )
+  const sourceOf = (copy: SourceRecord, what: string) => {
+    const source = byRecord.get(keyOf(copy))
+    checkInvariant(
+      source?.value === copy.value,
+      'Q-5',
+      () => `${what} of ${keyOf(copy)} has value ${copy.value}, but the log has ${source?.value}`,
+    )
+    return source
+  }
+  for (const delivery of deliveries) sourceOf(delivery, 'a delivery').deliveries.push(delivery)
+  for (const letter of deadLetters) sourceOf(letter, 'a dead letter').letters.push(letter)
+
+  for (const [key, { deliveries: all, letters }] of byRecord) {
+    const check = (holds: boolean, rule: string, problem: string): void =>
+      checkInvariant(holds, rule, () => [`${key} ${problem}`, ...all.map(describe)].join('\n  '))
+    for (const one of all) {
+      check(one.deliveryCount <= deliveryCountLimit, 'Q-5', 'passed the delivery limit')
+      for (const other of all) {
+        if (one === other) continue
+        check(!areHeldTogether(one, other), 'Q-2', 'was held by two consumers at once')
+        check(!followsCompletion(one, other), 'Q-3', 'was delivered after a confirmed acceptance or rejection')
+      }
+    }
+    const wasSent = (type: string): boolean => all.some((it) => it.outcome?.type === type)
+    // A broker also confirms the late rejection of a record that another consumer has accepted.
+    const isComplete = letters.length > 0 || wasSent('accept')
+    check(
+      isComplete || !all.some((it) => it.outcome?.type === 'reject' && it.outcome.confirmed !== null),
+      'Q-4',
+      'was rejected but has no dead letter',
+    )
+    check(isComplete, 'Q-1', 'is lost: no consumer accepted it, and it has no dead letter')
+    check(wasSent('reject') || letters.every((it) => it.deliveryCount >= deliveryCountLimit), 'Q-4', 'has a dead letter without a cause')
+  }
+}
+
+function areHeldTogether(one: Delivery, other: Delivery): boolean {
+  if (Math.min(one.firstEpoch, other.firstEpoch) !== Math.max(one.lastEpoch, other.lastEpoch)) return false
+  return (
+    one.deliveryCount === other.deliveryCount || Math.max(one.receivedAt, other.receivedAt) < Math.min(heldUntil(one), heldUntil(other))
+  )
+}
+
+function heldUntil({ lockedUntil, outcome, session }: Delivery): Millis {
+  return Math.min(lockedUntil, outcome?.sentAt ?? Infinity, session.aliveAt)
+}
+
+function followsCompletion({ outcome }: Delivery, later: Delivery): boolean {
+  if (outcome === null || outcome.type === 'release' || outcome.confirmed === null) return false
+  const { lastEpoch, receivedAt } = outcome.confirmed
+  return later.firstEpoch > lastEpoch || (later.firstEpoch === lastEpoch && later.sentAt >= receivedAt)
+}
+
+function keyOf({ partition, offset }: SourceRecord): string {
+  return `offset ${offset} of partition ${partition}`
+}
+
+function describe(delivery: Delivery): string {
+  const { consumer, deliveryCount, outcome } = delivery
+  const when = (it: Exchange): string =>
+    `${it.sentAt.toFixed(0)} to ${it.receivedAt.toFixed(0)} ms, leader epoch ${it.firstEpoch} to ${it.lastEpoch}`
+  const end =
+    outcome === null
+      ? 'no acknowledgement'
+      : `${outcome.type} ${outcome.confirmed === null ? 'not confirmed' : `confirmed (${when(outcome.confirmed)})`}`
+  return `delivery ${deliveryCount} to ${consumer} (${when(delivery)}), held until ${heldUntil(delivery).toFixed(0)} ms: ${end}`
+}
