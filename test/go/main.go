@@ -6,6 +6,7 @@
 //	franz admin BOOTSTRAP TOPIC
 //	franz member BOOTSTRAP SETTINGS
 //	franz group-admin BOOTSTRAP GROUP TOPIC PROTOCOL
+//	franz share BOOTSTRAP GROUP TOPIC COUNT
 //	franz transactions BOOTSTRAP
 //	franz secured
 //	franz witness
@@ -173,6 +174,8 @@ func main() {
 		member(seeds, args[2])
 	case "group-admin":
 		groupAdmin(ctx, seeds, args[2], args[3], args[4])
+	case "share":
+		share(ctx, seeds, args[2], args[3], number(4))
 	case "transactions":
 		transactions(seeds)
 	default:

@@ -11,10 +11,12 @@
 //       omit: ['field']             response fields, at any depth, that may differ
 //       differs: 'why'              the response deliberately differs from Kafka's and is not compared; later steps need the request
 //   { take: 'b', save }       The response to the request that is parked on a connection.
+//   { disconnect: 'b' }       Closes a connection.
 //   { pauseMs }               Waits.
 // In bodies, a leading '@' stands for the sequence's group id prefix, '$name' for a saved value, '#topic' for the id of a fixture topic,
-// and '#none' for a topic id that does not exist.
+// and '#none' for a topic id that does not exist. A function receives the saved values and returns the field's value.
 import { setTimeout as sleep } from 'node:timers/promises'
+import { baseOffsetAt, batchHeaders, lastOffsetAt } from '../../dist/protocol/records/batch-header.js'
 import { underTest } from '../rig/cluster.mjs'
 import { apis, connect } from '../rig/wire.mjs'
 
@@ -63,6 +65,13 @@ class Connections {
     return found
   }
 
+  /** @param {string} name */
+  async disconnect(name) {
+    const wire = await this.get(name)
+    this.open.delete(name)
+    wire.close()
+  }
+
   async close() {
     for (const wire of this.open.values()) (await wire).close()
     // Pending requests fail when their connection closes
@@ -87,6 +96,7 @@ class Replay {
   /** Replaces the placeholders in a request body. @param {any} value @returns {any} */
   resolve(value) {
     if (typeof value === 'string') return this.resolveString(value)
+    if (typeof value === 'function') return value(Object.fromEntries(this.saved))
     if (Array.isArray(value)) return value.map((it) => this.resolve(it))
     if (value === null || typeof value !== 'object' || Buffer.isBuffer(value)) return value
     return Object.fromEntries(Object.entries(value).map(([key, it]) => [key, this.resolve(it)]))
@@ -106,6 +116,10 @@ class Replay {
   async step(step) {
     if (step.pauseMs !== undefined) {
       await sleep(step.pauseMs)
+      return undefined
+    }
+    if (step.disconnect !== undefined) {
+      await this.connections.disconnect(step.disconnect)
       return undefined
     }
     if (step.park === true) {
@@ -199,10 +213,17 @@ function normalise(value, rules) {
   if (Array.isArray(value)) return normaliseList(value, rules)
   if (value === null || typeof value !== 'object') return value
   const kept = Object.entries(value).filter(([key, it]) => !rules.omit.has(key) && it !== undefined)
-  return Object.fromEntries(
-    kept.map(([key, it]) => [key, key === 'memberId' ? maskGeneratedId(normalise(it, rules)) : normalise(it, rules)]),
-  )
+  return Object.fromEntries(kept.map(([key, it]) => [key, normaliseField(key, it, rules)]))
 }
+
+/** @param {string} key @param {any} value @param {Rules} rules */
+function normaliseField(key, value, rules) {
+  if (key === 'records' && Buffer.isBuffer(value)) return batchBounds(value)
+  return key === 'memberId' ? maskGeneratedId(normalise(value, rules)) : normalise(value, rules)
+}
+
+/** The first and last offset of each batch. The bytes hold timestamps, which differ between runs. @param {Buffer} records */
+const batchBounds = (records) => [...batchHeaders(records)].map(({ at }) => `${baseOffsetAt(records, at)}-${lastOffsetAt(records, at)}`)
 
 /** Masks a member id that the consumer protocol generated and no step saved. @param {any} id */
 const maskGeneratedId = (id) => (typeof id === 'string' && /^[\w-]{22}$/.test(id) ? 'id of 22' : id)

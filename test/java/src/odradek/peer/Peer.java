@@ -77,6 +77,8 @@ public final class Peer {
       case "memberState" -> Members.state(c);
       case "memberDo" -> Members.act(c);
       case "memberClose" -> Members.close(c);
+      case "shareWorkerStart" -> ShareWorkers.start(c);
+      case "shareWorkersStop" -> ShareWorkers.stop();
       case "produce" -> Records.produce(c);
       case "produceMany" -> Records.produceMany(c);
       case "read" -> Records.read(c);
