@@ -9,6 +9,7 @@
 //       until: { path, is | not }   repeats the request until the condition holds; only the last response counts
 //       park: true                  does not wait for the response; a later { take: 'b' } does
 //       omit: ['field']             response fields, at any depth, that may differ
+//       drop: (item) => boolean     selects list items, at any depth, that are not compared
 //       differs: 'why'              the response deliberately differs from Kafka's and is not compared; later steps need the request
 //   { take: 'b', save }       The response to the request that is parked on a connection.
 //   { disconnect: 'b' }       Closes a connection.
@@ -174,6 +175,7 @@ class Replay {
     const found = normalise(response, {
       names: this.names(),
       omit: new Set(['host', 'port', 'throttleTimeMs', ...(step.omit ?? [])]),
+      drop: step.drop,
     })
     // Other sequences run concurrently, so drop their groups
     if (step.call === 'listGroups') found.groups = found.groups.filter((it) => it.groupId.startsWith('@'))
@@ -203,7 +205,7 @@ function form(value) {
 /** Masks UUIDs, and abbreviates long runs of one character. @param {string} text */
 const short = (text) => text.replace(uuid, 'uuid').replace(/(.)\1{99,}/gu, (run, one) => `${one} × ${run.length}`)
 
-/** @typedef {{ names: [string, string][], omit: Set<string> }} Rules */
+/** @typedef {{ names: [string, string][], omit: Set<string>, drop?: (item: any) => boolean }} Rules */
 
 /** @param {any} value @param {Rules} rules @returns {any} */
 function normalise(value, rules) {
@@ -230,7 +232,7 @@ const maskGeneratedId = (id) => (typeof id === 'string' && /^[\w-]{22}$/.test(id
 
 /** @param {any[]} list @param {Rules} rules */
 function normaliseList(list, rules) {
-  const items = list.map((it) => normalise(it, rules))
+  const items = list.filter((it) => rules.drop?.(it) !== true).map((it) => normalise(it, rules))
   return items
     .map((it) => /** @type {const} */ ([typeof it === 'number' ? String(it).padStart(10, '0') : JSON.stringify(it), it]))
     .sort(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0))

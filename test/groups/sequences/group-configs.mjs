@@ -81,7 +81,8 @@ export const groupConfigs = [
       alter([[session, '2000']], { group: '' }),
       alter([['no.such.config', null, unset]]),
       alter([]),
-      describeConfigs('@-none', null, { omit: ['documentation'] }),
+      // The dead-letter settings come from Kafka 4.4.0.
+      describeConfigs('@-none', null, { omit: ['documentation'], drop: ({ name }) => name?.startsWith('errors.deadletterqueue.') }),
       describeConfigs('@-none', ['no.such.config']),
       describeConfigs('', [session]),
       {
