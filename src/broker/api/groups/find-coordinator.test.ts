@@ -104,9 +104,10 @@ describe('FindCoordinator', () => {
     assert.deepEqual(broker.seen, [], 'the topic is not created')
   })
 
-  test('share coordinators are rejected immediately', () => {
+  test('a malformed share key, a share key before version 6 and an unknown type are invalid', () => {
     const { sendAll } = setUp()
-    assert.equal(sendAll(6, ['g:AAAAAAAAAAAAAAAAAAAAAA:0'], 2)[0]?.errorCode, ErrorCode.INVALID_REQUEST)
+    assert.equal(sendAll(6, ['g:0'], 2)[0]?.errorCode, ErrorCode.INVALID_REQUEST)
+    assert.equal(sendAll(5, ['g:AAAAAAAAAAAAAAAAAAAAAA:0'], 2)[0]?.errorCode, ErrorCode.INVALID_REQUEST)
     assert.equal(sendAll(6, ['x'], 9)[0]?.errorCode, ErrorCode.INVALID_REQUEST)
   })
 })
