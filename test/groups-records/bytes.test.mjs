@@ -1,11 +1,11 @@
-// Compares the encoding of every __consumer_offsets record type and version with Kafka's generated classes and serde, in both directions.
-// The records are random; set WIRE_SEED=n for another seed.
+// Compares the encoding of every record type and version of __consumer_offsets and __share_group_state with Kafka's generated classes and
+// serdes, in both directions. The records are random; set WIRE_SEED=n for another seed.
 import assert from 'node:assert/strict'
 import { before, describe, test } from 'node:test'
 import { without } from '../rig/peers.mjs'
 import { runJava } from '../wire/java.mjs'
 import { load } from '../wire/schemas.mjs'
-import { javaClass, recordTypes, withoutGroupCoordinator } from './schemas.mjs'
+import { javaClass, recordTypes, shareStateRecordTypes, withoutGroupCoordinator } from './schemas.mjs'
 
 const seed = Number(process.env.WIRE_SEED ?? 1)
 const samplesEach = 25
@@ -47,24 +47,36 @@ describe('encoding of group records', { skip }, () => {
     const { Prng } = await load('base', 'prng.js')
     const { randomMessage } = await load('sim', 'wire', 'random-message.js')
     const { decodeGroupRecord, encodeGroupRecord } = await load('groups', 'records', 'record-bytes.js')
+    const { decodeShareStateRecord, encodeShareStateRecord } = await load('share', 'state', 'records.js')
+    const types = [
+      ...(await recordTypes()).map((it) => ({ ...it, coordinator: 'group', read: decodeGroupRecord, write: encodeGroupRecord })),
+      ...(await shareStateRecordTypes()).map((it) => ({
+        ...it,
+        coordinator: 'share',
+        read: decodeShareStateRecord,
+        write: encodeShareStateRecord,
+      })),
+    ]
     const prng = new Prng(seed)
-    const draw = (schema, version) => {
+    const draw = (coordinator, schema, version) => {
       const message = randomMessage(prng, schema, version)
       const bytes = encode(schema, version, message)
-      const line = [javaClass(schema), version, bytes.toString('hex'), hasUnknownTags(message) ? '-' : jsonText(message)].join('\t')
+      const line = [javaClass(coordinator, schema), version, bytes.toString('hex'), hasUnknownTags(message) ? '-' : jsonText(message)].join(
+        '\t',
+      )
       messages.push({ what: `${schema.name} version ${version}`, hex: bytes.toString('hex'), line, hasJson: !hasUnknownTags(message) })
       return bytes
     }
-    for (const { type, key, value } of await recordTypes()) {
+    for (const { type, key, value, coordinator, read, write } of types) {
       for (let version = value.validVersions.from; version <= value.validVersions.to; version += 1) {
         for (let i = 0; i < samplesEach; i += 1) {
-          const keyBytes = Buffer.concat([int16(key.apiKey), draw(key, 0)])
-          const valueBytes = i === 0 ? null : Buffer.concat([int16(version), draw(value, version)])
+          const keyBytes = Buffer.concat([int16(key.apiKey), draw(coordinator, key, 0)])
+          const valueBytes = i === 0 && type !== 'shareUpdate' ? null : Buffer.concat([int16(version), draw(coordinator, value, version)])
           const what = `${type} version ${version}`
-          records.push({ what, keyName: key.name, key: keyBytes, value: valueBytes })
+          records.push({ what, coordinator, keyName: key.name, key: keyBytes, value: valueBytes })
           // The same record in the version that Odradek writes
-          const written = encodeGroupRecord(decodeGroupRecord(keyBytes, valueBytes))
-          records.push({ what: `${what}, re-encoded`, keyName: key.name, key: written.key, value: written.value })
+          const written = write(read(keyBytes, valueBytes))
+          records.push({ what: `${what}, re-encoded`, coordinator, keyName: key.name, key: written.key, value: written.value })
         }
       }
     }
@@ -77,7 +89,8 @@ describe('encoding of group records', { skip }, () => {
       assert.equal(outputs.length, asked.length)
       outputs.forEach((output, i) => (asked[i].output = output))
     }
-    for (const record of records) record.line = `${record.key.toString('hex')}\t${record.value?.toString('hex') ?? '-'}`
+    for (const record of records)
+      record.line = `${record.key.toString('hex')}\t${record.value?.toString('hex') ?? '-'}\t${record.coordinator}`
     ask('JsonBytes', messages)
     ask('RecordSerde', records)
   })

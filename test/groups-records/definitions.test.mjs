@@ -1,14 +1,14 @@
-// Compares every __consumer_offsets record schema with the definition in Kafka's jar.
+// Compares every record schema of __consumer_offsets and __share_group_state with the definition in Kafka's jars.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { assertMatchesDefinition, definitions } from '../wire/record-definitions.mjs'
-import { jar, recordTypes, withoutGroupCoordinator } from './schemas.mjs'
+import { jar, recordTypes, shareJar, shareStateRecordTypes, withoutGroupCoordinator } from './schemas.mjs'
 
 const skip = withoutGroupCoordinator()
 
-test("every group record schema matches Kafka's definition", { skip }, async (context) => {
-  const theirs = definitions(jar)
-  for (const { type, key, value } of await recordTypes()) {
+test("every record schema matches Kafka's definition", { skip }, async (context) => {
+  const theirs = new Map([...definitions(jar), ...definitions(shareJar)])
+  for (const { type, key, value } of [...(await recordTypes()), ...(await shareStateRecordTypes())]) {
     for (const [schema, kind] of [
       [key, 'coordinator-key'],
       [value, 'coordinator-value'],
