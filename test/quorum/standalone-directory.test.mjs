@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { startCluster } from '../rig/cluster.mjs'
-import { programs } from '../rig/node.mjs'
 import { without } from '../rig/peers.mjs'
 import { ask } from '../rig/wire.mjs'
 
@@ -39,11 +38,6 @@ async function takeTurns(cluster, kinds) {
 test('a directory that Kafka formatted runs with Odradek, then Kafka, then Odradek', options, async (t) => {
   const cluster = await startCluster({ nodes: 1, dynamicQuorum: true, kind: 'kafka', start: false })
   t.after(() => cluster.stop())
-  const node = cluster.node(1)
-  const lowered = ['share', 'streams', 'transaction'].flatMap((name) => ['--feature', `${name}.version=0`])
-  const program = programs.odradek.server(node.file).slice(0, -2)
-  await node.run([...program, 'storage', 'downgrade', '--config', node.file, ...lowered]).gone
-  assert.equal(node.ended?.code, 0, node.logTail())
   await takeTurns(cluster, ['odradek', 'kafka', 'odradek'])
 })
 

@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { programs } from '../rig/node.mjs'
 import { without } from '../rig/peers.mjs'
-import { produceAndConsume, runServer, stockClient } from '../rig/plain-server.mjs'
+import { produceAndConsume, stockClient } from '../rig/plain-server.mjs'
 import { freePorts, spawnBound, temporaryDirectory, until } from '../rig/processes.mjs'
 
 const skip = without('java')
@@ -39,10 +39,6 @@ async function standaloneNode(t, formatter) {
   writeFileSync(file, lines.join('\n'))
   run([...programs[formatter].format(file), '--standalone'])
   const values = []
-  const files = () =>
-    readdirSync(data, { recursive: true, encoding: 'utf8' })
-      .toSorted()
-      .map((name) => [name, statSync(join(data, name)).isFile() ? readFileSync(join(data, name)) : null])
   return {
     /** Starts the program, adds a record, reads all records and shuts down. @param {'kafka' | 'odradek'} kind */
     async serve(kind) {
@@ -58,14 +54,6 @@ async function standaloneNode(t, formatter) {
       child.kill('SIGTERM')
       await exited
     },
-    /** Asserts that Odradek exits without changing a file, and returns its output. */
-    async refusal() {
-      const before = files()
-      const server = runServer(t, [file], { cwd })
-      assert.equal(await server.exited, 70, server.output())
-      assert.deepEqual(files(), before)
-      return server.output()
-    },
   }
 }
 
@@ -77,20 +65,10 @@ function isListening(port) {
   })
 }
 
-test("the command in the refusal makes a directory with Kafka's default levels work with both programs", { skip }, async (t) => {
+test('Odradek starts on a directory that Kafka formatted with its default feature levels, and Kafka continues', { skip }, async (t) => {
   const node = await standaloneNode(t, 'kafka')
-  const output = await node.refusal()
-  assert.match(output, /share.version=1, streams.version=1, which/)
-  const [, command = ''] = /'odradek (storage downgrade [^']*)'/.exec(output) ?? []
-  run([...programs.odradek.server('').slice(0, 2), ...command.split(' ')])
   await node.serve('odradek')
   await node.serve('kafka')
-})
-
-test('Odradek leaves a log with unsupported levels unchanged, and names the kafka-features command', { skip }, async (t) => {
-  const node = await standaloneNode(t, 'kafka')
-  await node.serve('kafka')
-  assert.match(await node.refusal(), /kafka-features .* downgrade --feature share.version=0 --feature streams.version=0'/)
 })
 
 test('Kafka starts on a directory that Odradek formatted with --standalone, and Odradek continues', { skip }, async (t) => {

@@ -6,7 +6,7 @@ import { startCluster } from '../rig/cluster.mjs'
 import { Java } from '../rig/java.mjs'
 import { shortBrokerSession } from '../rig/node.mjs'
 import { without } from '../rig/peers.mjs'
-import { lowerFeatures, assertSameSnapshot, SampleData, sampleProperties } from './sample-data.mjs'
+import { assertSameSnapshot, SampleData, sampleProperties } from './sample-data.mjs'
 
 /** @typedef {'kafka' | 'odradek'} Kind */
 
@@ -23,7 +23,6 @@ async function alternate({ from, to, signal, nodes }) {
     await sample.run('createTopic', { topic: 'load', partitions: 2, replicationFactor: nodes })
     await sample.run('loadStart', { topic: 'load', partitions: [0, 1], intervalMs: 20 })
     await sample.write()
-    if (from === 'kafka') await lowerFeatures(java, cluster.bootstrap)
     for (const [kind, by] of [
       [to, signal],
       [to, other],

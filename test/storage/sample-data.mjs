@@ -35,19 +35,6 @@ export const sampleProperties = {
   'offsets.topic.num.partitions': 3,
   'transaction.state.log.replication.factor': 1,
   'transaction.state.log.min.isr': 1,
-  'share.coordinator.state.topic.replication.factor': 1,
-  'share.coordinator.state.topic.min.isr': 1,
-}
-
-/**
- * Downgrades the features that Kafka finalizes by default, using Kafka's own tool, so that Odradek can take over the data directories.
- * @param {import('../rig/java.mjs').Java} java @param {string} bootstrap
- */
-export async function lowerFeatures(java, bootstrap) {
-  const names = ['share.version', 'streams.version', 'eligible.leader.replicas.version']
-  const features = names.flatMap((name) => ['--feature', `${name}=0`])
-  const { status, out, err } = await java.tool('features', '--bootstrap-server', bootstrap, 'downgrade', ...features)
-  assert.equal(status, 0, out + err)
 }
 
 /** The sample data of one cluster, whether Kafka or Odradek currently runs it. */

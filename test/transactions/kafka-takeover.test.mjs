@@ -10,7 +10,6 @@ import { Java } from '../rig/java.mjs'
 import { shortBrokerSession } from '../rig/node.mjs'
 import { without } from '../rig/peers.mjs'
 import { ask } from '../rig/wire.mjs'
-import { lowerFeatures } from '../storage/sample-data.mjs'
 import { coordinatorProperties, waitForCoordinators } from './coordinators.mjs'
 import { RawProducer, stateTopic } from './raw-producer.mjs'
 
@@ -97,7 +96,6 @@ describe('transactions move between Kafka and Odradek', { skip: without('java') 
     producers = Object.fromEntries(Object.entries(protocols).map(([name, it]) => [name, new Producer(port, `${name}-producer`, it, log)]))
     const configs = { 'segment.bytes': 1 << 20 }
     await java.run('createTopic', { bootstrap: cluster.bootstrap, topic, partitions: partitions.length, replicationFactor: 1, configs })
-    await lowerFeatures(java, cluster.bootstrap)
     await waitUntilServed()
   })
   after(async () => {
