@@ -1,7 +1,7 @@
 import type { Offset } from '../../base/units.ts'
 import type { StateBatch } from './share-state.ts'
 
-// Combines state batches with the result of Kafka's PersisterStateBatchCombiner. Where batches overlap, the higher delivery count wins, and
+// Combines state batches with the rules of Kafka's PersisterStateBatchCombiner. Where batches overlap, the higher delivery count wins, and
 // then the higher delivery state. The order of writes therefore does not matter, and a repeated write changes nothing.
 //
 // A list is normalized if it is sorted and disjoint, and adjacent batches differ in delivery count or state.

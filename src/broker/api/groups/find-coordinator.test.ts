@@ -2,6 +2,10 @@ import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { CLUSTER_NAME } from '../../../security/acls/acl.ts'
+import { alice, allow, authorizerWith } from '../../../security/acls/fixture.test.ts'
+import { RequestAccess } from '../../../server/authorization/access.ts'
+import { DenialLog } from '../../../server/authorization/denial-log.ts'
 import type { RequestOf } from '../../../server/handlers.ts'
 import { addBroker, addTopic, contextOf, FakeBroker, fakeConfig, roundTrip } from '../../../sim/broker/fake-broker.ts'
 import { ManualClock } from '../../../sim/manual-clock.ts'
@@ -102,6 +106,22 @@ describe('FindCoordinator', () => {
     assert.equal(send(1, 'tx', 1).errorCode, ErrorCode.COORDINATOR_NOT_AVAILABLE)
     assert.equal(broker.lines.filter((it) => it.includes('transactions-unavailable')).length, 1)
     assert.deepEqual(broker.seen, [], 'the topic is not created')
+  })
+
+  test('a share key needs CLUSTER_ACTION, and a denied request creates no topic', async () => {
+    const broker = new FakeBroker(new ManualClock())
+    const handler = findCoordinatorHandler(broker, new AutoTopicCreator(broker))
+    const errorWith = (operation: 'ALTER' | 'CLUSTER_ACTION') => {
+      const context = { ...contextOf(6), ...alice }
+      const denials = new DenialLog({ clock: broker.clock, log: broker.log })
+      const access = new RequestAccess(authorizerWith([allow(operation, 'Cluster', CLUSTER_NAME)]), denials, context, 'FindCoordinator')
+      const request = { key: '', keyType: 2, coordinatorKeys: ['g:AAAAAAAAAAAAAAAAAAAAZA:0'] }
+      return roundTrip(apis.findCoordinator, 6, handler(request, { ...context, access })).coordinators[0]?.errorCode
+    }
+    assert.equal(errorWith('ALTER'), ErrorCode.CLUSTER_AUTHORIZATION_FAILED)
+    await nextIteration()
+    assert.deepEqual(broker.seen, [])
+    assert.equal(errorWith('CLUSTER_ACTION'), ErrorCode.COORDINATOR_NOT_AVAILABLE)
   })
 
   test('a malformed share key, a share key before version 6 and an unknown type are invalid', () => {
