@@ -38,6 +38,7 @@ import { TopicSettingsCache } from './replicas/topic-settings.ts'
 import { WakeQueue } from './replicas/wake-queue.ts'
 import { DeadLetterWriter } from './share/dead-letters/dead-letter-writer.ts'
 import type { Persister } from './share/persister.ts'
+import { SharePartitionManager } from './share/share-partition-manager.ts'
 import { ShareStateService } from './share/share-state-service.ts'
 import { MarkerWriter } from './transactions/marker-writer.ts'
 import { PartitionVerifier } from './transactions/partition-verifier.ts'
@@ -68,6 +69,7 @@ export class BrokerNode {
   private readonly groups: GroupCoordinator
   private readonly transactions: TransactionCoordinator
   private readonly shareState: ShareStateService
+  private readonly shares: SharePartitionManager
   private readonly logDirs: LogDirManager
   private readonly verifierChannel: BrokerChannel
   private readonly verifier: PartitionVerifier
@@ -92,6 +94,7 @@ export class BrokerNode {
         this.groups.onTouched(partition)
         this.transactions.onTouched(partition)
         this.shareState.coordinator.onTouched(partition)
+        this.shares.onPartitionChanged(partition)
       },
       onDiskError: (partition, error) => this.logDirs.onDiskError(partition, error),
       onOutOfSpace: (directory) => this.logDirs.onOutOfSpace(directory),
@@ -103,6 +106,11 @@ export class BrokerNode {
     this.shareState = new ShareStateService(this.context, this.metadataManager.channel, {
       leaseUntil: () => this.metadataManager.leaseUntil,
       onDiskError: (partition, error) => this.logDirs.onDiskError(partition, error),
+    })
+    this.shares = new SharePartitionManager(this.context, {
+      persister: this.shareState.persister,
+      deadLetters: this.deadLetters,
+      leaseUntil: () => this.metadataManager.leaseUntil,
     })
     this.groups = this.createGroupCoordinator()
     this.transactions = this.createTransactionCoordinator()
@@ -138,6 +146,7 @@ export class BrokerNode {
     await this.metadataManager.beginShutdown()
     await this.logDirs.stop()
     this.verifierChannel.close()
+    this.shares.stop()
     this.deadLetters.stop()
     this.exporterMetrics.close()
     this.transactions.stop()
@@ -151,10 +160,11 @@ export class BrokerNode {
   }
 
   /**
-   * For a test cluster whose wall clock has jumped forward by `ms`. Moves the deadlines of groups and transactions by the same amount, and runs the periodic
+   * For a test cluster whose wall clock has jumped forward by `ms`. Moves the deadlines of groups, record locks and transactions by the same amount, and runs the periodic
    * work that depends on time. Broker sessions, replication and request timeouts are not affected.
    */
   async skipTime(ms: Millis): Promise<void> {
+    this.shares.skipTime(ms)
     await this.transactions.skipTime(ms)
     await this.groups.skipTime(ms)
     await this.logDirs.runTimedTasks()
@@ -164,6 +174,7 @@ export class BrokerNode {
     const { context, replicas, logDirs, hasStarted } = this
     this.listeners.collectMetrics(writer)
     this.transactions.collectMetrics(writer)
+    this.shares.collectMetrics(writer)
     this.deadLetters.collectMetrics(writer)
     await collectBroker(writer, { context, replicas, logDirs, hasStarted, lifecycle: this.metadataManager.lifecycle.state })
     await this.exporterMetrics.collect(writer)
@@ -366,6 +377,7 @@ export class BrokerNode {
       kraftVersion: () => this.metadataManager.kraftVersion,
       groups: this.groups,
       transactions: this.transactions,
+      shares: this.shares,
       shareCoordinator: this.shareState.coordinator,
       gate: this.listeners.gate,
       wrapHandlers: options.wrapHandlers,

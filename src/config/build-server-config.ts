@@ -3,6 +3,7 @@ import type { Addresses } from './addresses.ts'
 import { consoleConfigOf } from './console-configs.ts'
 import { groupConfigsOf } from './group-configs.ts'
 import { shareCoordinatorConfigsOf } from './share-coordinator-configs.ts'
+import { sharePartitionConfigsOf } from './share-partition-configs.ts'
 import { transactionConfigsOf } from './transaction-configs.ts'
 import { parseConnectionOverrides, parseHostPort } from './listeners.ts'
 import { quotaConfigsOf } from './quota-configs.ts'
@@ -43,6 +44,7 @@ export function buildServerConfig(
     maxConnectionsPerIpOverrides: overridesOf(values),
     quotas: quotaConfigsOf(values, addresses.listeners),
     topicDefaults: topicConfigOf(noLayer, values.layer),
+    sharePartitions: sharePartitionConfigsOf(values),
     ...groupConfigsOf(values),
     ...transactionConfigsOf(values),
     ...shareCoordinatorConfigsOf(values),

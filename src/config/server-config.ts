@@ -6,6 +6,7 @@ import type { ShareCoordinatorConfigs } from './share-coordinator-configs.ts'
 import type { TransactionConfigs } from './transaction-configs.ts'
 import type { HostPort, ListenerAddress, VoterAddress } from './listeners.ts'
 import type { QuotaConfigs } from './quota-configs.ts'
+import type { SharePartitionConfigs } from './share-partition-configs.ts'
 import type { SaslSettings } from './sasl-settings.ts'
 
 export type Role = 'broker' | 'controller'
@@ -99,6 +100,7 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs, ShareCoordina
   /** Limits by address. Other addresses get `maxConnectionsPerIp`. */
   readonly maxConnectionsPerIpOverrides: ReadonlyMap<string, number>
   readonly quotas: QuotaConfigs
+  readonly sharePartitions: SharePartitionConfigs
   /** -1 disables the timeout. */
   readonly connectionsMaxIdleMs: Millis
   /** -1 means no limit. */

@@ -1,5 +1,6 @@
 import type { Addresses, ReportProblem } from './addresses.ts'
 import { warnAboutGroups } from './group-configs.ts'
+import { warnAboutSharePartitions } from './share-partition-configs.ts'
 import { isNonRoutable } from './listeners.ts'
 import { replicaSelectorProblem } from './replica-selector.ts'
 import type { ServerValues } from './server-values.ts'
@@ -15,6 +16,7 @@ export function warnAboutSettings(values: ServerValues, addresses: Addresses, wa
   if (selectorProblem !== null) warn('replica.selector.class', selectorProblem)
   warnAboutAddresses(values, addresses, warn)
   warnAboutGroups(values, warn)
+  warnAboutSharePartitions(values, warn)
   for (const name of unusedZooKeeperTlsKeys(values)) {
     warn(name, 'has no effect: zookeeper.ssl.client.enable is false, so ZooKeeper traffic is not encrypted')
   }

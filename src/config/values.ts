@@ -1,5 +1,6 @@
 import { unreachable } from '../base/assert.ts'
 import type { ConfigKey, ConfigType, Validator } from './config-key.ts'
+import { parseOffsetReset } from './offset-reset.ts'
 
 /**
  * Values are parsed as in Kafka's ConfigDef: whitespace is trimmed, numbers have Java syntax, and lists are split at commas. A long is a
@@ -152,10 +153,8 @@ function checkThrottledReplicas(key: ConfigKey, items: readonly string[]): Probl
   return invalidValue(key, items, `${key.name} must be ${form}`)
 }
 
-const duration = /^by_duration:[+]?P(?!$)(\d+D)?(T(?=\d)(\d+H)?(\d+M)?(\d+(\.\d+)?S)?)?$/
-
 function checkOffsetReset(key: ConfigKey, value: string): Problem {
-  if (value === 'latest' || value === 'earliest' || duration.test(value)) return undefined
+  if (parseOffsetReset(value) !== null) return undefined
   const form = `The value must be either 'earliest', 'latest' or of the format 'by_duration:<PnDTnHnMn.nS>'.`
   return invalidValue(key, value, `Invalid value \`${value}\` for configuration ${key.name}. ${form}`)
 }

@@ -22,6 +22,7 @@ import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
 import type { LeaderThrottle } from '../replicas/leader-throttle.ts'
 import type { TopicSettingsCache } from '../replicas/topic-settings.ts'
 import type { WakeQueue } from '../replicas/wake-queue.ts'
+import type { SharePartitionManager } from '../share/share-partition-manager.ts'
 import type { MarkerWriter } from '../transactions/marker-writer.ts'
 import type { PartitionVerifier } from '../transactions/partition-verifier.ts'
 import { alterConfigsHandler, incrementalAlterConfigsHandler } from './alter-configs.ts'
@@ -46,6 +47,8 @@ import { metadataHandler } from './metadata.ts'
 import { offsetForLeaderEpochHandler } from './offset-for-leader-epoch.ts'
 import type { AppendQueues, LongAppendOptions } from './produce/long-appends.ts'
 import { produceHandler } from './produce/produce.ts'
+import { shareAcknowledgeHandler } from './share/share-acknowledge.ts'
+import { shareFetchHandler } from './share/share-fetch.ts'
 import { type ShareCoordinatorPort, shareStateHandlers } from './share/share-state-handlers.ts'
 import type { TransactionCoordinatorPort } from './transactions/context.ts'
 import { transactionHandlers } from './transactions/transaction-handlers.ts'
@@ -65,6 +68,7 @@ export interface BrokerParts {
   readonly groups: GroupCoordinator
   readonly transactions: TransactionCoordinatorPort
   readonly shareCoordinator: ShareCoordinatorPort
+  readonly shares: SharePartitionManager
   readonly gate: StartupGate
   readonly wakeQueue: WakeQueue
   readonly directories: readonly ServedDirectory[]
@@ -101,6 +105,7 @@ export function brokerTable(parts: BrokerParts): HandlerTable {
     },
     onDiskError: (partition: HostedPartition, error: DiskError) => parts.onDiskError(partition, error),
   }
+  const shareDeps = { clock: ports.clock, wakeQueue, view, hosted, shares: parts.shares }
   const context = contextOf(parts)
   const others = brokerHandlers(
     context,
@@ -113,6 +118,8 @@ export function brokerTable(parts: BrokerParts): HandlerTable {
     ...shareStateHandlers(parts.shareCoordinator),
     produce: produceHandler(shared),
     fetch: fetchHandler(shared),
+    shareFetch: shareFetchHandler(shareDeps),
+    shareAcknowledge: shareAcknowledgeHandler(shareDeps),
     writeTxnMarkers: (request) => parts.markerWriter.write(request),
   }
   // Produce is decoded in place, except while it has to wait at the gate or if a wrapper may keep it.

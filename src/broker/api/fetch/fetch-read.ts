@@ -1,8 +1,10 @@
+import type { DiskError } from '../../../base/ports.ts'
 import type { NodeId, Offset } from '../../../base/units.ts'
-import type { AbortedTransaction } from '../../../log/outcomes.ts'
+import { OldFormatError } from '../../../log/old-format.ts'
+import { type AbortedTransaction, CorruptLogError } from '../../../log/outcomes.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { divergence } from '../../../replication/truncation.ts'
-import type { ResponseDraftOf } from '../../../server/handlers.ts'
+import type { ResponseDraftOf, ResponseMemory } from '../../../server/handlers.ts'
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'
 import type { LeaderHints } from '../leader-hints.ts'
 import type { CommittedRead } from './committed-read.ts'
@@ -125,6 +127,20 @@ export function readableEnd(hosted: HostedPartition, fetcher: Fetcher): Offset {
   if (isFollower(fetcher)) return hosted.log.logEndOffset
   const { highWatermark } = hosted.replica
   return fetcher.readCommitted ? hosted.log.lastStableOffset(highWatermark) : highWatermark
+}
+
+/** A fetch may use this many bytes even when response memory is exhausted. */
+const responseBytesMin = 64 * 1024
+
+/** A consumer's response takes at most a quarter of the response memory that is left. */
+export function consumerBytesMax(memory: ResponseMemory): number {
+  return Math.max(memory.responseBytesLeft / 4, responseBytesMin)
+}
+
+/** If another in-sync replica can take over, the consumer should retry there. Otherwise it must not wait for the corrupt data. */
+export function readFailureCode(error: DiskError | CorruptLogError, isLastCopy: boolean): ErrorCode {
+  if (error instanceof OldFormatError) return ErrorCode.UNSUPPORTED_FOR_MESSAGE_FORMAT
+  return error instanceof CorruptLogError && isLastCopy ? ErrorCode.CORRUPT_MESSAGE : ErrorCode.KAFKA_STORAGE_ERROR
 }
 
 const noTransactions: readonly AbortedTransaction[] = []

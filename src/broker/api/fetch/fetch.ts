@@ -1,7 +1,6 @@
 import { type Clock, DiskError } from '../../../base/ports.ts'
 import { type Millis, NEVER, NO_NODE, type Offset } from '../../../base/units.ts'
 import { type ReplicaSelector, replicaSelectorOf } from '../../../config/replica-selector.ts'
-import { OldFormatError } from '../../../log/old-format.ts'
 import { CorruptLogError, type Read, type ReadOutcome } from '../../../log/outcomes.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
@@ -13,12 +12,14 @@ import { readCommitted } from './committed-read.ts'
 import { readForConsumer } from './consumer-read.ts'
 import {
   admitFetch,
+  consumerBytesMax,
   fetched,
   type FetchedPartition,
   type Fetcher,
   isFollower,
   offsetsFor,
   readableEnd,
+  readFailureCode,
   withLogOffsets,
   withoutRecords,
 } from './fetch-read.ts'
@@ -58,8 +59,6 @@ interface Found extends PartitionResult {
 }
 
 const readCommittedLevel = 1
-/** A fetch may use this many bytes even when response memory is exhausted. */
-const responseBytesMin = 64 * 1024
 /** Older clients neither retry nor refresh metadata on KAFKA_STORAGE_ERROR (KafkaApis.maybeDownConvertStorageError). */
 const firstVersionWithStorageError = 6
 /** KIP-392. */
@@ -359,9 +358,8 @@ class FetchOperation implements FetchWaiter, Sleeper {
       return found(requested, { ...fetched(hosted, requested, this.fetcher, null), preferredReadReplica: preferred })
     const end = readableEnd(hosted, this.fetcher)
     if (end <= requested.fetchOffset) return found(requested, fetched(hosted, requested, this.fetcher, null))
-    // Only consumers are limited by response memory, so slow consumers cannot stall replication. Each takes at most a quarter of what is
-    // left.
-    if (!isFollower(this.fetcher)) budget.narrow(Math.max(this.connection.responseMemory.responseBytesLeft / 4, responseBytesMin))
+    // Only consumers are limited by response memory, so slow consumers cannot stall replication.
+    if (!isFollower(this.fetcher)) budget.narrow(consumerBytesMax(this.connection.responseMemory))
     const bytesMax = this.bytesMaxOf(hosted, requested)
     if (bytesMax === null) return found(requested, fetched(hosted, requested, this.fetcher, null))
     if (budget.isFull || isTooLittle)
@@ -414,12 +412,9 @@ class FetchOperation implements FetchWaiter, Sleeper {
     // The disk failed, the data is corrupt, or the log was deleted during the read.
     const failed = (error: unknown): Found => {
       if (!(error instanceof DiskError || error instanceof CorruptLogError)) throw error
-      if (error instanceof OldFormatError)
-        return found(requested, withoutRecords(requested.partition, ErrorCode.UNSUPPORTED_FOR_MESSAGE_FORMAT))
-      // If another in-sync replica can take over, the consumer should retry there. Otherwise it must not wait for the corrupt data.
-      const isFinal = error instanceof CorruptLogError && !isFollower(this.fetcher) && hosted.replica.isr.length <= 1
-      const storageError = this.apiVersion < firstVersionWithStorageError ? ErrorCode.NOT_LEADER_OR_FOLLOWER : ErrorCode.KAFKA_STORAGE_ERROR
-      return found(requested, withoutRecords(requested.partition, isFinal ? ErrorCode.CORRUPT_MESSAGE : storageError))
+      const errorCode = readFailureCode(error, !isFollower(this.fetcher) && hosted.replica.isr.length <= 1)
+      const isUnknownToClient = errorCode === ErrorCode.KAFKA_STORAGE_ERROR && this.apiVersion < firstVersionWithStorageError
+      return found(requested, withoutRecords(requested.partition, isUnknownToClient ? ErrorCode.NOT_LEADER_OR_FOLLOWER : errorCode))
     }
     try {
       const outcome = this.readLog(hosted, requested.fetchOffset, maxBytes, end, budget.isUntouched)

@@ -1,0 +1,30 @@
+import { ErrorCode } from '../../../protocol/errors.ts'
+import type { Handler } from '../../../server/handlers.ts'
+import { closingEpoch } from '../../../share/sessions/share-sessions.ts'
+import { acknowledgeAll, byTopic, leaderHintOf, leaderHintsFor, memberOf, type ShareRequestDeps } from './share-request.ts'
+
+/**
+ * ShareAcknowledge (79), versions 1–2. The acknowledgements of a partition succeed or fail together, and succeed only when the share
+ * coordinator has committed them. The closing epoch ends the session and releases the member's other records.
+ */
+export function shareAcknowledgeHandler(deps: ShareRequestDeps): Handler<'shareAcknowledge'> {
+  const { shares } = deps
+  return async (request, context) => {
+    const member = memberOf(deps, request)
+    if ('errorCode' in member) return { ...member, responses: [], nodeEndpoints: [] }
+    const epoch = request.shareSessionEpoch
+    const session = shares.sessions.resume({ ...member, epoch, added: [], forgotten: [] })
+    if (typeof session === 'number') return { errorCode: session, responses: [], nodeEndpoints: [] }
+    const acknowledged = acknowledgeAll(deps, context, session, request)
+    if (epoch === closingEpoch) shares.closeSession(session)
+    const hints = leaderHintsFor(deps, context)
+    const responses = byTopic(await acknowledged, (it) => ({
+      partitionIndex: it.partition,
+      errorCode: it.errorCode,
+      errorMessage: it.errorMessage,
+      currentLeader: leaderHintOf(hints, it, it.errorCode),
+    }))
+    const acquisitionLockTimeoutMs = shares.settingsOf(member.groupId).recordLockDurationMs
+    return { errorCode: ErrorCode.NONE, acquisitionLockTimeoutMs, responses, nodeEndpoints: hints.endpoints() }
+  }
+}

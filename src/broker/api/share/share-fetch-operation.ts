@@ -1,0 +1,217 @@
+import { DiskError } from '../../../base/ports.ts'
+import { type Millis, NEVER } from '../../../base/units.ts'
+import { CorruptLogError } from '../../../log/outcomes.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import type { RequestContext, RequestOf } from '../../../server/handlers.ts'
+import { moveToEnd, type SessionPartition, type ShareSession, type TopicPartitionId } from '../../../share/sessions/share-sessions.ts'
+import type { StateResult } from '../../../share/state/share-state.ts'
+import type { Sleeper } from '../../replicas/wake-queue.ts'
+import type { Delivery, HostedSharePartition } from '../../share/hosted-share-partition.ts'
+import { consumerBytesMax, readFailureCode } from '../fetch/fetch-read.ts'
+import { failure, readablePartition, type ShareRequestDeps } from './share-request.ts'
+
+export interface FetchedShare extends TopicPartitionId {
+  readonly error: StateResult | null
+  readonly delivery: Delivery | null
+}
+
+/** One partition of the session during one request. An error lasts for the request. */
+interface Target {
+  readonly entry: SessionPartition
+  share: HostedSharePartition | null
+  error: StateResult | null
+  delivery: Delivery | null
+}
+
+/** KIP-1206. */
+export const AcquireMode = { BATCH_OPTIMIZED: 0, RECORD_LIMIT: 1 } as const
+
+/** A fetch with a shorter `maxWaitMs` still waits this long for a share-partition's state, which normally takes a few milliseconds. */
+const preparationWaitMs: Millis = 200
+
+/**
+ * The acquiring part of one ShareFetch request, including the wait of Kafka's DelayedShareFetch. Every acquisition counts as a delivery,
+ * so acquired records are always sent: `minBytes` and the quota are checked before the log is read.
+ */
+export class ShareFetchOperation implements Sleeper {
+  private readonly deps: ShareRequestDeps
+  private readonly context: RequestContext
+  private readonly session: ShareSession
+  private readonly request: RequestOf<'shareFetch'>
+  private readonly startedAt: Millis
+  private readonly bytesMax: number
+  private targets: readonly Target[] = []
+  private readonly deadline: Millis
+  private sleepUntil: Millis = NEVER
+  private acquiredRecords = 0
+  /** Response memory reserved for the acquired batches. */
+  private heldBytes = 0
+  private resume: (() => void) | null = null
+  private isResumeScheduled = false
+  /** A share-partition has changed since the last pass started. */
+  private isTouched = false
+
+  constructor(deps: ShareRequestDeps, context: RequestContext, session: ShareSession, request: RequestOf<'shareFetch'>) {
+    this.deps = deps
+    this.context = context
+    this.session = session
+    this.request = request
+    this.startedAt = deps.clock.mono()
+    this.deadline = this.startedAt + Math.max(0, request.maxWaitMs)
+    this.bytesMax = Math.min(request.maxBytes, deps.view.config.fetchMaxBytes, context.throttle?.fetchBytesMax ?? Infinity)
+  }
+
+  /** Resolves with the partitions that the response must list. */
+  async run(): Promise<readonly FetchedShare[]> {
+    // The size of the response is charged when it is encoded, which throttles the next request.
+    if (this.context.throttle?.admitFetch(0) === false) return []
+    this.targets = Array.from(this.session.partitions.values(), (entry) => ({ entry, share: null, error: null, delivery: null }))
+    if (this.request.maxRecords <= 0 || this.bytesMax <= 0) return this.unreadablePartitions()
+    const forget = this.context.connection.onClose(() => this.wake())
+    try {
+      await this.acquireOrWait()
+    } finally {
+      forget()
+      this.deps.wakeQueue.cancel(this)
+      for (const { share } of this.targets) share?.unwatch(this.onTouched)
+    }
+    return this.results()
+  }
+
+  /** Call it when the response is handed to the connection, or dropped. */
+  releaseMemory(): void {
+    this.hold(-this.heldBytes)
+  }
+
+  wakeAt(): Millis {
+    return this.resume === null ? NEVER : this.sleepUntil
+  }
+
+  wake(): void {
+    const { resume } = this
+    this.resume = null
+    resume?.()
+  }
+
+  /** Many partitions can change in one event-loop iteration, so read once at its end. */
+  private readonly onTouched = (): void => {
+    this.isTouched = true
+    if (this.isResumeScheduled || this.resume === null) return
+    this.isResumeScheduled = true
+    this.deps.clock.endOfIteration(() => {
+      this.isResumeScheduled = false
+      this.wake()
+    })
+  }
+
+  private readonly isWanted = (): boolean => this.context.connection.isOpen && this.deps.shares.sessions.isOpen(this.session)
+
+  private async acquireOrWait(): Promise<void> {
+    const { clock, wakeQueue } = this.deps
+    const { throttle } = this.context
+    for (let isFirst = true; this.isWanted(); isFirst = false) {
+      this.isTouched = false
+      const isLast = clock.mono() >= this.deadline
+      // The pipeline measures the first pass for `request_percentage`.
+      if (!isFirst) throttle?.onResumed()
+      for (const target of this.targets) this.resolve(target)
+      const pass = isLast || this.hasMinBytes() ? this.acquire() : null
+      if (!isFirst) throttle?.onPaused()
+      await pass
+      if (this.acquiredRecords > 0 || this.mustReportErrors()) return
+      if (isLast && !this.awaitsPreparation()) return
+      this.sleepUntil = isLast ? this.startedAt + preparationWaitMs : this.deadline
+      await new Promise<void>((resolve) => {
+        this.resume = resolve
+        wakeQueue.schedule(this)
+        if (this.isTouched) this.onTouched()
+      })
+    }
+  }
+
+  private awaitsPreparation(): boolean {
+    if (this.deps.clock.mono() >= this.startedAt + preparationWaitMs) return false
+    return this.isTouched || this.targets.some(({ share }) => share?.isPreparing === true)
+  }
+
+  /** Finds the target's share-partition, or its error. One that was discarded is loaded again. */
+  private resolve(target: Target): void {
+    const { entry, share } = target
+    if (target.error !== null || share?.isDiscarded === false) return
+    share?.unwatch(this.onTouched)
+    const hosted = readablePartition(this.deps, this.context, entry)
+    target.error = typeof hosted === 'number' ? failure(hosted) : (share?.loadError ?? null)
+    target.share =
+      typeof hosted === 'number' || target.error !== null ? null : this.deps.shares.load(this.session.groupId, hosted, entry.isNew)
+    if (target.share === null) return void (target.error ??= failure(ErrorCode.NOT_LEADER_OR_FOLLOWER))
+    entry.isNew = false
+    target.share.watch(this.onTouched)
+  }
+
+  private hasMinBytes(): boolean {
+    const minBytes = Math.min(this.request.minBytes, this.bytesMax)
+    return minBytes <= 1 || this.targets.reduce((sum, { share }) => sum + (share?.availableBytes() ?? 0), 0) >= minBytes
+  }
+
+  /** One pass over the partitions. It awaits only reads from disk. */
+  private async acquire(): Promise<void> {
+    const { request, session, isWanted } = this
+    const bytesMax = Math.min(this.bytesMax, consumerBytesMax(this.context.connection.responseMemory))
+    for (const target of this.targets) {
+      const { share } = target
+      const [maxRecords, maxBytes] = [request.maxRecords - this.acquiredRecords, bytesMax - this.heldBytes]
+      if (maxRecords <= 0 || maxBytes <= 0) return
+      if (share === null) continue
+      const limits = {
+        maxRecords,
+        maxBytes,
+        batchSize: request.batchSize,
+        recordLimit: request.shareAcquireMode === AcquireMode.RECORD_LIMIT,
+      }
+      try {
+        const delivery = share.deliver({ ...limits, memberId: session.memberId, minOneMessage: this.heldBytes === 0, isWanted })
+        target.delivery = delivery instanceof Promise ? await delivery : delivery
+      } catch (error) {
+        if (!(error instanceof DiskError || error instanceof CorruptLogError)) throw error
+        target.error = failure(readFailureCode(error, share.hosted.replica.isr.length <= 1))
+        target.share = null
+        share.unwatch(this.onTouched)
+      }
+      this.acquiredRecords += target.delivery?.recordCount ?? 0
+      this.hold(target.delivery?.sizeBytes ?? 0)
+    }
+  }
+
+  /** A moved leader is reported at once. Other errors wait with the healthy partitions, or the client would fetch in a busy loop. */
+  private mustReportErrors(): boolean {
+    const { targets } = this
+    return (
+      targets.every(({ error }) => error !== null) || targets.some(({ error }) => error?.errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    )
+  }
+
+  private unreadablePartitions(): readonly FetchedShare[] {
+    return this.targets.flatMap(({ entry: { topicId, partition } }) => {
+      const hosted = readablePartition(this.deps, this.context, { topicId, partition })
+      return typeof hosted === 'number' ? [{ topicId, partition, error: failure(hosted), delivery: null }] : []
+    })
+  }
+
+  private results(): readonly FetchedShare[] {
+    return this.targets.flatMap(({ entry, share, error, delivery }) => {
+      if (!entry.mustRespond && error === null && delivery === null) return []
+      entry.mustRespond = error !== null
+      if (delivery !== null) {
+        moveToEnd(this.session, entry)
+        share?.hosted.traffic.onSentToConsumer(delivery.sizeBytes, delivery.recordCount)
+      }
+      return [{ topicId: entry.topicId, partition: entry.partition, error, delivery }]
+    })
+  }
+
+  private hold(bytes: number): void {
+    if (bytes === 0) return
+    this.heldBytes += bytes
+    this.context.connection.responseMemory.addResponse(bytes)
+  }
+}

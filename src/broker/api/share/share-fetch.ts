@@ -1,0 +1,104 @@
+import { ErrorCode } from '../../../protocol/errors.ts'
+import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../../server/handlers.ts'
+import { closingEpoch, openingEpoch, partitionKeyOf, type ShareSession } from '../../../share/sessions/share-sessions.ts'
+import type { StateResult } from '../../../share/state/share-state.ts'
+import { AcquireMode, type FetchedShare, ShareFetchOperation } from './share-fetch-operation.ts'
+import {
+  acknowledgeAll,
+  byTopic,
+  failure,
+  leaderHintOf,
+  leaderHintsFor,
+  memberOf,
+  type PartitionOutcome,
+  type ShareRequestDeps,
+} from './share-request.ts'
+
+type Request = RequestOf<'shareFetch'>
+type Response = ResponseDraftOf<'shareFetch'>
+
+const acquireModes: readonly number[] = Object.values(AcquireMode)
+
+/** A refused client tries again at once, so the refusal waits for the request's `maxWaitMs`, up to this time. */
+const sessionLimitPauseMsMax = 5_000
+
+/**
+ * ShareFetch (78), versions 1–2 (KIP-932, KIP-1206, KIP-1222). Updates the member's share session, applies its acknowledgements, and
+ * acquires records, with long polling. The acknowledgements are stored while the log is read, and the response waits for both. A request
+ * that closes the session or renews locks acquires nothing.
+ */
+export function shareFetchHandler(deps: ShareRequestDeps): Handler<'shareFetch'> {
+  return async (request, context) => {
+    const hasAcknowledgements = request.topics.some((topic) => topic.partitions.some((it) => it.acknowledgementBatches.length > 0))
+    const session = sessionOf(deps, request, context, hasAcknowledgements)
+    if ('errorCode' in session) {
+      if (session.errorCode === ErrorCode.SHARE_SESSION_LIMIT_REACHED) {
+        const pauseMs = Math.min(Math.max(0, request.maxWaitMs), sessionLimitPauseMsMax)
+        await new Promise<void>((resolve) => deps.clock.after(pauseMs, resolve))
+      }
+      return { ...session, acquisitionLockTimeoutMs: 0, responses: [], nodeEndpoints: [] }
+    }
+    const acknowledging = hasAcknowledgements ? acknowledgeAll(deps, context, session, request) : []
+    const isClosing = request.shareSessionEpoch === closingEpoch
+    if (isClosing) deps.shares.closeSession(session)
+    const operation = new ShareFetchOperation(deps, context, session, request)
+    // Both settle before the response memory is released.
+    const [acknowledged, fetched] = await Promise.allSettled([acknowledging, isClosing || request.isRenewAck ? [] : operation.run()])
+    operation.releaseMemory()
+    if (acknowledged.status === 'rejected') throw acknowledged.reason
+    if (fetched.status === 'rejected') throw fetched.reason
+    return responseOf(deps, context, session, acknowledged.value, fetched.value)
+  }
+}
+
+function sessionOf(
+  deps: ShareRequestDeps,
+  request: Request,
+  context: RequestContext,
+  hasAcknowledgements: boolean,
+): ShareSession | StateResult {
+  const member = memberOf(deps, request)
+  if ('errorCode' in member) return member
+  const { maxBytes, minBytes, maxRecords, maxWaitMs, shareSessionEpoch: epoch } = request
+  if (request.isRenewAck && [maxBytes, minBytes, maxRecords, maxWaitMs].some((it) => it !== 0)) return failure(ErrorCode.INVALID_REQUEST)
+  if (!acquireModes.includes(request.shareAcquireMode)) return failure(ErrorCode.INVALID_REQUEST)
+  if (epoch === openingEpoch && hasAcknowledgements) return failure(ErrorCode.INVALID_REQUEST)
+  const added = request.topics.flatMap(({ topicId, partitions }) => partitions.map((it) => ({ topicId, partition: it.partitionIndex })))
+  const forgotten = request.forgottenTopicsData.flatMap(({ topicId, partitions }) =>
+    partitions.map((partition) => ({ topicId, partition })),
+  )
+  const update = { ...member, epoch, added, forgotten }
+  const session = epoch === openingEpoch ? deps.shares.openSession(update, context.connection) : deps.shares.sessions.resume(update)
+  return typeof session === 'number' ? failure(session) : session
+}
+
+function responseOf(
+  deps: ShareRequestDeps,
+  context: RequestContext,
+  session: ShareSession,
+  acknowledged: readonly PartitionOutcome[],
+  fetched: readonly FetchedShare[],
+): Response {
+  const outcomes = new Map(acknowledged.map((it) => [partitionKeyOf(it), it]))
+  const results = new Map(fetched.map((it) => [partitionKeyOf(it), it]))
+  for (const [key, { topicId, partition }] of outcomes) {
+    if (!results.has(key)) results.set(key, { topicId, partition, error: null, delivery: null })
+  }
+  const hints = leaderHintsFor(deps, context)
+  const responses = byTopic(results.values(), (result) => {
+    const { error, delivery } = result
+    const outcome = outcomes.get(partitionKeyOf(result))
+    return {
+      partitionIndex: result.partition,
+      errorCode: error?.errorCode ?? ErrorCode.NONE,
+      errorMessage: error?.errorMessage ?? null,
+      acknowledgeErrorCode: outcome?.errorCode ?? ErrorCode.NONE,
+      acknowledgeErrorMessage: outcome?.errorMessage ?? null,
+      currentLeader: leaderHintOf(hints, result, (error ?? outcome)?.errorCode ?? ErrorCode.NONE),
+      records: delivery?.records ?? [],
+      acquiredRecords: delivery?.acquired ?? [],
+    }
+  })
+  const acquisitionLockTimeoutMs = deps.shares.settingsOf(session.groupId).recordLockDurationMs
+  return { errorCode: ErrorCode.NONE, acquisitionLockTimeoutMs, responses, nodeEndpoints: hints.endpoints() }
+}

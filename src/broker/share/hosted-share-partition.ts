@@ -1,0 +1,413 @@
+import type { ContainedErrors } from '../../base/containment.ts'
+import { addTo } from '../../base/grouped.ts'
+import { type Clock, DiskError } from '../../base/ports.ts'
+import { type Epoch, type Millis, NEVER, NO_OFFSET, type Offset } from '../../base/units.ts'
+import { CorruptLogError } from '../../log/outcomes.ts'
+import { apis } from '../../protocol/apis.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import { clientErrorOf, SharePartition } from '../../share/partition/share-partition.ts'
+import type { AcknowledgementBatch, AcquiredRecords, DeadLetter, StateWrite } from '../../share/partition/types.ts'
+import type { ReadStateResult, SharePartitionKey, StateResult } from '../../share/state/share-state.ts'
+import { type CommittedRead, readCommitted } from '../api/fetch/committed-read.ts'
+import { readForConsumer } from '../api/fetch/consumer-read.ts'
+import type { HostedPartition } from '../replicas/hosted-partition.ts'
+import type { Sleeper, WakeQueue } from '../replicas/wake-queue.ts'
+import type { DeadLetters } from './dead-letters/dead-letter.ts'
+import { bytesOfRanges, locateBatches } from './fetched-batches.ts'
+import { initialOffset } from './initial-offset.ts'
+import type { Persister } from './persister.ts'
+import type { ShareSettings } from './share-settings.ts'
+
+export interface SharePartitionDeps {
+  readonly clock: Clock
+  readonly wakeQueue: WakeQueue
+  readonly containedErrors: ContainedErrors
+  readonly persister: Persister
+  readonly deadLetters: DeadLetters
+  /** How far the clock of the record locks is ahead of the monotonic clock. Only a test cluster skips time. */
+  skippedMs(): Millis
+  /** Until this time, no other broker can have taken over this broker's partitions. */
+  leaseUntil(): Millis
+  settingsOf(groupId: string): ShareSettings
+  hasSessions(groupId: string): boolean
+  onDiscarded(partition: HostedSharePartition): void
+}
+
+/** One member's request for records. */
+export interface DeliveryRequest {
+  readonly memberId: string
+  readonly maxRecords: number
+  readonly batchSize: number
+  readonly recordLimit: boolean
+  readonly maxBytes: number
+  /** The first batch is returned even if it exceeds `maxBytes` (KIP-74). */
+  readonly minOneMessage: boolean
+  /** False once the member's session or connection has closed. Nothing would release records that it acquired after that. */
+  isWanted(): boolean
+}
+
+export interface Delivery {
+  readonly acquired: readonly AcquiredRecords[]
+  readonly recordCount: number
+  readonly records: readonly Buffer[]
+  readonly sizeBytes: number
+}
+
+export const succeeded: StateResult = { errorCode: ErrorCode.NONE, errorMessage: null }
+
+/** The pause before another attempt to load the state, and between checks of an expired lease. */
+const retryBackoffMs: Millis = 20
+/** A read is sized from the previous one, because the broker reads and verifies every byte, also those that the member does not acquire. */
+const firstReadBytes = 1024 * 1024
+const readBytesMin = 16 * 1024
+const readHeadroom = 1.1
+
+/**
+ * One share-partition on the leader of its partition. It drives the `SharePartition` core: it loads and stores the state, reads the log,
+ * and runs the lock timer and the dead letters.
+ *
+ *   loading ──▶ active ──▶ discarded       loading ──▶ discarded, with `loadError` if the coordinator refused
+ *
+ * Invariants:
+ *  1. Records are acquired only under the broker's lease, so a leader that was replaced without knowing it delivers nothing.
+ *  2. An acknowledgement gets the outcome of the write that carries it, even if the partition is discarded meanwhile.
+ *  3. A discarded partition starts no write. The next fetch loads the state again, after the write in flight.
+ *  4. One read of the log runs at a time, so concurrent members do not read the same batches.
+ */
+export class HostedSharePartition implements Sleeper {
+  readonly key: SharePartitionKey
+  readonly hosted: HostedPartition
+  /** The offsets whose acquisition lock has expired. */
+  lockTimeouts = 0
+  loadError: StateResult | null = null
+  isDiscarded = false
+  private readonly deps: SharePartitionDeps
+  private settings: ShareSettings
+  /** The leader epoch under which the state was read. Writes keep it while this broker stays the leader. */
+  private readonly leaderEpoch: Epoch
+  private latestLeaderEpoch: Epoch
+  private stateEpoch: Epoch = -1
+  /** Null while loading. */
+  private core: SharePartition | null = null
+  private hasStoredStartOffset = false
+  private verifications = 0
+  private writeInFlight: number | null = null
+  private hasFailedWrite = false
+  /** By write id. */
+  private readonly writeWaiters = new Map<number, ((result: StateResult) => void)[]>()
+  private readonly deadLetterCancels = new Set<() => void>()
+  private readonly watchers = new Set<() => void>()
+  private reading: Promise<unknown> | null = null
+  private bytesPerOffset: number | null = null
+  private batchBytes = 0
+  private leaseCheckAt: Millis = NEVER
+
+  constructor(groupId: string, hosted: HostedPartition, deps: SharePartitionDeps) {
+    this.key = { groupId, topicId: hosted.topicId, partition: hosted.partition }
+    this.hosted = hosted
+    this.deps = deps
+    this.settings = deps.settingsOf(groupId)
+    this.leaderEpoch = hosted.replica.leaderEpoch
+    this.latestLeaderEpoch = this.leaderEpoch
+    this.inBackground(this.load())
+  }
+
+  /** The state is being loaded or verified, or the first start offset is being stored. */
+  get isPreparing(): boolean {
+    return !this.isDiscarded && (!this.hasStoredStartOffset || this.verifications > 0)
+  }
+
+  get inFlightCount(): number {
+    return this.core?.inFlightCount ?? 0
+  }
+
+  /** Calls `watcher` whenever records may have become available, and when the partition is discarded. */
+  watch(watcher: () => void): void {
+    this.watchers.add(watcher)
+  }
+
+  unwatch(watcher: () => void): void {
+    this.watchers.delete(watcher)
+  }
+
+  /** About how many bytes a fetch could read now. */
+  availableBytes(): number {
+    const offset = this.fetchOffset()
+    return offset === null ? 0 : this.hosted.log.bytesFrom(offset)
+  }
+
+  /** Null if the member gets no records now. Synchronous if the batches are in memory. Fails with DiskError or CorruptLogError. */
+  deliver(request: DeliveryRequest): Delivery | null | Promise<Delivery | null> {
+    const offset = this.fetchOffset()
+    if (offset === null || !request.isWanted()) return null
+    if (this.reading !== null) return this.reading.then(() => this.deliver(request))
+    const { hosted, settings } = this
+    const fetch = {
+      offset,
+      maxBytes: Math.min(request.maxBytes, this.bytesFor(Math.min(request.maxRecords, settings.maxRecordLocks))),
+      untilOffset: this.readableEnd(),
+      minOneMessage: request.minOneMessage,
+      apiVersion: apis.fetch.versionMax,
+      clock: this.deps.clock,
+    }
+    // The estimate must not leave out a large batch for which the response has space.
+    const sized = fetch.maxBytes < request.maxBytes && request.maxBytes >= hosted.log.config.maxMessageBytes
+    const bounds = sized ? { ...fetch, minOneMessage: true } : fetch
+    const outcome = settings.readCommitted ? readCommitted(hosted, bounds) : readForConsumer(hosted.log, bounds)
+    const acquire = (read: Awaited<typeof outcome>): Delivery | null => (read.kind === 'read' ? this.acquire(request, offset, read) : null)
+    if (!(outcome instanceof Promise)) return acquire(outcome)
+    const delivery = outcome.then(acquire).finally(() => (this.reading = null))
+    // The caller handles the failure. Members that wait for this read then try their own.
+    this.reading = delivery.catch(() => null)
+    return delivery
+  }
+
+  acknowledge(memberId: string, batches: readonly AcknowledgementBatch[]): StateResult | Promise<StateResult> {
+    const { core } = this
+    if (core === null) return { errorCode: ErrorCode.INVALID_RECORD_STATE, errorMessage: 'The member has acquired no records here.' }
+    const result = core.acknowledge(memberId, batches, this.now())
+    if (result.kind === 'refused') return result
+    const outcome = result.kind === 'done' ? succeeded : this.outcomeOfWrite(result.writeId)
+    this.runEffects()
+    return outcome
+  }
+
+  /** Releases the records of a member whose session has ended. */
+  release(memberId: string): void {
+    this.guarded(() => {
+      this.core?.releaseMember(memberId)
+      this.runEffects()
+    })
+  }
+
+  /**
+   * Discards the partition if an administrator has altered or deleted its offsets. The group has no members then, but an expired member's
+   * session can keep this object alive, and at the end of the log no write would be fenced. So every new session verifies the state epoch.
+   */
+  verifyStateEpoch(): void {
+    if (!this.hasStoredStartOffset) return
+    this.verifications += 1
+    const verified = this.deps.persister.readSummary(this.key).then(({ errorCode, stateEpoch, startOffset }) => {
+      this.verifications -= 1
+      if (errorCode === ErrorCode.NONE && (stateEpoch !== this.stateEpoch || startOffset === NO_OFFSET)) this.discard()
+      else this.notify()
+    })
+    this.inBackground(verified)
+  }
+
+  /** The partition's role, leader epoch, high watermark or log start offset has changed. */
+  onPartitionChanged(): void {
+    const { leaderEpoch } = this.hosted.replica
+    // Another broker may have been the leader in a skipped epoch.
+    if (!this.hosted.isLeader || leaderEpoch > this.latestLeaderEpoch + 1) return this.discard()
+    this.latestLeaderEpoch = leaderEpoch
+    this.guarded(() => this.followLogStart())
+    this.notify()
+  }
+
+  reconfigure(settings: ShareSettings): void {
+    const mayDeliverMore = settings.maxRecordLocks > this.settings.maxRecordLocks || settings.readCommitted !== this.settings.readCommitted
+    this.settings = settings
+    if (this.core !== null) this.core.settings = settings
+    if (mayDeliverMore) this.notify()
+  }
+
+  /** Frees the partition once its group has no session on this broker and all its changes are stored. */
+  maybeDiscardIdle(): void {
+    const isBusy = this.writeInFlight !== null || this.hasFailedWrite || this.deadLetterCancels.size > 0
+    if (!isBusy && !this.deps.hasSessions(this.key.groupId)) this.discard()
+  }
+
+  discard(): void {
+    if (this.isDiscarded) return
+    this.isDiscarded = true
+    this.deps.wakeQueue.cancel(this)
+    for (const cancel of this.deadLetterCancels) cancel()
+    this.deadLetterCancels.clear()
+    const moved = {
+      errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER,
+      errorMessage: 'The leader or the state of the share-partition has changed.',
+    }
+    for (const writeId of this.writeWaiters.keys()) if (writeId !== this.writeInFlight) this.completeWrite(writeId, moved)
+    this.deps.onDiscarded(this)
+    this.notify()
+  }
+
+  wakeAt(): Millis {
+    if (this.isDiscarded) return NEVER
+    return Math.min(this.leaseCheckAt, (this.core?.deadline ?? NEVER) - this.deps.skippedMs())
+  }
+
+  wake(now: Millis): void {
+    this.guarded(() => {
+      if (this.leaseCheckAt <= now) {
+        this.leaseCheckAt = NEVER
+        this.notify()
+      }
+      this.lockTimeouts += this.core?.onTime(this.now()) ?? 0
+      this.runEffects()
+    })
+  }
+
+  private async load(): Promise<void> {
+    const { clock, persister } = this.deps
+    while (!this.isDiscarded) {
+      const stored = await persister.read(this.key, this.leaderEpoch)
+      const errorCode = clientErrorOf(stored.errorCode)
+      if (errorCode === ErrorCode.NONE && (await this.activate(stored))) return
+      // The Java client treats COORDINATOR_NOT_AVAILABLE in a fetch as fatal, so its fetches wait instead.
+      if (errorCode !== ErrorCode.NONE && errorCode !== ErrorCode.COORDINATOR_NOT_AVAILABLE)
+        return this.failLoad({ errorCode, errorMessage: stored.errorMessage })
+      await new Promise<void>((resolve) => clock.after(retryBackoffMs, resolve))
+    }
+  }
+
+  /** Returns false if the start offset cannot be chosen yet. */
+  private async activate(stored: ReadStateResult): Promise<boolean> {
+    if (this.isDiscarded) return true
+    const startOffsetStored = stored.startOffset !== NO_OFFSET
+    const startOffset = startOffsetStored ? stored.startOffset : await this.chooseStartOffset()
+    if (startOffset === null || this.isDiscarded) return this.isDiscarded
+    this.stateEpoch = stored.stateEpoch
+    this.hasStoredStartOffset = startOffsetStored
+    this.core = new SharePartition({ startOffset, stateBatches: stored.stateBatches, startOffsetStored }, this.settings)
+    this.followLogStart()
+    this.notify()
+    return true
+  }
+
+  private async chooseStartOffset(): Promise<Offset | null> {
+    try {
+      return await initialOffset(this.hosted, this.settings, this.deps.clock.wall())
+    } catch (error) {
+      if (!(error instanceof DiskError || error instanceof CorruptLogError)) throw error
+      this.failLoad({ errorCode: ErrorCode.KAFKA_STORAGE_ERROR, errorMessage: 'Failed to find the offset for share.auto.offset.reset.' })
+      return null
+    }
+  }
+
+  private failLoad(error: StateResult): void {
+    if (!this.isDiscarded) this.loadError = error
+    this.discard()
+  }
+
+  private followLogStart(): void {
+    this.core?.onLogStartOffset(this.hosted.log.logStartOffset)
+    this.runEffects()
+  }
+
+  private readableEnd(): Offset {
+    const { highWatermark } = this.hosted.replica
+    return this.settings.readCommitted ? this.hosted.log.lastStableOffset(highWatermark) : highWatermark
+  }
+
+  /** The offset at which the log has batches to acquire now, or null. */
+  private fetchOffset(): Offset | null {
+    const offset = this.isDiscarded || this.isPreparing ? null : (this.core?.nextFetchOffset() ?? null)
+    return offset !== null && offset < this.readableEnd() && this.hasLease() ? offset : null
+  }
+
+  /** Without a lease, the watchers are notified again after a pause, because nothing reports a renewal. */
+  private hasLease(): boolean {
+    const now = this.deps.clock.mono()
+    if (now < this.deps.leaseUntil()) return true
+    this.leaseCheckAt = Math.min(this.leaseCheckAt, now + retryBackoffMs)
+    this.deps.wakeQueue.schedule(this)
+    return false
+  }
+
+  private bytesFor(records: number): number {
+    if (this.bytesPerOffset === null) return firstReadBytes
+    return Math.max(readBytesMin, Math.ceil(this.bytesPerOffset * records * readHeadroom) + this.batchBytes)
+  }
+
+  private acquire(request: DeliveryRequest, fetchOffset: Offset, read: CommittedRead): Delivery | null {
+    const { core } = this
+    if (core === null || read.sizeBytes === 0 || this.fetchOffset() === null || !request.isWanted()) return null
+    const batches = locateBatches(read)
+    this.bytesPerOffset = read.sizeBytes / (read.endOffset - read.startOffset)
+    this.batchBytes = Math.ceil(read.sizeBytes / batches.length)
+    const { memberId, maxRecords, batchSize, recordLimit } = request
+    const acquired = core.acquire({ memberId, fetchOffset, batches, maxRecords, batchSize, recordLimit }, this.now())
+    this.runEffects()
+    if (acquired.length === 0) {
+      // The read held only aborted or removed records, so the next one starts later.
+      if (core.nextFetchOffset() !== fetchOffset) this.notify()
+      return null
+    }
+    const records = bytesOfRanges(batches, acquired)
+    const recordCount = acquired.reduce((sum, it) => sum + it.lastOffset - it.firstOffset + 1, 0)
+    return { acquired, recordCount, records, sizeBytes: records.reduce((sum, it) => sum + it.length, 0) }
+  }
+
+  private runEffects(): void {
+    const { core } = this
+    if (core === null || this.isDiscarded) return
+    if (core.fenced) return this.discard()
+    const write = core.takeWrite()
+    if (write !== null) this.inBackground(this.store(core, write))
+    for (const letter of core.takeDeadLetters()) this.writeDeadLetter(core, letter)
+    this.deps.wakeQueue.schedule(this)
+    this.maybeDiscardIdle()
+  }
+
+  private async store(core: SharePartition, { id, ...change }: StateWrite): Promise<void> {
+    this.writeInFlight = id
+    const result = await this.deps.persister.write(this.key, { ...change, stateEpoch: this.stateEpoch, leaderEpoch: this.leaderEpoch })
+    this.writeInFlight = null
+    this.hasFailedWrite = result.errorCode !== ErrorCode.NONE
+    this.hasStoredStartOffset ||= !this.hasFailedWrite
+    this.completeWrite(id, { errorCode: clientErrorOf(result.errorCode), errorMessage: result.errorMessage })
+    core.onWritten(result.errorCode, this.now())
+    this.runEffects()
+    this.notify()
+  }
+
+  private outcomeOfWrite(writeId: number): Promise<StateResult> {
+    return new Promise((resolve) => addTo(this.writeWaiters, writeId, resolve))
+  }
+
+  private completeWrite(writeId: number, result: StateResult): void {
+    for (const resolve of this.writeWaiters.get(writeId) ?? []) resolve(result)
+    this.writeWaiters.delete(writeId)
+  }
+
+  private writeDeadLetter(core: SharePartition, letter: DeadLetter): void {
+    const cause = letter.cause === 'rejected' ? 'rejected' : 'delivery-limit'
+    const cancel = this.deps.deadLetters.write({ ...this.key, ...letter, topic: this.hosted.topic, cause }, () =>
+      this.guarded(() => {
+        this.deadLetterCancels.delete(cancel)
+        core.onDeadLetterWritten(letter)
+        this.runEffects()
+      }),
+    )
+    this.deadLetterCancels.add(cancel)
+  }
+
+  private notify(): void {
+    for (const watcher of this.watchers) watcher()
+  }
+
+  private now(): Millis {
+    return this.deps.clock.mono() + this.deps.skippedMs()
+  }
+
+  private guarded(work: () => void): void {
+    try {
+      work()
+    } catch (error) {
+      this.onBug(error)
+    }
+  }
+
+  private inBackground(work: Promise<void>): void {
+    void work.catch((error: unknown) => this.onBug(error))
+  }
+
+  private onBug(error: unknown): void {
+    const outcome = `The share-partition ${this.hosted.name} of group ${this.key.groupId} failed; the next fetch loads its state again`
+    this.deps.containedErrors.report('task', outcome, error)
+    this.writeInFlight = null
+    this.failLoad({ errorCode: ErrorCode.UNKNOWN_SERVER_ERROR, errorMessage: null })
+  }
+}

@@ -1,0 +1,180 @@
+import type { Millis } from '../../base/units.ts'
+import { ResourceType } from '../../metadata/configs-image.ts'
+import { SHARE_VERSION } from '../../metadata/supported-features.ts'
+import { shareFamilies } from '../../metrics/families/share-groups.ts'
+import { labels, type MetricWriter } from '../../metrics/writer.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import { AcknowledgeType, type AcknowledgementBatch } from '../../share/partition/types.ts'
+import { type SessionRequest, type ShareSession, ShareSessions } from '../../share/sessions/share-sessions.ts'
+import type { StateResult } from '../../share/state/share-state.ts'
+import type { ConnectionContext } from '../../server/handlers.ts'
+import type { BrokerContext } from '../broker-context.ts'
+import type { HostedPartition } from '../replicas/hosted-partition.ts'
+import { HostedSharePartition, type SharePartitionDeps } from './hosted-share-partition.ts'
+import { type ShareSettings, shareSettingsOf } from './share-settings.ts'
+
+const acknowledgeTypeNames = {
+  Accept: AcknowledgeType.ACCEPT,
+  Release: AcknowledgeType.RELEASE,
+  Reject: AcknowledgeType.REJECT,
+  Renew: AcknowledgeType.RENEW,
+}
+
+/**
+ * The share sessions of a broker, and the share-partitions of the partitions that it leads (Kafka's SharePartitionManager). A
+ * share-partition is loaded by the first fetch, and discarded with the leadership or after its group's last session.
+ */
+export class SharePartitionManager {
+  readonly sessions: ShareSessions
+  private readonly view: BrokerContext['view']
+  private readonly deps: SharePartitionDeps
+  private readonly byGroup = new Map<string, Map<HostedPartition, HostedSharePartition>>()
+  private readonly byPartition = new Map<HostedPartition, Set<HostedSharePartition>>()
+  /** For each session, the function that stops watching the connection that opened it. */
+  private readonly connectionWatches = new Map<ShareSession, () => void>()
+  /** Records, by acknowledge type. */
+  private readonly acknowledged = new Map<number, number>()
+  private readonly unsubscribe: () => void
+  private sessionEvictions = 0
+  private skippedMs: Millis = 0
+  private isStopped = false
+
+  constructor({ ports, view, wakeQueue }: BrokerContext, deps: Pick<SharePartitionDeps, 'persister' | 'deadLetters' | 'leaseUntil'>) {
+    this.view = view
+    this.sessions = new ShareSessions(view.config.sharePartitions.sessionsMax)
+    this.deps = {
+      ...deps,
+      clock: ports.clock,
+      containedErrors: ports.containedErrors,
+      wakeQueue,
+      skippedMs: () => this.skippedMs,
+      settingsOf: (groupId) => this.settingsOf(groupId),
+      hasSessions: (groupId) => this.sessions.hasGroup(groupId),
+      onDiscarded: (partition) => this.remove(partition),
+    }
+    this.unsubscribe = view.subscribe(() => this.onMetadataChanged())
+  }
+
+  get isEnabled(): boolean {
+    return this.view.image.features.level(SHARE_VERSION) >= 1
+  }
+
+  settingsOf(groupId: string): ShareSettings {
+    const { image, config } = this.view
+    return shareSettingsOf(image.configs.of(ResourceType.GROUP, groupId), config.sharePartitions, this.deps.deadLetters.isEnabled(groupId))
+  }
+
+  /** The session ends with `connection`. A member that replaces its session keeps its records. */
+  openSession(request: SessionRequest, connection: ConnectionContext): ShareSession | ErrorCode {
+    const replaced = this.sessions.get(request.groupId, request.memberId)
+    const session = this.sessions.open(request)
+    if (typeof session === 'number') return session
+    if (replaced !== undefined) this.unwatchConnection(replaced)
+    const unwatch = connection.onClose(() => {
+      this.sessionEvictions += 1
+      this.closeSession(session)
+    })
+    if (this.sessions.isOpen(session)) this.connectionWatches.set(session, unwatch)
+    return session
+  }
+
+  /** Releases the member's records, also those of partitions that it has removed from the session. */
+  closeSession(session: ShareSession): void {
+    if (!this.sessions.close(session)) return
+    this.unwatchConnection(session)
+    for (const partition of this.byGroup.get(session.groupId)?.values() ?? []) {
+      partition.release(session.memberId)
+      partition.maybeDiscardIdle()
+    }
+  }
+
+  /** This broker must lead the partition, and the group must have a session. Null after `stop`. */
+  load(groupId: string, hosted: HostedPartition, isNewInSession: boolean): HostedSharePartition | null {
+    if (this.isStopped) return null
+    const ofGroup = this.byGroup.get(groupId) ?? new Map<HostedPartition, HostedSharePartition>()
+    const loaded = ofGroup.get(hosted)
+    if (loaded !== undefined) {
+      if (isNewInSession) loaded.verifyStateEpoch()
+      return loaded
+    }
+    const partition = new HostedSharePartition(groupId, hosted, this.deps)
+    this.byGroup.set(groupId, ofGroup.set(hosted, partition))
+    this.byPartition.set(hosted, (this.byPartition.get(hosted) ?? new Set<HostedSharePartition>()).add(partition))
+    return partition
+  }
+
+  /** Applies the acknowledgements before it returns, and resolves when they are stored. */
+  async acknowledge(session: ShareSession, hosted: HostedPartition, batches: readonly AcknowledgementBatch[]): Promise<StateResult> {
+    const partition = this.byGroup.get(session.groupId)?.get(hosted)
+    if (partition === undefined)
+      return { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, errorMessage: 'The group has acquired no records of this partition here.' }
+    const result = await partition.acknowledge(session.memberId, batches)
+    if (result.errorCode === ErrorCode.NONE) this.countAcknowledgements(batches)
+    return result
+  }
+
+  onPartitionChanged(hosted: HostedPartition): void {
+    const partitions = this.byPartition.get(hosted)
+    if (partitions !== undefined) for (const partition of partitions) partition.onPartitionChanged()
+  }
+
+  /** For a test cluster: brings the expiry of every record lock forward. */
+  skipTime(ms: Millis): void {
+    this.skippedMs += ms
+    for (const partition of this.partitions()) {
+      partition.wake(this.deps.clock.mono())
+    }
+  }
+
+  stop(): void {
+    this.isStopped = true
+    this.unsubscribe()
+    for (const partition of this.partitions()) partition.discard()
+  }
+
+  collectMetrics(writer: MetricWriter): void {
+    writer.add(shareFamilies.sessions, this.sessions.size)
+    writer.add(shareFamilies.sessionPartitions, this.sessions.partitionCount)
+    writer.add(shareFamilies.sessionEvictions, this.sessionEvictions)
+    for (const [ackType, type] of Object.entries(acknowledgeTypeNames))
+      writer.add(shareFamilies.acknowledgements, this.acknowledged.get(type) ?? 0, labels({ ackType }))
+    for (const { key, hosted, lockTimeouts, inFlightCount } of this.partitions()) {
+      const pairs = labels({ group: key.groupId, topic: hosted.topic, partition: hosted.partition })
+      writer.add(shareFamilies.lockTimeouts, lockTimeouts, pairs)
+      writer.add(shareFamilies.inFlightRecords, inFlightCount, pairs)
+    }
+  }
+
+  private partitions(): readonly HostedSharePartition[] {
+    return [...this.byGroup.values()].flatMap((ofGroup) => [...ofGroup.values()])
+  }
+
+  private onMetadataChanged(): void {
+    if (!this.isEnabled) for (const session of this.sessions.all()) this.closeSession(session)
+    for (const [groupId, ofGroup] of this.byGroup) {
+      const settings = this.settingsOf(groupId)
+      for (const partition of ofGroup.values()) partition.reconfigure(settings)
+    }
+  }
+
+  private remove(partition: HostedSharePartition): void {
+    const { key, hosted } = partition
+    const [ofGroup, ofPartition] = [this.byGroup.get(key.groupId), this.byPartition.get(hosted)]
+    ofGroup?.delete(hosted)
+    ofPartition?.delete(partition)
+    if (ofGroup?.size === 0) this.byGroup.delete(key.groupId)
+    if (ofPartition?.size === 0) this.byPartition.delete(hosted)
+  }
+
+  private unwatchConnection(session: ShareSession): void {
+    this.connectionWatches.get(session)?.()
+    this.connectionWatches.delete(session)
+  }
+
+  private countAcknowledgements(batches: readonly AcknowledgementBatch[]): void {
+    for (const { firstOffset, lastOffset, acknowledgeTypes } of batches) {
+      const records = acknowledgeTypes.length === 1 ? lastOffset - firstOffset + 1 : 1
+      for (const type of acknowledgeTypes) this.acknowledged.set(type, (this.acknowledged.get(type) ?? 0) + records)
+    }
+  }
+}

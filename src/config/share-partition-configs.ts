@@ -1,0 +1,46 @@
+import type { ReportProblem } from './addresses.ts'
+import type { ServerValues } from './server-values.ts'
+
+/** A broker's default for a group config, and the bounds of a group's own value. */
+export interface BoundedDefault {
+  readonly value: number
+  readonly min: number
+  readonly max: number
+}
+
+/** The settings of share-partition leaders (ShareGroupConfig). */
+export interface SharePartitionConfigs {
+  readonly deliveryCountLimit: BoundedDefault
+  readonly recordLocksMax: BoundedDefault
+  readonly recordLockDurationMs: BoundedDefault
+  readonly sessionsMax: number
+}
+
+const boundedSettings = {
+  deliveryCountLimit: 'delivery.count.limit',
+  recordLocksMax: 'partition.max.record.locks',
+  recordLockDurationMs: 'record.lock.duration.ms',
+} as const
+
+export function sharePartitionConfigsOf(values: ServerValues): SharePartitionConfigs {
+  return {
+    deliveryCountLimit: boundedDefault(values, boundedSettings.deliveryCountLimit),
+    recordLocksMax: boundedDefault(values, boundedSettings.recordLocksMax),
+    recordLockDurationMs: boundedDefault(values, boundedSettings.recordLockDurationMs),
+    sessionsMax: values.number('group.share.max.share.sessions'),
+  }
+}
+
+function boundedDefault(values: ServerValues, setting: string): BoundedDefault {
+  const numberOf = (prefix: string): number => values.number(`group.share.${prefix}${setting}`)
+  return { value: numberOf(''), min: numberOf('min.'), max: numberOf('max.') }
+}
+
+/** Kafka refuses to start with such a value. Here it is a warning, because earlier releases accepted it. */
+export function warnAboutSharePartitions(values: ServerValues, warn: ReportProblem): void {
+  for (const setting of Object.values(boundedSettings)) {
+    const { value, min, max } = boundedDefault(values, setting)
+    if (value < min) warn(`group.share.${setting}`, `is less than group.share.min.${setting}, so share groups use ${min}`)
+    if (value > max) warn(`group.share.${setting}`, `is greater than group.share.max.${setting}, so share groups use ${max}`)
+  }
+}
