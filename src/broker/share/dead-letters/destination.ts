@@ -50,7 +50,7 @@ export function destinationOf(image: ClusterImage, settings: TopicSettingsCache,
   const name = deadLetterTopicOf(group)
   if (name === null) return { type: 'none' }
   const invalid = nameProblem(name, deadLetterPrefixOf(settings.ofBroker()))
-  if (invalid !== null) return blocked('name', invalid)
+  if (invalid !== null) return { type: 'blocked', problem: invalid }
   const topic = image.topics.byName(name)
   if (topic === undefined) {
     if (createsDeadLetterTopics(settings.ofBroker())) return { type: 'creatable', topic: name }
@@ -78,11 +78,14 @@ export function destinationOf(image: ClusterImage, settings: TopicSettingsCache,
   }
 }
 
-function nameProblem(name: string, prefix: string): string | null {
+function nameProblem(name: string, prefix: string): Problem | null {
   if (!isValidTopicName(name) || name.startsWith(reservedTopicPrefix))
-    return `"${printable(name)}" is not a valid name for a DLQ topic. Change the group's ${keys.topicName}`
+    return { kind: 'name', text: `"${printable(name)}" is not a valid name for a DLQ topic. Change the group's ${keys.topicName}` }
   if (name.startsWith(prefix)) return null
-  return `DLQ topic ${name} does not start with "${printable(prefix)}". Change the group's ${keys.topicName} or the brokers' ${keys.namePrefix}`
+  return {
+    kind: 'prefix',
+    text: `DLQ topic ${name} does not start with "${printable(prefix)}". Change the group's ${keys.topicName} or the brokers' ${keys.namePrefix}`,
+  }
 }
 
 function blocked(kind: string, text: string): Destination {
