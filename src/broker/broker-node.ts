@@ -284,6 +284,7 @@ export class BrokerNode {
     const { ports, view, settings, wakeQueue } = this.context
     return new GroupCoordinator({
       ...ports,
+      persister: this.shareState.persister,
       get image() {
         return view.image
       },

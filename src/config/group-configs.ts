@@ -29,6 +29,18 @@ export interface GroupConfigs {
   readonly groupConsumerMinAssignmentIntervalMs: Millis
   readonly groupConsumerMaxAssignmentIntervalMs: Millis
 
+  readonly groupShareMaxSize: number
+  readonly groupShareInitializeRetryIntervalMs: Millis
+  readonly groupShareSessionTimeoutMs: Millis
+  readonly groupShareMinSessionTimeoutMs: Millis
+  readonly groupShareMaxSessionTimeoutMs: Millis
+  readonly groupShareHeartbeatIntervalMs: Millis
+  readonly groupShareMinHeartbeatIntervalMs: Millis
+  readonly groupShareMaxHeartbeatIntervalMs: Millis
+  readonly groupShareAssignmentIntervalMs: Millis
+  readonly groupShareMinAssignmentIntervalMs: Millis
+  readonly groupShareMaxAssignmentIntervalMs: Millis
+
   readonly offsetMetadataMaxBytes: number
   readonly offsetsCommitTimeoutMs: Millis
   readonly offsetsLoadBufferSize: number
@@ -65,6 +77,17 @@ export function groupConfigsOf(values: ServerValues): GroupConfigs {
     groupConsumerAssignmentIntervalMs: values.number('group.consumer.assignment.interval.ms'),
     groupConsumerMinAssignmentIntervalMs: values.number('group.consumer.min.assignment.interval.ms'),
     groupConsumerMaxAssignmentIntervalMs: values.number('group.consumer.max.assignment.interval.ms'),
+    groupShareMaxSize: values.number('group.share.max.size'),
+    groupShareInitializeRetryIntervalMs: values.number('group.share.initialize.retry.interval.ms'),
+    groupShareSessionTimeoutMs: values.number('group.share.session.timeout.ms'),
+    groupShareMinSessionTimeoutMs: values.number('group.share.min.session.timeout.ms'),
+    groupShareMaxSessionTimeoutMs: values.number('group.share.max.session.timeout.ms'),
+    groupShareHeartbeatIntervalMs: values.number('group.share.heartbeat.interval.ms'),
+    groupShareMinHeartbeatIntervalMs: values.number('group.share.min.heartbeat.interval.ms'),
+    groupShareMaxHeartbeatIntervalMs: values.number('group.share.max.heartbeat.interval.ms'),
+    groupShareAssignmentIntervalMs: values.number('group.share.assignment.interval.ms'),
+    groupShareMinAssignmentIntervalMs: values.number('group.share.min.assignment.interval.ms'),
+    groupShareMaxAssignmentIntervalMs: values.number('group.share.max.assignment.interval.ms'),
     offsetMetadataMaxBytes: values.number('offset.metadata.max.bytes'),
     offsetsCommitTimeoutMs: values.number('offsets.commit.timeout.ms'),
     offsetsLoadBufferSize: values.number('offsets.load.buffer.size'),

@@ -3,6 +3,7 @@ import type { apis } from '../protocol/apis.ts'
 import type { ErrorCode } from '../protocol/errors.ts'
 import type { Draft, Message } from '../protocol/schema.ts'
 import type { EndTransactionRecord } from './records/group-record.ts'
+import type { CompleteShareStateChangeCommand, ShareStateChange } from './share/state-change.ts'
 
 /**
  * The APIs that a group coordinator serves, by their names in `apis`. A request for several groups is split by `__consumer_offsets`
@@ -23,6 +24,10 @@ export type GroupApi =
   | 'describeGroups'
   | 'consumerGroupHeartbeat'
   | 'consumerGroupDescribe'
+  | ShareGroupApi
+
+export type ShareGroupApi =
+  'shareGroupHeartbeat' | 'shareGroupDescribe' | 'describeShareGroupOffsets' | 'alterShareGroupOffsets' | 'deleteShareGroupOffsets'
 
 export interface RequestContext {
   /** The request's API version. Some rules differ between versions. */
@@ -89,19 +94,21 @@ export interface CompleteTransactionCommand {
 }
 
 export type InternalCommand = PostponeCommand | SkipTimeCommand | ActivateCommand | TopicsChangedCommand | ExpireCommand
-export type GroupCommand = ApiCommand | CompleteTransactionCommand | InternalCommand
+export type GroupCommand = ApiCommand | CompleteTransactionCommand | CompleteShareStateChangeCommand | InternalCommand
 
 export interface ApiReplyOf<K extends GroupApi> {
   readonly api: K
   readonly response: GroupResponse<K>
+  /** The host runs these through the persister. Except for a heartbeat, their outcomes complete the response. */
+  readonly stateChanges?: readonly ShareStateChange[]
 }
 export type ApiReply = { [K in GroupApi]: ApiReplyOf<K> }[GroupApi]
 export interface InternalReply {
   readonly api: InternalCommand['api']
   readonly response: null
 }
-export interface CompleteTransactionReply {
-  readonly api: 'completeTransaction'
+export interface CompletionReply<Api> {
+  readonly api: Api
   readonly response: ErrorCode
 }
-export type GroupReply = ApiReply | CompleteTransactionReply | InternalReply
+export type GroupReply = ApiReply | CompletionReply<'completeTransaction'> | CompletionReply<'completeShareStateChange'> | InternalReply

@@ -12,13 +12,13 @@ import { joinGroup } from './classic/join.ts'
 import { leaveGroup } from './classic/leave.ts'
 import { replayGroupMetadata } from './classic/replay.ts'
 import { syncGroup } from './classic/sync.ts'
-import type { ApiCommand, GroupCommand, GroupReply } from './commands.ts'
+import type { ApiCommand, GroupCommand, GroupReply, ShareGroupApi } from './commands.ts'
 import { activateConsumerGroups } from './consumer/activation.ts'
 import { heartbeatOfClassicMember, joinAsClassicMember, leaveAsClassicMember, syncAsClassicMember } from './consumer/classic/requests.ts'
 import { onConsumerDeadline } from './consumer/deadlines.ts'
 import { consumerGroupDescribe } from './consumer/describe.ts'
 import { consumerGroupHeartbeat } from './consumer/heartbeat.ts'
-import { replayConsumerGroup } from './consumer/replay.ts'
+import { isConsumerRecord, replayConsumerGroup } from './consumer/replay.ts'
 import { onTopicsChanged } from './consumer/topics-changed.ts'
 import { onOffsetsDeadline } from './offsets/deadlines.ts'
 import { deleteGroups } from './offsets/delete-groups.ts'
@@ -34,6 +34,12 @@ import { replayOffset } from './offsets/replay.ts'
 import type { TopicOffsets } from './offsets/topic-offsets.ts'
 import type { GroupLogRecord } from './records/group-record.ts'
 import { ResultBuilder } from './result-builder.ts'
+import { alterShareGroupOffsets, deleteShareGroupOffsets } from './share/admin.ts'
+import { activateShareGroups, onShareDeadline, onShareTopicsChanged } from './share/deadlines.ts'
+import { listSharePartitions, shareGroupDescribe } from './share/describe.ts'
+import { shareGroupHeartbeat } from './share/heartbeat.ts'
+import { isShareRecord, replayShareGroup } from './share/replay.ts'
+import { completeStateChange } from './share/state-change.ts'
 import type { GroupDeadline, GroupsState, GroupsDeps } from './state.ts'
 
 /** A group and its committed offsets by topic, for monitoring. Both are live objects, which the reader must not change. */
@@ -56,7 +62,8 @@ const postponeMaxMs: Millis = 30_000
  *     every member a full session.
  *  3. A deferred response (JoinGroup, SyncGroup) is stored in its group by ticket, and is sent exactly once.
  *  4. A group has one type at a time, which selects the handler. While a consumer group has members, classic requests go to
- *     `consumer/classic/` (KIP-848 migration).
+ *     `consumer/classic/` (KIP-848 migration). Group ids are one namespace for all types. A log from a release without share and streams
+ *     groups can hold two types under one id; the later records then replace the earlier group.
  *  5. TxnOffsetCommit and markers change no in-memory state in `decide`, because the log may reject their batch for a fenced epoch.
  */
 export class GroupStateMachine implements HostedStateMachine<GroupCommand, GroupLogRecord, GroupReply> {
@@ -86,7 +93,8 @@ export class GroupStateMachine implements HostedStateMachine<GroupCommand, Group
       case 'groupMetadata':
         return replayGroupMetadata(state, record)
       default:
-        return replayConsumerGroup(state, record)
+        if (isConsumerRecord(record)) return replayConsumerGroup(state, record)
+        return isShareRecord(record) ? replayShareGroup(state, record) : unreachable(record)
     }
   }
 
@@ -97,9 +105,11 @@ export class GroupStateMachine implements HostedStateMachine<GroupCommand, Group
       case 'activate':
         activateClassicGroups(state, result)
         activateConsumerGroups(state, result)
+        activateShareGroups(state, result)
         break
       case 'topicsChanged':
         onTopicsChanged(state, command.names)
+        onShareTopicsChanged(state, result)
         deleteOffsetsOfTopics(state, result, command.names)
         break
       case 'postpone':
@@ -113,6 +123,9 @@ export class GroupStateMachine implements HostedStateMachine<GroupCommand, Group
         break
       case 'txnOffsetCommit':
         return txnOffsetCommit(state, { ...command, ticket })
+      case 'completeShareStateChange':
+        result.respond(ticket, { api: command.api, response: completeStateChange(state, result, command) })
+        return result
       case 'completeTransaction': {
         const reply = { api: command.api, response: ErrorCode.NONE }
         return { records: [{ ...command.marker, type: 'endTransaction' }], replies: [{ to: ticket, reply }] }
@@ -184,6 +197,9 @@ export class GroupStateMachine implements HostedStateMachine<GroupCommand, Group
       case 'classicRebalance':
       case 'classicPendingSync':
         return onClassicDeadline(this.state, result, deadline)
+      case 'shareSession':
+      case 'shareDeletedTopics':
+        return onShareDeadline(this.state, result, deadline)
       case 'offsetsExpiry':
       case 'offsetsOfDeletedTopics':
         return onOffsetsDeadline(this.state, result, deadline)
@@ -216,6 +232,28 @@ function handleOtherRequest(
       return describeGroups(state, result, { ...command, ticket })
     case 'consumerGroupDescribe':
       return consumerGroupDescribe(state, result, { ...command, ticket })
+    default:
+      return handleShareRequest(state, result, ticket, command)
+  }
+}
+
+function handleShareRequest(
+  state: GroupsState,
+  result: ResultBuilder,
+  ticket: Ticket,
+  command: Extract<ApiCommand, { readonly api: ShareGroupApi }>,
+): void {
+  switch (command.api) {
+    case 'shareGroupHeartbeat':
+      return shareGroupHeartbeat(state, result, { ...command, ticket })
+    case 'shareGroupDescribe':
+      return shareGroupDescribe(state, result, { ...command, ticket })
+    case 'describeShareGroupOffsets':
+      return listSharePartitions(state, result, { ...command, ticket })
+    case 'alterShareGroupOffsets':
+      return alterShareGroupOffsets(state, result, { ...command, ticket })
+    case 'deleteShareGroupOffsets':
+      return deleteShareGroupOffsets(state, result, { ...command, ticket })
     default:
       return unreachable(command)
   }

@@ -3,6 +3,7 @@ import type { ErrorCode } from '../protocol/errors.ts'
 import type { ClassicGroup } from './classic/classic-group.ts'
 import type { ConsumerGroup } from './consumer/consumer-group.ts'
 import type { GroupRecord } from './records/group-record.ts'
+import type { ShareGroup } from './share/share-group.ts'
 
 /** The sender of an offset commit or fetch, as given in the request. */
 export interface OffsetsCaller {
@@ -24,11 +25,11 @@ export interface OffsetsTarget {
 }
 
 /**
- * The read-only interface common to both group types (org.apache.kafka.coordinator.group.Group). Returned error codes go into the response.
+ * The read-only interface common to all group types (org.apache.kafka.coordinator.group.Group). Returned error codes go into the response.
  */
 export interface AnyGroup {
   readonly groupId: string
-  readonly type: 'classic' | 'consumer'
+  readonly type: 'classic' | 'consumer' | 'share' | 'streams'
   /** The state in ListGroups: 'Stable', 'Empty', 'PreparingRebalance', 'CompletingRebalance', 'Dead', 'Assigning' or 'Reconciling'. */
   readonly stateName: string
   readonly protocolType: string
@@ -55,4 +56,4 @@ export interface AnyGroup {
  */
 export type ExpiryBasis = { readonly kind: 'commit' } | { readonly kind: 'emptySince'; readonly at: Timestamp } | { readonly kind: 'never' }
 
-export type Group = ClassicGroup | ConsumerGroup
+export type Group = ClassicGroup | ConsumerGroup | ShareGroup

@@ -13,6 +13,8 @@ export function refusedReply(command: GroupCommand, error: ErrorName): GroupRepl
       return { api: command.api, response: null }
     case 'completeTransaction':
       return { api: command.api, response: ErrorCode[error] }
+    case 'completeShareStateChange':
+      return { api: command.api, response: ErrorCode[error] }
     default:
       return refusedApi(command, ErrorCode[error])
   }
@@ -39,13 +41,19 @@ function refusedApi(command: ApiCommand, errorCode: ErrorCode): ApiReply {
     case 'leaveGroup':
       return { api: 'leaveGroup', response: { errorCode, members: [] } }
     case 'consumerGroupHeartbeat':
-      return { api: 'consumerGroupHeartbeat', response: { errorCode, memberEpoch: 0, heartbeatIntervalMs: 0 } }
+    case 'shareGroupHeartbeat':
+      return { api: command.api, response: { errorCode, memberEpoch: 0, heartbeatIntervalMs: 0 } }
+    case 'alterShareGroupOffsets':
+    case 'deleteShareGroupOffsets':
+      return { api: command.api, response: { errorCode, responses: [] } }
     default:
       return refusedItems(command, errorCode)
   }
 }
 
-type ItemsCommand = Exclude<ApiCommand, { readonly api: 'joinGroup' | 'syncGroup' | 'heartbeat' | 'leaveGroup' | 'consumerGroupHeartbeat' }>
+type TopLevelApi =
+  'joinGroup' | 'syncGroup' | 'heartbeat' | 'leaveGroup' | `${string}GroupHeartbeat` | `${'alter' | 'delete'}ShareGroupOffsets`
+type ItemsCommand = Exclude<ApiCommand, { readonly api: TopLevelApi }>
 
 function refusedItems(command: ItemsCommand, errorCode: ErrorCode): ApiReply {
   switch (command.api) {
@@ -83,7 +91,10 @@ function refusedItems(command: ItemsCommand, errorCode: ErrorCode): ApiReply {
       }))
       return { api: 'describeGroups', response: { groups } }
     }
-    case 'consumerGroupDescribe': {
+    case 'describeShareGroupOffsets':
+      return { api: command.api, response: { groups: command.request.groups.map(({ groupId }) => ({ groupId, topics: [], errorCode })) } }
+    case 'consumerGroupDescribe':
+    case 'shareGroupDescribe': {
       const groups = command.request.groupIds.map((groupId) => ({
         errorCode,
         groupId,
@@ -93,7 +104,7 @@ function refusedItems(command: ItemsCommand, errorCode: ErrorCode): ApiReply {
         assignorName: '',
         members: [],
       }))
-      return { api: 'consumerGroupDescribe', response: { groups } }
+      return { api: command.api, response: { groups } }
     }
   }
 }

@@ -32,3 +32,19 @@ export interface ConsumerGroupConfig {
   readonly heartbeatIntervalMs: Millis
   readonly assignmentIntervalMs: Millis
 }
+
+/** A share group's settings: its dynamic configuration, or else the broker's `group.share.*` values. */
+export interface ShareGroupConfig extends ConsumerGroupConfig {
+  readonly maxSize: number
+  /** After this long without a result, a state change no longer blocks the next one. */
+  readonly initializeRetryIntervalMs: Millis
+}
+
+/** Kafka's defaults, for simulations and tests. */
+export const defaultShareGroupConfig: ShareGroupConfig = {
+  sessionTimeoutMs: 45_000,
+  heartbeatIntervalMs: 5_000,
+  assignmentIntervalMs: 1_000,
+  maxSize: 200,
+  initializeRetryIntervalMs: 30_000,
+}

@@ -40,6 +40,7 @@ class Groups {
     addTopic(image, 'orders', { partitions })
     const config = fakeConfig({ 'group.consumer.assignment.interval.ms': '0' })
     this.coordinator = new GroupCoordinator({
+      persister: { initialize: () => assert.fail('no share groups'), delete: () => assert.fail('no share groups') },
       image,
       config,
       settings: new TopicSettingsCache(() => image, config),

@@ -2,7 +2,7 @@ import { assert } from '../../base/assert.ts'
 import type { ContainedErrors } from '../../base/containment.ts'
 import type { DiskError, Log } from '../../base/ports.ts'
 import { type Millis, NEVER } from '../../base/units.ts'
-import type { ApiCommandOf, GroupApi, GroupCommand, GroupReply, GroupResponse, TransactionMarker } from '../../groups/commands.ts'
+import type { ApiCommandOf, ApiReply, GroupApi, GroupCommand, GroupReply, GroupResponse, TransactionMarker } from '../../groups/commands.ts'
 import { GroupStateMachine, type GroupView } from '../../groups/group-state-machine.ts'
 import type { GroupLogRecord } from '../../groups/records/group-record.ts'
 import { refusedReply } from '../../groups/replies.ts'
@@ -20,11 +20,13 @@ import { GroupEventLog } from './group-event-log.ts'
 import { encodeGroupBatch, decodeGroupBatch } from './group-log.ts'
 import { type BrokerView, BrokerGroupsContext } from './groups-context.ts'
 import { partitionOfKey } from './partition-of-key.ts'
+import { ShareStateChanges, type ShareStateChangesDeps } from './share-state-changes.ts'
 
 export interface GroupCoordinatorOptions extends BrokerView {
   readonly log: Log
   readonly containedErrors: ContainedErrors
   readonly wakeQueue: WakeQueue
+  readonly persister: ShareStateChangesDeps['persister']
   /** The end of the broker's lease from the controller. Until then, no other broker can take over its leader partitions. */
   leaseUntil(): Millis
   onDiskError(partition: HostedPartition, error: DiskError): void
@@ -38,7 +40,14 @@ const fromCoordinator: AppendOrigin = { kind: 'coordinator', transactionVersion:
 type Names = ReadonlySet<GroupCommand['api']>
 
 /** Clients rely on these responses, so a coordinator that may have been replaced must not send them. */
-const leasedReads: Names = new Set(['offsetFetch', 'listGroups', 'describeGroups', 'consumerGroupDescribe'])
+const leasedReads: Names = new Set([
+  'offsetFetch',
+  'listGroups',
+  'describeGroups',
+  'consumerGroupDescribe',
+  'shareGroupDescribe',
+  'describeShareGroupOffsets',
+])
 /** These commands are served from memory even below min ISR, so that a brief ISR shrink does not disrupt members. */
 const reads: Names = new Set([...leasedReads, 'heartbeat', 'activate', 'topicsChanged', 'skipTime'])
 /** A transaction coordinator does not expect these errors from WriteTxnMarkers (KafkaApis.handleWriteTxnMarkersRequest). */
@@ -57,6 +66,7 @@ export class GroupCoordinator implements GroupCoordinatorPort {
   private readonly eventLog: GroupEventLog
   private readonly context: BrokerGroupsContext
   private readonly partitions: CoordinatedPartitions<GroupCommand, GroupLogRecord, GroupReply>
+  private readonly stateChanges: ShareStateChanges
   private readonly unknownKeyTypes = new Set<number>()
   private nextExpiry: Millis = NEVER
   private readonly codec: Codec
@@ -66,6 +76,15 @@ export class GroupCoordinator implements GroupCoordinatorPort {
     this.codec = codecOf(options.config.offsetsTopicCompressionCodec)
     this.eventLog = new GroupEventLog(options)
     this.context = new BrokerGroupsContext(options, (event) => this.eventLog.onEvent(event))
+    this.stateChanges = new ShareStateChanges({
+      log: options.log,
+      persister: options.persister,
+      complete: async (command) => {
+        const reply = await this.submitTo(command.change.groupId, command)
+        assert(reply.api === command.api, `${command.api} got a response for ${reply.api}`)
+        return reply.response
+      },
+    })
     this.partitions = new CoordinatedPartitions(
       OFFSETS_TOPIC,
       options.clock,
@@ -130,10 +149,23 @@ export class GroupCoordinator implements GroupCoordinatorPort {
     return partitionOfKey(groupId, topic?.partitions.length ?? this.options.config.offsetsTopicNumPartitions)
   }
 
-  submit<K extends GroupApi>(groupId: string, command: ApiCommandOf<K>): Promise<GroupResponse<K>> {
+  async submit<K extends GroupApi>(groupId: string, command: ApiCommandOf<K>): Promise<GroupResponse<K>> {
+    const running = this.stateChanges.runningFor(groupsChangedByAdmin(asCommand(command)))
+    if (running.length > 0) await Promise.allSettled(running)
+    const reply = await this.submitTo(groupId, asCommand(command))
+    if (!hasStateChanges(reply)) return responseOf(command, reply)
+    const completed = this.stateChanges.run(reply)
+    if (reply.api !== 'shareGroupHeartbeat') return responseOf(command, await completed)
+    completed.catch((error: unknown) =>
+      this.options.containedErrors.report('coordinator', 'Failed to initialize the state of a share group', error),
+    )
+    return responseOf(command, reply)
+  }
+
+  private submitTo(groupId: string, command: GroupCommand): Promise<GroupReply> {
     const coordinated = this.partitions.get(this.partitionFor(groupId))
-    if (coordinated !== undefined) return submit(coordinated, command)
-    return Promise.resolve(responseOf(command, refusedReply(asCommand(command), 'NOT_COORDINATOR')))
+    if (coordinated === undefined) return Promise.resolve(refusedReply(command, 'NOT_COORDINATOR'))
+    return new Promise((resolve) => coordinated.submit(command, resolve))
   }
 
   async submitToAll(command: ApiCommandOf<'listGroups'>): Promise<readonly GroupResponse<'listGroups'>[]> {
@@ -204,6 +236,16 @@ export class GroupCoordinator implements GroupCoordinatorPort {
 
 function submit<K extends GroupApi>(partition: Coordinated, command: ApiCommandOf<K>): Promise<GroupResponse<K>> {
   return new Promise((resolve) => partition.submit(asCommand(command), (reply) => resolve(responseOf(command, reply))))
+}
+
+/** The groups whose share state an admin request may change. */
+function groupsChangedByAdmin(command: GroupCommand): readonly string[] {
+  if (command.api === 'deleteGroups') return command.request.groupsNames
+  return command.api === 'alterShareGroupOffsets' || command.api === 'deleteShareGroupOffsets' ? [command.request.groupId] : []
+}
+
+function hasStateChanges(reply: GroupReply): reply is ApiReply {
+  return 'stateChanges' in reply
 }
 
 /** The cast is needed because the type checker cannot see that K is a single member of the union. */

@@ -54,7 +54,7 @@ export class GroupEventLog {
         if (value === null) this.onRemoved(record.key.group, records)
         else if (value.members.length === 0 && value.generation > 0)
           this.write('group-empty', record.key.group, (group) => `Group ${group} with generation ${value.generation} is now empty`)
-      } else if (record.type === 'consumerGroupMetadata') {
+      } else if (record.type === 'consumerGroupMetadata' || record.type === 'shareGroupMetadata') {
         const { value } = record
         if (value === null) this.onRemoved(record.key.groupId, records)
         else this.write('group-epoch-bumped', record.key.groupId, (group) => `Bumped group epoch of ${group} to ${value.epoch}`)
@@ -65,7 +65,7 @@ export class GroupEventLog {
   /** A conversion removes the group of one type and writes the group of the other in the same batch. */
   private onRemoved(groupId: string, batch: readonly GroupLogRecord[]): void {
     const last = batch.at(-1)
-    const isConverted = last !== undefined && 'value' in last && last.value !== null
+    const isConverted = last !== undefined && 'value' in last && last.value !== null && last.type !== 'shareGroupStatePartitionMetadata'
     if (isConverted) this.write('group-converted', groupId, (group) => `Converted group ${group} to the other group protocol`)
     else this.write('group-deleted', groupId, (group) => `Deleted group ${group}`)
   }

@@ -2,7 +2,7 @@ import type { GroupConfigs } from '../../config/group-configs.ts'
 import { groupOverride } from '../../config/group-rules.ts'
 import { noLayer } from '../../config/layers.ts'
 import type { ConfigLayer, ServerConfig } from '../../config/server-config.ts'
-import type { ConsumerGroupConfig, GroupSettings } from '../../groups/settings.ts'
+import type { ConsumerGroupConfig, GroupSettings, ShareGroupConfig } from '../../groups/settings.ts'
 
 /**
  * The settings of the group state machines. `groupVersion` is the finalized `group.version`; `recordBatchBytesMax` is `max.message.bytes`
@@ -50,6 +50,30 @@ export function consumerGroupConfigOf(layer: ConfigLayer | undefined, config: Gr
   }
 }
 
-function clamped(value: number, min: number, max: number): number {
+/** Like `consumerGroupConfigOf`, for a share group. */
+export function shareGroupConfigOf(layer: ConfigLayer | undefined, config: GroupConfigs): ShareGroupConfig {
+  const own = layer ?? noLayer
+  return {
+    sessionTimeoutMs: clamped(
+      groupOverride(own, 'share.session.timeout.ms') ?? config.groupShareSessionTimeoutMs,
+      config.groupShareMinSessionTimeoutMs,
+      config.groupShareMaxSessionTimeoutMs,
+    ),
+    heartbeatIntervalMs: clamped(
+      groupOverride(own, 'share.heartbeat.interval.ms') ?? config.groupShareHeartbeatIntervalMs,
+      config.groupShareMinHeartbeatIntervalMs,
+      config.groupShareMaxHeartbeatIntervalMs,
+    ),
+    assignmentIntervalMs: clamped(
+      groupOverride(own, 'share.assignment.interval.ms') ?? config.groupShareAssignmentIntervalMs,
+      config.groupShareMinAssignmentIntervalMs,
+      config.groupShareMaxAssignmentIntervalMs,
+    ),
+    maxSize: config.groupShareMaxSize,
+    initializeRetryIntervalMs: config.groupShareInitializeRetryIntervalMs,
+  }
+}
+
+export function clamped(value: number, min: number, max: number): number {
   return Math.min(Math.max(value, min), max)
 }

@@ -39,11 +39,14 @@ export async function writeGroupMetrics(writer: MetricWriter, deps: GroupMetrics
 
 function writeGroupCounts(writer: MetricWriter, groups: readonly GroupView[]): void {
   const counts = { classic: new Map<string, number>(), consumer: new Map<string, number>() }
-  for (const { group } of groups) counts[group.type].set(group.stateName, (counts[group.type].get(group.stateName) ?? 0) + 1)
+  for (const { group } of groups) {
+    if (group.type === 'classic' || group.type === 'consumer')
+      counts[group.type].set(group.stateName, (counts[group.type].get(group.stateName) ?? 0) + 1)
+  }
   const classic = [...counts.classic.values()].reduce((sum, it) => sum + it, 0)
   writer.add(families.groups, classic)
   writer.add(families.byProtocol, classic, labels({ protocol: 'classic' }))
-  writer.add(families.byProtocol, groups.length - classic, labels({ protocol: 'consumer' }))
+  writer.add(families.byProtocol, groups.filter((it) => it.group.type === 'consumer').length, labels({ protocol: 'consumer' }))
   for (const state of classicStates) writer.add(families[state], counts.classic.get(state) ?? 0)
   for (const state of consumerStates)
     writer.add(families.consumerGroups, counts.consumer.get(state) ?? 0, labels({ state: state.toLowerCase() }))

@@ -48,7 +48,7 @@ class Transcript {
   }
 
   private textOf(reply: GroupReply): string {
-    assert.ok(reply.api !== 'completeTransaction')
+    assert.ok(reply.api !== 'completeTransaction' && reply.api !== 'completeShareStateChange')
     const error = Object.entries(ErrorCode).find(
       ([, code]) => reply.response !== null && 'errorCode' in reply.response && code === reply.response.errorCode,
     )

@@ -26,7 +26,7 @@ export const newMemberJoinTimeoutMs: Millis = 5 * 60_000
 
 /**
  * JoinGroup 0 to 9. A member can join a new group, a simple group, or a group with the same protocol type and a protocol in common. The
- * response is deferred until the join phase of the rebalance completes. An empty consumer group with the same id is replaced.
+ * response is deferred until the join phase of the rebalance completes. An empty consumer or streams group with the same id is replaced.
  */
 export function joinGroup(state: GroupsState, result: ResultBuilder, command: Join): void {
   const { request } = command
@@ -34,6 +34,9 @@ export function joinGroup(state: GroupsState, result: ResultBuilder, command: Jo
   if (invalid !== ErrorCode.NONE) return refuseJoin(result, pendingResponse(command), invalid, request.memberId)
   const group = state.groups.get(request.groupId)
   if (group?.type === 'classic') return joinTo(state, result, group, command)
+  if (group !== undefined && (group.type === 'share' || !group.isEmpty)) {
+    return refuseJoin(result, pendingResponse(command), ErrorCode.INCONSISTENT_GROUP_PROTOCOL, noMemberId)
+  }
   if (request.memberId !== noMemberId) return refuseJoin(result, pendingResponse(command), ErrorCode.UNKNOWN_MEMBER_ID, request.memberId)
   const created = new ClassicGroup(request.groupId)
   if (group !== undefined) result.write(...group.tombstones())

@@ -69,13 +69,13 @@ function held({ assigned, pendingRevocation }: ConsumerMember): ReadonlyMap<Uuid
 }
 
 /** Adds topic names. Deleted topics have no name and are omitted. */
-function named<T>(topics: GroupTopics, byTopic: ReadonlyMap<Uuid, T>, partitionsOf: (partitions: T) => Iterable<number>) {
+export function named<T>(topics: GroupTopics, byTopic: ReadonlyMap<Uuid, T>, partitionsOf: (partitions: T) => Iterable<number>) {
   return [...byTopic].flatMap(([topicId, partitions]) => {
     const topic = topics.byId(topicId)
     return topic === undefined ? [] : [{ topicId, topicName: topic.name, partitions: [...partitionsOf(partitions)] }]
   })
 }
 
-function undescribed(groupId: string, errorCode: ErrorCode, errorMessage: string | null): DescribedGroup {
+export function undescribed(groupId: string, errorCode: ErrorCode, errorMessage: string | null) {
   return { errorCode, errorMessage, groupId, groupState: '', groupEpoch: 0, assignmentEpoch: 0, assignorName: '', members: [] }
 }

@@ -11,7 +11,7 @@ import { OffsetStore } from '../offsets/offset-store.ts'
 import type { GroupRecord } from '../records/group-record.ts'
 import { decodeGroupRecord, encodeGroupRecord } from '../records/record-bytes.ts'
 import { ResultBuilder } from '../result-builder.ts'
-import type { ConsumerGroupConfig, GroupSettings } from '../settings.ts'
+import { defaultShareGroupConfig, type ConsumerGroupConfig, type GroupSettings } from '../settings.ts'
 import type { GroupDeadline, GroupsState, GroupTopic } from '../state.ts'
 import { activateConsumerGroups } from './activation.ts'
 import type { ConsumerGroup } from './consumer-group.ts'
@@ -19,7 +19,7 @@ import type { OwnedPartitions } from './consumer-member.ts'
 import { type ConsumerDeadline, onConsumerDeadline } from './deadlines.ts'
 import { consumerGroupDescribe } from './describe.ts'
 import { consumerGroupHeartbeat } from './heartbeat.ts'
-import { replayConsumerGroup } from './replay.ts'
+import { isConsumerRecord, replayConsumerGroup } from './replay.ts'
 import { onTopicsChanged } from './topics-changed.ts'
 
 import assert from 'node:assert/strict'
@@ -96,6 +96,7 @@ export class ConsumerHarness {
     const deps = {
       settings: this.settings,
       consumerConfig: () => this.config,
+      shareConfig: () => defaultShareGroupConfig,
       topics: {
         byName: (name: string) => this.topics.get(name),
         byId: (id: Uuid) => [...this.topics.values()].find((one) => one.id === id),
@@ -250,7 +251,7 @@ export function readBack(record: GroupRecord): GroupRecord {
 
 export function replayInto(state: GroupsState, record: GroupRecord): void {
   if (record.type === 'groupMetadata') replayGroupMetadata(state, record)
-  else if (record.type !== 'offsetCommit') replayConsumerGroup(state, record)
+  else if (isConsumerRecord(record)) replayConsumerGroup(state, record)
 }
 
 /** Converts partitions to the form `{ orders: [0, 1] }`. */

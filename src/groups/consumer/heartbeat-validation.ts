@@ -49,7 +49,7 @@ function assignorRefusal({ groupConsumerAssignors: supported }: GroupSettings, n
 }
 
 /** Follows Java's String.trim, which strips spaces and control characters. */
-function isBlank(text: string): boolean {
+export function isBlank(text: string): boolean {
   for (let at = 0; at < text.length; at++) if (text.charCodeAt(at) > 0x20) return false
   return true
 }

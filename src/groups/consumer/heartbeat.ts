@@ -131,7 +131,7 @@ function leave(state: GroupsState, result: ResultBuilder, request: GroupRequest<
   const { groupId, memberId, memberEpoch, instanceId } = request
   const group = state.groups.get(groupId)
   if (group === undefined) return refusal('GROUP_ID_NOT_FOUND', `Group ${groupId} not found.`)
-  if (group.type === 'classic') return notConsumerGroup(groupId)
+  if (group.type !== 'consumer') return notConsumerGroup(groupId)
   const member =
     instanceId === null ? (group.members.get(memberId) ?? unknownMember(groupId, memberId)) : staticMember(group, instanceId, memberId)
   if (isRefusal(member)) return member

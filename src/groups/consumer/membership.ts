@@ -42,6 +42,7 @@ export function resolveSender(state: GroupsState, result: ResultBuilder, request
   if (group?.type === 'classic') {
     return memberEpoch === joinEpoch ? joinClassicGroup(state, result, group, request, memberId) : notConsumerGroup(groupId)
   }
+  if (group !== undefined && group.type !== 'consumer') return notConsumerGroup(groupId)
   if (group === undefined && memberEpoch !== joinEpoch) return refusal('GROUP_ID_NOT_FOUND', `Consumer group ${groupId} not found.`)
   const found = group ?? new ConsumerGroup(groupId)
   const refused =

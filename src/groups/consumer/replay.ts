@@ -6,6 +6,10 @@ import { leaveEpoch, newMember, noPartitions, withCurrentAssignment, withMetadat
 
 type ConsumerRecord = Extract<GroupRecord, { readonly type: `consumerGroup${string}` }>
 
+export function isConsumerRecord(record: GroupRecord): record is ConsumerRecord {
+  return record.type.startsWith('consumerGroup')
+}
+
 /**
  * Replays one record. In a compacted log, any record can be the first of its group or member. A classic group with the same id was deleted
  * by earlier tombstones, unless it is a simple group, which has no record and is replaced here.
@@ -56,6 +60,8 @@ function resolvedOf({ topics, version, timestamp }: NonNullable<GroupRecordOf<'c
   return { topics: new Set(topics), version, timestamp }
 }
 
-function targetOf({ topicPartitions }: NonNullable<GroupRecordOf<'consumerGroupTargetAssignmentMember'>['value']>): MemberAssignment {
+export function targetOf({
+  topicPartitions,
+}: NonNullable<GroupRecordOf<'consumerGroupTargetAssignmentMember'>['value']>): MemberAssignment {
   return new Map(topicPartitions.map(({ topicId, partitions }) => [topicId, [...partitions].sort((a, b) => a - b)]))
 }

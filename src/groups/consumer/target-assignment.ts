@@ -22,7 +22,7 @@ export function maybeAssign(draft: GroupDraft): void {
 }
 
 /** `last` may come from another coordinator's clock, so a time in the future is ignored. */
-function isTimeToAssign(last: Timestamp, intervalMs: number, now: Timestamp): boolean {
+export function isTimeToAssign(last: Timestamp, intervalMs: number, now: Timestamp): boolean {
   return last === 0 || now < last || now - last >= intervalMs
 }
 

@@ -16,7 +16,7 @@ const noTimestamp: Timestamp = -1
  * Deletes expired offsets, and groups without members and offsets (KIP-211; GroupCoordinatorShard.cleanupGroupMetadata). An offset expires
  * `offsets.retention.minutes` after its commit, or after the group became empty if that is later. An explicit expiry time in the commit
  * overrides this. An offset does not expire while the group subscribes to its topic, or while an open transaction has an offset for its
- * partition.
+ * partition. Share groups never expire.
  *
  * Writes one batch, and schedules the remaining groups if the batch is full.
  */
@@ -29,7 +29,7 @@ export function expireIn(state: GroupsState, result: ResultBuilder, groupIds: re
   const space = new BatchSpace(state.deps.settings.recordBatchBytesMax)
   for (const [i, groupId] of groupIds.entries()) {
     const group = state.groups.get(groupId)
-    if (group === undefined || expireGroup(state, result, space, group, wallTime)) continue
+    if (group === undefined || group.type === 'share' || expireGroup(state, result, space, group, wallTime)) continue
     // The records do not fit even in an empty batch, so a retry cannot succeed
     if (result.records.length === 0) continue
     const deadline = { kind: 'offsetsExpiry', groupIds: groupIds.slice(i) } as const

@@ -15,6 +15,20 @@ import {
 } from './consumer-group.ts'
 import { groupMetadataKey, groupMetadataValue } from './group-metadata.ts'
 import { offsetCommitKey, offsetCommitValue } from './offset-commit.ts'
+import {
+  shareGroupCurrentMemberAssignmentKey,
+  shareGroupCurrentMemberAssignmentValue,
+  shareGroupMemberMetadataKey,
+  shareGroupMemberMetadataValue,
+  shareGroupMetadataKey,
+  shareGroupMetadataValue,
+  shareGroupStatePartitionMetadataKey,
+  shareGroupStatePartitionMetadataValue,
+  shareGroupTargetAssignmentMemberKey,
+  shareGroupTargetAssignmentMemberValue,
+  shareGroupTargetAssignmentMetadataKey,
+  shareGroupTargetAssignmentMetadataValue,
+} from './share-group.ts'
 
 /** The supported record types of `__consumer_offsets`. A key starts with its schema's `apiKey`. */
 export const groupRecordTypes = {
@@ -32,6 +46,12 @@ export const groupRecordTypes = {
     value: consumerGroupCurrentMemberAssignmentValue,
   },
   consumerGroupRegularExpression: { key: consumerGroupRegularExpressionKey, value: consumerGroupRegularExpressionValue },
+  shareGroupMemberMetadata: { key: shareGroupMemberMetadataKey, value: shareGroupMemberMetadataValue },
+  shareGroupMetadata: { key: shareGroupMetadataKey, value: shareGroupMetadataValue },
+  shareGroupTargetAssignmentMetadata: { key: shareGroupTargetAssignmentMetadataKey, value: shareGroupTargetAssignmentMetadataValue },
+  shareGroupTargetAssignmentMember: { key: shareGroupTargetAssignmentMemberKey, value: shareGroupTargetAssignmentMemberValue },
+  shareGroupCurrentMemberAssignment: { key: shareGroupCurrentMemberAssignmentKey, value: shareGroupCurrentMemberAssignmentValue },
+  shareGroupStatePartitionMetadata: { key: shareGroupStatePartitionMetadataKey, value: shareGroupStatePartitionMetadataValue },
 } as const
 
 export type GroupRecordType = keyof typeof groupRecordTypes

@@ -1,38 +1,42 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { type Access, accessOf } from '../../../server/authorization/access.ts'
-import type { Handler, ResponseDraftOf } from '../../../server/handlers.ts'
+import { accessOf } from '../../../server/authorization/access.ts'
+import type { Handler, RequestContext } from '../../../server/handlers.ts'
 import { operationsOmitted } from '../topic-entries.ts'
 import { groupCommand, isGroupId } from './group-command.ts'
 import { byPartition } from './by-partition.ts'
 import { hasConsumerProtocol } from './consumer-protocol.ts'
 import type { GroupHandlersContext } from './context.ts'
 
-type Described = NonNullable<ResponseDraftOf<'consumerGroupDescribe'>['groups']>[number]
-
 /** ConsumerGroupDescribe (69), versions 0–1: groups of the consumer protocol (KIP-848). */
 export function consumerGroupDescribeHandler(broker: GroupHandlersContext): Handler<'consumerGroupDescribe'> {
   return async (request, context) => {
     if (!hasConsumerProtocol(broker)) {
-      return { groups: request.groupIds.map((groupId) => failed(groupId, ErrorCode.UNSUPPORTED_VERSION)) }
+      return { groups: request.groupIds.map((groupId) => undescribedGroup(groupId, ErrorCode.UNSUPPORTED_VERSION)) }
     }
-    const named = request.groupIds.filter(isGroupId)
-    const found = await byPartition(broker.groups, named, async (first, groupIds) => {
+    return await describeModernGroups(broker, request, context, async (first, groupIds) => {
       const response = await broker.groups.submit(first, groupCommand('consumerGroupDescribe', { ...request, groupIds }, context))
       return response.groups
     })
-    const byName = new Map(found.map((it) => [it.groupId, it]))
-    const groups = request.groupIds.map((groupId) => byName.get(groupId) ?? failed(groupId, ErrorCode.INVALID_GROUP_ID))
-    return { groups: groups.map((it) => withOperations(it, accessOf(context), request.includeAuthorizedOperations)) }
   }
 }
 
-function withOperations(group: Described, access: Access, isRequested: boolean): Described {
-  return {
-    ...group,
-    authorizedOperations: isRequested && group.errorCode === ErrorCode.NONE ? access.operations('Group', group.groupId) : operationsOmitted,
-  }
+/** Describes consumer or share groups in request order, and adds the authorized operations. `query` is called as in `byPartition`. */
+export async function describeModernGroups<Described extends { readonly groupId: string; readonly errorCode: number }>(
+  broker: GroupHandlersContext,
+  request: { readonly groupIds: readonly string[]; readonly includeAuthorizedOperations: boolean },
+  context: RequestContext,
+  query: (first: string, groupIds: readonly string[]) => Promise<readonly Described[]>,
+) {
+  const found = await byPartition(broker.groups, request.groupIds.filter(isGroupId), query)
+  const byName = new Map(found.map((it) => [it.groupId, it]))
+  const groups = request.groupIds.map((groupId) => {
+    const group = byName.get(groupId) ?? undescribedGroup(groupId, ErrorCode.INVALID_GROUP_ID)
+    const hasOperations = request.includeAuthorizedOperations && group.errorCode === ErrorCode.NONE
+    return { ...group, authorizedOperations: hasOperations ? accessOf(context).operations('Group', groupId) : operationsOmitted }
+  })
+  return { groups }
 }
 
-function failed(groupId: string, errorCode: ErrorCode): Described {
+export function undescribedGroup(groupId: string, errorCode: ErrorCode) {
   return { errorCode, groupId, groupState: '', groupEpoch: 0, assignmentEpoch: 0, assignorName: '', members: [] }
 }

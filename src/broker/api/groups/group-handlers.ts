@@ -13,6 +13,12 @@ import { listGroupsHandler } from './list-groups.ts'
 import { offsetCommitHandler } from './offset-commit.ts'
 import { offsetDeleteHandler } from './offset-delete.ts'
 import { offsetFetchHandler } from './offset-fetch.ts'
+import {
+  alterShareGroupOffsetsHandler,
+  deleteShareGroupOffsetsHandler,
+  shareGroupDescribeHandler,
+  shareGroupHeartbeatHandler,
+} from './share-groups.ts'
 import { syncGroupHandler } from './sync-group.ts'
 import { txnOffsetCommitHandler } from './txn-offset-commit.ts'
 
@@ -26,6 +32,10 @@ export function groupHandlers(context: GroupHandlersContext, topicCreator: AutoT
     leaveGroup: leaveGroupHandler(context),
     consumerGroupHeartbeat: consumerGroupHeartbeatHandler(context),
     consumerGroupDescribe: consumerGroupDescribeHandler(context),
+    shareGroupHeartbeat: shareGroupHeartbeatHandler(context),
+    shareGroupDescribe: shareGroupDescribeHandler(context),
+    alterShareGroupOffsets: alterShareGroupOffsetsHandler(context),
+    deleteShareGroupOffsets: deleteShareGroupOffsetsHandler(context),
     describeGroups: describeGroupsHandler(context),
     listGroups: listGroupsHandler(context),
     deleteGroups: deleteGroupsHandler(context),

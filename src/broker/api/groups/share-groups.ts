@@ -1,0 +1,49 @@
+import { SHARE_VERSION } from '../../../metadata/supported-features.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import type { Handler } from '../../../server/handlers.ts'
+import type { BrokerContext } from '../context.ts'
+import { describeModernGroups, undescribedGroup } from './consumer-group-describe.ts'
+import type { GroupHandlersContext } from './context.ts'
+import { groupCommand } from './group-command.ts'
+
+const unsupported = { errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage: 'The version of API is not supported.' }
+
+/** KafkaApis.isShareGroupProtocolEnabled: only the cluster's `share.version` decides. */
+export function hasShareGroups(broker: BrokerContext): boolean {
+  return broker.image.features.level(SHARE_VERSION) >= 1
+}
+
+/** ShareGroupHeartbeat (76), version 1: the membership API of share groups (KIP-932). */
+export function shareGroupHeartbeatHandler(broker: GroupHandlersContext): Handler<'shareGroupHeartbeat'> {
+  return async (request, context) => {
+    if (!hasShareGroups(broker)) return { errorCode: unsupported.errorCode, memberEpoch: 0, heartbeatIntervalMs: 0 }
+    return await broker.groups.submit(request.groupId, groupCommand('shareGroupHeartbeat', request, context))
+  }
+}
+
+/** ShareGroupDescribe (77), version 1. */
+export function shareGroupDescribeHandler(broker: GroupHandlersContext): Handler<'shareGroupDescribe'> {
+  return async (request, context) => {
+    if (!hasShareGroups(broker)) return { groups: request.groupIds.map((groupId) => undescribedGroup(groupId, unsupported.errorCode)) }
+    return await describeModernGroups(broker, request, context, async (first, groupIds) => {
+      const response = await broker.groups.submit(first, groupCommand('shareGroupDescribe', { ...request, groupIds }, context))
+      return response.groups
+    })
+  }
+}
+
+/** AlterShareGroupOffsets (91), version 0. Responds when the share coordinators have stored the new start offsets. */
+export function alterShareGroupOffsetsHandler(broker: GroupHandlersContext): Handler<'alterShareGroupOffsets'> {
+  return async (request, context) => {
+    if (!hasShareGroups(broker)) return { ...unsupported, responses: [] }
+    return await broker.groups.submit(request.groupId, groupCommand('alterShareGroupOffsets', request, context))
+  }
+}
+
+/** DeleteShareGroupOffsets (92), version 0. Responds when the share coordinators have deleted the topics' state. */
+export function deleteShareGroupOffsetsHandler(broker: GroupHandlersContext): Handler<'deleteShareGroupOffsets'> {
+  return async (request, context) => {
+    if (!hasShareGroups(broker)) return { ...unsupported, responses: [] }
+    return await broker.groups.submit(request.groupId, groupCommand('deleteShareGroupOffsets', request, context))
+  }
+}
