@@ -9,6 +9,7 @@ import { batch } from '../../share/state/fixture.test.ts'
 import { coordinatorKeyOf, type StateWrite } from '../../share/state/share-state.ts'
 import { ask, createTopic } from '../../sim/cluster-requests.ts'
 import { ClusterWorld, type ClusterWorldOptions } from '../../sim/cluster-world.ts'
+import { recordsPerPrune } from '../coordinators/share-coordinator.ts'
 import { persisterTimeoutMs } from '../share/coordinator-persister.ts'
 
 /** Three brokers with an initialized share-partition. `remote` is the persister of a broker that is not its coordinator. */
@@ -107,6 +108,27 @@ test('every replica prunes the log, and the state survives on the next coordinat
   world.kill(coordinator)
   assert.deepEqual((await world.run(remote.read(key, 0))).stateBatches, [batch(1, 10, 2, 1)])
   assert.equal((await world.run(remote.readSummary(idle))).startOffset, 42)
+})
+
+test('a busy partition is pruned as it grows, past an idle share-partition, and a power loss keeps the state of both', async () => {
+  const world = new ClusterWorld(1, 8, {
+    'share.coordinator.state.topic.num.partitions': '1',
+    'share.coordinator.state.topic.replication.factor': '1',
+    'share.coordinator.state.topic.min.isr': '1',
+  })
+  await world.startAll()
+  const busy = { groupId: 'g', topicId: await createTopic(world, 't', 1), partition: 0 }
+  const idle = { ...busy, groupId: 'idle' }
+  const persister = () => brokerOf(world, 1).sharePersister
+  for (const key of [idle, busy]) await world.run(persister().initialize(key, { stateEpoch: 1, startOffset: 42 }))
+  const partitions = Array.from({ length: recordsPerPrune }, (_, offset) => ({ partition: 0, ...accept(offset + 100, offset + 99) }))
+  await ask(world, 1, apis.writeShareGroupState, { groupId: 'g', topics: [{ topicId: busy.topicId, partitions }] })
+  await world.until(() => stateLogOf(world, 1).logStartOffset > recordsPerPrune - 600, 1_000)
+  assert.equal(stateLogOf(world, 1).flushedOffset, stateLogOf(world, 1).logEndOffset)
+  world.kill(1, true)
+  await world.startAll()
+  assert.equal((await world.run(persister().read(idle, 0))).startOffset, 42)
+  assert.equal((await world.run(persister().read(busy, 0))).startOffset, recordsPerPrune + 98)
 })
 
 test('the deletion of a topic deletes its state', async () => {

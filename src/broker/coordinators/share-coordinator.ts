@@ -23,6 +23,10 @@ export interface ShareCoordinatorOptions {
 }
 
 type Coordinated = CoordinatedPartition<ShareStateCommand, ShareStateRecord, ShareStateReply>
+type Kind = CoordinatorKind<ShareStateCommand, ShareStateRecord, ShareStateReply>
+
+/** A partition is also pruned whenever it has grown by this many records. A load then replays about twice as many at most. */
+export const recordsPerPrune = 4096
 
 /**
  * The share coordinator: one state machine for each partition of `__share_group_state` that this broker leads. The topic has neither
@@ -32,8 +36,8 @@ export class ShareCoordinator implements ShareCoordinatorPort {
   private readonly context: BrokerContext
   private readonly options: ShareCoordinatorOptions
   private readonly partitions: CoordinatedPartitions<ShareStateCommand, ShareStateRecord, ShareStateReply>
-  /** The prune offset that the previous round found, by replica. */
-  private readonly pruneOffsets = new WeakMap<HostedPartition, Offset>()
+  /** The replicas that are being pruned. */
+  private readonly pruning = new Set<HostedPartition>()
   private nextPrune: Millis = NEVER
   private nextColdSnapshot: Millis = NEVER
   private isTopicCheckScheduled = false
@@ -82,28 +86,35 @@ export class ShareCoordinator implements ShareCoordinatorPort {
     }
     if (now >= this.nextPrune) {
       this.nextPrune = now + config.shareCoordinatorStateTopicPruneIntervalMs
-      view.image.topics.byName(SHARE_STATE_TOPIC)?.partitions.forEach((_, index) => this.prune(index))
+      view.image.topics.byName(SHARE_STATE_TOPIC)?.partitions.forEach((_, index) => void this.prune(index, { snapshotsFirst: false }))
     }
   }
 
-  /**
-   * The reply waits until the snapshots are committed. They take effect one round later, when every replica has also had time to write them
-   * to disk; otherwise a power loss could remove a share-partition's new snapshot after pruning has removed its old one.
-   */
-  private prune(index: number): void {
+  /** Does nothing while the partition is already being pruned. */
+  private async prune(index: number, options: { readonly snapshotsFirst: boolean }): Promise<void> {
     const hosted = this.partitions.replicaOf(index)
-    if (hosted === undefined) return
-    this.partitions.get(index)?.submit({ api: 'findPruneOffset' }, ({ errorCode, pruneOffset }) => {
-      if (errorCode !== ErrorCode.NONE || !hosted.isLeader) return
-      const target = Math.min(pruneOffset, this.pruneOffsets.get(hosted) ?? 0)
-      this.pruneOffsets.set(hosted, pruneOffset)
-      try {
-        hosted.moveLogStart(target)
-      } catch (error) {
-        if (!(error instanceof DiskError)) throw error
-        this.options.onDiskError(hosted, error)
-      }
-    })
+    const coordinated = this.partitions.get(index)
+    if (hosted === undefined || coordinated === undefined || this.pruning.has(hosted)) return
+    this.pruning.add(hosted)
+    try {
+      if (options.snapshotsFirst) await coordinated.runToCompletion({ api: 'snapshotColdPartitions' })
+      await moveLogStart(hosted, coordinated)
+    } catch (error) {
+      // The log directory reports its own disk errors, and the next round tries again.
+      if (!(error instanceof DiskError)) this.context.ports.containedErrors.report('task', `Pruning failed for ${hosted.name}`, error)
+    } finally {
+      this.pruning.delete(hosted)
+    }
+  }
+
+  /** Prunes a busy partition between the intervals, so that the next coordinator has little to load. */
+  private pruneOnGrowth(hosted: HostedPartition): NonNullable<Kind['onProgress']> {
+    let lastRoundAt = hosted.log.logStartOffset
+    return (_stateMachine, committedEnd) => {
+      if (committedEnd < lastRoundAt + recordsPerPrune) return
+      lastRoundAt = committedEnd
+      this.context.ports.clock.endOfIteration(() => void this.prune(hosted.partition, { snapshotsFirst: true }))
+    }
   }
 
   private scheduleTopicCheck(): void {
@@ -121,17 +132,21 @@ export class ShareCoordinator implements ShareCoordinatorPort {
 
   private coordinate(hosted: HostedPartition): Coordinated {
     const { ports, config, wakeQueue } = this.context
-    return new CoordinatedPartition(hosted, this.kind(), {
-      ...ports,
-      wakeQueue,
-      commitTimeoutMs: config.shareCoordinatorWriteTimeoutMs,
-      loadChunkBytes: config.shareCoordinatorLoadBufferSize,
-      leaseUntil: () => this.options.leaseUntil(),
-      onDiskError: (error) => this.options.onDiskError(hosted, error),
-    })
+    return new CoordinatedPartition(
+      hosted,
+      { ...this.kind(), onProgress: this.pruneOnGrowth(hosted) },
+      {
+        ...ports,
+        wakeQueue,
+        commitTimeoutMs: config.shareCoordinatorWriteTimeoutMs,
+        loadChunkBytes: config.shareCoordinatorLoadBufferSize,
+        leaseUntil: () => this.options.leaseUntil(),
+        onDiskError: (error) => this.options.onDiskError(hosted, error),
+      },
+    )
   }
 
-  private kind(): CoordinatorKind<ShareStateCommand, ShareStateRecord, ShareStateReply> {
+  private kind(): Kind {
     const { ports, config, view, settings } = this.context
     const codec = CODECS[config.shareCoordinatorStateTopicCompressionCodec] ?? 'none'
     const batchBytesMax = (): number => settings.of(SHARE_STATE_TOPIC).log.maxMessageBytes
@@ -141,6 +156,7 @@ export class ShareCoordinator implements ShareCoordinatorPort {
         new ShareStateMachine({
           updatesPerSnapshot: config.shareCoordinatorSnapshotUpdateRecordsPerSnapshot,
           coldSnapshotIntervalMs: config.shareCoordinatorColdPartitionSnapshotIntervalMs,
+          coldSnapshotRecords: recordsPerPrune,
           batchBytesMax,
           wallTime: () => ports.clock.wall(),
           partitionCount: (topicId) => view.image.topics.byId(topicId)?.partitions.length ?? 0,
@@ -173,6 +189,22 @@ export class ShareCoordinator implements ShareCoordinatorPort {
     this.hasLoggedUnknownRecord = true
     this.context.ports.log.write('warn', 'unknown-share-state-record', `Ignoring unsupported records in ${SHARE_STATE_TOPIC}: ${reason}`)
   }
+}
+
+/**
+ * Deletes the records that later snapshots have replaced. Those snapshots are committed and flushed first; otherwise a power loss could
+ * remove a share-partition's new snapshot after its old one is gone. Rejects with DiskError.
+ */
+async function moveLogStart(hosted: HostedPartition, coordinated: Coordinated): Promise<void> {
+  const epoch = hosted.replica.leaderEpoch
+  const isDue = (offset: Offset): boolean =>
+    coordinated.isActive && hosted.replica.leaderEpoch === epoch && offset > hosted.log.logStartOffset
+  const { errorCode, pruneOffset } = await new Promise<ShareStateReply>((resolve) =>
+    coordinated.submit({ api: 'findPruneOffset' }, resolve),
+  )
+  if (errorCode !== ErrorCode.NONE || !isDue(pruneOffset)) return
+  await hosted.flush()
+  if (isDue(pruneOffset)) hosted.moveLogStart(pruneOffset)
 }
 
 function refusal(error: keyof typeof ErrorCode): ShareStateReply {

@@ -82,7 +82,7 @@ export const shareGroupsRows: readonly ConfigKey[] = [
   int('share.coordinator.state.topic.prune.interval.ms', 300000, 'low', {
     valid: atLeast(1),
     internal: true,
-    does: 'Interval between deletions of the records in `__share_group_state` that later snapshots have replaced.',
+    does: 'Interval between deletions of the records in `__share_group_state` that later snapshots have replaced. A busy partition is pruned more often.',
   }),
   short('share.coordinator.state.topic.replication.factor', 3, 'high', {
     valid: atLeast(1),

@@ -57,6 +57,7 @@ export class Shard {
     this.deps = {
       updatesPerSnapshot,
       coldSnapshotIntervalMs: 100,
+      coldSnapshotRecords: 20,
       batchBytesMax: () => this.batchBytesMax,
       wallTime: () => this.time,
       partitionCount: (id) => this.topics.get(id) ?? 0,

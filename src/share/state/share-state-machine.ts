@@ -12,6 +12,8 @@ export interface ShareStateDeps {
   readonly updatesPerSnapshot: number
   /** `share.coordinator.cold.partition.snapshot.interval.ms` */
   readonly coldSnapshotIntervalMs: Millis
+  /** A snapshot is also cold, at any age, once this many records follow it. */
+  readonly coldSnapshotRecords: number
   /** `max.message.bytes` of `__share_group_state`. */
   batchBytesMax(): number
   wallTime(): Timestamp
@@ -36,6 +38,8 @@ interface Outcome {
 /** Room for the batch header, and for the growth of incompressible data under compression. */
 const batchOverheadBytes = 128
 const compressionOverheadRatio = 1 / 64
+/** With many share-partitions, a snapshot turns cold later, so that at most one record in this many is a cold snapshot. */
+const recordsPerColdSnapshotMin = 4
 /** A record key stores the length of the group id as an int16. */
 const groupIdBytesMax = 0x7fff
 
@@ -249,7 +253,10 @@ export class ShareStateMachine implements HostedStateMachine<ShareStateCommand, 
 
   /** A snapshot that only other cold snapshots follow is not rewritten, so an idle log stops growing. */
   private isCold({ state, snapshotOffset }: Entry): boolean {
-    return snapshotOffset <= this.lastChangeOffset && this.deps.wallTime() - state.writeTimestamp >= this.deps.coldSnapshotIntervalMs
+    if (snapshotOffset > this.lastChangeOffset) return false
+    const { coldSnapshotRecords, coldSnapshotIntervalMs } = this.deps
+    if (this.nextOffset - snapshotOffset >= Math.max(coldSnapshotRecords, recordsPerColdSnapshotMin * this.entries.size)) return true
+    return this.deps.wallTime() - state.writeTimestamp >= coldSnapshotIntervalMs
   }
 
   /**
