@@ -13,6 +13,7 @@ import { topicConfigOf } from './effective-topic-config.ts'
 import { noLayer } from './layers.ts'
 import type { SaslSettings } from './sasl-settings.ts'
 import { zookeeperOf } from './zookeeper-configs.ts'
+import { streamsGroupConfigsOf } from './streams-group-configs.ts'
 
 /** Builds the typed configuration from validated values. */
 export function buildServerConfig(
@@ -46,6 +47,7 @@ export function buildServerConfig(
     topicDefaults: topicConfigOf(noLayer, values.layer),
     sharePartitions: sharePartitionConfigsOf(values),
     ...groupConfigsOf(values),
+    ...streamsGroupConfigsOf(values),
     ...transactionConfigsOf(values),
     ...shareCoordinatorConfigsOf(values),
     controllerQuorumElectionTimeoutMs: values.number('controller.quorum.election.timeout.ms'),

@@ -8,6 +8,7 @@ import type { HostPort, ListenerAddress, VoterAddress } from './listeners.ts'
 import type { QuotaConfigs } from './quota-configs.ts'
 import type { SharePartitionConfigs } from './share-partition-configs.ts'
 import type { SaslSettings } from './sasl-settings.ts'
+import type { StreamsGroupConfigs } from './streams-group-configs.ts'
 
 export type Role = 'broker' | 'controller'
 
@@ -45,7 +46,7 @@ export interface ZooKeeperConfig {
  * The typed configuration of a node. Field names are Kafka's keys in camel case, with Kafka's units. Longs beyond the safe integer range
  * (Kafka's "unlimited") become `Number.MAX_SAFE_INTEGER`. The special values -1 and 0 keep their meaning.
  */
-export interface ServerConfig extends TopicDefaults, GroupConfigs, ShareCoordinatorConfigs, TransactionConfigs {
+export interface ServerConfig extends TopicDefaults, GroupConfigs, ShareCoordinatorConfigs, StreamsGroupConfigs, TransactionConfigs {
   /** The unparsed properties: the static layer of DescribeConfigs. */
   readonly staticConfig: ConfigLayer
 

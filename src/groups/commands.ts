@@ -24,6 +24,8 @@ export type GroupApi =
   | 'describeGroups'
   | 'consumerGroupHeartbeat'
   | 'consumerGroupDescribe'
+  | 'streamsGroupHeartbeat'
+  | 'streamsGroupDescribe'
   | ShareGroupApi
 
 export type ShareGroupApi =

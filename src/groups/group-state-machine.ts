@@ -41,6 +41,11 @@ import { shareGroupHeartbeat } from './share/heartbeat.ts'
 import { isShareRecord, replayShareGroup } from './share/replay.ts'
 import { completeStateChange } from './share/state-change.ts'
 import type { GroupDeadline, GroupsState, GroupsDeps } from './state.ts'
+import { onStreamsTopicsChanged } from './streams/configuration.ts'
+import { activateStreamsGroups, onStreamsDeadline } from './streams/deadlines.ts'
+import { streamsGroupDescribe } from './streams/describe.ts'
+import { streamsGroupHeartbeat } from './streams/heartbeat.ts'
+import { isStreamsRecord, replayStreamsGroup } from './streams/replay.ts'
 
 /** A group and its committed offsets by topic, for monitoring. Both are live objects, which the reader must not change. */
 export interface GroupView {
@@ -94,6 +99,7 @@ export class GroupStateMachine implements HostedStateMachine<GroupCommand, Group
         return replayGroupMetadata(state, record)
       default:
         if (isConsumerRecord(record)) return replayConsumerGroup(state, record)
+        if (isStreamsRecord(record)) return replayStreamsGroup(state, record)
         return isShareRecord(record) ? replayShareGroup(state, record) : unreachable(record)
     }
   }
@@ -105,11 +111,13 @@ export class GroupStateMachine implements HostedStateMachine<GroupCommand, Group
       case 'activate':
         activateClassicGroups(state, result)
         activateConsumerGroups(state, result)
+        activateStreamsGroups(state, result)
         activateShareGroups(state, result)
         break
       case 'topicsChanged':
         onTopicsChanged(state, command.names)
         onShareTopicsChanged(state, result)
+        onStreamsTopicsChanged(state, command.names)
         deleteOffsetsOfTopics(state, result, command.names)
         break
       case 'postpone':
@@ -200,6 +208,10 @@ export class GroupStateMachine implements HostedStateMachine<GroupCommand, Group
       case 'shareSession':
       case 'shareDeletedTopics':
         return onShareDeadline(this.state, result, deadline)
+      case 'streamsSession':
+      case 'streamsRevocation':
+      case 'streamsInitialRebalance':
+        return onStreamsDeadline(this.state, result, deadline)
       case 'offsetsExpiry':
       case 'offsetsOfDeletedTopics':
         return onOffsetsDeadline(this.state, result, deadline)
@@ -232,6 +244,10 @@ function handleOtherRequest(
       return describeGroups(state, result, { ...command, ticket })
     case 'consumerGroupDescribe':
       return consumerGroupDescribe(state, result, { ...command, ticket })
+    case 'streamsGroupHeartbeat':
+      return streamsGroupHeartbeat(state, result, { ...command, ticket })
+    case 'streamsGroupDescribe':
+      return streamsGroupDescribe(state, result, { ...command, ticket })
     default:
       return handleShareRequest(state, result, ticket, command)
   }

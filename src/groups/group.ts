@@ -4,6 +4,7 @@ import type { ClassicGroup } from './classic/classic-group.ts'
 import type { ConsumerGroup } from './consumer/consumer-group.ts'
 import type { GroupRecord } from './records/group-record.ts'
 import type { ShareGroup } from './share/share-group.ts'
+import type { StreamsGroup } from './streams/streams-group.ts'
 
 /** The sender of an offset commit or fetch, as given in the request. */
 export interface OffsetsCaller {
@@ -56,4 +57,4 @@ export interface AnyGroup {
  */
 export type ExpiryBasis = { readonly kind: 'commit' } | { readonly kind: 'emptySince'; readonly at: Timestamp } | { readonly kind: 'never' }
 
-export type Group = ClassicGroup | ConsumerGroup | ShareGroup
+export type Group = ClassicGroup | ConsumerGroup | ShareGroup | StreamsGroup

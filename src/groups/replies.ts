@@ -1,6 +1,7 @@
 import { ErrorCode, type ErrorName } from '../protocol/errors.ts'
 import type { ApiCommand, ApiReply, GroupCommand, GroupReply } from './commands.ts'
 import { txnOffsetCommitResponse } from './offsets/offset-commit.ts'
+import { failedHeartbeat, undescribedGroup } from './streams/responses.ts'
 
 /** Builds the reply that rejects a whole command, with the error in the fields that its API uses. */
 export function refusedReply(command: GroupCommand, error: ErrorName): GroupReply {
@@ -46,13 +47,23 @@ function refusedApi(command: ApiCommand, errorCode: ErrorCode): ApiReply {
     case 'alterShareGroupOffsets':
     case 'deleteShareGroupOffsets':
       return { api: command.api, response: { errorCode, responses: [] } }
+    case 'streamsGroupHeartbeat':
+      return { api: command.api, response: failedHeartbeat(errorCode) }
+    case 'streamsGroupDescribe':
+      return { api: command.api, response: { groups: command.request.groupIds.map((id) => undescribedGroup(id, errorCode)) } }
     default:
       return refusedItems(command, errorCode)
   }
 }
 
 type TopLevelApi =
-  'joinGroup' | 'syncGroup' | 'heartbeat' | 'leaveGroup' | `${string}GroupHeartbeat` | `${'alter' | 'delete'}ShareGroupOffsets`
+  | 'joinGroup'
+  | 'syncGroup'
+  | 'heartbeat'
+  | 'leaveGroup'
+  | `${string}GroupHeartbeat`
+  | 'streamsGroupDescribe'
+  | `${'alter' | 'delete'}ShareGroupOffsets`
 type ItemsCommand = Exclude<ApiCommand, { readonly api: TopLevelApi }>
 
 function refusedItems(command: ItemsCommand, errorCode: ErrorCode): ApiReply {

@@ -48,3 +48,20 @@ export const defaultShareGroupConfig: ShareGroupConfig = {
   maxSize: 200,
   initializeRetryIntervalMs: 30_000,
 }
+
+/** A streams group's settings: its dynamic configuration, or else the broker's defaults. */
+export interface StreamsGroupConfig extends ConsumerGroupConfig {
+  readonly maxSize: number
+  readonly initialRebalanceDelayMs: Millis
+  readonly numStandbyReplicas: number
+}
+
+/** Kafka's defaults, for simulations and tests. */
+export const defaultStreamsGroupConfig: StreamsGroupConfig = {
+  maxSize: 2 ** 31 - 1,
+  sessionTimeoutMs: 45_000,
+  heartbeatIntervalMs: 5_000,
+  assignmentIntervalMs: 1_000,
+  initialRebalanceDelayMs: 3_000,
+  numStandbyReplicas: 0,
+}

@@ -6,8 +6,9 @@ import type { ConsumerDeadline } from './consumer/deadlines.ts'
 import type { Group } from './group.ts'
 import type { OffsetsDeadline } from './offsets/deadlines.ts'
 import type { OffsetStore } from './offsets/offset-store.ts'
-import type { ConsumerGroupConfig, GroupSettings, ShareGroupConfig } from './settings.ts'
+import type { ConsumerGroupConfig, GroupSettings, ShareGroupConfig, StreamsGroupConfig } from './settings.ts'
 import type { ShareDeadline } from './share/deadlines.ts'
+import type { StreamsDeadline } from './streams/deadlines.ts'
 
 /** The topic metadata that groups need. */
 export interface GroupTopic {
@@ -30,6 +31,7 @@ export interface GroupsDeps {
   readonly settings: GroupSettings
   consumerConfig(groupId: string): ConsumerGroupConfig
   shareConfig(groupId: string): ShareGroupConfig
+  streamsConfig(groupId: string): StreamsGroupConfig
   readonly topics: GroupTopics
   readonly entropy: Entropy
   /** Wall-clock time, for timestamps in records. Sessions use the monotonic `ResultBuilder.now`. */
@@ -51,7 +53,7 @@ export function reportRemoval({ deps }: GroupsState, groupId: string, memberId: 
   deps.onEvent?.({ kind: 'memberRemoved', groupId, memberId, reason })
 }
 
-export type GroupDeadline = ClassicDeadline | ConsumerDeadline | ShareDeadline | OffsetsDeadline
+export type GroupDeadline = ClassicDeadline | ConsumerDeadline | ShareDeadline | OffsetsDeadline | StreamsDeadline
 
 /**
  * The state shared by all group handlers. `groups` and `offsets` are built from the log, and only `replay` changes their persisted parts.

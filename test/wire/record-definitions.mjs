@@ -5,7 +5,7 @@ import { textsOfJar } from './jar.mjs'
 import { load, ourName } from './schemas.mjs'
 
 const { versions } = await load('protocol', 'schema.js')
-const primitives = new Set(['int8', 'int16', 'int32', 'int64', 'uuid', 'string', 'bytes'])
+const primitives = new Set(['int8', 'int16', 'uint16', 'int32', 'int64', 'uuid', 'string', 'bytes'])
 const implicitDefaults = { string: '', bytes: '', uuid: 'AAAAAAAAAAAAAAAAAAAAAA' }
 
 /** Intersects a version range, given as text, with the valid versions. Null if the intersection is empty. */

@@ -45,6 +45,7 @@ const leasedReads: Names = new Set([
   'listGroups',
   'describeGroups',
   'consumerGroupDescribe',
+  'streamsGroupDescribe',
   'shareGroupDescribe',
   'describeShareGroupOffsets',
 ])

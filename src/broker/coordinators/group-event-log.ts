@@ -54,7 +54,11 @@ export class GroupEventLog {
         if (value === null) this.onRemoved(record.key.group, records)
         else if (value.members.length === 0 && value.generation > 0)
           this.write('group-empty', record.key.group, (group) => `Group ${group} with generation ${value.generation} is now empty`)
-      } else if (record.type === 'consumerGroupMetadata' || record.type === 'shareGroupMetadata') {
+      } else if (
+        record.type === 'consumerGroupMetadata' ||
+        record.type === 'streamsGroupMetadata' ||
+        record.type === 'shareGroupMetadata'
+      ) {
         const { value } = record
         if (value === null) this.onRemoved(record.key.groupId, records)
         else this.write('group-epoch-bumped', record.key.groupId, (group) => `Bumped group epoch of ${group} to ${value.epoch}`)

@@ -31,7 +31,7 @@ function pendingBytesOf(record: GroupLogRecord): NewRecord {
 }
 
 /**
- * Called for unknown record types (share groups, streams groups, newer Kafka versions). They are skipped, as Kafka does after a downgrade.
+ * Called for unknown record types, such as those of a newer Kafka. They are skipped, as Kafka does after a downgrade.
  */
 export type OnUnknown = (keyType: number) => void
 

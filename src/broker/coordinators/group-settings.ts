@@ -2,7 +2,8 @@ import type { GroupConfigs } from '../../config/group-configs.ts'
 import { groupOverride } from '../../config/group-rules.ts'
 import { noLayer } from '../../config/layers.ts'
 import type { ConfigLayer, ServerConfig } from '../../config/server-config.ts'
-import type { ConsumerGroupConfig, GroupSettings, ShareGroupConfig } from '../../groups/settings.ts'
+import type { StreamsGroupConfigs } from '../../config/streams-group-configs.ts'
+import type { ConsumerGroupConfig, GroupSettings, ShareGroupConfig, StreamsGroupConfig } from '../../groups/settings.ts'
 
 /**
  * The settings of the group state machines. `groupVersion` is the finalized `group.version`; `recordBatchBytesMax` is `max.message.bytes`
@@ -71,6 +72,37 @@ export function shareGroupConfigOf(layer: ConfigLayer | undefined, config: Group
     ),
     maxSize: config.groupShareMaxSize,
     initializeRetryIntervalMs: config.groupShareInitializeRetryIntervalMs,
+  }
+}
+
+/** The effective configuration of one streams group: its overrides, clamped to this broker's bounds, else the broker's values. */
+export function streamsGroupConfigOf(layer: ConfigLayer | undefined, config: StreamsGroupConfigs): StreamsGroupConfig {
+  const setting = (name: string, fallback: number, min: number, max: number): number => {
+    const override = groupOverride(layer ?? noLayer, `streams.${name}`)
+    return override === undefined ? fallback : clamped(override, min, max)
+  }
+  return {
+    maxSize: config.groupStreamsMaxSize,
+    sessionTimeoutMs: setting(
+      'session.timeout.ms',
+      config.groupStreamsSessionTimeoutMs,
+      config.groupStreamsMinSessionTimeoutMs,
+      config.groupStreamsMaxSessionTimeoutMs,
+    ),
+    heartbeatIntervalMs: setting(
+      'heartbeat.interval.ms',
+      config.groupStreamsHeartbeatIntervalMs,
+      config.groupStreamsMinHeartbeatIntervalMs,
+      config.groupStreamsMaxHeartbeatIntervalMs,
+    ),
+    assignmentIntervalMs: setting(
+      'assignment.interval.ms',
+      config.groupStreamsAssignmentIntervalMs,
+      config.groupStreamsMinAssignmentIntervalMs,
+      config.groupStreamsMaxAssignmentIntervalMs,
+    ),
+    initialRebalanceDelayMs: setting('initial.rebalance.delay.ms', config.groupStreamsInitialRebalanceDelayMs, 0, Infinity),
+    numStandbyReplicas: setting('num.standby.replicas', config.groupStreamsNumStandbyReplicas, 0, config.groupStreamsMaxStandbyReplicas),
   }
 }
 

@@ -1,14 +1,14 @@
 import type { Clock, Entropy } from '../../base/ports.ts'
 import type { Timestamp, Uuid } from '../../base/units.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
-import type { ConsumerGroupConfig, GroupSettings, ShareGroupConfig } from '../../groups/settings.ts'
+import type { ConsumerGroupConfig, GroupSettings, ShareGroupConfig, StreamsGroupConfig } from '../../groups/settings.ts'
 import type { GroupEvent, GroupsDeps, GroupTopic, GroupTopics } from '../../groups/state.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
 import { OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
 import type { TopicSettingsCache } from '../replicas/topic-settings.ts'
-import { consumerGroupConfigOf, groupSettingsOf, shareGroupConfigOf } from './group-settings.ts'
+import { consumerGroupConfigOf, groupSettingsOf, shareGroupConfigOf, streamsGroupConfigOf } from './group-settings.ts'
 
 export interface BrokerView {
   readonly image: ClusterImage
@@ -60,6 +60,10 @@ export class BrokerGroupsContext implements GroupsDeps {
 
   consumerConfig(groupId: string): ConsumerGroupConfig {
     return consumerGroupConfigOf(this.broker.image.configs.of(ResourceType.GROUP, groupId), this.broker.config)
+  }
+
+  streamsConfig(groupId: string): StreamsGroupConfig {
+    return streamsGroupConfigOf(this.broker.image.configs.of(ResourceType.GROUP, groupId), this.broker.config)
   }
 
   shareConfig(groupId: string): ShareGroupConfig {

@@ -39,9 +39,24 @@ export const groupResourcesRows: readonly ConfigKey[] = [
   }),
   boolean('share.renew.acknowledge.enable', true, 'medium', { does: 'Whether members may renew their acquisition locks.' }),
   int('share.session.timeout.ms', 45000, 'medium', { valid: atLeast(1) }),
-  int('streams.assignment.interval.ms', 1000, 'medium', { valid: atLeast(0) }),
-  int('streams.heartbeat.interval.ms', 5000, 'medium', { valid: atLeast(1) }),
-  int('streams.initial.rebalance.delay.ms', 3000, 'medium', { valid: atLeast(0) }),
-  int('streams.num.standby.replicas', 0, 'medium', { valid: atLeast(0) }),
-  int('streams.session.timeout.ms', 45000, 'medium', { valid: atLeast(1) }),
+  int('streams.assignment.interval.ms', 1000, 'medium', {
+    valid: atLeast(0),
+    does: 'Minimum interval between assignment updates for the group.',
+  }),
+  int('streams.heartbeat.interval.ms', 5000, 'medium', {
+    valid: atLeast(1),
+    does: 'Heartbeat interval given to the members of the group.',
+  }),
+  int('streams.initial.rebalance.delay.ms', 3000, 'medium', {
+    valid: atLeast(0),
+    does: 'Time that the group waits for more members after the first has joined.',
+  }),
+  int('streams.num.standby.replicas', 0, 'medium', {
+    valid: atLeast(0),
+    does: 'Number of standby copies of each stateful task of the group.',
+  }),
+  int('streams.session.timeout.ms', 45000, 'medium', {
+    valid: atLeast(1),
+    does: 'Time without a heartbeat after which a member is removed from the group.',
+  }),
 ]

@@ -62,7 +62,7 @@ export const groupsRows: readonly ConfigKey[] = [
   int('group.coordinator.cached.buffer.max.bytes', 1048588, 'medium', { mode: 'cluster-wide', valid: atLeast(524288) }),
   list('group.coordinator.rebalance.protocols', 'classic,consumer,streams', 'medium', {
     valid: listOf(['consumer', 'classic', 'share', 'streams'], { empty: false }),
-    does: 'Enabled rebalance protocols. `classic` is required, and `consumer` enables the consumer protocol. `streams` and `share` are not supported and have no effect.',
+    does: 'Enabled rebalance protocols. `classic` is required. `consumer` and `streams` enable those group types. `share` has no effect: `share.version` enables share groups.',
   }),
   int('group.coordinator.threads', 4, 'high', { valid: atLeast(1) }),
   int('group.initial.rebalance.delay.ms', 3000, 'medium', {
@@ -73,19 +73,56 @@ export const groupsRows: readonly ConfigKey[] = [
   }),
   int('group.max.size', intMax, 'medium', { valid: atLeast(1), does: 'Maximum number of members in a classic group.' }),
   int('group.min.session.timeout.ms', 6000, 'medium', { does: 'Minimum session timeout that a member of a classic group can request.' }),
-  int('group.streams.assignment.interval.ms', 1000, 'medium', { mode: 'cluster-wide', valid: atLeast(0) }),
-  int('group.streams.heartbeat.interval.ms', 5000, 'medium', { valid: atLeast(1) }),
-  int('group.streams.initial.rebalance.delay.ms', 3000, 'medium', { valid: atLeast(0) }),
-  int('group.streams.max.assignment.interval.ms', 15000, 'medium', { valid: atLeast(0) }),
-  int('group.streams.max.heartbeat.interval.ms', 15000, 'medium', { valid: atLeast(1) }),
-  int('group.streams.max.session.timeout.ms', 60000, 'medium', { valid: atLeast(1) }),
-  int('group.streams.max.size', intMax, 'medium', { valid: atLeast(1) }),
-  int('group.streams.max.standby.replicas', 2, 'medium', { valid: atLeast(0) }),
-  int('group.streams.min.assignment.interval.ms', 0, 'medium', { valid: atLeast(0) }),
-  int('group.streams.min.heartbeat.interval.ms', 5000, 'medium', { valid: atLeast(1) }),
-  int('group.streams.min.session.timeout.ms', 45000, 'medium', { valid: atLeast(1) }),
-  int('group.streams.num.standby.replicas', 0, 'medium', { valid: atLeast(0) }),
-  int('group.streams.session.timeout.ms', 45000, 'medium', { valid: atLeast(1) }),
+  int('group.streams.assignment.interval.ms', 1000, 'medium', {
+    mode: 'cluster-wide',
+    valid: atLeast(0),
+    does: 'Minimum interval between assignment updates for a streams group.',
+  }),
+  int('group.streams.heartbeat.interval.ms', 5000, 'medium', {
+    valid: atLeast(1),
+    does: 'Heartbeat interval given to the members of a streams group.',
+  }),
+  int('group.streams.initial.rebalance.delay.ms', 3000, 'medium', {
+    valid: atLeast(0),
+    does: 'Time that a streams group waits for more members after the first has joined.',
+  }),
+  int('group.streams.max.assignment.interval.ms', 15000, 'medium', {
+    valid: atLeast(0),
+    does: 'Maximum value of `streams.assignment.interval.ms` for a group.',
+  }),
+  int('group.streams.max.heartbeat.interval.ms', 15000, 'medium', {
+    valid: atLeast(1),
+    does: 'Maximum value of `streams.heartbeat.interval.ms` for a group.',
+  }),
+  int('group.streams.max.session.timeout.ms', 60000, 'medium', {
+    valid: atLeast(1),
+    does: 'Maximum value of `streams.session.timeout.ms` for a group.',
+  }),
+  int('group.streams.max.size', intMax, 'medium', { valid: atLeast(1), does: 'Maximum number of members in a streams group.' }),
+  int('group.streams.max.standby.replicas', 2, 'medium', {
+    valid: atLeast(0),
+    does: 'Maximum value of `streams.num.standby.replicas` for a group.',
+  }),
+  int('group.streams.min.assignment.interval.ms', 0, 'medium', {
+    valid: atLeast(0),
+    does: 'Minimum value of `streams.assignment.interval.ms` for a group.',
+  }),
+  int('group.streams.min.heartbeat.interval.ms', 5000, 'medium', {
+    valid: atLeast(1),
+    does: 'Minimum value of `streams.heartbeat.interval.ms` for a group.',
+  }),
+  int('group.streams.min.session.timeout.ms', 45000, 'medium', {
+    valid: atLeast(1),
+    does: 'Minimum value of `streams.session.timeout.ms` for a group.',
+  }),
+  int('group.streams.num.standby.replicas', 0, 'medium', {
+    valid: atLeast(0),
+    does: 'Number of standby copies of each stateful task of a streams group.',
+  }),
+  int('group.streams.session.timeout.ms', 45000, 'medium', {
+    valid: atLeast(1),
+    does: 'Time without a heartbeat after which a member is removed from a streams group.',
+  }),
   int('offset.metadata.max.bytes', 4096, 'high', { does: 'Maximum size of the metadata in an offset commit.' }),
   int('offsets.commit.timeout.ms', 5000, 'high', {
     valid: atLeast(1),

@@ -11,7 +11,7 @@ import { OffsetStore } from '../offsets/offset-store.ts'
 import type { GroupRecord, GroupRecordOf } from '../records/group-record.ts'
 import { decodeGroupRecord, encodeGroupRecord } from '../records/record-bytes.ts'
 import { ResultBuilder, type TicketedCommand } from '../result-builder.ts'
-import { defaultShareGroupConfig, type GroupSettings } from '../settings.ts'
+import { defaultShareGroupConfig, defaultStreamsGroupConfig, type GroupSettings } from '../settings.ts'
 import type { GroupDeadline, GroupsState } from '../state.ts'
 import { activateClassicGroups } from './activation.ts'
 import type { ClassicGroup } from './classic-group.ts'
@@ -69,6 +69,7 @@ export class Coordinator {
       deps: {
         settings: { ...defaults, ...settings },
         consumerConfig: () => ({ sessionTimeoutMs: 45_000, heartbeatIntervalMs: 5_000, assignmentIntervalMs: 1_000 }),
+        streamsConfig: () => defaultStreamsGroupConfig,
         shareConfig: () => defaultShareGroupConfig,
         topics: { byName: () => undefined, byId: () => undefined, names: () => [] },
         entropy: { uint32: () => random.uint32(), uuid },

@@ -11,7 +11,7 @@ import { OffsetStore } from '../offsets/offset-store.ts'
 import type { GroupRecord } from '../records/group-record.ts'
 import { decodeGroupRecord, encodeGroupRecord } from '../records/record-bytes.ts'
 import { ResultBuilder } from '../result-builder.ts'
-import { defaultShareGroupConfig, type ConsumerGroupConfig, type GroupSettings } from '../settings.ts'
+import { defaultShareGroupConfig, defaultStreamsGroupConfig, type ConsumerGroupConfig, type GroupSettings } from '../settings.ts'
 import type { GroupDeadline, GroupsState, GroupTopic } from '../state.ts'
 import { activateConsumerGroups } from './activation.ts'
 import type { ConsumerGroup } from './consumer-group.ts'
@@ -96,6 +96,7 @@ export class ConsumerHarness {
     const deps = {
       settings: this.settings,
       consumerConfig: () => this.config,
+      streamsConfig: () => defaultStreamsGroupConfig,
       shareConfig: () => defaultShareGroupConfig,
       topics: {
         byName: (name: string) => this.topics.get(name),

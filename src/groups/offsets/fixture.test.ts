@@ -12,7 +12,7 @@ import type { AnyGroup, Group } from '../group.ts'
 import type { EndTransactionRecord, GroupLogRecord, GroupKey, GroupRecord, GroupValue } from '../records/group-record.ts'
 import { decodeGroupRecord, encodeGroupRecord } from '../records/record-bytes.ts'
 import { ResultBuilder, type TicketedCommand } from '../result-builder.ts'
-import { defaultShareGroupConfig, type GroupSettings } from '../settings.ts'
+import { defaultShareGroupConfig, defaultStreamsGroupConfig, type GroupSettings } from '../settings.ts'
 import type { GroupDeadline, GroupsState, GroupTopic } from '../state.ts'
 import { onOffsetsDeadline } from './deadlines.ts'
 import { deleteGroups } from './delete-groups.ts'
@@ -73,6 +73,7 @@ export class OffsetsHarness {
       deps: {
         settings: { ...settings, ...changed },
         consumerConfig: () => ({ sessionTimeoutMs: 45_000, heartbeatIntervalMs: 5_000, assignmentIntervalMs: 0 }),
+        streamsConfig: () => defaultStreamsGroupConfig,
         shareConfig: () => defaultShareGroupConfig,
         topics: {
           byName: (name) => this.topics.get(name),

@@ -20,8 +20,9 @@ export function listGroups(state: GroupsState, result: ResultBuilder, { ticket, 
   result.respond(ticket, { api: 'listGroups', response: { errorCode: ErrorCode.NONE, groups } })
 }
 
+/** Kafka matches the state NotReady only as `not_ready`, although its admin client sends `NotReady`. Both match here. */
 function lowerCased(filter: readonly string[]): ReadonlySet<string> {
-  return new Set(filter.map((name) => name.toLowerCase().trim()))
+  return new Set(filter.map((name) => name.toLowerCase().trim()).map((name) => (name === 'not_ready' ? 'notready' : name)))
 }
 
 function passes(filter: ReadonlySet<string>, name: string): boolean {

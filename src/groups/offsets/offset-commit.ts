@@ -88,7 +88,7 @@ function planCommit(state: GroupsState, caller: OffsetsCaller, request: Commit):
     topicId: topicIdOf(state, topic),
     partitions: topic.partitions.filter((partition) => !isTooLarge(partition)),
   }))
-  const refusal = group?.type === 'consumer' ? errorOfTargets(group, caller, commits) : ErrorCode.NONE
+  const refusal = group?.type === 'consumer' || group?.type === 'streams' ? errorOfTargets(group, caller, commits) : ErrorCode.NONE
   if (refusal !== ErrorCode.NONE) return rejected(refusal)
 
   const records = recordsOf(request, commits, state.deps.wallTime())

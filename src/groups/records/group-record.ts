@@ -29,6 +29,20 @@ import {
   shareGroupTargetAssignmentMetadataKey,
   shareGroupTargetAssignmentMetadataValue,
 } from './share-group.ts'
+import {
+  streamsGroupCurrentMemberAssignmentKey,
+  streamsGroupCurrentMemberAssignmentValue,
+  streamsGroupMemberMetadataKey,
+  streamsGroupMemberMetadataValue,
+  streamsGroupMetadataKey,
+  streamsGroupMetadataValue,
+  streamsGroupTargetAssignmentMemberKey,
+  streamsGroupTargetAssignmentMemberValue,
+  streamsGroupTargetAssignmentMetadataKey,
+  streamsGroupTargetAssignmentMetadataValue,
+  streamsGroupTopologyKey,
+  streamsGroupTopologyValue,
+} from './streams-group.ts'
 
 /** The supported record types of `__consumer_offsets`. A key starts with its schema's `apiKey`. */
 export const groupRecordTypes = {
@@ -52,6 +66,12 @@ export const groupRecordTypes = {
   shareGroupTargetAssignmentMember: { key: shareGroupTargetAssignmentMemberKey, value: shareGroupTargetAssignmentMemberValue },
   shareGroupCurrentMemberAssignment: { key: shareGroupCurrentMemberAssignmentKey, value: shareGroupCurrentMemberAssignmentValue },
   shareGroupStatePartitionMetadata: { key: shareGroupStatePartitionMetadataKey, value: shareGroupStatePartitionMetadataValue },
+  streamsGroupMetadata: { key: streamsGroupMetadataKey, value: streamsGroupMetadataValue },
+  streamsGroupMemberMetadata: { key: streamsGroupMemberMetadataKey, value: streamsGroupMemberMetadataValue },
+  streamsGroupTargetAssignmentMetadata: { key: streamsGroupTargetAssignmentMetadataKey, value: streamsGroupTargetAssignmentMetadataValue },
+  streamsGroupTargetAssignmentMember: { key: streamsGroupTargetAssignmentMemberKey, value: streamsGroupTargetAssignmentMemberValue },
+  streamsGroupCurrentMemberAssignment: { key: streamsGroupCurrentMemberAssignmentKey, value: streamsGroupCurrentMemberAssignmentValue },
+  streamsGroupTopology: { key: streamsGroupTopologyKey, value: streamsGroupTopologyValue },
 } as const
 
 export type GroupRecordType = keyof typeof groupRecordTypes

@@ -3,7 +3,7 @@ import { Prng } from '../../base/prng.ts'
 import { type Epoch, type Millis, type NodeId, type Timestamp, type Uuid } from '../../base/units.ts'
 import type { ApiCommand } from '../../groups/commands.ts'
 import { refusedReply } from '../../groups/replies.ts'
-import { defaultShareGroupConfig, type ConsumerGroupConfig, type GroupSettings } from '../../groups/settings.ts'
+import { defaultShareGroupConfig, defaultStreamsGroupConfig, type ConsumerGroupConfig, type GroupSettings } from '../../groups/settings.ts'
 import type { GroupsDeps } from '../../groups/state.ts'
 import { type CoordinatorBroker, type CoordinatorDeps, type ServedReply, SimulatedCoordinator } from './coordinator.ts'
 import type { GroupsOptions } from './options.ts'
@@ -42,6 +42,7 @@ export class SimulatedBroker implements CoordinatorBroker {
     this.groupsDeps = {
       settings: settingsOf(options),
       consumerConfig: () => consumerConfigOf(options),
+      streamsConfig: () => defaultStreamsGroupConfig,
       shareConfig: () => defaultShareGroupConfig,
       topics: this.topics,
       entropy: new Prng(random.uint32()),

@@ -19,6 +19,8 @@ import {
   shareGroupDescribeHandler,
   shareGroupHeartbeatHandler,
 } from './share-groups.ts'
+import { streamsGroupDescribeHandler } from './streams-group-describe.ts'
+import { streamsGroupHeartbeatHandler } from './streams-group-heartbeat.ts'
 import { syncGroupHandler } from './sync-group.ts'
 import { txnOffsetCommitHandler } from './txn-offset-commit.ts'
 
@@ -36,6 +38,8 @@ export function groupHandlers(context: GroupHandlersContext, topicCreator: AutoT
     shareGroupDescribe: shareGroupDescribeHandler(context),
     alterShareGroupOffsets: alterShareGroupOffsetsHandler(context),
     deleteShareGroupOffsets: deleteShareGroupOffsetsHandler(context),
+    streamsGroupHeartbeat: streamsGroupHeartbeatHandler(context),
+    streamsGroupDescribe: streamsGroupDescribeHandler(context),
     describeGroups: describeGroupsHandler(context),
     listGroups: listGroupsHandler(context),
     deleteGroups: deleteGroupsHandler(context),

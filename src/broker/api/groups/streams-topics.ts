@@ -1,7 +1,7 @@
 // The topics of a streams group's topology: checks of their names, and creation of the internal ones (KIP-1071).
 import type { Millis } from '../../../base/units.ts'
 import type { InternalTopic } from '../../../groups/streams/topology/configure.ts'
-import { internalTopicsOf, StatusCode, type StreamsStatus, type Topology } from '../../../groups/streams/topology/topology.ts'
+import { StatusCode, type StreamsStatus, type Subtopology } from '../../../groups/streams/topology/topology.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import { accessTable } from '../../../security/acls/access-table.ts'
@@ -24,11 +24,18 @@ const controllerDefault = -1
 const { rules } = accessTable.streamsGroupHeartbeat
 
 /** Every topic that a topology reads or writes. */
-export function topologyTopics({ subtopologies }: Topology): string[] {
+export function topologyTopics({
+  subtopologies,
+}: {
+  readonly subtopologies: readonly Pick<
+    Subtopology,
+    'sourceTopics' | 'repartitionSinkTopics' | 'repartitionSourceTopics' | 'stateChangelogTopics'
+  >[]
+}): string[] {
   const names = subtopologies.flatMap((each) => [
     ...each.sourceTopics,
     ...each.repartitionSinkTopics,
-    ...internalTopicsOf(each).map(({ name }) => name),
+    ...[...each.repartitionSourceTopics, ...each.stateChangelogTopics].map(({ name }) => name),
   ])
   return [...new Set(names)]
 }

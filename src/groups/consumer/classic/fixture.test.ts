@@ -7,7 +7,7 @@ import { GroupStateMachine } from '../../group-state-machine.ts'
 import type { AnyGroup } from '../../group.ts'
 import type { GroupRecord } from '../../records/group-record.ts'
 import { decodeGroupRecord, encodeGroupRecord } from '../../records/record-bytes.ts'
-import { defaultShareGroupConfig, type ConsumerGroupConfig, type GroupSettings } from '../../settings.ts'
+import { defaultShareGroupConfig, defaultStreamsGroupConfig, type ConsumerGroupConfig, type GroupSettings } from '../../settings.ts'
 import type { GroupsDeps, GroupTopic } from '../../state.ts'
 
 export const settings: GroupSettings = {
@@ -64,6 +64,7 @@ export class Coordinator {
     return {
       settings: { ...settings, ...this.options.settings },
       consumerConfig: () => ({ ...config, ...this.options.config }),
+      streamsConfig: () => defaultStreamsGroupConfig,
       shareConfig: () => defaultShareGroupConfig,
       topics: {
         byName: (name) => find((it) => it.name === name),

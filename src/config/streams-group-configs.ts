@@ -1,0 +1,37 @@
+import type { Millis } from '../base/units.ts'
+import type { ServerValues } from './server-values.ts'
+
+/** The broker's `group.streams.…` settings. Field names are Kafka's keys in camel case. */
+export interface StreamsGroupConfigs {
+  readonly groupStreamsMaxSize: number
+  readonly groupStreamsSessionTimeoutMs: Millis
+  readonly groupStreamsMinSessionTimeoutMs: Millis
+  readonly groupStreamsMaxSessionTimeoutMs: Millis
+  readonly groupStreamsHeartbeatIntervalMs: Millis
+  readonly groupStreamsMinHeartbeatIntervalMs: Millis
+  readonly groupStreamsMaxHeartbeatIntervalMs: Millis
+  readonly groupStreamsAssignmentIntervalMs: Millis
+  readonly groupStreamsMinAssignmentIntervalMs: Millis
+  readonly groupStreamsMaxAssignmentIntervalMs: Millis
+  readonly groupStreamsInitialRebalanceDelayMs: Millis
+  readonly groupStreamsNumStandbyReplicas: number
+  readonly groupStreamsMaxStandbyReplicas: number
+}
+
+export function streamsGroupConfigsOf(values: ServerValues): StreamsGroupConfigs {
+  return {
+    groupStreamsMaxSize: values.number('group.streams.max.size'),
+    groupStreamsSessionTimeoutMs: values.number('group.streams.session.timeout.ms'),
+    groupStreamsMinSessionTimeoutMs: values.number('group.streams.min.session.timeout.ms'),
+    groupStreamsMaxSessionTimeoutMs: values.number('group.streams.max.session.timeout.ms'),
+    groupStreamsHeartbeatIntervalMs: values.number('group.streams.heartbeat.interval.ms'),
+    groupStreamsMinHeartbeatIntervalMs: values.number('group.streams.min.heartbeat.interval.ms'),
+    groupStreamsMaxHeartbeatIntervalMs: values.number('group.streams.max.heartbeat.interval.ms'),
+    groupStreamsAssignmentIntervalMs: values.number('group.streams.assignment.interval.ms'),
+    groupStreamsMinAssignmentIntervalMs: values.number('group.streams.min.assignment.interval.ms'),
+    groupStreamsMaxAssignmentIntervalMs: values.number('group.streams.max.assignment.interval.ms'),
+    groupStreamsInitialRebalanceDelayMs: values.number('group.streams.initial.rebalance.delay.ms'),
+    groupStreamsNumStandbyReplicas: values.number('group.streams.num.standby.replicas'),
+    groupStreamsMaxStandbyReplicas: values.number('group.streams.max.standby.replicas'),
+  }
+}

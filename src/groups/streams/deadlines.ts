@@ -1,0 +1,87 @@
+import { fitInOneBatch } from '../offsets/record-size.ts'
+import type { ResultBuilder } from '../result-builder.ts'
+import { type GroupsState, type RemovalReason, reportRemoval } from '../state.ts'
+import { configurationOf } from './configuration.ts'
+import { assignmentEpochRecord, memberTombstones } from './records.ts'
+import type { StreamsGroup } from './streams-group.ts'
+import type { StreamsMember } from './streams-member.ts'
+import { computeTargets } from './target-assignment.ts'
+
+/** The deadlines of a streams group. They are not persisted: a new coordinator restarts those of the members. */
+export type StreamsDeadline =
+  | { readonly kind: 'streamsSession'; readonly groupId: string; readonly memberId: string }
+  | { readonly kind: 'streamsRevocation'; readonly groupId: string; readonly memberId: string }
+  | { readonly kind: 'streamsInitialRebalance'; readonly groupId: string }
+
+/** Ids can contain any character. The length prefix keeps the keys of different pairs distinct. */
+function keyOf(kind: StreamsDeadline['kind'], groupId: string, memberId = ''): string {
+  return `${kind}:${groupId.length}:${groupId}:${memberId}`
+}
+
+export function renewSession({ deps, deadlines }: GroupsState, result: ResultBuilder, groupId: string, memberId: string): void {
+  const kind = 'streamsSession'
+  deadlines.set(keyOf(kind, groupId, memberId), result.now + deps.streamsConfig(groupId).sessionTimeoutMs, { kind, groupId, memberId })
+}
+
+/** Starts the rebalance timeout of a member that must revoke tasks, and cancels that of any other member. */
+export function resetRevocationDeadline({ deadlines }: GroupsState, result: ResultBuilder, groupId: string, member: StreamsMember): void {
+  const { memberId, metadata, current } = member
+  const kind = 'streamsRevocation'
+  const key = keyOf(kind, groupId, memberId)
+  if (current.state === 'unrevoked') deadlines.set(key, result.now + Math.max(metadata.rebalanceTimeoutMs, 0), { kind, groupId, memberId })
+  else deadlines.cancel(key)
+}
+
+export function isInitialRebalanceDelayed({ deadlines }: GroupsState, groupId: string): boolean {
+  return deadlines.at(keyOf('streamsInitialRebalance', groupId)) !== null
+}
+
+/** Starts `streams.initial.rebalance.delay.ms`, unless it is 0 or already running. */
+export function maybeDelayInitialRebalance(state: GroupsState, result: ResultBuilder, groupId: string): void {
+  const delayMs = state.deps.streamsConfig(groupId).initialRebalanceDelayMs
+  if (delayMs === 0 || isInitialRebalanceDelayed(state, groupId)) return
+  const kind = 'streamsInitialRebalance'
+  state.deadlines.set(keyOf(kind, groupId), result.now + delayMs, { kind, groupId })
+}
+
+/** Called when this broker becomes the coordinator. Every member gets a full session and, if it must revoke tasks, a full rebalance timeout. */
+export function activateStreamsGroups(state: GroupsState, result: ResultBuilder): void {
+  for (const group of state.groups.values()) {
+    if (group.type !== 'streams') continue
+    group.transient.configuration = null
+    for (const member of group.members.values()) {
+      renewSession(state, result, group.groupId, member.memberId)
+      resetRevocationDeadline(state, result, group.groupId, member)
+    }
+  }
+}
+
+export function onStreamsDeadline(state: GroupsState, result: ResultBuilder, deadline: StreamsDeadline): void {
+  const group = state.groups.get(deadline.groupId)
+  if (group?.type !== 'streams') return
+  if (deadline.kind === 'streamsInitialRebalance') return assignAfterDelay(state, result, group)
+  if (!group.members.has(deadline.memberId)) return
+  fenceMember(state, result, group, deadline.memberId, deadline.kind === 'streamsSession' ? 'session' : 'revocation')
+}
+
+/** If the topics have changed since the last heartbeat, or the records are too large, the next heartbeat deals with it. */
+function assignAfterDelay(state: GroupsState, result: ResultBuilder, group: StreamsGroup): void {
+  const { topology, metadata } = group
+  if (group.isEmpty || topology === null || group.assignmentEpoch >= metadata.epoch) return
+  const configuration = configurationOf(state, group, topology)
+  if (configuration.metadataHash !== metadata.metadataHash) return
+  const { records } = computeTargets(state, group, metadata.epoch, group.members.values(), configuration)
+  if (fitInOneBatch(records, state.deps.settings.recordBatchBytesMax)) for (const record of records) result.write(record)
+}
+
+/** Removes a member, which frees its tasks, and bumps the group epoch. */
+export function fenceMember(state: GroupsState, result: ResultBuilder, group: StreamsGroup, memberId: string, reason: RemovalReason): void {
+  const { groupId, metadata } = group
+  reportRemoval(state, groupId, memberId, reason)
+  result.write(...memberTombstones(groupId, memberId))
+  result.write({ type: 'streamsGroupMetadata', key: { groupId }, value: { ...metadata, epoch: metadata.epoch + 1 } })
+  // The retention of the group's offsets starts at this timestamp
+  if (group.members.size === 1) result.write(assignmentEpochRecord(groupId, group.assignmentEpoch, state.deps.wallTime()))
+  state.deadlines.cancel(keyOf('streamsSession', groupId, memberId))
+  state.deadlines.cancel(keyOf('streamsRevocation', groupId, memberId))
+}

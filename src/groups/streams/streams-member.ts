@@ -1,0 +1,83 @@
+import type { GroupRequest, RequestContext } from '../commands.ts'
+import type { GroupValue } from '../records/group-record.ts'
+import { compareText, noTasks, type Tasks } from './tasks.ts'
+
+/**
+ * `unrevoked`: the member must give up tasks before its epoch advances. `unreleased`: it waits for tasks that are still held.
+ * `unknown`: a newer Kafka wrote the state. `reconcile.ts` lists the transitions.
+ */
+export type MemberState = 'stable' | 'unrevoked' | 'unreleased' | 'unknown'
+
+export type MemberMetadata = GroupValue<'streamsGroupMemberMetadata'>
+
+export interface CurrentAssignment {
+  readonly state: MemberState
+  readonly memberEpoch: number
+  readonly previousMemberEpoch: number
+  readonly assigned: Tasks
+  readonly pendingRevocation: Tasks
+}
+
+/** A member of a streams group: one stream thread. Immutable. Each of the two parts is the value of one record. */
+export interface StreamsMember {
+  readonly memberId: string
+  readonly metadata: MemberMetadata
+  readonly current: CurrentAssignment
+}
+
+export const noAssignment: CurrentAssignment = {
+  state: 'stable',
+  memberEpoch: 0,
+  previousMemberEpoch: 0,
+  assigned: noTasks,
+  pendingRevocation: noTasks,
+}
+
+const noMetadata: MemberMetadata = {
+  instanceId: null,
+  rackId: null,
+  clientId: '',
+  clientHost: '',
+  rebalanceTimeoutMs: -1,
+  topologyEpoch: -1,
+  processId: '',
+  userEndpoint: null,
+  clientTags: [],
+}
+
+export function newMember(memberId: string): StreamsMember {
+  return { memberId, metadata: noMetadata, current: noAssignment }
+}
+
+export function isReconciledTo({ state, memberEpoch }: CurrentAssignment, assignmentEpoch: number): boolean {
+  return state === 'stable' && memberEpoch === assignmentEpoch
+}
+
+/** Applies a heartbeat, in which an absent field means "unchanged". Returns `before` itself if nothing changed. */
+export function updatedMetadata(
+  before: MemberMetadata,
+  request: GroupRequest<'streamsGroupHeartbeat'>,
+  { clientId, clientHost }: RequestContext,
+): MemberMetadata {
+  const endpoint = request.userEndpoint ?? before.userEndpoint
+  // Kafka cannot load a record that repeats a tag
+  const tags = new Map((request.clientTags ?? before.clientTags).map(({ key, value }) => [key, value]))
+  const after: MemberMetadata = {
+    instanceId: before.instanceId,
+    rackId: request.rackId ?? before.rackId,
+    clientId,
+    clientHost,
+    rebalanceTimeoutMs: request.rebalanceTimeoutMs === -1 ? before.rebalanceTimeoutMs : request.rebalanceTimeoutMs,
+    topologyEpoch: request.topology?.epoch ?? before.topologyEpoch,
+    processId: request.processId ?? before.processId,
+    userEndpoint: endpoint === null ? null : { host: endpoint.host, port: endpoint.port },
+    clientTags: [...tags].sort(([a], [b]) => compareText(a, b)).map(([key, value]) => ({ key, value })),
+  }
+  return fingerprint(after) === fingerprint(before) ? before : after
+}
+
+function fingerprint({ rackId, clientId, clientHost, rebalanceTimeoutMs, topologyEpoch, processId, ...rest }: MemberMetadata): string {
+  const endpoint = [rest.userEndpoint?.host, rest.userEndpoint?.port]
+  const tags = rest.clientTags.map(({ key, value }) => [key, value])
+  return JSON.stringify([rackId, clientId, clientHost, rebalanceTimeoutMs, topologyEpoch, processId, endpoint, tags])
+}
