@@ -1,0 +1,397 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { NodeId, Uuid } from '../../base/units.ts'
+import type { Peer } from '../../client/peer.ts'
+import { apis } from '../../protocol/apis.ts'
+import { errorName } from '../../protocol/errors.ts'
+import { buildBatch } from '../../protocol/records/batch-builder.ts'
+import { batchHeaders } from '../../protocol/records/batch-header.ts'
+import { decodeRecords } from '../../protocol/records/records.ts'
+import { deny } from '../../security/acls/fixture.test.ts'
+import type { RequestOf } from '../../server/handlers.ts'
+import { AcknowledgeType, type AcknowledgementBatch } from '../../share/partition/types.ts'
+import { ask, batchOf, createTopic, produceOver, produceRaw } from '../../sim/cluster-requests.ts'
+import { ClusterWorld, type ClusterWorldOptions } from '../../sim/cluster-world.ts'
+
+const { ACCEPT, RELEASE, REJECT, RENEW, GAP } = AcknowledgeType
+const groupId = 'g'
+const at = { topic: 't', partition: 0 }
+const limit = { timeoutMs: 60_000 }
+const groupResource = 32
+const written = 1_700_000_000_000
+
+type Configs = Readonly<Record<string, string>>
+
+function range(firstOffset: number, lastOffset: number, ...acknowledgeTypes: number[]): AcknowledgementBatch {
+  return { firstOffset, lastOffset, acknowledgeTypes }
+}
+
+/** A cluster with the topic `t`, whose share-partition of group `g` is initialized and starts at the earliest offset. */
+class Queue {
+  readonly world: ClusterWorld
+  readonly topicId: Uuid
+
+  constructor(world: ClusterWorld, topicId: Uuid) {
+    this.world = world
+    this.topicId = topicId
+  }
+
+  static async start(setup: { nodes?: number; broker?: Configs; topic?: Configs; group?: Configs } & ClusterWorldOptions = {}) {
+    const { nodes = 1 } = setup
+    const properties = {
+      'share.coordinator.state.topic.num.partitions': '1',
+      'share.coordinator.state.topic.replication.factor': String(nodes),
+      'share.coordinator.state.topic.min.isr': '1',
+      'group.share.min.record.lock.duration.ms': '1000',
+      ...setup.broker,
+    }
+    const world = new ClusterWorld(nodes, 7, properties, setup)
+    await world.startAll()
+    const queue = new Queue(world, await createTopic(world, 't', nodes, setup.topic))
+    await queue.configure({ 'share.auto.offset.reset': 'earliest', ...setup.group })
+    await queue.initialize(1, -1)
+    return queue
+  }
+
+  get leader(): NodeId {
+    return this.world.leaderOf('t', 0)
+  }
+
+  private get broker() {
+    return this.world.node(this.leader).incarnation?.broker ?? assert.fail('the leader is down')
+  }
+
+  private get key() {
+    return { groupId, topicId: this.topicId, partition: 0 }
+  }
+
+  async initialize(stateEpoch: number, startOffset: number): Promise<void> {
+    const { errorCode } = await this.world.run(this.broker.sharePersister.initialize(this.key, { stateEpoch, startOffset }))
+    assert.equal(errorName(errorCode), 'NONE')
+  }
+
+  async storedStartOffset(): Promise<number> {
+    await this.world.clock.advance(100)
+    return (await this.world.run(this.broker.sharePersister.readSummary(this.key))).startOffset
+  }
+
+  async configure(settings: Configs): Promise<void> {
+    const configs = Object.entries(settings).map(([name, value]) => ({ name, configOperation: 0, value }))
+    const resources = [{ resourceType: groupResource, resourceName: groupId, configs }]
+    const { responses } = await ask(this.world, this.leader, apis.incrementalAlterConfigs, { resources, validateOnly: false })
+    assert.equal(responses[0]?.errorMessage, null)
+    await this.world.clock.advance(50)
+  }
+
+  async produce(...batches: readonly Buffer[]): Promise<void> {
+    for (const batch of batches) assert.equal(errorName((await produceRaw(this.world, this.leader, at, batch)).errorCode), 'NONE')
+  }
+
+  member(memberId: string, node = this.leader): Member {
+    return new Member(this, memberId, node)
+  }
+}
+
+/** One share session on one connection. */
+class Member {
+  readonly peer: Peer
+  epoch = 0
+  private readonly queue: Queue
+  private readonly memberId: string
+
+  constructor(queue: Queue, memberId: string, node: NodeId) {
+    this.queue = queue
+    this.memberId = memberId
+    this.peer = queue.world.peer(node)
+  }
+
+  /** `acquired` has one `first-last:deliveryCount` for each range, and `values` the records in those ranges. */
+  async send(fields: Partial<RequestOf<'shareFetch'>> = {}, acknowledgements: readonly AcknowledgementBatch[] = []) {
+    const limits = { maxWaitMs: 100, minBytes: 1, maxRecords: 500, batchSize: 500, forgottenTopicsData: [] }
+    const response = await this.peer.request(apis.shareFetch, 2, { ...this.next(acknowledgements), ...limits, ...fields }, limit)
+    const partition = response.responses[0]?.partitions[0]
+    const ranges = partition?.acquiredRecords ?? []
+    const bytes = partition?.records ?? Buffer.alloc(0)
+    const batches = [...batchHeaders(bytes)]
+    const values = batches
+      .flatMap((it) => (it.header.isControl ? [] : decodeRecords(bytes, it.at)))
+      .filter(({ offset }) => ranges.some((it) => it.firstOffset <= offset && offset <= it.lastOffset))
+      .map((it) => String(it.value))
+    return {
+      response,
+      error: errorName(response.errorCode === 0 ? (partition?.errorCode ?? 0) : response.errorCode),
+      acknowledgeError: errorName(partition?.acknowledgeErrorCode ?? 0),
+      leaderId: partition?.currentLeader.leaderId,
+      acquired: ranges.map((it) => `${it.firstOffset}-${it.lastOffset}:${it.deliveryCount}`).join(' '),
+      batches: batches.map((it) => it.header.baseOffset),
+      sizeBytes: bytes.length,
+      values,
+    }
+  }
+
+  fetch(...args: Parameters<Member['send']>) {
+    return this.queue.world.run(this.send(...args), limit.timeoutMs)
+  }
+
+  async acquire(...args: Parameters<Member['send']>): Promise<string> {
+    const { error, acknowledgeError, acquired } = await this.fetch(...args)
+    assert.deepEqual([error, acknowledgeError], ['NONE', 'NONE'])
+    return acquired
+  }
+
+  async acknowledge(batches: readonly AcknowledgementBatch[], fields: Partial<RequestOf<'shareAcknowledge'>> = {}): Promise<string> {
+    const request = this.peer.request(apis.shareAcknowledge, 2, { ...this.next(batches), ...fields }, limit)
+    const { errorCode, responses } = await this.queue.world.run(request)
+    return errorName(errorCode === 0 ? (responses[0]?.partitions[0]?.errorCode ?? -1) : errorCode)
+  }
+
+  private next(acknowledgementBatches: readonly AcknowledgementBatch[]) {
+    const topics = [{ topicId: this.queue.topicId, partitions: [{ partitionIndex: 0, acknowledgementBatches }] }]
+    this.epoch += 1
+    return { groupId, memberId: this.memberId, shareSessionEpoch: this.epoch - 1, topics }
+  }
+}
+
+test('members share a partition, and only released records are delivered again', async () => {
+  const queue = await Queue.start()
+  await queue.produce(batchOf('a', 'b', 'c'), batchOf('d', 'e'), batchOf('f'), batchOf('g', 'h'))
+  const [first, second] = [queue.member('1'), queue.member('2')]
+  const whole = await first.fetch({ maxRecords: 2, maxWaitMs: 0 })
+  assert.deepEqual([whole.acquired, whole.batches], ['0-2:1', [0]])
+  assert.equal(await second.acquire({ maxRecords: 1, shareAcquireMode: 1, maxWaitMs: 0 }), '3-3:1')
+  assert.equal(await second.acknowledge([range(0, 0, ACCEPT)]), 'INVALID_RECORD_STATE')
+  assert.equal((await second.fetch({ maxRecords: 2, shareAcquireMode: 1 })).values.join(), 'e,f')
+  assert.equal(await first.acknowledge([range(0, 2, ACCEPT, RELEASE, REJECT)]), 'NONE')
+  const scattered = await second.fetch({}, [range(3, 5, ACCEPT)])
+  assert.deepEqual([scattered.acquired, scattered.batches, scattered.values], ['1-1:2 6-7:1', [0, 6], ['b', 'g', 'h']])
+  assert.equal(await queue.storedStartOffset(), 1)
+})
+
+test('a waiting fetch gets new records once it has minBytes, and those of a member that closes or disconnects', async () => {
+  const queue = await Queue.start()
+  const { world } = queue
+  const [first, second, third] = [queue.member('1'), queue.member('2'), queue.member('3')]
+  const waiting = first.send({ maxWaitMs: 50_000, minBytes: 100 })
+  await world.clock.advance(100)
+  await queue.produce(batchOf('a'), batchOf('b'))
+  assert.equal((await world.run(waiting, 1_000)).acquired, '0-1:1')
+  const afterClose = second.send({ maxWaitMs: 50_000 })
+  assert.equal(await first.acknowledge([range(0, 0, ACCEPT)], { shareSessionEpoch: -1 }), 'NONE')
+  assert.equal((await world.run(afterClose, 1_000)).acquired, '1-1:2')
+  const afterDisconnect = third.send({ maxWaitMs: 50_000 })
+  second.peer.close()
+  assert.equal((await world.run(afterDisconnect, 1_000)).acquired, '1-1:3')
+  assert.equal((await first.fetch()).error, 'SHARE_SESSION_NOT_FOUND')
+})
+
+test('a lock expires unless it is renewed, and changed group configs apply to a loaded share-partition', async () => {
+  const queue = await Queue.start({ group: { 'share.record.lock.duration.ms': '2000' } })
+  await queue.produce(batchOf('a', 'b'))
+  const [first, second] = [queue.member('1'), queue.member('2')]
+  assert.equal((await first.fetch()).response.acquisitionLockTimeoutMs, 2_000)
+  await queue.world.clock.advance(1_500)
+  assert.equal(await first.acknowledge([range(0, 0, RENEW)]), 'INVALID_REQUEST')
+  assert.equal(await first.acknowledge([range(0, 0, RENEW)], { isRenewAck: true }), 'NONE')
+  assert.equal(await second.acquire({ maxWaitMs: 5_000 }), '1-1:2')
+  await queue.configure({ 'share.delivery.count.limit': '2', 'share.renew.acknowledge.enable': 'false' })
+  assert.equal(await first.acknowledge([range(0, 0, RENEW)], { isRenewAck: true }), 'INVALID_RECORD_STATE')
+  assert.equal(await first.acknowledge([range(0, 0, ACCEPT)]), 'NONE')
+  assert.equal(await first.acquire({ maxWaitMs: 3_000 }), '')
+  assert.equal(await queue.storedStartOffset(), 2)
+})
+
+test('share.auto.offset.reset chooses the first offset, which is stored before any delivery', async () => {
+  const queue = await Queue.start()
+  const now = queue.world.node(1).clock.wall()
+  await queue.produce(
+    ...[3, 1].map((hours) => buildBatch({ timestamp: Math.floor(now) - hours * 3_600_000 }, [{ value: Buffer.from('x') }])),
+  )
+  const expected = { earliest: 0, 'by_duration:PT1H30M': 1, 'by_duration:PT0.5S': 2, 'by_duration:P99999999D': 0, latest: 2 }
+  for (const [index, [reset, offset]] of Object.entries(expected).entries()) {
+    await queue.configure({ 'share.auto.offset.reset': reset })
+    await queue.initialize(index + 2, -1)
+    await queue.member(reset).acquire()
+    assert.equal(await queue.storedStartOffset(), offset, reset)
+  }
+})
+
+test('altered offsets take effect although the session of an expired member is still open', async () => {
+  const queue = await Queue.start()
+  await queue.produce(batchOf('a', 'b', 'c'))
+  const expired = queue.member('1')
+  await expired.acquire()
+  assert.equal(await expired.acknowledge([range(0, 2, ACCEPT)]), 'NONE')
+  await queue.initialize(2, 1)
+  assert.deepEqual((await queue.member('2').fetch()).values, ['b', 'c'])
+})
+
+test('offsets that compaction removed do not hold the start offset back, even if they were in flight', async () => {
+  const broker = { 'log.cleaner.backoff.ms': '500', 'log.cleaner.min.cleanable.ratio': '0.01', 'log.roll.ms': '1000' }
+  const queue = await Queue.start({ broker, topic: { 'cleanup.policy': 'compact' } })
+  const keyed = (timestamp: number, ...texts: string[]): Buffer =>
+    buildBatch(
+      { timestamp },
+      texts.map((text) => ({ key: Buffer.from(text.charAt(0)), value: Buffer.from(text) })),
+    )
+  await queue.produce(keyed(written, 'a0'), keyed(written, 'b1', 'a2'), keyed(written, 'c3'), keyed(written, 'c4', 'a5'))
+  const member = queue.member('1')
+  assert.equal(await member.acquire({ maxRecords: 2 }), '0-2:1')
+  assert.equal(await member.acknowledge([range(0, 2, RELEASE)]), 'NONE')
+  await queue.produce(keyed(written + 5_000, 'z6'))
+  await queue.world.clock.advance(8_000)
+  const { values, response } = await member.fetch()
+  assert.deepEqual(values, ['b1', 'c4', 'a5'])
+  const acquired = response.responses[0]?.partitions[0]?.acquiredRecords ?? []
+  assert.equal(await member.acknowledge(acquired.map((it) => range(it.firstOffset, it.lastOffset, ACCEPT))), 'NONE')
+  assert.equal(await queue.storedStartOffset(), 6)
+  assert.deepEqual((await member.fetch()).values, ['z6'])
+})
+
+test('after retention, delivery continues at the log start offset, and a holder can still acknowledge', async () => {
+  const broker = { 'log.retention.check.interval.ms': '500' }
+  const queue = await Queue.start({ broker, topic: { 'retention.ms': '3000', 'message.timestamp.type': 'LogAppendTime' } })
+  await queue.produce(batchOf('a'), batchOf('b'), batchOf('c'))
+  const member = queue.member('1')
+  assert.equal(await member.acquire({ maxRecords: 2 }), '0-1:1')
+  await queue.world.clock.advance(8_000)
+  await queue.produce(batchOf('d'))
+  const { acquired, acknowledgeError, values } = await member.fetch({}, [range(0, 1, ACCEPT, RELEASE)])
+  assert.deepEqual([acknowledgeError, acquired, values], ['NONE', '3-3:1', ['d']])
+  assert.equal(await queue.storedStartOffset(), 3)
+})
+
+test('deleting the topic completes a waiting fetch, and a new topic of the same name starts empty', async () => {
+  const queue = await Queue.start()
+  const { world } = queue
+  await queue.produce(batchOf('a'))
+  const [holder, waiter] = [queue.member('1'), queue.member('2')]
+  await holder.acquire()
+  const waiting = waiter.send({ maxWaitMs: 50_000 })
+  await ask(world, 1, apis.deleteTopics, { topics: [{ name: null, topicId: queue.topicId }], timeoutMs: 5_000 })
+  assert.equal((await world.run(waiting, 1_000)).error, 'UNKNOWN_TOPIC_ID')
+  assert.equal(await holder.acknowledge([range(0, 0, ACCEPT)]), 'UNKNOWN_TOPIC_ID')
+  const recreated = new Queue(world, await createTopic(world, 't', 1))
+  await recreated.initialize(1, -1)
+  await recreated.produce(batchOf('new'))
+  assert.deepEqual((await recreated.member('1').fetch()).values, ['new'])
+})
+
+test('read_committed waits for an open transaction, and never sends aborted records', async () => {
+  const broker = { 'transaction.partition.verification.enable': 'false' }
+  const queue = await Queue.start({ broker, group: { 'share.isolation.level': 'read_committed' } })
+  const { world } = queue
+  const transactional = async (producerId: number, value: string): Promise<void> => {
+    const header = { timestamp: written, producerId, producerEpoch: 0, baseSequence: 0, isTransactional: true }
+    const topicData = [{ name: 't', partitionData: [{ index: 0, records: buildBatch(header, [{ value: Buffer.from(value) }]) }] }]
+    const { responses } = await ask(world, 1, apis.produce, { transactionalId: 'tx', acks: -1, timeoutMs: 1_000, topicData }, 11)
+    assert.equal(errorName(responses[0]?.partitionResponses[0]?.errorCode ?? -1), 'NONE')
+  }
+  const end = (producerId: number, transactionResult: boolean) => {
+    const marker = { producerId, producerEpoch: 0, transactionResult, coordinatorEpoch: 0, topics: [{ name: 't', partitionIndexes: [0] }] }
+    return ask(world, 1, apis.writeTxnMarkers, { markers: [marker] }, 1)
+  }
+  await queue.produce(batchOf('plain'))
+  await transactional(1, 'aborted')
+  await transactional(2, 'committed')
+  const member = queue.member('1')
+  assert.deepEqual((await member.fetch()).values, ['plain'])
+  await end(1, false)
+  assert.equal(await member.acquire(), '')
+  await end(2, true)
+  const { acquired, batches, values } = await member.fetch()
+  assert.deepEqual([acquired, batches, values], ['2-4:1', [2, 3, 4], ['committed']])
+  assert.equal(await member.acknowledge([range(0, 0, ACCEPT), range(2, 4, ACCEPT, GAP, GAP)]), 'NONE')
+  assert.equal(await queue.storedStartOffset(), 5)
+})
+
+for (const quorum of ['kraft', 'zookeeper'] as const) {
+  test(`${quorum}: a new leader delivers every record that was not accepted, and the old one names it`, async () => {
+    const queue = await Queue.start({ nodes: 3, quorum, group: { 'share.auto.offset.reset': 'latest' } })
+    const { world, leader } = queue
+    await queue.produce(batchOf('before'))
+    const member = queue.member('1')
+    assert.equal(await member.acquire(), '')
+    await queue.produce(batchOf('held', 'accepted', 'released', 'rejected'))
+    assert.equal(await member.acquire(), '1-4:1')
+    assert.equal(await member.acknowledge([range(2, 4, ACCEPT, RELEASE, REJECT)]), 'NONE')
+    world.kill(leader)
+    await world.until(() => ![-1, leader].includes(queue.leader), 10_000)
+    await world.clock.advance(100)
+    const { acquired, values } = await queue.member('1').fetch({ maxWaitMs: 5_000 })
+    assert.deepEqual([acquired, values], ['1-1:1 3-3:2', ['held', 'released']])
+    world.start(leader)
+    await world.untilAllServe()
+    const { error, leaderId, response } = await queue.member('1', leader).fetch({ maxWaitMs: 50_000 })
+    assert.deepEqual(
+      [error, leaderId, response.nodeEndpoints.map((it) => it.nodeId)],
+      ['NOT_LEADER_OR_FOLLOWER', queue.leader, [queue.leader]],
+    )
+  })
+}
+
+test('an isolated leader stops delivering when its lease ends', async () => {
+  const queue = await Queue.start({ nodes: 3 })
+  const { world, leader } = queue
+  await queue.produce(batchOf('a'), batchOf('b'))
+  const member = queue.member('1')
+  assert.equal(await member.acquire({ maxRecords: 1 }), '0-0:1')
+  for (const id of [1, 2, 3]) if (id !== leader) world.freeze(id)
+  await world.clock.advance(12_000)
+  assert.equal((await member.fetch()).acquired, '')
+})
+
+test('the session limit and invalid requests are refused', async () => {
+  const queue = await Queue.start({ broker: { 'group.share.max.share.sessions': '1' } })
+  const member = queue.member('1')
+  await member.acquire()
+  assert.equal((await queue.member('2').fetch()).error, 'SHARE_SESSION_LIMIT_REACHED')
+  assert.equal((await member.fetch({ shareSessionEpoch: 7 })).error, 'INVALID_SHARE_SESSION_EPOCH')
+  for (const fields of [{ memberId: '' }, { groupId: null }, { shareAcquireMode: 2 }, { isRenewAck: true }])
+    assert.equal((await member.fetch(fields)).error, 'INVALID_REQUEST')
+  assert.equal((await member.fetch({ shareSessionEpoch: 0 }, [range(0, 0, ACCEPT)])).error, 'INVALID_REQUEST')
+  member.peer.close()
+  await queue.world.clock.advance(10)
+  assert.equal((await queue.member('2').fetch()).error, 'NONE')
+})
+
+test('both APIs need READ on the group and on the topic, also within a session', async () => {
+  const authorizer = 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'
+  const queue = await Queue.start({ broker: { 'authorizer.class.name': authorizer, 'allow.everyone.if.no.acl.found': 'true' } })
+  await queue.produce(batchOf('a'), batchOf('b'))
+  const member = queue.member('1')
+  assert.equal(await member.acquire({ maxRecords: 1 }), '0-0:1')
+  for (const [acl, denied] of [
+    [deny('READ', 'Topic', 't'), 'TOPIC_AUTHORIZATION_FAILED'],
+    [deny('READ', 'Group', groupId), 'GROUP_AUTHORIZATION_FAILED'],
+  ] as const) {
+    await ask(queue.world, 1, apis.createAcls, {
+      creations: [{ ...acl, resourcePatternType: acl.patternType, principal: 'User:ANONYMOUS' }],
+    })
+    const { error, sizeBytes } = await member.fetch({}, [range(0, 0, ACCEPT)])
+    assert.deepEqual([error, sizeBytes, await member.acknowledge([range(0, 0, ACCEPT)])], [denied, 0, denied])
+    assert.equal(await queue.storedStartOffset(), 0)
+  }
+})
+
+test('consumer_byte_rate limits a member without costing it a delivery', async () => {
+  const queue = await Queue.start({ broker: { 'quota.window.num': '3' } })
+  const { world } = queue
+  const producer = world.peer(1)
+  await world.run(Promise.all(Array.from({ length: 100 }, () => produceOver(producer, at, batchOf('x'.repeat(2_000))))))
+  const entries = [
+    { entity: [{ entityType: 'user', entityName: null }], ops: [{ key: 'consumer_byte_rate', value: 10_000, remove: false }] },
+  ]
+  await ask(world, 1, apis.alterClientQuotas, { entries, validateOnly: false })
+  const member = queue.member('1')
+  const from = world.clock.mono()
+  let [records, bytes, throttled] = [0, 0, 0]
+  for (let fetches = 0; records < 100 && fetches < 200; fetches += 1) {
+    const { acquired, values, sizeBytes, response } = await member.fetch({ maxRecords: 2 })
+    assert.match(acquired, new RegExp(`^(${records}-\\d+:1)?$`))
+    records += values.length
+    bytes += sizeBytes
+    if (response.throttleTimeMs > 0) throttled += 1
+  }
+  const rate = (bytes * 1000) / (world.clock.mono() - from)
+  assert.ok(records === 100 && throttled > 0 && Math.abs(rate / 10_000 - 1) < 0.15, `${records} records at ${rate} bytes per second`)
+})
