@@ -17,7 +17,7 @@
  * @property {boolean} needsJava Kafka's tools or Java clients generate the load
  * @property {boolean} needsDisk the case reads data that is not in the page cache
  * @property {Settings} settings
- * @property {{ full: number, quick: number | null }} amount records for Kafka's tools, otherwise seconds
+ * @property {{ full: number, quick: number | null }} amount records for Kafka's tools and share consumers, otherwise seconds
  * @property {number} seconds the approximate duration for one system in a full run, including set-up
  * @property {Goal | null} goal null: the result is reported without a goal
  */
@@ -26,7 +26,15 @@ const large = { 'batch.size': 131_072, 'linger.ms': 10 }
 const ratio = (/** @type {Goal['rule']} */ rule, /** @type {number} */ value) => /** @type {Goal} */ ({ of: 'ratio', rule, value })
 const figure = (/** @type {Goal['rule']} */ rule, /** @type {number} */ value) => /** @type {Goal} */ ({ of: 'figure', rule, value })
 
-const javaTools = new Set(['producer-perf', 'consumer-perf', 'end-to-end', 'transaction-rate', 'transaction-failover'])
+const javaTools = new Set([
+  'producer-perf',
+  'consumer-perf',
+  'end-to-end',
+  'transaction-rate',
+  'transaction-failover',
+  'share-rate',
+  'share-failover',
+])
 const coldTools = new Set(['raw-cold', 'gaps-cold'])
 
 /** @param {Omit<Case, 'needsJava' | 'needsDisk' | 'better'> & { better?: Better }} benchCase @returns {Case} */
@@ -352,8 +360,30 @@ const transactionFailover = defineCase({
   goal: figure('at-most', 500),
 })
 
+const shareRate = defineCase({
+  name: 'share-consume',
+  title: 'consume and accept 100 B records, 4 share consumers, Java',
+  tool: 'share-rate',
+  unit: 'records/s',
+  settings: { recordSize: 100, batchBytes: 16_000, partitions: 6, consumers: 4 },
+  amount: { full: 8_000_000, quick: null },
+  seconds: 50,
+  goal: ratio('at-least', 1.2),
+})
+
+const shareFailover = defineCase({
+  name: 'share-failover',
+  title: 'time until delivery to a share consumer resumes after SIGKILL of the leader, Java',
+  tool: 'share-failover',
+  unit: 'ms',
+  settings: { recordSize: 100, batchBytes: 2_000, partitions: 1, consumers: 1, maxPollRecords: 10, pollPauseMs: 5 },
+  amount: { full: 800_000, quick: null },
+  seconds: 70,
+  goal: figure('at-most', 500),
+})
+
 /** In execution order. Cases that restart the cluster come last. @type {readonly Case[]} */
-export const cases = [...withJava, ...raw, ...stallCases, ...transactions, ...processes, transactionFailover]
+export const cases = [...withJava, ...raw, ...stallCases, ...transactions, shareRate, ...processes, shareFailover, transactionFailover]
 
 /**
  * The cases whose names start with one of the prefixes, or all cases if there is no prefix.

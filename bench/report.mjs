@@ -248,6 +248,7 @@ function conditions(results) {
     '  (`--payload-file`), because generating them limits it to 60 MB/s. The other cases use a generator of prebuilt batches, by default with six partitions,',
     '  one connection per broker and five requests in flight. At a fixed rate, its latencies count from the time at which a request was due.',
     '- The transaction cases use Java producers with default settings instead of a tool. Each transaction writes to all three brokers.',
+    "- The share cases use Java's KafkaShareConsumer with implicit acknowledgement. The failover result of a round is the median of 3 to 7 kills.",
     ...calibrationText(floor),
     "- 1 MB is one million bytes of record values, or of batches for the generator's fetches.",
     '',

@@ -32,7 +32,7 @@ const calibrationSeconds = { full: 8, quick: 2 }
 /** @type {readonly System[]} */
 const systems = ['odradek', 'kafka', 'bare']
 /** @type {ReadonlySet<import('./cases.mjs').Tool>} */
-const restartingTools = new Set(['start-up', 'transaction-failover'])
+const restartingTools = new Set(['start-up', 'transaction-failover', 'share-failover'])
 
 const print = (/** @type {string} */ text) => process.stdout.write(`${text}\n`)
 

@@ -22,7 +22,7 @@ export const kafkaHeap = process.env.KAFKA_SERVER_HEAP ?? '1g'
 const topicTimeoutMs = 60_000
 const alreadyExists = 36
 /** org.apache.kafka.common.config.ConfigResource.Type */
-const topicResource = 2
+const resourceTypes = { topic: 2, group: 32 }
 const stopMs = 90_000
 
 export class Subject {
@@ -114,13 +114,13 @@ export class Subject {
     await sleep(this.deletePauseMs)
   }
 
-  /** @param {string} topic @param {Record<string, string | number>} settings */
-  async configure(topic, settings) {
+  /** @param {string} resourceName @param {Record<string, string | number>} settings @param {keyof typeof resourceTypes} [type] */
+  async configure(resourceName, settings, type = 'topic') {
     const configs = Object.entries(settings).map(([key, value]) => ({ name: key, configOperation: 0, value: String(value) }))
-    const resources = [{ resourceType: topicResource, resourceName: topic, configs }]
+    const resources = [{ resourceType: resourceTypes[type], resourceName, configs }]
     const { responses } = await this.controllerCall('incrementalAlterConfigs', 1, { resources, validateOnly: false })
     const { errorCode, errorMessage } = responses[0]
-    if (errorCode !== 0) throw new Error(`configuring topic ${topic} failed with error ${errorCode}: ${errorMessage}`)
+    if (errorCode !== 0) throw new Error(`configuring ${type} ${resourceName} failed with error ${errorCode}: ${errorMessage}`)
   }
 
   /**

@@ -7,6 +7,7 @@ import { consumerFigures, consumerPerf, endToEnd, endToEndFigures, payloads, pro
 import { prefaultMemory, evictFromPageCache } from './machine.mjs'
 import { Meter } from './meter.mjs'
 import { aclsFor } from './security.mjs'
+import { shareFailover, shareRate } from './share-groups.mjs'
 import { Subject as RealSubject } from './subject.mjs'
 import { transactionFailover, transactionRate } from './transactions.mjs'
 import { requireNoErrors, fill, limits, manyPartitionsTopic, million, producePlan, segments, withTopic } from './workload-helpers.mjs'
@@ -320,6 +321,8 @@ export const workloads = {
   'gaps-compaction': stallsFromCompaction,
   'transaction-rate': transactionRate,
   'transaction-failover': transactionFailover,
+  'share-rate': shareRate,
+  'share-failover': shareFailover,
   idle,
   'start-up': startUp,
 }

@@ -7,7 +7,7 @@ import { ProcessGroup } from './process-group.mjs'
 
 /** @typedef {import('../cases.mjs').Case} Case */
 
-/** The baseline cannot read or compact stored records, and has no transactions. @type {ReadonlySet<import('../cases.mjs').Tool>} */
+/** The baseline cannot read or compact stored records, and has no transactions or share groups. @type {ReadonlySet<import('../cases.mjs').Tool>} */
 const unsupportedTools = new Set([
   'raw-acls',
   'raw-fetch',
@@ -17,6 +17,8 @@ const unsupportedTools = new Set([
   'gaps-compaction',
   'transaction-rate',
   'transaction-failover',
+  'share-rate',
+  'share-failover',
 ])
 
 /** @param {Case} given */

@@ -92,6 +92,10 @@ public final class Peer {
       case "transactionLoadStart" -> TransactionLoad.start(c);
       case "transactionLoadNow" -> TransactionLoad.now();
       case "transactionLoadStop" -> TransactionLoad.stop();
+      case "shareLoadStart" -> ShareLoad.start(c);
+      case "shareLoadPause" -> ShareLoad.pause(c);
+      case "shareLoadTake" -> ShareLoad.take();
+      case "shareLoadStop" -> ShareLoad.stop();
       case "writeKeyStore" -> Secured.writeKeyStore(c);
       case "roundTrip" -> Secured.roundTrip(c);
       case "reauthenticate" -> Secured.reauthenticate(c);
