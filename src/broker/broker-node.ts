@@ -115,7 +115,7 @@ export class BrokerNode {
     this.groups = this.createGroupCoordinator()
     this.transactions = this.createTransactionCoordinator()
     this.logDirs = new LogDirManager(this.context, this.metadataManager, this.replicas)
-    this.exporterMetrics = new ExporterMetrics(this.context, this.replicas.hosted, this.groups)
+    this.exporterMetrics = new ExporterMetrics(this.context, this.replicas.hosted, this.groups, this.shareState.persister)
   }
 
   /** Resolves when the broker is unfenced. Rejects with NetworkError (a listener cannot bind), RegistrationRefusedError or DiskError. */

@@ -5,7 +5,7 @@ import { logFamilies } from './families/logs.ts'
 import { replicaFamilies } from './families/replicas.ts'
 import { connectionFamilies, requestFamilies } from './families/requests.ts'
 import { scrapeFamilies } from './families/scrape.ts'
-import { deadLetterFamilies, shareFamilies } from './families/share-groups.ts'
+import { deadLetterFamilies, shareFamilies, shareGroupFamilies } from './families/share-groups.ts'
 import { trafficFamilies } from './families/traffic.ts'
 import { type FamilyGroup, familyGroup } from './family.ts'
 
@@ -22,6 +22,7 @@ export const catalogue: readonly FamilyGroup[] = [
   familyGroup('Metadata quorum', quorumFamilies),
   familyGroup('Topics (kafka_exporter)', topicFamilies),
   familyGroup('Consumer groups', groupFamilies),
+  familyGroup('Share and streams groups', shareGroupFamilies),
   familyGroup('Share-partitions and share sessions', shareFamilies),
   familyGroup('Dead-letter topics', deadLetterFamilies),
   familyGroup('The scrape', scrapeFamilies),

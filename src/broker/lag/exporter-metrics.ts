@@ -9,8 +9,10 @@ import type { GroupCoordinator } from '../coordinators/group-coordinator.ts'
 import { BrokerChannel } from '../metadata/broker-channel.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
+import type { Persister } from '../share/persister.ts'
 import { EndOffsets } from './end-offsets.ts'
 import { writeGroupMetrics } from './group-metrics.ts'
+import { ShareLag } from './share-lag.ts'
 
 /**
  * The metrics of kafka_exporter. That program reports the whole cluster once, and its dashboards sum over all series. Each series therefore
@@ -23,12 +25,14 @@ export class ExporterMetrics {
   private readonly groups: GroupCoordinator
   private readonly channel: BrokerChannel
   private readonly endOffsets: EndOffsets
+  private readonly shareLag: ShareLag
 
-  constructor(context: BrokerContext, hosted: HostedPartitions, groups: GroupCoordinator) {
+  constructor(context: BrokerContext, hosted: HostedPartitions, groups: GroupCoordinator, persister: Persister) {
     const { ports, view, config } = context
     this.context = context
     this.hosted = hosted
     this.groups = groups
+    this.shareLag = new ShareLag(ports.clock, persister)
     this.channel = new BrokerChannel(ports, view, `broker-${config.nodeId}-consumer-lag`)
     this.endOffsets = new EndOffsets({
       clock: ports.clock,
@@ -42,7 +46,7 @@ export class ExporterMetrics {
   async collect(writer: MetricWriter): Promise<void> {
     const { ports, view } = this.context
     await this.writeTopics(writer)
-    await writeGroupMetrics(writer, { clock: ports.clock, view, endOffsets: this.endOffsets }, this.groups.views())
+    await writeGroupMetrics(writer, { clock: ports.clock, view, endOffsets: this.endOffsets, shareLag: this.shareLag }, this.groups.views())
   }
 
   close(): void {

@@ -6,13 +6,17 @@ import { isOfAnotherTopic } from '../../groups/offsets/topic-offsets.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
 import { groupFamilies as families } from '../../metrics/families/kafka-exporter.ts'
+import { shareGroupFamilies } from '../../metrics/families/share-groups.ts'
+import type { MetricFamily } from '../../metrics/family.ts'
 import { labels, type MetricWriter } from '../../metrics/writer.ts'
 import type { EndOffsets } from './end-offsets.ts'
+import { type ShareLag, writeShareLag } from './share-lag.ts'
 
 export interface GroupMetricsDeps {
   readonly clock: Clock
   readonly view: { readonly image: ClusterImage }
   readonly endOffsets: EndOffsets
+  readonly shareLag: ShareLag
 }
 
 interface TopicCommits {
@@ -21,46 +25,66 @@ interface TopicCommits {
 }
 
 const classicStates = ['Stable', 'Empty', 'Dead', 'PreparingRebalance', 'CompletingRebalance'] as const
-const consumerStates = ['Empty', 'Assigning', 'Reconciling', 'Stable', 'Dead'] as const
-const lagFamilies = [families.lag, families.lagSum, families.lagSeconds]
+const consumerStates = ['Empty', 'Assigning', 'Reconciling', 'Stable', 'Dead']
+/** The label values are spelled as in Kafka's GroupCoordinatorMetrics. */
+const statesByProtocol = [
+  { protocol: 'consumer', family: families.consumerGroups, states: consumerStates },
+  { protocol: 'share', family: shareGroupFamilies.shareGroups, states: ['Empty', 'Stable', 'Dead'] },
+  { protocol: 'streams', family: shareGroupFamilies.streamsGroups, states: [...consumerStates, 'NotReady'] },
+]
+const shareLagFamilies = [shareGroupFamilies.lag, shareGroupFamilies.lagSum, shareGroupFamilies.startOffsetSum]
+const lagFamilies = [families.lag, families.lagSum, families.lagSeconds, ...shareLagFamilies]
 
 /** Writes the counts, committed offsets and lag of the groups that this broker coordinates. */
 export async function writeGroupMetrics(writer: MetricWriter, deps: GroupMetricsDeps, groups: readonly GroupView[]): Promise<void> {
   writeGroupCounts(writer, groups)
-  if (lagFamilies.some((it) => writer.wants(it))) await deps.endOffsets.refresh(await consumedPartitions(deps, groups))
+  const wantsAny = (wanted: readonly MetricFamily[]): boolean => wanted.some((it) => writer.wants(it))
+  const shareGroups = wantsAny(shareLagFamilies) ? groups.flatMap(({ group }) => (group.type === 'share' ? [group] : [])) : []
+  const [summaries] = await Promise.all([
+    deps.shareLag.readSummaries(shareGroups),
+    wantsAny(lagFamilies) && consumedPartitions(deps, groups).then((it) => deps.endOffsets.refresh(it)),
+  ])
   const slices = new TimeSlices(deps.clock)
   for (const view of groups) {
-    const { groupId, members } = view.group
-    writer.add(families.members, members.size, labels({ consumergroup: groupId }))
-    for (const commits of commitsOf(view, deps.view.image)) writeLag(writer, deps, groupId, commits)
+    const { group } = view
+    if (group.type === 'share') {
+      writer.add(shareGroupFamilies.members, group.members.size, labels({ group: group.groupId }))
+      writeShareLag(writer, group, summaries, (topicId, partition) => deps.endOffsets.historyOf(topicId, partition)?.latest?.offset)
+    } else {
+      writer.add(families.members, group.members.size, labels({ consumergroup: group.groupId }))
+      for (const commits of commitsOf(view, deps.view.image)) writeLag(writer, deps, group.groupId, commits)
+    }
     if (slices.isOver) await slices.next()
   }
 }
 
 function writeGroupCounts(writer: MetricWriter, groups: readonly GroupView[]): void {
-  const counts = { classic: new Map<string, number>(), consumer: new Map<string, number>() }
-  for (const { group } of groups) {
-    if (group.type === 'classic' || group.type === 'consumer')
-      counts[group.type].set(group.stateName, (counts[group.type].get(group.stateName) ?? 0) + 1)
-  }
-  const classic = [...counts.classic.values()].reduce((sum, it) => sum + it, 0)
-  writer.add(families.groups, classic)
-  writer.add(families.byProtocol, classic, labels({ protocol: 'classic' }))
-  writer.add(families.byProtocol, groups.filter((it) => it.group.type === 'consumer').length, labels({ protocol: 'consumer' }))
-  for (const state of classicStates) writer.add(families[state], counts.classic.get(state) ?? 0)
-  for (const state of consumerStates)
-    writer.add(families.consumerGroups, counts.consumer.get(state) ?? 0, labels({ state: state.toLowerCase() }))
+  const counts = new Map<string, number>()
+  for (const { group } of groups)
+    for (const key of [group.type, `${group.type} ${group.stateName}`]) counts.set(key, (counts.get(key) ?? 0) + 1)
+  writer.add(families.groups, counts.get('classic') ?? 0)
+  for (const protocol of ['classic', ...statesByProtocol.map((it) => it.protocol)])
+    writer.add(families.byProtocol, counts.get(protocol) ?? 0, labels({ protocol }))
+  for (const state of classicStates) writer.add(families[state], counts.get(`classic ${state}`) ?? 0)
+  for (const { protocol, family, states } of statesByProtocol)
+    for (const state of states) writer.add(family, counts.get(`${protocol} ${state}`) ?? 0, labels({ state }))
 }
 
 async function consumedPartitions({ clock, view }: GroupMetricsDeps, groups: readonly GroupView[]): Promise<Map<Uuid, Set<number>>> {
   const slices = new TimeSlices(clock)
   const consumed = new Map<Uuid, Set<number>>()
-  for (const group of groups) {
-    for (const { topic, commits } of commitsOf(group, view.image)) {
-      const partitions = consumed.get(topic.id) ?? new Set()
-      for (const [partition] of commits) partitions.add(partition)
-      consumed.set(topic.id, partitions)
-    }
+  const add = (topicId: Uuid, indexes: Iterable<number>): void => {
+    const partitions = consumed.get(topicId) ?? new Set()
+    for (const index of indexes) partitions.add(index)
+    consumed.set(topicId, partitions)
+  }
+  for (const it of groups) {
+    for (const { topic, commits } of commitsOf(it, view.image))
+      add(
+        topic.id,
+        commits.map(([partition]) => partition),
+      )
+    if (it.group.type === 'share') for (const [topicId, { partitions }] of it.group.statePartitions.initialized) add(topicId, partitions)
     if (slices.isOver) await slices.next()
   }
   return consumed

@@ -41,7 +41,7 @@ export const groupFamilies = {
   CompletingRebalance: groupsIn('CompletingRebalance'),
   byProtocol: gauge(
     'kafka_server_group_coordinator_metrics_group_count',
-    'Groups that this broker coordinates, by protocol: classic or consumer.',
+    'Groups that this broker coordinates, by protocol: classic, consumer, share or streams.',
     ['protocol'],
   ),
   consumerGroups: gauge(

@@ -2,6 +2,29 @@ import { counter, gauge } from '../family.ts'
 
 const sharePartition = ['group', 'topic', 'partition']
 
+/** The coordinator of a group exports these. Kafka has no metric for the lag, so its names follow those of kafka_exporter. */
+export const shareGroupFamilies = {
+  shareGroups: gauge('kafka_server_group_coordinator_metrics_share_group_count', 'Share groups that this broker coordinates, by state.', [
+    'state',
+  ]),
+  streamsGroups: gauge(
+    'kafka_server_group_coordinator_metrics_streams_group_count',
+    'Streams groups that this broker coordinates, by state.',
+    ['state'],
+  ),
+  members: gauge('kafka_sharegroup_members', 'Members of the share group.', ['group']),
+  lag: gauge(
+    'kafka_sharegroup_lag',
+    'Offsets from the start offset to the high watermark that are neither accepted nor archived.',
+    sharePartition,
+  ),
+  lagSum: gauge('kafka_sharegroup_lag_sum', 'Sum of the lags in the topic. Absent if the lag of a partition is unknown.', [
+    'group',
+    'topic',
+  ]),
+  startOffsetSum: gauge('kafka_sharegroup_start_offset_sum', 'Sum of the stored start offsets in the topic.', ['group', 'topic']),
+}
+
 /** The leaders of share-partitions export these. */
 export const shareFamilies = {
   acknowledgements: counter(
