@@ -5,6 +5,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { ResourceType, validateBrokerConfigs } from '../../config/alter.ts'
 import { brokerConfigs, dynamicOnlyBrokerConfigs } from '../../config/broker-configs.ts'
 import type { ConfigKey } from '../../config/config-key.ts'
+import { deadLetterKeys } from '../../config/dead-letter-configs.ts'
 import { logSettings, topicConfigOf } from '../../config/effective-topic-config.ts'
 import { takesEffect } from '../../config/ineffective-configs.ts'
 import { noLayer } from '../../config/layers.ts'
@@ -16,13 +17,31 @@ import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ask, createTopic } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
-import { consumerGroupConfigOf } from '../coordinators/group-settings.ts'
+import { consumerGroupConfigOf, shareGroupConfigOf, streamsGroupConfigOf } from '../coordinators/group-settings.ts'
+import { shareSettingsOf } from '../share/share-settings.ts'
 
 const { config } = new ClusterWorld(1, 1).node(1)
-const candidates = ['*', '2', '7000', '50000', '2000000', '0.25', 'true', 'false', 'compact', 'gzip', 'LogAppendTime', 'localhost:3']
+const candidates = [
+  '*',
+  '2',
+  '7000',
+  '50000',
+  '2000000',
+  '0.25',
+  'true',
+  'false',
+  'compact',
+  'gzip',
+  'LogAppendTime',
+  'localhost:3',
+  'earliest',
+  'read_committed',
+  '200',
+]
 /** Read by name from the merged layers, without a typed field. */
 const readByName = [
   'cordoned.log.dirs',
+  ...Object.values(deadLetterKeys),
   ...dynamicOnlyBrokerConfigs.keys(),
   'unclean.leader.election.enable',
   'ssl.cipher.suites',
@@ -31,7 +50,7 @@ const readByName = [
 ]
 
 /** The code that could act on a setting. */
-const sources = ['broker', 'controller', 'groups', 'log']
+const sources = ['broker', 'controller', 'groups', 'log', 'share']
   .flatMap((name) => {
     const directory = new URL(`../../../src/${name}/`, import.meta.url)
     const files = readdirSync(directory, { recursive: true, encoding: 'utf8' }).filter((it) => /(?<!\.test)\.ts$/.test(it))
@@ -53,9 +72,9 @@ function topicSettings(topic: ConfigLayer, broker: ConfigLayer): object {
   return { ...effective, ...logSettings(effective) }
 }
 
-function assertTable(type: ResourceType, keys: Iterable<ConfigKey>, settingsOf: (layer: ConfigLayer) => object): void {
+function assertTable(type: ResourceType, keys: Iterable<ConfigKey>, ...readers: readonly ((layer: ConfigLayer) => object)[]): void {
   const wrong = [...keys].filter(
-    (key) => takesEffect({ type, name: '' }, key.name) !== (readByName.includes(key.name) || reachesCode(key, settingsOf)),
+    (key) => takesEffect({ type, name: '' }, key.name) !== (readByName.includes(key.name) || readers.some((it) => reachesCode(key, it))),
   )
   assert.deepEqual(
     wrong.map(({ name }) => name),
@@ -79,7 +98,14 @@ test('a topic key reaches the code or gets a warning', () => {
 })
 
 test('a group key reaches the code or gets a warning', () => {
-  assertTable(ResourceType.GROUP, groupConfigs.values(), (layer) => consumerGroupConfigOf(layer, config))
+  assertTable(
+    ResourceType.GROUP,
+    groupConfigs.values(),
+    (layer) => consumerGroupConfigOf(layer, config),
+    (layer) => shareGroupConfigOf(layer, config),
+    (layer) => streamsGroupConfigOf(layer, config),
+    (layer) => shareSettingsOf(layer, config.sharePartitions, false),
+  )
 })
 
 test('setting a config without effect logs a warning without its value; other changes and a restart log none', async () => {
@@ -112,7 +138,6 @@ test('setting a config without effect logs a warning without its value; other ch
       'num.io.threads of all brokers',
       'unclean.leader.election.enable of broker 1',
       'listener.name.plaintext.max.connections of broker 1',
-      'share.auto.offset.reset of group g',
     ],
   )
 })

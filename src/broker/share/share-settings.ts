@@ -4,6 +4,7 @@ import { type OffsetReset, parseOffsetReset } from '../../config/offset-reset.ts
 import type { ConfigLayer } from '../../config/server-config.ts'
 import type { BoundedDefault, SharePartitionConfigs } from '../../config/share-partition-configs.ts'
 import type { SharePartitionSettings } from '../../share/partition/types.ts'
+import { clamped } from '../coordinators/group-settings.ts'
 
 /** The effective configuration of one share group on the leaders of its partitions. */
 export interface ShareSettings extends SharePartitionSettings {
@@ -14,8 +15,7 @@ export interface ShareSettings extends SharePartitionSettings {
 /** A group's overrides, else the broker's values. Numbers are clamped to this broker's bounds, and unparsable overrides are ignored. */
 export function shareSettingsOf(layer: ConfigLayer | undefined, config: SharePartitionConfigs, deadLetters: boolean): ShareSettings {
   const own = layer ?? noLayer
-  const bounded = (name: string, { value, min, max }: BoundedDefault): number =>
-    Math.min(Math.max(groupOverride(own, name) ?? value, min), max)
+  const bounded = (name: string, { value, min, max }: BoundedDefault): number => clamped(groupOverride(own, name) ?? value, min, max)
   const text = (name: string): string => own.get(name)?.trim() ?? ''
   return {
     deliveryCountLimit: bounded('share.delivery.count.limit', config.deliveryCountLimit),
