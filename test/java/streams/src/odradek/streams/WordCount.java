@@ -10,6 +10,7 @@ import java.util.Properties;
 import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.stream.Stream;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
@@ -18,6 +19,7 @@ import org.apache.kafka.common.serialization.LongDeserializer;
 import org.apache.kafka.common.serialization.Serdes;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
+import org.apache.kafka.streams.CloseOptions;
 import org.apache.kafka.streams.KafkaStreams;
 import org.apache.kafka.streams.StreamsBuilder;
 import org.apache.kafka.streams.kstream.Consumed;
@@ -30,7 +32,11 @@ import org.apache.kafka.streams.state.Stores;
  * Counts words with exactly_once_v2, through a repartition topic and a changelog topic. The process also produces the input and reads the
  * output with read_committed. The store has no cache, so the output of each word must be 1, 2, 3, … without a gap or a repeat.
  *
- * <p>Arguments: BOOTSTRAP APPLICATION_ID INPUT OUTPUT STATE_DIRECTORY. Commands, as in test/rig/command-process.mjs: {@code status} and {@code stopInput}.
+ * <p>Each PROTOCOL is a value of {@code group.protocol}, and runs as its own application: its id is PROTOCOL and its output topic is
+ * PROTOCOL-output. An application has two instances, so that standby tasks are possible.
+ *
+ * <p>Arguments: BOOTSTRAP INPUT STATE_DIRECTORY PROTOCOL…. Commands, as in test/rig/command-process.mjs: {@code status}, {@code stopInput},
+ * and {@code close} with {@code protocol} and {@code instance}.
  */
 public final class WordCount {
   private static final ObjectMapper JSON = new ObjectMapper();
@@ -38,46 +44,62 @@ public final class WordCount {
   private static final int INPUT_INTERVAL_MS = 5;
   /** The acknowledged occurrences of each word. */
   private static final Map<String, Long> SENT = new ConcurrentHashMap<>();
-  /** The latest count of each word in the output. */
-  private static final Map<String, Long> COUNTED = new ConcurrentHashMap<>();
   private static final List<String> ERRORS = new CopyOnWriteArrayList<>();
   private static volatile boolean inputStopped;
 
   private WordCount() {}
 
+  /** {@code counted} holds the latest count of each word in the output. */
+  private record Application(List<KafkaStreams> instances, Map<String, Long> counted) {
+    Map<String, Object> status() {
+      return Map.of("states", instances.stream().map(it -> it.state().name()).toList(), "counted", new TreeMap<>(counted));
+    }
+  }
+
   public static void main(String[] args) throws Exception {
     String bootstrap = args[0];
     Thread.setDefaultUncaughtExceptionHandler((thread, e) -> ERRORS.add(thread.getName() + ": " + e));
-    KafkaStreams streams = application(bootstrap, args[1], args[2], args[3], args[4]);
-    streams.start();
-    Thread input = new Thread(() -> produce(bootstrap, args[2]), "input");
+    var applications = new TreeMap<String, Application>();
+    for (String protocol : List.of(args).subList(3, args.length)) {
+      var instances = Stream.of("/first", "/second").map(name -> instance(bootstrap, protocol, args[1], args[2] + name)).toList();
+      var application = new Application(instances, new ConcurrentHashMap<>());
+      applications.put(protocol, application);
+      instances.forEach(KafkaStreams::start);
+      new Thread(() -> verify(bootstrap, protocol + "-output", application.counted()), protocol + "-output").start();
+    }
+    Thread input = new Thread(() -> produce(bootstrap, args[1]), "input");
     input.start();
-    new Thread(() -> verify(bootstrap, args[3]), "output").start();
     try (var in = new BufferedReader(new InputStreamReader(System.in))) {
       for (String line = in.readLine(); line != null; line = in.readLine()) {
         var command = JSON.readTree(line);
-        if (command.get("do").asText().equals("stopInput")) {
-          inputStopped = true;
-          input.join();
+        switch (command.get("do").asText()) {
+          case "stopInput" -> {
+            inputStopped = true;
+            input.join();
+          }
+          case "close" -> applications.get(command.get("protocol").asText()).instances().get(command.get("instance").asInt())
+              .close(CloseOptions.groupMembershipOperation(CloseOptions.GroupMembershipOperation.LEAVE_GROUP));
+          default -> { }
         }
-        var status = Map.of("state", streams.state().name(), "sent", new TreeMap<>(SENT), "counted", new TreeMap<>(COUNTED), "errors", ERRORS);
+        var statuses = applications.values().stream().map(Application::status).toList();
+        var status = Map.of("sent", new TreeMap<>(SENT), "applications", statuses, "errors", ERRORS);
         System.out.println(JSON.writeValueAsString(Map.of("id", command.get("id"), "ok", status)));
       }
     }
     Runtime.getRuntime().halt(0);
   }
 
-  private static KafkaStreams application(String bootstrap, String id, String input, String output, String stateDirectory) {
+  private static KafkaStreams instance(String bootstrap, String protocol, String input, String stateDirectory) {
     var builder = new StreamsBuilder();
     builder.stream(input, Consumed.with(Serdes.String(), Serdes.String()))
         .flatMapValues(line -> List.of(line.split(" ")))
         .groupBy((key, word) -> word, Grouped.with(Serdes.String(), Serdes.String()))
         .count(Materialized.<String, Long>as(Stores.inMemoryKeyValueStore("counts")).withCachingDisabled())
         .toStream()
-        .to(output, Produced.with(Serdes.String(), Serdes.Long()));
+        .to(protocol + "-output", Produced.with(Serdes.String(), Serdes.Long()));
     var properties = new Properties();
-    properties.putAll(Map.of("bootstrap.servers", bootstrap, "application.id", id, "processing.guarantee", "exactly_once_v2",
-        "replication.factor", 3, "num.stream.threads", 2, "state.dir", stateDirectory));
+    properties.putAll(Map.of("bootstrap.servers", bootstrap, "application.id", protocol, "group.protocol", protocol,
+        "processing.guarantee", "exactly_once_v2", "replication.factor", 3, "state.dir", stateDirectory));
     // There is no exception handler that replaces threads, so an error that is fatal to a thread ends in the state ERROR.
     return new KafkaStreams(builder.build(), properties);
   }
@@ -97,16 +119,16 @@ public final class WordCount {
     }
   }
 
-  private static void verify(String bootstrap, String topic) {
+  private static void verify(String bootstrap, String topic, Map<String, Long> counted) {
     Map<String, Object> settings = Map.of("bootstrap.servers", bootstrap, "isolation.level", "read_committed", "auto.offset.reset", "earliest");
     try (var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new LongDeserializer())) {
       consumer.assign(consumer.partitionsFor(topic).stream().map(it -> new TopicPartition(topic, it.partition())).toList());
       while (true) {
         for (var record : consumer.poll(Duration.ofSeconds(1))) {
-          long previous = COUNTED.getOrDefault(record.key(), 0L);
+          long previous = counted.getOrDefault(record.key(), 0L);
           if (record.value() != previous + 1)
             ERRORS.add("%s-%d offset %d: the count of %s went from %d to %d".formatted(topic, record.partition(), record.offset(), record.key(), previous, record.value()));
-          COUNTED.put(record.key(), record.value());
+          counted.put(record.key(), record.value());
         }
       }
     }
