@@ -358,6 +358,20 @@ export type KafkaApiName =
   | 'DescribeTopicPartitions'
   | 'AddRaftVoter'
   | 'RemoveRaftVoter'
+  | 'ShareGroupHeartbeat'
+  | 'ShareGroupDescribe'
+  | 'ShareFetch'
+  | 'ShareAcknowledge'
+  | 'InitializeShareGroupState'
+  | 'ReadShareGroupState'
+  | 'WriteShareGroupState'
+  | 'DeleteShareGroupState'
+  | 'ReadShareGroupStateSummary'
+  | 'StreamsGroupHeartbeat'
+  | 'StreamsGroupDescribe'
+  | 'DescribeShareGroupOffsets'
+  | 'AlterShareGroupOffsets'
+  | 'DeleteShareGroupOffsets'
 
 /** The errors of Kafka's protocol. */
 export type KafkaErrorName =
