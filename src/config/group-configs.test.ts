@@ -99,3 +99,12 @@ describe('group coordinator configuration', () => {
     assert.equal(ignored.groupConsumerSessionTimeoutMs, 45000)
   })
 })
+
+test('a streams heartbeat interval that reaches the session timeout produces a warning', () => {
+  const result = parsed({ 'group.streams.heartbeat.interval.ms': '45000' })
+  assert.ok('config' in result)
+  assert.deepEqual(
+    result.warnings.map((it) => it.name),
+    ['group.streams.heartbeat.interval.ms'],
+  )
+})

@@ -4,6 +4,7 @@ import { warnAboutSharePartitions } from './share-partition-configs.ts'
 import { isNonRoutable } from './listeners.ts'
 import { replicaSelectorProblem } from './replica-selector.ts'
 import type { ServerValues } from './server-values.ts'
+import { warnAboutStreamsGroups } from './streams-group-configs.ts'
 import { unusedZooKeeperTlsKeys } from './zookeeper-configs.ts'
 
 /** Warns about settings that Kafka starts with, but that do not do what an operator would expect. */
@@ -16,6 +17,7 @@ export function warnAboutSettings(values: ServerValues, addresses: Addresses, wa
   if (selectorProblem !== null) warn('replica.selector.class', selectorProblem)
   warnAboutAddresses(values, addresses, warn)
   warnAboutGroups(values, warn)
+  warnAboutStreamsGroups(values, warn)
   warnAboutSharePartitions(values, warn)
   for (const name of unusedZooKeeperTlsKeys(values)) {
     warn(name, 'has no effect: zookeeper.ssl.client.enable is false, so ZooKeeper traffic is not encrypted')

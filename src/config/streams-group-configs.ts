@@ -1,4 +1,5 @@
 import type { Millis } from '../base/units.ts'
+import type { ReportProblem } from './addresses.ts'
 import type { ServerValues } from './server-values.ts'
 
 /** The broker's `group.streams.…` settings. Field names are Kafka's keys in camel case. */
@@ -33,5 +34,12 @@ export function streamsGroupConfigsOf(values: ServerValues): StreamsGroupConfigs
     groupStreamsInitialRebalanceDelayMs: values.number('group.streams.initial.rebalance.delay.ms'),
     groupStreamsNumStandbyReplicas: values.number('group.streams.num.standby.replicas'),
     groupStreamsMaxStandbyReplicas: values.number('group.streams.max.standby.replicas'),
+  }
+}
+
+/** Kafka refuses to start with these values. Here they only warn, because releases without streams groups accepted them. */
+export function warnAboutStreamsGroups(values: ServerValues, warn: ReportProblem): void {
+  if (values.number('group.streams.heartbeat.interval.ms') >= values.number('group.streams.session.timeout.ms')) {
+    warn('group.streams.heartbeat.interval.ms', "is not less than group.streams.session.timeout.ms, so every member's session expires")
   }
 }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { fakeConfig } from '../../sim/broker/fake-broker.ts'
-import { consumerGroupConfigOf, groupSettingsOf } from './group-settings.ts'
+import { consumerGroupConfigOf, groupSettingsOf, streamsGroupConfigOf } from './group-settings.ts'
 
 const layer = (pairs: Readonly<Record<string, string>>) => new Map(Object.entries(pairs))
 
@@ -46,5 +46,17 @@ describe('coordinator settings', () => {
       heartbeatIntervalMs: 15_000,
       assignmentIntervalMs: 1_000,
     })
+  })
+})
+
+test("a streams group's overrides are clamped to the broker's bounds, and the rest comes from the broker", () => {
+  const own = layer({ 'streams.num.standby.replicas': '9', 'streams.session.timeout.ms': '1', 'streams.initial.rebalance.delay.ms': '0' })
+  assert.deepEqual(streamsGroupConfigOf(own, fakeConfig({ 'group.streams.max.size': '7' })), {
+    maxSize: 7,
+    sessionTimeoutMs: 45_000,
+    heartbeatIntervalMs: 5_000,
+    assignmentIntervalMs: 1_000,
+    initialRebalanceDelayMs: 0,
+    numStandbyReplicas: 2,
   })
 })
