@@ -380,6 +380,7 @@ export class BrokerNode {
       transactions: this.transactions,
       shares: this.shares,
       shareCoordinator: this.shareState.coordinator,
+      shareOffsets: { persister: this.shareState.persister, endOffsets: this.exporterMetrics.endOffsets },
       gate: this.listeners.gate,
       wrapHandlers: options.wrapHandlers,
       directories: servedDirectories(ports.disk, directories, hosted, moves),

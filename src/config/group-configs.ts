@@ -133,10 +133,11 @@ function migrationPolicyOf(text: string | null): GroupMigrationPolicy {
 }
 
 const codecMax = 4
+const boundedSettings = ['heartbeat.interval.ms', 'session.timeout.ms', 'assignment.interval.ms']
 
 /** Checks constraints between group keys, as the constructor of GroupCoordinatorConfig does. */
 export function checkGroups(values: ServerValues, report: ReportProblem): void {
-  for (const setting of ['heartbeat.interval.ms', 'session.timeout.ms', 'assignment.interval.ms']) checkRange(values, setting, report)
+  for (const setting of boundedSettings) checkRange(values, 'consumer', setting, report)
   const heartbeat = values.number('group.consumer.heartbeat.interval.ms')
   if (heartbeat >= values.number('group.consumer.session.timeout.ms')) {
     report('group.consumer.heartbeat.interval.ms', "must be less than group.consumer.session.timeout.ms, or every member's session expires")
@@ -149,8 +150,8 @@ export function checkGroups(values: ServerValues, report: ReportProblem): void {
     report('offsets.topic.compression.codec', `is ${codec}; use 0 (none), 1 (gzip), 2 (snappy), 3 (lz4) or 4 (zstd)`)
 }
 
-function checkRange(values: ServerValues, setting: string, report: ReportProblem): void {
-  const [name, minName, maxName] = [`group.consumer.${setting}`, `group.consumer.min.${setting}`, `group.consumer.max.${setting}`]
+function checkRange(values: ServerValues, type: 'consumer' | 'share', setting: string, report: ReportProblem): void {
+  const [name, minName, maxName] = [`group.${type}.${setting}`, `group.${type}.min.${setting}`, `group.${type}.max.${setting}`]
   const [value, min, max] = [values.number(name), values.number(minName), values.number(maxName)]
   if (max < min) report(maxName, `must be at least ${minName} (${min})`)
   if (value < min) report(name, `must be at least ${minName} (${min})`)
@@ -161,9 +162,24 @@ export function warnAboutGroups(values: ServerValues, warn: ReportProblem): void
   if (values.number('group.min.session.timeout.ms') > values.number('group.max.session.timeout.ms')) {
     warn('group.min.session.timeout.ms', 'is greater than group.max.session.timeout.ms, so no member can join a classic group')
   }
+  warnAboutShareGroups(values, warn)
   const unknown = values.list('group.consumer.assignors').filter((it) => assignorOf(it) === undefined)
   if (unknown.length > 0) {
     const used = assignorsOf(values).join(' and ')
     warn('group.consumer.assignors', `lists ${unknown.join(', ')}, but custom assignor classes are not supported; groups use ${used}`)
+  }
+}
+
+/** Kafka refuses to start with these values. Here they are warnings, because releases without share groups accepted them. */
+function warnAboutShareGroups(values: ServerValues, warn: ReportProblem): void {
+  for (const setting of boundedSettings)
+    checkRange(values, 'share', setting, (name, problem) => warn(name, `${problem}; share groups use the bound`))
+  if (values.number('group.share.heartbeat.interval.ms') >= values.number('group.share.session.timeout.ms')) {
+    warn('group.share.heartbeat.interval.ms', "must be less than group.share.session.timeout.ms, or every member's session expires")
+  }
+  const simple = ['simple', 'org.apache.kafka.coordinator.group.assignor.SimpleAssignor']
+  const unknown = values.list('group.share.assignors').filter((it) => !simple.includes(it))
+  if (unknown.length > 0) {
+    warn('group.share.assignors', `lists ${unknown.join(', ')}, but custom assignor classes are not supported; share groups use simple`)
   }
 }

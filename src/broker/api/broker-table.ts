@@ -40,6 +40,7 @@ import { featureVersions } from './features.ts'
 import type { PeerContacts } from '../metadata/peer-contacts.ts'
 import { fetchHandler } from './fetch/fetch.ts'
 import type { GroupHandlersContext } from './groups/context.ts'
+import { describeShareGroupOffsetsHandler, type ShareOffsetSources } from './groups/describe-share-group-offsets.ts'
 import { groupHandlers } from './groups/group-handlers.ts'
 import { listConfigResourcesHandler } from './list-config-resources.ts'
 import { listOffsetsHandler } from './list-offsets.ts'
@@ -68,6 +69,7 @@ export interface BrokerParts {
   readonly groups: GroupCoordinator
   readonly transactions: TransactionCoordinatorPort
   readonly shareCoordinator: ShareCoordinatorPort
+  readonly shareOffsets: ShareOffsetSources
   readonly shares: SharePartitionManager
   readonly gate: StartupGate
   readonly wakeQueue: WakeQueue
@@ -118,6 +120,7 @@ export function brokerTable(parts: BrokerParts): HandlerTable {
     ...shareStateHandlers(parts.shareCoordinator),
     produce: produceHandler(shared),
     fetch: fetchHandler(shared),
+    describeShareGroupOffsets: describeShareGroupOffsetsHandler(context, parts.shareOffsets),
     shareFetch: shareFetchHandler(shareDeps),
     shareAcknowledge: shareAcknowledgeHandler(shareDeps),
     writeTxnMarkers: (request) => parts.markerWriter.write(request),

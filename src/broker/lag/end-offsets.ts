@@ -29,6 +29,8 @@ export interface EndOffsetsDeps {
 /** Partition indexes by topic id. */
 export type WantedPartitions = ReadonlyMap<Uuid, ReadonlySet<number>>
 
+type Histories = ReadonlyMap<Uuid, ReadonlyMap<number, EndOffsetHistory>>
+
 interface Target {
   readonly leaderEpoch: Epoch
   readonly history: EndOffsetHistory
@@ -38,14 +40,14 @@ interface Target {
 type Targets = Map<string, Map<number, Target>>
 
 /**
- * The end offsets of the partitions that this broker's groups consume. It has no timer: only a scrape sends requests, one per leader.
+ * The end offsets of the partitions that this broker's groups consume. It has no timer: only a scrape or a `read` sends requests, one per leader.
  *
  * ListOffsets returns the high watermark, but needs Describe on the topic. A broker that has only ClusterAction uses OffsetForLeaderEpoch
  * instead. That returns the log end offset, so the lag then includes the records that are being replicated.
  */
 export class EndOffsets {
   private readonly deps: EndOffsetsDeps
-  private histories = new Map<Uuid, Map<number, EndOffsetHistory>>()
+  private histories: Histories = new Map()
   private deniedUntil: Millis = -Infinity
   private refreshing: Promise<void> | null = null
 
@@ -63,11 +65,20 @@ export class EndOffsets {
 
   /** Samples the wanted partitions and forgets all others. Concurrent scrapes share one refresh. */
   refresh(wanted: WantedPartitions): Promise<void> {
-    this.refreshing ??= this.sample(wanted).finally(() => (this.refreshing = null))
+    this.refreshing ??= this.sample(wanted, this.histories, (histories) => (this.histories = histories)).finally(
+      () => (this.refreshing = null),
+    )
     return this.refreshing
   }
 
-  private async sample(wanted: WantedPartitions): Promise<void> {
+  /** Reads current end offsets without changing the samples. The lookup gives undefined for a partition whose leader did not respond. */
+  async read(wanted: WantedPartitions): Promise<(topicId: Uuid, partition: number) => Offset | undefined> {
+    let read: Histories = new Map()
+    await this.sample(wanted, new Map(), (histories) => (read = histories))
+    return (topicId, partition) => read.get(topicId)?.get(partition)?.latest?.offset
+  }
+
+  private async sample(wanted: WantedPartitions, known: Histories, onListed: (histories: Histories) => void): Promise<void> {
     const { clock, nodeId, view } = this.deps
     const slices = new TimeSlices(clock)
     const histories = new Map<Uuid, Map<number, EndOffsetHistory>>()
@@ -78,7 +89,7 @@ export class EndOffsets {
       for (const index of indexes) {
         const partition = topic?.partitions[index]
         if (topic === undefined || partition === undefined) continue
-        const history = this.histories.get(topicId)?.get(index) ?? new EndOffsetHistory()
+        const history = known.get(topicId)?.get(index) ?? new EndOffsetHistory()
         innerMap(histories, topicId).set(index, history)
         const { leader, leaderEpoch } = partition
         const end = leader === nodeId ? this.deps.localEnd(topicId, index) : undefined
@@ -86,7 +97,7 @@ export class EndOffsets {
         if (leader >= 0 && leader !== nodeId) innerMap(innerMap(byLeader, leader), topic.name).set(index, { leaderEpoch, history })
       }
     }
-    this.histories = histories
+    onListed(histories)
     await Promise.all([...byLeader].map(([leader, targets]) => this.sampleLeader(leader, targets)))
   }
 

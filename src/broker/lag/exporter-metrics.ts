@@ -24,7 +24,7 @@ export class ExporterMetrics {
   private readonly hosted: HostedPartitions
   private readonly groups: GroupCoordinator
   private readonly channel: BrokerChannel
-  private readonly endOffsets: EndOffsets
+  readonly endOffsets: EndOffsets
   private readonly shareLag: ShareLag
 
   constructor(context: BrokerContext, hosted: HostedPartitions, groups: GroupCoordinator, persister: Persister) {

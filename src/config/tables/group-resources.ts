@@ -15,7 +15,10 @@ export const groupResourcesRows: readonly ConfigKey[] = [
     valid: atLeast(1),
     does: 'Time without a heartbeat after which a member is removed from the group.',
   }),
-  int('share.assignment.interval.ms', 1000, 'medium', { valid: atLeast(0) }),
+  int('share.assignment.interval.ms', 1000, 'medium', {
+    valid: atLeast(0),
+    does: 'Minimum interval between assignment updates for this share group.',
+  }),
   string('share.auto.offset.reset', 'latest', 'medium', {
     valid: { kind: 'offsetReset' },
     does: 'The offset at which the group starts to read a partition: `latest`, `earliest` or `by_duration:<PnDTnHnMn.nS>`.',
@@ -24,7 +27,10 @@ export const groupResourcesRows: readonly ConfigKey[] = [
     valid: atLeast(2),
     does: 'Number of deliveries after which a record that was not accepted is archived.',
   }),
-  int('share.heartbeat.interval.ms', 5000, 'medium', { valid: atLeast(1) }),
+  int('share.heartbeat.interval.ms', 5000, 'medium', {
+    valid: atLeast(1),
+    does: 'Heartbeat interval given to the members of this share group.',
+  }),
   string('share.isolation.level', 'read_uncommitted', 'medium', {
     valid: oneOf('read_committed', 'read_uncommitted'),
     does: 'With `read_committed`, the group gets no records of open or aborted transactions.',
@@ -38,7 +44,10 @@ export const groupResourcesRows: readonly ConfigKey[] = [
     does: 'Time after which an acquired record that was not acknowledged is released.',
   }),
   boolean('share.renew.acknowledge.enable', true, 'medium', { does: 'Whether members may renew their acquisition locks.' }),
-  int('share.session.timeout.ms', 45000, 'medium', { valid: atLeast(1) }),
+  int('share.session.timeout.ms', 45000, 'medium', {
+    valid: atLeast(1),
+    does: 'Time without a heartbeat after which a member is removed from this share group.',
+  }),
   int('streams.assignment.interval.ms', 1000, 'medium', {
     valid: atLeast(0),
     does: 'Minimum interval between assignment updates for the group.',

@@ -3,20 +3,40 @@ import type { ConfigKey } from '../config-key.ts'
 
 /** Share groups. */
 export const shareGroupsRows: readonly ConfigKey[] = [
-  int('group.share.assignment.interval.ms', 1000, 'medium', { mode: 'cluster-wide', valid: atLeast(0) }),
-  list('group.share.assignors', 'simple', 'medium', { valid: anyList({ empty: false }) }),
+  int('group.share.assignment.interval.ms', 1000, 'medium', {
+    mode: 'cluster-wide',
+    valid: atLeast(0),
+    does: 'Minimum interval between assignment updates for a share group. A group can override it.',
+  }),
+  list('group.share.assignors', 'simple', 'medium', {
+    valid: anyList({ empty: false }),
+    does: 'The assignor of share groups. Only `simple` is supported.',
+  }),
   int('group.share.delivery.count.limit', 5, 'medium', {
     valid: between(2, 10),
     does: 'Number of deliveries after which a record that was not accepted is archived.',
   }),
-  int('group.share.heartbeat.interval.ms', 5000, 'medium', { valid: atLeast(1) }),
-  int('group.share.initialize.retry.interval.ms', 30000, 'low', { valid: atLeast(1), internal: true }),
-  int('group.share.max.assignment.interval.ms', 15000, 'medium', { valid: atLeast(0) }),
+  int('group.share.heartbeat.interval.ms', 5000, 'medium', {
+    valid: atLeast(1),
+    does: 'Heartbeat interval given to the members of a share group. A group can override it.',
+  }),
+  int('group.share.initialize.retry.interval.ms', 30000, 'low', {
+    valid: atLeast(1),
+    internal: true,
+    does: 'Time after which an initialization of share state that has no result is repeated.',
+  }),
+  int('group.share.max.assignment.interval.ms', 15000, 'medium', {
+    valid: atLeast(0),
+    does: 'Maximum value of the group config `share.assignment.interval.ms`.',
+  }),
   int('group.share.max.delivery.count.limit', 10, 'medium', {
     valid: between(5, 25),
     does: 'Maximum value of the group config `share.delivery.count.limit`.',
   }),
-  int('group.share.max.heartbeat.interval.ms', 15000, 'medium', { valid: atLeast(1) }),
+  int('group.share.max.heartbeat.interval.ms', 15000, 'medium', {
+    valid: atLeast(1),
+    does: 'Maximum value of the group config `share.heartbeat.interval.ms`.',
+  }),
   int('group.share.max.partition.max.record.locks', 4000, 'medium', {
     valid: between(2000, 10000),
     does: 'Maximum value of the group config `share.partition.max.record.locks`.',
@@ -25,15 +45,24 @@ export const shareGroupsRows: readonly ConfigKey[] = [
     valid: between(30000, 3600000),
     does: 'Maximum value of the group config `share.record.lock.duration.ms`.',
   }),
-  int('group.share.max.session.timeout.ms', 60000, 'medium', { valid: atLeast(1) }),
+  int('group.share.max.session.timeout.ms', 60000, 'medium', {
+    valid: atLeast(1),
+    does: 'Maximum value of the group config `share.session.timeout.ms`.',
+  }),
   int('group.share.max.share.sessions', 2000, 'medium', { valid: atLeast(1), does: 'Maximum number of share sessions on a broker.' }),
-  int('group.share.max.size', 200, 'medium', { valid: between(1, 1000) }),
-  int('group.share.min.assignment.interval.ms', 0, 'medium', { valid: atLeast(0) }),
+  int('group.share.max.size', 200, 'medium', { valid: between(1, 1000), does: 'Maximum number of members in a share group.' }),
+  int('group.share.min.assignment.interval.ms', 0, 'medium', {
+    valid: atLeast(0),
+    does: 'Minimum value of the group config `share.assignment.interval.ms`.',
+  }),
   int('group.share.min.delivery.count.limit', 2, 'medium', {
     valid: between(2, 5),
     does: 'Minimum value of the group config `share.delivery.count.limit`.',
   }),
-  int('group.share.min.heartbeat.interval.ms', 5000, 'medium', { valid: atLeast(1) }),
+  int('group.share.min.heartbeat.interval.ms', 5000, 'medium', {
+    valid: atLeast(1),
+    does: 'Minimum value of the group config `share.heartbeat.interval.ms`.',
+  }),
   int('group.share.min.partition.max.record.locks', 100, 'medium', {
     valid: between(100, 2000),
     does: 'Minimum value of the group config `share.partition.max.record.locks`.',
@@ -42,7 +71,10 @@ export const shareGroupsRows: readonly ConfigKey[] = [
     valid: between(1000, 30000),
     does: 'Minimum value of the group config `share.record.lock.duration.ms`.',
   }),
-  int('group.share.min.session.timeout.ms', 45000, 'medium', { valid: atLeast(1) }),
+  int('group.share.min.session.timeout.ms', 45000, 'medium', {
+    valid: atLeast(1),
+    does: 'Minimum value of the group config `share.session.timeout.ms`.',
+  }),
   int('group.share.partition.max.record.locks', 2000, 'medium', {
     valid: between(100, 10000),
     does: 'Number of in-flight records of a share-partition at which the delivery of new records pauses.',
@@ -52,7 +84,10 @@ export const shareGroupsRows: readonly ConfigKey[] = [
     valid: between(1000, 3600000),
     does: 'Time after which an acquired record that was not acknowledged is released.',
   }),
-  int('group.share.session.timeout.ms', 45000, 'medium', { valid: atLeast(1) }),
+  int('group.share.session.timeout.ms', 45000, 'medium', {
+    valid: atLeast(1),
+    does: 'Time without a heartbeat after which a member is removed from a share group. A group can override it.',
+  }),
   int('share.coordinator.append.linger.ms', -1, 'medium', { valid: atLeast(-1) }),
   int('share.coordinator.cached.buffer.max.bytes', 1048588, 'medium', { mode: 'cluster-wide', valid: atLeast(524288) }),
   int('share.coordinator.cold.partition.snapshot.interval.ms', 300000, 'low', {

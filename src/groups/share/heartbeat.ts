@@ -31,6 +31,7 @@ export function shareGroupHeartbeat(state: GroupsState, result: ResultBuilder, c
 
 function respond(state: GroupsState, result: ResultBuilder, command: Heartbeat): Reply | Refusal {
   const { request } = command
+  if (request.memberId === '' || request.memberId.length > memberIdLengthMax) return refusal('INVALID_REQUEST')
   const invalid = invalidField(request)
   if (invalid !== null) return refusal('INVALID_REQUEST', invalid)
   if (request.memberEpoch === leaveEpoch) return leave(state, result, request)
@@ -41,7 +42,6 @@ function respond(state: GroupsState, result: ResultBuilder, command: Heartbeat):
 }
 
 function invalidField({ groupId, memberId, memberEpoch, rackId, subscribedTopicNames }: Request): string | null {
-  if (memberId === '' || memberId.length > memberIdLengthMax) return 'Invalid member id in the request.'
   if (isBlank(memberId)) return "MemberId can't be empty."
   if (isBlank(groupId)) return "GroupId can't be empty."
   if (rackId !== null && isBlank(rackId)) return "RackId can't be empty."

@@ -223,3 +223,27 @@ test("changing loggers needs ALTER_CONFIGS on a broker's listener, and CLUSTER_A
     }
   }
 })
+
+test('the APIs of share groups need a right on each topic', async () => {
+  const groupOnly = authorizerWith([allow('ALL', 'Group', 't')])
+  const denied = 'TOPIC_AUTHORIZATION_FAILED'
+  const heartbeat = await send('shareGroupHeartbeat', groupOnly)
+  assert.deepEqual([heartbeat.handled, heartbeat.errors], [null, denied])
+  for (const name of ['alterShareGroupOffsets', 'deleteShareGroupOffsets'] as const) {
+    const { handled, errors } = await send(name, authorizerWith([allow('ALL', 'Group', 't'), allow('DESCRIBE', 'Topic', 't')]))
+    assert.deepEqual([handled?.['topics'], errors], [[], denied], name)
+  }
+  const described = await send('shareGroupDescribe', groupOnly, { returns: sample(apis.shareGroupDescribe.response.fields, 1) })
+  assert.deepEqual([entriesOf(described.response, 'groups')[0]?.['members'], described.errors], [[], denied])
+})
+
+test('DescribeShareGroupOffsets fails a named topic without DESCRIBE, and omits it from a list of all topics', async () => {
+  const groupOnly = authorizerWith([allow('ALL', 'Group', 't')])
+  const named = await send('describeShareGroupOffsets', groupOnly, { returns: { groups: [{ groupId: 't', topics: [], errorCode: 0 }] } })
+  assert.deepEqual([named.handled?.['groups'], named.errors], [[{ groupId: 't', topics: [] }], 'TOPIC_AUTHORIZATION_FAILED'])
+  const { response, errors } = await send('describeShareGroupOffsets', groupOnly, {
+    changes: { groups: [{ groupId: 't', topics: null }] },
+    returns: sample(apis.describeShareGroupOffsets.response.fields, 1),
+  })
+  assert.deepEqual([entriesOf(response, 'groups')[0]?.['topics'], errors], [[], ''])
+})

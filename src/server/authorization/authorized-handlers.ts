@@ -13,6 +13,7 @@ import { clientGuards } from './client-guards.ts'
 import { DenialLog } from './denial-log.ts'
 import { type Denial, deniedResponse, denialOf } from './denials.ts'
 import { GuardedCall, type GuardedNode, type Guards, type Outcome } from './guard.ts'
+import { shareGroupGuards } from './share-group-guards.ts'
 
 export interface AuthorizingNode extends GuardedNode {
   readonly ports: Pick<Ports, 'clock' | 'log'>
@@ -22,9 +23,9 @@ export interface AuthorizingNode extends GuardedNode {
 
 type AnyHandler = (request: Struct, context: RequestContext) => Outcome<Struct>
 type AnyGuard = (request: Struct, call: GuardedCall) => Outcome<Struct>
-type Entry = string | { readonly name: string; readonly topicId?: Uuid }
+type Entry = string | { readonly groupId: string } | { readonly name: string; readonly topicId?: Uuid }
 
-const guards: Guards = { ...clientGuards, ...adminGuards }
+const guards: Guards = { ...clientGuards, ...adminGuards, ...shareGroupGuards }
 
 /** The only API among those with entry rules for which Kafka sets an error message. */
 const hasEntryMessages: ReadonlySet<ApiName> = new Set(['describeProducers'])
@@ -97,6 +98,7 @@ function entryCheck(rule: EntryRule): AnyGuard {
 /** Undefined for an unknown topic id. */
 function nameOf(entry: Entry, node: GuardedNode): string | undefined {
   if (typeof entry === 'string') return entry
+  if ('groupId' in entry) return entry.groupId
   const { name, topicId = NO_UUID } = entry
   return topicId === NO_UUID ? name : node.image().topics.byId(topicId)?.name
 }

@@ -51,18 +51,23 @@ const consumerGroupDescribe: Guard<'consumerGroupDescribe'> = (request, { access
   const visible = (group: DescribedGroup): DescribedGroup => {
     const assigned = group.members.flatMap((it) => [...it.assignment.topicPartitions, ...it.targetAssignment.topicPartitions])
     if ([...new Set(assigned.map((it) => it.topicName))].every((name) => access.authorize(topic, name))) return group
-    return {
-      errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED,
-      errorMessage: 'The group has described topic(s) that the client is not authorized to describe.',
-      groupId: group.groupId,
-      groupState: '',
-      groupEpoch: 0,
-      assignmentEpoch: 0,
-      assignorName: '',
-      members: [],
-    }
+    return hiddenGroup(group.groupId)
   }
   return mapOutcome(next(request), (response) => ({ ...response, groups: response.groups.map(visible) }))
+}
+
+/** Replaces the description of a consumer or share group that names a topic which the client may not describe. */
+export function hiddenGroup(groupId: string) {
+  return {
+    errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+    errorMessage: 'The group has described topic(s) that the client is not authorized to describe.',
+    groupId,
+    groupState: '',
+    groupEpoch: 0,
+    assignmentEpoch: 0,
+    assignorName: '',
+    members: [],
+  }
 }
 
 const initProducerId: Guard<'initProducerId'> = (request, call) => {
