@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '../../../base/prng.ts'
-import { type ConfiguredTopology, configureTopology, tasksMax } from './configure.ts'
+import { type ConfiguredTopology, configureTopology, taskInputsMax, tasksMax } from './configure.ts'
 import { inHashMapOrder } from './hash-order.ts'
 import { requiredTopics, StatusCode, type Subtopology, type TopicInfo, type Topology } from './topology.ts'
 import { subtopologiesMax, topicReferencesMax, validateTopology } from './validate.ts'
@@ -79,6 +79,12 @@ test('the longest chain is configured, and larger topologies are refused', () =>
     validateTopology(topology([{ sourceTopics: Array<string>(topicReferencesMax + 1).fill('a') }]))?.message ?? '',
     /times, but the limit is/,
   )
+})
+
+test('the inputs of all tasks are limited, and a repeated source topic counts once', () => {
+  const partitions = { a: taskInputsMax / 4, b: 1, c: 1, d: 1, e: 1 }
+  assert.equal(configure([{ sourceTopics: ['a', 'b', 'c', 'd', 'a'] }], partitions).status, null)
+  assert.match(configure([{ sourceTopics: Object.keys(partitions) }], partitions).status?.statusDetail ?? '', /inputs, but the limit is/)
 })
 
 test('a malformed topology is refused, and is never ready', () => {

@@ -14,6 +14,8 @@ import { topologyProblem } from './validate.ts'
 
 /** Limit on a group's active tasks. It bounds the assignor's time, and keeps a member's assignment within one record. */
 export const tasksMax = 50_000
+/** Limit on the sum over all tasks of their input topics. It bounds the endpoint information in a heartbeat response. */
+export const taskInputsMax = 200_000
 const topicsInStatusMax = 3
 
 /** A subtopology whose internal topics all have a partition count. */
@@ -66,6 +68,8 @@ export function configureTopology(topology: Topology, partitionCountOf: (topic: 
   }))
   const tasks = counted.reduce((sum, { taskCount }) => sum + taskCount, 0)
   if (tasks > tasksMax) return notReady(`The topology has ${tasks} tasks, but the limit is ${tasksMax}.`)
+  const inputs = counted.reduce((sum, { subtopology, taskCount }) => sum + taskCount * inputTopics(subtopology).length, 0)
+  if (inputs > taskInputsMax) return notReady(`The topology's tasks have ${inputs} inputs, but the limit is ${taskInputsMax}.`)
   for (const { subtopology, taskCount } of counted) {
     for (const { name } of subtopology.stateChangelogTopics) derived.set(name, taskCount)
   }

@@ -46,9 +46,9 @@ export interface StreamsStatus {
   readonly statusDetail: string
 }
 
-/** The topics that a subtopology's tasks read. */
+/** The distinct topics that a subtopology's tasks read. */
 export function inputTopics(subtopology: Subtopology): string[] {
-  return [...subtopology.sourceTopics, ...subtopology.repartitionSourceTopics.map(({ name }) => name)]
+  return [...new Set([...subtopology.sourceTopics, ...subtopology.repartitionSourceTopics.map(({ name }) => name)])]
 }
 
 export function internalTopicsOf(subtopology: Subtopology): TopicInfo[] {
