@@ -18,9 +18,10 @@ export interface ClusterSettings {
 }
 
 const internalTopics = [
-  { name: '__consumer_offsets', key: 'offsets.topic.replication.factor', users: 'consumer groups', level: 'problem' },
-  // Many clusters never use transactions.
-  { name: '__transaction_state', key: 'transaction.state.log.replication.factor', users: 'transactions', level: 'warning' },
+  { name: '__consumer_offsets', prefix: 'offsets.topic', users: 'consumer groups', level: 'problem' },
+  // Many clusters use neither transactions nor share groups.
+  { name: '__transaction_state', prefix: 'transaction.state.log', users: 'transactions', level: 'warning' },
+  { name: '__share_group_state', prefix: 'share.coordinator.state.topic', users: 'share groups', level: 'warning' },
 ] as const
 
 /** Finds settings that lose acknowledged records or stop clients. */
@@ -41,9 +42,10 @@ function* brokerRisks({ liveBrokers, brokers, topics }: ClusterSettings): Iterab
     if (ids.length > 0) yield { level, code, brokerId: null, message, remedy }
   }
   const live = `the number of live brokers (${liveBrokers})`
-  for (const { name, key, users, level } of internalTopics) {
+  for (const { name, prefix, users, level } of internalTopics) {
     if (topics.some((it) => it.name === name)) continue
-    const minIsr = name === '__transaction_state' && liveBrokers === 1 ? ' and transaction.state.log.min.isr=1' : ''
+    const key = `${prefix}.replication.factor`
+    const minIsr = name !== '__consumer_offsets' && liveBrokers === 1 ? ` and ${prefix}.min.isr=1` : ''
     const text = `${key} exceeds ${live}, so ${name} cannot be created and ${users} do not work`
     yield* risk(level, 'internal-topic', (of) => of(key) > liveBrokers, text, `Start more brokers, or set ${key}=${liveBrokers}${minIsr}.`)
   }

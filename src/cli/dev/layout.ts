@@ -306,6 +306,7 @@ function properties(place: NodeLayout, all: readonly NodeLayout[], options: Layo
     `share.coordinator.state.topic.replication.factor=${replicas}`,
     `share.coordinator.state.topic.min.isr=${minIsr}`,
     'group.initial.rebalance.delay.ms=0',
+    'group.streams.initial.rebalance.delay.ms=0',
   ]
   const given = new Set(options.set.map(nameOf))
   // `secureLayout` adds the given super users to its own.

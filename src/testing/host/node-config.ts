@@ -62,6 +62,13 @@ function testDefaults(brokers: number): ConfigOverrides {
     'group.consumer.heartbeat.interval.ms': 500,
     'group.consumer.min.heartbeat.interval.ms': 100,
     'group.consumer.min.session.timeout.ms': 1000,
+    'group.share.assignment.interval.ms': 0,
+    'group.share.heartbeat.interval.ms': 500,
+    'group.share.min.heartbeat.interval.ms': 100,
+    'group.streams.assignment.interval.ms': 0,
+    'group.streams.heartbeat.interval.ms': 500,
+    'group.streams.min.heartbeat.interval.ms': 100,
+    'group.streams.initial.rebalance.delay.ms': 0,
     'log.cleaner.backoff.ms': 250,
     // A restarted broker waits for as long as the test keeps the controllers down.
     'initial.broker.registration.timeout.ms': intMax,
