@@ -19,6 +19,10 @@ const properties = {
   'group.initial.rebalance.delay.ms': 0,
   'transaction.state.log.replication.factor': 1,
   'transaction.state.log.min.isr': 1,
+  'share.coordinator.state.topic.num.partitions': 1,
+  'share.coordinator.state.topic.replication.factor': 1,
+  'share.coordinator.state.topic.min.isr': 1,
+  'group.share.assignment.interval.ms': 0,
 }
 const groupIds = ['classic-live', 'classic-left', 'consumer-live', 'simple', 'gone']
 
@@ -63,8 +67,21 @@ async function createGroups(cluster) {
     assert.equal(await member.commit(topic, Object.fromEntries(own.map((partition) => [partition, 100 + partition]))), 0)
   }
   for (const group of ['simple', 'gone']) await commitAsNonMember(cluster, group, { 1: 77 })
-  await cluster.ask('deleteGroups', 2, { groupsNames: ['gone'] })
+  await joinShareGroup(cluster, 'share-live', 'stays')
+  for (const groupId of ['share-live', 'share-gone']) {
+    await joinShareGroup(cluster, groupId, 'leaves')
+    await cluster.ask('shareGroupHeartbeat', 1, { groupId, memberId: 'leaves', memberEpoch: -1 })
+  }
+  await cluster.ask('deleteGroups', 2, { groupsNames: ['gone', 'share-gone'] })
   for (const member of [stays, ...members]) member.close()
+}
+
+/** @param {Cluster} cluster */
+async function joinShareGroup(cluster, groupId, memberId) {
+  await until(`${memberId} has partitions of ${groupId}`, async () => {
+    const { assignment } = await cluster.ask('shareGroupHeartbeat', 1, { groupId, memberId, memberEpoch: 0, subscribedTopicNames: [topic] })
+    return assignment?.topicPartitions.length > 0
+  })
 }
 
 /** Commits as a non-member. @param {Cluster} cluster */
@@ -89,8 +106,10 @@ async function describeAll(cluster) {
   const { groups: listed } = await cluster.ask('listGroups', 5, {})
   const { groups: classic } = await cluster.ask('describeGroups', 6, { groups: ['classic-live', 'classic-left', 'simple'] })
   const { groups: consumer } = await cluster.ask('consumerGroupDescribe', 1, { groupIds: ['consumer-live'] })
+  const { groups: share } = await cluster.ask('shareGroupDescribe', 1, { groupIds: ['share-live'] })
   return {
     offsets,
+    share: share.map((group) => ({ ...group, members: group.members.map((member) => ({ ...member, assignment: null })) })),
     listed: listed.map(({ groupId, protocolType, groupType }) => [groupId, protocolType, groupType]).sort(),
     classic: classic.map((group) => ({
       ...group,
@@ -171,7 +190,7 @@ describe('group state on disk is compatible with Kafka', { skip: without('java')
       const lines = stdout.split('\n').filter((line) => line.startsWith('|'))
       assert.ok(lines.length > 20, stdout)
       for (const line of lines) assert.match(line, /key: \{"type":"\d+","data":\{.*payload: (\{"version":"\d+","data":\{|<DELETE>|null)/)
-      for (const type of [1, 2, 3, 5, 6, 7, 8])
+      for (const type of [1, 2, 3, 5, 6, 7, 8, 10, 11, 12, 13, 14, 15])
         assert.ok(
           lines.some((line) => line.includes(`"type":"${type}"`)),
           `a record of type ${type}`,
