@@ -1,0 +1,118 @@
+import { remove } from '../../groups/sequences/steps.mjs'
+import {
+  accept,
+  alterOffsets,
+  createTopic,
+  deleteOffsets,
+  deleteTopic,
+  describe,
+  describeLag,
+  describeOffsets,
+  join,
+  leave,
+  member,
+  produce,
+  queue,
+  sequence,
+  topic,
+} from './steps.mjs'
+
+const all = { topics: null }
+const fencesOldLeaders = { differs: 'Odradek bumps the group epoch, so that the altered offsets get a new state epoch' }
+
+/** Accepts every record and ends the session. Kafka keeps a stale share-partition in memory until it notices the disconnect. */
+const finish = (session, lastOffset) => [session.close([[0, lastOffset, accept]]), session.disconnect(), { pauseMs: 200 }]
+
+export const offsets = [
+  sequence('start offsets and lag', (a) => [
+    ...queue([5, 5], {}, 2),
+    describeOffsets(all),
+    a.open(),
+    describeOffsets(all, {
+      differs: 'Odradek stores the start offset before the first delivery, and Kafka with the first acknowledgement',
+    }),
+    a.acknowledge([
+      [0, 1, accept],
+      [5, 7, accept],
+    ]),
+    describeLag(all),
+    describeLag({}, { version: 0 }),
+  ]),
+  sequence('describing unknown groups, topics and partitions', () => [
+    ...queue([1]),
+    describeOffsets({ groupId: '@-none' }),
+    describeOffsets({ groupId: '@-none', ...all }),
+    describeOffsets({ groupId: '' }, { differs: 'Kafka responds with UNKNOWN_SERVER_ERROR' }),
+    describeOffsets({ topics: [] }),
+    describeOffsets({ topics: [{ topicName: 'missing', partitions: [0] }] }),
+    describeOffsets({ topics: [{ topicName: 't1', partitions: [0] }] }),
+  ]),
+  sequence('altering offsets delivers records again', (a) => [
+    ...queue([3, 3]),
+    a.open(),
+    ...finish(a, 5),
+    alterOffsets({ 0: 3 }),
+    leave(),
+    alterOffsets({ 0: 3 }),
+    describeOffsets(),
+    describe(['@'], fencesOldLeaders),
+    join({ subscribedTopicNames: [topic] }, fencesOldLeaders),
+    a.open(),
+  ]),
+  sequence('altering offsets creates a group', () => [
+    ...createTopic(2),
+    produce(4),
+    alterOffsets({ 0: 1 }),
+    describe(),
+    describeOffsets(all),
+    alterOffsets({ 0: 2, 1: 0 }),
+    describeOffsets(all),
+  ]),
+  sequence('altering unknown topics and partitions', () => [
+    ...createTopic(),
+    alterOffsets({ 0: 0 }, 'missing'),
+    alterOffsets({ 7: 0 }),
+    alterOffsets({ 0: 0, 7: 0 }),
+    alterOffsets({ 0: 0 }, topic, ''),
+    alterOffsets({}),
+    describeOffsets(all),
+  ]),
+  sequence('deleting offsets', (a) => [
+    ...queue([3]),
+    a.open(),
+    ...finish(a, 2),
+    deleteOffsets(),
+    leave(),
+    deleteOffsets(['missing']),
+    deleteOffsets(['t1']),
+    deleteOffsets([]),
+    deleteOffsets([topic], '@-none'),
+    deleteOffsets([topic], ''),
+    deleteOffsets(),
+    describeOffsets(all),
+    describeOffsets(),
+    deleteOffsets(),
+    ...member(topic),
+    a.open(),
+  ]),
+  sequence('deleting a group deletes its offsets', (a) => [
+    ...queue([3]),
+    a.open(),
+    ...finish(a, 2),
+    leave(),
+    remove(),
+    describeOffsets(all),
+    describeOffsets(),
+    ...member(topic),
+    a.open(),
+  ]),
+  sequence('deleting a topic deletes its offsets', (a) => [
+    ...queue([3]),
+    a.open(),
+    ...finish(a, 2),
+    leave(),
+    ...deleteTopic(),
+    describeOffsets(all, { until: { path: 'groups.0.topics', is: [] } }),
+    remove(),
+  ]),
+]
