@@ -76,7 +76,7 @@ export async function readOffsets(cluster, group, topic, partitions) {
 }
 
 /** A member's connection to its coordinator. After a disconnect, the next request looks up the coordinator again. */
-class CoordinatorConnection {
+export class CoordinatorConnection {
   /** @param {Cluster} cluster @param {string} group @param {number} requestTimeoutMs */
   constructor(cluster, group, requestTimeoutMs) {
     this.cluster = cluster
@@ -235,7 +235,7 @@ export class ClassicMember {
 }
 
 /** @param {CoordinatorConnection} link @param {object} who @param {string} topic @param {Record<number, number>} offsets @param {number} timeoutMs */
-async function commitOnce(link, who, topic, offsets, timeoutMs) {
+export async function commitOnce(link, who, topic, offsets, timeoutMs) {
   const partitions = Object.entries(offsets).map(([partition, committedOffset]) => ({
     partitionIndex: Number(partition),
     committedOffset,

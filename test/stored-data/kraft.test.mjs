@@ -9,6 +9,8 @@ import { batchHeader, dist, ErrorCode } from '../rig/build.mjs'
 import { compactedEndOffset, compactedRecords, consumeWithKafkajs, firstTimestamp } from '../rig/compacted-topic.mjs'
 import { leaderPort, produce, recordsIn, waitCompacted } from '../rig/compacted-topic.mjs'
 import { temporaryDirectory, until } from '../rig/processes.mjs'
+import { ShareMember } from '../rig/raw-share-groups.mjs'
+import { StreamsMember } from '../rig/raw-streams-groups.mjs'
 import { ask } from '../rig/wire.mjs'
 import { formatVersions, readArchive } from './archive.mjs'
 import { committedOffsets, groupId, idempotentBatch, ordersStartOffset, topicsOf } from './content.mjs'
@@ -24,6 +26,8 @@ for (const [type, codec] of [
 ]) {
   CompressionCodecs[type] = () => ({ decompress: async (bytes) => Buffer.from(decompress(codec, bytes, 1_048_576)) })
 }
+
+const groupResource = 32
 
 for (const format of formatVersions) {
   describe(`a data directory of format version ${format}`, () => {
@@ -166,6 +170,27 @@ for (const format of formatVersions) {
         'the last offset is committed',
         async () => (await admin.fetchOffsets({ groupId, topics: [topic] }))[0].partitions[0].offset === '5',
       )
+    })
+
+    test('has share groups and streams groups after an upgrade of their features', async () => {
+      const nodes = { ask: (...request) => ask(cluster.port, ...request), node: (id) => ({ port: cluster.port + id - 1 }) }
+      const worker = new ShareMember(nodes, 'workers', { memberId: 'AQEBAQEBAQEBAQEBAQEBAQ', topic: 'compressed' })
+      const application = new StreamsMember(nodes, 'application', { memberId: 'member', topic: 'compressed' })
+      try {
+        for (const member of [worker, application]) assert.equal(await member.beat(), ErrorCode.UNSUPPORTED_VERSION)
+        const featureUpdates = ['share.version', 'streams.version'].map((feature) => ({ feature, maxVersionLevel: 1, upgradeType: 1 }))
+        assert.equal((await nodes.ask('updateFeatures', 2, { featureUpdates })).errorCode, ErrorCode.NONE)
+        const configs = [{ name: 'share.auto.offset.reset', configOperation: 0, value: 'earliest' }]
+        const leader = await leaderPort(cluster.port, 'compressed')
+        await ask(leader, 'incrementalAlterConfigs', 1, { resources: [{ resourceType: groupResource, resourceName: 'workers', configs }] })
+        await Promise.all([worker.join(), application.join()])
+        assert.deepEqual(await worker.acquire(leader, 1), [[0, 1]])
+        await worker.acknowledge({ 0: 'accept' })
+        assert.equal(await application.commit('compressed', { 0: 1 }), ErrorCode.NONE)
+      } finally {
+        worker.close()
+        application.close()
+      }
     })
 
     test('no node has logged an error', () => {

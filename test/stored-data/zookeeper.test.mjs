@@ -4,6 +4,7 @@ import { join, posix } from 'node:path'
 import { test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { apis, dist, ErrorCode } from '../rig/build.mjs'
+import { joinStreamsGroup } from '../rig/raw-streams-groups.mjs'
 import { formatVersions, readArchive } from './archive.mjs'
 import { clusterSetting, zookeeperTopics } from './content.mjs'
 
@@ -61,10 +62,32 @@ async function commitEmptyTransaction(world, endTxnVersion) {
   return errorCode
 }
 
+/** Joins a share group and a streams group on the topic `added`. Returns each group's error, and whether the member got an assignment. */
+async function joinGroups(world) {
+  const requests = [
+    [apis.shareGroupHeartbeat, { groupId: 'workers', memberId: 'AQEBAQEBAQEBAQEBAQEBAQ', memberEpoch: 0, subscribedTopicNames: ['added'] }],
+    [apis.streamsGroupHeartbeat, { ...joinStreamsGroup('application', 'member', 'added'), endpointInformationEpoch: 0 }],
+  ]
+  const results = []
+  for (const [api, body] of requests) {
+    const { coordinators } = await ask(world, 1, apis.findCoordinator, { coordinatorKeys: [body.groupId] })
+    const { errorCode, assignment, activeTasks } = await ask(world, Math.max(1, coordinators[0].nodeId), api, body)
+    results.push([errorCode, (assignment?.topicPartitions ?? activeTasks ?? []).length > 0])
+  }
+  await world.clock.advance(1500)
+  return results
+}
+
 for (const format of formatVersions) {
   test(`a cluster starts on znodes of format version ${format}, has their metadata, and continues to write`, async () => {
     const { topics, producerId, znodes, disks } = readArchive(format, 'zookeeper')
-    const world = new ClusterWorld(3, 2, { 'transaction.state.log.num.partitions': '1' }, { quorum: 'zookeeper' })
+    const properties = {
+      'offsets.topic.num.partitions': '1',
+      'transaction.state.log.num.partitions': '1',
+      'share.coordinator.state.topic.num.partitions': '1',
+      'group.streams.initial.rebalance.delay.ms': '0',
+    }
+    const world = new ClusterWorld(3, 2, properties, { quorum: 'zookeeper' })
     await world.run(restoreZnodes(world, znodes), 60_000)
     for (const { id, files } of disks) restoreDisk(world.node(id).disk, files)
     await world.startAll()
@@ -96,6 +119,13 @@ for (const format of formatVersions) {
     await world.clock.advance(500)
     assert.equal(await commitEmptyTransaction(world, 5), ErrorCode.NONE)
     assert.equal(world.recordsOf(world.leaderOf('added', 0), 'added', 0).length, 2, 'both commit markers are written')
+
+    assert.deepEqual(await joinGroups(world), Array(2).fill([ErrorCode.UNSUPPORTED_VERSION, false]))
+    const groupFeatures = ['share.version', 'streams.version'].map((feature) => ({ feature, maxVersionLevel: 1, upgradeType: 1 }))
+    assert.equal((await ask(world, 1, apis.updateFeatures, { featureUpdates: groupFeatures })).errorCode, ErrorCode.NONE)
+    // The first join starts to create the share state and the changelog topic.
+    await joinGroups(world)
+    assert.deepEqual(await joinGroups(world), Array(2).fill([ErrorCode.NONE, true]))
     assert.deepEqual(
       world.lines.filter((line) => /^\d+ node \d+ error /.test(line)),
       [],
