@@ -299,3 +299,71 @@ tests:
             exp_annotations:
               summary: Retention is about to delete records of t-0 that g has not read
               runbook: docs/operations/alerts.md#kafkaconsumernearretention
+
+  - name: KafkaShareGroupStuck ignores a group that makes progress
+    interval: 1m
+    input_series:
+      - series: 'kafka_sharegroup_lag_sum{job="odradek",instance="n1",group="g",topic="t"}'
+        values: 50x50
+      - series: 'kafka_sharegroup_start_offset_sum{job="odradek",instance="n1",group="g",topic="t"}'
+        values: 0+10x20 200x30
+    alert_rule_test:
+      - { eval_time: 20m, alertname: KafkaShareGroupStuck, exp_alerts: [] }
+      - eval_time: 45m
+        alertname: KafkaShareGroupStuck
+        exp_alerts:
+          - exp_labels: { severity: warning, job: odradek, group: g, topic: t }
+            exp_annotations:
+              summary: g has a lag of 50 on t and its start offsets do not move
+              runbook: docs/operations/alerts.md#kafkasharegroupstuck
+
+  - name: KafkaShareLocksExpiring ignores one crashed consumer
+    interval: 1m
+    input_series:
+      - series: 'kafka_server_sharepartitionmetrics_acquisitionlocktimeout_total{job="odradek",instance="n1",group="g",topic="t",partition="0"}'
+        values: 0 500x19 500+120x30
+    alert_rule_test:
+      - { eval_time: 17m, alertname: KafkaShareLocksExpiring, exp_alerts: [] }
+      - eval_time: 45m
+        alertname: KafkaShareLocksExpiring
+        exp_alerts:
+          - exp_labels: { severity: warning, job: odradek, group: g, topic: t }
+            exp_annotations:
+              summary: g lets 2 locks per second expire on t
+              runbook: docs/operations/alerts.md#kafkasharelocksexpiring
+
+  - name: KafkaDeadLettersHeld ignores a leader change, and sums over brokers
+    interval: 1m
+    input_series:
+      - series: 'odradek_share_dead_letters_held{job="odradek",instance="n1"}'
+        values: 0 9 0x5 3x10
+      - series: 'odradek_share_dead_letters_held{job="odradek",instance="n1",group="g"}'
+        values: 0 9 0x5 3x10
+      - series: 'odradek_share_dead_letters_held{job="odradek",instance="n2",group="g"}'
+        values: 0 0 0x5 4x10
+    alert_rule_test:
+      - { eval_time: 1m, alertname: KafkaDeadLettersHeld, exp_alerts: [] }
+      - eval_time: 12m
+        alertname: KafkaDeadLettersHeld
+        exp_alerts:
+          - exp_labels: { severity: critical, job: odradek, group: g }
+            exp_annotations:
+              summary: 7 records of g cannot be written to its dead-letter topic
+              runbook: docs/operations/alerts.md#kafkadeadlettersheld
+
+  - name: KafkaStreamsGroupNotReady ignores an application that starts
+    interval: 1m
+    input_series:
+      - series: 'kafka_server_group_coordinator_metrics_streams_group_count{job="odradek",instance="n1",state="NotReady"}'
+        values: 1x3 0x5 2x20
+      - series: 'kafka_server_group_coordinator_metrics_streams_group_count{job="odradek",instance="n1",state="Stable"}'
+        values: 5x30
+    alert_rule_test:
+      - { eval_time: 12m, alertname: KafkaStreamsGroupNotReady, exp_alerts: [] }
+      - eval_time: 25m
+        alertname: KafkaStreamsGroupNotReady
+        exp_alerts:
+          - exp_labels: { severity: warning, job: odradek }
+            exp_annotations:
+              summary: 2 streams groups wait for their topics and process nothing
+              runbook: docs/operations/alerts.md#kafkastreamsgroupnotready

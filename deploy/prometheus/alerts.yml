@@ -154,3 +154,36 @@ groups:
         annotations:
           summary: 'Retention is about to delete records of {{ $labels.topic }}-{{ $labels.partition }} that {{ $labels.consumergroup }} has not read'
           runbook: docs/operations/alerts.md#kafkaconsumernearretention
+
+  - name: kafka-share-and-streams-groups
+    rules:
+      - alert: KafkaShareGroupStuck
+        expr: >-
+          max by (job, group, topic) (kafka_sharegroup_lag_sum) > 0
+          and max by (job, group, topic) (changes(kafka_sharegroup_start_offset_sum[10m])) == 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.group }} has a lag of {{ $value }} on {{ $labels.topic }} and its start offsets do not move'
+          runbook: docs/operations/alerts.md#kafkasharegroupstuck
+      - alert: KafkaShareLocksExpiring
+        expr: sum by (job, group, topic) (rate(kafka_server_sharepartitionmetrics_acquisitionlocktimeout_total[5m])) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.group }} lets {{ $value | humanize }} locks per second expire on {{ $labels.topic }}'
+          runbook: docs/operations/alerts.md#kafkasharelocksexpiring
+      - alert: KafkaDeadLettersHeld
+        expr: sum by (job, group) (odradek_share_dead_letters_held{group!=""}) > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $value }} records of {{ $labels.group }} cannot be written to its dead-letter topic'
+          runbook: docs/operations/alerts.md#kafkadeadlettersheld
+      - alert: KafkaStreamsGroupNotReady
+        expr: sum by (job) (kafka_server_group_coordinator_metrics_streams_group_count{state="NotReady"}) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $value }} streams groups wait for their topics and process nothing'
+          runbook: docs/operations/alerts.md#kafkastreamsgroupnotready

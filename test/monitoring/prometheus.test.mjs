@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { promisify } from 'node:util'
 import { parse, stringify } from 'yaml'
+import { configure, openConsumer } from '../dead-letters/queue.mjs'
 import { startCluster } from '../rig/cluster.mjs'
 import { createTopic, keepForever, leaderPort, produce } from '../rig/compacted-topic.mjs'
 import { root, without } from '../rig/peers.mjs'
@@ -33,12 +34,20 @@ const remarksOnKafkaNames = [
   /^kafka_\S+_count counter metrics should have "_total" suffix$/,
 ]
 
+const properties = {
+  'offsets.topic.num.partitions': 1,
+  'share.coordinator.state.topic.num.partitions': 1,
+  'group.share.min.record.lock.duration.ms': 1000,
+}
+
 describe('Prometheus', { skip: without('prometheus') }, () => {
   /** @type {Awaited<ReturnType<typeof startCluster>>} */
   let cluster
   /** @type {import('node:child_process').ChildProcess | undefined} */
   let prometheus
   let url = ''
+  /** @type {Awaited<ReturnType<typeof openConsumer>>[]} */
+  const shareConsumers = []
 
   /** @param {string} expression @returns {Promise<number[]>} */
   async function query(expression) {
@@ -73,7 +82,7 @@ describe('Prometheus', { skip: without('prometheus') }, () => {
   }
 
   before(async () => {
-    cluster = await startCluster({ http: true, kind: 'odradek', properties: { 'offsets.topic.num.partitions': 1 } })
+    cluster = await startCluster({ http: true, kind: 'odradek', properties })
     await startPrometheus()
     const { port } = cluster.node(1)
     await createTopic(port, 'orders', 3, { ...keepForever, 'min.insync.replicas': '2' })
@@ -93,6 +102,7 @@ describe('Prometheus', { skip: without('prometheus') }, () => {
   })
 
   after(async () => {
+    for (const consumer of shareConsumers) consumer.close()
     if (prometheus?.kill('SIGKILL')) await once(prometheus, 'exit')
     await cluster?.stop()
   })
@@ -126,6 +136,57 @@ describe('Prometheus', { skip: without('prometheus') }, () => {
     await untilEquals('odradek_metrics_failed_collectors', [0, 0, 0])
   })
 
+  test('every panel and alert of share and streams groups has a value above zero', async () => {
+    await createTopic(cluster.node(1).port, 'jobs', 1, keepForever)
+    await createTopic(cluster.node(1).port, 'dlq.slow', 3, { 'cleanup.policy': 'delete', 'errors.deadletterqueue.group.enable': 'true' })
+    await cluster.waitInSync('jobs')
+    const { port } = await cluster.leaderOf('jobs')
+    const addJobs = () => produce(port, 'jobs', 0, { records: ['a', 'b', 'c'].map((value) => ({ key: value, value })) })
+    assert.equal((await addJobs()).errorCode, 0)
+    const open = async (group, topic, lockMs) => {
+      const settings = { 'share.auto.offset.reset': 'earliest', 'share.record.lock.duration.ms': lockMs }
+      await configure(cluster, 'group', group, { ...settings, 'errors.deadletterqueue.topic.name': topic })
+      const consumer = await openConsumer(cluster, group, 'jobs', 0)
+      shareConsumers.push(consumer)
+      await consumer.acquire()
+      return consumer
+    }
+    const [held, slow] = await Promise.all([open('held', 'wrong-prefix', '60000'), open('slow', 'dlq.slow', '1000')])
+    await held.acknowledge(0, ['reject', 'accept', 'release'])
+    const topology = { epoch: 0, subtopologies: [{ subtopologyId: '0', sourceTopics: ['missing'] }] }
+    const tasks = { activeTasks: [], standbyTasks: [], warmupTasks: [] }
+    const joining = { groupId: 'app', memberId: 'm', memberEpoch: 0, rebalanceTimeoutMs: 60_000, processId: 'p', topology, ...tasks }
+    assert.equal((await ask((await coordinatorOf(cluster, 'app')).port, 'streamsGroupHeartbeat', 0, joining)).errorCode, 0)
+
+    const acknowledged = 'kafka_server_sharegroupmetrics_recordacknowledgements_total'
+    for (const type of ['Accept', 'Release', 'Reject']) await untilEquals(`sum(${acknowledged}{ackType="${type}"})`, [1])
+    await untilEquals('kafka_sharegroup_lag{group="held"}', [2])
+    await untilEquals('kafka_sharegroup_members', [1, 1])
+    await untilEquals('sum(kafka_server_sharesessioncache_sharesessionscount)', [2])
+    await untilEquals('sum(kafka_server_group_coordinator_metrics_share_group_count{state="Stable"})', [2])
+    await untilEquals('sum(kafka_server_group_coordinator_metrics_group_count{protocol="streams"})', [1])
+    await untilEquals(expressionOf('KafkaDeadLettersHeld'), [1])
+    await untilEquals(expressionOf('KafkaStreamsGroupNotReady'), [1])
+
+    // A rate needs two scrapes with different values, so the slow consumer lets locks expire and rejects records until all have one.
+    const pending = new Set([
+      ...['KafkaShareGroupStuck', 'KafkaShareLocksExpiring'].map(expressionOf),
+      ...panelQueries.filter((it) => /share|streams/.test(it)),
+    ])
+    await until(
+      'every query is above zero',
+      async () => {
+        await addJobs()
+        const [acquired] = await slow.fetch()
+        if (acquired !== undefined) await slow.acknowledge(acquired.firstOffset, ['reject']).catch(() => 'the lock has expired')
+        for (const expression of pending) if ((await query(expression)).some((value) => value > 0)) pending.delete(expression)
+        if (pending.size > 0) throw new Error([...pending].join('\n'))
+        return true
+      },
+      { everyMs: 200 },
+    )
+  })
+
   test('every metric in the rules exists, and every panel of the dashboard has data', async () => {
     const variables = dashboard.templating.list.map((it) => it.query)
     const text = [...rules.map(({ expr }) => expr), ...panelQueries, ...variables].join(' ')
@@ -141,8 +202,8 @@ describe('Prometheus', { skip: without('prometheus') }, () => {
     const node = await cluster.activeController()
     cluster.signal(node, 'SIGKILL')
     await untilEquals(`count(ALERTS{alertname=~"${expected.join('|')}"})`, [expected.length])
-    // The three partitions of the topic, and the one of __consumer_offsets.
-    await untilEquals(expressionOf('KafkaUnderReplicatedPartitions'), [4])
+    // Three partitions each of orders and dlq.slow, and one each of jobs, __consumer_offsets and __share_group_state.
+    await untilEquals(expressionOf('KafkaUnderReplicatedPartitions'), [9])
     for (const alert of unaffected) await untilEquals(expressionOf(alert), [])
     await untilEquals('kafka_consumergroup_lag_sum', [6])
     await node.waitDown()
