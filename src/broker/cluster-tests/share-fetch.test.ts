@@ -340,6 +340,45 @@ test('an isolated leader stops delivering when its lease ends', async () => {
   assert.equal((await member.fetch()).acquired, '')
 })
 
+test('the partitions of a session take turns, and share the limits of one response', async () => {
+  const { world } = await Queue.start()
+  const topicId = await createTopic(world, 'wide', 1, {}, 3)
+  const { sharePersister } = world.node(1).incarnation?.broker ?? assert.fail('the broker is down')
+  for (const partition of [0, 1, 2]) {
+    await world.run(sharePersister.initialize({ groupId, topicId, partition }, { stateEpoch: 1, startOffset: 0 }))
+    for (const value of ['a', 'b', 'c']) await produceRaw(world, 1, { topic: 'wide', partition }, batchOf(value))
+  }
+  const member = new Queue(world, topicId).member('1')
+  const partitions = [0, 1, 2, 9].map((partitionIndex) => ({ partitionIndex, partitionMaxBytes: 0, acknowledgementBatches: [] }))
+  const fetch = async (fields: Partial<RequestOf<'shareFetch'>>) => {
+    const { response } = await member.fetch({ topics: [], ...fields })
+    return response.responses[0]?.partitions.map((it) => `${it.partitionIndex} ${errorName(it.errorCode)} ${it.records?.length ?? 0}`)
+  }
+  const size = batchOf('a').length
+  const unknown = '9 UNKNOWN_TOPIC_OR_PARTITION 0'
+  assert.deepEqual(await fetch({ topics: [{ topicId, partitions }], maxBytes: 1 }), [`0 NONE ${size}`, '1 NONE 0', '2 NONE 0', unknown])
+  const forgottenTopicsData = [{ topicId, partitions: [9] }]
+  assert.deepEqual(await fetch({ forgottenTopicsData, maxRecords: 4 }), [`1 NONE ${3 * size}`, `2 NONE ${size}`])
+  assert.deepEqual(await fetch({ maxBytes: 3 * size }), [`0 NONE ${2 * size}`, `2 NONE ${size}`])
+})
+
+test('at share.version 0, sessions end and both APIs are refused', async () => {
+  const queue = await Queue.start()
+  await queue.produce(batchOf('a'))
+  const member = queue.member('1')
+  await member.acquire()
+  const setLevel = async (maxVersionLevel: number, upgradeType: number): Promise<void> => {
+    const featureUpdates = [{ feature: 'share.version', maxVersionLevel, upgradeType }]
+    assert.equal(errorName((await ask(queue.world, 1, apis.updateFeatures, { featureUpdates })).errorCode), 'NONE')
+    await queue.world.clock.advance(100)
+  }
+  await setLevel(0, 2)
+  assert.deepEqual([(await member.fetch()).error, await member.acknowledge([])], ['UNSUPPORTED_VERSION', 'UNSUPPORTED_VERSION'])
+  await setLevel(1, 1)
+  assert.equal((await member.fetch()).error, 'SHARE_SESSION_NOT_FOUND')
+  assert.equal(await queue.member('2').acquire(), '0-0:2')
+})
+
 test('the session limit and invalid requests are refused', async () => {
   const queue = await Queue.start({ broker: { 'group.share.max.share.sessions': '1' } })
   const member = queue.member('1')
