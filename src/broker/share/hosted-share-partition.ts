@@ -373,8 +373,7 @@ export class HostedSharePartition implements Sleeper {
   }
 
   private writeDeadLetter(core: SharePartition, letter: DeadLetter): void {
-    const cause = letter.cause === 'rejected' ? 'rejected' : 'delivery-limit'
-    const cancel = this.deps.deadLetters.write({ ...this.key, ...letter, topic: this.hosted.topic, cause }, () =>
+    const cancel = this.deps.deadLetters.write({ ...this.key, ...letter, topic: this.hosted.topic }, () =>
       this.guarded(() => {
         this.deadLetterCancels.delete(cancel)
         core.onDeadLetterWritten(letter)

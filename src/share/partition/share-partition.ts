@@ -77,7 +77,7 @@ export class SharePartition {
         range.batchSize = sizeOf(range)
         // Kafka's format has no field for the cause.
         if (range.state === RecordState.ARCHIVING)
-          range.cause = batch.deliveryCount >= settings.deliveryCountLimit ? 'deliveryLimit' : 'rejected'
+          range.cause = batch.deliveryCount >= settings.deliveryCountLimit ? 'delivery-limit' : 'rejected'
       }
     }
     this.records.dropWhile(isTerminal)
@@ -316,7 +316,7 @@ export class SharePartition {
   }
 
   private release(range: InFlightRange): void {
-    if (range.deliveryCount >= this.settings.deliveryCountLimit) return this.giveUp(range, 'deliveryLimit')
+    if (range.deliveryCount >= this.settings.deliveryCountLimit) return this.giveUp(range, 'delivery-limit')
     this.transition(range, range.lastOffset < this.logStartOffset ? RecordState.ARCHIVED : RecordState.AVAILABLE)
   }
 

@@ -78,7 +78,7 @@ export interface StateWrite {
   readonly stateBatches: readonly StateBatch[]
 }
 
-export type DeadLetterCause = 'rejected' | 'deliveryLimit'
+export type DeadLetterCause = 'rejected' | 'delivery-limit'
 
 /** The range may include offsets whose records retention or compaction removed, and control records. */
 export interface DeadLetter extends AcquiredRecords {
