@@ -25,6 +25,7 @@ const integration = [
   /^dist\/raft\/simulation\./,
   /^dist\/sim\/boundaries\/boundaries\./,
   /^dist\/sim\/campaign\/campaign\./,
+  /^dist\/sim\/campaign\/share\/injected-bugs\./,
   /^dist\/sim\/timeline\./,
   /^dist\/testing\/host\/(faults|storage)\./,
 ]

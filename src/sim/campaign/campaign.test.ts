@@ -77,3 +77,13 @@ test('corruption and misdirected writes are never served and are repaired', asyn
   }
   assert.ok(corruptions > 0)
 })
+
+for (const quorum of ['kraft', 'zookeeper'] as const) {
+  test(`a share group survives faults, with the same digest in two runs (${quorum})`, async () => {
+    const overrides = { quorum, workload: 'share' } as const
+    const { report, failure, timeline } = await runSeed(2, { overrides })
+    assert.equal(failure === null ? '' : describeFailure(failure), '')
+    assert.match(timeline, /[1-9]\d* deliveries, [1-9]\d* dead letters/)
+    assert.equal((await runSeed(2, { overrides })).report?.digest, report?.digest)
+  })
+}

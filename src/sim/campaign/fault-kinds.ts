@@ -91,7 +91,7 @@ export function targetName(target: Target): string {
     case 'controller':
       return 'the active controller'
     case 'coordinator':
-      return 'the group coordinator'
+      return 'the coordinator'
     case 'server':
       return `ZooKeeper server ${target.at + 1}`
     case 'serverLeader':

@@ -6,6 +6,7 @@ import { batchCrcIsValid, batchHeaders } from '../../protocol/records/batch-head
 import type { ClusterWorld } from '../cluster-world.ts'
 import { type CorruptionTracker, directoryOf } from './corruption-tracker.ts'
 import { before, difference, wasCleaned } from './compare-logs.ts'
+import { shareStateTopic } from './share/options.ts'
 import { checkInvariant } from './violation.ts'
 
 /** The current state of one replica on a live node. */
@@ -74,8 +75,8 @@ export class ReplicaChecker {
       const [first, ...others] = replicas
       if (first === undefined) continue
       const sizes = replicas.map(({ node, bytes }) => `node ${node} has ${bytes.length} bytes`).join(', ')
-      for (const { bytes } of others) {
-        const found = difference(first.bytes, bytes, first.hosted.log.config.cleanupCompact)
+      for (const other of others) {
+        const found = differenceOf(first, other, Infinity)
         checkInvariant(found === null, 'REP-15', () => `the replicas of ${key} differ at ${found}: ${sizes}`)
       }
     }
@@ -164,10 +165,7 @@ export class ReplicaChecker {
       if (member.isCorrupt || member === leader || !electable.members.includes(member.node)) continue
       // The common case, and much cheaper than a comparison by batch.
       if (member.bytes.subarray(0, whole.length).equals(whole)) continue
-      const found =
-        member.hosted.log.logEndOffset < end
-          ? 'its end'
-          : difference(whole, before(member.bytes, end), leader.hosted.log.config.cleanupCompact)
+      const found = member.hosted.log.logEndOffset < end ? 'its end' : differenceOf(leader, member, end)
       checkInvariant(
         found === null,
         'REP-2',
@@ -192,4 +190,11 @@ export class ReplicaChecker {
     }
     if (known === undefined || highWatermark > known.highWatermark) this.exposed.set(key, { highWatermark, epoch: leaderEpoch })
   }
+}
+
+/** Compares two replicas below `end`. The share coordinator prunes its log, and each replica deletes the pruned segments on its own schedule. */
+function differenceOf(one: ReplicaState, other: ReplicaState, end: Offset): string | null {
+  const start = one.hosted.topic === shareStateTopic ? Math.max(one.hosted.log.logStartOffset, other.hosted.log.logStartOffset) : 0
+  const compared = ({ bytes }: ReplicaState): Buffer => before(bytes, end).subarray(before(bytes, start).length)
+  return difference(compared(one), compared(other), one.hosted.log.config.cleanupCompact)
 }

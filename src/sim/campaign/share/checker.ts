@@ -1,8 +1,7 @@
 /**
  * Checks what the share consumers observed against the final logs (Q-1 to Q-5 in docs/internals/testing.md).
  *
- * Locks live in the leader's memory, as in Kafka. A leader change therefore ends them, and a deposed leader that has not yet noticed can
- * deliver records whose acknowledgements it can no longer store. The rules compare deliveries by leader epoch for that reason.
+ * Locks live in the leader's memory, as in Kafka. A leader change ends them, so Q-2 compares only deliveries of one leader epoch.
  */
 import type { Epoch, Millis, Offset } from '../../../base/units.ts'
 import { checkInvariant } from '../violation.ts'
@@ -101,7 +100,7 @@ function heldUntil({ lockedUntil, outcome, session }: Delivery): Millis {
 function followsCompletion({ outcome }: Delivery, later: Delivery): boolean {
   if (outcome === null || outcome.type === 'release' || outcome.confirmed === null) return false
   const { lastEpoch, receivedAt } = outcome.confirmed
-  return later.firstEpoch > lastEpoch || (later.firstEpoch === lastEpoch && later.sentAt >= receivedAt)
+  return later.firstEpoch > lastEpoch || later.sentAt >= receivedAt
 }
 
 function keyOf({ partition, offset }: SourceRecord): string {
