@@ -170,6 +170,34 @@ describe('the dead-letter writer', () => {
     assert.deepEqual(it.values(2, 'dlq.large'), ['j0', 'j1', 'j2', 'j3', 'j4', 'x'.repeat(2_000)])
   })
 
+  test('splits a long range into batches that fit the topic, and keeps each value with its offset', async () => {
+    const values = Array.from({ length: 10_050 }, (_, index) => String(index))
+    const first = await it.produce(batchOf(...values))
+    await it.create('dlq.long', [1], { ...enabled, 'max.message.bytes': '300000' })
+    await it.enable('long')
+    await it.written(it.write('long', first + 1, first + values.length - 1))
+    assert.deepEqual(it.values(1, 'dlq.long'), values.slice(1))
+    assert.ok(it.metric('totalproducerequests_total', 'long') > 5)
+  })
+
+  test('serves more share-partitions than it has concurrent attempts', async () => {
+    await it.create('dlq.wide', [2], enabled)
+    await it.enable('wide', { [keys.copyRecord]: 'false' })
+    const letter = {
+      groupId: 'wide',
+      topicId: 'id',
+      topic: 'many',
+      firstOffset: 0,
+      lastOffset: 0,
+      deliveryCount: 1,
+      cause: 'rejected',
+    } as const
+    const written = new Set<number>()
+    for (let partition = 0; partition < 50; partition += 1) it.writer.write({ ...letter, partition }, () => void written.add(partition))
+    await world.until(() => written.size === 50, requestMs)
+    assert.equal(world.recordsOf(2, 'dlq.wide', 0).length, 50)
+  })
+
   test('holds records while the brokers may not write to the topic', async () => {
     await it.create('dlq.denied', [2], enabled)
     await it.enable('denied')
