@@ -32,7 +32,9 @@ async function scrape(world: ClusterWorld, id: NodeId): Promise<Map<string, numb
   const samples = new Map<string, number>()
   for (const [, series = '', name = '', value] of writer.finish().matchAll(/^((\w+).*) (\S+)$/gm)) {
     const labels = [...series.matchAll(/(\w+)="/g)].map(([, label]) => label)
-    const declared = families.get(name)?.labels.filter((label) => label !== 'topic' || labels.includes(label))
+    // A broker's total lacks this label.
+    const optional = name === 'odradek_share_dead_letters_held' ? 'group' : 'topic'
+    const declared = families.get(name)?.labels.filter((label) => label !== optional || labels.includes(label))
     assert.deepEqual(labels, declared, series)
     assert.ok(!samples.has(series) && value !== 'NaN', series)
     samples.set(series, Number(value))
