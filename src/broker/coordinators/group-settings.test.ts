@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { fakeConfig } from '../../sim/broker/fake-broker.ts'
-import { consumerGroupConfigOf, groupSettingsOf, streamsGroupConfigOf } from './group-settings.ts'
+import { consumerGroupConfigOf, groupSettingsOf, shareGroupConfigOf, streamsGroupConfigOf } from './group-settings.ts'
 
 const layer = (pairs: Readonly<Record<string, string>>) => new Map(Object.entries(pairs))
 
@@ -58,5 +58,16 @@ test("a streams group's overrides are clamped to the broker's bounds, and the re
     assignmentIntervalMs: 1_000,
     initialRebalanceDelayMs: 0,
     numStandbyReplicas: 2,
+  })
+})
+
+test("a share group's overrides are clamped to the broker's bounds, and the rest comes from the broker", () => {
+  const own = layer({ 'share.heartbeat.interval.ms': '99999', 'share.session.timeout.ms': '50000' })
+  assert.deepEqual(shareGroupConfigOf(own, fakeConfig({ 'group.share.max.size': '7' })), {
+    maxSize: 7,
+    sessionTimeoutMs: 50_000,
+    heartbeatIntervalMs: 15_000,
+    assignmentIntervalMs: 1_000,
+    initializeRetryIntervalMs: 30_000,
   })
 })

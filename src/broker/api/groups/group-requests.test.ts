@@ -260,3 +260,25 @@ describe('DescribeGroups, DeleteGroups, ListGroups', () => {
     }
   })
 })
+
+test('the APIs of share groups need share.version 1', async () => {
+  for (const [featureLevel, expected] of [
+    [0, ErrorCode.UNSUPPORTED_VERSION],
+    [1, ErrorCode.NOT_COORDINATOR],
+  ] as const) {
+    const { broker, handlers } = setUp()
+    broker.image.apply(newRecord('featureLevel', 30, { name: 'share.version', featureLevel }))
+    const heartbeat = { groupId: 'g', memberId: 'm', memberEpoch: 1, rackId: null, subscribedTopicNames: null }
+    const results = [
+      roundTrip(apis.shareGroupHeartbeat, 1, await handlers.shareGroupHeartbeat?.(heartbeat, contextOf(1))),
+      roundTrip(
+        apis.shareGroupDescribe,
+        1,
+        await handlers.shareGroupDescribe?.({ groupIds: ['g'], includeAuthorizedOperations: false }, contextOf(1)),
+      ).groups[0],
+      roundTrip(apis.alterShareGroupOffsets, 0, await handlers.alterShareGroupOffsets?.({ groupId: 'g', topics: [] }, contextOf(0))),
+      roundTrip(apis.deleteShareGroupOffsets, 0, await handlers.deleteShareGroupOffsets?.({ groupId: 'g', topics: [] }, contextOf(0))),
+    ]
+    for (const result of results) assert.equal(result?.errorCode, expected)
+  }
+})
