@@ -176,6 +176,17 @@ class Cluster {
     await this.waitReady()
   }
 
+  /**
+   * Stops one node and starts the program `kind` on its data. Resolves when the node listens.
+   * @param {Node} node @param {keyof typeof import('./node.mjs').programs} kind @param {NodeJS.Signals} [signal]
+   */
+  async swap(node, kind, signal = 'SIGTERM') {
+    this.signal(node, signal)
+    await node.waitDown(60_000)
+    node.kind = kind
+    await node.restart()
+  }
+
   /** Total resident memory of all nodes, in MiB. */
   rssMiB() {
     return this.nodes.reduce((sum, node) => sum + node.rssMiB(), 0)
@@ -253,6 +264,7 @@ function initialVoterFlags(addresses) {
  * number>[]>} [options.perNode]
  *   returns extra properties for each node
  * @param {keyof typeof import('./node.mjs').programs} [options.kind] overrides CLUSTER
+ * @param {readonly (keyof typeof import('./node.mjs').programs)[]} [options.kinds] the program of each node of a mixed KRaft cluster
  * @param {(node: Node) => void} [options.prepare] called for each node before it starts
  * @param {boolean} [options.dynamicQuorum] formats a KRaft quorum with kraft.version 1, whatever ODRADEK_QUORUM says
  * @param {'plaintext' | 'sasl_ssl'} [options.security] overrides ODRADEK_SECURITY
@@ -260,7 +272,8 @@ function initialVoterFlags(addresses) {
  * @param {boolean} [options.start] if false, the nodes are only formatted and the caller calls `node.spawn()`
  */
 export async function startCluster({
-  nodes: count = 3,
+  kinds,
+  nodes: count = kinds?.length ?? 3,
   dir,
   properties = {},
   perNode,
@@ -271,7 +284,7 @@ export async function startCluster({
   kind = underTest,
   security = securityMode,
 } = {}) {
-  const needsEnsemble = kind !== 'kafka' && !dynamicQuorum && quorumMode === 'zookeeper' && !('zookeeper.connect' in properties)
+  const needsEnsemble = kind !== 'kafka' && kinds === undefined && !dynamicQuorum && quorumMode === 'zookeeper' && !('zookeeper.connect' in properties)
   const ensemble = needsEnsemble ? await startOwnEnsemble() : undefined
   if (kind !== 'kafka' && !existsSync(join(dist, 'cli', 'main.js'))) {
     throw new Error('the project is not compiled; run npm run build')
@@ -307,7 +320,7 @@ export async function startCluster({
       'min.insync.replicas': Math.min(2, count),
     }
     return new Node({
-      kind,
+      kind: kinds?.[id - 1] ?? kind,
       id,
       port: ports[id - 1] ?? 0,
       controllerPort: ports[count + id - 1] ?? 0,
