@@ -10,7 +10,7 @@ const stockClients = /^test\/compat\/(?!javascript-clients|groups-javascript|tra
 const integration = [
   stockClients,
   /^test\/(abuse|chaos|config|elections|examples|failover|groups-assignors|groups-records|install|log|quorum|storage|transactions|transactions-coordinator|wire|zookeeper)\//,
-  /^test\/groups\/(accounting|log-compatibility|failover|scale)\./,
+  /^test\/groups\/(accounting|kafka-takeover|log-compatibility|failover|scale)\./,
   /^test\/(console|deploy|http|monitoring)\//,
   /^test\/security\/(clients|differential)\./,
   /^test\/share\/differential\./,
@@ -65,7 +65,7 @@ const paired = [
   /^test\/zookeeper\/(?!cluster|server-settings)/,
   /^test\/(console|deploy|http|monitoring)\//,
   /^test\/cli\/(admin|admin-failures|records|records-faults)\./,
-  /^test\/groups\/log-compatibility\./,
+  /^test\/groups\/(kafka-takeover|log-compatibility)\./,
   /^test\/share\/differential\./,
   /^test\/deploy\/(clusters|manifests|scripts)\./,
   /^test\/log\/dump-log\./,
