@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { describeFailure, runSeed } from './run-seed.ts'
+import { drawShare } from './share/options.ts'
 import type { TransactionOptions } from './transactions/options.ts'
 
 /** Seeds that found a bug, with its description. */
@@ -80,7 +81,7 @@ test('corruption and misdirected writes are never served and are repaired', asyn
 
 for (const quorum of ['kraft', 'zookeeper'] as const) {
   test(`a share group survives faults, with the same digest in two runs (${quorum})`, async () => {
-    const overrides = { quorum, workload: 'share' } as const
+    const overrides = { quorum, workload: 'share', share: { ...drawShare(2), failureProbability: 0.3 } } as const
     const { report, failure, timeline } = await runSeed(2, { overrides })
     assert.equal(failure === null ? '' : describeFailure(failure), '')
     assert.match(timeline, /[1-9]\d* deliveries, [1-9]\d* dead letters/)
