@@ -33,8 +33,13 @@ describe('the examples', () => {
   test('Java', { skip: without('java') }, async () => {
     const jars = join(jarsDirectory(), '*')
     const out = temporaryDirectory('example')
-    const sources = ['Orders.java', 'Invoices.java'].map((name) => join(root, 'examples', 'java', 'src', 'main', 'java', 'example', name))
+    const sources = ['Orders.java', 'Invoices.java', 'Workers.java'].map((name) =>
+      join(root, 'examples', 'java', 'src', 'main', 'java', 'example', name),
+    )
     await run('javac', ['-d', out, '-cp', jars, ...sources], { timeout })
+    // The workers spend most of their time waiting for a heartbeat, so they run beside the other programs.
+    const workers = run('java', ['-cp', `${out}:${jars}`, 'example.Workers', cluster.bootstrapList.join()], { timeout })
+    workers.catch(() => {})
     const { stdout } = await run('java', ['-cp', `${out}:${jars}`, 'example.Orders', cluster.bootstrapList.join()], { timeout })
     assert.match(
       stdout,
@@ -46,5 +51,10 @@ describe('the examples', () => {
       const invoices = await run('java', ['-cp', `${out}:${jars}`, 'example.Invoices', cluster.bootstrapList.join()], { timeout })
       assert.equal(invoices.stdout, `wrote ${count} invoices\n`)
     }
+    const { stdout: queue } = await workers
+    assert.match(queue, /^job 7 succeeded on attempt 2$/m)
+    assert.match(queue, /^dead letter: job 13, delivery count 3: .*delivery count/im)
+    assert.match(queue, /^dead letter: job 42, delivery count 1: .*rejected/im)
+    assert.match(queue, /^completed 98 of 100 jobs$/m)
   })
 })
