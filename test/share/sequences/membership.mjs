@@ -52,7 +52,6 @@ export const membership = [
       beat(),
       describe(),
       ...createTopic(2),
-      describe(['@'], { omit: ['groups'] }),
       beat({}, { ...saveEpoch, until: { path: 'memberEpoch', not: 2 } }),
       beat({}, untilAssigned),
       describe(),
