@@ -24,7 +24,7 @@ final class ShareWorkers {
 
   private ShareWorkers() {}
 
-  /** {@code pauseMs}: the time that a worker spends on each poll's records before it acknowledges them. */
+  /** {@code pauseMs}: the time that a worker spends on each poll's records before it acknowledges them. {@code closeMs}: the timeout of close. */
   static Object start(JsonNode c) {
     Properties props = new Properties();
     props.put(ConsumerConfig.BOOTSTRAP_SERVERS_CONFIG, c.get("bootstrap").asText());
@@ -35,10 +35,12 @@ final class ShareWorkers {
     var consumer = new KafkaShareConsumer<>(props, new StringDeserializer(), new StringDeserializer());
     int worker = running.size();
     var task = new FutureTask<Void>(() -> {
-      try (consumer) {
+      try {
         consumer.subscribe(List.of(c.get("topic").asText()));
         Map<String, Integer> renewals = new HashMap<>();
         while (!stopping) work(consumer, worker, renewals, c.path("pauseMs").asLong(0));
+      } finally {
+        consumer.close(Duration.ofMillis(c.path("closeMs").asLong(30_000)));
       }
       return null;
     });
