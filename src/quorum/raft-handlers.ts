@@ -147,7 +147,8 @@ async function fetch(node: MetadataLogServer, request: RequestOf<'fetch'>, versi
       highWatermark: requested.highWatermark,
       maxWaitMs: request.maxWaitMs,
     },
-    Math.min(request.maxBytes, requested.partitionMaxBytes),
+    // Kafka's replicas set only the request's limit, and leave the partition's at 0.
+    requested.partitionMaxBytes > 0 ? Math.min(request.maxBytes, requested.partitionMaxBytes) : request.maxBytes,
   )
   if (reply.kind !== 'fetch') return { errorCode: ErrorCode.UNKNOWN_SERVER_ERROR, responses: [] }
   return fetchResponse(node, version, reply, records)
@@ -165,6 +166,7 @@ function fetchResponse(
     errorCode: ErrorCode[reply.error],
     highWatermark: reply.highWatermark,
     logStartOffset: reply.logStartOffset,
+    // Replicas distinguish Odradek from Kafka by this null (`readFetch` in raft-wire.ts).
     abortedTransactions: null,
     records: records.length === 0 ? noBytes : records,
     ...(version >= 12

@@ -212,6 +212,8 @@ function readFetch(body: FetchBody): InboundResponse {
     snapshotId: snapshotId.endOffset < 0 ? null : { offset: snapshotId.endOffset, epoch: snapshotId.epoch },
     batches: batches.map(spanOf),
     votersRecords: batches.flatMap(votersRecordsOf),
+    // Raft does not use this field. Kafka leaves it an empty list, and every release of Odradek sends null.
+    isFromKafka: found.abortedTransactions !== null,
   }
   return { ...withoutData(body, response), batches }
 }

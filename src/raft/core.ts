@@ -14,6 +14,7 @@ import type {
   ReplyHeader,
   VoterChangeError,
 } from './messages.ts'
+import { PeerTimeouts } from './peer-timeouts.ts'
 import { type Call, earliest, type Follower, type Leader, type RaftOptions, type RaftTiming, type Role, unattached } from './roles.ts'
 import { VoterHistory } from './voter-history.ts'
 import { type ReplicaKey, supportedKraftVersions, type Voter, type VoterSet } from './voters.ts'
@@ -28,6 +29,7 @@ export class RaftCore {
   readonly history: VoterHistory
   readonly bootstrapServers: number
   readonly timing: RaftTiming
+  readonly timeouts: PeerTimeouts
   /** Auto-join is pending. It ends once this node is a voter, so that a running controller can be removed. */
   wantsToJoin: boolean
   /**
@@ -71,6 +73,7 @@ export class RaftCore {
     this.bootstrapServers = bootstrapServers
     this.wantsToJoin = autoJoin
     this.timing = options.timing
+    this.timeouts = new PeerTimeouts(options.timing)
     assert(options.observer || this.isVoter || options.dynamic !== undefined, 'a controller of a static quorum is in the voter set')
     this.loss = options.loss
     assert(this.loss === null || this.voters.majority > 1 || options.dynamic !== undefined, 'other voters have the lost records')
@@ -145,7 +148,7 @@ export class RaftCore {
   send(now: Millis, to: NodeId, request: RaftRequest): CallId {
     assert(to !== this.local.id || !this.isVoter, 'a node sends no request to itself')
     const id = this.nextCallId()
-    const timeoutMs = this.timeoutOf(request)
+    const timeoutMs = this.timeoutOf(to, request)
     this.calls.set(id, { id, to, request, deadline: now + timeoutMs })
     this.emitWhenDurable({ kind: 'send', call: id, to, request, timeoutMs })
     return id
@@ -155,8 +158,9 @@ export class RaftCore {
    * A lost fetch must be retried before the leader gives up on this follower. Otherwise a follower that receives other messages from its
    * leader, while waiting for the old response, would fail check-quorum.
    */
-  private timeoutOf(request: RaftRequest): Millis {
-    const { requestTimeoutMs, fetchTimeoutMs } = this.timing
+  private timeoutOf(to: NodeId, request: RaftRequest): Millis {
+    const { requestTimeoutMs } = this.timing
+    const fetchTimeoutMs = this.timeouts.fetchTimeoutMs(to)
     return request.kind === 'fetch' ? Math.min(requestTimeoutMs, request.maxWaitMs + fetchTimeoutMs / 2) : requestTimeoutMs
   }
 
@@ -210,7 +214,8 @@ export class RaftCore {
   }
 
   electionRoundEnds(now: Millis): Millis {
-    return now + this.between(this.timing.electionTimeoutMs, 2 * this.timing.electionTimeoutMs)
+    const timeoutMs = this.timeouts.electionTimeoutMs(this.voters)
+    return now + this.between(timeoutMs, 2 * timeoutMs)
   }
 
   /** A random backoff that grows with the number of lost elections. */

@@ -25,7 +25,8 @@ export function learn(core: RaftCore, now: Millis, epoch: Epoch, leaderId: NodeI
     core.moveToEpoch(epoch, leader)
     // Persist before leaving the role: a leader then responds to its parked fetches, and those responses carry the new epoch.
     core.persistState()
-    if (leader === NO_NODE) core.becomeUnattached(now + electionDelay(core), now + core.timing.retryBackoffMs)
+    // Without a leader, another node is about to be elected in this epoch, so wait for one election round before competing.
+    if (leader === NO_NODE) core.becomeUnattached(core.electionRoundEnds(now), now + core.timing.retryBackoffMs)
     else follow(core, now)
     core.announceLeader()
   } else if (leader !== NO_NODE && core.leaderId === NO_NODE) {
@@ -46,13 +47,8 @@ function canLead(core: RaftCore, id: NodeId): boolean {
   return id >= 0 && !(core.isController && id === core.local.id)
 }
 
-/** Another node is about to be elected in this epoch, so wait for one election round before competing. */
-function electionDelay(core: RaftCore): Millis {
-  return core.between(core.timing.electionTimeoutMs, 2 * core.timing.electionTimeoutMs)
-}
-
 export function followerElectionAt(core: RaftCore, lastContactAt: Millis): Millis {
-  return lastContactAt + core.timing.fetchTimeoutMs + core.between(0, electionJitterMs)
+  return lastContactAt + core.timeouts.fetchTimeoutMs(core.leaderId) + core.between(0, electionJitterMs)
 }
 
 function follow(core: RaftCore, now: Millis): void {
@@ -222,7 +218,7 @@ function vote(core: RaftCore, now: Millis, candidate: ReplicaKey): void {
   if (core.voted !== null) return
   core.voted = candidate
   core.persistState()
-  core.becomeUnattached(now + electionDelay(core), now)
+  core.becomeUnattached(core.electionRoundEnds(now), now)
 }
 
 /**
@@ -239,7 +235,7 @@ function maybeElectSooner(core: RaftCore, now: Millis, request: VoteRequest): vo
 }
 
 function hasLostLeader(core: RaftCore, now: Millis, role: Follower): boolean {
-  return role.leaderRefused || now - role.lastContactAt >= core.timing.fetchTimeoutMs
+  return role.leaderRefused || now - role.lastContactAt >= core.timeouts.fetchTimeoutMs(role.leaderId)
 }
 
 export function onBeginQuorumEpoch(core: RaftCore, now: Millis, ticket: Ticket, request: BeginQuorumEpochRequest): void {

@@ -25,7 +25,7 @@ export function followerWakeAt(core: RaftCore, role: Follower): Millis {
  * An observer gives up sooner than a voter, because giving up causes no election: it probes the voters and learns the leader immediately.
  */
 function observerGivesUpAt(core: RaftCore, role: Follower): Millis {
-  return role.lastContactAt + core.timing.fetchMaxWaitMs + core.timing.fetchTimeoutMs / 4
+  return role.lastContactAt + core.timing.fetchMaxWaitMs + core.timeouts.fetchTimeoutMs(role.leaderId) / 4
 }
 
 /**
@@ -80,6 +80,7 @@ function sendFetchSnapshot(core: RaftCore, now: Millis, role: Follower): number 
 }
 
 export function onFetchResponse(core: RaftCore, now: Millis, call: Call, response: FetchResponse): void {
+  core.timeouts.set(call.to, response.isFromKafka === true)
   const role = onResponseHeader(core, now, call, response.error, response)
   if (role === null) return
   const wasRepeated = call.request.kind === 'fetch' && call.request.fetchOffset < core.log.endOffset

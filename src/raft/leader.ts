@@ -96,7 +96,7 @@ export function onBeginQuorumEpochResult(core: RaftCore, now: Millis, call: Call
   const voter = core.role.voters.get(call.to)
   if (voter?.beginning !== call.id) return
   voter.beginning = null
-  voter.beginAt = now + (succeeded ? core.timing.fetchTimeoutMs / 2 : core.timing.retryBackoffMs * 5)
+  voter.beginAt = now + (succeeded ? core.timeouts.fetchTimeoutMs(call.to) / 2 : core.timing.retryBackoffMs * 5)
 }
 
 // --- fetches ---
@@ -110,6 +110,7 @@ function leaderOnlyError(core: RaftCore, epoch: number): RaftError | null {
 }
 
 export function onFetch(core: RaftCore, now: Millis, ticket: Ticket, request: FetchRequest): void {
+  if (core.voters.has(request.replica)) core.timeouts.onVoterFetch(request.replica.id, request.maxWaitMs)
   const isValid = request.fetchOffset >= 0 && request.lastFetchedEpoch >= 0 && request.epoch >= 0 && request.maxWaitMs >= 0
   const error = isValid ? leaderOnlyError(core, request.epoch) : 'INVALID_REQUEST'
   if (error !== null) return core.reply(ticket, core.noRecords(error))
@@ -130,12 +131,20 @@ function fetchReply(core: RaftCore): FetchReply {
   return {
     kind: 'fetch',
     ...core.replyHeader('NONE'),
-    highWatermark: core.highWatermark,
+    highWatermark: reportedHighWatermark(core),
     logStartOffset: core.log.startOffset,
     diverging: null,
     snapshotId: null,
     range: null,
   }
+}
+
+/**
+ * A new leader's high watermark can be below a follower's until the leader commits a record in its epoch. A Kafka follower exits if it
+ * receives a lower one (FollowerState.updateHighWatermark).
+ */
+function reportedHighWatermark({ role, highWatermark }: RaftCore): Offset {
+  return role.kind === 'leader' && role.established ? highWatermark : -1
 }
 
 function progressOf(core: RaftCore, now: Millis, role: Leader, replica: ReplicaKey): Progress | null {
@@ -182,7 +191,7 @@ function maxWaitMs(core: RaftCore): Millis {
 
 /** Whether there are new records, or a high watermark that the replica does not have yet (KIP-1166). */
 function hasUpdates(core: RaftCore, fetch: { readonly fetchOffset: Offset; readonly highWatermark: Offset }): boolean {
-  return fetch.fetchOffset < core.log.endOffset || fetch.highWatermark < core.highWatermark
+  return fetch.fetchOffset < core.log.endOffset || fetch.highWatermark < reportedHighWatermark(core)
 }
 
 function respondToFetch(core: RaftCore, ticket: Ticket, from: Offset): void {
@@ -232,8 +241,9 @@ function durableAt(core: RaftCore, role: Leader, id: NodeId): Offset {
 
 function checkQuorumAt(core: RaftCore, role: Leader): Millis {
   if (core.isOnlyVoter) return NEVER
-  const majorityFetchAt = core.voters.reachedByMajority((id) => (id === core.local.id ? NEVER : (role.voters.get(id)?.lastFetchAt ?? -1)))
-  return majorityFetchAt + checkQuorumFactor * core.timing.fetchTimeoutMs
+  return core.voters.reachedByMajority((id) =>
+    id === core.local.id ? NEVER : (role.voters.get(id)?.lastFetchAt ?? -1) + checkQuorumFactor * core.timeouts.fetchTimeoutMs(id),
+  )
 }
 
 export function leaderWakeAt(core: RaftCore, role: Leader): Millis {
@@ -251,7 +261,7 @@ export function onLeaderTimer(core: RaftCore, now: Millis, role: Leader): void {
   if (now >= checkQuorumAt(core, role) || now >= role.resignsAt) return becomeResigned(core, now)
   for (const voter of role.voters.values()) {
     const knows = voter.lastFetchEnd >= 0 || voter.endOffset >= 0
-    if (knows) voter.beginAt = Math.max(voter.beginAt, voter.lastFetchAt + core.timing.fetchTimeoutMs / 2)
+    if (knows) voter.beginAt = Math.max(voter.beginAt, voter.lastFetchAt + core.timeouts.fetchTimeoutMs(voter.replica.id) / 2)
   }
   for (const [key, observer] of role.observers) {
     if (now - observer.lastFetchAt > core.timing.observerSessionMs) role.observers.delete(key)

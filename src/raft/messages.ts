@@ -94,7 +94,7 @@ export interface EndQuorumEpochReply extends ReplyHeader {
 
 export interface FetchReply extends ReplyHeader {
   readonly kind: 'fetch'
-  /** -1 when this node is not the leader. */
+  /** -1 unless this node is the leader and has committed a record in its epoch. */
   readonly highWatermark: Offset
   readonly logStartOffset: Offset
   readonly diverging: OffsetAndEpoch | null
@@ -130,6 +130,7 @@ export interface FetchResponse extends ReplyHeader {
   readonly batches: readonly BatchSpan[]
   /** The VotersRecords in `batches`, in log order. */
   readonly votersRecords?: readonly VotersRecord[]
+  readonly isFromKafka?: boolean
 }
 
 export interface FetchSnapshotResponse extends ReplyHeader {

@@ -1,5 +1,5 @@
 import { assert } from '../base/assert.ts'
-import { NO_UUID, type NodeId, type Offset, type Uuid } from '../base/units.ts'
+import { NO_UUID, type NodeId, type Uuid } from '../base/units.ts'
 
 /** A replica of the metadata log. The directory id NO_UUID means unknown (static voters, kraft.version 0). */
 export interface ReplicaKey {
@@ -92,7 +92,7 @@ export class VoterSet {
   }
 
   /** The largest value that a majority of voters has reached. */
-  reachedByMajority(valueOf: (id: NodeId) => number): Offset {
+  reachedByMajority(valueOf: (id: NodeId) => number): number {
     const values = this.voters.map((voter) => valueOf(voter.id)).sort((a, b) => b - a)
     const reached = values[this.majority - 1]
     assert(reached !== undefined, 'a majority is among the voters')
