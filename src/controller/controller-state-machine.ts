@@ -181,12 +181,12 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     const out = this.newBatch()
     const due = this.wakeAt()
     if (now < due) return { records: [], replies: [] }
-    const { sessions, settings } = this.state
+    const { sessions } = this.state
     const late = now - due
     const expired = this.nextExpiry()
     if (expired !== null && expired.at <= now) {
       // Heartbeats that arrived during the stall are still unread, so allow time to process them.
-      if (late > lateWakeMsMin) sessions.extendAll(late + 2 * settings.heartbeatIntervalMs)
+      if (late > lateWakeMsMin) sessions.extendAll(late)
       else this.fenceSilent(expired.id, out)
     } else if (this.nextRebalance <= now) {
       const more = rebalanceLeaders(this.state, out)

@@ -1,6 +1,7 @@
 import type { Millis } from '../base/units.ts'
 import { type FeatureRange, supportedFeatures } from '../metadata/supported-features.ts'
 import { METADATA_VERSION_LATEST } from '../metadata/metadata-version.ts'
+import { defaultSessionTimes } from '../metadata/session-times.ts'
 
 /** The controller's settings. Comments give Kafka's config keys. */
 export interface ControllerSettings {
@@ -33,8 +34,7 @@ export interface ControllerSettings {
 }
 
 export const defaultControllerSettings: Omit<ControllerSettings, 'nodeId' | 'clusterId'> = {
-  sessionTimeoutMs: 1300,
-  heartbeatIntervalMs: 200,
+  ...defaultSessionTimes,
   defaultReplicationFactor: 1,
   defaultPartitions: 1,
   deleteTopicEnable: true,

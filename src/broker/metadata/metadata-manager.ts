@@ -7,7 +7,7 @@ import type { BrokerContext } from '../broker-context.ts'
 import { ControllerChannel } from './controller-channel.ts'
 import { BrokerLifecycle } from './lifecycle.ts'
 import { type MetadataSubscribers, MetadataPublisher } from './metadata-publisher.ts'
-import { aliveBroker, lacksDirectories, registrationOf } from './registration.ts'
+import { aliveBroker, lacksDirectories, registrationOf, sessionTimesOf } from './registration.ts'
 
 const heartbeatTimeoutMs: Millis = 1_000
 const controlledShutdownTimeoutMs: Millis = 10_000
@@ -90,8 +90,7 @@ export class MetadataManager {
     const { ports, config, options, identity, directories, view } = this.context
     return new BrokerLifecycle(ports, this.heartbeatChannel, {
       brokerId: config.nodeId,
-      heartbeatIntervalMs: config.brokerHeartbeatIntervalMs,
-      sessionTimeoutMs: config.brokerSessionTimeoutMs,
+      ...sessionTimesOf(config),
       requestTimeoutMs: heartbeatTimeoutMs,
       registrationTimeoutMs: config.initialBrokerRegistrationTimeoutMs,
       registration: (previousBrokerEpoch) => ({

@@ -3,6 +3,7 @@ import type { ServerConfig } from '../../config/server-config.ts'
 import { isActive } from '../../metadata/brokers-image.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { hasDirectories } from '../../metadata/metadata-version.ts'
+import { brokerSessionTimes, sessionFeatures, type SessionTimes } from '../../metadata/session-times.ts'
 import { supportedFeatures } from '../../metadata/supported-features.ts'
 import { NO_OFFSET, type NodeId, type Timestamp } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
@@ -10,11 +11,16 @@ import { writeRequest } from '../../protocol/frames.ts'
 import type { BrokerView } from '../../replication/partition-replica.ts'
 import type { AliveBroker } from '../../znodes/registration.ts'
 
+/** This broker's heartbeat interval and lease. */
+export function sessionTimesOf(config: ServerConfig): SessionTimes {
+  return brokerSessionTimes({ sessionTimeoutMs: config.brokerSessionTimeoutMs, heartbeatIntervalMs: config.brokerHeartbeatIntervalMs })
+}
+
 /** The fields of the BrokerRegistration request that come from the configuration. */
 export function registrationOf(config: ServerConfig) {
   return {
     listeners: config.advertisedListeners.map(registeredEndpoint),
-    features: features(),
+    features: [...features(), ...sessionFeatures(sessionTimesOf(config))],
     rack: config.brokerRack,
   }
 }

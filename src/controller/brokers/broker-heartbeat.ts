@@ -30,7 +30,7 @@ export function brokerHeartbeat(state: ControllerState, now: Millis, request: Re
   const broker = state.image.brokers.byId(request.brokerId)
   if (broker === undefined || broker.epoch !== request.brokerEpoch)
     return { errorCode: ErrorCode.STALE_BROKER_EPOCH, shouldShutDown: false }
-  state.sessions.touch(now, broker.id, broker.epoch, request.currentMetadataOffset)
+  state.sessions.touch(now, broker, request.currentMetadataOffset)
   const from = phaseOf(broker)
   onDirectories(state, broker, request, out)
   // One decision must not change a partition twice. Failed directories go first; the state transition waits for the next heartbeat.

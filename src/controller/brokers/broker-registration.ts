@@ -1,4 +1,4 @@
-import type { Millis, Uuid } from '../../base/units.ts'
+import { type Millis, NO_OFFSET, type Uuid } from '../../base/units.ts'
 import type { BrokerImage } from '../../metadata/brokers-image.ts'
 import { hasCordonedDirectories, hasDirectories } from '../../metadata/metadata-version.ts'
 import { isSameLineage } from '../../metadata/incarnation.ts'
@@ -52,7 +52,7 @@ export function registerBroker(state: ControllerState, now: Millis, request: Req
     const lost = isrOrElrPartitions(state, request.brokerId).filter((it) => !kept(it))
     removeAfterDataLoss(state, request.brokerId, lost, out)
   }
-  state.sessions.touch(now, request.brokerId, epoch, -1)
+  state.sessions.touch(now, { id: request.brokerId, epoch, features: request.features }, NO_OFFSET)
   return { errorCode: ErrorCode.NONE, brokerEpoch: epoch }
 }
 

@@ -1,10 +1,20 @@
 import { type Millis, NEVER, type NodeId, NO_OFFSET, type Offset } from '../../base/units.ts'
 import type { BrokerImage } from '../../metadata/brokers-image.ts'
+import {
+  declaredSessionTimes,
+  isOdradekBroker,
+  kafkaSessionTimes,
+  ownSessionTimes,
+  type RegisteredFeature,
+  type SessionTimes,
+} from '../../metadata/session-times.ts'
 import { fastFencesMax, fastFenceWindowMs } from '../settings.ts'
 
-export interface SessionTimes {
-  readonly sessionTimeoutMs: Millis
-  readonly heartbeatIntervalMs: Millis
+/** The part of a broker's registration that its session depends on. */
+interface Registration {
+  readonly id: NodeId
+  readonly epoch: Offset
+  readonly features: readonly RegisteredFeature[]
 }
 
 /** A node that has been unresponsive for `forMs`. */
@@ -15,6 +25,10 @@ export interface SilentNode {
 
 interface Session {
   readonly epoch: Offset
+  /** The times that follow from the registration and the controller's settings. */
+  readonly granted: SessionTimes
+  /** The latest two gaps between heartbeats. Null for an Odradek broker, whose interval is known. */
+  gaps: readonly [Millis, Millis] | null
   lastContact: Millis
   /** The metadata offset that the broker has replayed. */
   metadataOffset: Offset
@@ -32,26 +46,57 @@ interface Session {
 const silentHeartbeatsMin = 3
 
 /** The longest a session is extended while all brokers are silent. Equals Kafka's default `broker.session.timeout.ms`. */
-const extendedSessionMsMax: Millis = 9_000
+const extendedSessionMsMax: Millis = kafkaSessionTimes.sessionTimeoutMs
+
+/** The longest heartbeat interval that is inferred from the gaps between a Kafka broker's heartbeats. */
+const observedIntervalMsMax: Millis = 20_000
+
+/** A session lasts at least this many observed heartbeat intervals. */
+const observedHeartbeatsPerSession = 3
+
+/**
+ * The times of a broker's session (decision 0062). A session is never shorter than the lease that the broker declared. A Kafka broker
+ * declares nothing, so it gets at least Kafka's defaults.
+ */
+function grantedTimes(configured: SessionTimes, features: readonly RegisteredFeature[]): SessionTimes {
+  const declared = declaredSessionTimes(features)
+  if (declared !== null) {
+    return { ...declared, sessionTimeoutMs: Math.max(declared.sessionTimeoutMs, ownSessionTimes(configured).sessionTimeoutMs) }
+  }
+  if (isOdradekBroker(features)) return configured
+  return {
+    sessionTimeoutMs: Math.max(configured.sessionTimeoutMs, kafkaSessionTimes.sessionTimeoutMs),
+    heartbeatIntervalMs: Math.max(configured.heartbeatIntervalMs, kafkaSessionTimes.heartbeatIntervalMs),
+  }
+}
+
+/** The granted times, or longer ones if the broker's heartbeats are slower. One long gap is a pause; two in a row are its interval. */
+function timesOf({ granted, gaps }: Session): SessionTimes {
+  const observed = gaps === null ? 0 : Math.min(...gaps, observedIntervalMsMax)
+  if (observed <= granted.heartbeatIntervalMs) return granted
+  return { heartbeatIntervalMs: observed, sessionTimeoutMs: Math.max(granted.sessionTimeoutMs, observedHeartbeatsPerSession * observed) }
+}
+
+/** Time without a heartbeat after which a broker counts as silent. */
+function silenceMsOf({ sessionTimeoutMs, heartbeatIntervalMs }: SessionTimes): Millis {
+  return Math.min(sessionTimeoutMs, silentHeartbeatsMin * heartbeatIntervalMs)
+}
 
 /**
  * Tracks each broker's last heartbeat, like Kafka's BrokerHeartbeatManager. This state is not in the log: a new active controller gives
  * every broker a grace period. A mistake here costs availability but never data, because fencing is always safe.
  */
 export class Sessions {
-  private readonly times: SessionTimes
-  /** Time without a heartbeat after which a broker counts as silent. */
-  private readonly silenceMs: Millis
+  private readonly configured: SessionTimes
   private readonly sessions = new Map<NodeId, Session>()
   private readonly fastFences = new Map<NodeId, Millis[]>()
-  /** Time of the latest heartbeat from any broker. */
-  private lastContact: Millis = -Infinity
+  /** When all brokers count as silent, if no further heartbeat arrives. */
+  private allSilentAt: Millis = -Infinity
   /** Time of the first heartbeat after the latest period in which all brokers were silent. */
   private silenceEndedAt: Millis = -Infinity
 
-  constructor(times: SessionTimes) {
-    this.times = times
-    this.silenceMs = Math.min(times.sessionTimeoutMs, silentHeartbeatsMin * times.heartbeatIntervalMs)
+  constructor(configured: SessionTimes) {
+    this.configured = configured
   }
 
   /**
@@ -62,37 +107,43 @@ export class Sessions {
   begin(now: Millis, brokers: Iterable<BrokerImage>, silent: SilentNode | null, lastOffset: Offset): void {
     this.sessions.clear()
     this.fastFences.clear()
-    this.lastContact = now
+    this.allSilentAt = now + silenceMsOf(ownSessionTimes(this.configured))
     this.silenceEndedAt = -Infinity
-    const countedMax = this.times.sessionTimeoutMs - this.silenceMs
     for (const broker of brokers) {
-      const silentMs = silent?.id === broker.id ? Math.min(silent.forMs, countedMax) : 0
-      this.touch(now - silentMs, broker.id, broker.epoch, NO_OFFSET)
+      const session = this.open(now, broker)
+      const { granted } = session
+      if (silent?.id === broker.id) session.lastContact -= Math.min(silent.forMs, granted.sessionTimeoutMs - silenceMsOf(granted))
       // No broker is connected to this controller yet, so a new incarnation may register until the old one sends a heartbeat.
-      this.connectionLost(broker.id, broker.epoch)
-      this.setFenceOffset(broker.id, lastOffset)
+      session.connectionLost = true
+      session.fenceOffset = lastOffset
     }
   }
 
-  touch(now: Millis, broker: NodeId, epoch: Offset, metadataOffset: Offset): void {
-    if (now - this.lastContact >= this.silenceMs) this.silenceEndedAt = now
-    this.lastContact = Math.max(this.lastContact, now)
-    const session = this.sessions.get(broker)
-    if (session === undefined || session.epoch !== epoch) {
-      this.sessions.set(broker, {
-        epoch,
-        lastContact: now,
-        metadataOffset,
-        connectionLost: false,
-        shutdownOffset: null,
-        fenceOffset: epoch,
-        heartbeatRecordsEnd: 0,
-      })
-    } else {
-      session.lastContact = now
-      session.metadataOffset = Math.max(session.metadataOffset, metadataOffset)
-      session.connectionLost = false
+  touch(now: Millis, broker: Registration, metadataOffset: Offset): void {
+    const known = this.sessions.get(broker.id)
+    const session = known?.epoch === broker.epoch ? known : this.open(now, broker)
+    if (session.gaps !== null) session.gaps = [session.gaps[1], now - session.lastContact]
+    session.lastContact = now
+    session.metadataOffset = Math.max(session.metadataOffset, metadataOffset)
+    session.connectionLost = false
+    if (now >= this.allSilentAt) this.silenceEndedAt = now
+    this.allSilentAt = Math.max(this.allSilentAt, now + silenceMsOf(timesOf(session)))
+  }
+
+  private open(now: Millis, { id, epoch, features }: Registration): Session {
+    const session: Session = {
+      epoch,
+      granted: grantedTimes(this.configured, features),
+      gaps: isOdradekBroker(features) ? null : [0, 0],
+      lastContact: now,
+      metadataOffset: NO_OFFSET,
+      connectionLost: false,
+      shutdownOffset: null,
+      fenceOffset: epoch,
+      heartbeatRecordsEnd: 0,
     }
+    this.sessions.set(id, session)
+    return session
   }
 
   forget(broker: NodeId): void {
@@ -114,7 +165,7 @@ export class Sessions {
   isAlive(now: Millis, broker: NodeId, epoch: Offset): boolean {
     const session = this.sessions.get(broker)
     if (session === undefined || session.epoch !== epoch || session.connectionLost) return false
-    return now - session.lastContact < this.silenceMs
+    return now - session.lastContact < silenceMsOf(timesOf(session))
   }
 
   /**
@@ -124,15 +175,15 @@ export class Sessions {
   expiresAt(broker: NodeId, epoch: Offset): Millis {
     const session = this.sessions.get(broker)
     if (session === undefined || session.epoch !== epoch) return NEVER
-    const { sessionTimeoutMs } = this.times
-    const due = Math.max(session.lastContact + sessionTimeoutMs, this.silenceEndedAt + this.silenceMs)
-    const latest = session.lastContact + Math.max(sessionTimeoutMs, extendedSessionMsMax)
-    return due >= this.lastContact + this.silenceMs ? latest : Math.min(due, latest)
+    const times = timesOf(session)
+    const due = Math.max(session.lastContact + times.sessionTimeoutMs, this.silenceEndedAt + silenceMsOf(times))
+    const latest = session.lastContact + Math.max(times.sessionTimeoutMs, extendedSessionMsMax)
+    return due >= this.allSilentAt ? latest : Math.min(due, latest)
   }
 
-  /** Extends all sessions after the controller itself stalled and could not receive heartbeats. */
+  /** Extends all sessions after the controller itself stalled and could not receive heartbeats. Each broker gets two more intervals. */
   extendAll(stalledMs: Millis): void {
-    for (const session of this.sessions.values()) session.lastContact += stalledMs
+    for (const session of this.sessions.values()) session.lastContact += stalledMs + 2 * session.granted.heartbeatIntervalMs
   }
 
   metadataOffset(broker: NodeId): Offset {

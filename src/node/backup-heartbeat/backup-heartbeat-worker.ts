@@ -2,7 +2,7 @@ import { Worker } from 'node:worker_threads'
 import type { Ports } from '../../base/ports.ts'
 import type { TlsSettings } from '../../base/tls-settings.ts'
 import type { HeartbeatTarget, BackupHeartbeatOptions } from '../../broker/metadata/backup-heartbeat.ts'
-import { encodeBackupHeartbeat } from '../../broker/metadata/registration.ts'
+import { encodeBackupHeartbeat, sessionTimesOf } from '../../broker/metadata/registration.ts'
 import type { Millis } from '../../base/units.ts'
 import { type ClientSecurity, controllerSecurity } from '../../config/client-security.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
@@ -62,7 +62,8 @@ export class BackupHeartbeatWorker {
   }
 
   private start(): Worker {
-    const { brokerHeartbeatIntervalMs: intervalMs, logDirStallMaxMs: stallMsMax } = this.config
+    const intervalMs = sessionTimesOf(this.config).heartbeatIntervalMs
+    const stallMsMax = this.config.logDirStallMaxMs
     this.ports.disk.descriptors.checkAvailable('a thread')
     const worker = new Worker(new URL('./backup-heartbeat-thread.js', import.meta.url), {
       workerData: {

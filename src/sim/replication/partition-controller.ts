@@ -8,6 +8,7 @@ import { defaultControllerSettings } from '../../controller/settings.ts'
 import { METADATA_VERSION_LATEST } from '../../metadata/metadata-version.ts'
 import { newRecord } from '../../metadata/new-record.ts'
 import type { PartitionImage } from '../../metadata/partition-image.ts'
+import { defaultSessionTimes, sessionFeatures } from '../../metadata/session-times.ts'
 import { initialLevels, supportedFeatures } from '../../metadata/supported-features.ts'
 import { apis } from '../../protocol/apis.ts'
 import { decode, encode } from '../../protocol/codec.ts'
@@ -79,7 +80,10 @@ export class PartitionController {
       clusterId,
       incarnationId: this.prng.uuid(),
       listeners: [{ name: 'PLAINTEXT', host: `broker${id}`, port: 9092, securityProtocol: 0 }],
-      features: supportedFeatures.map(({ name, min, max }) => ({ name, minSupportedVersion: min, maxSupportedVersion: max })),
+      features: [
+        ...supportedFeatures.map(({ name, min, max }) => ({ name, minSupportedVersion: min, maxSupportedVersion: max })),
+        ...sessionFeatures({ ...defaultSessionTimes, sessionTimeoutMs: sessionMs }),
+      ],
       rack: null,
       logDirs: [directoryOf(id)],
       previousBrokerEpoch: lossy ? -1 : (before?.epoch ?? -1),
