@@ -1,7 +1,7 @@
 // The cluster under test: real processes on 127.0.0.1, each both broker and controller, configured by an ordinary server.properties.
 // CLUSTER=odradek (the default) runs this project's build; CLUSTER=kafka runs Apache Kafka from its jars. Running a test against Kafka
 // validates the test itself.
-import { existsSync, mkdirSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { dist } from './build.mjs'
 import { clusterId, Node } from './node.mjs'
@@ -187,6 +187,28 @@ class Cluster {
     await node.restart()
   }
 
+  /**
+   * Formats and starts a node that is only a broker, with the other properties of the first node. For a plaintext KRaft cluster.
+   * @param {keyof typeof import('./node.mjs').programs} kind
+   */
+  async addBroker(kind) {
+    const id = this.nodes.length + 1
+    const [port = 0] = await freePorts(1)
+    const first = readFileSync(this.node(1).file, 'utf8').trim().split('\n')
+    const properties = {
+      ...Object.fromEntries(first.map((line) => line.split(/=(.*)/, 2))),
+      'process.roles': 'broker',
+      'node.id': id,
+      listeners: `PLAINTEXT://127.0.0.1:${port}`,
+      'log.dirs': join(this.dataDir, `data-${id}`),
+    }
+    const node = new Node({ kind, id, port, controllerPort: 0, dataDir: this.dataDir, properties })
+    await node.format()
+    await node.restart().finally(() => this.nodes.push(node))
+    await this.waitReady()
+    return node
+  }
+
   /** Total resident memory of all nodes, in MiB. */
   rssMiB() {
     return this.nodes.reduce((sum, node) => sum + node.rssMiB(), 0)
@@ -284,7 +306,8 @@ export async function startCluster({
   kind = underTest,
   security = securityMode,
 } = {}) {
-  const needsEnsemble = kind !== 'kafka' && kinds === undefined && !dynamicQuorum && quorumMode === 'zookeeper' && !('zookeeper.connect' in properties)
+  const needsEnsemble =
+    kind !== 'kafka' && kinds === undefined && !dynamicQuorum && quorumMode === 'zookeeper' && !('zookeeper.connect' in properties)
   const ensemble = needsEnsemble ? await startOwnEnsemble() : undefined
   if (kind !== 'kafka' && !existsSync(join(dist, 'cli', 'main.js'))) {
     throw new Error('the project is not compiled; run npm run build')

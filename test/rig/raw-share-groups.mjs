@@ -44,36 +44,50 @@ export class ShareMember {
    * @param {number} port @param {number} count @returns {Promise<[offset: number, deliveryCount: number][]>}
    */
   async acquire(port, count) {
-    this.session?.close()
-    const session = (this.session = await connect(port, requestTimeoutMs))
-    this.sessionEpoch = 0
+    await this.openSession(port)
     /** @type {[number, number][]} */
     const acquired = []
     await until(`${this.ids.memberId} acquires ${count} records`, async () => {
-      const maxRecords = count - acquired.length
-      const limits = { maxWaitMs: 200, minBytes: 1, maxRecords, batchSize: maxRecords, shareAcquireMode: recordLimitMode }
-      const { errorCode, responses } = await session.call('shareFetch', 2, {
-        ...this.sessionRequest([]),
-        ...limits,
-        forgottenTopicsData: [],
-      })
-      assert.equal(errorName(errorCode), 'NONE')
-      for (const { firstOffset, lastOffset, deliveryCount } of responses[0]?.partitions[0]?.acquiredRecords ?? [])
-        for (let offset = firstOffset; offset <= lastOffset; offset += 1) acquired.push([offset, deliveryCount])
+      acquired.push(...(await this.fetch(count - acquired.length)))
       return acquired.length >= count
     })
     return acquired
   }
 
+  /** @param {number} port of the partition's leader */
+  async openSession(port) {
+    this.session?.close()
+    this.session = await connect(port, requestTimeoutMs)
+    this.sessionEpoch = 0
+  }
+
+  /** Sends one ShareFetch. @param {number} maxRecords @returns {Promise<[offset: number, deliveryCount: number][]>} */
+  async fetch(maxRecords) {
+    const limits = { maxWaitMs: 200, minBytes: 1, maxRecords, batchSize: maxRecords, shareAcquireMode: recordLimitMode }
+    const body = { ...this.sessionRequest([]), ...limits, forgottenTopicsData: [] }
+    const { errorCode, responses } = await this.session.call('shareFetch', 2, body)
+    assert.equal(errorName(errorCode), 'NONE')
+    /** @type {[number, number][]} */
+    const acquired = []
+    for (const { firstOffset, lastOffset, deliveryCount } of responses[0]?.partitions[0]?.acquiredRecords ?? [])
+      for (let offset = firstOffset; offset <= lastOffset; offset += 1) acquired.push([offset, deliveryCount])
+    return acquired
+  }
+
   /** Resolves when the broker has confirmed the acknowledgements. @param {Record<number, keyof typeof acknowledgeTypes>} types by offset */
   async acknowledge(types) {
+    assert.equal(errorName(await this.tryAcknowledge(types)), 'NONE')
+  }
+
+  /** @param {Record<number, keyof typeof acknowledgeTypes>} types by offset @returns {Promise<number>} the error code */
+  async tryAcknowledge(types) {
     const batches = Object.entries(types).map(([offset, type]) => ({
       firstOffset: Number(offset),
       lastOffset: Number(offset),
       acknowledgeTypes: [acknowledgeTypes[type]],
     }))
     const { errorCode, responses } = await this.session.call('shareAcknowledge', 2, this.sessionRequest(batches))
-    assert.equal(errorName(errorCode || responses[0].partitions[0].errorCode), 'NONE')
+    return errorCode || responses[0].partitions[0].errorCode
   }
 
   /** @param {object[]} acknowledgementBatches */
