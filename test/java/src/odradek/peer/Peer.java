@@ -92,6 +92,7 @@ public final class Peer {
       case "transactionLoadStart" -> TransactionLoad.start(c);
       case "transactionLoadNow" -> TransactionLoad.now();
       case "transactionLoadStop" -> TransactionLoad.stop();
+      case "pipeline" -> Pipeline.run(c);
       case "shareLoadStart" -> ShareLoad.start(c);
       case "shareLoadPause" -> ShareLoad.pause(c);
       case "shareLoadTake" -> ShareLoad.take();
