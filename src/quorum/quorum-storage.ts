@@ -251,7 +251,7 @@ export class QuorumStorage {
     this.state = state
     this.unwrittenState = null
     if (this.directory === null) return
-    const voters = { ids: this.voterIds, isDynamic: this.dynamicVoters !== null }
+    const voters = { ids: this.voterIds, isDynamic: this.dynamicVoters !== null, localId: this.options.nodeId }
     this.ports.disk.replaceSmallSync(`${this.directory}/${quorumStateFileName}`, formatQuorumState(state, voters))
   }
 }

@@ -131,3 +131,22 @@ test('quorum-state keeps the epoch and the vote but no leader, and a corrupt fil
     assert.throws(() => readQuorumState(disk, '/data'), QuorumStateError)
   }
 })
+
+test("quorum-state shows Kafka the next epoch instead of a node's vote for itself", () => {
+  const disk = new MemoryDisk()
+  disk.makeDirectory('/data')
+  const state = { epoch: 4, leaderId: -1, voted: { id: 3, directoryId: 'AwMDAwMDAwMDAwMDAwMDAw' } }
+  for (const isDynamic of [false, true]) {
+    const text = formatQuorumState(state, { ids: [1, 2, 3], isDynamic, localId: 3 })
+    assert.match(text, /"leaderId":-1,"leaderEpoch":5,"votedId":-1,/)
+    disk.replaceSmallSync('/data/quorum-state', text)
+    assert.deepEqual(readQuorumState(disk, '/data').state, state)
+  }
+})
+
+test("a leader in Kafka's quorum-state counts as the vote of that epoch", () => {
+  const disk = new MemoryDisk()
+  disk.makeDirectory('/data')
+  disk.replaceSmallSync('/data/quorum-state', '{"leaderId":2,"leaderEpoch":4,"votedId":-1,"data_version":0}')
+  assert.deepEqual(readQuorumState(disk, '/data').state.voted, { id: 2, directoryId: NO_UUID })
+})
