@@ -4,7 +4,8 @@ import { Command, InvalidArgumentError, Option } from 'commander'
 import { version } from '../base/version.ts'
 import { exitCodes } from '../node/exit-codes.ts'
 import { withSharedOptionsLast } from './cluster/command.ts'
-import { addClusterCommands } from './cluster/commands.ts'
+import { addClusterCommands, runOn } from './cluster/commands.ts'
+import { addMigrateCheckCommand } from './cluster/migrate-check.ts'
 import { processTerminal } from './cluster/terminal.ts'
 import type { FromZooKeeperFlags, MigrateFlags } from './migrate-command.ts'
 import { integerParser, listOption } from './option-parsers.ts'
@@ -177,7 +178,11 @@ storage
     info(options.config)
   })
 
-const migrate = program.command('migrate').description('migrate a stopped cluster between ZooKeeper and KRaft, node by node')
+const migrate = program
+  .command('migrate')
+  .description('check a Kafka cluster before a migration, or migrate a stopped cluster between ZooKeeper and KRaft')
+
+addMigrateCheckCommand(migrate, runOn(processTerminal))
 
 function migration(name: string, description: string): Command {
   return migrate

@@ -14,12 +14,16 @@ import type { Terminal } from './terminal.ts'
 import { addTopicCommands } from './topic.ts'
 import { addUserCommands } from './user.ts'
 
-/** Adds the commands that work on a running cluster. The file of a noun only declares them, and imports its actions when one runs. */
-export function addClusterCommands(program: Command, terminal: Terminal): void {
-  const run: Run = async (command, work) => {
+export function runOn(terminal: Terminal): Run {
+  return async (command, work) => {
     const { runCommand } = await import('./run.ts')
     terminal.exit(await runCommand(terminal, command.opts(), work))
   }
+}
+
+/** Adds the commands that work on a running cluster. The file of a noun only declares them, and imports its actions when one runs. */
+export function addClusterCommands(program: Command, terminal: Terminal): void {
+  const run = runOn(terminal)
   addTopicCommands(program, run)
   addRecordCommands(program, run)
   addGroupCommands(program, run)

@@ -1,0 +1,64 @@
+import { METADATA_VERSION_LATEST, metadataVersionName } from '../../metadata/metadata-version.ts'
+import { ELR_VERSION, KRAFT_VERSION, METADATA_VERSION, supportedFeature } from '../../metadata/supported-features.ts'
+import { finding, type MigrationFinding } from './findings.ts'
+
+/** 3.9-IV0, the highest `metadata.version` of the oldest release that is tested in a mixed cluster. */
+const oldestReleaseLevel = 21
+
+export const zooKeeperMode = finding(
+  'blocker',
+  'zookeeper-mode',
+  [],
+  'The cluster stores its metadata in ZooKeeper. Odradek and Kafka nodes can share a cluster only in KRaft mode.',
+  "Complete Kafka's own migration to KRaft first, or stop the cluster and run 'odradek migrate from-zookeeper'.",
+)
+
+/** `finalized` holds the levels of a KRaft cluster. */
+export function* featureFindings(finalized: ReadonlyMap<string, number>): Iterable<MigrationFinding> {
+  // Kafka before 3.3 finalizes no metadata.version.
+  for (const [name, level] of new Map([[METADATA_VERSION, 0], ...finalized])) {
+    const { min, max } = supportedFeature(name) ?? { min: 0, max: 0 }
+    const shown = (at: number): string => (name === METADATA_VERSION ? metadataVersionName(at) : String(at))
+    if (level > max) {
+      const message = `${name} is at level ${level}, and Odradek supports at most ${max}.`
+      const lower = `Run 'kafka-features downgrade --feature ${name}=${max}'.`
+      const remedy = `${lower} If Kafka refuses, the nodes cannot be replaced; copy the data to a new cluster.`
+      yield finding('blocker', 'feature-too-new', [name], message, remedy)
+    } else if (level < min) {
+      const message = `${name} is at level ${level}, and Odradek needs at least ${min} (${shown(min)}).`
+      yield finding(
+        'blocker',
+        'feature-too-old',
+        [name],
+        message,
+        `Upgrade Kafka, and run 'kafka-features upgrade --feature ${name}=${min}'.`,
+      )
+    }
+  }
+  if ((finalized.get(KRAFT_VERSION) ?? 0) === 0) {
+    const message = 'The quorum is static, so controllers cannot be added or removed.'
+    yield finding(
+      'note',
+      'static-quorum',
+      [KRAFT_VERSION],
+      message,
+      'Swap the program on each controller, or upgrade kraft.version to 1 first.',
+    )
+  }
+  if ((finalized.get(ELR_VERSION) ?? 0) === 0) {
+    const message = 'Eligible leader replicas are off. Odradek relies on them when several nodes lose power.'
+    yield finding('note', 'elr-disabled', [ELR_VERSION], message, `After the migration, upgrade ${ELR_VERSION} to 1.`)
+  }
+}
+
+/** The protocol carries no release number, so the highest `metadata.version` that a node supports stands for its release. */
+export function* releaseFindings(metadataVersionMax: number | undefined): Iterable<MigrationFinding> {
+  if (metadataVersionMax === undefined) return
+  if (metadataVersionMax > METADATA_VERSION_LATEST) {
+    const message = `Kafka is newer than ${metadataVersionName(METADATA_VERSION_LATEST)}, and supports feature levels that Odradek does not.`
+    yield finding('note', 'newer-kafka', [], message, 'Do not upgrade any feature before or during the migration.')
+  } else if (metadataVersionMax < oldestReleaseLevel) {
+    const message = `Kafka supports metadata.version only up to ${metadataVersionName(metadataVersionMax)}. A mixed cluster needs Kafka 3.9 or later.`
+    yield finding('blocker', 'older-kafka', [], message, 'Upgrade Kafka first.')
+  }
+}
