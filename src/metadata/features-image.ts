@@ -2,7 +2,7 @@ import { METADATA_VERSION_MIN } from './metadata-version.ts'
 import { newRecord } from './new-record.ts'
 import type { MetadataRecord } from './record-types.ts'
 import type { FeatureLevelRecord } from './records/cluster.ts'
-import { METADATA_VERSION } from './supported-features.ts'
+import { KRAFT_VERSION, METADATA_VERSION } from './supported-features.ts'
 
 /** The cluster's finalized feature levels. */
 export class FeaturesImage {
@@ -27,7 +27,9 @@ export class FeaturesImage {
     return this.levels.has(METADATA_VERSION)
   }
 
+  /** Skips `kraft.version`, as Kafka does. Some of its releases wrote such a record, but only the quorum's control records count. */
   set(record: FeatureLevelRecord): void {
+    if (record.name === KRAFT_VERSION) return
     if (record.featureLevel === 0) this.levels.delete(record.name)
     else this.levels.set(record.name, record.featureLevel)
   }

@@ -237,3 +237,15 @@ test('a snapshot reproduces the whole image', () => {
   assert.deepEqual([...image.toRecords()].length, records.length - 6)
   assert.deepEqual(image.partition(topicId, 0)?.lastKnownElr, [])
 })
+
+test("a FeatureLevelRecord for kraft.version in Kafka's log sets no level", () => {
+  const image = imageOf(version, record('featureLevel', { name: 'kraft.version', featureLevel: 1 }))
+  assert.deepEqual([...image.toRecords()], [version])
+})
+
+test('a snapshot keeps the delegation tokens and unknown keys that Kafka wrote', () => {
+  const times = { issueTimestamp: 1, maxTimestamp: 3, expirationTimestamp: 2 }
+  const token = record('delegationToken', { owner: 'User:a', requester: 'User:b', renewers: ['User:c'], tokenId: 'id', ...times })
+  const key = record('config', { resourceType: 4, resourceName: '', name: 'plugin.setting', value: 'x' })
+  assert.deepEqual([...imageOf(version, key, token).toRecords()], [version, key, token])
+})

@@ -4,6 +4,7 @@ import { done, isRefused, type Outcome, refused } from '../outcome.ts'
 import { configValueBytesMax, recordsPerRequestMax } from '../settings.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
 import { cordonRefusal } from './cordoned-log-dirs.ts'
+import { deadLetterRefusal } from './dead-letter-support.ts'
 import { clearElr, MIN_ISR, minIsrRefusal } from './min-isr.ts'
 
 type IncrementalRequest = ControllerRequest<'incrementalAlterConfigs'>
@@ -82,7 +83,11 @@ function alter(
   const changed = [...new Set([...before.keys(), ...after.keys()])].filter((name) => before.get(name) !== after.get(name))
   for (const name of changed) {
     const value = after.get(name) ?? null
-    const refusal = [minIsrRefusal(state, resource, name, value), cordonRefusal(state, resource, name, value, context)].find(isRefused)
+    const refusal = [
+      minIsrRefusal(state, resource, name, value),
+      cordonRefusal(state, resource, name, value, context),
+      deadLetterRefusal(state, resource, name, value),
+    ].find(isRefused)
     if (refusal !== undefined) return refusal
   }
   if (out.size + changed.length > recordsPerRequestMax)

@@ -2,8 +2,9 @@ import { type NodeId, NO_UUID, type Uuid } from '../../base/units.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
 import { hasDirectories } from '../../metadata/metadata-version.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
-import { type Outcome, refused } from '../outcome.ts'
+import { isRefused, type Outcome, refused } from '../outcome.ts'
 import { partitionsPerRequestMax } from '../settings.ts'
+import { deadLetterRefusal } from '../configs/dead-letter-support.ts'
 import { MIN_ISR } from '../configs/min-isr.ts'
 import { type ControllerState, directoryFor, isElrEnabled, type RecordBatch } from '../state.ts'
 import { manualAssignmentProblem } from './manual-assignment.ts'
@@ -123,8 +124,10 @@ function configsOf(state: ControllerState, topic: Topic): ReadonlyMap<string, st
     if (values.has(name)) return refused('INVALID_REQUEST', `Duplicate topic config: ${name}`)
     values.set(name, value)
   }
-  const problem = state.rules.problem({ type: ResourceType.TOPIC, name: topic.name }, values)
-  return problem === null ? values : refused(problem.error, problem.message)
+  const resource = { type: ResourceType.TOPIC, name: topic.name }
+  const problem = state.rules.problem(resource, values)
+  if (problem !== null) return refused(problem.error, problem.message)
+  return [...values].map(([name, value]) => deadLetterRefusal(state, resource, name, value)).find(isRefused) ?? values
 }
 
 function assigned(state: ControllerState, topic: Topic): readonly NewPartition[] | Outcome {
