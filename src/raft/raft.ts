@@ -68,7 +68,7 @@ import type { VoterSet } from './voters.ts'
  * voter has all committed records. A controller changes between observer and voter as a Follower, when its log gains or loses a
  * VotersRecord.
  *
- * Invariants (RAFT-1…17 in the simulation):
+ * Invariants (RAFT-1…18 in the simulation):
  * 1. The epoch and the vote never go back, even across restarts. No message carries an epoch or vote that has not been persisted.
  * 2. A voter votes once per epoch, and a candidate's own vote counts only once it is durable. So an epoch has at most one leader.
  * 3. A leader never truncates, and counts only its durable records towards the high watermark.
@@ -79,6 +79,7 @@ import type { VoterSet } from './voters.ts'
  * 6. A pre-vote changes no state on the recipient, and a follower in contact with its leader rejects it.
  * 7. The voter set in effect is the last one in the log. It changes by one voter at a time (voter-changes.ts).
  * 8. With `kraft.version` 1, only the directory in the voter set can vote or acknowledge records for a voter.
+ * 9. No leader sends a high watermark below one that an earlier leader sent.
  */
 export class Raft implements Machine<RaftInput, RaftEffect> {
   private readonly core: RaftCore

@@ -25,6 +25,11 @@ test('voter changes, upgrades and replaced disks keep every invariant under rand
   )
 })
 
+test("quorums in which some nodes have Kafka's timing keep every invariant, and recover when the faults end", () => {
+  for (let seed = 2001; seed <= 2024; seed += 1)
+    simulate(seed, { ...(seed % 4 === 0 && drawVoterChanges(seed)), kafkaNodes: 1 + (seed % 3) })
+})
+
 test('the same seed produces the same run', () => {
   for (const seed of [3, 17, 101]) assert.deepEqual(simulate(seed), simulate(seed))
 })

@@ -5,6 +5,8 @@ export interface SimulationOptions {
   readonly seed: number
   readonly voters: number
   readonly observers: number
+  /** The nodes up to this id have Kafka's timing, and their fetch responses pass for Kafka's. */
+  readonly kafkaNodes: number
   /** `upgraded` starts as a static quorum. */
   readonly quorum: 'static' | 'dynamic' | 'upgraded'
   /** Controllers that are not among the initial voters. */
@@ -39,6 +41,7 @@ export function drawOptions(seed: number): SimulationOptions {
     seed,
     voters: random.chance(0.7) ? 3 : 5,
     observers: random.below(3),
+    kafkaNodes: 0,
     quorum: 'static',
     spareControllers: 0,
     autoJoin: false,

@@ -12,6 +12,7 @@ import type {
   RaftResponse,
   VoterChange,
 } from '../raft/messages.ts'
+import { kafkaTiming } from '../raft/peer-timeouts.ts'
 import { Raft } from '../raft/raft.ts'
 import { defaultTiming } from '../raft/roles.ts'
 import { bootstrapServerId, type ReplicaKey, supportedKraftVersions, VoterSet } from '../raft/voters.ts'
@@ -49,6 +50,8 @@ export class RaftWorld {
   faulty = true
   private nextValue = 1
   private readonly lines: string[] = []
+  /** The last high watermark that each epoch's leader sent. */
+  private readonly sentHighWatermarks = new Map<number, number>()
   private lastFetches = new Map<string, number>()
 
   constructor(options: SimulationOptions) {
@@ -139,7 +142,7 @@ export class RaftWorld {
       voters: node.staticVoters,
       ...(this.options.quorum === 'static' ? {} : { dynamic }),
       observer: !node.isController,
-      timing: { ...defaultTiming, parkedFetchesMax: 4 },
+      timing: { ...defaultTiming, ...(this.isKafka(node.id) && kafkaTiming), parkedFetchesMax: 4 },
       state: node.written.state,
       log: node.written.outline(),
       loss: node.loss,
@@ -147,6 +150,10 @@ export class RaftWorld {
     })
     this.record(`${node.name} starts: ${node.machine.describe()}`)
     this.step(node, { kind: 'start' })
+  }
+
+  private isKafka(id: NodeId): boolean {
+    return id <= this.options.kafkaNodes
   }
 
   step(node: SimulatedNode, input: RaftInput): void {
@@ -183,16 +190,16 @@ export class RaftWorld {
   private checkQuorum(node: SimulatedNode): void {
     const epoch = node.machine?.epoch ?? 0
     const { voters, majority } = votersOf(node)
-    const since = voters.map((voter) =>
-      voter.id === node.id
-        ? this.now
-        : (this.lastFetches.get(`${node.id}/${epoch}/${this.oracle.replicaName(voter)}`) ?? this.leaderSince(node)),
-    )
-    const lastMajorityFetchAt = since.sort((a, b) => b - a)[majority - 1] ?? 0
-    const limitMs = (1.5 * defaultTiming.fetchTimeoutMs) / node.clockRate + 5
+    const deadlines = voters.map((voter) => {
+      if (voter.id === node.id) return Infinity
+      const fetchedAt = this.lastFetches.get(`${node.id}/${epoch}/${this.oracle.replicaName(voter)}`) ?? this.leaderSince(node)
+      const { fetchTimeoutMs } = this.isKafka(node.id) || this.isKafka(voter.id) ? kafkaTiming : defaultTiming
+      return fetchedAt + (1.5 * fetchTimeoutMs) / node.clockRate + 5
+    })
+    const deadline = deadlines.sort((a, b) => b - a)[majority - 1] ?? 0
     assert(
-      this.now - lastMajorityFetchAt <= limitMs || this.now - node.pausedUntil < 5,
-      `RAFT-14: ${node.name} leads epoch ${epoch} without fetches from a majority since ${lastMajorityFetchAt.toFixed(1)}`,
+      this.now <= deadline || this.now - node.pausedUntil < 5,
+      `RAFT-14: ${node.name} leads epoch ${epoch} without fetches from a majority, beyond ${deadline.toFixed(1)}`,
     )
   }
 
@@ -481,7 +488,17 @@ export class RaftWorld {
     return { response: reply, fetched: null, chunk: null }
   }
 
+  /** RAFT-18: a leader sends no high watermark below one that was sent in its epoch or an earlier one. Kafka's followers exit on that. */
+  private checkHighWatermark({ epoch, highWatermark }: FetchReply): void {
+    if (highWatermark < 0 || this.sentHighWatermarks.get(epoch) === highWatermark) return
+    for (const [sentIn, sent] of this.sentHighWatermarks) {
+      assert(sentIn > epoch || sent <= highWatermark, `RAFT-18: high watermark ${highWatermark} in epoch ${epoch} follows ${sent}`)
+    }
+    this.sentHighWatermarks.set(epoch, highWatermark)
+  }
+
   private respondFetch(node: SimulatedNode, reply: FetchReply): Response {
+    this.checkHighWatermark(reply)
     const { range, ...rest } = reply
     const limit = this.random.between(1, this.options.recordsPerFetchMax)
     const from = range?.from ?? 0
@@ -490,7 +507,7 @@ export class RaftWorld {
     const entries = range === null ? [] : node.written.slice(from, to)
     const batches = entries.map((entry, at) => ({ epoch: entry.epoch, baseOffset: from + at, endOffset: from + at + 1 }))
     return {
-      response: { ...rest, batches, votersRecords: votersRecordsOf(entries, from) },
+      response: { ...rest, batches, votersRecords: votersRecordsOf(entries, from), isFromKafka: this.isKafka(node.id) },
       fetched: { from, entries: [...entries] },
       chunk: null,
     }

@@ -110,13 +110,23 @@ test('quorum-state is JSON with the fields of version 0', async () => {
     'leaderId',
     'leaderEpoch',
     'votedId',
+    'odradekOwnVote',
     'appliedOffset',
     'currentVoters',
     'data_version',
   ])
   assert.deepEqual(
-    { ...state },
-    { clusterId: '', leaderId: -1, leaderEpoch: 1, votedId: 1, appliedOffset: 0, currentVoters: [{ voterId: 1 }], data_version: 0 },
+    { ...state, odradekOwnVote: [state.odradekOwnVote.epoch, state.odradekOwnVote.id] },
+    {
+      clusterId: '',
+      leaderId: -1,
+      leaderEpoch: 2,
+      votedId: -1,
+      odradekOwnVote: [1, 1],
+      appliedOffset: 0,
+      currentVoters: [{ voterId: 1 }],
+      data_version: 0,
+    },
   )
 })
 

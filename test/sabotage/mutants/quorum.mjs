@@ -109,8 +109,8 @@ export const quorumMutants = [
     edits: [
       {
         file: leader,
-        find: 'if (core.isOnlyVoter) return NEVER\n  const majorityFetchAt',
-        replace: 'if (core.voters.majority > 0) return NEVER\n  const majorityFetchAt',
+        find: 'if (core.isOnlyVoter) return NEVER\n  return core.voters.reachedByMajority',
+        replace: 'if (core.voters.majority > 0) return NEVER\n  return core.voters.reachedByMajority',
       },
     ],
     detectors: [quorum(100)],
@@ -207,9 +207,9 @@ export const quorumMutants = [
     edits: [
       {
         file: election,
-        find: 'if (leader === NO_NODE) core.becomeUnattached(now + electionDelay(core), now + core.timing.retryBackoffMs)\n    else follow(core, now)',
+        find: 'if (leader === NO_NODE) core.becomeUnattached(core.electionRoundEnds(now), now + core.timing.retryBackoffMs)\n    else follow(core, now)',
         replace:
-          "if (leader !== NO_NODE) follow(core, now)\n    else if (core.role.kind !== 'leader') core.becomeUnattached(now + electionDelay(core), now + core.timing.retryBackoffMs)",
+          "if (leader !== NO_NODE) follow(core, now)\n    else if (core.role.kind !== 'leader') core.becomeUnattached(core.electionRoundEnds(now), now + core.timing.retryBackoffMs)",
       },
     ],
     detectors: [quorum(100)],
