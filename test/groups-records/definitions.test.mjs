@@ -20,9 +20,9 @@ test("every record schema matches Kafka's definition", { skip }, async (context)
   }
 })
 
-test('only two records that Kafka no longer writes have no schema', { skip }, async () => {
+test('only the offset record from before Kafka 0.9 has no schema', { skip }, async () => {
   const ours = new Set((await recordTypes()).map(({ key }) => key.name))
   const keys = [...definitions(jar).values()].filter(({ type }) => type === 'coordinator-key').map(({ name }) => name)
   const left = keys.filter((name) => !ours.has(name))
-  assert.deepEqual(new Set(left), new Set(['ConsumerGroupPartitionMetadataKey', 'LegacyOffsetCommitKey']))
+  assert.deepEqual(new Set(left), new Set(['LegacyOffsetCommitKey']))
 })

@@ -243,6 +243,7 @@ export async function commitOnce(link, who, topic, offsets, timeoutMs) {
   }))
   const response = await link.call('offsetCommit', 9, { groupId: link.group, ...who, topics: [{ name: topic, partitions }] }, timeoutMs)
   const errors = response.topics.flatMap((it) => it.partitions.map(({ errorCode }) => errorCode))
+  if (errors.includes(ErrorCode.NOT_COORDINATOR)) link.drop()
   return errors.find((code) => code !== 0) ?? 0
 }
 

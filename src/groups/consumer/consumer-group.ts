@@ -7,7 +7,7 @@ import { commitErrorOf, fetchErrorOf } from './commit-rules.ts'
 import { type ConsumerMember, hasRegex, isReconciledTo, usesClassicProtocol } from './consumer-member.ts'
 import { count, type Counts } from './counts.ts'
 import { PartitionOwners } from './partition-owners.ts'
-import { groupTombstones } from './records.ts'
+import { groupTombstones, partitionMetadataTombstone } from './records.ts'
 
 export type ConsumerGroupStateName = 'Empty' | 'Assigning' | 'Reconciling' | 'Stable' | 'Dead'
 
@@ -68,6 +68,8 @@ export interface RefreshState {
  */
 export class ConsumerGroup implements AnyGroup {
   readonly groupId: string
+  /** The log has a ConsumerGroupPartitionMetadata record. If it outlived the group, Kafka would load it as a group after compaction. */
+  hasPartitionMetadata = false
   readonly type = 'consumer'
   readonly protocolType = 'consumer'
   readonly refresh: RefreshState = { metadata: true, regexes: true, regexesAt: 0, aclVersion: 0 }
@@ -188,7 +190,8 @@ export class ConsumerGroup implements AnyGroup {
   }
 
   tombstones(): readonly GroupRecord[] {
-    return groupTombstones(this.groupId, this.memberById.keys(), this.regexByExpression.keys())
+    const tombstones = groupTombstones(this.groupId, this.memberById.keys(), this.regexByExpression.keys())
+    return this.hasPartitionMetadata ? [partitionMetadataTombstone(this.groupId), ...tombstones] : tombstones
   }
 
   get expiryBasis(): ExpiryBasis {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { Prng } from '../../base/prng.ts'
+import { checkKafkaCanLoad } from '../../sim/groups/kafka-loading.ts'
 import type { Uuid } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { checkGroup, ConsumerHarness, groupId, type Heartbeat, type HeartbeatResponse, topic } from './fixture.test.ts'
@@ -251,6 +252,7 @@ describe('under random member actions and message loss', () => {
         run.stabilize()
         run.checkStable()
         run.harness.check()
+        checkKafkaCanLoad(run.harness.log)
       } catch (error) {
         throw new Error(`seed ${seed}: ${String(error)}`, { cause: error })
       }

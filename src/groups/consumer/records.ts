@@ -83,6 +83,10 @@ export function regexTombstone(groupId: string, regularExpression: string): Grou
   return { type: 'consumerGroupRegularExpression', key: { groupId, regularExpression }, value: null }
 }
 
+export function partitionMetadataTombstone(groupId: string): GroupRecord {
+  return { type: 'consumerGroupPartitionMetadata', key: { groupId }, value: null }
+}
+
 /** Tombstones for all records of a group. The group's own record comes last, because its tombstone deletes the group. */
 export function groupTombstones(groupId: string, memberIds: Iterable<string>, expressions: Iterable<string>): GroupRecord[] {
   const ids = [...memberIds]

@@ -30,6 +30,9 @@ function apply(state: GroupsState, group: ConsumerGroup, record: ConsumerRecord)
       if (record.value === null) state.groups.delete(group.groupId)
       else group.setEpoch(record.value.epoch, record.value.metadataHash)
       return
+    case 'consumerGroupPartitionMetadata':
+      group.hasPartitionMetadata = record.value !== null
+      return
     case 'consumerGroupMemberMetadata':
       return applyMetadata(group, record)
     case 'consumerGroupCurrentMemberAssignment':

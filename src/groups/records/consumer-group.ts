@@ -36,6 +36,33 @@ export const consumerGroupMetadataValue = message(
 export type ConsumerGroupMetadataValue = Message<typeof consumerGroupMetadataValue>
 export type ConsumerGroupMetadataValueDraft = Draft<typeof consumerGroupMetadataValue>
 
+export const consumerGroupPartitionMetadataKey = message(
+  'ConsumerGroupPartitionMetadataKey',
+  4,
+  { versions: '0', flexible: 'none' },
+  {
+    groupId: string('0'),
+  },
+)
+
+/** Kafka 4.0 and earlier write this record in place of the metadata hash (KIP-1101). Odradek only deletes it. */
+export const consumerGroupPartitionMetadataValue = message(
+  'ConsumerGroupPartitionMetadataValue',
+  4,
+  { versions: '0', flexible: '0+' },
+  {
+    topics: structs('0+', {
+      topicId: uuid('0+'),
+      topicName: string('0+'),
+      numPartitions: int32('0+'),
+      partitionMetadata: structs('0+', {
+        partition: int32('0+'),
+        racks: array('0+', 'string'),
+      }),
+    }),
+  },
+)
+
 export const consumerGroupMemberMetadataKey = message(
   'ConsumerGroupMemberMetadataKey',
   5,

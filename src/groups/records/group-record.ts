@@ -6,6 +6,8 @@ import {
   consumerGroupMemberMetadataValue,
   consumerGroupMetadataKey,
   consumerGroupMetadataValue,
+  consumerGroupPartitionMetadataKey,
+  consumerGroupPartitionMetadataValue,
   consumerGroupRegularExpressionKey,
   consumerGroupRegularExpressionValue,
   consumerGroupTargetAssignmentMemberKey,
@@ -49,6 +51,7 @@ export const groupRecordTypes = {
   offsetCommit: { key: offsetCommitKey, value: offsetCommitValue },
   groupMetadata: { key: groupMetadataKey, value: groupMetadataValue },
   consumerGroupMetadata: { key: consumerGroupMetadataKey, value: consumerGroupMetadataValue },
+  consumerGroupPartitionMetadata: { key: consumerGroupPartitionMetadataKey, value: consumerGroupPartitionMetadataValue },
   consumerGroupMemberMetadata: { key: consumerGroupMemberMetadataKey, value: consumerGroupMemberMetadataValue },
   consumerGroupTargetAssignmentMetadata: {
     key: consumerGroupTargetAssignmentMetadataKey,

@@ -124,7 +124,7 @@ describe('group records', () => {
   })
 
   test('an unknown key type is reported without parsing the record', () => {
-    for (const keyType of [4, 9, 18, 24, 32_767, -1]) {
+    for (const keyType of [9, 18, 24, 32_767, -1]) {
       assert.deepEqual(decodeGroupRecord(Buffer.concat([int16(keyType), Buffer.from('whatever')]), Buffer.from('x')), {
         type: 'unknown',
         keyType,

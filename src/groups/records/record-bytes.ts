@@ -51,7 +51,7 @@ function prefixed(prefix: number, schema: Schema, version: number, message: Reco
   return writer.toBuffer()
 }
 
-/** A record type that this release does not support: one that Kafka no longer writes, or one from a newer Kafka. */
+/** A record type that this release does not support, such as one from a newer Kafka. */
 export interface UnknownRecord {
   readonly type: 'unknown'
   readonly keyType: number

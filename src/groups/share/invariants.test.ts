@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '../../base/prng.ts'
+import { checkKafkaCanLoad } from '../../sim/groups/kafka-loading.ts'
 import type { Uuid } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { topic } from '../consumer/fixture.test.ts'
@@ -13,7 +14,7 @@ const topicNames = ['orders', 'clicks']
 
 /** One group under random requests, topic changes, failovers and persister failures, with a model of the share coordinators. */
 class Run {
-  private readonly h = new ShareHarness()
+  readonly h = new ShareHarness()
   private readonly random: Prng
   /** The state epochs that the share coordinators hold, by `topicId:partition`. */
   private readonly stored = new Map<string, number>()
@@ -139,6 +140,7 @@ test('share groups keep their invariants under random requests and faults, and t
     try {
       for (let step = 0; step < 120; step += 1) run.step()
       run.converge()
+      checkKafkaCanLoad(run.h.log)
     } catch (cause) {
       throw new Error(`seed ${seed}`, { cause })
     }

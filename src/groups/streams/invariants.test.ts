@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '../../base/prng.ts'
+import { checkKafkaCanLoad } from '../../sim/groups/kafka-loading.ts'
 import { running, StreamsHarness } from './fixture.test.ts'
 import { compareText } from './tasks.ts'
 
@@ -109,6 +110,7 @@ test('under lost responses, expiry and failover, no task has two owners, replay 
         h.advance(1_000)
       }
       assert.equal(h.group.stateName, 'Stable')
+      checkKafkaCanLoad(h.log)
       assert.deepEqual(
         clients.flatMap((it) => it.runs.active).sort((a, b) => a - b),
         [0, 1, 2, 3, 4, 5],

@@ -7,6 +7,7 @@ import type { GroupOptions } from './options.ts'
 import { compacted, decodeBatch, type ReplicatedLog, type StoredBatch } from './replicated-log.ts'
 import { type PartitionKey, partitionKey } from './shadow.ts'
 import { checkDisjoint, classicView, commandOf, consumerView, type Described, type GroupView, responseOf } from './views.ts'
+import { checkKafkaCanLoad } from './kafka-loading.ts'
 import { checkRule, Violation } from './violation.ts'
 import type { World } from './world.ts'
 
@@ -111,6 +112,7 @@ export class FinalChecker {
     for (const log of this.world.logs) {
       const active = this.describe(this.coordinatorOf(log), log)
       const { batches } = log.copy
+      checkKafkaCanLoad(batches.flatMap((batch) => decodeBatch(batch)))
       for (const [what, replayedBatches] of [
         ['the log', batches],
         ['the compacted log', compacted(batches, false)],

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Ticket } from '../../../base/machine.ts'
 import { Prng } from '../../../base/prng.ts'
+import { checkKafkaCanLoad } from '../../../sim/groups/kafka-loading.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { MigrationPolicy } from '../../settings.ts'
 import { writeAssignment } from '../../subscriptions/consumer-protocol.ts'
@@ -204,6 +205,7 @@ class Run {
       this.coordinator.advance(stepMs)
     }
     assert.equal(this.consumers.flatMap((consumer) => consumer.owned).length, partitionCount)
+    checkKafkaCanLoad(this.coordinator.log)
   }
 }
 
