@@ -374,6 +374,7 @@ export class BrokerNode {
       verifier: this.verifier,
       markerWriter: this.markerWriter,
       channel,
+      controllerVersions: () => this.metadataManager.controllerVersions,
       lifecycle,
       kraftVersion: () => this.metadataManager.kraftVersion,
       groups: this.groups,

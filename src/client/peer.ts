@@ -4,8 +4,10 @@ import { NEVER, type Millis } from '../base/units.ts'
 import type { Api } from '../protocol/apis.ts'
 import { readResponse, readResponseInPlace, writeRequest } from '../protocol/frames.ts'
 import type { Draft, Message, Schema } from '../protocol/schema.ts'
+import { EncodingError } from '../protocol/writer.ts'
 import { Dialer, type DialerPorts } from './dialer.ts'
 import type { Link, Outstanding } from './link.ts'
+import { negotiate, type PeerVersions } from './negotiation.ts'
 import { PeerError } from './peer-error.ts'
 
 export { PeerError, type PeerErrorCode } from './peer-error.ts'
@@ -76,6 +78,8 @@ export class Peer {
   private readonly dialer: Dialer
   private readonly options: PeerOptions
   private link: Link | null = null
+  /** The API versions of the current connection. The next connection may reach another program or release. */
+  private negotiated: PeerVersions | null = null
   private state: 'idle' | 'dialling' | 'connected' | 'closed' = 'idle'
   private queued: Outstanding[] = []
   private readonly connecting: { readonly resolve: () => void; readonly reject: (error: PeerError) => void; readonly deadline: Millis }[] =
@@ -100,9 +104,45 @@ export class Peer {
     return this.state === 'connected'
   }
 
+  /** Null until `withVersion` has negotiated on the current connection. */
+  get versions(): PeerVersions | null {
+    return this.negotiated
+  }
+
   /** The number of requests without a response, including unsent ones. */
   get waiting(): number {
     return this.queued.length + (this.link?.waiting ?? 0)
+  }
+
+  /**
+   * Calls `send` with the highest version of `api` that both sides support, and with the time that remains. The first call on a connection
+   * sends ApiVersions; later calls run `send` at once. Rejects with EUNSUPPORTED if no common version can express the request.
+   */
+  async withVersion<T>(api: Api, options: RequestOptions, send: (version: number, options: RequestOptions) => Promise<T>): Promise<T> {
+    let { negotiated } = this
+    let left = options
+    if (negotiated === null) {
+      const deadline = this.ports.clock.mono() + options.timeoutMs
+      negotiated = await negotiate(this, options)
+      if (this.connected) this.negotiated = negotiated
+      left = { timeoutMs: Math.max(1, deadline - this.ports.clock.mono()) }
+    }
+    const version = negotiated.require(api)
+    try {
+      return await send(version, left)
+    } catch (error) {
+      if (error instanceof EncodingError && version < api.versionMax) throw this.error('EUNSUPPORTED', error.message)
+      throw error
+    }
+  }
+
+  /** Like `request`, in the highest version that both sides support. */
+  requestNegotiated<Req extends Schema, Res extends Schema>(
+    api: Api<Req, Res>,
+    body: Draft<Req>,
+    options: RequestOptions,
+  ): Promise<Message<Res>> {
+    return this.withVersion(api, options, (version, left) => this.request(api, version, body, left))
   }
 
   /** Rejects with PeerError. The caller may keep the buffers in the response. */
@@ -243,6 +283,7 @@ export class Peer {
   private onLost(code: string | null): void {
     if (this.state === 'closed') return
     this.link = null
+    this.negotiated = null
     this.state = 'idle'
     // Reconnect immediately if the connection had delivered a response. Otherwise it counts as a failed attempt.
     if (this.failures > 0) this.backOff()

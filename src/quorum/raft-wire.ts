@@ -1,4 +1,4 @@
-import { METADATA_TOPIC_ID, type Millis } from '../base/units.ts'
+import { METADATA_TOPIC_ID, type Millis, NO_NODE } from '../base/units.ts'
 import { apis } from '../protocol/apis.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import type { FetchResponse as FetchBody } from '../protocol/messages/fetch.ts'
@@ -22,7 +22,10 @@ import { metadataTopic } from './metadata-log.ts'
 import type { QuorumEndpoint } from './metadata-quorum.ts'
 import { leadingVoters, votersRecordsOf } from './voters-record.ts'
 
-/** Converts between the Raft machine's messages and Kafka's wire requests, in the latest versions that Kafka 4.3.1 supports. */
+/** Converts between the Raft machine's messages and Kafka's wire requests, in the highest versions that both nodes support. */
+
+/** The first version of Vote with pre-vote (KIP-996, Kafka 4.0). */
+const preVoteSince = 2
 
 export interface RaftSender {
   readonly clusterId: string
@@ -143,7 +146,13 @@ async function sendVote(peer: Peer, sender: RaftSender, request: VoteRequest, ti
     preVote: request.preVote,
   }
   const topics = [{ topicName: metadataTopic, partitions: [partition] }]
-  const body = await peer.request(apis.vote, 2, { clusterId: sender.clusterId, voterId: request.voter.id, topics }, { timeoutMs })
+  const draft = { clusterId: sender.clusterId, voterId: request.voter.id, topics }
+  const body = await peer.withVersion(apis.vote, { timeoutMs }, async (version, left) =>
+    request.preVote && version < preVoteSince ? null : peer.request(apis.vote, version, draft, left),
+  )
+  // A voter without pre-vote counts as granting it, or it could never elect this node. Only the real vote matters for safety.
+  if (body === null)
+    return withoutData({ nodeEndpoints: [] }, { kind: 'vote', error: 'NONE', epoch: request.epoch, leaderId: NO_NODE, granted: true })
   const found = partitionOf(body, 'Vote')
   return withoutData(body, { kind: 'vote', ...replyHeaderOf(found), granted: found.voteGranted })
 }
@@ -158,7 +167,7 @@ async function sendBeginQuorumEpoch(
   const partition = { partitionIndex: 0, voterDirectoryId: voter.directoryId, leaderId, leaderEpoch: epoch }
   const topics = [{ topicName: metadataTopic, partitions: [partition] }]
   const draft = { clusterId: sender.clusterId, voterId: voter.id, topics, leaderEndpoints: endpointsOf(sender) }
-  const body = await peer.request(apis.beginQuorumEpoch, 1, draft, { timeoutMs })
+  const body = await peer.requestNegotiated(apis.beginQuorumEpoch, draft, { timeoutMs })
   return withoutData(body, { kind: 'beginQuorumEpoch', ...replyHeaderOf(partitionOf(body, 'BeginQuorumEpoch')) })
 }
 
@@ -172,7 +181,7 @@ async function sendEndQuorumEpoch(
   const partition = { partitionIndex: 0, leaderId: request.leaderId, leaderEpoch: request.epoch, preferredCandidates }
   const topics = [{ topicName: metadataTopic, partitions: [partition] }]
   const draft = { clusterId: sender.clusterId, topics, leaderEndpoints: endpointsOf(sender) }
-  const body = await peer.request(apis.endQuorumEpoch, 1, draft, { timeoutMs })
+  const body = await peer.requestNegotiated(apis.endQuorumEpoch, draft, { timeoutMs })
   return withoutData(body, { kind: 'endQuorumEpoch', ...replyHeaderOf(partitionOf(body, 'EndQuorumEpoch')) })
 }
 
@@ -194,7 +203,7 @@ async function sendFetch(peer: Peer, sender: RaftSender, request: FetchRequest, 
     maxBytes: metadataBatchBytesMax,
     topics: [{ topicId: METADATA_TOPIC_ID, partitions: [partition] }],
   }
-  return readFetch(await peer.request(apis.fetch, 18, draft, { timeoutMs }))
+  return readFetch(await peer.requestNegotiated(apis.fetch, draft, { timeoutMs }))
 }
 
 function readFetch(body: FetchBody): InboundResponse {
@@ -241,7 +250,7 @@ async function sendFetchSnapshot(
     maxBytes: metadataBatchBytesMax,
     topics: [{ name: metadataTopic, partitions: [partition] }],
   }
-  return readFetchSnapshot(await peer.request(apis.fetchSnapshot, 1, draft, { timeoutMs }))
+  return readFetchSnapshot(await peer.requestNegotiated(apis.fetchSnapshot, draft, { timeoutMs }))
 }
 
 function readFetchSnapshot(body: FetchSnapshotBody): InboundResponse {

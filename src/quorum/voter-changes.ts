@@ -99,7 +99,11 @@ export class VoterChanges {
     switch (change.kind) {
       case 'addVoter': {
         const draft = { ...voter, timeoutMs: change.timeoutMs, listeners: change.endpoints, ackWhenCommitted: change.ackWhenCommitted }
-        return (await peer.request(apis.addRaftVoter, 1, draft, { timeoutMs })).errorCode
+        // Version 0 (Kafka 3.9 to 4.1) always responds after the commit.
+        const response = await peer.withVersion(apis.addRaftVoter, { timeoutMs }, (version, left) =>
+          peer.request(apis.addRaftVoter, version, version === 0 ? { ...draft, ackWhenCommitted: true } : draft, left),
+        )
+        return response.errorCode
       }
       case 'removeVoter':
         return (await peer.request(apis.removeRaftVoter, 0, voter, { timeoutMs })).errorCode

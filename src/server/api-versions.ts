@@ -29,8 +29,16 @@ function advertisedMin(api: Api): number {
 /** The rule of ApiVersionsRequest.isValid for the names and versions of client software. */
 const softwareText = /^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$/
 
-/** Handles ApiVersions. `table` is a function, because this handler is itself part of the table. */
-export function apiVersionsHandler(kind: ListenerKind, table: () => HandlerTable, features: () => FeatureVersions): Handler<'apiVersions'> {
+/**
+ * Handles ApiVersions. `table` is a function, because this handler is itself part of the table. `narrow` may lower the versions of each
+ * response.
+ */
+export function apiVersionsHandler(
+  kind: ListenerKind,
+  table: () => HandlerTable,
+  features: () => FeatureVersions,
+  narrow = (ranges: readonly ApiVersionRange[]) => ranges,
+): Handler<'apiVersions'> {
   let apiKeys: readonly ApiVersionRange[] | undefined
   return (request, context) => {
     const named = softwareText.test(request.clientSoftwareName) && softwareText.test(request.clientSoftwareVersion)
@@ -40,6 +48,6 @@ export function apiVersionsHandler(kind: ListenerKind, table: () => HandlerTable
     const known = features()
     // A feature that starts at 0 breaks clients that know versions up to 3 (KAFKA-17492).
     const supported = known.supportedFeatures?.filter((it) => context.apiVersion >= 4 || (it.minVersion ?? 0) > 0) ?? []
-    return { errorCode: ErrorCode.NONE, apiKeys, ...known, supportedFeatures: supported }
+    return { errorCode: ErrorCode.NONE, apiKeys: narrow(apiKeys), ...known, supportedFeatures: supported }
   }
 }

@@ -3,13 +3,25 @@ import type { Log, Ports } from '../base/ports.ts'
 import { Prng } from '../base/prng.ts'
 import type { Millis } from '../base/units.ts'
 import type { QuorumLeader } from '../quorum/metadata-quorum.ts'
-import { type Handlers, handlerTable } from '../server/handlers.ts'
+import { apiVersionsHandler } from '../server/api-versions.ts'
+import { type Handlers, type HandlerTable, handlerTable } from '../server/handlers.ts'
 import { type Server, serve } from '../server/serve.ts'
 import { ManualClock } from './manual-clock.ts'
 import { MemoryDisk } from './memory-disk.ts'
 import { MemoryNetwork } from './memory-network.ts'
 
 export const fakeControllerHost = '127.0.0.1'
+
+/** The handler table of a controller listener. It responds to ApiVersions, unless `handlers` does. */
+export function controllerTable(handlers: Handlers): HandlerTable {
+  const apiVersions = apiVersionsHandler(
+    'controller',
+    () => table,
+    () => ({}),
+  )
+  const table: HandlerTable = handlerTable({ apiVersions, ...handlers })
+  return table
+}
 
 /** Scripted controller listeners, and the quorum leader that the code under test sees. */
 export class FakeControllers {
@@ -30,7 +42,7 @@ export class FakeControllers {
     return serve(
       this.ports,
       { host: fakeControllerHost, port, listenerName: 'CONTROLLER', listenerKind: 'controller' },
-      handlerTable(handlers),
+      controllerTable(handlers),
     )
   }
 

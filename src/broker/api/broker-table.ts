@@ -2,6 +2,7 @@ import type { DiskError, Ports } from '../../base/ports.ts'
 import { hasAuthorizer } from '../../config/authorizer-configs.ts'
 import type { DirectoryIdentity } from '../../log/log-directory.ts'
 import type { FetchSessions } from '../../replication/fetch-sessions.ts'
+import type { PeerVersions } from '../../client/negotiation.ts'
 import { apiVersionsHandler } from '../../server/api-versions.ts'
 import { authorizedHandlers } from '../../server/authorization/authorized-handlers.ts'
 import { delegationTokenHandlers } from '../../server/delegation-tokens.ts'
@@ -37,6 +38,7 @@ import { describeLogDirsHandler } from './describe-log-dirs.ts'
 import { describeProducersHandler } from './describe-producers.ts'
 import { describeTopicPartitionsHandler } from './describe-topic-partitions.ts'
 import { featureVersions } from './features.ts'
+import { forwardableVersions } from './forwarding.ts'
 import type { PeerContacts } from '../metadata/peer-contacts.ts'
 import { fetchHandler } from './fetch/fetch.ts'
 import type { GroupHandlersContext } from './groups/context.ts'
@@ -65,6 +67,7 @@ export interface BrokerParts {
   readonly contacts: PeerContacts
   readonly leaderThrottle: LeaderThrottle
   readonly channel: ControllerChannel
+  readonly controllerVersions: () => PeerVersions | null
   readonly lifecycle: BrokerLifecycle
   readonly groups: GroupCoordinator
   readonly transactions: TransactionCoordinatorPort
@@ -139,6 +142,7 @@ function contextOf({
   settings,
   hosted,
   channel,
+  controllerVersions,
   lifecycle,
   groups,
   verifier,
@@ -169,6 +173,7 @@ function contextOf({
     tlsStores: ports.tlsStores,
     log: ports.log,
     controller: channel,
+    controllerVersions,
     partition: (topic, partition) => hosted.byName(topic, partition),
     directories,
     moveReplica: (topic, partition, path) => moves.request(topic, partition, path),
@@ -180,10 +185,16 @@ function contextOf({
 /** All broker handlers except Produce, Fetch, WriteTxnMarkers and those of the transaction coordinator. `table` lazily returns the complete handler table, which ApiVersions advertises. */
 export function brokerHandlers(broker: GroupHandlersContext, table: () => HandlerTable, kraftVersion: () => number): Handlers {
   const topicCreator = new AutoTopicCreator(broker)
+  const forwarded = controllerRequests(broker)
   return {
-    apiVersions: apiVersionsHandler('broker', table, () => featureVersions(broker, kraftVersion())),
+    apiVersions: apiVersionsHandler(
+      'broker',
+      table,
+      () => featureVersions(broker, kraftVersion()),
+      (ranges) => forwardableVersions(ranges, forwarded, broker.controllerVersions?.() ?? null),
+    ),
     ...saslHandlers,
-    ...controllerRequests(broker),
+    ...forwarded,
     ...groupHandlers(broker, topicCreator),
     metadata: metadataHandler(broker, topicCreator),
     describeCluster: describeClusterHandler(broker),

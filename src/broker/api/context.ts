@@ -5,6 +5,7 @@ import type { BrokerLayers } from '../../config/layers.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { EpochEnd, ProducerDescription, TimestampedOffset } from '../../log/outcomes.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
+import type { PeerVersions } from '../../client/negotiation.ts'
 import type { Api } from '../../protocol/apis.ts'
 import type { ErrorCode } from '../../protocol/errors.ts'
 import type { Draft, Message, Schema } from '../../protocol/schema.ts'
@@ -69,7 +70,7 @@ export interface ControllerRequests {
   /** Rejects with NoControllerError if no controller responds in time. */
   request<Req extends Schema, Res extends Schema>(
     api: Api<Req, Res>,
-    version: number,
+    versionMax: number,
     body: Draft<Req>,
     options: { readonly timeoutMs: Millis; readonly errorOf: (response: Message<Res>) => number },
   ): Promise<Message<Res>>
@@ -95,6 +96,8 @@ export interface BrokerContext {
   readonly log: Log
   readonly tlsStores?: TlsStores | undefined
   readonly controller: ControllerRequests
+  /** The active controller's API versions, if they are known. */
+  readonly controllerVersions?: () => PeerVersions | null
   partition(topic: string, partition: number): ServedPartition | undefined
   readonly directories: readonly ServedDirectory[]
   /** Starts moving one replica for AlterReplicaLogDirs. */

@@ -126,7 +126,15 @@ describe('ApiVersions', () => {
     )
     assert.deepEqual(
       response.supportedFeatures.map((it) => it.name),
-      ['metadata.version', 'kraft.version', 'transaction.version', 'group.version', 'eligible.leader.replicas.version'],
+      [
+        'metadata.version',
+        'kraft.version',
+        'transaction.version',
+        'group.version',
+        'eligible.leader.replicas.version',
+        'share.version',
+        'streams.version',
+      ],
     )
     assert.equal(response.finalizedFeaturesEpoch, 41)
   })

@@ -1,4 +1,5 @@
 import type { Millis, Offset } from '../../base/units.ts'
+import type { PeerVersions } from '../../client/negotiation.ts'
 import { type Api, apis } from '../../protocol/apis.ts'
 import { codec } from '../../protocol/codec.ts'
 import { committedOffsetOf } from '../../protocol/envelope-offset.ts'
@@ -11,7 +12,8 @@ import type { Draft, Message, Schema } from '../../protocol/schema.ts'
 import { Writer } from '../../protocol/writer.ts'
 import { superUsersRemedy } from '../../security/acls/acl.ts'
 import { encodePrincipal } from '../../security/principal.ts'
-import type { RequestContext } from '../../server/handlers.ts'
+import type { ApiVersionRange } from '../../server/api-versions.ts'
+import type { Handlers, RequestContext } from '../../server/handlers.ts'
 import { NoControllerError } from '../metadata/controller-channel.ts'
 import type { BrokerContext } from './context.ts'
 
@@ -72,6 +74,21 @@ export async function forward<Req extends Schema, Res extends Schema>(
     if (!(error instanceof NoControllerError)) throw error
     return { error: ErrorCode.REQUEST_TIMED_OUT }
   }
+}
+
+/**
+ * Lowers the advertised versions of the `forwarded` APIs to those of an older controller, because a forwarded request keeps the client's
+ * version (Kafka's ApiVersionsResponse.intersectForwardableApis).
+ */
+export function forwardableVersions(
+  ranges: readonly ApiVersionRange[],
+  forwarded: Handlers,
+  controller: PeerVersions | null,
+): readonly ApiVersionRange[] {
+  if (controller === null) return ranges
+  const limits = new Map<number, number | undefined>()
+  for (const [name, api] of Object.entries(apis)) if (name in forwarded) limits.set(api.key, controller.best(api))
+  return ranges.map((it) => ({ ...it, maxVersion: limits.get(it.apiKey) ?? it.maxVersion }))
 }
 
 /** Infinity when the request has no `timeoutMs`, or leaves it at 0 or less. */

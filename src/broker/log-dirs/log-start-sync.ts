@@ -52,7 +52,7 @@ export class LogStartSync {
         partitions: [{ partitionIndex: it.partition, currentLeaderEpoch: it.replica.leaderEpoch, timestamp: earliest }],
       }))
       const body = { replicaId: brokerId, isolationLevel: 0, topics }
-      const response = await peer.request(apis.listOffsets, apis.listOffsets.versionMax, body, { timeoutMs: requestTimeoutMs })
+      const response = await peer.requestNegotiated(apis.listOffsets, body, { timeoutMs: requestTimeoutMs })
       for (const { name, partitions } of response.topics) {
         for (const { partitionIndex, errorCode, offset } of partitions) {
           const partition = followed.find((it) => it.topic === name && it.partition === partitionIndex)

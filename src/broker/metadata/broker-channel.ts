@@ -1,5 +1,4 @@
 import type { Millis, NodeId, Offset } from '../../base/units.ts'
-import { negotiate, type PeerVersions } from '../../client/negotiation.ts'
 import { Peer, PeerError, type PeerPorts } from '../../client/peer.ts'
 import type { Api } from '../../protocol/apis.ts'
 import type { Draft, Message, Schema } from '../../protocol/schema.ts'
@@ -28,7 +27,6 @@ interface Destination {
 
 interface Connection {
   readonly peer: Peer
-  versions: Promise<PeerVersions> | null
   requests: number
 }
 
@@ -66,11 +64,7 @@ export class BrokerChannel implements BrokerRequests {
     const connection = this.connectionTo(this.destinationOf(brokerId))
     connection.requests += 1
     try {
-      connection.versions ??= negotiate(connection.peer, options)
-      return await connection.peer.request(api, (await connection.versions).require(api), body, options)
-    } catch (error) {
-      connection.versions = null
-      throw error
+      return await connection.peer.requestNegotiated(api, body, options)
     } finally {
       connection.requests -= 1
     }
@@ -101,7 +95,7 @@ export class BrokerChannel implements BrokerRequests {
     if (idle !== undefined) return idle
     if (connections.length >= connectionsPerBrokerMax) return connections.reduce((least, it) => (it.requests < least.requests ? it : least))
     const peer = new Peer(this.ports, { host: endpoint.host, port: endpoint.port, clientId: this.clientId })
-    const connection = { peer, versions: null, requests: 0 }
+    const connection = { peer, requests: 0 }
     connections.push(connection)
     return connection
   }

@@ -1,5 +1,6 @@
 import type { Clock, Ports } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
+import type { PeerVersions } from '../../client/negotiation.ts'
 import { Peer, PeerError, type PeerErrorCode } from '../../client/peer.ts'
 import type { Api } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -55,10 +56,15 @@ export class ControllerChannel {
     for (const wake of [...this.waiting]) wake()
   }
 
-  /** @throws NoControllerError on timeout */
+  /** The active controller's API versions; null while this channel has no connection to it. */
+  get versions(): PeerVersions | null {
+    return this.peer?.versions ?? null
+  }
+
+  /** Uses the highest version up to `versionMax` that the controller supports. @throws NoControllerError on timeout */
   async request<Req extends Schema, Res extends Schema>(
     api: Api<Req, Res>,
-    version: number,
+    versionMax: number,
     body: Draft<Req>,
     options: ChannelRequest<Message<Res>>,
   ): Promise<Message<Res>> {
@@ -70,14 +76,18 @@ export class ControllerChannel {
       if (this.closed || left <= 0) throw new NoControllerError(`${api.name}: ${reason}`)
       const peer = this.currentPeer()
       if (peer !== null) {
+        const attempt = { isSent: false }
         try {
-          const response = await peer.request(api, version, body, { timeoutMs: left })
+          const response = await peer.withVersion(api, { timeoutMs: left }, (version, remaining) => {
+            attempt.isSent = true
+            return peer.request(api, Math.min(version, versionMax), body, remaining)
+          })
           if (options.errorOf(response) !== ErrorCode.NOT_CONTROLLER) return response
           reason = `${peer.host}:${peer.port} is not the active controller`
         } catch (error) {
           if (!(error instanceof PeerError)) throw error
           reason = error.message
-          if (options.once === true && !neverSent.has(error.code)) throw new NoControllerError(`${api.name}: ${reason}`)
+          if (options.once === true && attempt.isSent && !neverSent.has(error.code)) throw new NoControllerError(`${api.name}: ${reason}`)
         }
       }
       await this.waitForLeaderChange(clock, Math.min(retryBackoffMs, Math.max(0, deadline - clock.mono())))

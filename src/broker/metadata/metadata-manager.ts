@@ -4,6 +4,8 @@ import { controllerSecurity } from '../../config/client-security.ts'
 import type { MetadataObserver } from '../../quorum/metadata-observer.ts'
 import { raftObserver } from '../../quorum/raft-observer.ts'
 import type { BrokerContext } from '../broker-context.ts'
+import type { PeerVersions } from '../../client/negotiation.ts'
+import { hasCordonedDirectories } from '../../metadata/metadata-version.ts'
 import { ControllerChannel } from './controller-channel.ts'
 import { BrokerLifecycle } from './lifecycle.ts'
 import { type MetadataSubscribers, MetadataPublisher } from './metadata-publisher.ts'
@@ -36,6 +38,11 @@ export class MetadataManager {
     this.channel = createChannel()
     this.lifecycle = this.createLifecycle()
     this.publisher = new MetadataPublisher(context, this.lifecycle, subscribers, options)
+  }
+
+  /** The active controller's API versions, from the connection that is always open; null between controllers. */
+  get controllerVersions(): PeerVersions | null {
+    return this.heartbeatChannel.versions
   }
 
   get kraftVersion(): number {
@@ -77,10 +84,10 @@ export class MetadataManager {
     this.channel.close()
   }
 
-  /** Null until the metadata has caught up, because it may hold a dynamic `cordoned.log.dirs`. */
+  /** Null until the metadata has caught up, because it may hold a dynamic `cordoned.log.dirs`. Also null below the `metadata.version` of cordoning, where the controller may lack the field. */
   private cordonedDirectoryIds(): readonly Uuid[] | null {
     const { directories, view } = this.context
-    if (this.publisher.publishedOffset < 0) return null
+    if (this.publisher.publishedOffset < 0 || !hasCordonedDirectories(view.image.metadataVersion)) return null
     return directories.flatMap(({ path, identity }) =>
       identity !== null && view.cordonedLogDirs.includes(path) ? [identity.directoryId] : [],
     )

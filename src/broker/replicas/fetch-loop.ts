@@ -174,14 +174,17 @@ export class FetchLoop {
     const isStale = (): boolean => generation !== this.generation || this.stopped
     const options = { timeoutMs: (request.maxWaitMs ?? 0) + this.options.requestTimeoutMs }
     try {
-      await this.connected().requestInPlace(apis.fetch, apis.fetch.versionMax, request, options, (response) => {
-        if (isStale()) return undefined
-        this.deps.contacts.onLeaderResponse(this.leader)
-        const actions = this.fetcher.onResponse(this.deps.ports.clock.mono(), response)
-        if (recordBytesOf(actions) >= this.longAppends.fromBytes) return this.applyInSlices(actions.map(retainRecords))
-        for (const action of actions) this.apply(action)
-        return undefined
-      })
+      const peer = this.connected()
+      await peer.withVersion(apis.fetch, options, (version, left) =>
+        peer.requestInPlace(apis.fetch, version, request, left, (response) => {
+          if (isStale()) return undefined
+          this.deps.contacts.onLeaderResponse(this.leader)
+          const actions = this.fetcher.onResponse(this.deps.ports.clock.mono(), response)
+          if (recordBytesOf(actions) >= this.longAppends.fromBytes) return this.applyInSlices(actions.map(retainRecords))
+          for (const action of actions) this.apply(action)
+          return undefined
+        }),
+      )
       if (isStale()) return
       this.sendFetches()
     } catch (error) {

@@ -36,12 +36,7 @@ async function leaderOffset(
 ): Promise<Offset | null> {
   const topics = [{ name, partitions: [{ partitionIndex, currentLeaderEpoch, timestamp }] }]
   try {
-    const response = await peer().request(
-      apis.listOffsets,
-      apis.listOffsets.versionMax,
-      { replicaId, isolationLevel: 0, topics },
-      { timeoutMs },
-    )
+    const response = await peer().requestNegotiated(apis.listOffsets, { replicaId, isolationLevel: 0, topics }, { timeoutMs })
     const result = response.topics[0]?.partitions[0]
     return result?.errorCode === ErrorCode.NONE ? result.offset : null
   } catch (error) {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '../../base/prng.ts'
-import { handlerTable } from '../../server/handlers.ts'
+import { controllerTable } from '../../sim/fake-controllers.ts'
 import { serve } from '../../server/serve.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
 import { MemoryNetwork } from '../../sim/memory-network.ts'
@@ -32,7 +32,7 @@ async function follow(endOffset: number) {
     describeQuorum: () => null,
     endpointOf: () => endpoint,
   })
-  await serve(ports, { ...endpoint, listenerName: 'CONTROLLER', listenerKind: 'controller' }, handlerTable(handlers))
+  await serve(ports, { ...endpoint, listenerName: 'CONTROLLER', listenerKind: 'controller' }, controllerTable(handlers))
   const follower = new LogFollower(ports, sender, 2, { onCommitted: () => {}, onSnapshot: () => {} })
   follower.seek({ offset: 50, epoch: 3 })
   follower.follow(leader)

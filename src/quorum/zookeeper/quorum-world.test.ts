@@ -5,7 +5,7 @@ import type { Epoch, NodeId, Offset } from '../../base/units.ts'
 import { ClusterImage } from '../../metadata/image.ts'
 import { decodeRecord, encodeRecord } from '../../metadata/record-frame.ts'
 import type { MetadataRecord } from '../../metadata/record-types.ts'
-import { handlerTable } from '../../server/handlers.ts'
+import { controllerTable } from '../../sim/fake-controllers.ts'
 import { serve, type Server } from '../../server/serve.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
 import { MemoryNetwork } from '../../sim/memory-network.ts'
@@ -235,7 +235,7 @@ export class World {
     const listener = new Host(new Prng(this.prng.uint32()), this.history)
     listener.quorum = quorum
     const at = { host, port: firstPort + id, listenerName: 'CONTROLLER', listenerKind: 'controller' as const }
-    const server = await serve(ports, at, handlerTable(metadataLogHandlers(quorum)))
+    const server = await serve(ports, at, controllerTable(metadataLogHandlers(quorum)))
     const member: Member = {
       id,
       quorum,
