@@ -1,15 +1,17 @@
 // Fetches and builds the stock clients for the integration tests: Kafka's jars (Maven), the Java programs (javac), the franz-go program
 // (Go) and the Python clients (pip). Reports each missing tool, and exits 1 if any step fails.
-//   node scripts/peers.mjs
+//   node scripts/peers.mjs [--tier=full]     the full tier also needs the jars of Kafka 4.4.0
 import { existsSync } from 'node:fs'
 import {
   classArchive,
   fetchJars,
+  fetchKafka44Jars,
   fetchStreamsJars,
   fetchZkDataJars,
   franzBinary,
   javaClassPath,
   jarsComplete,
+  kafka44JarsComplete,
   createPythonEnvironment,
   oldPythonRequirements,
   onPath,
@@ -42,6 +44,11 @@ await step("Kafka's jars", () => {
 await step("Kafka 3.9's jars, for its znode decoders and clients", () => {
   if (!zkDataJarsComplete()) fetchZkDataJars()
 })
+if (process.argv.includes('--tier=full')) {
+  await step("Kafka 4.4.0's jars, for mixed clusters", () => {
+    if (!kafka44JarsComplete()) fetchKafka44Jars()
+  })
+}
 await step('Java programs of test/java', () => javaClassPath())
 await step('Kafka Streams and the application of test/java/streams', () => {
   if (!streamsJarsComplete()) fetchStreamsJars()

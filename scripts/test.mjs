@@ -70,9 +70,9 @@ function runFiles(title, files, { concurrency = 1, label = '', minutesMax = 20 }
   })
 }
 
-function succeeds(script) {
+function succeeds(script, ...args) {
   const options = { cwd: root, stdio: ['ignore', 'inherit', 'inherit'] }
-  return spawnSync(process.execPath, [join(root, 'scripts', script)], options).status === 0
+  return spawnSync(process.execPath, [join(root, 'scripts', script), ...args], options).status === 0
 }
 
 /** Runs a script as one test. */
@@ -96,7 +96,7 @@ async function runCheck() {
 async function fetchPeers() {
   for (const delayMs of [0, ...fetchRetryDelaysMs]) {
     await sleep(delayMs)
-    if (succeeds('peers.mjs')) return
+    if (succeeds('peers.mjs', `--tier=${tier}`)) return
   }
   process.stdout.write('\nSome clients or tools could not be fetched. The tests that need them will fail.\n')
 }

@@ -290,6 +290,7 @@ function initialVoterFlags(addresses) {
  * @param {(node: Node) => void} [options.prepare] called for each node before it starts
  * @param {boolean} [options.dynamicQuorum] formats a KRaft quorum with kraft.version 1, whatever ODRADEK_QUORUM says
  * @param {'plaintext' | 'sasl_ssl'} [options.security] overrides ODRADEK_SECURITY
+ * @param {readonly string[]} [options.formatFlags] extra flags of `storage format`
  * @param {boolean} [options.http] gives each Odradek node an HTTP listener, at `node.httpUrl`
  * @param {boolean} [options.start] if false, the nodes are only formatted and the caller calls `node.spawn()`
  */
@@ -303,6 +304,7 @@ export async function startCluster({
   start = true,
   http = false,
   dynamicQuorum = false,
+  formatFlags: extraFlags = [],
   kind = underTest,
   security = securityMode,
 } = {}) {
@@ -356,7 +358,7 @@ export async function startCluster({
     cluster.clientProperties = secured.clientProperties
     for (const port of ports) securedDialers.set(port, secured.dial)
   }
-  const formatFlags = [...(dynamicQuorum ? initialVoterFlags(addresses) : []), ...(secured?.formatFlags ?? [])]
+  const formatFlags = [...(dynamicQuorum ? initialVoterFlags(addresses) : []), ...(secured?.formatFlags ?? []), ...extraFlags]
   try {
     await Promise.all(nodes.map((node) => node.format(...formatFlags)))
     for (const node of nodes) prepare?.(node)

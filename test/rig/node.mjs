@@ -4,8 +4,9 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { dist } from './build.mjs'
-import { classArchiveFlags, jarsDirectory, log4j } from './peers.mjs'
+import { classArchiveFlags, jarsDirectory, kafka39ClassPath, kafka44Jars, log4j } from './peers.mjs'
 import { spawnBound, until } from './processes.mjs'
+import { releasedMain } from './released.mjs'
 import { connect } from './wire.mjs'
 
 export const clusterId = 'b2RyYWRlazEyMzQ1Njc4OQ'
@@ -18,23 +19,30 @@ export const shortBrokerSession = { 'broker.session.timeout.ms': 3000, 'broker.h
 /** The command lines of each kind of node. */
 export const programs = {
   // The bundled build, as installed, if the bundler has run.
-  odradek: odradek(existsSync(join(dist, 'app')) ? 'app' : 'cli'),
+  odradek: odradek(() => join(dist, existsSync(join(dist, 'app')) ? 'app' : 'cli', 'main.js')),
   // The unbundled build, so that profiles and stack traces name the source files.
-  modules: odradek('cli'),
-  kafka: {
-    server: (file) => [...java(process.env.KAFKA_SERVER_HEAP ?? '1g', 'log4j2-server.yaml'), 'kafka.Kafka', file],
-    format: (file) => [...java('128m', 'log4j2.yaml'), 'kafka.tools.StorageTool', 'format', '-t', clusterId, '-c', file],
-  },
+  modules: odradek(() => join(dist, 'cli', 'main.js')),
+  released: odradek(releasedMain),
+  kafka: kafka(() => join(jarsDirectory(), '*')),
+  kafka39: kafka(kafka39ClassPath),
+  kafka44: kafka(() => join(kafka44Jars(), '*')),
 }
 
-/** @param {'cli' | 'app'} directory */
-function odradek(directory) {
-  const program = [process.execPath, join(dist, directory, 'main.js')]
+/** @param {() => string} classPath */
+function kafka(classPath) {
+  return {
+    server: (file) => [...java(process.env.KAFKA_SERVER_HEAP ?? '1g', 'log4j2-server.yaml', classPath()), 'kafka.Kafka', file],
+    format: (file) => [...java('128m', 'log4j2.yaml', classPath()), 'kafka.tools.StorageTool', 'format', '-t', clusterId, '-c', file],
+  }
+}
+
+/** @param {() => string} main */
+function odradek(main) {
   return {
     /** @param {string} file */
-    server: (file) => [...program, 'server', file],
+    server: (file) => [process.execPath, main(), 'server', file],
     /** @param {string} file */
-    format: (file) => [...program, 'storage', 'format', '-t', clusterId, '-c', file],
+    format: (file) => [process.execPath, main(), 'storage', 'format', '-t', clusterId, '-c', file],
   }
 }
 
@@ -47,16 +55,8 @@ const javaTuning =
     ? ['-XX:+UseG1GC', '-XX:MaxGCPauseMillis=20']
     : ['-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', ...classArchiveFlags]
 
-function java(heap, logging) {
-  return [
-    'java',
-    `-Xmx${heap}`,
-    `-Xms${heap}`,
-    ...javaTuning,
-    `-Dlog4j2.configurationFile=${log4j(logging)}`,
-    '-cp',
-    join(jarsDirectory(), '*'),
-  ]
+function java(heap, logging, classPath) {
+  return ['java', `-Xmx${heap}`, `-Xms${heap}`, ...javaTuning, `-Dlog4j2.configurationFile=${log4j(logging)}`, '-cp', classPath]
 }
 
 /** One process of the cluster. */
@@ -176,7 +176,7 @@ export class Node {
   async containedErrors() {
     // ODRADEK_DIST may name the build of an older release, which lacks the module.
     const module = join(dist, 'base', 'containment.js')
-    if (this.kind === 'kafka' || !existsSync(this.logFile) || !existsSync(module)) return []
+    if (this.kind.startsWith('kafka') || !existsSync(this.logFile) || !existsSync(module)) return []
     const { containedErrorEvents } = await import(pathToFileURL(module).href)
     const marks = [...containedErrorEvents].flatMap((event) => [` (${event})`, `"event":"${event}"`])
     // A text entry spans several lines when it has a stack.

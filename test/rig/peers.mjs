@@ -65,6 +65,19 @@ export const zkDataJarsComplete = () => process.env.KAFKA39_JARS !== undefined |
 
 export const fetchZkDataJars = () => fetchWithMaven(join(root, 'test', 'zookeeper', 'zkdata', 'pom.xml'), zkDataJars())
 
+/** The directory of the jars of Kafka 4.4.0: KAFKA44_JARS, or the one that `scripts/peers.mjs --tier=full` fills. */
+export const kafka44Jars = () => process.env.KAFKA44_JARS ?? join(cache, 'test-jars-4.4.0')
+
+export const kafka44JarsComplete = () => process.env.KAFKA44_JARS !== undefined || existsSync(join(kafka44Jars(), '.complete'))
+
+export const fetchKafka44Jars = () => fetchWithMaven(join(javaDirectory, 'kafka44', 'pom.xml'), kafka44Jars())
+
+/** The class path of a Kafka 3.9 server. Its jars have no logging backend, so it uses the baseline's. */
+export function kafka39ClassPath() {
+  const logging = readdirSync(jarsDirectory()).filter((name) => /^(log4j-|snakeyaml-|jackson-dataformat-yaml-)/.test(name))
+  return [join(zkDataJars(), '*'), ...logging.map((name) => join(jarsDirectory(), name))].join(delimiter)
+}
+
 /** @param {string} directory @param {string} suffix @returns {string[]} */
 function filesBelow(directory, suffix) {
   return readdirSync(directory, { withFileTypes: true })
@@ -84,7 +97,7 @@ function hashOf(files) {
 }
 
 /** Builds once per hash of the sources. The build goes to a temporary directory first, so concurrent test files do not interfere. */
-function buildOnce(name, files, build) {
+export function buildOnce(name, files, build) {
   const target = join(builds, `${name}-${hashOf(files)}`)
   if (!existsSync(target)) {
     const draft = `${target}.${process.pid}`
@@ -172,6 +185,7 @@ export const log4j = (file) => join(javaDirectory, file)
 
 const missing = {
   zkdata: () => (zkDataJarsComplete() ? undefined : `needs the jars of Apache Kafka 3.9; ${FETCH}`),
+  kafka44: () => (kafka44JarsComplete() ? undefined : `needs the jars of Apache Kafka 4.4.0; ${FETCH} --tier=full`),
   streams: () => (streamsJarsComplete() ? undefined : `needs the jar of Kafka Streams; ${FETCH}`),
   java() {
     if (onPath('java') === undefined || onPath('javac') === undefined) return 'needs a Java 17 JDK (java, javac)'
