@@ -438,6 +438,7 @@ export class LogDirectory {
       logStartOffset: this.checkpoints.offsetOf('logStarts', name) ?? 0,
       cleanShutdown: clean,
       pageCacheSurvived: this.markers.previousRun.brokerEpoch >= 0,
+      onLeftOpenByKafka: () => this.markers.onKafkaCrash(),
       shared: this.options.shared,
       producerIdExpirationMs: this.options.producerIdExpirationMs,
       onCorruption: this.options.onCorruption,

@@ -37,6 +37,8 @@ interface Recovery extends LoadedLog {
   readonly ports: LogPorts
   readonly options: PartitionLogOptions
   readonly now: Timestamp
+  /** The last writer was a process of Odradek, and all its writes are still here. */
+  readonly hasAllWrites: boolean
   logStartOffset: Offset
   logEndOffset: Offset
   recoveryPoint: Offset
@@ -67,10 +69,13 @@ export async function loadLog(ports: LogPorts, options: PartitionLogOptions, isN
   const names = isNew ? new Set<string>() : cleanUpLeftovers(disk, files, directory)
   const segments = segmentBases(names).map((base) => Segment.load(files, disk, directory, base, names, now))
   const epochs = readEpochs(ports, options, names)
+  const isKafkas = !options.cleanShutdown && options.pageCacheSurvived === true && isLeftOpenByKafka(segments.at(-1))
+  if (isKafkas) options.onLeftOpenByKafka?.()
   const recovery: Recovery = {
     ports,
     options,
     now,
+    hasAllWrites: options.pageCacheSurvived === true && !isKafkas,
     segments,
     logStartOffset: Math.max(options.logStartOffset, segments[0]?.baseOffset ?? 0),
     logEndOffset: segments[0]?.baseOffset ?? 0,
@@ -88,11 +93,20 @@ export async function loadLog(ports: LogPorts, options: PartitionLogOptions, isN
     throw error instanceof CorruptLogError ? explainUnreadable(files, error) : error
   })
   rejectIfDataLost(recovery)
-  if (options.pageCacheSurvived === true) recovery.suspectedCorruption ??= findEpochMismatch(recovery, epochs ?? [])
+  if (recovery.hasAllWrites) recovery.suspectedCorruption ??= findEpochMismatch(recovery, epochs ?? [])
   startAtLogStart(recovery)
   await completeEpochs(recovery)
   reconcileEpochs(recovery, epochs)
   return recovery
+}
+
+/**
+ * Kafka preallocates both indexes of the active segment, and trims them when it closes the log. Odradek never preallocates. A crash of Kafka
+ * can leave what a crash of Odradek cannot: the zeros of `preallocate=true`, and truncated epochs that are still in their checkpoint.
+ */
+function isLeftOpenByKafka(active: Segment | undefined): boolean {
+  if (active === undefined || active.index.file.entries === 0 || active.timeIndex.file.entries === 0) return false
+  return active.index.last().position === 0 && active.timeIndex.last().timestamp === 0
 }
 
 /** Returns null if the file is missing or malformed. The epochs must then be rebuilt from the batches. */
@@ -317,13 +331,14 @@ async function rewindTo(recovery: Recovery, offset: Offset): Promise<void> {
  * Rejects with CorruptLogError unless a crash can explain the invalid bytes. It cannot below the recovery point; and if the page cache has
  * survived, it explains only a torn last write.
  */
-async function rejectIfCorrupt({ options, logEndOffset }: Recovery, segment: Segment, end: InvalidBatch, isBad: boolean): Promise<void> {
+async function rejectIfCorrupt(recovery: Recovery, segment: Segment, end: InvalidBatch, isBad: boolean): Promise<void> {
+  const { options, logEndOffset } = recovery
   if (options.onCorruption === 'truncate') return
   const refuse = (why: string): never => {
     throw new CorruptLogError(segment.logPath, end.position, logEndOffset, `${end.problem}, ${why}`)
   }
   if (logEndOffset < options.recoveryPoint) refuse(`below the recovery point ${options.recoveryPoint}`)
-  if (options.pageCacheSurvived !== true || !isBad) return
+  if (!recovery.hasAllWrites || !isBad) return
   if (!(await options.shared.files.pinned(segment.logPath, (file) => isTornWrite(file, end)))) refuse('which a process crash cannot cause')
 }
 

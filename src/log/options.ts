@@ -51,6 +51,8 @@ export interface PartitionLogOptions {
    * (`isTornWrite`).
    */
   readonly pageCacheSurvived?: boolean
+  /** Called before any recovery if Kafka had the log open last and did not close it. `pageCacheSurvived` is then ignored. */
+  readonly onLeftOpenByKafka?: () => void
   /** From cleaner-offset-checkpoint: the log is clean below this offset. */
   readonly cleanedOffset?: Offset | null
   /**

@@ -2,6 +2,7 @@ import { crc32c } from '../protocol/records/crc32c.ts'
 import type { Disk, File } from '../base/ports.ts'
 import { DiskError } from '../base/ports.ts'
 import type { Offset } from '../base/units.ts'
+import { partitionMetadataName } from '../log/options.ts'
 import type { LogLoss } from '../raft/messages.ts'
 
 /** An Odradek file next to the log segments. Kafka ignores it. */
@@ -22,6 +23,9 @@ interface Content {
  *
  * The file is one sector, overwritten in place. Raising the offset needs no fsync: it happens after the log's fsync, so an older value that
  * reappears after a power loss is still true. Lowering the offset and recording a loss are fsynced before the log changes.
+ *
+ * Kafka truncates the log without lowering the offset, so the offset is void once Kafka has opened the log. `partition.metadata` shows that:
+ * Kafka creates it whenever it is missing, and `open` deletes it.
  */
 export class DurablePoint {
   private readonly file: File
@@ -35,9 +39,14 @@ export class DurablePoint {
   /** `isReadable` is false if the file exists but is corrupt. Throws DiskError. */
   static open(disk: Disk, directory: string): { readonly point: DurablePoint; readonly isReadable: boolean } {
     const path = `${directory}/${durablePointFileName}`
-    const known = read(disk, path)
+    const known = readDurablePoint(disk, directory)
     const content = known ?? { offset: 0, loss: null }
-    if (known === null || !disk.exists(path)) disk.replaceSmallSync(path, format(content))
+    const isFromKafka = wasOpenedByKafka(disk, directory)
+    if (known === null || isFromKafka || !disk.exists(path)) disk.replaceSmallSync(path, format(content))
+    if (isFromKafka) {
+      disk.remove(`${directory}/${partitionMetadataName}`)
+      disk.syncDirectoryNow(directory)
+    }
     return { point: new DurablePoint(disk.open(path, { create: false }), content), isReadable: known !== null }
   }
 
@@ -95,7 +104,12 @@ function format({ offset, loss }: Content): Buffer {
 
 /** Reads the file without creating or repairing it. Returns null if it is corrupt. Throws DiskError. */
 export function readDurablePoint(disk: Disk, directory: string): Content | null {
-  return read(disk, `${directory}/${durablePointFileName}`)
+  const stored = read(disk, `${directory}/${durablePointFileName}`)
+  return stored !== null && wasOpenedByKafka(disk, directory) ? { ...stored, offset: 0 } : stored
+}
+
+function wasOpenedByKafka(disk: Disk, directory: string): boolean {
+  return disk.exists(`${directory}/${partitionMetadataName}`)
 }
 
 /** Returns null if the file is corrupt. */

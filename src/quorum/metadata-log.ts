@@ -417,7 +417,7 @@ export class MetadataLog {
  * Deletes all segments and snapshots, so that the log is fetched from the start. Keeps the vote and the durable point. Throws DiskError.
  */
 export function discardLog(disk: Disk, directory: string): void {
-  const kept = new Set([quorumStateFileName, durablePointFileName, 'partition.metadata'])
+  const kept = new Set([quorumStateFileName, durablePointFileName])
   for (const name of disk.list(directory)) if (!kept.has(name)) disk.remove(`${directory}/${name}`)
   disk.syncDirectoryNow(directory)
 }

@@ -18,7 +18,8 @@ export interface PreviousRun {
  *   preserves everything that a crashed broker wrote. (Kafka assumes possible data loss after every unclean shutdown.)
  *
  * After an I/O error the content of the page cache is unknown, so `.odradek_running` is deleted. A full disk does not count as such an
- * error, because it loses no completed write.
+ * error, because it loses no completed write. Kafka leaves `.odradek_running` in place, so the file is also deleted when a log shows that
+ * Kafka has run since.
  */
 export class ShutdownMarkers {
   private readonly ports: LogPorts
@@ -80,6 +81,12 @@ export class ShutdownMarkers {
   async markClean(brokerEpoch: number): Promise<void> {
     const epoch = brokerEpoch < 0 ? this.previous.brokerEpoch : brokerEpoch
     await this.ports.disk.replaceSmall(this.cleanPath, formatCleanShutdown(epoch))
+  }
+
+  /** Call this while the logs load, if one shows that the process which crashed was Kafka. */
+  onKafkaCrash(): void {
+    this.previous = { clean: false, brokerEpoch: -1 }
+    this.removeRunning()
   }
 
   /** Call this when the directory goes offline. */
