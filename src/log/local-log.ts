@@ -811,6 +811,7 @@ export class LocalLog {
     this.guarded(() => this.truncateChunks())
     this.sealActive()
     if (this.end > 0 && this.snapshots.latest !== this.end) this.tryWriteSnapshot()
+    if (this.end > 0 && this.active.size === 0) this.tryCreateIndexFiles()
     if (this.end > 0) this.saveEpochs()
     await this.flush('close')
     this.closeFiles()
@@ -822,6 +823,16 @@ export class LocalLog {
     this.invalidateReads()
     this.tail.clear()
     for (const segment of this.segments) segment.close()
+  }
+
+  /** An empty segment needs no indexes, but Kafka logs an error if they are missing after a clean shutdown. */
+  private tryCreateIndexFiles(): void {
+    try {
+      this.active.index.file.flush()
+      this.active.timeIndex.file.flush()
+    } catch (error) {
+      if (!isOutOfSpace(error)) throw error
+    }
   }
 
   /** The snapshot only speeds up the next startup, so it is skipped on a full disk. */

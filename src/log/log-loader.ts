@@ -109,11 +109,13 @@ function isLeftOpenByKafka(active: Segment | undefined): boolean {
   return active.index.last().position === 0 && active.timeIndex.last().timestamp === 0
 }
 
-/** Returns null if the file is missing or malformed. The epochs must then be rebuilt from the batches. */
+/** Returns null if the file is missing, empty or malformed. The epochs must then be rebuilt from the batches. */
 function readEpochs(ports: LogPorts, options: PartitionLogOptions, names: ReadonlySet<string>): ReturnType<typeof parseEpochs> | null {
   if (!names.has(epochFileName)) return null
   try {
-    return parseEpochs(ports.disk.readSmall(`${options.directory}/${epochFileName}`).toString())
+    const text = ports.disk.readSmall(`${options.directory}/${epochFileName}`).toString()
+    // Kafka creates the file empty, and a follower leaves it so until it has a record.
+    return text === '' ? null : parseEpochs(text)
   } catch (error) {
     if (!(error instanceof CheckpointError)) throw error
     ports.log.write(

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
-import { describe, test } from 'node:test'
-import { buildTestBatch } from '../../sim/log-world.ts'
+import { describe, mock, test } from 'node:test'
+import { buildTestBatch, silentLog } from '../../sim/log-world.ts'
 import { config, topicId, World } from './fixture.test.ts'
 
 const segment = 'data/t-0/00000000000000000000'
@@ -51,9 +51,28 @@ describe('a log directory that Kafka has used since Odradek', () => {
     })
   }
 
+  test('may have an empty leader epoch checkpoint, which causes no warning', async () => {
+    const world = await usedByOdradek('clean')
+    await world.disk.replaceSmall('data/t-0/leader-epoch-checkpoint', '')
+    const write = mock.method(silentLog, 'write')
+    const directory = await world.opened()
+    const warnings = write.mock.callCount()
+    write.mock.restore()
+    assert.deepEqual([directory.logs.get('t-0')?.latestEpoch, warnings], [4, 0])
+  })
+
   test("differs from one with the same zeros after Odradek's own crash, which are corruption", async () => {
     const world = await usedByOdradek('killed')
     appendZeros(world, `${segment}.log`, 1000)
     assert.deepEqual([...(await world.opened()).corrupt.keys()], ['t-0'])
   })
+})
+
+test('a clean shutdown leaves the index files that Kafka expects, even for an empty segment', async () => {
+  const world = await usedByOdradek('killed')
+  const directory = await world.opened()
+  directory.logs.get('t-0')?.truncateFullyAndStartAt(7)
+  await directory.closeCleanly(() => 7, 12)
+  const files = world.disk.list('data/t-0').filter((name) => /\.(log|index|timeindex)$/.test(name))
+  assert.deepEqual(files, ['00000000000000000007.index', '00000000000000000007.log', '00000000000000000007.timeindex'])
 })
