@@ -62,6 +62,14 @@ test('a broker, and a controller that joins a dynamic quorum, do not use their b
   assert.doesNotThrow(() => check(configOf(dynamicController)))
 })
 
+test('a metadata.version of Kafka 4.4.0 gets a downgrade command only if Kafka accepts that command', () => {
+  const { check, segment } = formattedByKafka()
+  segment(0, batch(0, records({ 'metadata.version': 31 })))
+  assert.throws(check, { exitCode: 70, message: /downgrade --feature metadata.version=30/ })
+  segment(1, batch(1, records({ 'metadata.version': 33 })))
+  assert.throws(check, { exitCode: 70, message: /metadata.version=33.*Run Kafka on this directory/ })
+})
+
 test('the last level in the log counts, across segments and read chunks', () => {
   const { check, segment } = formattedByKafka()
   const filler = [Buffer.alloc(700_000, 7)]

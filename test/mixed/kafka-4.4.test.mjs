@@ -1,6 +1,7 @@
 // Kafka 4.4.0 works with Odradek at the feature levels of 4.3, and not at its own default levels.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { ErrorCode } from '../rig/build.mjs'
 import { startCluster } from '../rig/cluster.mjs'
 import { without } from '../rig/peers.mjs'
 import { assertMixedCluster } from './other-release.mjs'
@@ -19,4 +20,11 @@ test('an Odradek broker cannot join a cluster at the default feature levels of 4
   await broker.waitDown()
   t.diagnostic(broker.logTail())
   assert.match(broker.logTail(), /metadata\.version/)
+
+  // The manual says that there is no way back from these levels.
+  const safeDowngrade = 2
+  const featureUpdates = [{ feature: 'metadata.version', maxVersionLevel: 30, upgradeType: safeDowngrade }]
+  const { errorCode, errorMessage } = await cluster.ask('updateFeatures', 2, { timeoutMs: 10_000, featureUpdates })
+  assert.equal(errorCode, ErrorCode.INVALID_UPDATE_VERSION)
+  assert.match(errorMessage, /might delete metadata information/)
 })

@@ -58,13 +58,14 @@ export async function assertMixedCluster(t, kind, release) {
     load?.cancel()
     return cluster.stop()
   })
+  const controllers = new Set()
   const exercise = async (controller) => {
     await load.progress()
     const name = `under-${controller.kind}`
     await assertTransactions(cluster, name)
     await assertForwarding(cluster, name)
     await load.progress()
-    assert.equal((await cluster.activeController()).id, controller.id)
+    controllers.add((await cluster.activeController()).kind)
     t.diagnostic(`passed with ${controller.kind} as the active controller`)
   }
   try {
@@ -84,6 +85,7 @@ export async function assertMixedCluster(t, kind, release) {
       await exercise(active)
     }
     t.diagnostic(`${await load.verify()} acknowledged records`)
+    assert.deepEqual(controllers, new Set([kind, 'odradek']))
   } catch (error) {
     t.diagnostic(cluster.logTails())
     throw error

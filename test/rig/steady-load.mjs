@@ -152,7 +152,9 @@ export async function assertTransactions(cluster, name) {
   const kafka = new kafkajs.Kafka({ brokers: cluster.bootstrapList, logLevel: kafkajs.logLevel.NOTHING, retry })
   const ids = partitions.map((it) => `${name}-${it}`)
   const createPartitioner = kafkajs.Partitioners.DefaultPartitioner
-  const producers = ids.map((transactionalId) => kafka.producer({ transactionalId, maxInFlightRequests: 1, createPartitioner, retry }))
+  const producers = ids.map((transactionalId) =>
+    kafka.producer({ transactionalId, idempotent: true, maxInFlightRequests: 1, createPartitioner, retry }),
+  )
   const consumer = kafka.consumer({ groupId: name, maxWaitTimeInMs: 50 })
   try {
     for (const [at, producer] of producers.entries()) {

@@ -8,6 +8,7 @@ import { apiVersionsFor } from '../../server/api-versions.ts'
 import { type HandlerTable, handlerTable } from '../../server/handlers.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
 import { addressBytes } from '../../protocol/inet-address.ts'
+import { PeerVersions } from '../../client/negotiation.ts'
 import { brokerHandlers } from './broker-table.ts'
 import { contextOf, FakeBroker, roundTrip } from '../../sim/broker/fake-broker.ts'
 import { ProducerIds } from './producer-ids.ts'
@@ -116,6 +117,20 @@ describe('requests forwarded to the controller', () => {
 })
 
 describe('ApiVersions', () => {
+  test('advertises a forwarded API only up to the version of an older controller', async () => {
+    const { broker, table } = setUp()
+    const older = new PeerVersions([apis.updateFeatures, apis.fetch].map(({ key }) => ({ apiKey: key, minVersion: 0, maxVersion: 1 })))
+    const handlers = brokerHandlers(
+      Object.assign(broker, { controllerVersions: () => older }),
+      () => table,
+      () => 0,
+    )
+    const request = { clientSoftwareName: 'a', clientSoftwareVersion: '1' }
+    const { apiKeys } = roundTrip(apis.apiVersions, 4, await handlers.apiVersions?.(request, contextOf(4)))
+    const expected = apiVersionsFor('broker', table).map((it) => (it.apiKey === apis.updateFeatures.key ? { ...it, maxVersion: 1 } : it))
+    assert.deepEqual(apiKeys, expected)
+  })
+
   test("advertises every API that has a handler, and the cluster's features", async () => {
     const { handlers, table } = setUp()
     const request = { clientSoftwareName: 'a', clientSoftwareVersion: '1' }
