@@ -97,9 +97,8 @@ describe('migrate check', { skip: without('java') }, () => {
     ])
   })
 
-  test('prints each finding with its remedy', async (t) => {
+  test('prints each finding with its remedy', async () => {
     const { stdout } = await admin.spawn('migrate check')
-    t.diagnostic(stdout)
     assert.match(stdout, /^blocker +Node 1: delegation\.token\.secret\.key enables .*\n +On Kafka, move the clients/)
     assert.match(stdout, /\nCluster \S+, 1 node inspected: \d blockers?, /)
   })

@@ -69,7 +69,8 @@ for (const [key, value, expected] of [
   ['num.io.threads', '16', 'note no-effect'],
 ] as const) {
   test(`${key}=${value ?? '(hidden)'} is a ${expected}`, () => {
-    assert.equal(ofNode({ ...secured, [key]: value }).filter((it) => !it.startsWith('unchecked'))[0], `${expected} ${key}`)
+    const found = ofNode({ ...secured, [key]: value }).filter((it) => !/^(?:unchecked|note)/.test(it) || it.startsWith(expected))
+    assert.deepEqual(found, [`${expected} ${key}`])
   })
 }
 
@@ -90,7 +91,12 @@ test('dynamic values are checked, and do not hide the values of the file', () =>
 })
 
 test("defaults are compared with the node's own, which depend on its release", () => {
-  const defaults = { 'max.connections': '2147483647', 'num.partitions': '1', 'log.message.timestamp.after.max.ms': '9223372036854775807' }
+  const defaults = {
+    'zookeeper.session.timeout.ms': '18000',
+    'max.connections': '2147483647',
+    'num.partitions': '1',
+    'log.message.timestamp.after.max.ms': '9223372036854775807',
+  }
   assert.deepEqual(ofNode({}, { defaults }), [
     'warning default-differs log.message.timestamp.after.max.ms',
     'note default-differs max.connections',

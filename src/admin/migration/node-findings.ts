@@ -9,6 +9,7 @@ import { listenerPrefix } from '../../config/listener-values.ts'
 import { parseServerConfig, withoutEffect } from '../../config/parse-server-config.ts'
 import type { ConfigLayer, ConfigProblem, ParsedServerConfig } from '../../config/server-config.ts'
 import { canonical, parseValue } from '../../config/values.ts'
+import { isZooKeeperKey } from '../../config/zookeeper-configs.ts'
 import { finding, type MigrationFinding } from './findings.ts'
 import type { NodeSettings, Settings } from './stored-settings.ts'
 
@@ -48,9 +49,10 @@ export function* nodeFindings(settings: NodeSettings): Iterable<MigrationFinding
   const parsed = parse(file)
   // A dynamic value can enable Kerberos or a plug-in too.
   const effective = parse(new Map([...file, ...dynamicDefault, ...dynamicBroker]))
-  for (const it of [parsed, effective]) if ('problems' in it) yield* it.problems.map((problem) => settingFinding('blocker', problem))
+  const problems = [parsed, effective].flatMap((it) => ('problems' in it ? it.problems : []))
+  yield* problems.map((it) => settingFinding('blocker', it))
   const unused: string[] = []
-  for (const warning of parsed.warnings.filter(({ name }) => file.has(name))) {
+  for (const warning of parsed.warnings.filter(({ name }) => file.has(name) && !problems.some((it) => it.name === name))) {
     if (warning.message !== withoutEffect) yield settingFinding('warning', warning)
     else if (!warning.name.startsWith('config.providers.')) unused.push(warning.name)
   }
@@ -139,9 +141,11 @@ function* reporters({ file, dynamicDefault, dynamicBroker, defaults }: NodeSetti
 
 /** Compares with the defaults that the node reports, because they also differ between Kafka releases. */
 function* changedDefaults({ defaults }: NodeSettings, adapted: ConfigLayer): Iterable<MigrationFinding> {
-  for (const [name, theirs] of defaults) {
+  for (const [name, theirs] of [...defaults].sort(([a], [b]) => (a < b ? -1 : 1))) {
     const key = brokerConfigs.get(name)
     if (key === undefined || !key.acted || theirs === null) continue
+    // Kafka 3.9 lists the ZooKeeper keys in KRaft mode too, and names the same default assignors by their classes.
+    if (isZooKeeperKey(name) || name === 'group.consumer.assignors') continue
     const ours = adapted.get(name) ?? key.default ?? ''
     if (normalized(key, ours) === normalized(key, theirs)) continue
     const message = `The default of ${name} changes from ${theirs || 'empty'} to ${ours || 'empty'}. ${key.because ?? 'Odradek follows Kafka 4.3.'}`
