@@ -158,10 +158,12 @@ export class Leadership {
   /**
    * Whether the follower removed itself from the ISR (because its disk is full): this leader did not propose the removal, and the broker is
    * active. The follower has stopped fetching, so its earlier fetches must not bring it back. After a metadata snapshot this cannot be
-   * concluded, because the broker may have been fenced and unfenced, and still be fetching.
+   * concluded, because the broker may have been fenced and unfenced, and still be fetching. A Kafka follower never removes itself, and
+   * never repeats the position of an idle partition, so its progress is always kept.
    */
   private hasLeft(follower: FollowerProgress, { isr, isReplaced = false }: PartitionAssignment): boolean {
     const { brokerId } = follower
+    if (this.options.brokers.isKafka(brokerId)) return false
     const wasProposed = this.proposal !== null && !this.proposal.isr.includes(brokerId)
     return !isReplaced && follower.inIsr && !isr.includes(brokerId) && !wasProposed && this.isEligible(follower)
   }

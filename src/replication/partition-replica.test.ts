@@ -30,11 +30,13 @@ class Fixture {
   readonly ineligible = new Set<number>()
   readonly brokerEpochs = new Map<number, number>()
   readonly replica: PartitionReplica
+  readonly kafkaBrokers = new Set<number>()
 
   constructor(changes: Partial<PartitionAssignment> = {}) {
     const brokers = {
       isEligibleForIsr: (id: number, epoch: number) => !this.ineligible.has(id) && (epoch === -1 || epoch === this.epochOf(id)),
       brokerEpoch: (id: number) => this.epochOf(id),
+      isKafka: (id: number) => this.kafkaBrokers.has(id),
     }
     this.replica = new PartitionReplica({ brokerId: 1, brokers, replicaLagTimeMaxMs: lagMs, isrRetryBackoffMs: 100 })
     this.replica.step(0, { type: 'assigned', assignment: assignment(changes) })
@@ -311,6 +313,15 @@ test('after a metadata snapshot, a removed follower rejoins without a new fetch,
   fixture.fetch(1, 2, 10)
   fixture.fetch(2, 3, 10)
   const effects = fixture.step(3, { type: 'assigned', assignment: assignment({ isr: [1, 3], partitionEpoch: 12, isReplaced: true }) })
+  assert.deepEqual(types(effects), ['isrChanged', 'proposeIsr'])
+  assert.deepEqual(fixture.replica.maximalIsr, [1, 3, 2])
+})
+
+test('a Kafka follower that the controller removed rejoins without a new fetch, because it never repeats its position', () => {
+  const fixture = new Fixture({ isr: [1, 2, 3] })
+  fixture.kafkaBrokers.add(2)
+  fixture.fetch(1, 2, 10)
+  const effects = fixture.step(3, { type: 'assigned', assignment: assignment({ isr: [1, 3], partitionEpoch: 12 }) })
   assert.deepEqual(types(effects), ['isrChanged', 'proposeIsr'])
   assert.deepEqual(fixture.replica.maximalIsr, [1, 3, 2])
 })

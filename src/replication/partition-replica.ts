@@ -12,6 +12,8 @@ export interface BrokerView {
   isEligibleForIsr(brokerId: NodeId, brokerEpoch: number): boolean
   /** The broker epoch of the known registration, or -1 if there is none. For this broker, its own current epoch. */
   brokerEpoch(brokerId: NodeId): number
+  /** The broker runs Apache Kafka. */
+  isKafka(brokerId: NodeId): boolean
 }
 
 export interface PartitionReplicaOptions {

@@ -305,3 +305,26 @@ test('an idle fetcher uses the longer wait until a response has data or the driv
   fetcher.onResponse(3000, response(77, data(0, { highWatermark: 9 })))
   assert.equal(sent(fetcher, 3000).maxWaitMs, 500)
 })
+
+test('a Kafka leader gets one request at a time, and never the idle wait', () => {
+  const fetcher = inSession(0)
+  fetcher.isLeaderKafka = true
+  sent(fetcher)
+  fetcher.onResponse(500, toResponse({ errorCode: 0, sessionId: 77, responses: [] }))
+  assert.equal(sent(fetcher, 500).maxWaitMs, 500)
+  fetcher.follow(at(1))
+  assert.equal(fetcher.nextRequest(600, brokerEpoch), null)
+  fetcher.onResponse(1000, response(77))
+  assert.deepEqual(named(sent(fetcher, 1000)), [[1, 10]])
+})
+
+test('the next request to a Kafka leader waits for an fsync, because a long poll would delay the acknowledgement', () => {
+  const fetcher = inSession(0, 1)
+  fetcher.isLeaderKafka = true
+  sent(fetcher, 1)
+  fetcher.onResponse(2, response(77, data(0, records('xyz'))))
+  fetcher.flushing(2, topicId, 0, 3)
+  assert.equal(fetcher.wakeAt(), 502)
+  fetcher.positioned(topicId, 0, 3, after13)
+  assert.deepEqual(named(sent(fetcher, 40)), [[0, 13]])
+})

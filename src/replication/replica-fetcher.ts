@@ -89,8 +89,12 @@ export type FetchAction<Bytes extends BorrowedBytes = BorrowedBytes> =
  *
  * Usually one request is in flight. While it waits at the leader, a second may carry newly added partitions, so that a newly elected leader
  * learns its followers' offsets without waiting for the long poll.
+ *
+ * A Kafka leader reads a connection's next request only after it has responded, so nothing can end its long poll. The fetcher then behaves
+ * like Kafka's: it has one request in flight, never uses the idle wait, and waits for an fsync before it fetches again.
  */
 export class ReplicaFetcher {
+  isLeaderKafka = false
   private readonly options: ReplicaFetcherOptions
   private readonly session = new ClientFetchSession()
   private readonly topics = new Map<Uuid, Map<number, FetchedPartition>>()
@@ -143,7 +147,7 @@ export class ReplicaFetcher {
 
   /** The earliest time at which `nextRequest` can return a request: -Infinity if at once, NEVER while the fetcher waits for the driver. */
   wakeAt(): Millis {
-    if (this.busy > 0 || !this.session.canSend) return NEVER
+    if (this.busy > 0 || !this.session.canSend || (this.isLeaderKafka && this.session.isWaiting)) return NEVER
     let at: Millis = this.wantsRequest() ? -Infinity : NEVER
     for (const partition of this.delayed) at = Math.min(at, partition.readyAt)
     return at === NEVER ? NEVER : Math.max(at, this.pausedUntil, this.flushingPartitions.size > 0 ? this.heldBackUntil : -Infinity)
@@ -158,7 +162,7 @@ export class ReplicaFetcher {
     this.releaseDelayed(now)
     if (!this.wantsRequest()) return null
     const { idleWaitMs, minBytes, maxBytes, partitionMaxBytes, replicaId } = this.options
-    const idles = mayIdle && this.isIdle && !this.session.hasChanges
+    const idles = mayIdle && this.isIdle && !this.isLeaderKafka && !this.session.hasChanges
     const maxWaitMs = idles ? idleWaitMs : this.options.maxWaitMs
     const part = this.session.next(now, () => this.readyPartitions(), partitionMaxBytes)
     return { replicaState: { replicaId, replicaEpoch: brokerEpoch }, maxWaitMs, minBytes, maxBytes, isolationLevel: 0, ...part }
@@ -233,7 +237,7 @@ export class ReplicaFetcher {
     const found = this.find(topicId, partition)
     if (found === undefined || found.leaderEpoch !== leaderEpoch || found.state === 'flushing') return false
     this.leaveState(found)
-    if (this.flushingPartitions.size === 0) this.heldBackUntil = now + flushGraceMs
+    if (this.flushingPartitions.size === 0) this.heldBackUntil = now + (this.isLeaderKafka ? this.options.maxWaitMs : flushGraceMs)
     found.state = 'flushing'
     this.flushingPartitions.add(found)
     this.session.forget(found)

@@ -3,7 +3,7 @@ import type { ServerConfig } from '../../config/server-config.ts'
 import { isActive } from '../../metadata/brokers-image.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { hasDirectories } from '../../metadata/metadata-version.ts'
-import { brokerSessionTimes, sessionFeatures, type SessionTimes } from '../../metadata/session-times.ts'
+import { brokerSessionTimes, isOdradekBroker, sessionFeatures, type SessionTimes } from '../../metadata/session-times.ts'
 import { supportedFeatures } from '../../metadata/supported-features.ts'
 import { NO_OFFSET, type NodeId, type Timestamp } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
@@ -54,6 +54,11 @@ export function lacksDirectories(image: ClusterImage, brokerId: NodeId): boolean
   return hasDirectories(image.metadataVersion) && image.brokers.byId(brokerId)?.logDirs.length === 0
 }
 
+export function isKafkaBroker(image: ClusterImage, id: NodeId): boolean {
+  const broker = image.brokers.byId(id)
+  return broker !== undefined && !isOdradekBroker(broker.features)
+}
+
 /** Broker liveness and epochs from the metadata. This broker's own epoch comes from its registration, which may be newer. */
 export function brokerView(brokerId: number, image: () => ClusterImage, ownEpoch: () => number): BrokerView {
   return {
@@ -62,5 +67,6 @@ export function brokerView(brokerId: number, image: () => ClusterImage, ownEpoch
       return isActive(broker) && (epoch === -1 || broker?.epoch === epoch)
     },
     brokerEpoch: (id) => (id === brokerId ? ownEpoch() : (image().brokers.byId(id)?.epoch ?? -1)),
+    isKafka: (id) => isKafkaBroker(image(), id),
   }
 }

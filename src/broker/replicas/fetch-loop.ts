@@ -37,6 +37,7 @@ export interface FetchLoopDeps {
   brokerEpoch(): number
   /** The leader's inter-broker endpoint; undefined if the metadata has none. */
   endpointOf(leader: NodeId): { readonly host: string; readonly port: number } | undefined
+  isKafka(broker: NodeId): boolean
   readonly longAppends: LongAppendOptions
   onDiskError(partition: HostedPartition, error: DiskError): void
 }
@@ -78,6 +79,7 @@ export class FetchLoop {
     this.queues = queues
     this.logger = new FetchLogger(deps.ports)
     this.fetcher = new ReplicaFetcher(options)
+    this.fetcher.isLeaderKafka = deps.isKafka(leader)
   }
 
   get isIdle(): boolean {
@@ -100,7 +102,8 @@ export class FetchLoop {
     this.fetcher.unfollow(partition.topicId, partition.partition)
   }
 
-  onEndpointChanged(): void {
+  onRegistrationChanged(): void {
+    this.fetcher.isLeaderKafka = this.deps.isKafka(this.leader)
     const endpoint = this.deps.endpointOf(this.leader)
     if (this.peer === null || (endpoint?.host === this.peer.host && endpoint.port === this.peer.port)) return
     this.dropConnection()

@@ -65,7 +65,7 @@ export class ReplicaFetcherManager {
 
   /** A broker's registration changed. Its fetcher reconnects if the endpoint is different. */
   onBrokerChanged(leader: NodeId): void {
-    this.byLeader.get(leader)?.onEndpointChanged()
+    this.byLeader.get(leader)?.onRegistrationChanged()
   }
 
   stop(): void {

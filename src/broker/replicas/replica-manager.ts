@@ -10,7 +10,7 @@ import { DirectoryAssignments } from '../log-dirs/directory-assignments.ts'
 import { createReplicaMoves } from '../log-dirs/moves/create-replica-moves.ts'
 import type { ReplicaMoves } from '../log-dirs/moves/replica-moves.ts'
 import type { MetadataManager } from '../metadata/metadata-manager.ts'
-import { brokerView } from '../metadata/registration.ts'
+import { brokerView, isKafkaBroker } from '../metadata/registration.ts'
 import type { HostedPartition, PartitionDeps } from './hosted-partition.ts'
 import { HostedPartitions } from './hosted-partitions.ts'
 import { AlterPartitionManager } from './alter-partition-manager.ts'
@@ -107,6 +107,7 @@ export class ReplicaManager {
         longAppends: this.longAppends,
         brokerEpoch,
         endpointOf: (leader) => view.interBrokerEndpoint(leader),
+        isKafka: (broker) => isKafkaBroker(view.image, broker),
         onDiskError: (partition, error) => events.onDiskError(partition, error),
       },
       fetcherOptions(config),

@@ -6,6 +6,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { batchHeaders } from '../../../protocol/records/batch-header.ts'
 import { ask, batchOf, createTopic, produceRaw } from '../../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../../sim/cluster-world.ts'
+import { fetched } from './fetch-read.ts'
 
 const at = { topic: 't', partition: 0 }
 
@@ -154,4 +155,40 @@ test('a follower fetch that adds a partition to its session returns immediately,
   const { sessionId } = await timed(0, 0, one)
   assert.deepEqual(await timed(sessionId, 1, other), { sessionId, returned: [[other, ErrorCode.NONE]], waited: false })
   assert.deepEqual(await timed(sessionId, 2, other), { sessionId, returned: [], waited: true })
+})
+
+/** A leader whose follower is stopped, and a function that fetches in that follower's name. */
+async function leaderAlone(seed: number, configs: Readonly<Record<string, string>>) {
+  const world = new ClusterWorld(3, seed)
+  await world.startAll()
+  const topicId = await createTopic(world, 't', 2, { 'min.insync.replicas': '1', ...configs })
+  const [leader = -1, replicaId = -1] = world.partition('t', 0)?.replicas ?? []
+  await world.stop(replicaId)
+  await world.until(() => world.partition('t', 0)?.isr.length === 1, 5_000)
+  const request = (fetchOffset: number) => {
+    const currentLeaderEpoch = world.partition('t', 0)?.leaderEpoch ?? -1
+    const topics = [{ topicId, partitions: [{ partition: 0, currentLeaderEpoch, fetchOffset, partitionMaxBytes: 8 << 20 }] }]
+    return { replicaState: { replicaId, replicaEpoch: -1 }, maxWaitMs: 0, minBytes: 0, topics }
+  }
+  const fetchAsFollower = async (offset: number) => (await ask(world, leader, apis.fetch, request(offset))).responses[0]?.partitions[0]
+  return { world, leader, fetchAsFollower }
+}
+
+test('a follower gets at most segment.bytes of a partition, because Kafka refuses a larger append', async () => {
+  const { world, leader, fetchAsFollower } = await leaderAlone(11, { 'segment.bytes': `${1 << 20}` })
+  for (let count = 0; count < 4; count++) assert.equal((await produceRaw(world, leader, at, batchOf('x'.repeat(400_000)))).errorCode, 0)
+  const records = (await fetchAsFollower(0))?.records ?? Buffer.alloc(0)
+  assert.equal([...batchHeaders(records)].length, 2)
+})
+
+test("a follower's response never has a log start offset beyond its fetch offset, because Kafka would stop replicating", async () => {
+  const { world, leader } = await leaderAlone(12, {})
+  for (const text of ['a', 'b']) await produceRaw(world, leader, at, batchOf(text))
+  const [hosted] = world.node(leader).incarnation?.broker.partitions ?? []
+  assert.ok(hosted !== undefined)
+  hosted.moveLogStart(2)
+  const requested = { partition: 0, currentLeaderEpoch: 0, fetchOffset: 1, lastFetchedEpoch: 0, logStartOffset: 0, partitionMaxBytes: 1 }
+  const fetcher = { replicaEpoch: -1, readCommitted: false, mayReadFromFollower: false }
+  const reported = [2, -1].map((replicaId) => fetched(hosted, requested, { ...fetcher, replicaId }, null).logStartOffset)
+  assert.deepEqual(reported, [1, 2])
 })

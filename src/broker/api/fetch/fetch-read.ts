@@ -158,8 +158,16 @@ export function fetched(
     errorCode: ErrorCode.NONE,
     highWatermark,
     lastStableOffset: hosted.log.lastStableOffset(highWatermark),
-    logStartOffset: hosted.log.logStartOffset,
+    logStartOffset: isFollower(fetcher) ? logStartForFollower(hosted, requested) : hosted.log.logStartOffset,
     abortedTransactions: fetcher.readCommitted ? (read?.aborted ?? noTransactions) : null,
     records: read === null ? [] : read.records,
   }
+}
+
+/**
+ * The log start offset can pass the fetch offset during a disk read. A Kafka follower stops replicating a partition if that offset is
+ * beyond its own log end. It learns the rest from its next fetch.
+ */
+function logStartForFollower({ log }: HostedPartition, { fetchOffset }: PartitionFetch): Offset {
+  return Math.min(log.logStartOffset, fetchOffset)
 }

@@ -1,5 +1,5 @@
 import { type Clock, DiskError } from '../../../base/ports.ts'
-import { type Millis, NEVER, NO_NODE, type Offset } from '../../../base/units.ts'
+import { type Millis, NEVER, NO_NODE, NO_OFFSET, type Offset } from '../../../base/units.ts'
 import { type ReplicaSelector, replicaSelectorOf } from '../../../config/replica-selector.ts'
 import { CorruptLogError, type Read, type ReadOutcome } from '../../../log/outcomes.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
@@ -334,7 +334,8 @@ class FetchOperation implements FetchWaiter, Sleeper {
     const { partition, data } = result
     const hosted = this.deps.hosted.get(partition.topicId, partition.partition)
     if (data.errorCode !== ErrorCode.NONE || hosted === undefined || offsetsFor(hosted, partition, this.fetcher) === null) return result
-    return { ...result, data: withLogOffsets(hosted, data) }
+    // The log start offset stays: a newer one may be beyond these records.
+    return { ...result, data: { ...withLogOffsets(hosted, data), logStartOffset: data.logStartOffset ?? NO_OFFSET } }
   }
 
   /** The pipeline has authorized a follower. A topic id that was unknown when the read began stays unknown, because it was not authorized. */
@@ -370,8 +371,10 @@ class FetchOperation implements FetchWaiter, Sleeper {
   /** The partition's size limit. Null if the follower is throttled; the throttle touches the partition when it may be read. */
   private bytesMaxOf(hosted: HostedPartition, { fetchOffset, partitionMaxBytes }: SessionPartition): number | null {
     if (!isFollower(this.fetcher)) return partitionMaxBytes
-    const allowance = this.deps.leaderThrottle.allowance(hosted, this.fetcher.replicaId, fetchOffset, partitionMaxBytes)
-    return allowance === 0 ? null : Math.min(allowance, partitionMaxBytes)
+    // The log tail spans segments, and a Kafka follower stops replicating a partition when one fetch exceeds `segment.bytes`.
+    const bytesMax = Math.min(partitionMaxBytes, hosted.log.config.segmentBytes)
+    const allowance = this.deps.leaderThrottle.allowance(hosted, this.fetcher.replicaId, fetchOffset, bytesMax)
+    return allowance === 0 ? null : Math.min(allowance, bytesMax)
   }
 
   /** Counts a response in the topics' traffic and the replication throttle. */
