@@ -117,7 +117,7 @@ test('a standalone controller keeps its voter set in snapshots, and writes quoru
   const { node, listener, disk } = await quorum.leader()
   assert.deepEqual([node.kraftVersion, listener.values, disk.exists(bootstrapCheckpoint)], [1, ['a', 'b', 'c'], false])
   const state = JSON.parse(disk.readSmall(`${directory}/quorum-state`).toString()) as Record<string, unknown>
-  assert.deepEqual([state['data_version'], state['votedDirectoryId']], [1, quorum.keyOf(1).directoryId])
+  assert.deepEqual([state['data_version'], readQuorumState(disk, directory).state.voted], [1, quorum.keyOf(1)])
   assert.equal(state['currentVoters'], undefined, 'Kafka does not start with this field in version 1')
 })
 

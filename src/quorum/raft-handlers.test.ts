@@ -9,6 +9,7 @@ import type { Api } from '../protocol/apis.ts'
 import { MemoryDisk } from '../sim/memory-disk.ts'
 import { QuorumWorld } from '../sim/quorum-world.ts'
 import { readBootstrap, writeBootstrap } from './bootstrap.ts'
+import { batchesIn } from './metadata-batch.ts'
 import { formatQuorumState, QuorumStateError, readQuorumState } from './quorum-state.ts'
 
 /** A single-voter quorum with two committed records, and a client of its listener. */
@@ -71,6 +72,16 @@ test('Fetch uses the topic id from version 13 and the name before, and returns t
   assert.equal((await fixture.send(apis.fetch, 12, named)).responses[0]?.partitions[0]?.highWatermark, 3)
   const stale = { ...byId, topics: [{ topicId: METADATA_TOPIC_ID, partitions: [{ ...fetchPartition, currentLeaderEpoch: 0 }] }] }
   assert.equal((await fixture.send(apis.fetch, 17, stale)).responses[0]?.partitions[0]?.errorCode, ErrorCode.FENCED_LEADER_EPOCH)
+})
+
+test('a fetch without a partition limit, as Kafka sends it, gets all batches within the request limit', async () => {
+  const fixture = new Fixture()
+  await fixture.start()
+  const topics = [{ topicId: METADATA_TOPIC_ID, partitions: [{ ...fetchPartition, partitionMaxBytes: 0 }] }]
+  const found = await fixture.send(apis.fetch, 18, { maxWaitMs: 0, minBytes: 0, maxBytes: 1_000_000, clusterId: 'the-cluster', topics })
+  const partition = found.responses[0]?.partitions[0]
+  assert.equal([...batchesIn(partition?.records ?? Buffer.alloc(0))].length, 2)
+  assert.equal(partition?.abortedTransactions, null, 'followers recognize Odradek by this null')
 })
 
 test('FetchSnapshot returns a partition error for a missing snapshot and for a position out of range', async () => {

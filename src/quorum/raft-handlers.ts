@@ -232,7 +232,7 @@ function describeQuorum(node: MetadataLogServer, request: RequestOf<'describeQuo
   }
   const nodes = (version >= 2 ? node.voters : []).map((voter) => ({
     nodeId: voter.id,
-    listeners: [{ name: node.listenerName, host: voter.host, port: voter.port }],
+    listeners: found.listeners?.get(voter.id) ?? [{ name: node.listenerName, host: voter.host, port: voter.port }],
   }))
   return { errorCode: ErrorCode.NONE, topics: [{ topicName: metadataTopic, partitions: [partition] }], nodes }
 }

@@ -79,6 +79,8 @@ export interface QuorumDescription {
   readonly highWatermark: Offset
   readonly voters: readonly DescribedReplica[]
   readonly observers: readonly DescribedReplica[]
+  /** All endpoints of each voter in the voter set. Absent in ZooKeeper mode. */
+  readonly listeners?: ReadonlyMap<NodeId, readonly VoterEndpoint[]>
 }
 
 export interface DescribedReplica {

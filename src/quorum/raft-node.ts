@@ -336,7 +336,14 @@ export class RaftNode implements ControllerQuorum {
       lastCaughtUpAt: at(it.lastCaughtUpAt),
     })
     const { voters, observers } = found
-    return { leader: this.known, highWatermark: this.highWatermark, voters: voters.map(described), observers: observers.map(described) }
+    const listeners = new Map(this.machine?.voters?.voters.map(({ id, endpoints }) => [id, endpoints]))
+    return {
+      leader: this.known,
+      highWatermark: this.highWatermark,
+      voters: voters.map(described),
+      observers: observers.map(described),
+      listeners,
+    }
   }
 
   endpointOf(id: NodeId): QuorumEndpoint | null {
