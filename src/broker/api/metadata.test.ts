@@ -139,6 +139,7 @@ describe('Metadata', () => {
         ['new', 3, 2],
         ['__consumer_offsets', 50, 3],
         ['__transaction_state', 50, 3],
+        ['__share_group_state', 50, 3],
       ],
     )
     send(9, { topics: named('new'), allowAutoTopicCreation: true })
