@@ -1,6 +1,7 @@
 import { grouped } from '../../base/grouped.ts'
 import type { Clock, Log, Timer } from '../../base/ports.ts'
 import type { Millis, NodeId, Uuid } from '../../base/units.ts'
+import { DIRECTORY_LOST } from '../../metadata/partition-image.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import type { AssignReplicasToDirsRequestDraft, AssignReplicasToDirsResponse } from '../../protocol/messages/assign-replicas-to-dirs.ts'
@@ -11,6 +12,11 @@ export interface DirectoryAssignment {
   readonly topicId: Uuid
   readonly partition: number
   readonly directory: Uuid
+  /**
+   * Sends the assignment again once it is accepted. Kafka's controller elects by the directories from before the request, so only the second
+   * request gives a leader to a partition whose last in-sync replica was LOST.
+   */
+  readonly repeat?: boolean
 }
 
 /** The same limit as in Kafka's AssignmentsManager. */
@@ -68,6 +74,23 @@ export class DirectoryAssignments {
     this.schedule()
   }
 
+  /**
+   * Assigns the replicas to LOST, and then to their directories again. The first request is never retried, because it has no epochs and
+   * would apply to whatever state the partitions have by then. Resolves with the number of replicas that the controller accepted as LOST.
+   * @throws NoControllerError
+   */
+  async reportLostBriefly(replicas: readonly DirectoryAssignment[]): Promise<number> {
+    try {
+      const response = await this.request(
+        replicas.map((it) => ({ ...it, directory: DIRECTORY_LOST })),
+        true,
+      )
+      return [...errorsOf(response).values()].filter((error) => error === ErrorCode.NONE).length
+    } finally {
+      for (const it of replicas) if (!this.pending.has(keyOf(it))) this.report({ ...it, repeat: true })
+    }
+  }
+
   /** Drops the pending assignment of a replica that has left this broker. */
   forget(topicId: Uuid, partition: number): void {
     this.pending.delete(keyOf({ topicId, partition }))
@@ -120,10 +143,7 @@ export class DirectoryAssignments {
   private async send(batch: readonly DirectoryAssignment[]): Promise<boolean> {
     let response: AssignReplicasToDirsResponse
     try {
-      response = await this.channel.request(apis.assignReplicasToDirs, apis.assignReplicasToDirs.versionMax, this.buildRequest(batch), {
-        timeoutMs: requestTimeoutMs,
-        errorOf: (it) => it.errorCode,
-      })
+      response = await this.request(batch, false)
     } catch (error) {
       if (!(error instanceof NoControllerError)) throw error
       return false
@@ -142,10 +162,20 @@ export class DirectoryAssignments {
     return batch.map((it) => this.complete(it, errors.get(keyOf(it)) ?? ErrorCode.UNKNOWN_SERVER_ERROR)).every((completed) => completed)
   }
 
+  private request(batch: readonly DirectoryAssignment[], once: boolean): Promise<AssignReplicasToDirsResponse> {
+    return this.channel.request(apis.assignReplicasToDirs, apis.assignReplicasToDirs.versionMax, this.buildRequest(batch), {
+      timeoutMs: requestTimeoutMs,
+      errorOf: (it) => it.errorCode,
+      once,
+    })
+  }
+
   private complete(assignment: DirectoryAssignment, error: number): boolean {
     const key = keyOf(assignment)
     if (error !== ErrorCode.NONE && !obsoleteErrors.has(error)) return false
-    if (this.pending.get(key) === assignment) this.pending.delete(key)
+    if (this.pending.get(key) !== assignment) return true
+    this.pending.delete(key)
+    if (assignment.repeat === true && error === ErrorCode.NONE) this.pending.set(key, { ...assignment, repeat: false })
     return true
   }
 

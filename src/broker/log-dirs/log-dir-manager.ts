@@ -37,7 +37,7 @@ export class LogDirManager {
     const partitions = () => hosted.all()
     // Each monitor has its own instance, so that one's request in flight does not suppress the other's.
     const createWithdrawals = () =>
-      new IsrWithdrawals({ log: ports.log, channel, brokerId, brokerEpoch: () => lifecycle.brokerEpoch, image })
+      new IsrWithdrawals({ log: ports.log, channel, assignments, brokerId, brokerEpoch: () => lifecycle.brokerEpoch, image })
     this.context = context
     this.failures = new DirectoryFailureHandler({
       ...ports,

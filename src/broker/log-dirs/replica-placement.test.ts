@@ -66,5 +66,5 @@ test('a wrong or missing assignment is reported, except for a lost replica that 
   const own = [logDir(idA), logDir(idB)]
   const report = (assigned: string, isr?: readonly number[]) => directoryToReport(partition(assigned, isr), 1, idA, own)
   assert.deepEqual([report(idA), report(idB), report(DIRECTORY_UNASSIGNED), report(DIRECTORY_MIGRATING)], [null, idA, idA, idA])
-  assert.deepEqual([report(DIRECTORY_LOST), report(DIRECTORY_LOST, [1]), report(gone), report(gone, [1])], [null, idA, null, null])
+  assert.deepEqual([report(DIRECTORY_LOST), report(DIRECTORY_LOST, [1]), report(gone), report(gone, [1])], [null, idA, null, idA])
 })

@@ -34,8 +34,8 @@ export type Placement<P extends PlacementDirectory> = P | 'offline' | 'lost'
  *     `log.dirs`). The cluster relies on its data and must not get an empty or older log. Any other replica opens in any directory and
  *     catches up; the metadata learns its directory when it joins the ISR.
  *  4. The broker reports a replica's directory if the metadata has none (UNASSIGNED, MIGRATING) or has another of this broker's
- *     directories. It reports a LOST replica only if that is the last in-sync one: it was quarantined because other replicas had the data,
- *     and they are gone.
+ *     directories. It reports a replica whose directory is LOST or gone only in the ISR or ELR. Either the replica is the last in-sync
+ *     one after all, or it has caught up under a Kafka controller, which does not record the directory of a replica that joins the ISR.
  */
 export function chooseDirectory<P extends PlacementDirectory>(
   state: PartitionImage,
@@ -57,12 +57,12 @@ export function chooseDirectory<P extends PlacementDirectory>(
   return holder ?? uncordoned.find((it) => it === preferred) ?? assignedDirectory ?? fewest(uncordoned) ?? fewest(healthy) ?? 'offline'
 }
 
-/** The directory to report to the controller; null if the metadata is correct or will be corrected when the replica joins the ISR. */
+/** The directory to report for an open replica; null if the metadata is correct or will be corrected when the replica joins the ISR. */
 export function directoryToReport(state: PartitionImage, broker: NodeId, actual: Uuid, own: readonly PlacementDirectory[]): Uuid | null {
   const assigned = directoryOf(state, broker)
   if (assigned === undefined || assigned === actual) return null
   if (!isGone(assigned, own)) return actual
-  return assigned === DIRECTORY_LOST && isInIsrOrElr(state, broker) ? actual : null
+  return isInIsrOrElr(state, broker) ? actual : null
 }
 
 /** Whether the metadata assigns a directory that this broker does not have. */

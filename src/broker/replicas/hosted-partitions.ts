@@ -1,14 +1,14 @@
 import { assert } from '../../base/assert.ts'
 import type { OnBurst } from '../../base/burst.ts'
-import { DiskError, isOutOfSpace, type Log } from '../../base/ports.ts'
-import { type NodeId, partitionName, type TopicPartition, type Uuid } from '../../base/units.ts'
+import { DiskError, isOutOfSpace, type Log, type Timer } from '../../base/ports.ts'
+import { type Millis, type NodeId, partitionName, type TopicPartition, type Uuid } from '../../base/units.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import { CorruptLogError } from '../../log/outcomes.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
 import { changedPartitions, type ClusterChanges } from '../../metadata/changes.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
-import { isInIsrOrElr, type PartitionImage } from '../../metadata/partition-image.ts'
+import { DIRECTORY_LOST, directoryOf, isInIsrOrElr, type PartitionImage } from '../../metadata/partition-image.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
 import type { LeaderRecoveryState, PartitionReplicaOptions } from '../../replication/partition-replica.ts'
 import { HostedPartition, type PartitionDeps } from './hosted-partition.ts'
@@ -17,10 +17,12 @@ import type { DirectoryAssignments } from '../log-dirs/directory-assignments.ts'
 import { OpenQueue } from './open-queue.ts'
 import { RemovalQueue } from './removal-queue.ts'
 import { removeUnhosted, removeUnassignedLogs, quarantineUnopenedLog, discardOrphanedFutures } from './leftover-logs.ts'
-import type { Quarantine } from './quarantine.ts'
+import type { Quarantine, QuarantineStep } from './quarantine.ts'
 import type { ReplicaMoves } from '../log-dirs/moves/replica-moves.ts'
 import { chooseDirectory, directoryToReport } from '../log-dirs/replica-placement.ts'
 import type { TopicSettingsCache } from './topic-settings.ts'
+
+const quarantineCheckIntervalMs: Millis = 5_000
 
 export interface HostedPartitionsOptions {
   readonly brokerId: NodeId
@@ -52,6 +54,7 @@ export class HostedPartitions {
   private resyncing = false
   private started = false
   private stopped = false
+  private quarantineTimer: Timer | null = null
   private readonly failedDirectories = new Set<LogDirectory>()
   private readonly openQueue: OpenQueue
   private readonly removals: RemovalQueue
@@ -170,11 +173,28 @@ export class HostedPartitions {
     this.options.moves.onRemoved(hosted)
     if (!this.options.quarantine.onCorruption(hosted, error)) return
     const state = this.assignedState(hosted.topicId, partition)
-    if (state !== undefined) this.options.quarantine.nextStep(hosted, state)
+    if (state !== undefined) this.quarantineStep(hosted, state)
+  }
+
+  /** A reported replica is checked again periodically, because a Kafka controller may write no further change for its partition. */
+  private quarantineStep(hosted: HostedPartition, state: PartitionImage): QuarantineStep {
+    const { clock } = this.options.deps
+    const step = this.options.quarantine.nextStep(clock.mono(), hosted, state)
+    if (step === 'report-lost' && !this.stopped)
+      this.quarantineTimer ??= clock.after(quarantineCheckIntervalMs, () => this.checkQuarantine())
+    return step
+  }
+
+  private checkQuarantine(): void {
+    this.quarantineTimer = null
+    for (const hosted of [...this.all()].filter((it) => this.options.quarantine.isCorrupt(it))) {
+      const state = this.assignedState(hosted.topicId, hosted.partition)
+      if (state !== undefined && this.quarantineStep(hosted, state) === 'quarantine') this.replaceLog(hosted, state)
+    }
   }
 
   private assign(hosted: HostedPartition, state: PartitionImage): void {
-    if (this.options.quarantine.nextStep(hosted, state) === 'quarantine') return this.replaceLog(hosted, state)
+    if (this.quarantineStep(hosted, state) === 'quarantine') return this.replaceLog(hosted, state)
     this.reportDirectory(hosted, state)
     hosted.assign({
       topicId: state.topicId,
@@ -228,7 +248,8 @@ export class HostedPartitions {
     const { brokerId, directories, assignments, moves } = this.options
     const actual = moves.reportedDirectory(hosted).identity?.directoryId
     const directory = actual === undefined ? null : directoryToReport(state, brokerId, actual, directories)
-    if (directory !== null) assignments.report({ topicId: hosted.topicId, partition: hosted.partition, directory: directory })
+    const repeat = state.leader < 0 && directoryOf(state, brokerId) === DIRECTORY_LOST
+    if (directory !== null) assignments.report({ topicId: hosted.topicId, partition: hosted.partition, directory, repeat })
   }
 
   /** The metadata may change before and while the log opens, so it is read again afterwards. */
@@ -371,6 +392,7 @@ export class HostedPartitions {
   stop(): void {
     // Metadata keeps arriving for a while, and a reopened replica would write to a log that is being closed.
     this.stopped = true
+    this.quarantineTimer?.cancel()
     this.options.moves.stop()
     this.removals.finish()
     for (const hosted of [...this.all()]) hosted.close()

@@ -1,5 +1,5 @@
 import type { Log } from '../../base/ports.ts'
-import type { Epoch, NodeId, Uuid } from '../../base/units.ts'
+import type { Epoch, Millis, NodeId, Uuid } from '../../base/units.ts'
 import type { CorruptLogError } from '../../log/outcomes.ts'
 import { DIRECTORY_LOST, directoryOf, isInIsrOrElr, type PartitionImage } from '../../metadata/partition-image.ts'
 import type { DirectoryAssignments } from '../log-dirs/directory-assignments.ts'
@@ -19,8 +19,14 @@ export type QuarantineStep = 'wait' | 'report-lost' | 'quarantine'
 interface CorruptReplica {
   /** The leader epoch in which the replica was reported as LOST; null if it has not been. */
   reportedInEpoch: Epoch | null
+  reportedAt: Millis
+  /** Since when the metadata has shown the replica as LOST, outside the ISR and ELR; null if it does not. */
+  lostSince: Millis | null
   hasLogged: boolean
 }
+
+/** A fetch is abandoned after this long (Kafka's default `request.timeout.ms`). A report without effect is repeated at the same interval. */
+export const staleFetchMsMax: Millis = 30_000
 
 /**
  * Handles replicas whose logs have become corrupt (S-5). The disk may have damaged more than was detected, so the whole log is discarded
@@ -38,7 +44,7 @@ interface CorruptReplica {
  *     election can turn an empty or partly replicated log into the leader (PartitionChangeBuilder never elects a LOST replica).
  *  3. The same metadata record moves leadership away from a corrupt leader and bumps the leader epoch. In the new epoch the replica fetches
  *     only with its new log, so no fetch from the old log can bring it into the ISR. A follower stops fetching as soon as corruption is
- *     found.
+ *     found. Kafka's controller does not bump the epoch for a follower, which then waits `staleFetchMsMax` instead.
  *  4. The old files are renamed like Kafka's stray logs, and kept for a while.
  *
  * In KIP-858, LOST means that no directory has the replica, which matches this case. Truncating before the corrupt batch would replicate
@@ -67,7 +73,7 @@ export class Quarantine {
   onCorruption(replica: QuarantinedReplica, error: CorruptLogError): boolean {
     if (this.corruptReplicas.has(replica)) return false
     this.found += 1
-    this.corruptReplicas.set(replica, { reportedInEpoch: null, hasLogged: false })
+    this.corruptReplicas.set(replica, { reportedInEpoch: null, reportedAt: -Infinity, lostSince: null, hasLogged: false })
     this.log.write(
       'error',
       'replica-rotten',
@@ -79,12 +85,16 @@ export class Quarantine {
   }
 
   /** Returns the next step for a replica, given its current metadata, and reports the replica as LOST if that is the step. */
-  nextStep(replica: QuarantinedReplica, state: PartitionImage): QuarantineStep {
+  nextStep(now: Millis, replica: QuarantinedReplica, state: PartitionImage): QuarantineStep {
     const found = this.corruptReplicas.get(replica)
     if (found === undefined) return 'wait'
+    found.lostSince = isLost(state, this.brokerId) ? (found.lostSince ?? now) : null
     const step = stepFor(state, this.brokerId, found.reportedInEpoch)
-    if (step === 'report-lost' && found.reportedInEpoch !== state.leaderEpoch) {
+    const isOverdue = found.reportedInEpoch !== null && now >= Math.max(found.reportedAt, found.lostSince ?? -Infinity) + staleFetchMsMax
+    if (step === 'report-lost' && isOverdue && found.lostSince !== null) return 'quarantine'
+    if (step === 'report-lost' && (isOverdue || found.reportedInEpoch !== state.leaderEpoch)) {
       found.reportedInEpoch = state.leaderEpoch
+      found.reportedAt = now
       this.assignments.report({ topicId: replica.topicId, partition: replica.partition, directory: DIRECTORY_LOST })
     }
     if (step === 'wait' && !found.hasLogged) {
@@ -107,12 +117,11 @@ export function corruptionFields(error: CorruptLogError): Readonly<Record<string
 export function stepFor(state: PartitionImage, broker: NodeId, reportedInEpoch: Epoch | null): QuarantineStep {
   if (state.isr.includes(broker)) return state.isr.length > 1 ? 'report-lost' : 'wait'
   if (state.leader < 0 || state.leader === broker) return 'wait'
-  const isLost =
-    !isInIsrOrElr(state, broker) &&
-    directoryOf(state, broker) === DIRECTORY_LOST &&
-    reportedInEpoch !== null &&
-    state.leaderEpoch > reportedInEpoch
-  return isLost ? 'quarantine' : 'report-lost'
+  return isLost(state, broker) && reportedInEpoch !== null && state.leaderEpoch > reportedInEpoch ? 'quarantine' : 'report-lost'
+}
+
+function isLost(state: PartitionImage, broker: NodeId): boolean {
+  return !isInIsrOrElr(state, broker) && directoryOf(state, broker) === DIRECTORY_LOST
 }
 
 /** The next step for a log that was too corrupt to open, and so was never served. */
