@@ -63,6 +63,21 @@ test('an Envelope with a request that is not forwardable is rejected with INVALI
   assert.equal((await send(apis.envelope, 0, nested)).errorCode, ErrorCode.INVALID_REQUEST)
 })
 
+test('the delegation token requests that a Kafka broker forwards get their own error', async () => {
+  const { world, active } = await cluster(3)
+  const send = envelopes(world, active)
+  const token = { hmac: Buffer.alloc(4), renewPeriodMs: 1, expiryTimePeriodMs: 1, renewers: [], maxLifetimeMs: 1 }
+  const errorOf = async <Req extends Schema>(api: Api<Req>, body: Draft<Req>) => {
+    const { errorCode, responseData } = await send(api, 2, body)
+    assert.ok(errorCode === ErrorCode.NONE && responseData !== null, api.name)
+    return readResponse(api, 2, responseData).body['errorCode']
+  }
+  const refusals: unknown[] = [ErrorCode.DELEGATION_TOKEN_AUTH_DISABLED, ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED]
+  assert.ok(refusals.includes(await errorOf(apis.createDelegationToken, token)))
+  assert.ok(refusals.includes(await errorOf(apis.renewDelegationToken, token)))
+  assert.ok(refusals.includes(await errorOf(apis.expireDelegationToken, token)))
+})
+
 test('an Envelope with an unknown API version is rejected with UNSUPPORTED_VERSION', async () => {
   const { world, active } = await cluster(4)
   const send = envelopes(world, active)

@@ -81,6 +81,9 @@ const forwardable: ReadonlySet<number> = new Set(
     apis.describeQuorum,
     apis.addRaftVoter,
     apis.removeRaftVoter,
+    apis.createDelegationToken,
+    apis.renewDelegationToken,
+    apis.expireDelegationToken,
   ].map((api) => api.key),
 )
 
