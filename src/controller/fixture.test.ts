@@ -8,6 +8,7 @@ import { newRecord } from '../metadata/new-record.ts'
 import { decodeRecord, encodeRecord } from '../metadata/record-frame.ts'
 import type { MetadataRecord } from '../metadata/record-types.ts'
 import type { PartitionImage } from '../metadata/partition-image.ts'
+import type { RegisteredFeature } from '../metadata/session-times.ts'
 import { ELR_VERSION, METADATA_VERSION } from '../metadata/supported-features.ts'
 import { apis } from '../protocol/apis.ts'
 import { decode, encode } from '../protocol/codec.ts'
@@ -137,6 +138,8 @@ export class TestController {
       readonly groupVersion?: number | null
       /** The previous broker epoch, which a broker sends if it lost no data in the restart. */
       readonly previousEpoch?: number
+      /** Further features. Without them the broker registers as the first release of Odradek does. */
+      readonly features?: readonly RegisteredFeature[]
     } = {},
   ) {
     const response = this.call('brokerRegistration', {
@@ -150,6 +153,7 @@ export class TestController {
           ? []
           : [{ name: 'group.version', minSupportedVersion: 0, maxSupportedVersion: options.groupVersion ?? 1 }]),
         { name: ELR_VERSION, minSupportedVersion: 0, maxSupportedVersion: 1 },
+        ...(options.features ?? []),
       ],
       rack: options.rack ?? null,
       logDirs: options.dirs ?? [directory(id)],

@@ -1,7 +1,7 @@
 import type { Millis } from '../base/units.ts'
 import { type FeatureRange, supportedFeatures } from '../metadata/supported-features.ts'
 import { METADATA_VERSION_LATEST } from '../metadata/metadata-version.ts'
-import { defaultSessionTimes } from '../metadata/session-times.ts'
+import { defaultSessionTimes } from '../config/session-times.ts'
 
 /** The controller's settings. Comments give Kafka's config keys. */
 export interface ControllerSettings {

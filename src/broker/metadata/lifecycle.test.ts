@@ -25,7 +25,7 @@ async function setUp(
   const controller = new FakeControllers()
   const registrations: RequestOf<'brokerRegistration'>[] = []
   const heartbeats: (Heartbeat & { readonly at: number })[] = []
-  const broker = { metadataOffset: 5, registered: 0, isRegistrationIncomplete: false }
+  const broker = { metadataOffset: 5, registered: 0, isRegistrationIncomplete: false, isUnfencedInMetadata: false }
   const handlers: Handlers = {
     brokerRegistration: (request) => {
       registrations.push(request)
@@ -57,6 +57,7 @@ async function setUp(
       previousBrokerEpoch,
     }),
     metadataOffset: () => broker.metadataOffset,
+    isUnfencedInMetadata: () => broker.isUnfencedInMetadata,
     offlineLogDirs: () => [],
     cordonedLogDirs: () => [],
     isRegistrationIncomplete: () => broker.isRegistrationIncomplete,
@@ -122,6 +123,36 @@ test('the lease starts when the last acknowledged heartbeat was sent, and ends w
   fenced = true
   await controller.clock.advance(heartbeatIntervalMs + 20)
   assert.ok(lifecycle.leaseUntil < controller.clock.mono())
+  lifecycle.stop()
+})
+
+test('under a controller that unfences any broker past its registration, the lease returns only after the fencing is applied', async () => {
+  let fenced = false
+  const { controller, lifecycle, broker } = await setUp({
+    heartbeat: (request) => {
+      if (request.currentMetadataOffset >= 0) fenced = false
+      return { ...unfenced, isFenced: fenced }
+    },
+  })
+  const hasLease = () => lifecycle.leaseUntil > controller.clock.mono()
+  const isolate = async (isFenced: boolean) => {
+    controller.clearLeader()
+    await controller.clock.advance(2 * sessionTimeoutMs)
+    assert.equal(hasLease(), false)
+    fenced = isFenced
+    controller.setLeader(1)
+    await controller.clock.advance(2 * sessionTimeoutMs)
+  }
+  await controller.run(lifecycle.start(-1))
+  broker.isUnfencedInMetadata = true
+  await isolate(false)
+  assert.equal(hasLease(), true, 'a broker that was never fenced needs no metadata')
+  await isolate(true)
+  assert.deepEqual([hasLease(), fenced, lifecycle.state], [false, true, 'fenced'])
+  broker.isUnfencedInMetadata = false
+  lifecycle.onMetadataApplied(false)
+  await controller.clock.advance(20)
+  assert.deepEqual([hasLease(), lifecycle.state], [true, 'running'])
   lifecycle.stop()
 })
 

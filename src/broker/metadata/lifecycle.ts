@@ -1,7 +1,7 @@
 import { transientFailureMsMax } from '../../base/lasting-failure.ts'
 import type { Ports, Timer } from '../../base/ports.ts'
 import { sleep } from '../../base/time-slices.ts'
-import type { Millis, NodeId, Offset, Uuid } from '../../base/units.ts'
+import { type Millis, NO_OFFSET, type NodeId, type Offset, type Uuid } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { superUsersRemedy } from '../../security/acls/acl.ts'
@@ -32,6 +32,8 @@ export interface LifecycleOptions {
   readonly registration: (previousBrokerEpoch: number) => BrokerRegistrationRequestDraft
   /** The offset of the last metadata record that this broker has applied. */
   readonly metadataOffset: () => Offset
+  /** The metadata that this broker has applied shows its current registration as unfenced. */
+  readonly isUnfencedInMetadata: () => boolean
   readonly offlineLogDirs: () => readonly Uuid[]
   /** Null while they are unknown, which leaves the controller's list unchanged. */
   readonly cordonedLogDirs: () => readonly Uuid[] | null
@@ -58,6 +60,10 @@ const failureLogIntervalMs: Millis = 60_000
 
 /** A controlled shutdown is abandoned after this many heartbeats have timed out. */
 const shutdownTimeoutsMax = 2
+
+const waitsForControllers = 'A majority of the controllers must be running.'
+const waitsForSession =
+  'Another process with this node.id still has a session. After a crash, a Kafka controller keeps it for broker.session.timeout.ms.'
 
 const fatalRegistrationErrors: Readonly<Partial<Record<number, string>>> = {
   [ErrorCode.INCONSISTENT_CLUSTER_ID]:
@@ -155,7 +161,7 @@ export class BrokerLifecycle {
 
   private async register(previousBrokerEpoch: number, deadline: Millis): Promise<void> {
     let epochRejectedAt: Millis | null = null
-    for (let logged = false; ; logged = true) {
+    for (let loggedReason = ''; ;) {
       const error = await this.tryToRegister(previousBrokerEpoch)
       if (error === null || this.state === 'stopped') return
       const now = this.ports.clock.mono()
@@ -171,15 +177,13 @@ export class BrokerLifecycle {
       if (error === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) this.logDenial('registration')
       if (now >= deadline) {
         throw new RegistrationRefusedError(
-          `Broker ${this.options.brokerId} could not register in time (last error: ${errorName(error)}). Check that a majority of the controllers is running, and that controller.quorum.bootstrap.servers or controller.quorum.voters names them. With an authorizer, check that super.users names this broker's principal.`,
+          `Broker ${this.options.brokerId} could not register in time (last error: ${errorName(error)}). ${error === ErrorCode.DUPLICATE_BROKER_REGISTRATION ? 'Check that no other broker has this node.id. ' : ''}Check that a majority of the controllers is running, and that controller.quorum.bootstrap.servers or controller.quorum.voters names them. With an authorizer, check that super.users names this broker's principal.`,
         )
       }
-      if (!logged)
-        this.ports.log.write(
-          'info',
-          'registration-waits',
-          `Unable to register the broker yet (${errorName(error)}); retrying. A majority of the controllers must be running.`,
-        )
+      const reason = error === ErrorCode.DUPLICATE_BROKER_REGISTRATION ? waitsForSession : waitsForControllers
+      if (reason !== loggedReason)
+        this.ports.log.write('info', 'registration-waits', `Unable to register the broker yet (${errorName(error)}); retrying. ${reason}`)
+      loggedReason = reason
       await sleep(this.ports.clock, registrationRetryMs)
     }
   }
@@ -240,6 +244,15 @@ export class BrokerLifecycle {
     return this.leaseStartedAt + this.options.sessionTimeoutMs
   }
 
+  /**
+   * Kafka's controller unfences a broker that has replayed its registration, even if it has not replayed the loss of its leaderships. A
+   * broker without a lease may have been fenced, so it reports no offset until its metadata shows that. If it was not fenced, the response
+   * renews the lease.
+   */
+  private offsetToReport(now: Millis): Offset {
+    return now >= this.leaseUntil && this.options.isUnfencedInMetadata() ? NO_OFFSET : this.options.metadataOffset()
+  }
+
   private async exchange(): Promise<void> {
     const { options } = this
     const sentAt = this.ports.clock.mono()
@@ -251,7 +264,7 @@ export class BrokerLifecycle {
         {
           brokerId: options.brokerId,
           brokerEpoch: this.brokerEpoch,
-          currentMetadataOffset: options.metadataOffset(),
+          currentMetadataOffset: this.offsetToReport(sentAt),
           wantFence: false,
           wantShutDown: this.state === 'shutting-down',
           offlineLogDirs: options.offlineLogDirs(),

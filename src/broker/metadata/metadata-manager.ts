@@ -9,7 +9,7 @@ import { hasCordonedDirectories } from '../../metadata/metadata-version.ts'
 import { ControllerChannel } from './controller-channel.ts'
 import { BrokerLifecycle } from './lifecycle.ts'
 import { type MetadataSubscribers, MetadataPublisher } from './metadata-publisher.ts'
-import { aliveBroker, lacksDirectories, registrationOf, sessionTimesOf } from './registration.ts'
+import { aliveBroker, isUnfenced, lacksDirectories, registrationOf, sessionTimesOf } from './registration.ts'
 
 const heartbeatTimeoutMs: Millis = 1_000
 const controlledShutdownTimeoutMs: Millis = 10_000
@@ -109,6 +109,7 @@ export class MetadataManager {
         previousBrokerEpoch,
       }),
       metadataOffset: () => this.publisher.publishedOffset,
+      isUnfencedInMetadata: () => isUnfenced(view.image, config.nodeId, this.lifecycle.brokerEpoch),
       offlineLogDirs: () => directories.filter((it) => it.failure !== null).map((it) => it.identity?.directoryId ?? NO_UUID),
       cordonedLogDirs: () => this.cordonedDirectoryIds(),
       isRegistrationIncomplete: () => lacksDirectories(view.image, config.nodeId),

@@ -11,6 +11,7 @@ import type { HistoryRecorder } from './history-recorder.ts'
 import type { BrokerLifecycle } from './lifecycle.ts'
 import { type MetadataLoaderOptions, MetadataLoader } from './metadata-loader.ts'
 import type { MetadataView } from './metadata-view.ts'
+import { hasRegistration } from './registration.ts'
 
 export interface MetadataSubscribers {
   readonly replicas: ReplicaManager
@@ -70,6 +71,7 @@ export class MetadataPublisher {
   maybeStartReplicas(): void {
     const { view, lifecycle } = this
     if (this.replicasState !== 'waiting' || lifecycle.brokerEpoch < 0 || view.appliedOffset < lifecycle.brokerEpoch) return
+    if (!hasRegistration(view.image, view.config.nodeId, lifecycle.brokerEpoch)) return
     this.replicasState = 'starting'
     if (view.acls !== null) view.acls.authorizer.isLoaded = true
     void this.startReplicas()

@@ -3,7 +3,8 @@ import type { ServerConfig } from '../../config/server-config.ts'
 import { isActive } from '../../metadata/brokers-image.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { hasDirectories } from '../../metadata/metadata-version.ts'
-import { brokerSessionTimes, isOdradekBroker, sessionFeatures, type SessionTimes } from '../../metadata/session-times.ts'
+import { brokerSessionTimes, type SessionTimes } from '../../config/session-times.ts'
+import { isOdradekBroker, sessionFeatures } from '../../metadata/session-times.ts'
 import { supportedFeatures } from '../../metadata/supported-features.ts'
 import { NO_OFFSET, type NodeId, type Timestamp } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
@@ -57,6 +58,19 @@ export function lacksDirectories(image: ClusterImage, brokerId: NodeId): boolean
 export function isKafkaBroker(image: ClusterImage, id: NodeId): boolean {
   const broker = image.brokers.byId(id)
   return broker !== undefined && !isOdradekBroker(broker.features)
+}
+
+export function isUnfenced(image: ClusterImage, brokerId: NodeId, brokerEpoch: number): boolean {
+  const broker = image.brokers.byId(brokerId)
+  return broker?.epoch === brokerEpoch && !broker.fenced
+}
+
+/**
+ * Whether the metadata has the registration with this epoch, or a later one. Reaching the epoch's offset is not enough: Kafka's controller
+ * first removes the previous incarnation from its partitions, possibly in several batches, and the epoch is the offset of the first record.
+ */
+export function hasRegistration(image: ClusterImage, brokerId: NodeId, brokerEpoch: number): boolean {
+  return (image.brokers.byId(brokerId)?.epoch ?? NO_OFFSET) >= brokerEpoch
 }
 
 /** Broker liveness and epochs from the metadata. This broker's own epoch comes from its registration, which may be newer. */

@@ -4,6 +4,7 @@ import { hasCordonedDirectories, hasDirectories } from '../../metadata/metadata-
 import { isSameLineage } from '../../metadata/incarnation.ts'
 import { DIRECTORY_LOST, directoryOf, isReservedDirectory } from '../../metadata/partition-image.ts'
 import { recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
+import { isOdradekBroker } from '../../metadata/session-times.ts'
 import { METADATA_VERSION } from '../../metadata/supported-features.ts'
 import type { ErrorName } from '../../protocol/errors.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -58,7 +59,8 @@ export function registerBroker(state: ControllerState, now: Millis, request: Req
 
 /**
  * Returns a test for whether the broker still has a partition's data. The replica's directory must be registered again. After a power loss,
- * only durable topics qualify, because their acknowledged records were flushed. Kafka assumes data loss for all topics in that case.
+ * only durable topics qualify, because their acknowledged records were flushed. Kafka assumes data loss for all topics in that case, and
+ * so does this controller if Kafka wrote the logs: its replicas expose a record before they have flushed it.
  */
 function retainedPartitions(
   state: ControllerState,
@@ -68,7 +70,8 @@ function retainedPartitions(
 ): (partition: PartitionKey) => boolean {
   if (existing === undefined) return () => false
   const all = keptAllData(existing, request, context)
-  return (partition) => hasDirectoryOf(state, request, existing, partition) && (all || isDurable(state, partition))
+  const flushesFirst = isOdradekBroker(existing.features)
+  return (partition) => hasDirectoryOf(state, request, existing, partition) && (all || (flushesFirst && isDurable(state, partition)))
 }
 
 function hasDirectoryOf(

@@ -1,13 +1,7 @@
 import { type Millis, NEVER, type NodeId, NO_OFFSET, type Offset } from '../../base/units.ts'
 import type { BrokerImage } from '../../metadata/brokers-image.ts'
-import {
-  declaredSessionTimes,
-  isOdradekBroker,
-  kafkaSessionTimes,
-  ownSessionTimes,
-  type RegisteredFeature,
-  type SessionTimes,
-} from '../../metadata/session-times.ts'
+import { kafkaSessionTimes, ownSessionTimes, type SessionTimes } from '../../config/session-times.ts'
+import { declaredSessionTimes, isOdradekBroker, type RegisteredFeature } from '../../metadata/session-times.ts'
 import { fastFencesMax, fastFenceWindowMs } from '../settings.ts'
 
 /** The part of a broker's registration that its session depends on. */
