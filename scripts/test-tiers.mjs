@@ -38,7 +38,7 @@ const full = [
   /^test\/deploy\/image\./,
   /^test\/failover\/oauthbearer\./,
   /^test\/mixed\/kafka-[\d.]+\.test/,
-  /^test\/mixed\/(broker-controller|kill|move-partitions|swap)\.test/,
+  /^test\/mixed\/(broker-controller|kill|move-partitions|quorum|swap)\.test/,
   /^test\/quorum\/stalled-appends\./,
   /^test\/security\/recording\./,
   /^test\/storage\/(busy|corruption)\./,
