@@ -63,7 +63,7 @@ const shutdownTimeoutsMax = 2
 
 const waitsForControllers = 'A majority of the controllers must be running.'
 const waitsForSession =
-  'Another process with this node.id still has a session. After a crash, a Kafka controller keeps it for broker.session.timeout.ms.'
+  'Another process with this node.id still has a session. A Kafka controller keeps it for broker.session.timeout.ms after that process stops.'
 
 const fatalRegistrationErrors: Readonly<Partial<Record<number, string>>> = {
   [ErrorCode.INCONSISTENT_CLUSTER_ID]:
