@@ -95,8 +95,7 @@ describe('defaults adapt to the values that the file sets', () => {
 
   test('the session timeout and the heartbeat interval follow each other', () => {
     assert.deepEqual(timers('broker.heartbeat.interval.ms=2000'), [2000, 9000])
-    assert.match(start('broker.heartbeat.interval.ms=2000').warnings, /Odradek brokers use 200 and 1300/)
-    assert.equal(start('broker.heartbeat.interval.ms=1000').warnings, '')
+    assert.equal(start('broker.heartbeat.interval.ms=2000').warnings, '')
     assert.deepEqual(timers('broker.heartbeat.interval.ms=500'), [500, 1300])
     assert.deepEqual(timers('broker.session.timeout.ms=300'), [50, 300])
     assert.deepEqual(timers('broker.session.timeout.ms=9000'), [200, 9000])

@@ -1,4 +1,3 @@
-import { areKafkaDefaults, defaultSessionTimes } from './session-times.ts'
 import type { Addresses, ReportProblem } from './addresses.ts'
 import { warnAboutGroups } from './group-configs.ts'
 import { warnAboutSharePartitions } from './share-partition-configs.ts'
@@ -13,13 +12,6 @@ export function warnAboutSettings(values: ServerValues, addresses: Addresses, wa
   const session = values.number('broker.session.timeout.ms')
   if (values.number('broker.heartbeat.interval.ms') * 2 > session) {
     warn('broker.heartbeat.interval.ms', `should be at most half of broker.session.timeout.ms (${session}), or healthy brokers get fenced`)
-  }
-  if (areKafkaDefaults({ sessionTimeoutMs: session, heartbeatIntervalMs: values.number('broker.heartbeat.interval.ms') })) {
-    const own = `${defaultSessionTimes.heartbeatIntervalMs} and ${defaultSessionTimes.sessionTimeoutMs}`
-    warn(
-      'broker.heartbeat.interval.ms',
-      `and broker.session.timeout.ms have Kafka's defaults, which apply to Kafka brokers only; Odradek brokers use ${own}. For a session of ${session} ms, set only broker.session.timeout.ms`,
-    )
   }
   const selectorProblem = replicaSelectorProblem(values.layer)
   if (selectorProblem !== null) warn('replica.selector.class', selectorProblem)

@@ -32,18 +32,18 @@ function run(controller: TestController, ms: number, intervals: Readonly<Record<
   return fencedAt
 }
 
-for (const [name, configured] of [
-  ['default settings', defaultSessionTimes],
-  ["Kafka's defaults in a shared file", kafkaSessionTimes],
-] as const) {
-  test(`with ${name}, a Kafka broker has 9 s and an Odradek broker 1.3 s, also under a new controller`, () => {
-    const controller = cluster(configured, odradek(configured), odradek(configured), kafka)
-    assert.deepEqual(run(controller, 20_000, { 1: 200, 2: 200, 3: 2_000 }), {})
-    controller.host.resign()
-    controller.lead()
-    assert.deepEqual(run(controller, 10_000, { 1: 200 }), { 2: 1_300, 3: 9_000 })
-  })
-}
+test('by default a Kafka broker has 9 s and an Odradek broker 1.3 s, also under a new controller', () => {
+  const controller = cluster(defaultSessionTimes, odradek(), odradek(), kafka)
+  assert.deepEqual(run(controller, 20_000, { 1: 200, 2: 200, 3: 2_000 }), {})
+  controller.host.resign()
+  controller.lead()
+  assert.deepEqual(run(controller, 10_000, { 1: 200 }), { 2: 1_300, 3: 9_000 })
+})
+
+test("Kafka's defaults apply to Odradek brokers if the file sets them", () => {
+  const controller = cluster(kafkaSessionTimes, odradek(kafkaSessionTimes), odradek(kafkaSessionTimes))
+  assert.deepEqual(run(controller, 10_000, { 1: 2_000 }), { 2: 9_000 })
+})
 
 test('the gaps between the heartbeats of a Kafka broker do not count as a pause of the whole cluster', () => {
   assert.deepEqual(run(cluster(defaultSessionTimes, odradek(), kafka), 10_000, { 2: 2_000 }), { 1: 1_300 })

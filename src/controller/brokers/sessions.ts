@@ -1,6 +1,6 @@
 import { type Millis, NEVER, type NodeId, NO_OFFSET, type Offset } from '../../base/units.ts'
 import type { BrokerImage } from '../../metadata/brokers-image.ts'
-import { kafkaSessionTimes, ownSessionTimes, type SessionTimes } from '../../config/session-times.ts'
+import { kafkaSessionTimes, type SessionTimes } from '../../config/session-times.ts'
 import { declaredSessionTimes, isOdradekBroker, type RegisteredFeature } from '../../metadata/session-times.ts'
 import { fastFencesMax, fastFenceWindowMs } from '../settings.ts'
 
@@ -55,7 +55,7 @@ const observedHeartbeatsPerSession = 3
 function grantedTimes(configured: SessionTimes, features: readonly RegisteredFeature[]): SessionTimes {
   const declared = declaredSessionTimes(features)
   if (declared !== null) {
-    return { ...declared, sessionTimeoutMs: Math.max(declared.sessionTimeoutMs, ownSessionTimes(configured).sessionTimeoutMs) }
+    return { ...declared, sessionTimeoutMs: Math.max(declared.sessionTimeoutMs, configured.sessionTimeoutMs) }
   }
   if (isOdradekBroker(features)) return configured
   return {
@@ -101,7 +101,7 @@ export class Sessions {
   begin(now: Millis, brokers: Iterable<BrokerImage>, silent: SilentNode | null, lastOffset: Offset): void {
     this.sessions.clear()
     this.fastFences.clear()
-    this.allSilentAt = now + silenceMsOf(ownSessionTimes(this.configured))
+    this.allSilentAt = now + silenceMsOf(this.configured)
     this.silenceEndedAt = -Infinity
     for (const broker of brokers) {
       const session = this.open(now, broker)
