@@ -24,15 +24,15 @@ export const programs = {
   modules: odradek(() => join(dist, 'cli', 'main.js')),
   released: odradek(releasedMain),
   kafka: kafka(() => join(jarsDirectory(), '*')),
-  kafka39: kafka(kafka39ClassPath),
+  kafka39: kafka(kafka39ClassPath, 'log4j2-server.properties', 'log4j2-server.properties'),
   kafka44: kafka(() => join(kafka44Jars(), '*')),
 }
 
 /** @param {() => string} classPath */
-function kafka(classPath) {
+function kafka(classPath, serverLogging = 'log4j2-server.yaml', toolLogging = 'log4j2.yaml') {
   return {
-    server: (file) => [...java(process.env.KAFKA_SERVER_HEAP ?? '1g', 'log4j2-server.yaml', classPath()), 'kafka.Kafka', file],
-    format: (file) => [...java('128m', 'log4j2.yaml', classPath()), 'kafka.tools.StorageTool', 'format', '-t', clusterId, '-c', file],
+    server: (file) => [...java(process.env.KAFKA_SERVER_HEAP ?? '1g', serverLogging, classPath()), 'kafka.Kafka', file],
+    format: (file) => [...java('128m', toolLogging, classPath()), 'kafka.tools.StorageTool', 'format', '-t', clusterId, '-c', file],
   }
 }
 

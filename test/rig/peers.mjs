@@ -74,7 +74,7 @@ export const fetchKafka44Jars = () => fetchWithMaven(join(javaDirectory, 'kafka4
 
 /** The class path of a Kafka 3.9 server. Its jars have no logging backend, so it uses the baseline's. */
 export function kafka39ClassPath() {
-  const logging = readdirSync(jarsDirectory()).filter((name) => /^(log4j-|snakeyaml-|jackson-dataformat-yaml-)/.test(name))
+  const logging = readdirSync(jarsDirectory()).filter((name) => /^log4j-(api|core|slf4j-impl)-/.test(name))
   return [join(zkDataJars(), '*'), ...logging.map((name) => join(jarsDirectory(), name))].join(delimiter)
 }
 

@@ -1,5 +1,6 @@
-// Builds the released commit from the git history, once. The build is inside the checkout, so it uses the checkout's packages.
+// Builds the released commit from the git history, once. The build uses this checkout's packages.
 import { spawnSync } from 'node:child_process'
+import { symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { buildOnce, root, runOrThrow } from './peers.mjs'
 
@@ -13,10 +14,11 @@ export function withoutHistory() {
 
 /** The entry point of the released build. */
 export function releasedMain() {
-  const directory = buildOnce(`odradek-${releasedCommit}`, [], (out) => {
+  const directory = buildOnce(`odradek-${releasedCommit}`, [join(root, 'package-lock.json')], (out) => {
     const archive = join(out, 'sources.tar')
     runOrThrow('git', ['archive', '-o', archive, releasedCommit, 'src', 'package.json', 'tsconfig.json'], { cwd: root })
     runOrThrow('tar', ['-xf', archive, '-C', out])
+    symlinkSync(join(root, 'node_modules'), join(out, 'node_modules'))
     runOrThrow(join(root, 'node_modules', '.bin', 'tsc'), ['-p', out, '--noCheck', '--declaration', 'false', '--sourceMap', 'false'])
   })
   return join(directory, 'dist', 'cli', 'main.js')
