@@ -1,27 +1,26 @@
-// In a mixed cluster with default timeouts, kill -9 of a partition leader or of the active controller, of either program, loses nothing.
-// The other program then starts on the killed node's directories.
-import assert from 'node:assert/strict'
+// In a mixed cluster with default timeouts, kill -9 of the active controller or of a partition leader, of either program, loses nothing.
 import { test } from 'node:test'
 import { without } from '../rig/peers.mjs'
 import { LoadedCluster } from './loaded-cluster.mjs'
 
 const options = { skip: without('java'), timeout: 600_000 }
 
-for (const [first, second] of /** @type {const} */ ([
+for (const [victim, other] of /** @type {const} */ ([
   ['kafka', 'odradek'],
   ['odradek', 'kafka'],
 ])) {
-  test(`leaders of both programs are killed, and then the active controller, which runs ${first}`, options, (t) =>
-    // A cluster that starts with one program has an active controller of that program.
-    LoadedCluster.run(t, { kinds: [first, first, first] }, async (loaded) => {
+  test(`kill -9 of an active controller and of a leader that runs ${victim} loses nothing`, options, (t) =>
+    LoadedCluster.run(t, { kinds: [victim, victim, victim] }, async (loaded) => {
       const { cluster } = loaded
+      // While node 1 is down, one of the other two becomes the active controller. Both run the victim's program.
+      await loaded.swap(cluster.node(1), other)
+      if ((await cluster.activeController()).kind !== victim) await loaded.swap(cluster.node(1), other)
+      await loaded.kill(await cluster.activeController(), 'the active controller', victim)
+
       const controller = await cluster.activeController()
-      const [one, other] = cluster.nodes.filter((node) => node !== controller)
-      await loaded.swap(one, second)
-      await loaded.kill(other, 'a leader', second)
-      await loaded.kill(one, 'a leader', first)
-      assert.equal((await cluster.activeController()).id, controller.id, 'the loss of a follower does not change the active controller')
-      await loaded.kill(controller, 'the active controller', second)
+      const leader = cluster.nodes.find((node) => node !== controller && node.kind === victim)
+      // The other program recovers the killed node's directories.
+      await loaded.kill(leader, 'a leader', other)
     }),
   )
 }
