@@ -9,12 +9,12 @@ for (const [victim, other] of /** @type {const} */ ([
   ['kafka', 'odradek'],
   ['odradek', 'kafka'],
 ])) {
-  test(`kill -9 of an active controller and of a leader that runs ${victim} loses nothing`, options, (t) =>
+  test(`kill -9 of leaders of both programs, and of an active controller that runs ${victim}, loses nothing`, options, (t) =>
     LoadedCluster.run(t, { kinds: [victim, victim, victim] }, async (loaded) => {
       const { cluster } = loaded
-      // While node 1 is down, one of the other two becomes the active controller. Both run the victim's program.
       await loaded.swap(cluster.node(1), other)
-      if ((await cluster.activeController()).kind !== victim) await loaded.swap(cluster.node(1), other)
+      // While node 1 is down, one of the other two is the active controller. Both run the victim's program.
+      await loaded.kill(cluster.node(1), 'a leader', other)
       await loaded.kill(await cluster.activeController(), 'the active controller', victim)
 
       const controller = await cluster.activeController()

@@ -88,7 +88,9 @@ export class LoadedCluster {
     await this.workload.progress('the election of preferred leaders')
     this.cluster.signal(node, 'SIGKILL')
     await node.waitDown()
-    await this.report(`kill -9 of ${role} (${node.kind})`)
+    const step = `kill -9 of ${role} (${node.kind})`
+    const gaps = describeGaps(await this.workload.progress(step))
+    this.t.diagnostic(`${step}, fenced by ${(await this.cluster.activeController()).kind}: ${gaps}`)
     node.kind = kind
     await node.restart()
     await this.rejoin(node, `node ${node.id} came back as ${kind}`)
