@@ -47,6 +47,7 @@ const full = [
   /^test\/zookeeper\/(blackhole|kafka-migration)\./,
   /^dist\/log\/crash-points\/directory-move\./,
   /^dist\/log\/crash-points\/enumeration\./,
+  /^dist\/sim\/large-cluster\./,
 ]
 
 /** Runs in every tier, with the sizes in that tier's `env`. */

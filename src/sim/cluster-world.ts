@@ -47,6 +47,7 @@ const ballastBytes = 128 * 1024
 export interface NodeIncarnation {
   readonly process: SimulatedProcess
   readonly broker: BrokerNode
+  /** Never started on a node that is only a broker. */
   readonly controller: ControllerNode
   /** The broker and the controller have both started. */
   started: boolean
@@ -95,6 +96,8 @@ export interface ClusterWorldOptions {
   /** The metadata quorum. Default: ODRADEK_QUORUM, or `kraft` if that is unset. */
   readonly quorum?: 'kraft' | 'zookeeper'
   readonly ensemble?: ModelOptions
+  /** With KRaft, nodes with a higher id are only brokers. Default: every node is a controller. */
+  readonly controllers?: number
 }
 
 /** A real node would refuse to start with these properties. */
@@ -126,14 +129,16 @@ export class ClusterWorld {
     const ids = Array.from({ length: count }, (_unused, at) => at + 1)
     const quorum = options.quorum ?? (process.env['ODRADEK_QUORUM'] === 'zookeeper' ? 'zookeeper' : 'kraft')
     this.ensemble = quorum === 'kraft' ? null : this.createEnsemble(seed)
-    const voters = ids.map((id) => `${id}@${host}:${controllerPort + id}`).join(',')
+    const controllers = ids.slice(0, options.controllers)
+    const voters = controllers.map((id) => `${id}@${host}:${controllerPort + id}`).join(',')
     const quorumProperties = {
       ...(this.ensemble === null
         ? { 'process.roles': 'broker,controller', 'controller.quorum.voters': voters }
         : { 'zookeeper.connect': `${this.ensemble.connect}/kafka`, 'zookeeper.session.timeout.ms': String(zookeeperSessionMs) }),
     }
     for (const id of ids) {
-      const config = configOf(id, { ...quorumProperties, ...properties })
+      const roles = controllers.includes(id) ? {} : { 'process.roles': 'broker', listeners: `PLAINTEXT://${host}:${brokerPort + id}` }
+      const config = configOf(id, { ...quorumProperties, ...roles, ...properties })
       const disk = new MemoryDisk()
       this.format(disk, config)
       const clock = new SkewedClock(this.clock, options.rateOf?.(id) ?? 1)
@@ -185,6 +190,10 @@ export class ClusterWorld {
     return found
   }
 
+  hasController(id: NodeId): boolean {
+    return id <= (this.options.controllers ?? Infinity)
+  }
+
   /** Starts a node's process on its existing disk. The result's `started` becomes true when the node is serving. */
   start(id: NodeId): NodeIncarnation {
     const node = this.node(id)
@@ -231,7 +240,7 @@ export class ClusterWorld {
       failure: null,
     }
     node.incarnation = incarnation
-    Promise.all([incarnation.controller.start(), incarnation.broker.start()]).then(
+    Promise.all([this.hasController(id) ? incarnation.controller.start() : null, incarnation.broker.start()]).then(
       () => (incarnation.started = true),
       (error: unknown) => (incarnation.failure ??= reasonOf(error)),
     )
@@ -277,7 +286,7 @@ export class ClusterWorld {
     const { incarnation, disk } = this.node(id)
     if (incarnation === null) return
     await this.run(
-      incarnation.broker.stop().then(() => incarnation.controller.stop()),
+      incarnation.broker.stop().then(() => (this.hasController(id) ? incarnation.controller.stop() : undefined)),
       limitMs,
     )
     incarnation.process.kill()

@@ -122,7 +122,7 @@ export class MemoryConnection implements Connection {
       this.arriving.shift()
       if ('code' in next) return this.close(next.code)
       this.arrivingBytes -= next.bytes.length
-      network.onDelivered?.(this.remotePlace, this.place, next.bytes)
+      network.onDelivered?.(this.remotePlace, this.place, next.bytes, this)
       if (this.state === 'open') events.onData(next.bytes)
       markReleased(next.bytes)
       this.peer?.drained(this.arrivingBytes)

@@ -36,7 +36,7 @@ export class MemoryNetwork implements Network {
   readonly clock: Clock
   readonly links: NetworkLinks
   /** Called for every delivered chunk. */
-  onDelivered: ((from: Place, to: Place, bytes: Buffer) => void) | null = null
+  onDelivered: ((from: Place, to: Place, bytes: Buffer, receiver: Connection) => void) | null = null
   private readonly listeners = new Map<string, Bound>()
   /** The place of each address. An entry outlives its listener, because the machine does not move. */
   private readonly places = new Map<string, Place>()

@@ -30,7 +30,7 @@ export class QuorumChecker {
   check(isStopping: (id: NodeId) => boolean): void {
     for (const { id, incarnation } of this.world.nodes.values()) {
       if (incarnation === null || !incarnation.started || incarnation.process.isDead || incarnation.failure !== null) continue
-      this.checkNode(id, incarnation, !isStopping(id))
+      if (this.world.hasController(id)) this.checkNode(id, incarnation, !isStopping(id))
     }
   }
 
@@ -56,7 +56,7 @@ export class QuorumChecker {
   }
 
   private checkCommitted(id: NodeId, highWatermark: Offset): void {
-    for (const { header } of batchHeaders(this.logOf(id))) {
+    for (const { header } of batchHeaders(metadataLogOf(this.world, id))) {
       if (header.lastOffset >= highWatermark) return
       const known = this.committed.get(header.baseOffset)
       if (known === undefined) this.committed.set(header.baseOffset, { epoch: header.leaderEpoch, crc: header.crc })
@@ -69,12 +69,13 @@ export class QuorumChecker {
         )
     }
   }
+}
 
-  private logOf(id: NodeId): Buffer {
-    const { disk, config } = this.world.node(id)
-    const directory = `${config.metadataLogDir}/__cluster_metadata-0`
-    if (!disk.exists(directory)) return Buffer.alloc(0)
-    const segments = disk.list(directory).filter((name) => name.endsWith('.log'))
-    return Buffer.concat(segments.map((name) => disk.readSmall(`${directory}/${name}`)))
-  }
+/** The segments of a controller's metadata log. */
+export function metadataLogOf(world: ClusterWorld, id: NodeId): Buffer {
+  const { disk, config } = world.node(id)
+  const directory = `${config.metadataLogDir}/__cluster_metadata-0`
+  if (!disk.exists(directory)) return Buffer.alloc(0)
+  const segments = disk.list(directory).filter((name) => name.endsWith('.log'))
+  return Buffer.concat(segments.map((name) => disk.readSmall(`${directory}/${name}`)))
 }
