@@ -36,14 +36,18 @@ export function fakeConfig(changes: Readonly<Record<string, string>> = {}): Serv
   return parsed.config
 }
 
-export function addBroker(image: ClusterImage, id: number, options: { readonly fenced?: boolean; readonly listener?: string } = {}): void {
+export function addBroker(
+  image: ClusterImage,
+  id: number,
+  options: { readonly fenced?: boolean; readonly listener?: string; readonly features?: readonly string[] } = {},
+): void {
   image.apply(
     newRecord('registerBroker', metadataVersion, {
       brokerId: id,
       brokerEpoch: 100 + id,
       incarnationId: NO_UUID,
       endPoints: [{ name: options.listener ?? 'PLAINTEXT', host: `host-${id}`, port: 9090 + id, securityProtocol: 0 }],
-      features: [],
+      features: (options.features ?? []).map((name) => ({ name, minSupportedVersion: 0, maxSupportedVersion: 1 })),
       rack: `rack-${id}`,
       fenced: options.fenced ?? false,
       inControlledShutdown: false,
