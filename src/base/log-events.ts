@@ -215,6 +215,7 @@ export const logEvents = {
     'rebalance-job-failed': 'The node stopped following a rebalance. Run `odradek rebalance status` to remove its throttle.',
   },
   ZooKeeper: {
+    'controller-takeover': 'The active controller refuses connections, so this node replaced it before its ZooKeeper session expired.',
     'controller-deposed': 'ZooKeeper rejected a write, and this controller resigns.',
     'metadata-fetch-failed': 'A fetch from the active controller failed.',
     'metadata-went-back': 'The controller has less metadata than was committed. Check whether the ensemble lost data or was restored.',

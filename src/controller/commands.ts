@@ -1,4 +1,4 @@
-import type { NodeId, Offset } from '../base/units.ts'
+import type { Millis, NodeId, Offset } from '../base/units.ts'
 import type { MetadataRecord } from '../metadata/record-types.ts'
 import type { SilentNode } from './brokers/sessions.ts'
 import type { apis } from '../protocol/apis.ts'
@@ -56,6 +56,8 @@ export interface ActivateCommand {
    * The previous controller's node, if it lost leadership by being unresponsive. The broker with the same id is assumed unresponsive too.
    */
   readonly silent?: SilentNode | null
+  /** Until this time, the previous controller may still renew the leases of brokers that have not contacted this one. */
+  readonly replacedLeadsUntil?: Millis
 }
 
 /** Fences a broker whose listeners refuse connections, without waiting for its session to expire. Ignored if the broker epoch differs. */

@@ -134,7 +134,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
   private internal(now: Millis, command: InternalCommand, out: RecordBatch): ControllerReply {
     switch (command.api) {
       case 'activate':
-        this.activate(now, command.silent ?? null)
+        this.activate(now, command.silent ?? null, command.replacedLeadsUntil ?? -Infinity)
         activate(this.state, command.bootstrap, out)
         return { api: command.api, response: { done: true } }
       case 'fence':
@@ -146,9 +146,10 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     }
   }
 
-  private activate(now: Millis, silent: SilentNode | null): void {
+  private activate(now: Millis, silent: SilentNode | null, replacedLeadsUntil: Millis): void {
     const { settings, sessions } = this.state
     sessions.begin(now, this.image.brokers.all(), silent, this.state.nextOffset - 1)
+    if (replacedLeadsUntil > now) sessions.postponeAll(replacedLeadsUntil)
     this.isActive = true
     this.nextRebalance = settings.leaderRebalanceEnable ? now + settings.leaderRebalanceIntervalMs : NEVER
     this.nextUncleanRound = now + settings.uncleanElectionIntervalMs

@@ -7,8 +7,8 @@ import type { ConnectionContext } from '../server/handlers.ts'
 /** Times of the probes of a broker's listeners, counted from the close of its heartbeat connection. One more follows at twice the last. */
 const probeTimesMs: readonly Millis[] = [0, 15, 40]
 const probeTimeoutMs: Millis = 200
-/** This many consecutive refused connections prove that the broker's process has exited. */
-const refusalsNeeded = 2
+/** This many consecutive refused connections show that a process has exited. */
+export const refusalsNeeded = 2
 
 export interface WatchedBroker {
   readonly id: NodeId

@@ -399,7 +399,8 @@ export class ControllerNode {
   private activate(silent: SilentNode | null): void {
     const bootstrap = readBootstrap(this.ports.disk, this.options.config.metadataLogDir)
     const records = bootstrap === null ? null : bootstrap.map(decodeRecord)
-    this.submit({ api: 'activate', bootstrap: records, silent }, () => {})
+    const replacedLeadsUntil = this.quorum.brokerSessions?.replacedLeadsUntil() ?? -Infinity
+    this.submit({ api: 'activate', bootstrap: records, silent, replacedLeadsUntil }, () => {})
   }
 
   /** A previous leader that did not resign has been silent for at least the quorum's fetch timeout. */

@@ -1,4 +1,4 @@
-import type { Epoch, NodeId } from '../base/units.ts'
+import type { Epoch, Millis, NodeId } from '../base/units.ts'
 import type { RaftRequest, VoterChange, VoterChangeResult } from '../raft/messages.ts'
 import type { QuorumRole } from './controller-status.ts'
 import type { MetadataQuorum, QuorumEndpoint, QuorumLeader } from './metadata-quorum.ts'
@@ -40,7 +40,7 @@ export interface ControllerQuorum extends MetadataQuorum, MetadataLogServer, Vot
   readonly partitionsPerTopicMax: number
   /** Null when heartbeats alone determine which brokers are alive. */
   readonly brokerSessions: BrokerSessions | null
-  /** Whether this node is the leader of `epoch` right now. False as soon as another node could be the leader. */
+  /** Whether this node is the leader of `epoch` right now. False once another could be, except as `replacedLeadsUntil` allows. */
   leads(epoch: Epoch): boolean
 }
 
@@ -50,4 +50,6 @@ export interface BrokerSessions {
   isLost(broker: NodeId): boolean
   /** While this node is the leader, calls `listener` for each broker whose session ends. */
   onLost(listener: (broker: NodeId) => void): void
+  /** The monotonic time until which a leader that this node took over from may still respond to heartbeats. */
+  replacedLeadsUntil(): Millis
 }

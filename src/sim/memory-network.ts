@@ -41,6 +41,7 @@ export class MemoryNetwork implements Network {
   /** The place of each address. An entry outlives its listener, because the machine does not move. */
   private readonly places = new Map<string, Place>()
   private readonly frozen = new Set<string>()
+  private readonly rejections = new Set<{ readonly from: readonly Place[]; readonly port: number }>()
   private readonly open = new Set<MemoryConnection>()
   private nextPort = 40_000
 
@@ -97,7 +98,8 @@ export class MemoryNetwork implements Network {
     return new Promise((resolve, reject) => {
       this.clock.after(this.delayOf(from, to, 0), () => {
         const bound = this.listeners.get(`${host}:${port}`)
-        if (bound === undefined) return reject(new NetworkError('ECONNREFUSED', `dial ${host}:${port}: refused`))
+        const isRejected = [...this.rejections].some((it) => it.port === port && it.from.includes(from))
+        if (bound === undefined || isRejected) return reject(new NetworkError('ECONNREFUSED', `dial ${host}:${port}: refused`))
         const own = { place: from, host: '127.0.0.1', port: (this.nextPort += 1) }
         const [near, far] = connectedPair(this, { place: bound.place, host, port }, own)
         this.open.add(near).add(far)
@@ -151,6 +153,17 @@ export class MemoryNetwork implements Network {
   kill(host: string, port: number): void {
     this.listeners.delete(`${host}:${port}`)
     for (const connection of this.open) if (connection.serverPort === port) connection.destroy()
+  }
+
+  /**
+   * Like a rejecting firewall in front of a running process: connections from these places to the port are reset, and new ones get
+   * ECONNREFUSED. Returns a function that removes the rule.
+   */
+  reject(from: readonly Place[], port: number): () => void {
+    const rule = { from, port }
+    this.rejections.add(rule)
+    for (const connection of [...this.open]) if (connection.serverPort === port && from.includes(connection.place)) connection.reset()
+    return () => void this.rejections.delete(rule)
   }
 
   /** Like SIGSTOP of the process at an address: nothing is delivered, and no connection is refused. */

@@ -1,4 +1,4 @@
-import type { Epoch, NodeId, Timestamp } from '../base/units.ts'
+import type { Epoch, Millis, NodeId, Timestamp } from '../base/units.ts'
 import { numberIn, parseObject, stringIn } from './json.ts'
 import { paths } from './paths.ts'
 
@@ -43,17 +43,21 @@ export interface ActiveController {
   readonly epoch: Epoch
   readonly host: string
   readonly port: number
+  /** The timeout of the controller's ZooKeeper session. Null if its release does not expect a takeover while that session lasts. */
+  readonly sessionTimeoutMs: Millis | null
 }
 
-export function activeControllerText({ id, epoch, host, port }: ActiveController): string {
-  return JSON.stringify({ version: 1, id, epoch, host, port })
+export function activeControllerText({ id, epoch, host, port, sessionTimeoutMs }: ActiveController): string {
+  return JSON.stringify({ version: 1, id, epoch, host, port, session_timeout_ms: sessionTimeoutMs ?? undefined })
 }
 
 /** @throws ZnodeError */
 export function activeControllerIn(text: string): ActiveController {
   const found = parseObject(paths.activeController, text)
   const number = (key: string): number => numberIn(paths.activeController, found, key)
-  return { id: number('id'), epoch: number('epoch'), host: stringIn(paths.activeController, found, 'host'), port: number('port') }
+  const host = stringIn(paths.activeController, found, 'host')
+  const sessionTimeoutMs = 'session_timeout_ms' in found ? number('session_timeout_ms') : null
+  return { id: number('id'), epoch: number('epoch'), host, port: number('port'), sessionTimeoutMs }
 }
 
 /** ControllerEpochZNode, a decimal number. Returns -1 for invalid content. */

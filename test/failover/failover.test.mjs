@@ -9,8 +9,8 @@ import { violations, LoadedCluster, longestStall } from './load.mjs'
 
 /** Limits that allow for a busy machine; measure.mjs gives the figures of an idle one. Apache Kafka waits for its session timeout. */
 const limitsMs = underTest === 'kafka' ? { kill: 30_000, stop: 30_000, term: 5000 } : { kill: 1500, stop: 3500, term: 500 }
-/** In ZooKeeper mode, a lost controller is detected only when its session expires. */
-if (quorumMode === 'zookeeper') Object.assign(limitsMs, { kill: 4500, stop: 5500 })
+/** In ZooKeeper mode, a paused controller is detected only when its session expires. */
+if (quorumMode === 'zookeeper') Object.assign(limitsMs, { stop: 5500 })
 
 test('longestStall finds the longest interval without an acknowledgement, including the edges of the range', () => {
   const times = [10, 20, 50, 60, 200]

@@ -1,10 +1,11 @@
 // Measures failover over many rounds of each signal. In half of the rounds, the partition leader is also the active controller.
 //   node test/failover/measure.mjs [--rounds 30] [--signals KILL,STOP,TERM] [--roles controller,other] [--rolling 3] [--all 3] [--json FILE]
 // CLUSTER=kafka measures Apache Kafka, and ODRADEK_SECURITY=sasl_ssl a secured cluster.
+// ODRADEK_QUORUM=zookeeper measures a cluster over a real ensemble, with the default session timeout.
 // Prints a table, and exits with 1 if a record was lost, duplicated or reordered.
 import { writeFileSync } from 'node:fs'
 import { optionsOf } from '../../scripts/options.mjs'
-import { underTest } from '../rig/cluster.mjs'
+import { quorumMode, underTest } from '../rig/cluster.mjs'
 import { violations, LoadedCluster } from './load.mjs'
 
 const values = optionsOf({
@@ -18,6 +19,9 @@ const values = optionsOf({
 
 /** A paused broker neither responds nor closes its connections. The default 30 s request timeout would hide the failover time. */
 const producers = { KILL: {}, TERM: {}, STOP: { 'request.timeout.ms': 1500 } }
+
+/** The rig shortens the session timeout for tests. */
+const properties = quorumMode === 'zookeeper' ? { 'zookeeper.session.timeout.ms': 6000 } : {}
 
 function quantile(numbers, share) {
   const sorted = numbers.toSorted((a, b) => a - b)
@@ -53,7 +57,7 @@ async function verify(name, load) {
 
 /** @param {string} name @param {Record<string, string | number>} producer @param {(load: LoadedCluster) => Promise<void>} work */
 async function withLoad(name, producer, work) {
-  const load = await LoadedCluster.start({ producer })
+  const load = await LoadedCluster.start({ producer, properties })
   try {
     await work(load)
     await verify(name, load)

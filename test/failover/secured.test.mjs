@@ -2,12 +2,12 @@
 // ODRADEK_SECURITY=sasl_ssl runs all cases of failover.test.mjs on a secured cluster.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
-import { quorumMode, underTest } from '../rig/cluster.mjs'
+import { underTest } from '../rig/cluster.mjs'
 import { without } from '../rig/peers.mjs'
 import { LoadedCluster, violations } from './load.mjs'
 
 /** Allows for a busy machine. */
-const gapMsMax = underTest === 'kafka' ? 30_000 : quorumMode === 'zookeeper' ? 5000 : 2000
+const gapMsMax = underTest === 'kafka' ? 30_000 : 2000
 
 describe('failover of a secured cluster', { skip: without('java') }, () => {
   /** @type {LoadedCluster} */

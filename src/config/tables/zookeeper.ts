@@ -13,7 +13,7 @@ export const zookeeperRows: readonly ConfigKey[] = [
   }),
   int('zookeeper.session.timeout.ms', 18000, 'high', {
     valid: atLeast(1),
-    does: 'Requested ZooKeeper session timeout. A node counts as failed when its session expires. ZooKeeper may negotiate a different value.',
+    does: 'Requested ZooKeeper session timeout. A controller that hangs is replaced when its session expires. ZooKeeper may negotiate a different value.',
     ours: 6000,
     because: 'A hung controller is replaced only when its session expires.',
   }),

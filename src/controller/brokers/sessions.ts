@@ -113,6 +113,11 @@ export class Sessions {
     }
   }
 
+  /** Counts every broker's silence from `start`, until its first heartbeat. Called after `begin`. */
+  postponeAll(start: Millis): void {
+    for (const session of this.sessions.values()) session.lastContact = start
+  }
+
   touch(now: Millis, broker: Registration, metadataOffset: Offset): void {
     const known = this.sessions.get(broker.id)
     const session = known?.epoch === broker.epoch ? known : this.open(now, broker)

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../../base/ports.ts'
+import type { Clock, Log, Timer } from '../../base/ports.ts'
 import type { Epoch, Millis, NodeId } from '../../base/units.ts'
 import { ImageInZnodes } from '../../znodes/image-in-znodes.ts'
 import { ZnodeError } from '../../znodes/json.ts'
@@ -6,7 +6,7 @@ import { paths } from '../../znodes/paths.ts'
 import { type ActiveController, activeControllerIn } from '../../znodes/registration.ts'
 import { type ZooKeeper, ZooKeeperError } from '../../zookeeper/zookeeper.ts'
 import type { QuorumEndpoint } from '../metadata-quorum.ts'
-import { type Elected, ForeignEnsembleError, prepareEnsemble, stepDown, tryElection } from './election.ts'
+import { type Elected, ForeignEnsembleError, isLatestElection, prepareEnsemble, stepDown, tryElection } from './election.ts'
 import type { EnsembleSession } from './ensemble-session.ts'
 import type { LoadedCluster } from './controller-term.ts'
 import { withRetries } from './retry.ts'
@@ -28,6 +28,8 @@ export interface CandidacyEvents {
   onLost(why: string): void
   /** Reports the active controller that ZooKeeper names; null if there is none. */
   onActive(active: ActiveController | null): void
+  /** Whether the controller of `epoch` accepted a connection from this node, and now refuses connections. */
+  isGone(epoch: Epoch): boolean
   onElected(zk: ZooKeeper, elected: Elected, loaded: LoadedCluster): void
   /** The ensemble belongs to another cluster. The check is not retried. */
   onForeign(error: ForeignEnsembleError): void
@@ -38,21 +40,31 @@ const retryMs: Millis = 100
 const electionBackoffMs: Millis = 1_000
 /** Each election raises the controller epoch, so a node that keeps failing to load the metadata waits longer each time, up to this limit. */
 const electionBackoffMsMax: Millis = 30_000
+/** The shortest time between two takeovers by one process. A second one means that the process was itself replaced while it was running. */
+const takeoverIntervalMs: Millis = 30_000
 
-/** Reads the active controller from ZooKeeper, and stands for election if there is none. Runs one check at a time. */
+interface CandidacyPorts {
+  readonly clock: Clock
+  readonly log: Log
+}
+
+/** Reads the active controller from ZooKeeper, and stands for election if there is none or it is gone. Runs one check at a time. */
 export class Candidacy {
-  private readonly ports: { readonly clock: Clock }
+  /** Until this time, a controller that this node took over from may still consider itself the leader. */
+  replacedLeadsUntil: Millis = -Infinity
+  private readonly ports: CandidacyPorts
   private readonly session: EnsembleSession
   private readonly options: CandidacyOptions
   private readonly events: CandidacyEvents
   private isRefreshing = false
   private again = false
   private backOffUntil: Millis = -Infinity
+  private nextTakeoverAt: Millis = -Infinity
   private failedLoads = 0
   private retry: Timer | null = null
   private isStopped = false
 
-  constructor(ports: { readonly clock: Clock }, session: EnsembleSession, options: CandidacyOptions, events: CandidacyEvents) {
+  constructor(ports: CandidacyPorts, session: EnsembleSession, options: CandidacyOptions, events: CandidacyEvents) {
     this.ports = ports
     this.session = session
     this.options = options
@@ -68,7 +80,7 @@ export class Candidacy {
     this.backOffUntil = this.ports.clock.mono() + Math.min(electionBackoffMsMax, electionBackoffMs * 2 ** this.failedLoads)
   }
 
-  /** Checks the election znodes. Called when they may have changed. */
+  /** Checks the election znodes. Called when they may have changed, or when the controller that they name is gone. */
   refresh(): void {
     if (this.isStopped) return
     if (this.isRefreshing) {
@@ -108,7 +120,8 @@ export class Candidacy {
       }
       this.events.onLost('another node was elected')
       this.events.onActive(active)
-      return election === null && node === null ? await this.campaign(zk) : active === null
+      if (active === null) return election !== null || (await this.campaign(zk, null))
+      return election !== null && this.mayTakeOver(active) && (await this.campaign(zk, active))
     } catch (error) {
       return this.onRefreshFailed(error)
     }
@@ -136,8 +149,12 @@ export class Candidacy {
     return !this.isStopped && this.session.zk === zk
   }
 
-  /** Returns true if the election must be retried. */
-  private async campaign(zk: ZooKeeper): Promise<boolean> {
+  private mayTakeOver({ epoch, sessionTimeoutMs }: ActiveController): boolean {
+    return sessionTimeoutMs !== null && this.events.isGone(epoch) && this.ports.clock.mono() >= this.nextTakeoverAt
+  }
+
+  /** Returns true if the election must be retried. `gone` is the controller to take over from. */
+  private async campaign(zk: ZooKeeper, gone: ActiveController | null): Promise<boolean> {
     const wait = this.backOffUntil - this.ports.clock.mono()
     if (wait > 0) {
       this.refreshLater(wait)
@@ -145,18 +162,41 @@ export class Candidacy {
     }
     const { clusterId, nodeId, endpoint, holdsPartitions } = this.options
     await prepareEnsemble(withRetries(this.ports.clock, zk), clusterId, () => !holdsPartitions())
-    const elected = await tryElection(zk, nodeId, endpoint, this.ports.clock.wall())
+    const elected = await (gone === null ? tryElection(zk, nodeId, endpoint, this.ports.clock.wall()) : this.takeOver(zk, gone))
     if (elected === null || !this.isCurrent(zk)) return true
-    const loaded = await this.load(zk)
+    const loaded = await this.load(zk, elected)
     if (!this.isCurrent(zk)) return false
+    if (loaded === null) return true
     this.events.onElected(zk, elected, loaded)
     return false
   }
 
-  /** Loads the metadata. On failure this node backs off, because another node may be able to read it. */
-  private async load(zk: ZooKeeper): Promise<LoadedCluster> {
+  /** An attempt that fails with an error counts as a takeover, because its multi may have been executed, or an ACL may forbid it. */
+  private async takeOver(zk: ZooKeeper, gone: ActiveController): Promise<Elected | null> {
+    if (!this.mayTakeOver(gone)) return null
+    const { clock, log } = this.ports
+    const { nodeId, endpoint } = this.options
+    this.nextTakeoverAt = clock.mono() + takeoverIntervalMs
+    const elected = await tryElection(zk, nodeId, endpoint, clock.wall(), gone.epoch)
+    if (elected === null) {
+      this.nextTakeoverAt = -Infinity
+      return null
+    }
+    this.replacedLeadsUntil = clock.mono() + (gone.sessionTimeoutMs ?? 0)
+    const text = `Node ${nodeId} took over from controller ${gone.id}, whose listener ${gone.host}:${gone.port} refuses connections`
+    log.write('info', 'controller-takeover', text, { nodeId, epoch: elected.epoch })
+    return elected
+  }
+
+  /**
+   * Loads the metadata. Returns null if another node took over meanwhile, because its writes make the reads inconsistent. On failure this
+   * node backs off, because another node may be able to read the metadata.
+   */
+  private async load(zk: ZooKeeper, { epochVersion }: Elected): Promise<LoadedCluster | null> {
     try {
-      const loaded = await loadZnodes(withRetries(this.ports.clock, zk))
+      const requests = withRetries(this.ports.clock, zk)
+      const loaded = await loadZnodes(requests)
+      if (!(await isLatestElection(requests, epochVersion))) return null
       const image = new ImageInZnodes(loaded.tree)
       this.failedLoads = 0
       return { ...loaded, image }

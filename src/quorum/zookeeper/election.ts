@@ -3,10 +3,10 @@ import { ZnodeError } from '../../znodes/json.ts'
 import { persistentPaths, paths } from '../../znodes/paths.ts'
 import { activeControllerText, clusterIdIn, clusterIdText, controllerEpochIn, controllerText } from '../../znodes/registration.ts'
 import { EMPTY_STORED_LOG, storedLogText } from '../../znodes/stored-log.ts'
-import { type ZooKeeper, ZooKeeperError } from '../../zookeeper/zookeeper.ts'
+import { type ZooKeeper, ZooKeeperError, type ZooKeeperOperation } from '../../zookeeper/zookeeper.ts'
 import type { QuorumEndpoint } from '../metadata-quorum.ts'
 import type { SingleRequests } from './retry.ts'
-import { getOrNull, textOf } from './znode-load.ts'
+import { textOf } from './znode-load.ts'
 
 /** The ensemble holds another Odradek cluster or a Kafka cluster. The message names the remedy. */
 export class ForeignEnsembleError extends Error {
@@ -65,37 +65,67 @@ async function createOnce(zk: SingleRequests, path: string, text: string): Promi
   }
 }
 
+const electionPaths = [paths.activeController, paths.controller]
+
 /**
  * Tries to become the active controller. One multi creates `/controller` and increments `/controller_epoch`
  * (KafkaZkClient.registerControllerAndIncrementControllerEpoch), so every epoch has one owner (ZK-1). Returns null if another node won.
  * Rejects with ZooKeeperError. After `connectionLoss`, this session may own the znodes, and must remove them with `stepDown`.
+ *
+ * With `replacedEpoch`, this is a takeover: the multi first deletes the election znodes of that epoch's controller.
  */
-export async function tryElection(zk: ZooKeeper, id: NodeId, endpoint: QuorumEndpoint, now: Timestamp): Promise<Elected | null> {
+export async function tryElection(
+  zk: ZooKeeper,
+  id: NodeId,
+  endpoint: QuorumEndpoint,
+  now: Timestamp,
+  replacedEpoch: Epoch | null = null,
+): Promise<Elected | null> {
   const { data, stat } = await zk.get(paths.controllerEpoch)
   const epoch = controllerEpochIn(data.toString('utf8')) + 1
+  if (replacedEpoch !== null && epoch !== replacedEpoch + 1) return null
   const ephemeral = (path: string, text: string) => ({ op: 'create', path, data: Buffer.from(text), mode: 'ephemeral' }) as const
   try {
     await zk.multi([
+      ...(replacedEpoch === null ? [] : electionPaths.map(deletion)),
       ephemeral(paths.controller, controllerText(id, now)),
       { op: 'set', path: paths.controllerEpoch, data: Buffer.from(String(epoch)), version: stat.version },
-      ephemeral(paths.activeController, activeControllerText({ id, epoch, ...endpoint })),
+      ephemeral(paths.activeController, activeControllerText({ id, epoch, ...endpoint, sessionTimeoutMs: zk.sessionTimeoutMs })),
     ])
     return { epoch, epochVersion: stat.version + 1 }
   } catch (error) {
-    if (error instanceof ZooKeeperError && (error.code === 'nodeExists' || error.code === 'badVersion')) return null
+    if (isLostRace(error)) return null
     throw error
   }
 }
 
+/**
+ * Whether no other node has been elected. If so, this session's earlier reads saw no write of a later epoch, because a session's view
+ * never goes back. Rejects with ZooKeeperError.
+ */
+export async function isLatestElection(zk: Pick<ZooKeeper, 'get'>, epochVersion: number): Promise<boolean> {
+  return (await zk.get(paths.controllerEpoch)).stat.version === epochVersion
+}
+
 /** Deletes the election znodes that this session owns. Rejects with ZooKeeperError. */
 export async function stepDown(zk: ZooKeeper): Promise<void> {
-  for (const path of [paths.activeController, paths.controller]) {
-    const node = await getOrNull(zk, path)
-    if (node === null || node.stat.ephemeralOwner !== zk.sessionId) continue
+  const epoch = await zk.exists(paths.controllerEpoch)
+  const check = epoch === null ? [] : [{ op: 'check', path: paths.controllerEpoch, version: epoch.version } as const]
+  for (const path of electionPaths) {
+    if ((await zk.exists(path))?.ephemeralOwner !== zk.sessionId) continue
     try {
-      await zk.delete(path, node.stat.version)
+      await zk.multi([...check, deletion(path)])
     } catch (error) {
-      if (!(error instanceof ZooKeeperError) || error.code !== 'noNode') throw error
+      if (!isLostRace(error)) throw error
     }
   }
+}
+
+/** Every election creates its znodes with version 0, so only the version of `/controller_epoch`, in the same multi, identifies them. */
+function deletion(path: string): ZooKeeperOperation {
+  return { op: 'delete', path, version: -1 }
+}
+
+function isLostRace(error: unknown): boolean {
+  return error instanceof ZooKeeperError && (error.code === 'nodeExists' || error.code === 'noNode' || error.code === 'badVersion')
 }

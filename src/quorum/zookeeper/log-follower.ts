@@ -5,6 +5,7 @@ import { type Epoch, type Millis, NO_UUID, type NodeId, type Offset } from '../.
 import { Peer, PeerError } from '../../client/peer.ts'
 import { MalformedError } from '../../protocol/reader.ts'
 import type { OffsetAndEpoch } from '../../raft/log-shape.ts'
+import { refusalsNeeded } from '../broker-watch.ts'
 import type { MetadataBatch } from '../metadata-batch.ts'
 import { eachValueOf } from '../metadata-batch.ts'
 import type { CommittedBatch, MetadataSnapshot, QuorumLeader } from '../metadata-quorum.ts'
@@ -21,11 +22,15 @@ export interface FollowerPorts {
 export interface FollowerEvents {
   onCommitted(batch: CommittedBatch): void
   onSnapshot(snapshot: MetadataSnapshot): void
+  /** Called after each refused connection while `isLeaderGone` holds. */
+  onLeaderGone?(): void
 }
 
 const fetchMaxWaitMs: Millis = 500
 const requestTimeoutMs: Millis = 2_000
 const retryMs: Millis = 50
+/** The pause after a lost connection. It is short, because Peer adds its own backoff. */
+const reconnectMs: Millis = 10
 
 /**
  * Fetches the metadata log from the active controller and delivers it. The controller serves only committed records, so the follower never
@@ -51,8 +56,10 @@ export class LogFollower {
   private committed: Offset = 0
   private lastContactAt: Millis
   private rejectedInEpoch: Epoch = -1
-  /** Incremented whenever the leader changes or the follower stops, which cancels the running fetch loop. */
+  /** Consecutive refused connections to the leader; null until it has accepted one in its epoch. */
+  private refusals: number | null = null
   private denied: LastingFailure | null = null
+  /** Incremented whenever the leader changes or the follower stops, which cancels the running fetch loop. */
   private generation = 0
 
   constructor(ports: FollowerPorts, sender: RaftSender, replicaId: NodeId, events: FollowerEvents) {
@@ -83,6 +90,11 @@ export class LogFollower {
     return this.ports.clock.mono() - this.lastContactAt
   }
 
+  /** Whether the leader of `epoch` accepted a connection from this follower, and now refuses connections. */
+  isLeaderGone(epoch: Epoch): boolean {
+    return this.leader?.epoch === epoch && (this.refusals ?? 0) >= refusalsNeeded
+  }
+
   /** Sets the fetch position. The caller already has all records before it. */
   seek(position: OffsetAndEpoch): void {
     this.at = position
@@ -95,12 +107,29 @@ export class LogFollower {
     this.stop()
     this.highest = leader.epoch
     this.leader = leader
-    this.peer = new Peer(this.ports, { ...leader.endpoint, clientId: `metadata-${this.replicaId}` })
-    void this.run(this.generation, leader, this.peer)
+    const { generation } = this
+    this.peer = new Peer(this.ports, {
+      ...leader.endpoint,
+      clientId: `metadata-${this.replicaId}`,
+      onConnected: () => {
+        if (generation === this.generation) this.refusals = 0
+      },
+      onDialFailed: (code) => {
+        if (generation === this.generation) this.onDialFailed(leader, code)
+      },
+    })
+    void this.run(generation, leader, this.peer)
+  }
+
+  private onDialFailed({ epoch }: QuorumLeader, code: string): void {
+    if (this.refusals === null) return
+    this.refusals = code === 'ECONNREFUSED' ? this.refusals + 1 : 0
+    if (this.isLeaderGone(epoch)) this.events.onLeaderGone?.()
   }
 
   stop(): void {
     this.generation += 1
+    this.refusals = null
     this.hasFetched = false
     this.timer?.cancel()
     this.peer?.close()
@@ -113,13 +142,13 @@ export class LogFollower {
       const succeeded = await this.fetchOnce(generation, leader, peer)
       if (generation !== this.generation || succeeded) continue
       this.hasFetched = false
-      await this.pause()
+      await this.pause(peer.connected ? retryMs : reconnectMs)
     }
   }
 
-  private pause(): Promise<void> {
+  private pause(ms: Millis): Promise<void> {
     return new Promise((resolve) => {
-      this.timer = this.ports.clock.after(retryMs, resolve)
+      this.timer = this.ports.clock.after(ms, resolve)
     })
   }
 

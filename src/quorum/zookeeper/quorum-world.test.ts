@@ -105,7 +105,8 @@ export class Host implements QuorumListener {
 
   onLeader(epoch: Epoch): void {
     this.leading = epoch
-    assert.equal(this.applied, this.history.records.length, 'a new leader has all accepted records')
+    const isReplaced = (this.history.epochs.at(-1) ?? 0) > epoch
+    if (!isReplaced) assert.equal(this.applied, this.history.records.length, 'a new leader has all accepted records')
   }
 
   onResigned(): void {
@@ -257,7 +258,7 @@ export class World {
       write: (level: LogLevel, event: string, text: string) =>
         void this.lines.push(`${this.clock.mono()} ${id} ${level} ${event}: ${text}`),
     }
-    return { clock: this.clock, entropy, network: this.network, log }
+    return { clock: this.clock, entropy, network: this.network.from(`node ${id}`), log }
   }
 
   async observe(id: NodeId): Promise<ObservingBroker> {
@@ -292,6 +293,13 @@ export class World {
     this.network.kill(host, firstPort + id)
   }
 
+  /** The port of a running member refuses these members. Returns a function that ends the refusals. */
+  reject(id: NodeId, from: readonly NodeId[]): () => void {
+    const places = from.map((it) => `node ${it}`)
+    return this.network.reject(places, firstPort + id)
+  }
+
+  /** The members that consider themselves the leader. A replaced one may still be among them. */
   leaders(): readonly Member[] {
     return [...this.members.values()].filter((it) => it.host.leading >= 0 && it.quorum.leads(it.host.leading))
   }

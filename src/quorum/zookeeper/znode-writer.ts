@@ -4,6 +4,7 @@ import { bytesOf, type StoredLog, storedLogText } from '../../znodes/stored-log.
 import type { ZnodeChange } from '../../znodes/znode-tree.ts'
 import { explain } from '../../zookeeper/advice.ts'
 import { isTransient, type ZooKeeper, ZooKeeperError, type ZooKeeperErrorCode, type ZooKeeperOperation } from '../../zookeeper/zookeeper.ts'
+import { isLatestElection } from './election.ts'
 import { backoffMs } from './retry.ts'
 import { afterRejection, planMulti, type PlannedMulti, requestBytesOf, type Step, type ZnodeBatch } from './write-plan.ts'
 
@@ -224,8 +225,11 @@ export class ZnodeWriter {
   private async readVersion(attempt: number): Promise<void> {
     try {
       await this.zk.sync(paths.log)
-      const { stat } = await this.zk.get(paths.log)
-      if (!this.isStopped()) this.onVersion(stat.version)
+      // A successor's writes raise the same version, so it counts this writer's multis only while there is no successor.
+      const [{ stat }, isLatest] = await Promise.all([this.zk.get(paths.log), isLatestElection(this.zk, this.epochVersion)])
+      if (this.isStopped()) return
+      if (isLatest) this.onVersion(stat.version)
+      else this.depose('another controller was elected')
     } catch (error) {
       if (!(error instanceof ZooKeeperError)) throw error
       if (this.isStopped()) return

@@ -46,10 +46,13 @@ test('a leader that stops is replaced immediately, and caught-up followers need 
   world.checkZnodes()
 })
 
-test('a crashed leader is replaced when its session expires, and not earlier', async () => {
+test('a leader whose host stops responding is replaced when its session expires, and not earlier', async () => {
   const world = await cluster(3)
+  await world.run(50)
   const died = world.clock.mono()
-  world.kill(leaderOf(world).id)
+  const { id } = leaderOf(world)
+  for (const other of world.members.keys()) world.network.change(`node ${other}`, `node ${id}`, { blocked: true })
+  world.kill(id)
   await world.until('another leader', () => world.leaders().length === 1)
   const gap = world.clock.mono() - died
   assert.ok(gap > 1_900 && gap < 3_300, `after ${gap} ms`)

@@ -41,24 +41,35 @@ const partitionsPerTopicMax = 30_000
  * The ZooKeeper implementation of `MetadataQuorum`. ZooKeeper elects the leader and stores the metadata in znodes. The leader serves the
  * metadata log to all other nodes.
  *
- *   standby ──/controller is free──► electing ──one multi──► loading ──all znodes read──► leading ──┐
- *      ▲                                │ another node won     │ znodes are unreadable              │ session ended or may have expired;
- *      └────────────────────────────────┴──────────────────────┴────────────────────────────────────┘ write conflict; resign; stop
+ *            /controller is free,
+ *   standby ──or its owner is gone──► electing ──one multi──► loading ──all znodes read──► leading ──┐
+ *      ▲                                 │ another node won     │ znodes are unreadable;             │ session ended or may have expired;
+ *      └─────────────────────────────────┴──────────────────────┴─takeover───────────────────────────┘ takeover; resign; stop
  *
- * Standbys and brokers fetch the log from the leader that `/odradek/controller` names.
+ * Standbys and brokers fetch the log from the leader that `/odradek/controller` names. A leader is gone for a standby if it accepted a
+ * connection from that standby in its epoch and then refuses two in a row. The standby then takes over without waiting for the session to
+ * expire. A firewall can cause the same refusals, so no rule assumes that the replaced leader is dead.
  *
- * 1. An epoch has one owner: a single multi creates `/controller` and increments `/controller_epoch` (ZK-1).
+ * 1. An epoch has one owner: a single multi creates `/controller` and increments `/controller_epoch` (ZK-1). In a takeover, that multi also
+ *    deletes the previous election znodes. Every deletion of an election znode checks the version of `/controller_epoch`, so it never
+ *    removes a successor's.
  * 2. Every batch is committed by a multi that checks the version of `/controller_epoch`, either directly or through the journal
  *    (ZnodeWriter). So batches commit in append order, and never after a later epoch has begun.
  * 3. A batch is delivered to the listener and served to followers once it is committed, which is when its last multi is acknowledged or
- *    found to have been executed.
- * 4. A new leader reads everything that earlier epochs committed, because it reads after its election, which ends those epochs.
+ *    found to have been executed while its epoch was still the latest.
+ * 4. A new leader reads everything that earlier epochs committed, because it reads after its election, which ends those epochs. It reads
+ *    nothing of a later epoch, because it checks `/controller_epoch` after its last read.
  * 5. Offsets continue across epochs (`/odradek/log`), so a committed position stays valid in all later epochs.
- * 6. `leads` is true only until the session could have expired. That time is measured on the local clock from the sending of the last
- *    acknowledged request, minus a margin for delays between the servers. No other node can be elected until the session has ended, or the
- *    owner has stepped down and deleted `/controller`.
- * 7. Writes are never fenced by the session alone. `leads` guards responses that need no record; the check of rule 2 guards the others.
+ * 6. `leads` is true only until this node sees another election, or its session could have expired. That time is measured on the local
+ *    clock from the sending of the last acknowledged request, minus a margin for delays between the servers. So two nodes lead at once
+ *    only after a takeover, and for less than the replaced leader's session timeout.
+ * 7. `leads` guards only responses that need no record, such as those to heartbeats, which renew a broker's lease. After a takeover, the
+ *    session of a broker that has not contacted the new leader therefore starts when the overlap of rule 6 ends (`replacedLeadsUntil`).
  * 8. A batch that ZooKeeper rejects (size, quota or ACL) does not end the epoch. The listener drops its uncommitted state and continues.
+ * 9. Takeovers do not sustain each other. Each needs a port that stops accepting connections, so an address that always refuses causes
+ *    none. One process takes over at most once in `takeoverIntervalMs`.
+ * 10. Only a leader that states its session timeout in `/odradek/controller` is taken over. Releases that do not state it rely on the
+ *    session for rules 1, 3 and 4.
  */
 export class ZooKeeperQuorum implements ControllerQuorum {
   readonly usesVoting = false
@@ -99,6 +110,7 @@ export class ZooKeeperQuorum implements ControllerQuorum {
       activeEpoch: () => this.term?.epoch ?? null,
       onLost: (why) => this.endTerm(why),
       onActive: (active) => this.onActive(active),
+      isGone: (epoch) => this.follower.isLeaderGone(epoch),
       onElected: (zk, elected, loaded) => this.beginTerm(zk, elected, loaded),
       onForeign: (error) => {
         this.abandon()
@@ -108,6 +120,7 @@ export class ZooKeeperQuorum implements ControllerQuorum {
     this.follower = new LogFollower(ports, { ...options, endpoint: null }, options.nodeId, {
       onCommitted: (batch) => this.listener?.onCommitted(batch),
       onSnapshot: (snapshot) => this.listener?.onSnapshot(snapshot),
+      onLeaderGone: () => this.candidacy.refresh(),
     })
     this.server = new FeedServer(ports.clock, () => ({
       leader: this.known,
@@ -119,6 +132,7 @@ export class ZooKeeperQuorum implements ControllerQuorum {
       onLost: (listener) => {
         this.brokerLost = listener
       },
+      replacedLeadsUntil: () => this.candidacy.replacedLeadsUntil,
     }
   }
 

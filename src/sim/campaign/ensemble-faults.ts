@@ -36,6 +36,8 @@ export class EnsembleFaults {
         return this.addLag(Math.min(forMs, Math.ceil(amount * 2_000)))
       case 'controllerRemoved':
         return this.removeController()
+      case 'controllerPortRejects':
+        return node === null ? null : this.rejectControllerPort(node, amount)
       default:
         return node === null ? null : this.beginNodeFault(kind, node, amount)
     }
@@ -123,6 +125,23 @@ export class EnsembleFaults {
       }
       case 'sessionExpiry':
         return this.endSession(id, amount)
+    }
+  }
+
+  /** A standby takes over from a controller that is running. Without the ensemble, that controller does not notice. */
+  private rejectControllerPort(id: NodeId, amount: number): StartedFault {
+    const { world, nodes, networkFaults } = this.deps
+    const others = nodes.places.filter((it) => it !== placeOf(id))
+    const from = amount < 0.5 ? others.slice(0, 1) : others
+    const isIsolated = amount < 0.25 || amount >= 0.75
+    const endRejection = world.network.reject(from, world.controllerEndpoint(id).port)
+    const endIsolation = networkFaults.begin(isIsolated ? between([placeOf(id)], this.ensemble.places, { blocked: true }) : [])
+    return {
+      text: `the controller port of node ${id} rejects ${from.join(', ')}${isIsolated ? ', and the node is isolated from the ensemble' : ''}`,
+      end: () => {
+        endRejection()
+        endIsolation()
+      },
     }
   }
 

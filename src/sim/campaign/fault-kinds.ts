@@ -48,6 +48,7 @@ export const ensembleFaultKinds = [
   'isolateFromServer',
   'sessionExpiry',
   'controllerRemoved',
+  'controllerPortRejects',
 ] as const
 export type EnsembleFaultKind = (typeof ensembleFaultKinds)[number]
 export type FaultKind =

@@ -22,14 +22,14 @@ const scenarios = [
     about: 'with ZooKeeper, the active controller, which leads no partition, is killed',
     layout: 'apart',
     steps: once(fault('kill', 'controller'), 4000),
-    outageMs: sessionMs,
+    outageMs: killMs,
   },
   {
     name: 'ensemble-kill-both',
     about: 'with ZooKeeper, the node that is both leader and active controller is killed',
     layout: 'together',
     steps: once(fault('kill', 'both'), 4000),
-    outageMs: sessionMs,
+    outageMs: killMs,
   },
   {
     name: 'ensemble-pause-both',
