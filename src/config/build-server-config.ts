@@ -30,6 +30,12 @@ export function buildServerConfig(
     processRoles: roles,
     nodeId,
     brokerRack: values.text('broker.rack'),
+    hostId: values.number('odradek.host.id') < 0 ? null : values.number('odradek.host.id'),
+    serverBrokers: {
+      count: values.number('odradek.server.brokers'),
+      idStep: values.number('odradek.server.id.step'),
+      portStep: values.number('odradek.server.port.step'),
+    },
     zookeeper: zookeeperOf(values),
     controllerQuorumVoters: addresses.voters,
     controllerQuorumBootstrapServers: addresses.bootstrapServers,

@@ -10,6 +10,9 @@ import type { SharePartitionConfigs } from './share-partition-configs.ts'
 import type { SaslSettings } from './sasl-settings.ts'
 import type { StreamsGroupConfigs } from './streams-group-configs.ts'
 
+/** The most broker processes that one `odradek server` runs. */
+export const serverBrokersMax = 64
+
 export type Role = 'broker' | 'controller'
 
 /** One entry of `server.properties`. */
@@ -53,6 +56,10 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs, ShareCoordina
   readonly processRoles: readonly Role[]
   readonly nodeId: NodeId
   readonly brokerRack: string | null
+  /** Null if this broker's host has the broker's own id. */
+  readonly hostId: NodeId | null
+  /** The broker processes of `odradek server`, and the distances between their ids and between their ports. */
+  readonly serverBrokers: { readonly count: number; readonly idStep: number; readonly portStep: number }
 
   /** Null in KRaft mode. */
   readonly zookeeper: ZooKeeperConfig | null

@@ -11,6 +11,7 @@ import {
 } from '../config/effective.ts'
 import type { BrokerLayers } from '../config/layers.ts'
 import { isValidTopicName } from '../log/directory-names.ts'
+import { BROKER_HOSTS, formatHosts } from '../metadata/hosts.ts'
 import type { ClusterImage } from '../metadata/image.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import { describeLoggers } from './broker-loggers.ts'
@@ -39,9 +40,15 @@ export function describeConfigsHandler(node: DescribedNode, log: Log): Handler<'
       const { resourceType, resourceName } = resource
       if ('error' in found) return { errorCode: found.error, errorMessage: found.message, resourceType, resourceName, configs: [] }
       const configs = wanted(found.configs, resource).map((it) => entry(it, request, context.apiVersion))
+      if (resourceType === ResourceType.BROKER && resource.configurationKeys?.includes(BROKER_HOSTS)) configs.push(hostsEntry(node))
       return { errorCode: ErrorCode.NONE, errorMessage: '', resourceType, resourceName, configs }
     }),
   })
+}
+
+/** No response of Kafka's protocol has a field for the hosts, which the planner of `odradek rebalance` needs even for fenced brokers. */
+function hostsEntry({ image }: DescribedNode): NonNullable<Result['configs']>[number] {
+  return { name: BROKER_HOSTS, value: formatHosts(image.brokers.all()), readOnly: true, configSource: 0, isSensitive: false, synonyms: [] }
 }
 
 /** Null and an empty list both select all keys. */

@@ -41,6 +41,8 @@ export interface ClusterState {
   readonly clusterId: string
   readonly brokers: readonly BrokerState[]
   readonly partitions: readonly PartitionState[]
+  /** The host of each broker whose host is not its own id. Read only for the planner. */
+  readonly hosts?: ReadonlyMap<NodeId, NodeId>
 }
 
 export interface HealthState extends ClusterState {

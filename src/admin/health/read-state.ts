@@ -1,6 +1,9 @@
 // Reads the state of a cluster. A broker or quorum that does not respond becomes part of the state, and is not an error.
-import { type Millis, NO_NODE, partitionName } from '../../base/units.ts'
+import { type Millis, NO_NODE, type NodeId, partitionName } from '../../base/units.ts'
+import { ResourceType } from '../../metadata/configs-image.ts'
+import { BROKER_HOSTS, parseHosts } from '../../metadata/hosts.ts'
 import { apis } from '../../protocol/apis.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
 import type { AdminClient } from '../admin-client.ts'
 import { hasCode } from '../admin-error.ts'
 import { describeCluster } from '../cluster.ts'
@@ -10,7 +13,7 @@ import { describeLogs } from '../log-dirs.ts'
 import { describeQuorum, quorumType } from '../quorum.ts'
 import { listReassignments, nameOf, type Reassignment } from '../rebalance/reassignments.ts'
 import { describeTopics } from '../topics.ts'
-import type { BrokerState, ClusterState, HealthState, QuorumState } from './cluster-state.ts'
+import { type BrokerState, type ClusterState, type HealthState, isUp, type QuorumState } from './cluster-state.ts'
 
 /** A broker or quorum that takes longer counts as unavailable. */
 const responseMsMax: Millis = 5000
@@ -21,7 +24,27 @@ export function probeTimeoutMs(client: AdminClient): Millis {
 
 /** Rejects without an active controller. */
 export async function readClusterState(client: AdminClient): Promise<ClusterState> {
-  return readWith(client, await listReassignments(client), true)
+  const state = await readWith(client, await listReassignments(client), true)
+  return { ...state, hosts: await readHosts(client, state.brokers.filter(isUp)) }
+}
+
+/**
+ * Any broker of this release knows all hosts; Kafka's brokers and older ones return no entry. Without a response, or without the right to
+ * describe the cluster's configuration, a plan ignores hosts and the controller refuses the moves that break the rule.
+ */
+async function readHosts(client: AdminClient, brokers: readonly BrokerState[]): Promise<ReadonlyMap<NodeId, NodeId>> {
+  const body = { resources: [{ resourceType: ResourceType.BROKER, resourceName: '', configurationKeys: [BROKER_HOSTS] }] }
+  for (const { id } of brokers) {
+    try {
+      const { results } = await client.toBroker(id, apis.describeConfigs, body, { retry: false, timeoutMs: probeTimeoutMs(client) })
+      if (results[0]?.errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) break
+      const entry = results[0]?.configs.find((it) => it.name === BROKER_HOSTS)
+      if (entry !== undefined) return new Map(parseHosts(entry.value ?? ''))
+    } catch (error) {
+      if (!hasCode(error, 'UNREACHABLE', 'REQUEST_TIMED_OUT', 'BROKER_NOT_AVAILABLE')) throw error
+    }
+  }
+  return new Map()
 }
 
 /** Works without an active controller. Partition sizes are 0 unless `sizes` is set. */

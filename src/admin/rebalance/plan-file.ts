@@ -1,9 +1,10 @@
 // Saved plans, in the JSON format of kafka-reassign-partitions, and their check against the cluster. Pure.
 // Kafka's tool ignores the two extra fields, `cluster_id` and `current_replicas`, by which a stale plan is recognized.
 import { type NodeId, partitionName, type TopicPartition } from '../../base/units.ts'
+import { sharedHost } from '../../metadata/hosts.ts'
 import { AdminError } from '../admin-error.ts'
 import { type ClusterState, isReassigning, isUp, type PartitionState } from '../health/cluster-state.ts'
-import { added, type Move, type Plan, type PlannedBroker, summarize } from './planner.ts'
+import { added, hostLookup, type Move, type Plan, type PlannedBroker, summarize } from './planner.ts'
 
 export interface SavedMove extends TopicPartition {
   /** Null in a file of Kafka's tool. */
@@ -47,6 +48,7 @@ export function remainingPlan(saved: SavedPlan, state: ClusterState): Plan {
   if (saved.clusterId !== null && saved.clusterId !== state.clusterId)
     throw new AdminError('INCONSISTENT_CLUSTER_ID', `The plan is for cluster ${saved.clusterId}, but this is cluster ${state.clusterId}.`)
   const brokers = plannedBrokers(state)
+  const hostOf = hostLookup(brokers)
   const partitions = new Map(state.partitions.map((it) => [partitionName(it.topic, it.partition), it]))
   const moves = saved.moves.flatMap(({ topic, partition, from, to }): Move[] => {
     const name = partitionName(topic, partition)
@@ -57,6 +59,8 @@ export function remainingPlan(saved: SavedPlan, state: ClusterState): Plan {
     // The order is not compared, because cancelling a reassignment can change it.
     if (from !== null && (from.length !== current.replicas.length || added(from, current.replicas).length > 0))
       throw stale(`the replicas of ${name} have changed from ${from.join()} to ${current.replicas.join()}`)
+    const shared = sharedHost(to, hostOf)
+    if (shared !== null) throw stale(`it puts ${name} on ${shared}`)
     const adding = added(current.replicas, to)
     if (adding.length > 0 && current.leader < 0) throw stale(`${name} has no leader to copy from`)
     for (const id of adding) {
@@ -78,9 +82,10 @@ export function targetOf({ replicas, removing }: Pick<PartitionState, 'replicas'
   return added(removing, replicas)
 }
 
-export function plannedBrokers({ brokers }: ClusterState): readonly PlannedBroker[] {
+export function plannedBrokers({ brokers, hosts }: ClusterState): readonly PlannedBroker[] {
   return brokers.map((it) => ({
     id: it.id,
+    host: hosts?.get(it.id) ?? it.id,
     rack: it.rack,
     isUp: isUp(it),
     isCordoned: isUp(it) && it.directories.every((directory) => directory.isCordoned || directory.isOffline),

@@ -1,6 +1,6 @@
 // Plans a reassignment. Pure and deterministic. The goals, in order of priority:
 //
-// 1. Excluded brokers hold no replica.
+// 1. Excluded brokers hold no replica, and no host holds two replicas of a partition. A plan that cannot meet this goal is refused.
 // 2. Each partition is spread over the racks as evenly as possible.
 // 3. Brokers hold equally many replicas.
 // 4. As few replicas as possible are copied. Among equal choices, topics are spread evenly and small partitions move first.
@@ -14,6 +14,8 @@ import { balance, type Item } from './balancer.ts'
 
 export interface PlannedBroker {
   readonly id: NodeId
+  /** Defaults to `id`. */
+  readonly host?: NodeId
   readonly rack: string | null
   /** Registered, unfenced and reachable. */
   readonly isUp: boolean
@@ -70,7 +72,7 @@ export function planRebalance(cluster: readonly PlannedBroker[], partitions: rea
     return { source, topic: source.topic, bytes: source.bytes, original: source.replicas, holders: [...source.replicas] }
   })
   const onlyExcluded = options.onlyExcluded === true
-  placeReplicas(placements, { targets: targets.map((it) => it.id), excluded, racks, onlyExcluded })
+  placeReplicas(placements, { targets: targets.map((it) => it.id), excluded, racks, hostOf: hostLookup(brokers), onlyExcluded })
   placeLeaders(
     placements.filter((it) => it.source.leader >= 0),
     staying.map((it) => it.id),
@@ -97,6 +99,11 @@ export function summarize(brokers: readonly PlannedBroker[], partitions: readonl
       return { id, rack, isUp, isCordoned, before: before.get(id) ?? noLoad, after: after.get(id) ?? noLoad }
     }),
   }
+}
+
+export function hostLookup(brokers: readonly PlannedBroker[]): (id: NodeId) => NodeId {
+  const hosts = new Map(brokers.map((it) => [it.id, it.host]))
+  return (id) => hosts.get(id) ?? id
 }
 
 /** The brokers that are in `to` and not in `from`. */
@@ -145,10 +152,12 @@ interface Rules {
   readonly targets: readonly NodeId[]
   readonly excluded: ReadonlySet<NodeId>
   readonly racks: ReadonlyMap<NodeId, string | null>
+  readonly hostOf: (id: NodeId) => NodeId
   readonly onlyExcluded: boolean
 }
 
-function placeReplicas(placements: readonly Placement[], { targets, excluded, racks, onlyExcluded }: Rules): void {
+function placeReplicas(placements: readonly Placement[], { targets, excluded, racks, hostOf, onlyExcluded }: Rules): void {
+  const sharesHosts = [...racks.keys()].some((id) => hostOf(id) !== id)
   const load = new Map(targets.map((id) => [id, 0]))
   const topicLoad = new Map<string, number>()
   const count = ({ topic }: Placement, id: NodeId, change: number): void => {
@@ -157,15 +166,19 @@ function placeReplicas(placements: readonly Placement[], { targets, excluded, ra
   }
   for (const placement of placements) for (const id of placement.holders) count(placement, id, 1)
 
-  /** The partition's replicas in the rack of `id`, not counting the one on `leaving` or any on an excluded broker. */
+  /** The replicas of the current partition that must move and have not moved yet. */
+  const evicted = new Set<NodeId>()
+  const isHostFree = ({ holders }: Placement, id: NodeId, leaving: NodeId): boolean =>
+    holders.every((holder) => holder !== id && (holder === leaving || evicted.has(holder) || hostOf(holder) !== hostOf(id)))
+  /** The partition's replicas in the rack of `id`, not counting the one on `leaving` or an evicted one. */
   const inRack = ({ holders }: Placement, id: NodeId, leaving: NodeId): number => {
     let sum = 0
-    for (const holder of holders) if (holder !== leaving && racks.get(holder) === racks.get(id) && !excluded.has(holder)) sum += 1
+    for (const holder of holders) if (holder !== leaving && racks.get(holder) === racks.get(id) && !evicted.has(holder)) sum += 1
     return sum
   }
   const bestTarget = (placement: Placement, leaving: NodeId): NodeId | undefined =>
     targets
-      .filter((id) => !placement.holders.includes(id))
+      .filter((id) => isHostFree(placement, id, leaving))
       .map((id) => ({ id, rack: inRack(placement, id, leaving), topic: topicLoad.get(`${id}:${placement.topic}`) ?? 0 }))
       .sort((a, b) => a.rack - b.rack || a.topic - b.topic || (load.get(a.id) ?? 0) - (load.get(b.id) ?? 0))[0]?.id
   const replace = (placement: Placement, from: NodeId, to: NodeId): void => {
@@ -177,10 +190,16 @@ function placeReplicas(placements: readonly Placement[], { targets, excluded, ra
     placement.source.leader >= 0 && load.has(id) && !(onlyExcluded && placement.original.includes(id))
 
   for (const placement of placements) {
-    for (const from of placement.original.filter((id) => excluded.has(id))) {
+    for (const id of placement.original) if (excluded.has(id)) evicted.add(id)
+    // Replicas share a host only if `odradek.host.id` changed, or if a controller without the rule placed them.
+    if (placement.source.leader >= 0 && (!onlyExcluded || evicted.size > 0))
+      for (const id of placement.original.toReversed())
+        if (placement.original.some((other) => other !== id && !evicted.has(other) && hostOf(other) === hostOf(id))) evicted.add(id)
+    for (const from of evicted) {
       const to = bestTarget(placement, from)
-      if (to === undefined || placement.source.leader < 0) throw cannotLeave(placement.source, from, to !== undefined)
+      if (to === undefined || placement.source.leader < 0) throw cannotLeave(placement.source, from, to !== undefined, sharesHosts)
       replace(placement, from, to)
+      evicted.delete(from)
     }
     // The most crowded rack gives up a replica first, so that no replica moves twice.
     for (;;) {
@@ -188,25 +207,34 @@ function placeReplicas(placements: readonly Placement[], { targets, excluded, ra
         .filter((id) => isMovable(placement, id))
         .sort((a, b) => inRack(placement, b, b) - inRack(placement, a, a))
       const crowding = from === undefined ? 0 : inRack(placement, from, from)
-      if (from === undefined || !targets.some((id) => !placement.holders.includes(id) && inRack(placement, id, from) < crowding)) break
+      if (from === undefined || !targets.some((id) => inRack(placement, id, from) < crowding && isHostFree(placement, id, from))) break
       replace(placement, from, bestTarget(placement, from) ?? from)
     }
   }
-  balance(targets, placements, (it, from, to) => isMovable(it, from) && inRack(it, to, from) <= inRack(it, from, from))
+  balance(
+    targets,
+    placements,
+    (it, from, to) => isMovable(it, from) && inRack(it, to, from) <= inRack(it, from, from) && (!sharesHosts || isHostFree(it, to, from)),
+  )
   for (const { holders, original } of placements) {
     const fresh = [...added(original, holders)]
     holders.splice(0, holders.length, ...original.flatMap((id) => (holders.includes(id) ? [id] : fresh.splice(0, 1))))
   }
 }
 
-function cannotLeave({ topic, partition, replicas }: PlannedPartition, broker: NodeId, hasTarget: boolean): AdminError {
+function cannotLeave(
+  { topic, partition, replicas }: PlannedPartition,
+  broker: NodeId,
+  hasTarget: boolean,
+  sharesHosts: boolean,
+): AdminError {
   const start = `Cannot move ${partitionName(topic, partition)} off broker ${broker}`
   if (hasTarget)
     return new AdminError('LEADER_NOT_AVAILABLE', `${start}: the partition has no leader to copy from. Start one of its replicas.`)
   return new AdminError(
     'INVALID_REPLICATION_FACTOR',
     `${start}: its replication factor is ${replicas.length}, and too few other brokers are running and not cordoned. ` +
-      'Add a broker, or lower the replication factor.',
+      `${sharesHosts ? 'Two replicas never share a host. Add a host' : 'Add a broker'}, or lower the replication factor.`,
   )
 }
 

@@ -1,17 +1,21 @@
 import type { NodeId } from '../../base/units.ts'
+import { sharedHost } from '../../metadata/hosts.ts'
 import { AdminError } from '../admin-error.ts'
-import { added, type Move, type Plan, type PlannedBroker, type PlannedPartition, summarize } from './planner.ts'
+import { added, hostLookup, type Move, type Plan, type PlannedBroker, type PlannedPartition, summarize } from './planner.ts'
 
 type Partition = PlannedPartition & { readonly isr: readonly NodeId[] }
 
 /**
  * Gives each of one topic's partitions `factor` replicas, only by adding or only by removing some. Pure and deterministic. A new replica goes
- * to the rack, and then to the broker, that has the fewest. The leader stays; replicas outside the ISR are removed first, and then those
+ * to the rack, and then to the broker, that has the fewest, on a host without one. The leader stays; replicas outside the ISR are removed first, and then those
  * of the rack and the broker that have the most.
  */
 export function planReplicationFactor(brokers: readonly PlannedBroker[], partitions: readonly Partition[], factor: number): Plan {
   const targets = brokers.filter((it) => it.isUp && !it.isCordoned).map((it) => it.id)
   const racks = new Map(brokers.map((it) => [it.id, it.rack]))
+  const hostOf = hostLookup(brokers)
+  const hostCount = new Set(targets.map(hostOf)).size
+  const onHosts = hostCount === targets.length ? '' : `, on ${hostCount} host(s), and two replicas never share a host`
   const load = new Map<NodeId, number>()
   const count = (id: NodeId, change: number): void => void load.set(id, (load.get(id) ?? 0) + change)
   for (const { replicas } of partitions) for (const id of replicas) count(id, 1)
@@ -27,12 +31,21 @@ export function planReplicationFactor(brokers: readonly PlannedBroker[], partiti
       Number(isr.includes(a)) - Number(isr.includes(b)) || Number(a === replicas[0]) - Number(b === replicas[0]) || byCrowding(b, a)
     while (to.length !== factor) {
       const grows = to.length < factor
-      const [id] = grows ? added(to, targets).toSorted(byCrowding) : to.filter((it) => it !== leader).sort(byUsefulness)
+      const taken = new Set(to.map(hostOf))
+      const [id] = grows
+        ? targets.filter((it) => !taken.has(hostOf(it))).sort(byCrowding)
+        : to.filter((it) => it !== leader).sort(byUsefulness)
       if (id === undefined)
-        throw new AdminError('INVALID_REPLICATION_FACTOR', `${refusal}: the number of available brokers is ${targets.length}.`)
+        throw new AdminError('INVALID_REPLICATION_FACTOR', `${refusal}: the number of available brokers is ${targets.length}${onHosts}.`)
       to = grows ? [...to, id] : to.filter((it) => it !== id)
       count(id, grows ? 1 : -1)
     }
+    const shared = sharedHost(to, hostOf)
+    if (shared !== null)
+      throw new AdminError(
+        'INVALID_REPLICA_ASSIGNMENT',
+        `${refusal}: partition ${partition} would stay on ${shared}. Run "odradek rebalance" first.`,
+      )
     moves.push({ topic, partition, from: replicas, to, bytes: bytes * added(replicas, to).length })
   }
   return summarize(brokers, partitions, moves)

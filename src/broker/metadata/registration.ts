@@ -1,6 +1,7 @@
 import { registeredEndpoint } from '../../config/listeners.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { isActive } from '../../metadata/brokers-image.ts'
+import { hostFeatures } from '../../metadata/hosts.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { hasDirectories } from '../../metadata/metadata-version.ts'
 import { brokerSessionTimes, type SessionTimes } from '../../config/session-times.ts'
@@ -21,7 +22,7 @@ export function sessionTimesOf(config: ServerConfig): SessionTimes {
 export function registrationOf(config: ServerConfig) {
   return {
     listeners: config.advertisedListeners.map(registeredEndpoint),
-    features: [...features(), ...sessionFeatures(sessionTimesOf(config))],
+    features: [...features(), ...sessionFeatures(sessionTimesOf(config)), ...hostFeatures(config.hostId)],
     rack: config.brokerRack,
   }
 }

@@ -1,8 +1,25 @@
-import { atLeast, between, boolean, list, long, string } from '../config-key.ts'
+import { atLeast, between, boolean, int, list, long, string } from '../config-key.ts'
 import type { ConfigKey } from '../config-key.ts'
+import { serverBrokersMax } from '../server-config.ts'
 
 /** Keys that Kafka does not have. All start with `odradek.`. */
 export const odradekRows: readonly ConfigKey[] = [
+  int('odradek.server.brokers', 1, 'medium', {
+    valid: between(1, serverBrokersMax),
+    does: 'Number of [broker processes](../operations/deploy.md#use-every-core) that `odradek server` runs. `--brokers` overrides it.',
+  }),
+  int('odradek.server.id.step', 1000, 'low', {
+    valid: atLeast(1),
+    does: 'Distance between the node ids of the brokers of one `odradek server`. Do not change it once they hold replicas.',
+  }),
+  int('odradek.server.port.step', 10, 'low', {
+    valid: atLeast(1),
+    does: 'Distance between the ports of the brokers of one `odradek server`, for each listener and for HTTP.',
+  }),
+  int('odradek.host.id', -1, 'low', {
+    valid: atLeast(-1),
+    does: 'The `node.id` of the first broker on this machine; -1 means this broker. Brokers of one host never hold two replicas of a partition. Set it only on brokers that you start separately.',
+  }),
   string('odradek.http.listener', null, 'medium', {
     does: 'The `host:port` of the [HTTP listener](http.md) for metrics and health checks. An empty host binds to all interfaces. If unset, the node serves no HTTP.',
   }),

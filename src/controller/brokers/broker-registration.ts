@@ -1,5 +1,6 @@
 import { type Millis, NO_OFFSET, type Uuid } from '../../base/units.ts'
 import type { BrokerImage } from '../../metadata/brokers-image.ts'
+import { hostOf } from '../../metadata/hosts.ts'
 import { hasCordonedDirectories, hasDirectories } from '../../metadata/metadata-version.ts'
 import { isSameLineage } from '../../metadata/incarnation.ts'
 import { DIRECTORY_LOST, directoryOf, isReservedDirectory } from '../../metadata/partition-image.ts'
@@ -104,11 +105,21 @@ function refusal(state: ControllerState, now: Millis, request: Request, existing
   if (request.brokerId < 0) return 'INVALID_REGISTRATION'
   const isOther = existing !== undefined && existing.incarnationId !== request.incarnationId
   if (isOther && state.sessions.isAlive(now, existing.id, existing.epoch)) return 'DUPLICATE_BROKER_REGISTRATION'
+  if (existing !== undefined && isFromOtherHost(existing, request)) return 'DUPLICATE_BROKER_REGISTRATION'
   if (request.isMigratingZkBroker) return 'BROKER_ID_NOT_REGISTERED'
   if (hasDirectories(state.image.metadataVersion) && !directoriesAreValid(state, request.brokerId, request.logDirs))
     return 'INVALID_REGISTRATION'
   if (!request.features.some((feature) => feature.name === METADATA_VERSION)) return 'INVALID_REGISTRATION'
   return supportsFinalized(state, request) ? null : 'UNSUPPORTED_VERSION'
+}
+
+/**
+ * A derived id can equal the id of a stopped broker elsewhere. The newcomer would inherit that broker's replicas without their data. A broker
+ * that brings one of its directories may change its host.
+ */
+function isFromOtherHost(existing: BrokerImage, { brokerId: id, features, logDirs }: Request): boolean {
+  if (hostOf(existing) === hostOf({ id, features })) return false
+  return existing.logDirs.length > 0 && !existing.logDirs.some((it) => logDirs.includes(it))
 }
 
 /**

@@ -7,7 +7,7 @@ import type { ControllerRequest, ControllerResponse } from '../commands.ts'
 import { done, type Outcome, refused } from '../outcome.ts'
 import { recordsPerRequestMax } from '../settings.ts'
 import { changeContext, type ControllerState, type RecordBatch, uncleanElectionAllowed } from '../state.ts'
-import { manualAssignmentProblem } from '../topics/manual-assignment.ts'
+import { manualAssignmentProblem, sharedHostIn } from '../topics/manual-assignment.ts'
 import { partitionChange, type PartitionTarget } from './partition-change.ts'
 
 type AlterRequest = ControllerRequest<'alterPartitionReassignments'>
@@ -49,7 +49,7 @@ function alterOne(
   const partition = topic.partitions[index]
   if (partition === undefined) return refused('UNKNOWN_TOPIC_OR_PARTITION', `Unable to find partition ${name}:${index}.`)
   if (out.size >= recordsPerRequestMax) return refused('POLICY_VIOLATION', 'Excessively large number of partitions per request.')
-  const target = replicas === null ? cancelled(topic, partition) : wanted(state, partition, replicas, mayChangeFactor)
+  const target = replicas === null ? cancelled(state, topic, partition) : wanted(state, partition, replicas, mayChangeFactor)
   if ('errorCode' in target) return target
   // Starting a reassignment must not trigger an unclean election. Cancelling one may remove the leader, so the topic config applies.
   const election = replicas === null && uncleanElectionAllowed(state, topic) ? 'unclean' : 'online'
@@ -89,9 +89,15 @@ function originalReplicas(partition: PartitionImage): readonly NodeId[] {
   return partition.replicas.filter((replica) => !partition.addingReplicas.includes(replica))
 }
 
-function cancelled(topic: TopicImage, partition: PartitionImage): PartitionTarget | Outcome {
+function cancelled(state: ControllerState, topic: TopicImage, partition: PartitionImage): PartitionTarget | Outcome {
   if (!isReassigning(partition)) return refused('NO_REASSIGNMENT_IN_PROGRESS', 'No partition reassignment is in progress.')
   const replicas = originalReplicas(partition)
+  // A second target turns the first one's in-sync additions into removing replicas, which a cancellation keeps.
+  const shared = sharedHostIn(state, replicas)
+  if (shared !== null) {
+    const name = `${topic.name}:${partition.partition}`
+    return refused('INVALID_REPLICA_ASSIGNMENT', `Unable to revert partition assignment for ${name} to ${shared}. Reassign it instead.`)
+  }
   const isr = partition.isr.filter((replica) => replicas.includes(replica))
   const back = { replicas, adding: [], removing: [] }
   if (isr.length > 0) return { ...back, isr }

@@ -1,4 +1,5 @@
 import type { NodeId } from '../../base/units.ts'
+import { hostOf, sharedHost } from '../../metadata/hosts.ts'
 import type { ControllerState } from '../state.ts'
 
 /** Validates a manual assignment (ReplicationControlManager.validateManualPartitionAssignment). Returns Kafka's message, or null. */
@@ -16,9 +17,16 @@ export function manualAssignmentProblem(
     if (seen.has(broker)) return `The manual partition assignment includes the broker ${broker} more than once.`
     seen.add(broker)
   }
+  const shared = sharedHostIn(state, brokers)
+  if (shared !== null) return `The manual partition assignment includes ${shared}. Two replicas of a partition never share a host.`
   if (replicationFactor === null || brokers.length === replicationFactor) return null
   return (
     `The manual partition assignment includes a partition with ${brokers.length} replica(s), but this is not consistent with previous ` +
     `partitions, which have ${replicationFactor} replica(s).`
   )
+}
+
+/** Names two of `brokers` that share a host, or returns null. */
+export function sharedHostIn(state: ControllerState, brokers: readonly NodeId[]): string | null {
+  return sharedHost(brokers, (id) => hostOf(state.image.brokers.byId(id) ?? { id, features: [] }))
 }

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { Prng } from '../../base/prng.ts'
 import { placeReplicas, type UsableBroker } from './placement.ts'
 
-const broker = (id: number, rack: string | null = null, fenced = false): UsableBroker => ({ id, rack, fenced })
+const broker = (id: number, rack: string | null = null, fenced = false): UsableBroker => ({ id, host: id, rack, fenced })
 
 function place(brokers: readonly UsableBroker[], partitions: number, factor: number, seed = 1): readonly (readonly number[])[] {
   const placement = placeReplicas(brokers, partitions, factor, new Prng(seed))

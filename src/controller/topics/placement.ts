@@ -1,11 +1,14 @@
 import { assert } from '../../base/assert.ts'
+import { grouped } from '../../base/grouped.ts'
 import type { Entropy } from '../../base/ports.ts'
 import type { NodeId } from '../../base/units.ts'
 import type { BrokerImage } from '../../metadata/brokers-image.ts'
+import { hostOf } from '../../metadata/hosts.ts'
 
 /** A broker that replicas may be placed on. */
 export interface UsableBroker {
   readonly id: NodeId
+  readonly host: NodeId
   readonly rack: string | null
   readonly fenced: boolean
 }
@@ -14,7 +17,7 @@ export interface UsableBroker {
 export function usableBrokers(brokers: Iterable<BrokerImage>): UsableBroker[] {
   return [...brokers]
     .filter(({ logDirs, cordonedLogDirs }) => logDirs.length === 0 || !logDirs.every((directory) => cordonedLogDirs?.includes(directory)))
-    .map(({ id, rack, fenced, inControlledShutdown }) => ({ id, rack, fenced: fenced || inControlledShutdown }))
+    .map((it) => ({ id: it.id, host: hostOf(it), rack: it.rack, fenced: it.fenced || it.inControlledShutdown }))
     .sort((a, b) => a.id - b.id)
 }
 
@@ -25,6 +28,8 @@ export type Placement = { readonly replicas: readonly (readonly NodeId[])[] } | 
  * take turns to lead, and a partition's replicas spread over as many racks as possible. Within a rack, the active brokers' numbers of
  * replicas differ by at most one, and so do their numbers of leaders. A fenced broker never leads, and gets a replica only when its rack has
  * no other broker left. A problem is Kafka's message for INVALID_REPLICATION_FACTOR.
+ *
+ * If brokers share hosts, these rules apply to the hosts instead, so a partition never has two replicas on one.
  */
 export function placeReplicas(
   brokers: readonly UsableBroker[],
@@ -43,10 +48,45 @@ export function placeReplicas(
         'or some brokers have all their log directories cordoned.',
     }
   }
+  const hosts = grouped(brokers, (it) => it.host)
+  if (hosts.size === brokers.length) return { replicas: stripe(brokers, partitions, replicationFactor, entropy) }
+  if (replicationFactor > hosts.size) {
+    return {
+      problem:
+        `The target replication factor of ${replicationFactor} cannot be reached because the ${brokers.length} usable brokers are on only ` +
+        `${hosts.size} host(s), and two replicas of a partition never share a host.`,
+    }
+  }
+  return { replicas: stripeOverHosts(hosts, partitions, replicationFactor, entropy) }
+}
+
+/** A host counts as fenced if all its brokers are. Otherwise its active brokers share its leaders and its replicas evenly. */
+function stripeOverHosts(
+  hosts: ReadonlyMap<NodeId, readonly UsableBroker[]>,
+  partitions: number,
+  replicationFactor: number,
+  entropy: Entropy,
+): NodeId[][] {
+  const rotations = new Map<NodeId, Rotation>()
+  const candidates = [...hosts].map(([host, brokers]): UsableBroker => {
+    const fenced = brokers.every((it) => it.fenced)
+    const members = brokers.filter((it) => it.fenced === fenced)
+    const ids = members.map((it) => it.id)
+    rotations.set(host, new Rotation(ids, entropy))
+    return { id: host, host, rack: members[0]?.rack ?? null, fenced }
+  })
+  const brokersOn = (chosen: readonly NodeId[]): NodeId[] => chosen.flatMap((host) => rotations.get(host)?.take(1) ?? [])
+  const layouts = stripe(candidates, partitions, replicationFactor, entropy)
+  // All leaders come first, so that they get an uninterrupted part of each rotation.
+  const leaders = layouts.map((layout) => brokersOn(layout.slice(0, 1)))
+  return layouts.map((layout, at) => [...(leaders[at] ?? []), ...brokersOn(layout.slice(1))])
+}
+
+function stripe(brokers: readonly UsableBroker[], partitions: number, replicationFactor: number, entropy: Entropy): NodeId[][] {
   const layouts = rackLayouts(racksOf(brokers, entropy), partitions, replicationFactor, entropy)
   // Each rack fills the partitions that it leads first, because `takeWithLeader` needs an uninterrupted rotation.
   const led = layouts.map(([first]) => (first === undefined ? [] : brokersFor(first, true)))
-  return { replicas: layouts.map((layout, at) => interleave([led[at] ?? [], ...layout.slice(1).map((it) => brokersFor(it, false))])) }
+  return layouts.map((layout, at) => interleave([led[at] ?? [], ...layout.slice(1).map((it) => brokersFor(it, false))]))
 }
 
 interface Rack {
