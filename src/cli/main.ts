@@ -2,6 +2,7 @@
 import { fileURLToPath } from 'node:url'
 import { Command, InvalidArgumentError, Option } from 'commander'
 import { version } from '../base/version.ts'
+import { serverBrokersMax } from '../config/server-config.ts'
 import { exitCodes } from '../node/exit-codes.ts'
 import { withSharedOptionsLast } from './cluster/command.ts'
 import { addClusterCommands, runOn } from './cluster/commands.ts'
@@ -89,10 +90,20 @@ program
     false,
   )
   .addOption(repeated('--override <name=value>', 'override a property of the file or the environment (repeatable)'))
-  .action(async (file: string | undefined, options: { readonly fromEnv: boolean; readonly override: readonly string[] }) => {
-    const { runServer } = await import('../node/server-main.ts')
-    await runServer({ file, fromEnv: options.fromEnv, overrides: options.override })
-  })
+  .option(
+    '--brokers <n>',
+    'run this many broker processes, to use more cores (default: odradek.server.brokers, or 1)',
+    integerParser(1, serverBrokersMax),
+  )
+  .action(
+    async (
+      file: string | undefined,
+      options: { readonly fromEnv: boolean; readonly override: readonly string[]; readonly brokers?: number },
+    ) => {
+      const { runServer } = await import('../node/server-main.ts')
+      await runServer({ file, fromEnv: options.fromEnv, overrides: options.override }, options.brokers)
+    },
+  )
 
 addClusterCommands(program, processTerminal)
 

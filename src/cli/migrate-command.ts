@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs'
+import { checkOneBrokerForMigration } from '../node/brokers/directories.ts'
 import { exitCodes, StartProblem } from '../node/exit-codes.ts'
 import { failureOf } from '../node/failures.ts'
 import { jaasFileOf } from '../node/jaas-file.ts'
@@ -36,11 +37,10 @@ async function migrate(flags: MigrateFlags, work: (ports: SystemPorts, options: 
   const log = logLinesFromEnvironment()
   try {
     const ensemble = { connect: flags.zookeeper, digest: flags.digestFile === undefined ? null : digestIn(flags.digestFile) }
-    await work(systemPorts(log), {
-      config: loadServerConfig(flags.config, [], log, [], jaasFileOf(process.env)),
-      ensemble,
-      check: flags.check,
-    })
+    const ports = systemPorts(log)
+    const config = loadServerConfig(flags.config, [], log, [], jaasFileOf(process.env))
+    checkOneBrokerForMigration(ports.disk, config)
+    await work(ports, { config, ensemble, check: flags.check })
   } catch (error) {
     const { exitCode, message } = failureOf(error)
     process.stderr.write(`${message}\n`)

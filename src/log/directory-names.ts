@@ -1,4 +1,4 @@
-import type { Timestamp, TopicPartition } from '../base/units.ts'
+import type { NodeId, Timestamp, TopicPartition } from '../base/units.ts'
 import type { LogPorts } from './options.ts'
 
 const topicNameMax = 249
@@ -15,6 +15,17 @@ export function parsePartitionName(name: string): TopicPartition | null {
   const partition = Number(match?.[2])
   if (topic === undefined || !isValidTopicName(topic) || partition > 0x7fff_ffff || String(partition) !== match?.[2]) return null
   return { topic, partition }
+}
+
+/** The subdirectory of a further broker of `odradek server --brokers N`. It cannot be taken for a partition. */
+export function brokerDirectoryName(id: NodeId): string {
+  return `node.${id}`
+}
+
+/** Returns null for any other name. */
+export function parseBrokerDirectoryName(name: string): NodeId | null {
+  const id = /^node\.(\d{1,10})$/.exec(name)?.[1]
+  return id === undefined ? null : Number(id)
 }
 
 const futurePattern = /^(.+-\d{1,10})\.[0-9a-zA-Z]+-future$/

@@ -1,49 +1,79 @@
 import { existsSync } from 'node:fs'
-import type { Ports } from '../base/ports.ts'
+import type { Log, Ports } from '../base/ports.ts'
 import { clusterIdOfEnvironment, defaultClusterId, logLevelOfEnvironment } from '../config/environment.ts'
 import type { ServerConfig } from '../config/server-config.ts'
+import { childOfEnvironment, configOfChild, followSupervisor, reportStarted } from './brokers/child.ts'
+import { checkNoBrokerIsLeftOut, prepareDirectories } from './brokers/directories.ts'
 import { withControllerPort } from './controller-port.ts'
 import { exitCodes } from './exit-codes.ts'
 import { failureOf } from './failures.ts'
 import { jaasFileOf } from './jaas-file.ts'
-import { listenForStop } from './stop-requests.ts'
+import { listenForStop, type StopRequests } from './stop-requests.ts'
 import { SystemClock } from './system/clock.ts'
 import { type LogLines, logLinesFromEnvironment } from './system/log-lines.ts'
 import { NodeRun } from './node-run.ts'
 import { clusterIdOfEnsemble } from './parts.ts'
 import { systemPorts } from './system/ports.ts'
 import { environmentName, loadServerConfig } from './server-properties.ts'
-import { type ServerArguments, sourcesOf, usesEnvironment } from './server-sources.ts'
+import { type ServerArguments, type ServerSources, sourcesOf, usesEnvironment } from './server-sources.ts'
 
 /**
  * Runs one node until it is stopped. Never returns: the process exits with one of `exitCodes`.
  *
  * `StopRequests` interprets signals and the exit of a parent that receives events over IPC. An uncaught error is logged and ends the
  * process, which is safe because all acknowledged data has been written to the operating system.
+ *
+ * With several brokers, this process only supervises, and each of its children runs this function again. `brokers` overrides their number.
  */
-export async function runServer(given: ServerArguments): Promise<void> {
+export async function runServer(given: ServerArguments, brokers?: number): Promise<void> {
   const fromEnv = usesEnvironment(given)
-  const log = logLinesFromEnvironment(fromEnv ? logLevelOfEnvironment(process.env) : undefined)
+  const child = childOfEnvironment()
+  const log = logLinesFromEnvironment(fromEnv ? logLevelOfEnvironment(process.env) : undefined, child?.nodeId)
   process.on('uncaughtException', (error) => fail(log, error))
   process.on('unhandledRejection', (error) => fail(log, error))
   try {
     const ports = systemPorts(log)
-    const { path, variables, overrides } = sourcesOf(given, process.env, existsSync, log)
-    const config = await withControllerPort(ports.network, log, loadServerConfig(path, overrides, log, variables, jaasFileOf(process.env)))
-    const run = new NodeRun(log, config, path ?? environmentName, (error) => fail(log, error))
-    handleSignals(log, run)
+    // The supervisor has logged the warnings about the configuration.
+    const configLog: Log = child === null ? log : { write: () => {} }
+    const sources = sourcesOf(given, process.env, existsSync, configLog)
+    const load = (properties: ReadonlyMap<string, string>): ServerConfig => loadWith(sources, properties, configLog)
+    const loaded =
+      child === null
+        ? load(new Map(brokers === undefined ? [] : [['odradek.server.brokers', String(brokers)]]))
+        : configOfChild(child, load)
+    if (child === null) checkNoBrokerIsLeftOut(ports.disk, loaded)
+    if (child === null && loaded.serverBrokers.count > 1) return await runSupervisor(ports, log, loaded)
+    const config = await withControllerPort(ports.network, log, loaded)
+    const run = new NodeRun(log, config, sources.path ?? environmentName, (error) => fail(log, error))
+    const requests = handleSignals(log, () => stopNode(log, run))
+    if (child !== null) followSupervisor((reason) => requests.stop(reason))
     // `odradek dev` sets this variable for its default ports.
     await run.maybeServeHttp(process.env['ODRADEK_HTTP_PORT'] === 'preferred')
-    await formatIfImplied(ports, config, fromEnv)
+    await (child !== null && child.index > 0 ? prepareDirectories(ports, config) : formatIfImplied(ports, config, fromEnv))
     await run.start()
     log.write('info', 'node-started', `Node ${config.nodeId} started as ${config.processRoles.join(' and ')}.`, {
       nodeId: config.nodeId,
       sinceProcessStartMs: Math.round(performance.now()),
     })
+    if (child !== null) reportStarted()
   } catch (error) {
     fail(log, error)
   }
   await new Promise<never>(() => {})
+}
+
+/** `properties` take precedence over all sources. */
+function loadWith({ path, variables, overrides }: ServerSources, properties: ReadonlyMap<string, string>, log: Log): ServerConfig {
+  const kept = overrides.filter((it) => !properties.has(it.slice(0, it.indexOf('=')).trim()))
+  const added = [...properties].map(([name, value]) => `${name}=${value}`)
+  return loadServerConfig(path, [...kept, ...added], log, variables, jaasFileOf(process.env))
+}
+
+async function runSupervisor({ clock }: Ports, log: LogLines, config: ServerConfig): Promise<never> {
+  const { superviseBrokers } = await import('./brokers/parent.ts')
+  const supervisor = superviseBrokers(clock, log, config)
+  handleSignals(log, (why) => supervisor.stop(why))
+  return new Promise<never>(() => {})
 }
 
 /** Kafka in ZooKeeper mode and the `apache/kafka` image need no format step. Every other node does. */
@@ -67,15 +97,19 @@ function fail(log: LogLines, error: unknown): never {
   process.exit(exitCode)
 }
 
-function handleSignals(log: LogLines, run: NodeRun): void {
+function stopNode(log: LogLines, run: NodeRun): void {
+  void run.stop().then((orderly) => {
+    if (orderly) log.write('info', 'node-stopped', 'Shutdown completed.')
+    else log.write('error', 'node-stopped', 'The graceful shutdown timed out. Exiting.')
+    process.exit(orderly ? exitCodes.ok : exitCodes.failed)
+  })
+}
+
+function handleSignals(log: LogLines, stop: (reason: string) => void): StopRequests {
   const requests = listenForStop(new SystemClock(), 'server', {
     onStop: (why) => {
       log.write('info', 'node-stopping', `Shutting down gracefully (${why}). Send the signal again to exit immediately.`)
-      void run.stop().then((orderly) => {
-        if (orderly) log.write('info', 'node-stopped', 'Shutdown completed.')
-        else log.write('error', 'node-stopped', 'The graceful shutdown timed out. Exiting.')
-        process.exit(orderly ? exitCodes.ok : exitCodes.failed)
-      })
+      stop(why)
     },
     onForce: (why) => {
       log.write('warn', 'node-stopped', `Exiting immediately (${why}).`)
@@ -86,4 +120,5 @@ function handleSignals(log: LogLines, run: NodeRun): void {
   })
   if (process.env['ODRADEK_EVENTS'] === 'ipc' && process.connected)
     process.once('disconnect', () => requests.stop('the parent process has exited'))
+  return requests
 }

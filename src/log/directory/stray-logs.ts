@@ -1,6 +1,14 @@
 import { type Disk, DiskError } from '../../base/ports.ts'
 import { partitionName, type Timestamp, type TopicPartition } from '../../base/units.ts'
-import { isDeletedName, isStrayName, parseFutureName, parsePartitionName, parseQuarantinedName, renameAside } from '../directory-names.ts'
+import {
+  isDeletedName,
+  isStrayName,
+  parseBrokerDirectoryName,
+  parseFutureName,
+  parsePartitionName,
+  parseQuarantinedName,
+  renameAside,
+} from '../directory-names.ts'
 import type { OpenFiles } from '../open-files.ts'
 import type { LogPorts } from '../options.ts'
 import { CorruptLogError } from '../outcomes.ts'
@@ -90,7 +98,7 @@ export function findPartitions({ disk, log }: LogPorts, directory: string, pendi
     if (place !== null) found.push({ ...place, path, isFuture: false })
     else if (future !== null) found.push({ ...future, path, isFuture: true })
     else if (isDeletedName(name)) pendingDeletions.push(path)
-    else if (!isStrayName(name))
+    else if (!isStrayName(name) && parseBrokerDirectoryName(name) === null)
       log.write('warn', 'log-directory-foreign', `Ignoring directory ${path}: its name is not in the form topic-partition`)
   }
   return found

@@ -1,6 +1,7 @@
 import type { LogEvent } from '../../base/log-events.ts'
 import { LogLevels } from '../../base/log-levels.ts'
 import type { Log, LogLevel } from '../../base/ports.ts'
+import type { NodeId } from '../../base/units.ts'
 
 type Fields = Readonly<Record<string, string | number | boolean | null>>
 
@@ -10,6 +11,8 @@ export interface LogLinesOptions {
   readonly level: LogLevel
   /** Also sends each line of level `info` or above to the parent process over IPC, whatever the loggers' levels, as `{ level, event, message, fields }`. */
   readonly toParent: boolean
+  /** Named in each line, if several brokers share the output. */
+  readonly broker?: NodeId | undefined
 }
 
 const order: Readonly<Record<LogLevel, number>> = { debug: 0, info: 1, warn: 2, error: 3 }
@@ -35,10 +38,11 @@ export class LogLines implements Log {
 
   private print(level: LogLevel, event: LogEvent, message: string, fields: Fields): void {
     const now = new Date().toISOString()
+    const { broker } = this.options
     const line =
       this.options.format === 'json'
-        ? JSON.stringify({ time: now, level, event, message, ...fields })
-        : textLine(now, level, event, message)
+        ? JSON.stringify({ time: now, level, node: broker, event, message, ...fields })
+        : textLine(now, level, event, broker === undefined ? message : `[broker ${broker}] ${message}`)
     if (process.stdout.writable) process.stdout.write(`${line}\n`)
   }
 
@@ -61,11 +65,12 @@ function oneLine(message: string): string {
   return message.replace(/[\u0000-\u0008\u000b-\u001f\u007f-\u009f]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, '0')}`)
 }
 
-export function logLinesFromEnvironment(defaultLevel: LogLevel = 'info'): LogLines {
+export function logLinesFromEnvironment(defaultLevel: LogLevel = 'info', broker?: NodeId): LogLines {
   const level = process.env['ODRADEK_LOG_LEVEL'] ?? defaultLevel
   return new LogLines({
     format: process.env['ODRADEK_LOG_FORMAT'] === 'json' ? 'json' : 'text',
     level: level in order ? (level as LogLevel) : 'info',
     toParent: process.env['ODRADEK_EVENTS'] === 'ipc',
+    broker,
   })
 }

@@ -1,0 +1,48 @@
+// A broker process's side of `odradek server --brokers N`.
+import type { NodeId } from '../../base/units.ts'
+import type { ServerConfig } from '../../config/server-config.ts'
+import { exitCodes, StartProblem } from '../exit-codes.ts'
+import { brokerIdAt, derivedProperties } from './layout.ts'
+
+/** The supervisor sets this variable to `<index>:<node id>`. */
+export const childVariable = 'ODRADEK_SUPERVISED_BROKER'
+export const startedMessage = 'started'
+
+export interface StopMessage {
+  readonly stop: string
+}
+
+export interface Child {
+  readonly index: number
+  readonly nodeId: NodeId
+}
+
+/** Null unless a supervisor started this process: the variable has no effect without the IPC channel that only a parent can open. */
+export function childOfEnvironment(): Child | null {
+  const match = /^(\d+):(\d+)$/.exec(process.env[childVariable] ?? '')
+  return match === null || process.send === undefined ? null : { index: Number(match[1]), nodeId: Number(match[2]) }
+}
+
+/**
+ * Each process reads the configuration itself, so no secret passes through a command line. `load` reads it with further properties.
+ * @throws StartProblem
+ */
+export function configOfChild({ index, nodeId }: Child, load: (properties: ReadonlyMap<string, string>) => ServerConfig): ServerConfig {
+  const first = load(new Map())
+  if (brokerIdAt(first, index) !== nodeId)
+    throw new StartProblem(exitCodes.usage, 'node.id or odradek.server.id.step has changed. Undo the change, or restart odradek server.')
+  return index === 0 ? first : load(derivedProperties(first, index))
+}
+
+/** A request arrives as a message, because a signal could count as the user's second one. */
+export function followSupervisor(stop: (reason: string) => void): void {
+  const onOrphaned = (): void => stop('the parent process has exited')
+  process.on('message', (message: StopMessage) => stop(message.stop))
+  if (process.connected) process.once('disconnect', onOrphaned)
+  else onOrphaned()
+}
+
+export function reportStarted(): void {
+  // The callback takes the error of a closed channel, which `followSupervisor` handles.
+  process.send?.(startedMessage, undefined, undefined, () => {})
+}

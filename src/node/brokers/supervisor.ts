@@ -1,0 +1,111 @@
+// Starts, restarts and stops the broker processes of one node.
+//
+// - The first broker starts alone. It proves that the directories are formatted and not in use, and it may hold the controller.
+// - A broker that exits before it has ever started ends the node with its status: the others are stopped.
+// - A broker that exits later is started again, after a delay that doubles while it keeps exiting. The others keep running.
+// - A stop reaches the first broker last, so that its controller can move the leaderships of the others. Nothing starts after a stop.
+// - `onDone` is called once, when no process is left.
+import type { Clock, Log, Timer } from '../../base/ports.ts'
+import type { Millis, NodeId } from '../../base/units.ts'
+import { exitCodes } from '../exit-codes.ts'
+
+export const restartDelayFirstMs: Millis = 1000
+/** A broker that has run this long gets the first delay again. */
+export const restartDelayMaxMs: Millis = 30_000
+
+export interface BrokerProcess {
+  /** Requests a controlled shutdown. */
+  stop(reason: string): void
+}
+
+export interface ProcessListener {
+  onStarted(): void
+  /** `status` is the exit status, or the signal or error that ended the process. */
+  onExit(status: number | string): void
+}
+
+export interface SupervisorDeps {
+  readonly clock: Clock
+  readonly log: Log
+  /** Calls `listener` only after it has returned. */
+  spawn(index: number, listener: ProcessListener): BrokerProcess
+  onDone(exitCode: number): void
+}
+
+interface Slot {
+  readonly index: number
+  readonly id: NodeId
+  process: BrokerProcess | null
+  hasEverStarted: boolean
+  restart: Timer | null
+  restartDelayMs: Millis
+}
+
+export class Supervisor {
+  private readonly deps: SupervisorDeps
+  private readonly slots: readonly Slot[]
+  private stopReason: string | null = null
+  private exitCode: number = exitCodes.ok
+
+  constructor(deps: SupervisorDeps, ids: readonly NodeId[]) {
+    this.deps = deps
+    this.slots = ids.map((id, index) => {
+      return { index, id, process: null, hasEverStarted: false, restart: null, restartDelayMs: restartDelayFirstMs }
+    })
+  }
+
+  start(): void {
+    for (const first of this.slots.slice(0, 1)) this.spawn(first)
+  }
+
+  stop(reason: string): void {
+    if (this.stopReason !== null) return
+    this.stopReason = reason
+    for (const slot of this.slots) slot.restart?.cancel()
+    for (const slot of this.slots.slice(1)) slot.process?.stop(reason)
+    this.continueStop(reason)
+  }
+
+  private continueStop(reason: string): void {
+    const last = this.slots.findLast((it) => it.process !== null)
+    if (last === undefined) this.deps.onDone(this.exitCode)
+    else if (last.index === 0) last.process?.stop(reason)
+  }
+
+  private spawn(slot: Slot): void {
+    const spawnedAt = this.deps.clock.mono()
+    slot.process = this.deps.spawn(slot.index, {
+      onStarted: () => this.onStarted(slot),
+      onExit: (status) => this.onExit(slot, status, this.deps.clock.mono() - spawnedAt),
+    })
+  }
+
+  private onStarted(slot: Slot): void {
+    if (slot.hasEverStarted || this.stopReason !== null) return
+    slot.hasEverStarted = true
+    if (slot.index === 0) for (const further of this.slots.slice(1)) this.spawn(further)
+    if (!this.slots.every((it) => it.hasEverStarted)) return
+    this.deps.log.write('info', 'brokers-started', `Brokers ${this.slots.map((it) => it.id).join(', ')} have started.`)
+  }
+
+  private onExit(slot: Slot, status: number | string, ranMs: Millis): void {
+    const { clock, log } = this.deps
+    slot.process = null
+    const exited = `Broker ${slot.id} exited (${typeof status === 'number' ? `status ${status}` : status})`
+    const fields = { nodeId: slot.id, status }
+    if (this.stopReason !== null) {
+      if (status !== exitCodes.ok) log.write('warn', 'broker-exited', `${exited} during the shutdown.`, fields)
+      if (status !== exitCodes.ok && this.exitCode === exitCodes.ok) this.exitCode = exitCodes.failed
+      return this.continueStop(this.stopReason)
+    }
+    if (!slot.hasEverStarted) {
+      log.write('error', 'broker-exited', `${exited} before it had started. Stopping the other brokers.`, fields)
+      this.exitCode = typeof status === 'number' && status !== exitCodes.ok ? status : exitCodes.failed
+      return this.stop(`broker ${slot.id} cannot start`)
+    }
+    const delayMs = ranMs >= restartDelayMaxMs ? restartDelayFirstMs : slot.restartDelayMs
+    slot.restartDelayMs = Math.min(restartDelayMaxMs, 2 * delayMs)
+    log.write(status === exitCodes.ok ? 'info' : 'error', 'broker-exited', `${exited}. Restarting it in ${delayMs} ms.`, fields)
+    slot.restart = clock.after(delayMs, () => this.spawn(slot))
+  }
+}
