@@ -14,7 +14,7 @@ const integration = [
   /^test\/(console|deploy|http|monitoring)\//,
   /^test\/security\/(clients|differential)\./,
   /^test\/share\/differential\./,
-  /^test\/cli\/(admin|admin-failures|demo|dev-plain|dev-secure|dev-terminal|records|records-faults|signals)\./,
+  /^test\/cli\/(admin|admin-failures|brokers|demo|dev-plain|dev-secure|dev-terminal|records|records-faults|signals)\./,
   /^test\/testing\/secure\./,
   /^test\/mixed\/swap-short\./,
   /^test\/upgrade\//,

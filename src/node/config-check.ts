@@ -5,6 +5,8 @@ import type { Environment } from '../config/environment.ts'
 import { withoutEffect } from '../config/parse-server-config.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import { tlsListenersOf } from '../server/listener-tls.ts'
+import { checkLayout } from './brokers/layout.ts'
+import { StartProblem } from './exit-codes.ts'
 import { jaasFileOf } from './jaas-file.ts'
 import { environmentName, type PlacedProblem, readServerConfig } from './server-properties.ts'
 import { type ServerArguments, sourcesOf } from './server-sources.ts'
@@ -39,9 +41,19 @@ export async function checkConfig(given: ServerArguments, environment: Environme
   for (const it of problems) add('error', it)
   for (const it of warnings.toSorted((a, b) => a.line - b.line)) add(it.message === withoutEffect ? 'note' : 'warning', it)
   const place = path ?? environmentName
-  for (const message of config === null ? [] : await storeProblems(config, logAt(place)))
+  for (const message of config === null ? [] : [...layoutProblems(config), ...(await storeProblems(config, logAt(place)))])
     findings.push({ level: 'error', place, key: null, message })
   return (['error', 'warning', 'note'] as const).flatMap((level) => findings.filter((it) => it.level === level))
+}
+
+function layoutProblems(config: ServerConfig): readonly string[] {
+  try {
+    if (config.serverBrokers.count > 1) checkLayout(config)
+    return []
+  } catch (error) {
+    if (!(error instanceof StartProblem)) throw error
+    return [error.message]
+  }
 }
 
 /** Listeners often share a store, so each problem is returned once. */
