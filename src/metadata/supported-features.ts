@@ -45,6 +45,22 @@ export function supportedFeature(name: string): FeatureRange | undefined {
   return supportedFeatures.find((feature) => feature.name === name)
 }
 
+export interface UnsupportedLevel {
+  readonly name: string
+  readonly level: number
+  /** The highest supported level. */
+  readonly max: number
+}
+
+/** The levels that are higher than this release supports. An unknown feature supports only level 0. */
+export function unsupportedLevels(levels: ReadonlyMap<string, number>): readonly UnsupportedLevel[] {
+  return [...levels].map(([name, level]) => ({ name, level, max: supportedFeature(name)?.max ?? 0 })).filter((it) => it.level > it.max)
+}
+
+export function describeLevels(levels: readonly UnsupportedLevel[]): string {
+  return levels.map(({ name, level }) => `${name}=${level}`).join(', ')
+}
+
 /**
  * The lowest `metadata.version` at which a new cluster gets each level (GroupVersion.GV_1: 4.0-IV0; TransactionVersion.TV_2: 4.0-IV2;
  * EligibleLeaderReplicasVersion.ELRV_1: 4.1-IV0; ShareVersion.SV_1: 4.2-IV0; StreamsVersion.SV_1: 4.2-IV1).

@@ -1,7 +1,7 @@
 // The `--release-version` and `--feature` arguments of `odradek storage`. Every function throws StartProblem for an invalid argument.
 import { kafkaDefaultLevel, kafkaFeatures } from '../metadata/kafka-features.ts'
 import { METADATA_VERSION_LATEST, type MetadataVersion, metadataVersionName, metadataVersions } from '../metadata/metadata-version.ts'
-import { initialLevels, KRAFT_VERSION, METADATA_VERSION, supportedFeature } from '../metadata/supported-features.ts'
+import { initialLevels, KRAFT_VERSION, METADATA_VERSION, type UnsupportedLevel } from '../metadata/supported-features.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
 
 function invalid(message: string): StartProblem {
@@ -85,22 +85,6 @@ function checkKraftVersion(level: number | undefined, isDynamicQuorum: boolean):
       : `Cannot set ${KRAFT_VERSION} to ${level} for a static quorum or ZooKeeper. Remove the --feature flag for ${KRAFT_VERSION}, or ` +
           'configure controller.quorum.bootstrap.servers instead and use --standalone, --initial-controllers or --no-initial-controllers.',
   )
-}
-
-export interface UnsupportedLevel {
-  readonly name: string
-  readonly level: number
-  /** The highest supported level. */
-  readonly max: number
-}
-
-/** The levels that are higher than this release supports. An unknown feature supports only level 0. */
-export function unsupportedLevels(levels: ReadonlyMap<string, number>): readonly UnsupportedLevel[] {
-  return [...levels].map(([name, level]) => ({ name, level, max: supportedFeature(name)?.max ?? 0 })).filter((it) => it.level > it.max)
-}
-
-export function describeLevels(levels: readonly UnsupportedLevel[]): string {
-  return levels.map(({ name, level }) => `${name}=${level}`).join(', ')
 }
 
 /** The arguments that select the highest supported levels, in both `odradek storage` and `kafka-features`. */

@@ -4,6 +4,7 @@ import type { Offset } from '../base/units.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { ClusterImage } from '../metadata/image.ts'
 import { encodeRecord } from '../metadata/record-frame.ts'
+import { unsupportedLevels } from '../metadata/supported-features.ts'
 import type { MetadataQuorum } from './metadata-quorum.ts'
 
 /** Records in one batch of a snapshot. */
@@ -84,6 +85,8 @@ export class ControllerSnapshots {
   private write(): Promise<void> {
     if (this.writing !== null) return this.writing
     if (!this.isAtHighWatermark) return Promise.resolve()
+    // The image lacks the fields of a later feature level, and the snapshot would replace the records that have them.
+    if (unsupportedLevels(this.replayed.image.features.finalized).length > 0) return Promise.resolve()
     this.writing = this.writeNow().finally(() => {
       this.writing = null
       this.armTimer()

@@ -162,3 +162,12 @@ const emptyRequest = {
   features: [],
   logDirs: [],
 }
+
+test('a controller does not become active in a cluster with the feature levels of a later Kafka', () => {
+  const controller = new TestController()
+  controller.host.resign()
+  controller.image.features.set({ name: 'share.version', featureLevel: 2 })
+  const before = controller.log.length
+  assert.throws(() => controller.lead(), /The cluster has share.version=2, which Odradek does not support/)
+  assert.equal(controller.log.length, before)
+})
