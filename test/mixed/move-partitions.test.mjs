@@ -176,8 +176,10 @@ describe('partitions move from Kafka to Odradek and back', { skip: without('java
     await move('rebalance apply --throttle 20MB', [kafka, odradek])
   })
 
-  test('draining the Kafka broker moves the others', async () => {
-    await move(`node drain ${kafka} --replicas --throttle 20MB`, [odradek])
+  test('a plan that excludes the Kafka broker moves the others', async () => {
+    const plan = join(cluster.dataDir, 'plan.json')
+    await cli.ok(['rebalance', 'plan', '--exclude', String(kafka), '--save', plan])
+    await move(['rebalance', 'apply', plan, '--throttle', '20MB'], [odradek])
     await writeStaticTopics()
   })
 
