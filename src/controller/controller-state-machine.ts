@@ -92,8 +92,12 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
   }
 
   replay(record: MetadataRecord): void {
-    this.image.apply(record)
-    this.state.index.follow(this.image.takeChanges())
+    const { image, index } = this.state
+    // Partition records come in thousands, and a change log for each would cost more than applying it.
+    if (record.type === 'partitionChange' && !image.inTransaction) return image.topics.changePartition(record.message, index)
+    if (record.type === 'partition' && !image.inTransaction) return image.topics.setPartition(record.message, index)
+    image.apply(record)
+    index.follow(image.takeChanges())
   }
 
   decide(now: Millis, ticket: Ticket, command: ControllerCommand): Decision<MetadataRecord, ControllerReply> {

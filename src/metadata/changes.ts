@@ -45,8 +45,13 @@ export function* changedPartitions(changes: ClusterChanges): Iterable<PartitionC
   for (const ofTopic of changes.partitions.values()) yield* ofTopic.values()
 }
 
+/** Receives each change of a partition. `before` is undefined for a new partition. */
+export interface PartitionListener {
+  partitionChanged(topic: TopicImage, before: PartitionImage | undefined, after: PartitionImage): void
+}
+
 /** Gathers changes while records are applied. */
-export class ChangeLog implements ClusterChanges {
+export class ChangeLog implements ClusterChanges, PartitionListener {
   readonly topicsCreated = new Map<Uuid, TopicImage>()
   readonly topicsDeleted = new Map<Uuid, TopicImage>()
   readonly partitions = new Map<Uuid, Map<number, PartitionChange>>()

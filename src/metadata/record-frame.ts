@@ -9,6 +9,8 @@ import { type MetadataRecord, type RecordType, recordTypes } from './record-type
  * (org.apache.kafka.server.common.serialization.AbstractApiMessageSerde). The record's key is null.
  */
 const FRAME_VERSION = 1
+/** Enough for a partition with three replicas. */
+const recordBytesTypical = 128
 
 const typeByKey = new Map<number, RecordType>(Object.entries(recordTypes).map(([type, schema]) => [schema.apiKey, type as RecordType]))
 
@@ -19,7 +21,7 @@ export class UnsupportedRecordError extends Error {
 
 /** Throws if the message uses a field or value that its version cannot encode. */
 export function encodeRecord(record: MetadataRecord): Buffer {
-  const writer = new Writer()
+  const writer = new Writer(recordBytesTypical)
   const schema: Schema = recordTypes[record.type]
   writer.unsignedVarint(FRAME_VERSION)
   writer.unsignedVarint(schema.apiKey)

@@ -1,6 +1,6 @@
 import { assert } from '../base/assert.ts'
 import type { Uuid } from '../base/units.ts'
-import type { ChangeLog } from './changes.ts'
+import type { ChangeLog, PartitionListener } from './changes.ts'
 import { hasDirectories } from './metadata-version.ts'
 import { newRecord } from './new-record.ts'
 import { type PartitionImage, partitionAfter, partitionFromRecord } from './partition-image.ts'
@@ -63,20 +63,20 @@ export class TopicsImage {
     changes.topicCreated(topic)
   }
 
-  setPartition(record: PartitionRecord, changes: ChangeLog): void {
+  setPartition(record: PartitionRecord, changes: PartitionListener): void {
     const topic = this.topicOf(record.topicId)
     assert(record.partitionId >= 0, `invalid partition ${record.partitionId} of '${topic.name}'`)
     this.put(topic, topic.partitions[record.partitionId], partitionFromRecord(record, topic.id), changes)
   }
 
-  changePartition(record: PartitionChangeRecord, changes: ChangeLog): void {
+  changePartition(record: PartitionChangeRecord, changes: PartitionListener): void {
     const topic = this.topicOf(record.topicId)
     const before = topic.partitions[record.partitionId]
     assert(before !== undefined, `PartitionChangeRecord for unknown partition '${topic.name}-${record.partitionId}'`)
     this.put(topic, before, partitionAfter(before, record), changes)
   }
 
-  private put(topic: Topic, before: PartitionImage | undefined, after: PartitionImage, changes: ChangeLog): void {
+  private put(topic: Topic, before: PartitionImage | undefined, after: PartitionImage, changes: PartitionListener): void {
     topic.partitions[after.partition] = after
     if (before === undefined) this.count += 1
     changes.partitionChanged(topic, before, after)

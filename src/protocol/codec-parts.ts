@@ -1,6 +1,6 @@
 import { MalformedError, type Reader, unknownTagCost } from './reader.ts'
 import type { UnknownTag } from './schema.ts'
-import { EncodingError, Writer } from './writer.ts'
+import { EncodingError, type Writer } from './writer.ts'
 
 /** Helpers that the generated codecs call. */
 
@@ -43,14 +43,6 @@ export function writeUnknownTags(writer: Writer, unknown: readonly UnknownTag[],
     next += 1
   }
   return next
-}
-
-/** Writes a tagged value whose length is known only after encoding it. */
-export function writeMeasured<T>(writer: Writer, write: (writer: Writer, value: T) => void, value: T): void {
-  const inner = new Writer()
-  write(inner, value)
-  writer.unsignedVarint(inner.size)
-  for (const part of inner.finish()) writer.raw(part)
 }
 
 /** Whether a field is absent or equal to its default. */

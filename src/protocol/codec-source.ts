@@ -198,7 +198,7 @@ function tagsOf(tagged: readonly FieldPlan[]): readonly string[] {
   const each = tagged.map((it, at) => {
     const value =
       it.width === undefined
-        ? `writeMeasured(writer, (writer, value) => ${it.write('value')}, ${it.access})`
+        ? `writer.measured((writer, value) => ${it.write('value')}, ${it.access})`
         : `writer.unsignedVarint(${it.width}); ${it.write(it.access)}`
     return `if (${present[at]}) { at = writeUnknownTags(writer, unknown, at, ${it.tag}); writer.unsignedVarint(${it.tag}); ${value} }`
   })

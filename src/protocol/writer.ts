@@ -198,6 +198,27 @@ export class Writer {
     else this.int32(count)
   }
 
+  /** Writes a tagged value after its length, which is known only after encoding it. `write` may be called twice. */
+  measured<T>(write: (writer: Writer, value: T) => void, value: T): void {
+    const lengthAt = this.reserve(1)
+    const { chunk, chunkStart, doneBytes, size } = this
+    const partCount = this.parts.length
+    write(this, value)
+    const length = this.size - size
+    if (length <= 0x7f) {
+      chunk[lengthAt] = length
+      return
+    }
+    // The length needs more than the reserved byte, which is rare. Discard the value and write it again.
+    this.chunk = chunk
+    this.chunkStart = chunkStart
+    this.at = lengthAt
+    this.doneBytes = doneBytes
+    this.parts.length = partCount
+    this.unsignedVarint(length)
+    write(this, value)
+  }
+
   finish(): Buffer[] {
     this.closeChunk()
     return this.parts

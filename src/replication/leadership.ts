@@ -163,9 +163,9 @@ export class Leadership {
    */
   private hasLeft(follower: FollowerProgress, { isr, isReplaced = false }: PartitionAssignment): boolean {
     const { brokerId } = follower
-    if (this.options.brokers.isKafka(brokerId)) return false
+    if (isReplaced || !follower.inIsr || isr.includes(brokerId)) return false
     const wasProposed = this.proposal !== null && !this.proposal.isr.includes(brokerId)
-    return !isReplaced && follower.inIsr && !isr.includes(brokerId) && !wasProposed && this.isEligible(follower)
+    return !wasProposed && this.isEligible(follower) && !this.options.brokers.isKafka(brokerId)
   }
 
   /** A broker may have become eligible or ineligible for the ISR. */

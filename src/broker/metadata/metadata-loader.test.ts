@@ -1,15 +1,27 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Offset } from '../../base/units.ts'
+import { NO_UUID, type Offset } from '../../base/units.ts'
 import { encodeRecord } from '../../metadata/record-frame.ts'
 import { newRecord } from '../../metadata/new-record.ts'
 import type { CommittedBatch } from '../../quorum/metadata-quorum.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
 import { MetadataLoader } from './metadata-loader.ts'
 
-const value = encodeRecord(newRecord('noOp', 30, {}))
+const noOp = encodeRecord(newRecord('noOp', 30, {}))
 
-function batch(baseOffset: Offset, count: number): CommittedBatch {
+const newPartition = encodeRecord(
+  newRecord('partition', 30, {
+    partitionId: 0,
+    topicId: NO_UUID,
+    replicas: [],
+    isr: [],
+    removingReplicas: [],
+    addingReplicas: [],
+    directories: [],
+  }),
+)
+
+function batch(baseOffset: Offset, count: number, value = noOp): CommittedBatch {
   return { baseOffset, lastOffset: baseOffset + count - 1, epoch: 1, appendTime: 0, values: Array.from({ length: count }, () => value) }
 }
 
@@ -51,15 +63,17 @@ test('a large batch is decoded over several time slices and applied whole, befor
   assert.deepEqual(applied.at(-1), [36, 1])
 })
 
-test('a burst lasts from the arrival of a large batch until the queue is drained or cleared', async () => {
+test('a burst lasts from a large batch of new partitions until the queue is drained or cleared', async () => {
   const { clock, bursts, loader } = setUp(10)
-  loader.enqueue(batch(0, 3))
-  loader.enqueue(batch(3, 35))
-  loader.enqueue(batch(38, 35))
+  loader.enqueue(batch(0, 3, newPartition))
+  loader.enqueue(batch(3, 300, newPartition))
+  loader.enqueue(batch(303, 300))
   await clock.settle()
-  loader.enqueue(batch(73, 35))
+  loader.enqueue(batch(603, 300))
+  await clock.settle()
+  loader.enqueue(batch(903, 300, newPartition))
   loader.clear()
-  assert.deepEqual(bursts, ['begins after 1', 'ends after 3', 'begins after 3', 'ends after 3'])
+  assert.deepEqual(bursts, ['begins after 1', 'ends after 3', 'begins after 4', 'ends after 4'])
 })
 
 test('clearing for a snapshot discards the queued batches', async () => {

@@ -4,14 +4,18 @@ import { TimeSlices } from '../../base/time-slices.ts'
 import { decodeRecord } from '../../metadata/record-frame.ts'
 import type { MetadataRecord } from '../../metadata/record-types.ts'
 import type { CommittedBatch } from '../../quorum/metadata-quorum.ts'
+import { burstPartitionsMin } from '../replicas/open-queue.ts'
 
-/** A time slice also ends on its deadline: before the JIT has warmed up, decoding is ten times slower. */
-const recordsPerSliceDefault = 200
+/**
+ * A time slice also ends on its deadline: before the JIT has warmed up, decoding is ten times slower. Each yield idles for a millisecond,
+ * which a failover waits for, so this limit is high.
+ */
+const recordsPerSliceDefault = 2_000
 
 export interface MetadataLoaderOptions {
   /** Maximum number of records decoded per time slice. */
   readonly metadataPerSlice?: number
-  /** A burst begins when a batch exceeds that number, and ends when the queue is empty. */
+  /** A burst begins when a large batch turns out to create partitions, and ends when the queue is empty. A failover is no burst. */
   readonly onBurst?: OnBurst
 }
 
@@ -46,7 +50,6 @@ export class MetadataLoader {
   }
 
   enqueue(batch: CommittedBatch): void {
-    if (batch.lastOffset - batch.baseOffset >= this.recordsPerSlice) this.endBurst ??= this.onBurst?.()
     this.queue.push({ batch, values: batch.values[Symbol.iterator](), records: [] })
     if (this.timer === null) this.runSlice()
   }
@@ -71,7 +74,9 @@ export class MetadataLoader {
     for (let next = this.queue[0]; next !== undefined; next = this.queue[0]) {
       const { batch, values, records } = next
       for (let value = values.next(); value.done !== true; value = values.next()) {
-        records.push(decodeRecord(value.value))
+        const record = decodeRecord(value.value)
+        records.push(record)
+        if (record.type === 'partition' && batch.lastOffset - batch.baseOffset >= burstPartitionsMin) this.endBurst ??= this.onBurst?.()
         left -= 1
         if (left > 0 && !slices.isOver) continue
         this.timer = this.clock.after(0, () => this.runSlice())

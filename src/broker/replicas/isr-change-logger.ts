@@ -19,6 +19,8 @@ export class IsrChangeLogger {
   private readonly clock: Clock
   private readonly log: Log
   private readonly before = new WeakMap<HostedPartition, readonly NodeId[]>()
+  /** The metadata image shares one list among all partitions with the same ISR. */
+  private readonly formatted = new WeakMap<readonly NodeId[], string>()
   private readonly changes = new Map<string, Change>()
 
   constructor(ports: { readonly clock: Clock; readonly log: Log }) {
@@ -28,21 +30,27 @@ export class IsrChangeLogger {
 
   /** The ISR that a leadership starts with is the baseline for its first change. */
   onBecameLeader(partition: HostedPartition): void {
-    this.before.set(partition, [...partition.replica.isr])
+    this.before.set(partition, partition.replica.isr)
   }
 
   onIsrChanged(partition: HostedPartition, isr: readonly NodeId[]): void {
     const before = this.before.get(partition)
-    this.before.set(partition, [...isr])
+    this.before.set(partition, isr)
     if (before === undefined || before.length === isr.length) return
     const grew = isr.length > before.length
     if (grew) this.expanded += 1
     else this.shrunk += 1
-    const transition = `from ${formatIsr(before)} to ${formatIsr(isr)}`
+    const transition = `from ${this.format(before)} to ${this.format(isr)}`
     const change = this.changes.get(transition)
     if (change !== undefined) change.count += 1
     else this.changes.set(transition, { first: partition.name, grew, transition, count: 1 })
     if (this.changes.size === 1 && change === undefined) this.clock.after(batchWindowMs, () => this.flush())
+  }
+
+  private format(isr: readonly NodeId[]): string {
+    let text = this.formatted.get(isr)
+    if (text === undefined) this.formatted.set(isr, (text = isr.toSorted((a, b) => a - b).join(',')))
+    return text
   }
 
   private flush(): void {
@@ -53,8 +61,4 @@ export class IsrChangeLogger {
     }
     this.changes.clear()
   }
-}
-
-function formatIsr(isr: readonly NodeId[]): string {
-  return isr.toSorted((a, b) => a - b).join(',')
 }

@@ -92,6 +92,6 @@ function change(
   const partition = topic?.partitions[at]
   assert(topic !== undefined && partition !== undefined, `partition ${at} of ${topicId} is in the index, not in the image`)
   const election = uncleanElectionAllowed(state, topic) ? 'unclean' : 'online'
-  const draft = partitionChange(partition, { ...target(partition), election }, changeContext(state, topic, partition, isActive))
+  const draft = partitionChange(partition, { election, ...target(partition) }, changeContext(state, topic, partition, isActive))
   if (draft !== null) out.add('partitionChange', draft)
 }

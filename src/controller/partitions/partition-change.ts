@@ -1,4 +1,4 @@
-import { assert } from '../../base/assert.ts'
+import { AssertionError } from '../../base/assert.ts'
 import { NO_NODE, type NodeId, type Uuid } from '../../base/units.ts'
 import { bumpsLeaderEpochOnIsrShrink, hasDirectories } from '../../metadata/metadata-version.ts'
 import { directoryOf, NO_LEADER_CHANGE, type PartitionImage, RECOVERING } from '../../metadata/partition-image.ts'
@@ -87,20 +87,30 @@ export function partitionChange(
   const isr = isrAfter(partition, goal, elected, context)
   const recovery = elected.unclean ? RECOVERING : (target.leaderRecoveryState ?? partition.leaderRecoveryState)
   const namesLeader = elected.leader !== partition.leader || target.bumpEpoch === true || mustBumpEpoch(partition, goal, isr, context)
+  const eligibles = eligibleChange(partition, goal, isr, elected, context)
+  const replicas = replicaChange(partition, goal, joining(partition, isr, elected), context, target.directory)
+  // A fencing computes thousands of changes, and object spreads here would take most of its time.
   const change = {
+    topicId: partition.topicId,
+    partitionId: partition.partition,
     isr: sameList(isr, partition.isr) ? null : isr,
     leader: namesLeader ? elected.leader : NO_LEADER_CHANGE,
     leaderRecoveryState: recovery === partition.leaderRecoveryState ? -1 : recovery,
-    ...eligibleChange(partition, goal, isr, elected, context),
-    ...replicaChange(partition, goal, joining(partition, isr, elected), context, target.directory),
+    eligibleLeaderReplicas: eligibles.eligibleLeaderReplicas,
+    lastKnownElr: eligibles.lastKnownElr,
+    replicas: replicas.replicas,
+    addingReplicas: replicas.addingReplicas,
+    removingReplicas: replicas.removingReplicas,
+    directories: replicas.directories,
   }
-  assert(isr.length > 0 || context.elrEnabled, `an empty ISR for partition ${partition.partition} of ${partition.topicId}`)
-  assert(elected.leader === NO_NODE || isr.includes(elected.leader), `leader ${elected.leader} outside the ISR ${isr.join()}`)
-  assert(
-    isr.every((replica) => goal.replicas.includes(replica)),
-    `ISR ${isr.join()} outside the replicas ${goal.replicas.join()}`,
-  )
-  return isNoOp(change) ? null : { topicId: partition.topicId, partitionId: partition.partition, ...change }
+  if (isr.length === 0 && !context.elrEnabled)
+    throw new AssertionError(`an empty ISR for partition ${partition.partition} of ${partition.topicId}`)
+  if (elected.leader !== NO_NODE && !isr.includes(elected.leader))
+    throw new AssertionError(`leader ${elected.leader} outside the ISR ${isr.join()}`)
+  if (isr.some((replica) => !goal.replicas.includes(replica)))
+    throw new AssertionError(`ISR ${isr.join()} outside the replicas ${goal.replicas.join()}`)
+  const isNoOp = change.isr === null && !namesLeader && change.leaderRecoveryState === -1 && isAllNull(eligibles) && isAllNull(replicas)
+  return isNoOp ? null : change
 }
 
 /** A leader from outside the ISR was elected uncleanly or from the ELR, and becomes the only ISR member. */
@@ -109,9 +119,8 @@ function isrAfter(partition: PartitionImage, goal: Goal, { leader, unclean }: El
   return goal.isr.length === 0 && !elrEnabled ? partition.isr : goal.isr
 }
 
-function isNoOp(change: RecordDraft<'partitionChange'> | Record<string, unknown>): boolean {
-  const { leader, leaderRecoveryState, ...lists } = change
-  return leader === NO_LEADER_CHANGE && leaderRecoveryState === -1 && Object.values(lists).every((list) => list === null)
+function isAllNull(lists: EligibleChange | ReplicaChange): boolean {
+  return Object.values(lists).every((list) => list === null)
 }
 
 /**
@@ -119,13 +128,14 @@ function isNoOp(change: RecordDraft<'partitionChange'> | Record<string, unknown>
  * reach min ISR or the current size of ISR plus ELR. Kafka accepts a single replica, which can leave acknowledged records with one copy.
  */
 function completed(partition: PartitionImage, target: PartitionTarget, context: ChangeContext): Goal {
-  const wanted = {
-    replicas: target.replicas ?? partition.replicas,
-    isr: target.isr ?? partition.isr,
+  const wanted = { replicas: target.replicas ?? partition.replicas, isr: target.isr ?? partition.isr }
+  const goal = {
+    replicas: wanted.replicas,
+    isr: wanted.isr,
+    elr: eligible(partition, wanted, target, context),
     adding: target.adding ?? partition.addingReplicas,
     removing: target.removing ?? partition.removingReplicas,
   }
-  const goal = { ...wanted, elr: eligible(partition, wanted, target, context) }
   if (goal.adding.length === 0 && goal.removing.length === 0) return goal
   const isr = goal.isr.filter((replica) => !goal.removing.includes(replica))
   const replicas = goal.replicas.filter((replica) => !goal.removing.includes(replica))

@@ -1,5 +1,5 @@
 import type { NodeId, Uuid } from '../../base/units.ts'
-import { changedPartitions, type ClusterChanges } from '../../metadata/changes.ts'
+import { changedPartitions, type ClusterChanges, type PartitionListener } from '../../metadata/changes.ts'
 import { hasPreferredLeader, isReassigning, type PartitionImage } from '../../metadata/partition-image.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
 
@@ -61,6 +61,7 @@ class ReplicaSets {
       if (!after.includes(broker)) this.byBroker.get(broker)?.put(key, false)
     }
     for (const broker of after) {
+      if (before.includes(broker)) continue
       let partitions = this.byBroker.get(broker)
       if (partitions === undefined) this.byBroker.set(broker, (partitions = new PartitionSet()))
       partitions.put(key, true)
@@ -69,7 +70,7 @@ class ReplicaSets {
 }
 
 /** Indexes partitions by broker and by state, so that fencing and elections need no full scan. Updated from the image's changes. */
-export class PartitionIndex {
+export class PartitionIndex implements PartitionListener {
   private readonly inIsr = new ReplicaSets()
   private readonly inElr = new ReplicaSets()
   private readonly leaderCounts = new Map<NodeId, number>()
@@ -98,9 +99,12 @@ export class PartitionIndex {
   }
 
   follow(changes: ClusterChanges): void {
-    for (const { topic, before, after } of changedPartitions(changes))
-      this.change({ topicId: topic.id, partition: after.partition }, before, after)
+    for (const { topic, before, after } of changedPartitions(changes)) this.partitionChanged(topic, before, after)
     for (const topic of changes.topicsDeleted.values()) this.forget(topic)
+  }
+
+  partitionChanged(topic: TopicImage, before: PartitionImage | undefined, after: PartitionImage): void {
+    this.change({ topicId: topic.id, partition: after.partition }, before, after)
   }
 
   private forget(topic: TopicImage): void {

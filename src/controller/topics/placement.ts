@@ -83,7 +83,12 @@ function stripeOverHosts(
 }
 
 function stripe(brokers: readonly UsableBroker[], partitions: number, replicationFactor: number, entropy: Entropy): NodeId[][] {
-  const layouts = rackLayouts(racksOf(brokers, entropy), partitions, replicationFactor, entropy)
+  const racks = racksOf(brokers, entropy)
+  const [rack] = racks
+  // The same result as below, at a fraction of the time for which a large topic blocks the controller.
+  if (rack !== undefined && racks.length === 1)
+    return Array.from({ length: partitions }, () => brokersFor({ rack, count: replicationFactor }, true))
+  const layouts = rackLayouts(racks, partitions, replicationFactor, entropy)
   // Each rack fills the partitions that it leads first, because `takeWithLeader` needs an uninterrupted rotation.
   const led = layouts.map(([first]) => (first === undefined ? [] : brokersFor(first, true)))
   return layouts.map((layout, at) => interleave([led[at] ?? [], ...layout.slice(1).map((it) => brokersFor(it, false))]))
@@ -135,7 +140,7 @@ function spread(racks: readonly Rack[], replicationFactor: number): RackShare[] 
 function brokersFor({ rack, count }: RackShare, leads: boolean): NodeId[] {
   const activeCount = Math.min(count, rack.active.size)
   const active = leads ? rack.active.takeWithLeader(activeCount) : rack.active.take(activeCount)
-  return [...active, ...rack.fenced.take(count - activeCount)]
+  return activeCount === count ? active : active.concat(rack.fenced.take(count - activeCount))
 }
 
 /** The first broker of each rack, then the second of each, and so on. */
@@ -184,12 +189,12 @@ class Rotation {
     assert(leader !== undefined, 'every group of a rotation has a broker that has not led')
     this.leaders.add(leader)
     const at = group.indexOf(leader)
-    return [...group.slice(at), ...group.slice(0, at)]
+    return at === 0 ? group : group.slice(at).concat(group.slice(0, at))
   }
 
   private advance(count: number): NodeId[] {
     const end = this.next + count
-    const group = [...this.ids.slice(this.next, end), ...this.ids.slice(0, Math.max(0, end - this.size))]
+    const group = end <= this.size ? this.ids.slice(this.next, end) : this.ids.slice(this.next).concat(this.ids.slice(0, end - this.size))
     this.next = end < this.size ? end : end - this.size
     return group
   }
