@@ -16,6 +16,8 @@ export class FetchedPartition {
   bytesMax: number | null = null
   /** When a delayed partition becomes ready. */
   readyAt: Millis = -Infinity
+  /** Consecutive errors from the leader. */
+  refusals = 0
   private isSent = false
   private sentAt: Millis = -Infinity
   /** The numbers of the first and last requests that included this partition in this epoch; 0 if there was none. */

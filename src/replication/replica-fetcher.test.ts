@@ -328,3 +328,33 @@ test('the next request to a Kafka leader waits for an fsync, because a long poll
   fetcher.positioned(topicId, 0, 3, after13)
   assert.deepEqual(named(sent(fetcher, 40)), [[0, 13]])
 })
+
+/** The backoffs after each of seven consecutive failures of `count` partitions, then after a success and another failure. */
+function backoffsOf(count: number, kind: 'connection' | 'partitions'): number[] {
+  const partitions = [...Array(count).keys()]
+  const fetcher = inSession(...partitions)
+  const respond = (errorCode: ErrorCode): unknown =>
+    fetcher.onResponse(now, response(77, ...partitions.map((it) => data(it, { errorCode }))))
+  const backoffs: number[] = []
+  let now = 0
+  for (let attempt = 0; attempt < 9; attempt += 1) {
+    sent(fetcher, now)
+    if (attempt === 7) {
+      respond(ErrorCode.NONE)
+      continue
+    }
+    if (kind === 'connection') fetcher.onFailure(now)
+    else respond(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+    backoffs.push((fetcher.wakeAt() - now) / retryBackoffMs)
+    now = fetcher.wakeAt()
+  }
+  return backoffs
+}
+
+test('consecutive failures double the backoff, up to a limit that grows with the number of partitions', () => {
+  for (const kind of ['connection', 'partitions'] as const) {
+    assert.deepEqual(backoffsOf(200, kind), [1, 1, 1, 1, 1, 1, 1, 1])
+    assert.deepEqual(backoffsOf(1_000, kind), [1, 2, 4, 5, 5, 5, 5, 1])
+    assert.deepEqual(backoffsOf(5_000, kind), [1, 2, 4, 8, 16, 20, 20, 1])
+  }
+})

@@ -21,7 +21,7 @@ export interface ReplicaFetcherOptions {
   readonly maxBytes: number
   /** `replica.fetch.max.bytes`, per partition */
   readonly partitionMaxBytes: number
-  /** `replica.fetch.backoff.ms`: after a failed request, and for a partition after an error. */
+  /** `replica.fetch.backoff.ms`: after a failed request, and for a partition after an error. See `backoffMs`. */
   readonly retryBackoffMs: Millis
 }
 
@@ -100,6 +100,10 @@ export class ReplicaFetcher {
   private readonly topics = new Map<Uuid, Map<number, FetchedPartition>>()
   private busy = 0
   private readonly delayed = new Set<FetchedPartition>()
+  /** No delayed partition is ready before this time. */
+  private nextReadyAt: Millis = NEVER
+  /** Consecutive failed requests. */
+  private failures = 0
   private readonly flushingPartitions = new Set<FetchedPartition>()
   /** While a partition is flushing, no request is sent before this time. */
   private heldBackUntil: Millis = -Infinity
@@ -148,8 +152,7 @@ export class ReplicaFetcher {
   /** The earliest time at which `nextRequest` can return a request: -Infinity if at once, NEVER while the fetcher waits for the driver. */
   wakeAt(): Millis {
     if (this.busy > 0 || !this.session.canSend || (this.isLeaderKafka && this.session.isWaiting)) return NEVER
-    let at: Millis = this.wantsRequest() ? -Infinity : NEVER
-    for (const partition of this.delayed) at = Math.min(at, partition.readyAt)
+    const at = this.wantsRequest() ? -Infinity : this.nextReadyAt
     return at === NEVER ? NEVER : Math.max(at, this.pausedUntil, this.flushingPartitions.size > 0 ? this.heldBackUntil : -Infinity)
   }
 
@@ -171,6 +174,7 @@ export class ReplicaFetcher {
   /** The records in the returned actions are views of the response's buffer, and are valid only as long as it is. */
   onResponse(now: Millis, response: Borrowed<FetchResponse>): readonly FetchAction[] {
     const request = this.session.onResponse(response)
+    this.failures = 0
     this.isIdle = response.errorCode === ErrorCode.NONE && response.responses.length === 0
     if (request === 'stale') return []
     if (request !== 'refused') this.lastCompleted = request
@@ -191,7 +195,8 @@ export class ReplicaFetcher {
   /** The connection failed or a request timed out. Abandons all requests in flight. */
   onFailure(now: Millis): void {
     this.session.reset()
-    this.pausedUntil = now + this.options.retryBackoffMs
+    this.pausedUntil = now + this.backoffMs(this.failures)
+    this.failures += 1
   }
 
   /** Completes an action, and reports the new position of the log. `bytesMax` limits the next fetch of a throttled replica. */
@@ -282,8 +287,13 @@ export class ReplicaFetcher {
   }
 
   private releaseDelayed(now: Millis): void {
+    if (now < this.nextReadyAt) return
+    this.nextReadyAt = NEVER
     for (const partition of this.delayed) {
-      if (partition.readyAt > now) continue
+      if (partition.readyAt > now) {
+        this.nextReadyAt = Math.min(this.nextReadyAt, partition.readyAt)
+        continue
+      }
       this.leaveState(partition)
       this.session.change(partition)
     }
@@ -299,6 +309,7 @@ export class ReplicaFetcher {
     if (!partition.isAwaitedFrom(request))
       return data.errorCode === ErrorCode.NONE && data.divergingEpoch.epoch < 0 ? this.advance(partition, data) : null
     if (data.errorCode !== ErrorCode.NONE) return this.handlePartitionError(now, partition, data)
+    partition.refusals = 0
     const { topicId, partition: index, leaderEpoch } = partition
     const { highWatermark, logStartOffset, divergingEpoch, records } = data
     if (divergingEpoch.epoch >= 0) {
@@ -323,7 +334,8 @@ export class ReplicaFetcher {
     if (error === ErrorCode.OFFSET_OUT_OF_RANGE) return this.outOfRange(partition, data.logStartOffset)
     const waitsForMetadata = error === ErrorCode.FENCED_LEADER_EPOCH
     if (waitsForMetadata) this.fence(partition)
-    else this.delay(now, partition)
+    else this.delayUntil(now + this.backoffMs(partition.refusals), partition)
+    partition.refusals += 1
     return {
       type: 'refused',
       topicId: partition.topicId,
@@ -357,6 +369,15 @@ export class ReplicaFetcher {
     this.busy += 1
   }
 
+  /**
+   * A retry costs both brokers time for each partition, and thousands of them every `retryBackoffMs` would keep a leader from opening those
+   * partitions. The backoff therefore doubles with each earlier failure, up to a limit that grows with the number of partitions.
+   */
+  private backoffMs(earlierFailures: number): Millis {
+    const factorMax = Math.min(backoffFactorMax, Math.ceil(this.count / partitionsPerBackoff))
+    return this.options.retryBackoffMs * Math.max(1, Math.min(2 ** earlierFailures, factorMax))
+  }
+
   private delay(now: Millis, partition: FetchedPartition): void {
     this.delayUntil(now + this.options.retryBackoffMs, partition)
   }
@@ -366,6 +387,7 @@ export class ReplicaFetcher {
     partition.state = 'delayed'
     partition.readyAt = time
     this.delayed.add(partition)
+    this.nextReadyAt = Math.min(this.nextReadyAt, time)
     this.session.forget(partition)
   }
 
@@ -382,6 +404,7 @@ export class ReplicaFetcher {
     else if (partition.state === 'flushing') this.flushingPartitions.delete(partition)
     else if (partition.state === 'throttled') this.throttled -= 1
     else if (partition.state === 'fenced') this.fenced -= 1
+    if (this.delayed.size === 0) this.nextReadyAt = NEVER
     assert(this.busy >= 0 && this.fenced >= 0, 'a partition left its state twice')
     partition.state = 'ready'
   }
@@ -389,5 +412,8 @@ export class ReplicaFetcher {
 
 /** How long a request waits for partitions that are being fsynced. */
 const flushGraceMs: Millis = 3
+/** The longest backoff is one `retryBackoffMs` for each this many partitions, and at most `backoffFactorMax` of them. */
+const partitionsPerBackoff = 200
+const backoffFactorMax = 20
 
 type PartitionResponse = Borrowed<FetchResponse>['responses'][number]['partitions'][number]

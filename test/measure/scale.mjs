@@ -36,7 +36,7 @@ const all = Array.from({ length: count }, (_, at) => ({
   partition: at % partitionsPerTopic,
 }))
 const topics = [...new Set(all.map((it) => it.topic))]
-// Leaders repeat every three partitions, so neighbours cover all nodes.
+// Runs of three neighbours, because leaders rotate among the nodes. The last run is the last to be opened.
 const probes = all.filter((_, at) => (count - 1 - at) % Math.ceil((3 * count) / probeCount) < 3)
 const batchOf = (/** @type {number} */ bytes) => buildBatch({ timestamp: Date.now() }, [{ value: Buffer.alloc(bytes) }])
 const seconds = (/** @type {number} */ ms) => `${(ms / 1000).toFixed(2)} s`

@@ -5,7 +5,7 @@ import type { IsrResponse, PartitionEffect, PartitionInput } from '../../replica
 import type { Handler, RequestOf, ResponseDraftOf } from '../../server/handlers.ts'
 import { FakeControllers, fakeControllerHost } from '../../sim/fake-controllers.ts'
 import { ControllerChannel } from '../metadata/controller-channel.ts'
-import { AlterPartitionManager } from './alter-partition-manager.ts'
+import { AlterPartitionManager, proposalsPerRequestMax } from './alter-partition-manager.ts'
 
 const topicId = 'AAAAAAAAAAAAAAAAAAAAAQ'
 type Request = RequestOf<'alterPartition'>
@@ -167,4 +167,17 @@ test('a proposal submitted while a result is being delivered goes into a new req
     [1, ErrorCode.NONE],
     [2, ErrorCode.NONE],
   ])
+})
+
+test('many proposals are sent in order in several requests, and each gets one result', async () => {
+  const { controller, requests, proposals } = await setUp()
+  const partitions = Array.from({ length: 2 * proposalsPerRequestMax + 1 }, (_unused, at) => new Proposer(at))
+  for (const partition of partitions) proposals.propose(partition, proposal(1, [7, 8]))
+  await controller.clock.advance(100)
+  assert.deepEqual(
+    requests.map((it) => indexesOf(it)?.length),
+    [proposalsPerRequestMax, proposalsPerRequestMax, 1],
+  )
+  assert.deepEqual(requests.flatMap(indexesOf), [...partitions.keys()])
+  for (const { errors } of partitions) assert.deepEqual(errors, [[1, ErrorCode.NONE]])
 })

@@ -13,6 +13,8 @@ type Proposal = Extract<PartitionEffect, { type: 'proposeIsr' }>
 
 /** After this timeout, the outcome of an AlterPartition request is unknown. */
 const alterPartitionTimeoutMs: Millis = 5_000
+/** The controller decides a request without yielding, and must respond to the other voters meanwhile. */
+export const proposalsPerRequestMax = 1_000
 const alterPartitionVersion = apis.alterPartition.versionMax
 
 /** The partition that submits a proposal and receives its result. */
@@ -77,7 +79,8 @@ export class AlterPartitionManager {
       const batch = newestOfEach(queued)
       const newest = new Set(batch)
       for (const it of queued) if (!newest.has(it)) complete(it, { error: ErrorCode.OPERATION_NOT_ATTEMPTED })
-      await this.send(batch)
+      this.pending = [...batch.slice(proposalsPerRequestMax), ...this.pending]
+      await this.send(batch.slice(0, proposalsPerRequestMax))
     }
     this.sending = false
   }

@@ -39,7 +39,7 @@ test('a burst is reported once when many partitions are queued, and ends when th
 })
 
 /** Returns how many partitions open in the second time slice, if each takes 0.5 ms and other work takes `othersMs` between slices. */
-async function openedInSecondSlice({ othersMs = 0, drains = false }): Promise<number | undefined> {
+async function openedInSecondSlice({ othersMs = 0, drains = false, count = 60 }): Promise<number | undefined> {
   const clock = new ManualClock()
   const slices: number[] = []
   let [now, opened] = [0, 0]
@@ -55,12 +55,12 @@ async function openedInSecondSlice({ othersMs = 0, drains = false }): Promise<nu
     opened += 1
     return Promise.resolve()
   }
-  for (let partition = 0; partition < 60; partition++) queue.add(open)
+  for (let partition = 0; partition < count; partition++) queue.add(open)
   await Promise.all([drains && queue.drain(), clock.settle()])
   return slices[1]
 }
 
-test('a time slice lasts 1 ms, and up to 5 ms when the broker is busy or starting', async () => {
-  const cases = [{}, { othersMs: 12 }, { othersMs: 100 }, { drains: true }]
-  assert.deepEqual(await Promise.all(cases.map(openedInSecondSlice)), [2, 6, 10, 10])
+test('a time slice lasts 1 ms, and up to 5 ms when the broker is busy or starting, or the queue is long', async () => {
+  const cases = [{}, { othersMs: 12 }, { othersMs: 100 }, { drains: true }, { count: 1_100 }]
+  assert.deepEqual(await Promise.all(cases.map(openedInSecondSlice)), [2, 6, 10, 10, 10])
 })

@@ -16,6 +16,8 @@ const sliceMsMin: Millis = 1
 const sliceMsMax: Millis = 5
 /** A slice grows to this share of the time that other work took since the last slice, so that a busy broker makes progress too. */
 const share = 1 / 4
+/** A longer queue gets the longest slices. A follower that opens a partition `replica.lag.time.max.ms` after its leader leaves the ISR. */
+const longQueueMin = 1_000
 
 /** Opens partitions one at a time, in FIFO order. A large topic takes many time slices, and requests are served between them. */
 export class OpenQueue {
@@ -69,6 +71,7 @@ export class OpenQueue {
     const yieldedAt = this.clock.mono()
     await yieldToEventLoop(this.clock)
     const now = this.clock.mono()
-    return now + (this.isAwaited ? sliceMsMax : Math.min(sliceMsMax, Math.max(sliceMsMin, (now - yieldedAt) * share)))
+    if (this.isAwaited || this.waiting.length > longQueueMin) return now + sliceMsMax
+    return now + Math.min(sliceMsMax, Math.max(sliceMsMin, (now - yieldedAt) * share))
   }
 }
