@@ -1,14 +1,11 @@
-// An SVG bar chart of ratios, for light and dark backgrounds. Each case has one bar that starts at 1 on a logarithmic scale, and a mark at
-// its goal. A bar to the right means that Odradek is better, whether the case wants a high or a low result.
+// An SVG bar chart of ratios, for light and dark backgrounds. Each case has one bar that starts at 1 on a logarithmic scale. A bar to the
+// right means that Odradek is better, whether the case wants a high or a low result.
 
-/**
- * @typedef {{ title: string, better: number, goal: number | null }} Line `better`: the factor by which Odradek is better (below 1: worse);
- * `goal` is on the same scale
- */
+/** @typedef {{ title: string, better: number }} Line `better`: the factor by which Odradek is better (below 1: worse) */
 
 const width = 1030
-const labelWidth = 500
-const figureWidth = 80
+const labelWidth = 420
+const figureWidth = 120
 const rowHeight = 26
 const top = 50
 const bottom = 30
@@ -23,7 +20,6 @@ const style = `
     .one { stroke: #57606a; stroke-width: 1.5 }
     .won { fill: #1a7f64 }
     .lost { fill: #bc4c00 }
-    .goal { stroke: #24292f; stroke-width: 2 }
     @media (prefers-color-scheme: dark) {
       text { fill: #e6edf3 }
       .small { fill: #9198a1 }
@@ -31,7 +27,6 @@ const style = `
       .one { stroke: #9198a1 }
       .won { fill: #3fb68b }
       .lost { fill: #e3893f }
-      .goal { stroke: #e6edf3 }
     }`
 
 const escapes = { '&': '&amp;', '<': '&lt;', '>': '&gt;', '"': '&quot;' }
@@ -46,22 +41,23 @@ function x(ratio) {
   return Math.round((labelWidth + share * (width - labelWidth - figureWidth)) * 10) / 10
 }
 
-/** Formats a ratio with two significant digits. @param {number} ratio */
-export const timesText = (ratio) => `${ratio >= 10 ? ratio.toFixed(0) : ratio.toPrecision(2)} ×`
+/** @param {number} better the factor by which Odradek is better */
+export function verdictText(better) {
+  const factor = Math.max(better, 1 / better)
+  return `${factor.toFixed(factor >= 10 ? 0 : factor >= 2 ? 1 : 2)} × ${better >= 1 ? 'better' : 'worse'}`
+}
 
 /** @param {Line} line @param {number} index */
-function row({ title, better, goal }, index) {
+function row({ title, better }, index) {
   const y = top + index * rowHeight
   const from = Math.min(x(1), x(better))
   const length = Math.max(1, Math.abs(x(better) - x(1)))
   const middle = y + rowHeight / 2 + 4
   const bar = `<rect class="${better >= 1 ? 'won' : 'lost'}" x="${from}" y="${y + 5}" width="${length.toFixed(1)}" height="${rowHeight - 10}" rx="2"/>`
-  const mark = goal === null ? '' : `<line class="goal" x1="${x(goal)}" y1="${y + 2}" x2="${x(goal)}" y2="${y + rowHeight - 2}"/>`
   return [
     `<text x="${labelWidth - 12}" y="${middle}" text-anchor="end">${escaped(title)}</text>`,
     bar,
-    mark,
-    `<text x="${width - figureWidth + 12}" y="${middle}">${timesText(better)}</text>`,
+    `<text x="${width - figureWidth + 12}" y="${middle}"${better < 1 ? ' class="lost"' : ''}>${verdictText(better)}</text>`,
   ]
 }
 
@@ -78,7 +74,7 @@ export function chart(lines, title) {
     `<title>${escaped(title)}</title>`,
     `<text class="head" x="12" y="24">${escaped(title)}</text>`,
     ...grid,
-    ...lines.flatMap(row).filter((part) => part !== ''),
+    ...lines.flatMap(row),
   ]
   const open = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" width="${width}" height="${height}" role="img">`
   return `${open}\n  ${parts.join('\n  ')}\n</svg>\n`

@@ -53,8 +53,8 @@ export async function freeBytes(directory) {
   return bavail * bsize
 }
 
-/** The most that one case writes with three replicas, and the memory that is left for other processes. */
-const memoryWritten = 12 * 2 ** 30
+/** About the amount that a produce case writes with three replicas, and the memory that is left for other processes. */
+const memoryWritten = 4 * 2 ** 30
 const memoryLeft = 4 * 2 ** 30
 const touchPages = `
   const blocks = []
@@ -67,15 +67,16 @@ const touchPages = `
 /**
  * Touches as much free memory as a case may write, then releases it. A virtual machine may have returned unused memory to its host. The
  * first write to such memory costs several times more than later ones, which would penalize the system that runs first.
+ * @param {number} scale
  */
-export async function prefaultMemory() {
+export async function prefaultMemory(scale) {
   const processes = cpus().length
-  const bytes = Math.min(memoryWritten, freemem() - memoryLeft) / processes
+  const bytes = Math.min(scale * memoryWritten, freemem() - memoryLeft) / processes
   const touch = () => spawn(process.execPath, ['-e', touchPages, String(Math.floor(bytes))], { stdio: 'ignore' })
   await Promise.all(Array.from({ length: processes }, () => once(touch(), 'exit')))
 }
 
-/** One virtual machine took 16 s to return the memory that `prefaultMemory` had touched. */
+/** One virtual machine took 16 s to return 12 GiB. */
 const memoryReturnSeconds = 20
 
 /**

@@ -1,6 +1,7 @@
 // Reads the resource usage of a cluster's processes from Linux's /proc: CPU time, resident memory, and bytes through system calls and to
 // disk.
 import { readFileSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 /** USER_HZ, which is 100 on every architecture that Node supports. */
 const ticksPerSecond = 100
@@ -51,30 +52,54 @@ function spent(before, after) {
   }
 }
 
-/** Measures the resource usage of some processes between `begin` and `end`. */
+/** @param {number} pid @returns {Usage | undefined} undefined if the process has exited */
+function maybeUsageOf(pid) {
+  try {
+    return usageOf(pid)
+  } catch {
+    return undefined
+  }
+}
+
+/** Measures the resource usage of some processes between `begin` and `end`. These run in event handlers, so only `sum` throws. */
 export class Meter {
   /** @param {readonly number[]} pids */
   constructor(pids) {
     this.pids = pids
-    this.before = pids.map(usageOf)
+    this.before = pids.map(maybeUsageOf)
     /** @type {UsageDelta[]} one entry per node */
     this.spent = []
   }
 
   begin() {
-    this.before = this.pids.map(usageOf)
+    this.before = this.pids.map(maybeUsageOf)
   }
 
   end() {
-    this.spent = this.pids.map((pid, index) => {
-      const after = usageOf(pid)
-      return spent(this.before[index] ?? after, after)
+    this.spent = this.pids.flatMap((pid, index) => {
+      const [before, after] = [this.before[index], maybeUsageOf(pid)]
+      return before === undefined || after === undefined ? [] : [spent(before, after)]
     })
   }
 
   /** @param {keyof UsageDelta} what */
   sum(what) {
+    if (this.spent.length < this.pids.length) throw new Error('a process exited during the measurement')
     return this.spent.reduce((sum, node) => sum + node[what], 0)
+  }
+}
+
+const quietSampleSeconds = 0.25
+const quietCores = 0.3
+
+/** Waits until the processes have finished compiling and deleting files, or the time is over. @param {readonly number[]} pids @param {number} secondsMax */
+export async function waitUntilQuiet(pids, secondsMax) {
+  const meter = new Meter(pids)
+  for (let waited = 0; waited < secondsMax; waited += quietSampleSeconds) {
+    meter.begin()
+    await sleep(quietSampleSeconds * 1000)
+    meter.end()
+    if (meter.sum('cpuSeconds') <= quietCores * quietSampleSeconds) return
   }
 }
 

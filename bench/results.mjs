@@ -12,6 +12,8 @@ import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
  * @property {string} [why] the reason for the failure
  * @property {number} seconds the duration, including set-up
  * @property {number} strangers the cores that unrelated processes used during the case
+ * @property {number} [idleCores] the cores that the clusters of the other systems used
+ * @property {number} [scale] the factor applied to the case's durations
  * @property {number} [elections] controller and leader elections during the case (`Subject.epochs`); omitted if unknown
  * @property {string} [fileSystem] the file system of the brokers' data
  * @property {string} [build] the Odradek build that was measured; defaults to the newest in the file
@@ -26,7 +28,6 @@ import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
  * @property {number} loadBefore the load average at the start
  * @property {import('./machine.mjs').Machine} machine
  * @property {import('./machine.mjs').Versions} versions
- * @property {import('./calibration.mjs').Calibration} [floor]
  * @property {Measured[]} measured
  */
 
@@ -99,11 +100,25 @@ export function median(values) {
   return sorted.length % 2 === 1 ? upper : ((sorted[middle - 1] ?? upper) + upper) / 2
 }
 
+/** @param {readonly number[]} values at least one */
+export function percentiles(values) {
+  const sorted = values.toSorted((a, b) => a - b)
+  const at = (/** @type {number} */ share) => sorted[Math.ceil(share * sorted.length) - 1] ?? Number.NaN
+  return { p50: at(0.5), p99: at(0.99), p999: at(0.999), max: at(1) }
+}
+
 /** @typedef {{ median: number, min: number, max: number, rounds: number }} Summary */
 
-/** @param {Results} results @param {string} name @param {System} system @returns {Summary | null} null if no round succeeded */
-export function summaryOf(results, name, system) {
-  const values = results.measured.flatMap((it) => (it.name === name && it.system === system && it.value !== null ? [it.value] : []))
+/**
+ * @param {Results} results @param {string} name @param {System} system
+ * @param {readonly string[]} [path] selects a number in the details instead of the case's value
+ * @returns {Summary | null} null if no round succeeded
+ */
+export function summaryOf(results, name, system, path) {
+  const values = results.measured
+    .filter((it) => it.name === name && it.system === system)
+    .map((it) => (path === undefined ? it.value : path.reduce((found, key) => found?.[key], /** @type {any} */ (it.details))))
+    .filter((value) => typeof value === 'number')
   if (values.length === 0) return null
   return { median: median(values), min: Math.min(...values), max: Math.max(...values), rounds: values.length }
 }

@@ -1,46 +1,48 @@
-// Runs the benchmark: every case with every system, in alternating rounds. Writes the results file, the report page and the chart.
-import { mkdirSync, writeFileSync } from 'node:fs'
+// Runs the benchmark. The clusters of all systems stay up, and take turns case by case. Writes the results file, the table and the chart.
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
 import { optionsOf } from '../scripts/options.mjs'
 import { root, without } from '../test/rig/peers.mjs'
 import { baselineSupports, startBaseline } from './baseline/baseline.mjs'
-import { amountOf, selectCases } from './cases.mjs'
-import { calibrate } from './calibration.mjs'
-import { prefaultMemory, fileSystemOf, loadAverage, machine, freeBytes, waitForMemoryReturn, versions } from './machine.mjs'
-import { BackgroundCpu } from './meter.mjs'
-import { report } from './report.mjs'
+import { selectCases } from './cases.mjs'
+import { startPeer } from './java.mjs'
+import { prefaultMemory, fileSystemOf, loadAverage, machine, freeBytes, versions } from './machine.mjs'
+import { BackgroundCpu, Meter, waitUntilQuiet } from './meter.mjs'
+import { chartName, report } from './report.mjs'
 import { isMeasured, readResults, resume, backgroundCpuMax, withMeasured, writeResults } from './results.mjs'
-import { Subject } from './subject.mjs'
+import * as schedule from './schedule.mjs'
+import { hasTls, isBuild, Subject } from './subject.mjs'
 import { warmUp, workloads } from './workloads.mjs'
 
 /** @typedef {import('./subject.mjs').System} System */
 /** @typedef {import('./subject.mjs').Measurable} Measurable */
 /** @typedef {import('./cases.mjs').Case} Case */
 /** @typedef {import('./results.mjs').Measured} Measured */
-/** @typedef {{ system: System, round: number, cases: readonly Case[] }} Session the cases that run on one started cluster */
+/** @typedef {import('./schedule.mjs').Step} Step */
 
 const outputDirectory = join(root, '.build', 'bench')
 const GiB = 2 ** 30
-const bytesNeeded = { full: 24 * GiB, quick: 6 * GiB }
-/** The overhead of a session: start-up, warm-up and shutdown. */
-const startSeconds = { odradek: 10, kafka: 35, bare: 6 }
-const warmUpSeconds = { full: 5, quick: 1 }
-/** The estimated duration of a case in a quick run. */
-const quickSeconds = 5
-const calibrationSeconds = { full: 8, quick: 2 }
-/** @type {readonly System[]} */
-const systems = ['odradek', 'kafka', 'bare']
-/** @type {ReadonlySet<import('./cases.mjs').Tool>} */
-const restartingTools = new Set(['start-up', 'transaction-failover', 'share-failover'])
+const bytesNeeded = 24 * GiB
+const quickScale = 0.15
+const quietWaitSecondsMax = 4
 
 const print = (/** @type {string} */ text) => process.stdout.write(`${text}\n`)
+const messageOf = (/** @type {unknown} */ error) => (error instanceof Error ? error.message : String(error))
+const nowSeconds = () => performance.now() / 1000
 
-/** @param {string} option @param {string | number} text @param {number} least */
+/** @param {string} option @param {string} text @param {number} least */
 function wholeNumber(option, text, least) {
   const value = Number(text)
   if (!Number.isSafeInteger(value) || value < least) throw new Error(`${option} must be an integer of at least ${least}`)
   return value
+}
+
+/** @param {string} word @returns {System} */
+function systemOf(word) {
+  if (!isBuild(word)) return word
+  if (existsSync(join(word, 'cli', 'main.js'))) return resolve(word)
+  throw new Error(`--systems takes odradek, kafka, bare, or the dist directory of another build; ${word} is none of these`)
 }
 
 /** @param {string[]} argv */
@@ -49,9 +51,10 @@ function options(argv) {
     {
       quick: { type: 'boolean', default: false },
       only: { type: 'string', default: '' },
-      rounds: { type: 'string' },
+      rounds: { type: 'string', default: '1' },
       again: { type: 'string', default: '0' },
-      systems: { type: 'string' },
+      scale: { type: 'string' },
+      systems: { type: 'string', default: 'odradek,kafka' },
       json: { type: 'string' },
       report: { type: 'string' },
       out: { type: 'string' },
@@ -60,173 +63,156 @@ function options(argv) {
     argv,
   )
   const words = (/** @type {string} */ text) => text.split(',').filter((word) => word !== '')
-  const rounds = wholeNumber('--rounds', values.rounds ?? (values.quick ? 1 : 3), 1)
-  const again = wholeNumber('--again', values.again, 0)
-  const named = words(values.systems ?? (values.quick ? 'odradek,kafka' : systems.join()))
-  const requested = systems.filter((system) => named.includes(system))
-  if (requested.length === 0 || requested.length < named.length) throw new Error(`--systems must be one or more of ${systems.join(', ')}`)
-  return { ...values, rounds, again, only: words(values.only), systems: requested }
+  const scale = Number(values.scale ?? (values.quick ? quickScale : 1))
+  if (!(scale > 0 && scale <= 100)) throw new Error('--scale must be above 0 and at most 100')
+  const systems = [...new Set(words(values.systems).map(systemOf))]
+  if (systems.length === 0) throw new Error('--systems needs at least one system')
+  const [rounds, again] = [wholeNumber('--rounds', values.rounds, 1), wholeNumber('--again', values.again, 0)]
+  return { ...values, rounds, again, scale, only: words(values.only), systems }
 }
 
-/**
- * Returns the cases that can run on this machine, and prints the skipped ones.
- * @param {readonly Case[]} wanted
- * @param {string} fileSystem
- */
-function runnable(wanted, fileSystem) {
-  const missing = without('java')
-  return wanted.filter(({ name, needsDisk, needsJava }) => {
-    if (needsDisk && fileSystem === 'tmpfs') {
-      print(`skipping ${name}: it reads from disk, but ${tmpdir()} is a tmpfs (set TMPDIR to a directory on a disk)`)
-      return false
-    }
-    if (!needsJava || missing === false) return true
-    print(`skipping ${name}: it ${missing}`)
-    return false
-  })
-}
-
-/**
- * Reverses the order of the systems in every other round. The no-op baseline gets a separate session for each case that it supports.
- * The TLS cases share a cluster of their own.
- * @param {readonly Case[]} cases
- * @param {readonly System[]} requested
- * @param {number} rounds
- * @returns {Session[]}
- */
-export function planSessions(cases, requested, rounds) {
-  const baselineCases = cases.filter(baselineSupports).map((it) => [it])
-  const tlsCases = cases.filter(({ settings }) => settings.security === 'tls')
-  const plaintextCases = cases.filter((it) => !tlsCases.includes(it))
-  const clusters = tlsCases.length === 0 ? [cases] : [plaintextCases, tlsCases].filter((some) => some.length > 0)
-  return Array.from({ length: rounds }, (_, index) => index + 1).flatMap((round) => {
-    const order = round % 2 === 1 ? requested : requested.toReversed()
-    return order.flatMap((system) => (system === 'bare' ? baselineCases : clusters).map((some) => ({ system, round, cases: some })))
-  })
-}
-
-/** @param {Case} given @param {boolean} quick */
-const expectedSeconds = ({ seconds }, quick) => (quick ? quickSeconds : seconds)
-
-/** @param {readonly Session[]} sessions @param {boolean} quick */
-export function expected(sessions, quick) {
-  return sessions.reduce(
-    (sum, { system, cases }) => sum + startSeconds[system] + cases.reduce((all, it) => all + expectedSeconds(it, quick), 0),
-    0,
-  )
-}
-
-/** @param {number} seconds */
-const formatDuration = (seconds) => (seconds < 90 ? `${Math.round(seconds)} s` : `${Math.round(seconds / 60)} min`)
-
-/** @param {System} system @param {readonly Case[]} cases @returns {Promise<Measurable>} */
-function start(system, [first]) {
-  if (system !== 'bare') return Subject.start(system, first?.settings.security)
-  if (first === undefined) throw new Error('a session of the no-op baseline needs a case')
-  return startBaseline(first)
-}
+/** @param {Case} it @param {System} system */
+const supports = (it, system) => (system === 'bare' ? baselineSupports(it) : !it.settings.tls || hasTls(system))
 
 class Run {
-  /** @param {ReturnType<typeof options> & { fileSystem: string }} given @param {string} file @param {import('./results.mjs').Results} results @param {readonly Session[]} sessions */
-  constructor(given, file, results, sessions) {
+  /** @param {ReturnType<typeof options>} given @param {string} file @param {import('./results.mjs').Results} results @param {readonly Step[]} steps */
+  constructor(given, file, results, steps) {
     this.given = given
     this.file = file
     this.results = results
-    this.left = expected(sessions, given.quick)
-    this.done = 0
-    this.count = sessions.reduce((sum, { cases }) => sum + cases.length, 0)
+    this.steps = steps
+    this.systems = [...new Set(steps.flatMap(({ systems }) => systems))]
+    const { rounds, again, scale } = given
+    this.startedAt = nowSeconds()
+    this.deadline =
+      this.startedAt + schedule.roundSecondsMax * rounds * (1 + again) * Math.max(1, this.systems.length / 2) * Math.max(1, scale)
+    /** The running clusters. @type {Map<System, Measurable>} */
+    this.subjects = new Map()
+    /** @type {ReturnType<typeof startPeer> | undefined} */
+    this.peer = undefined
     this.failures = 0
-    /** Expected and actual seconds so far, for scaling the estimate of the remaining time. */
-    this.timing = { expected: 0, seen: 0 }
+  }
+
+  get secondsLeft() {
+    return this.deadline - nowSeconds()
   }
 
   /** @param {string} text */
   progress(text) {
-    const slower = this.timing.expected < 20 ? 1 : this.timing.seen / this.timing.expected
-    print(`[${this.done}/${this.count}, ${formatDuration(this.left * slower)} left] ${text}`)
+    print(`[${Math.round(nowSeconds() - this.startedAt)} s] ${text}`)
   }
 
-  /** @param {number} expectedSpan @param {number} since ms */
-  advance(expectedSpan, since) {
-    this.left -= expectedSpan
-    this.timing.expected += expectedSpan
-    this.timing.seen += (performance.now() - since) / 1000
+  javaPeer() {
+    return this.steps.some((step) => step.case.needsJava) ? (this.peer ??= startPeer()) : undefined
   }
 
-  /** @param {Session} session */
-  async session({ system, round, cases }) {
-    this.progress(`round ${round} of ${this.given.rounds}: starting and warming up ${system}`)
-    const since = performance.now()
-    const subject = await start(system, cases)
-    if (this.given.quick) subject.deletePauseMs = 0
+  async all() {
     try {
-      await warmUp(subject, this.given.quick ? warmUpSeconds.quick : warmUpSeconds.full)
-      this.advance(startSeconds[system], since)
-      for (const it of cases) await this.runCase(subject, it, round)
+      // Odradek's warm-up comes last, so that Kafka's compiler threads can finish their queue meanwhile
+      for (const system of this.systems.toReversed().filter((it) => it !== 'bare'))
+        await this.start(system, this.given.scale).catch((error) => this.discard(system, error))
+      for (const [at, step] of this.steps.entries()) {
+        const scale = schedule.scaleToFit(this.steps.slice(at), this.given.scale, this.secondsLeft)
+        for (const system of step.systems) await this.runCase(step, system, scale)
+      }
     } finally {
-      await subject.stop()
+      await Promise.all([this.peer?.kill(), ...this.systems.map((system) => this.stop(system))])
     }
+  }
+
+  /** Starts and warms up a cluster. @param {System} system @param {number} scale @param {Case} [it] the no-op baseline serves one case */
+  start(system, scale, it) {
+    return schedule.withinLimit(schedule.startSeconds(system, scale), this.secondsLeft, async () => {
+      this.progress(`starting and warming up ${system}`)
+      const tls = this.steps.some((step) => step.case.settings.tls && step.systems.includes(system))
+      const subject = await (system === 'bare' && it !== undefined ? startBaseline(it) : Subject.start(system, { tls }))
+      this.subjects.set(system, subject)
+      await warmUp(subject, schedule.clusterWarmUpFor(system, scale), this.javaPeer())
+      return subject
+    })
+  }
+
+  /** @param {System} system */
+  async stop(system) {
+    const subject = this.subjects.get(system)
+    this.subjects.delete(system)
+    await subject?.stop().catch((error) => {
+      this.failures += 1
+      print(`    FAILED: stopping ${system}: ${messageOf(error)}`)
+    })
+  }
+
+  /** After a failure, the load may still be running and a node may be down, so later cases get a new cluster and client. @param {System} system @param {unknown} error */
+  async discard(system, error) {
+    print(`    FAILED: ${messageOf(error)}`)
+    await this.peer?.kill()
+    this.peer = undefined
+    await this.stop(system)
   }
 
   /**
-   * Runs one case. With --again, repeats a measurement that other processes disturbed, and keeps the least disturbed one.
-   * @param {Measurable} subject
-   * @param {Case} it
-   * @param {number} round
+   * With --again, repeats a measurement that other processes disturbed, and keeps the least disturbed one.
+   * @param {Step} step @param {System} system @param {number} scale
    */
-  async runCase(subject, it, round) {
-    this.progress(`${subject.system}: ${it.title}`)
-    const since = performance.now()
-    let measured = await this.measure(subject, it, round)
+  async runCase(step, system, scale) {
+    this.progress(`${step.case.name}, ${system}${this.given.rounds > 1 ? `, round ${step.round}` : ''}`)
+    let measured = await this.measure(step, system, scale)
     for (let left = this.given.again; left > 0 && measured.strangers > backgroundCpuMax; left -= 1) {
-      print(`    other processes used ${measured.strangers.toFixed(2)} cores; measuring again`)
-      const next = await this.measure(subject, it, round)
-      if (next.value !== null && (measured.value === null || next.strangers < measured.strangers)) measured = next
+      print('    measuring again')
+      const next = await this.measure(step, system, scale)
+      if (next.value !== null && next.strangers < measured.strangers) measured = next
     }
-    this.advance(expectedSeconds(it, this.given.quick), since)
-    this.done += 1
+    if (system === 'bare') await this.stop(system)
+    if (measured.value === null) this.failures += 1
     this.results = withMeasured(this.results, measured)
     writeResults(this.file, this.results)
-    if (measured.value === null) this.failures += 1
-    if (measured.strangers > backgroundCpuMax)
-      print(`    warning: other processes used ${measured.strangers.toFixed(2)} cores during this measurement`)
   }
 
-  /**
-   * A failure is printed and recorded, and does not stop the run.
-   * @param {Measurable} subject
-   * @param {Case} it
-   * @param {number} round
-   * @returns {Promise<Measured>}
-   */
-  async measure(subject, it, round) {
-    if (!this.given.quick) await (it.tool.startsWith('gaps') ? waitForMemoryReturn() : prefaultMemory())
-    // Elections are expected during a restart. If the cluster is unresponsive, the case itself reports the failure
-    const epochs = async () => (restartingTools.has(it.tool) ? null : subject.epochs().catch(() => null))
-    const before = await epochs()
-    const since = performance.now()
-    const backgroundCpu = new BackgroundCpu(() => subject.pids)
-    const job = { subject, settings: it.settings, unit: it.unit, amount: amountOf(it, this.given.quick), scale: this.given.quick ? 0.1 : 1 }
-    /** @type {import('./workloads.mjs').Outcome | { value: null, why: string, details: {} }} */
-    const outcome = await workloads[it.tool](job).catch((error) => ({ value: null, why: String(error?.message ?? error), details: {} }))
-    const seconds = (performance.now() - since) / 1000
-    print(outcome.value === null ? `    FAILED: ${'why' in outcome ? outcome.why : ''}` : `    ${outcome.value.toPrecision(4)} ${it.unit}`)
-    const { fileSystem } = this.given
-    const build = this.results.versions.odradek
-    const measured = {
-      name: it.name,
-      system: subject.system,
-      round,
-      build,
-      seconds,
-      strangers: backgroundCpu.cores(),
-      fileSystem,
-      ...outcome,
+  /** A failure is recorded, and does not stop the run. @param {Step} step @param {System} system @param {number} scale @returns {Promise<Measured>} */
+  async measure({ case: it, round }, system, scale) {
+    const since = nowSeconds()
+    const common = { name: it.name, system, round, scale, build: this.results.versions.odradek, fileSystem: fileSystemOf(tmpdir()) }
+    try {
+      const isReplacement = !this.subjects.has(system) && system !== 'bare'
+      const subject = this.subjects.get(system) ?? (await this.start(system, isReplacement ? scale / 3 : scale, it))
+      const expected = schedule.caseSeconds(it, system, scale)
+      const outcome = await schedule.withinLimit(expected, this.secondsLeft, () => this.observe(subject, it, scale))
+      const others = `other processes used ${outcome.strangers.toFixed(2)} cores, idle clusters ${outcome.idleCores.toFixed(2)}`
+      print(`    ${outcome.value.toPrecision(4)} ${it.unit}; ${others}`)
+      return { ...common, seconds: nowSeconds() - since, ...outcome }
+    } catch (error) {
+      await this.discard(system, error)
+      return { ...common, seconds: nowSeconds() - since, strangers: 0, value: null, why: messageOf(error), details: {} }
     }
+  }
+
+  /** Runs the workload, and records what may have disturbed it. @param {Measurable} subject @param {Case} it @param {number} scale */
+  async observe(subject, it, scale) {
+    const pidsOf = (/** @type {Measurable[]} */ subjects) => subjects.flatMap(({ pids }) => pids)
+    const ownPids = () => [...pidsOf([...this.subjects.values()]), ...(this.peer === undefined ? [] : [this.peer.child.pid ?? 0])]
+    const peer = this.javaPeer()
+    await waitUntilQuiet(ownPids(), quietWaitSecondsMax * Math.min(1, scale))
+    if (it.tool.endsWith('-produce')) await prefaultMemory(Math.min(1, scale))
+    const epochs = async () => (it.tool.endsWith('-failover') ? null : subject.epochs())
+    const before = await epochs()
+    const since = nowSeconds()
+    const background = new BackgroundCpu(ownPids)
+    const idle = new Meter(pidsOf([...this.subjects.values()].filter((other) => other !== subject)))
+    const warmUpSeconds = scale * schedule.warmUpFor(subject.system, it.warmUpSeconds)
+    const job = {
+      subject,
+      peer,
+      settings: it.settings,
+      unit: it.unit,
+      warmUpSeconds,
+      seconds: scale * it.seconds,
+      scale: Math.min(1, scale),
+    }
+    const outcome = await workloads[it.tool](job)
+    idle.end()
+    const disturbance = { strangers: background.cores(), idleCores: idle.sum('cpuSeconds') / (nowSeconds() - since) }
     const after = await epochs()
-    if (before === null || after === null) return measured
-    if (after > before) print('    warning: a controller or partition leader was elected during this measurement')
-    return { ...measured, elections: after - before }
+    return { ...outcome, ...disturbance, ...(before === null || after === null ? {} : { elections: after - before }) }
   }
 }
 
@@ -238,22 +224,20 @@ function writePage(results, out = pageFileOf(results)) {
   const { page, svg } = report(results)
   mkdirSync(dirname(out), { recursive: true })
   writeFileSync(out, page)
-  writeFileSync(join(dirname(out), 'benchmarks.svg'), svg)
-  print(
-    `\n${page
-      .split('\n')
-      .filter((line) => line.startsWith('|'))
-      .join('\n')}\n\nReport: ${out}`,
-  )
-  if (results.quick) print('The warm-up was short, which penalizes Kafka far more. Run without --quick for meaningful figures.')
+  writeFileSync(join(dirname(out), chartName), svg)
+  print(`\n${page}\nReport: ${out}`)
 }
 
-/** @param {boolean} quick */
-async function checkFreeSpace(quick) {
-  const needed = quick ? bytesNeeded.quick : bytesNeeded.full
+/** Keeps the brokers' data off a tmpfs, unless TMPDIR asks for one. @param {number} scale */
+async function chooseDataDirectory(scale) {
+  if (process.env.TMPDIR === undefined && fileSystemOf(tmpdir()) === 'tmpfs') {
+    process.env.TMPDIR = join(outputDirectory, 'data')
+    mkdirSync(tmpdir(), { recursive: true })
+  }
+  const needed = bytesNeeded * Math.min(1, Math.max(0.25, scale))
   const free = await freeBytes(tmpdir())
   if (free >= needed) return
-  const sizes = `${(free / GiB).toFixed(1)} GiB free, ${needed / GiB} GiB needed`
+  const sizes = `${(free / GiB).toFixed(1)} GiB free, ${(needed / GiB).toFixed(1)} GiB needed`
   throw new Error(`not enough free space in ${tmpdir()}: ${sizes}. Set TMPDIR to a directory on a larger disk.`)
 }
 
@@ -269,38 +253,31 @@ export async function bench(argv) {
     for (const { name, title, unit } of cases) print(`${name.padEnd(16)} ${title} (${unit})`)
     return 0
   }
-  const requested = without('java') === false ? given.systems : given.systems.filter((system) => system !== 'kafka')
-  if (requested.length < given.systems.length) print(`skipping Kafka: it ${String(without('java'))}`)
-  if (requested.length === 0) return 1
+  const hasJava = without('java') === false
+  if (!hasJava) print(`skipping Kafka and the Java cases: each ${String(without('java'))}`)
+  const systems = given.systems.filter((system) => hasJava || system !== 'kafka')
+  if (systems.length === 0) return 1
   if (process.platform !== 'linux') throw new Error('the benchmark needs Linux, because it reads resource usage from /proc')
-  await checkFreeSpace(given.quick)
+  await chooseDataDirectory(given.scale)
   const file = given.json ?? join(outputDirectory, `${new Date().toISOString().slice(0, 19).replaceAll(':', '')}.json`)
   mkdirSync(dirname(file), { recursive: true })
   const loadBefore = loadAverage()
   if (loadBefore > 0.5) print(`warning: the load average is ${loadBefore}. Reliable results need an idle machine.`)
-  if (!given.quick) await prefaultMemory()
-  const fresh = {
+  const { rounds, scale } = given
+  const results = resume(file, {
     began: new Date().toISOString(),
-    quick: given.quick,
-    rounds: given.rounds,
+    quick: scale < 1,
+    rounds,
     loadBefore,
     machine: machine(),
     versions: versions(),
-    floor: await calibrate(given.quick ? calibrationSeconds.quick : calibrationSeconds.full),
-  }
-  const results = resume(file, fresh)
-  const fileSystem = fileSystemOf(tmpdir())
-  const sessions = planSessions(runnable(cases, fileSystem), requested, given.rounds)
-    .map((session) => ({
-      ...session,
-      cases: session.cases.filter(({ name }) => !isMeasured(results, name, session.system, session.round)),
-    }))
-    .filter((session) => session.cases.length > 0)
-  print(
-    `${sessions.length} cluster starts, about ${formatDuration(expected(sessions, given.quick))}. Results go to ${file}; pass that file to --json to resume an interrupted run.`,
-  )
-  const run = new Run({ ...given, fileSystem }, file, results, sessions)
-  for (const session of sessions) await run.session(session)
+  })
+  const isWanted = (/** @type {Case} */ it, /** @type {System} */ system, /** @type {number} */ round) =>
+    (hasJava || !it.needsJava) && supports(it, system) && !isMeasured(results, it.name, system, round)
+  const run = new Run(given, file, results, schedule.planSteps(cases, systems, rounds, isWanted))
+  const seconds = run.systems.reduce((sum, system) => sum + schedule.startSeconds(system, scale), schedule.stepsSeconds(run.steps, scale))
+  print(`About ${Math.round(seconds)} s. Results go to ${file}; pass that file to --json to resume an interrupted run.`)
+  await run.all()
   writePage(run.results, given.out)
   return run.failures === 0 ? 0 : 1
 }

@@ -1,12 +1,14 @@
 // The system under test: a three-broker Odradek or Kafka cluster with the same settings, and the operations that workloads need.
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { startCluster } from '../test/rig/cluster.mjs'
+import { addBuild } from '../test/rig/node.mjs'
 import { until } from '../test/rig/processes.mjs'
 import { ask } from '../test/rig/wire.mjs'
-import { setups } from './security.mjs'
+import { tlsListener } from './tls.mjs'
 
-/** @typedef {'odradek' | 'kafka' | 'bare'} System `bare` is the no-op baseline (`baseline/`) */
+/** @typedef {string} System `odradek`, `kafka`, `bare` (the no-op baseline in `baseline/`), or the dist directory of another build */
 /**
  * @typedef {Omit<Subject, 'cluster' | 'count' | 'epochTopic' | 'isServed' | 'controllerCall' | 'epochs'> & { epochs(): Promise<number | null> }} Measurable
  *   the interface that workloads use
@@ -25,26 +27,33 @@ const alreadyExists = 36
 const resourceTypes = { topic: 2, group: 32 }
 const stopMs = 90_000
 
+/** @param {System} system */
+export const isBuild = (system) => !['odradek', 'kafka', 'bare'].includes(system)
+
+/** An older build may lack TLS. @param {System} system */
+export const hasTls = (system) => !isBuild(system) || existsSync(join(system, 'node', 'tls'))
+
 export class Subject {
   /** @param {System} system @param {Awaited<ReturnType<typeof startCluster>>} cluster */
   constructor(system, cluster) {
     this.system = system
     this.cluster = cluster
     this.bootstrap = cluster.bootstrap
-    /** The security settings of Java clients. @type {readonly string[]} */
-    this.clientProperties = []
+    /** @type {Awaited<ReturnType<typeof tlsListener>>['client'] | undefined} */
+    this.tls = undefined
     this.count = 0
     /** The pause after deleting a topic, so that the next case does not pay for deleting its files. */
-    this.deletePauseMs = 1500
+    this.deletePauseMs = 700
     /** An idle topic in which each broker leads one partition; see `epochs`. @type {string | undefined} */
     this.epochTopic = undefined
   }
 
-  /** @param {Exclude<System, 'bare'>} system @param {keyof typeof setups} [security] */
-  static async start(system, security) {
-    const { properties: own, perNode, ...clients } = security === undefined ? {} : await setups[security]()
-    const cluster = await startCluster({ kind: system, properties: { ...properties, ...own }, perNode })
-    return Object.assign(new Subject(system, cluster), clients)
+  /** @param {System} system @param {{ tls?: boolean, start?: boolean }} [options] `start: false` only formats the nodes */
+  static async start(system, { tls = false, start = true } = {}) {
+    const listener = tls ? await tlsListener() : undefined
+    const kind = isBuild(system) ? addBuild(system) : system
+    const cluster = await startCluster({ kind, start, properties: { ...properties, ...listener?.properties }, perNode: listener?.perNode })
+    return Object.assign(new Subject(system, cluster), { tls: listener?.client })
   }
 
   get pids() {

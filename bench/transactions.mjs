@@ -1,9 +1,10 @@
 // Workloads with transactional Java producers (TransactionLoad.java in test/java).
 import { setTimeout as sleep } from 'node:timers/promises'
 import { transactionCoordinatorOf } from '../test/rig/transaction-scenario.mjs'
-import { startPeer } from './java.mjs'
+import { afterKillMs, beforeKillMs, killRepeatedly, longestPause } from './failover.mjs'
 import { Meter } from './meter.mjs'
-import { manyPartitionsTopic, withTopic } from './workload-helpers.mjs'
+import { percentiles } from './results.mjs'
+import { withTopic } from './workload-helpers.mjs'
 
 /** @typedef {import('./workload-helpers.mjs').Job} Job */
 /** @typedef {import('./workload-helpers.mjs').Outcome} Outcome */
@@ -17,49 +18,25 @@ import { manyPartitionsTopic, withTopic } from './workload-helpers.mjs'
 export function commitFigures(times, from, to) {
   const durations = times.flatMap(([began, committed]) => (committed > from && committed <= to ? [committed - began] : []))
   if (durations.length === 0) throw new Error('no transaction was committed during the measurement')
-  durations.sort((a, b) => a - b)
-  const percentile = (/** @type {number} */ share) => durations[Math.ceil(share * durations.length) - 1] ?? Number.NaN
-  const latency = { p50: percentile(0.5), p99: percentile(0.99), p999: percentile(0.999), max: percentile(1) }
-  return { perSecond: (1000 * durations.length) / (to - from), latency }
+  return { perSecond: (1000 * durations.length) / (to - from), latency: percentiles(durations) }
 }
 
-/**
- * The longest interval without a commit after `from`, in milliseconds. The first commit alone would not do: its response may have been
- * sent before the kill.
- * @param {readonly Transaction[]} times of one producer, in order @param {number} from
- */
-export function longestPause(times, from) {
-  const commits = times.map(([, committed]) => committed).filter((committed) => committed > from)
-  if (commits.length === 0) throw new Error('no transaction was committed after the kill')
-  return commits.reduce((longest, committed, at) => Math.max(longest, committed - (commits[at - 1] ?? from)), 0)
-}
-
-/**
- * Starts the producers, warms up, and runs `measure`. `stop` waits for one more commit of each producer.
- * @param {Job} job
- * @param {(load: { topic: string, now: () => Promise<number>, stop: () => Promise<Totals> }) => Promise<Outcome>} measure
- */
-function withProducers({ subject, settings, scale }, measure) {
-  const { producers, partitions, recordSize, warmUpSeconds } = settings
-  return withTopic(subject, partitions, async (topic) => {
-    const peer = startPeer()
-    try {
-      const transactionalIds = Array.from({ length: producers }, (_, at) => `${topic}-${at}`)
-      await peer.run('transactionLoadStart', { bootstrap: subject.bootstrap, topic, partitions, recordSize, transactionalIds })
-      await sleep(warmUpSeconds * scale * 1000)
-      return await measure({ topic, now: () => peer.run('transactionLoadNow'), stop: () => peer.run('transactionLoadStop') })
-    } finally {
-      await peer.stop()
-    }
-  })
+/** Starts the producers. `stop` waits for one more commit of each. @param {Job} job @param {string} topic */
+async function startProducers({ subject, settings, peer }, topic) {
+  const { producers, partitions, recordSize } = settings
+  const transactionalIds = Array.from({ length: producers }, (_, at) => `${topic}-${at}`)
+  await peer.run('transactionLoadStart', { bootstrap: subject.bootstrap, topic, partitions, recordSize, transactionalIds })
+  return { now: () => peer.run('transactionLoadNow'), stop: () => /** @type {Promise<Totals>} */ (peer.run('transactionLoadStop')) }
 }
 
 /** @type {(job: Job) => Promise<Outcome>} */
 export function transactionRate(job) {
-  return withProducers(job, async ({ now, stop }) => {
+  return withTopic(job.subject, job.settings.partitions, async (topic) => {
+    const { now, stop } = await startProducers(job, topic)
+    await sleep(job.warmUpSeconds * 1000)
     const meter = new Meter(job.subject.pids)
     const from = await now()
-    await sleep(job.amount * 1000)
+    await sleep(job.seconds * 1000)
     const to = await now()
     meter.end()
     const { times, requests, retries } = await stop()
@@ -71,25 +48,20 @@ export function transactionRate(job) {
   })
 }
 
-/** Kills the producer's coordinator, which also leads one of its partitions, and restarts it afterwards. @type {(job: Job) => Promise<Outcome>} */
-export async function transactionFailover(job) {
-  const { subject } = job
-  // The result must not depend on whether earlier cases left 1,000 partitions behind
-  if (await subject.hasLeaders(manyPartitionsTopic).catch(() => false)) await subject.remove(manyPartitionsTopic)
-  return withProducers(job, async ({ topic, now, stop }) => {
-    const { cluster } = /** @type {import('./subject.mjs').Subject} */ (subject)
-    const coordinator = await transactionCoordinatorOf(cluster, `${topic}-0`)
-    const wasController = coordinator === (await cluster.activeController())
-    const killedAt = await now()
-    coordinator.kill('SIGKILL')
-    try {
-      // The load goes on for the case's duration, so a pause that begins later is measured too
-      await sleep(job.amount * 1000)
-      return { value: longestPause((await stop()).times, killedAt), details: { wasController } }
-    } finally {
-      await coordinator.waitDown()
-      await coordinator.restart()
-      await cluster.waitInSync(topic)
-    }
-  })
+/** Kills the coordinator of a producer. @type {(job: Job) => Promise<Outcome>} */
+export function transactionFailover(job) {
+  const { cluster } = job.subject
+  return withTopic(job.subject, job.settings.partitions, (topic) =>
+    killRepeatedly(job, topic, async (choose) => {
+      const { now, stop } = await startProducers(job, topic)
+      await cluster.waitInSync('__transaction_state')
+      await sleep(beforeKillMs)
+      const kill = await choose(await transactionCoordinatorOf(cluster, `${topic}-0`))
+      const killedAt = await now()
+      kill()
+      await sleep(afterKillMs)
+      const commits = (await stop()).times.map(([, committed]) => committed)
+      return longestPause(commits, killedAt)
+    }),
+  )
 }

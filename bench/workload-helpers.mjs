@@ -12,15 +12,13 @@ import { generate } from './generator/generator.mjs'
  * @property {Subject} subject
  * @property {Record<string, any>} settings
  * @property {string} unit
- * @property {number} amount records, or seconds
- * @property {number} scale a factor for the amount of prefilled data and the warm-up of transactions
- * @property {() => Promise<() => Promise<void>>} [watch] called when a stall measurement starts; the returned function is called when it
- *   ends
+ * @property {number} warmUpSeconds
+ * @property {number} seconds the length of the measurement
+ * @property {number} scale a factor for the amount of prefilled data
+ * @property {import('../test/rig/command-process.mjs').CommandProcess} peer the JVM of the Java clients
  */
 
 export const million = 1e6
-/** The topic with 1,000 partitions, which several cases share. */
-export const manyPartitionsTopic = 'bench-many'
 const warmUpSeconds = 2
 /** The limit of value bytes in one raw case. Replication triples it on disk. */
 const bytesMax = 4e9
@@ -33,6 +31,11 @@ export async function withTopic(subject, partitions, work) {
   } finally {
     await subject.remove(topic)
   }
+}
+
+/** The brokers' resource usage for the produced or fetched bytes. @param {import('./meter.mjs').Meter} meter @param {number} bytes */
+export function cost(meter, bytes) {
+  return { cpuMsPerMB: (meter.sum('cpuSeconds') * 1000) / (bytes / million), rssMiB: Math.round(meter.sum('rssMiB')), nodes: meter.spent }
 }
 
 /** @param {Load} load */

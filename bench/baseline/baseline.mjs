@@ -7,26 +7,15 @@ import { ProcessGroup } from './process-group.mjs'
 
 /** @typedef {import('../cases.mjs').Case} Case */
 
-/** The baseline cannot read or compact stored records, and has no transactions or share groups. @type {ReadonlySet<import('../cases.mjs').Tool>} */
-const unsupportedTools = new Set([
-  'raw-acls',
-  'raw-fetch',
-  'raw-tail',
-  'raw-cold',
-  'gaps-cold',
-  'gaps-compaction',
-  'transaction-rate',
-  'transaction-failover',
-  'share-rate',
-  'share-failover',
-])
+/** The baseline cannot read stored records, and has no elections, transactions or share groups. @type {ReadonlySet<import('../cases.mjs').Tool>} */
+const supportedTools = new Set(['raw-produce', 'many-partitions', 'java-produce', 'java-consume', 'java-latency', 'java-end-to-end'])
 
 /** @param {Case} given */
-export const baselineSupports = ({ tool, settings }) => !unsupportedTools.has(tool) && settings.security === undefined
+export const baselineSupports = ({ tool, settings }) => supportedTools.has(tool) && !settings.tls
 
 /** @param {Case} given @returns {Promise<import('../subject.mjs').Measurable>} */
 export async function startBaseline({ tool, needsJava, settings }) {
-  if (needsJava) return OffloadedCluster.startWithProxies(tool === 'consumer-perf')
+  if (needsJava) return OffloadedCluster.startWithProxies(tool === 'java-consume')
   const { batchBytes } = settings
   const processSettings = Array.from({ length: replicas }, () => ({
     directory: temporaryDirectory('baseline'),
@@ -45,19 +34,13 @@ class Baseline {
   constructor(group, settings) {
     this.system = /** @type {const} */ ('bare')
     this.group = group
-    this.settings = settings
     this.directories = settings.map(({ directory }) => directory)
     /** Empty, because Kafka clients cannot connect to the baseline. */
     this.bootstrap = ''
-    this.deletePauseMs = 0
   }
 
   get pids() {
     return this.group.pids
-  }
-
-  get ports() {
-    return this.group.ports.map(({ ping }) => ping)
   }
 
   /** @param {number} partitions */
@@ -71,15 +54,8 @@ class Baseline {
     return this.group.command(() => ({ partitions }))
   }
 
-  /** Partitions are available as soon as they are created. */
-  async waitServed() {}
-
   remove() {
     return this.create(0)
-  }
-
-  configure() {
-    return Promise.reject(new Error('the no-op baseline has no topic configuration'))
   }
 
   async leaders() {
@@ -87,21 +63,9 @@ class Baseline {
     return Array.from({ length: partitions }, (_, partition) => ({ partition, port: ports[partition % replicas]?.produce ?? 0 }))
   }
 
-  async hasLeaders() {
-    return this.group.partitions > 0
-  }
-
   /** The baseline has no elections. */
   async epochs() {
     return null
-  }
-
-  async restart() {
-    const stopping = performance.now()
-    await this.group.stop()
-    const starting = performance.now()
-    this.group = await ProcessGroup.start(this.settings)
-    return { stopSeconds: (starting - stopping) / 1000, startSeconds: (performance.now() - starting) / 1000 }
   }
 
   async stop() {

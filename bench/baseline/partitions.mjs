@@ -1,5 +1,5 @@
 // Minimal on-disk partitions: one directory each, with a topic id file and one segment.
-import { closeSync, fstatSync, mkdirSync, openSync, readdirSync, readFileSync, rmSync, writeFileSync, writeSync } from 'node:fs'
+import { closeSync, mkdirSync, openSync, readdirSync, rmSync, writeFileSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 
@@ -12,7 +12,6 @@ const leaders = 3
 /** The partitions of the current topic. */
 export class Partitions {
   /**
-   * Opens the existing partitions.
    * @param {string} directory
    * @param {number} [batchBytes] the workload's batch size; consecutive batches go to different partitions
    */
@@ -20,11 +19,8 @@ export class Partitions {
     this.directory = directory
     this.batchBytes = batchBytes
     this.writes = 0
-    this.segments = readdirSync(directory).map((name) => {
-      readFileSync(join(directory, name, idName))
-      const file = openSync(join(directory, name, segmentName), 'r+')
-      return { file, size: fstatSync(file).size }
-    })
+    /** @type {{ file: number, size: number }[]} */
+    this.segments = []
   }
 
   /** Replaces the existing partitions. Works in short time slices, so that requests are served meanwhile. @param {number} count */

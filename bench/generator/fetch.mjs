@@ -1,5 +1,5 @@
 // The fetch load. Like a consumer, each connection fetches its partitions in a loop, with one request in flight.
-// Invariants: offsets only increase, and only complete batches are counted.
+// Invariants: offsets only increase until a restart, and only complete batches are counted.
 import { parseFetchResponse, fetchFrame } from './frames.mjs'
 
 /** Totals over all fetch connections. */
@@ -13,7 +13,7 @@ export class Fetches {
   }
 }
 
-/** @typedef {{ partition: number, offset: number, endOffset: number }} Position `endOffset`: the offset at which to stop, or Infinity */
+/** @typedef {{ partition: number, offset: number, endOffset: number, restartOffset?: number }} Position `endOffset`: the offset at which to stop or restart, or Infinity */
 
 export class FetchConnection {
   /**
@@ -55,7 +55,7 @@ export class FetchConnection {
       if (errorCode !== 0) this.fetches.errors[errorCode] = (this.fetches.errors[errorCode] ?? 0) + 1
       const position = this.positions[this.indexOf.get(partition) ?? -1]
       if (position === undefined || nextOffset <= position.offset) continue
-      position.offset = nextOffset
+      position.offset = nextOffset >= position.endOffset ? (position.restartOffset ?? nextOffset) : nextOffset
       this.fetches.records += records
       this.fetches.bytes += bytes
     }

@@ -192,6 +192,7 @@ async function consumers(plan, fetches) {
     const positions = partitions.map((partition) => ({
       partition,
       offset: begins.get(partition) ?? 0,
+      ...(plan.repeats === true && { restartOffset: begins.get(partition) ?? 0 }),
       endOffset: plan.from === 'tail' ? Number.POSITIVE_INFINITY : (ends.get(partition) ?? 0),
     }))
     const loop = new FetchConnection({ topic: plan.topic, positions, limits: plan.limits, fetches })

@@ -8,14 +8,11 @@ import { fill, segments } from '../../bench/workload-helpers.mjs'
 const [given] = selectCases(['raw-16k'], false)
 assert.ok(given !== undefined)
 
-test('every baseline process stores all acknowledged bytes and reopens its partitions after a restart', async (t) => {
+test('every baseline process stores all acknowledged bytes', async (t) => {
   const subject = await startBaseline(given)
   t.after(() => subject.stop())
   const topic = await subject.topic(30)
-  await fill(topic, { subject, settings: given.settings, unit: '', amount: 1, scale: 1 }, 3_000_000)
-  const before = subject.pids
-  await subject.restart(topic)
-  assert.ok(subject.pids.every((pid) => !before.includes(pid)))
+  await fill(topic, { subject, settings: given.settings }, 3_000_000)
   assert.equal((await subject.leaders(topic)).length, 30)
   for (const directory of subject.directories) {
     const sizes = segments({ directories: [directory] }, topic).map((file) => statSync(file).size)

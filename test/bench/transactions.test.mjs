@@ -2,7 +2,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { baselineSupports } from '../../bench/baseline/baseline.mjs'
 import { cases, selectCases } from '../../bench/cases.mjs'
-import { commitFigures, longestPause } from '../../bench/transactions.mjs'
+import { longestPause } from '../../bench/failover.mjs'
+import { commitFigures } from '../../bench/transactions.mjs'
 
 /** Transactions of one producer, each of which begins when the previous one is committed. @param {...number} commits */
 const backToBack = (...commits) => commits.map((committed, at) => [commits[at - 1] ?? 0, committed])
@@ -16,9 +17,9 @@ test('the rate and the latency count only the commits of the measured period', (
 })
 
 test('the pause counts from the kill, and a commit that was in flight does not hide it', () => {
-  assert.equal(longestPause(backToBack(900, 1300, 1305), 1000), 300)
-  assert.equal(longestPause(backToBack(900, 1001, 1401, 1405), 1000), 400)
-  assert.throws(() => longestPause(backToBack(900), 1000), /after the kill/)
+  assert.equal(longestPause([900, 1300, 1305], 1000), 300)
+  assert.equal(longestPause([900, 1001, 1401, 1405], 1000), 400)
+  assert.throws(() => longestPause([900], 1000), /after the kill/)
 })
 
 test('the transaction cases need Java and a real cluster, and the one that kills a broker runs last', () => {

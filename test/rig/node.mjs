@@ -19,13 +19,22 @@ export const shortBrokerSession = { 'broker.session.timeout.ms': 3000, 'broker.h
 /** The command lines of each kind of node. */
 export const programs = {
   // The bundled build, as installed, if the bundler has run.
-  odradek: odradek(() => join(dist, existsSync(join(dist, 'app')) ? 'app' : 'cli', 'main.js')),
+  odradek: odradek(() => mainOf(dist)),
   // The unbundled build, so that profiles and stack traces name the source files.
   modules: odradek(() => join(dist, 'cli', 'main.js')),
   released: odradek(releasedMain),
   kafka: kafka(() => join(jarsDirectory(), '*')),
   kafka39: kafka(kafka39ClassPath, 'log4j2-server.properties', 'log4j2-server.properties'),
   kafka44: kafka(() => join(kafka44Jars(), '*')),
+}
+
+/** @param {string} directory the dist directory of a build */
+const mainOf = (directory) => join(directory, existsSync(join(directory, 'app')) ? 'app' : 'cli', 'main.js')
+
+/** Adds the build in a dist directory to `programs`, and returns its kind. @param {string} directory */
+export function addBuild(directory) {
+  programs[directory] = odradek(() => mainOf(directory))
+  return /** @type {keyof typeof programs} */ (directory)
 }
 
 /** @param {() => string} classPath */

@@ -92,6 +92,10 @@ public final class Peer {
       case "transactionLoadStart" -> TransactionLoad.start(c);
       case "transactionLoadNow" -> TransactionLoad.now();
       case "transactionLoadStop" -> TransactionLoad.stop();
+      case "timedProduce" -> TimedLoad.produce(c);
+      case "timedProduceAtRate" -> TimedLoad.produceAtRate(c);
+      case "timedConsume" -> TimedLoad.consume(c);
+      case "timedEndToEnd" -> TimedLoad.endToEnd(c);
       case "pipeline" -> Pipeline.run(c);
       case "shareLoadStart" -> ShareLoad.start(c);
       case "shareLoadPause" -> ShareLoad.pause(c);

@@ -13,6 +13,8 @@ import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 /** The benchmark's share consumers. Each has its own thread, and accepts the records of a poll with its next poll. */
 final class ShareLoad {
   private static final Duration POLL = Duration.ofMillis(100);
+  /** After a broker was killed, close() would wait for its default of 30 s. */
+  private static final Duration CLOSE = Duration.ofSeconds(1);
   private static final List<FutureTask<Void>> TASKS = new ArrayList<>();
   /** The time and the number of records of each poll that returned some. */
   private static final List<double[]> DELIVERIES = new ArrayList<>();
@@ -22,6 +24,10 @@ final class ShareLoad {
   private ShareLoad() {}
 
   static Object start(JsonNode c) {
+    stopped = false;
+    paused = false;
+    TASKS.clear();
+    DELIVERIES.clear();
     Map<String, Object> settings = new HashMap<>(Admins.strings(c.get("consumerSettings")));
     settings.put("bootstrap.servers", c.get("bootstrap").asText());
     settings.put("group.id", c.get("group").asText());
@@ -34,7 +40,8 @@ final class ShareLoad {
   }
 
   private static Void consume(Map<String, Object> settings, String topic, long pollPauseMs) throws InterruptedException {
-    try (var consumer = new KafkaShareConsumer<>(settings, new ByteArrayDeserializer(), new ByteArrayDeserializer())) {
+    var consumer = new KafkaShareConsumer<>(settings, new ByteArrayDeserializer(), new ByteArrayDeserializer());
+    try {
       consumer.subscribe(List.of(topic));
       while (!stopped) {
         int count = paused ? 0 : consumer.poll(POLL).count();
@@ -45,6 +52,8 @@ final class ShareLoad {
         }
         if (paused || pollPauseMs > 0) Thread.sleep(Math.max(1, pollPauseMs));
       }
+    } finally {
+      consumer.close(CLOSE);
     }
     return null;
   }

@@ -27,6 +27,9 @@ final class TransactionLoad {
   }
 
   static Object start(JsonNode c) {
+    stopped = false;
+    TASKS.clear();
+    PRODUCERS.clear();
     String topic = c.get("topic").asText();
     int partitions = c.get("partitions").asInt();
     String value = "x".repeat(c.get("recordSize").asInt());

@@ -1,16 +1,20 @@
 // Measures how long a broker's event loop stalls during heavy work. Each broker receives a trivial request at a fixed rate on a dedicated
 // connection, and latency counts from the time at which the request was due.
 import { statSync } from 'node:fs'
-import { generate } from './generator/generator.mjs'
-import { evictFromPageCache } from './machine.mjs'
-import { requireNoErrors, fill, limits, million, producePlan, segments, withTopic } from './workload-helpers.mjs'
+import { generate } from '../../bench/generator/generator.mjs'
+import { evictFromPageCache } from '../../bench/machine.mjs'
+import { requireNoErrors, fill, limits, million, producePlan, segments, withTopic } from '../../bench/workload-helpers.mjs'
 
-/** @typedef {import('./workload-helpers.mjs').Job} Job */
-/** @typedef {import('./workload-helpers.mjs').Outcome} Outcome */
+/**
+ * @typedef {object} Job
+ * @property {import('../../bench/subject.mjs').Subject} subject
+ * @property {Record<string, any>} settings
+ * @property {number} amount seconds
+ * @property {() => Promise<() => Promise<void>>} [watch] called when the measurement starts; the returned function is called when it ends
+ */
+/** @typedef {import('../../bench/workload-helpers.mjs').Outcome} Outcome */
 
 const pingIntervalMs = 5
-/** Also applies to quick runs, because the cleaner checks for work only once per second. */
-const cleaningSecondsMin = 3
 
 /**
  * Measures the latency while `work` runs, for the duration of the case.
@@ -70,9 +74,9 @@ export async function stallsFromLargeRequests(job) {
 
 /** @type {(job: Job) => Promise<Outcome>} */
 export function stallsFromColdReads(job) {
-  const { subject, settings, amount, scale } = job
+  const { subject, settings, amount } = job
   return withTopic(subject, settings.partitions, async (topic) => {
-    await fill(topic, job, settings.megabytes * million * scale)
+    await fill(topic, job, settings.megabytes * million)
     evictFromPageCache(segments(subject, topic))
     const leaders = await subject.leaders(topic)
     return measureStalls(job, async () =>
@@ -99,15 +103,14 @@ export async function stallsFromTopicCreation(job) {
  * @type {(job: Job) => Promise<Outcome>}
  */
 export async function stallsFromCompaction(job) {
-  const { subject, settings, scale } = job
+  const { subject, settings } = job
   const held = { 'min.compaction.lag.ms': 3_600_000 }
-  const compacted = { 'cleanup.policy': 'compact', 'min.cleanable.dirty.ratio': 0.01, 'segment.bytes': Math.round(16 * 2 ** 20 * scale) }
+  const compacted = { 'cleanup.policy': 'compact', 'min.cleanable.dirty.ratio': 0.01, 'segment.bytes': 16 * 2 ** 20 }
   const topic = await subject.topic(settings.partitions, undefined, { ...compacted, ...held })
   try {
-    await fill(topic, { ...job, settings: { ...settings, keys: 1000 } }, settings.megabytes * million * scale)
+    await fill(topic, { ...job, settings: { ...settings, keys: 1000 } }, settings.megabytes * million)
     const before = bytesOf(subject, topic)
-    const amount = Math.max(job.amount, cleaningSecondsMin)
-    const outcome = await measureStalls({ ...job, amount }, () => subject.configure(topic, { 'min.compaction.lag.ms': 0 }))
+    const outcome = await measureStalls(job, () => subject.configure(topic, { 'min.compaction.lag.ms': 0 }))
     const left = bytesOf(subject, topic) / before
     if (left > 0.9) throw new Error('the cleaner removed less than 10 % of the log during the measurement')
     return { ...outcome, details: { ...outcome.details, left } }
@@ -116,6 +119,6 @@ export async function stallsFromCompaction(job) {
   }
 }
 
-/** Tolerates segments that are deleted concurrently. @param {import('./workload-helpers.mjs').Subject} subject @param {string} topic */
+/** Tolerates segments that are deleted concurrently. @param {import('../../bench/workload-helpers.mjs').Subject} subject @param {string} topic */
 const bytesOf = (subject, topic) =>
   segments(subject, topic).reduce((sum, file) => sum + (statSync(file, { throwIfNoEntry: false })?.size ?? 0), 0)
