@@ -280,6 +280,18 @@ test('an ACL that forbids one change fails that request only', async () => {
   assert.equal(epoch(), 1)
 })
 
+test('an ACL that forbids a takeover is logged, and the session timeout replaces the killed controller', async () => {
+  const { world, ensemble, epoch, logged } = worldWith({})
+  await world.until(() => ensemble.isHealthy, 5_000)
+  ensemble.create('/kafka', [{ ...worldAll, permissions: permissions.all - permissions.delete }])
+  await world.startAll()
+  world.kill(world.activeController() ?? 0)
+  await world.clock.advance(1_000)
+  assert.equal(epoch(), 1)
+  assert.equal(logged(/zookeeper-refuses: .*noAuth at \/controller\. The ACL/).length, 1)
+  await world.until(() => epoch() === 2, 5_000)
+})
+
 test('a node that may not read the metadata stands for election less and less often', async () => {
   const { world, ensemble, epoch, logged } = worldWith({}, { nodes: 1 })
   await world.until(() => ensemble.isHealthy, 5_000)

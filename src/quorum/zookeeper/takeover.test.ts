@@ -92,6 +92,32 @@ test("a replaced leader does not mistake its successor's writes for its own lost
   assert.equal(host.committed, committed)
 })
 
+test('a node that is replaced while it loads the metadata does not lead', async () => {
+  const { world, leader, standbys } = await cluster(7)
+  // The first node to load stalls after it has read the log end offset.
+  const stalled: { member: Member; resume: () => void }[] = []
+  for (const member of world.members.values()) {
+    const { client } = member
+    assert.ok(client !== null)
+    const children = client.children.bind(client)
+    client.children = async (path) => {
+      if (stalled.length === 0) await new Promise<void>((resume) => stalled.push({ member, resume }))
+      return children(path)
+    }
+  }
+  world.kill(leader.id)
+  await world.run(300)
+  const [loading] = stalled
+  assert.ok(loading !== undefined)
+  world.reject(loading.member.id, standbys)
+  await untilEpoch(world, 3, 200)
+  world.leaders()[0]?.host.writeTopic(3)
+  await world.run(100)
+  loading.resume()
+  await world.until('all nodes to catch up', () => world.isCaughtUp())
+  assert.equal(loading.member.host.snapshots, 0)
+})
+
 test('a leader of a release without takeovers is replaced only when its session expires', async () => {
   const { world, leader } = await cluster(6)
   const active = activeControllerIn(world.ensemble.get(paths.activeController).data.toString())
