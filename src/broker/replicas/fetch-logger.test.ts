@@ -29,3 +29,16 @@ test('a leader that rejects fetches for one second is not logged, even if that r
 test('a leader that keeps rejecting fetches is logged after two seconds', async () => {
   assert.deepEqual(await loggedAt('logIfPersistent', attempts(0, 15_000)), [2_000, 12_000])
 })
+
+test('a leader that rejects a thousand partitions causes ten lines every ten seconds', async () => {
+  const clock = new ManualClock(0)
+  const lines: string[] = []
+  const logger = new FetchLogger({ clock, log: { write: (_level, _event, message) => void lines.push(message) } })
+  const partitions = Array.from({ length: 1_000 }, (_unused, at) => ({ name: `t-${at}` }))
+  for (let second = 0; second < 15; second += 1) {
+    for (const partition of partitions) logger.logIfPersistent(partition, 'refused')
+    await clock.advance(1_000)
+  }
+  assert.equal(lines.length, 20)
+  assert.equal(lines[9], 't-9: refused. Further partitions with this error are not logged.')
+})
