@@ -89,6 +89,18 @@ function compile() {
 }
 
 /**
+ * Each is bundled alone. esbuild makes a chunk for every set of entry points and lazy imports that share code, so in a common bundle a thread
+ * would load some 90 chunks, and code that only others use.
+ */
+const programEntries = [
+  'cli/main.js',
+  'cli/server-command.js',
+  'node/controller-thread.js',
+  'node/backup-heartbeat/backup-heartbeat-thread.js',
+  'http/api/planner-thread.js',
+]
+
+/**
  * Bundles the program into a few files, because loading 250 modules one by one takes a third of a node's start-up time. Unit tests and
  * profiles use the unbundled modules, and so does everything else on a platform where esbuild does not run.
  */
@@ -112,11 +124,13 @@ function bundle() {
         logLevel: 'silent',
         ...options,
       })
-    build(['cli/main.js', 'node/controller-thread.js', 'http/api/planner-thread.js', 'node/backup-heartbeat/backup-heartbeat-thread.js'], {
-      splitting: true,
-      entryNames: '[name]',
-      outdir: app,
-    })
+    for (const entry of programEntries)
+      build([entry], {
+        splitting: true,
+        entryNames: '[name]',
+        outdir: app,
+        external: entry === 'cli/main.js' ? ['*/server-command.js'] : [],
+      })
     build(['testing/cluster-thread.js'], { outfile: join(app, 'cluster-thread.js') })
     // Jest's loader cannot require an ES module, so the facade is also compiled to CommonJS.
     build(['testing/index.js'], {

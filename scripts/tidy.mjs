@@ -74,8 +74,11 @@ const NODE_MODULES_ALLOWED = {
   protocol: new Set(['node:crypto', 'node:zlib', 'node:module', 'node:vm']),
 }
 
-/** Files that read a package's WebAssembly binary, which is loading code and not I/O. */
-const WASM_LOADERS = new Set(['protocol/compression/libzstd.ts'])
+/** Files that load a package or its WebAssembly binary, which is not I/O, and the Node module that each needs for it. */
+const CODE_LOADERS = new Map([
+  ['base/lazy-package.ts', 'node:module'],
+  ['protocol/compression/libzstd.ts', 'node:fs'],
+])
 
 const problems = []
 const report = (file, line, text) => problems.push(`${relative(root, file)}${line === 0 ? '' : `:${line}`}: ${text}`)
@@ -121,8 +124,8 @@ for (const file of sources) {
         report(file, line, `${directory} (layer ${rules.layer}) may not import ${other} (layer ${DIRECTORIES[other].layer})`)
     } else if (target.startsWith('node:') && rules.ioClass !== 'shell' && !isTest) {
       const allowed = NODE_MODULES_ALLOWED[directory] ?? NODE_MODULES_ALLOWED[rules.ioClass]
-      const loadsWasm = target === 'node:fs' && WASM_LOADERS.has(relative(src, file))
-      if (!allowed.has(target) && !loadsWasm) report(file, line, `${rules.ioClass} code may not import ${target}: go through base/ports.ts`)
+      const loadsCode = CODE_LOADERS.get(relative(src, file)) === target
+      if (!allowed.has(target) && !loadsCode) report(file, line, `${rules.ioClass} code may not import ${target}: go through base/ports.ts`)
     }
   }
   if (isTest || rules.ioClass === 'shell') continue

@@ -1,5 +1,8 @@
-import { RE2JS, RE2JSException, RE2JSSyntaxException } from 're2js'
+import type * as Re2js from 're2js'
+import { lazyPackage } from './lazy-package.ts'
 import { stepsOf } from './regex-steps.ts'
+
+const re2js = lazyPackage<typeof Re2js>('re2js')
 
 /** A compiled regex that matches in time linear in the length of the name. */
 export interface Regex {
@@ -51,7 +54,7 @@ export interface Replacement extends Regex {
 export function compileReplacement(expression: string, template: string): Replacement | InvalidRegex {
   const regex = compileRegex(expression)
   if (isInvalid(regex)) return regex
-  const compiled = RE2JS.compile(expression)
+  const compiled = re2js().RE2JS.compile(expression)
   const replaceAll = (text: string): string => {
     const matcher = compiled.matcher(text)
     const expand = (whole: string, escaped?: string, digits?: string, name?: string): string => {
@@ -78,6 +81,7 @@ export function isInvalid(regex: Regex | InvalidRegex): regex is InvalidRegex {
 
 function compile(expression: string): Regex | InvalidRegex {
   if (stepsOf(expression) > regexStepsMax) return invalid(expression, `more than ${regexStepsMax} steps`)
+  const { RE2JS, RE2JSException } = re2js()
   try {
     const compiled = RE2JS.compile(expression)
     return { expression, matches: (name) => compiled.testExact(name) }
@@ -91,6 +95,6 @@ function invalid(expression: string, description: string): InvalidRegex {
   return { expression, description }
 }
 
-function descriptionOf(error: RE2JSException): string {
-  return error instanceof RE2JSSyntaxException ? error.getDescription() : error.message
+function descriptionOf(error: Re2js.RE2JSException): string {
+  return error instanceof re2js().RE2JSSyntaxException ? error.getDescription() : error.message
 }

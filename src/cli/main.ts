@@ -100,7 +100,7 @@ program
       file: string | undefined,
       options: { readonly fromEnv: boolean; readonly override: readonly string[]; readonly brokers?: number },
     ) => {
-      const { runServer } = await import('../node/server-main.ts')
+      const { runServer } = await import('./server-command.ts')
       await runServer({ file, fromEnv: options.fromEnv, overrides: options.override }, options.brokers)
     },
   )

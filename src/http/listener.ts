@@ -2,11 +2,15 @@ import { createServer, type IncomingMessage, type Server, type ServerOptions, ty
 import { createServer as createSecureServer } from 'node:https'
 import type { Socket } from 'node:net'
 import { type SecureContextOptions, TLSSocket } from 'node:tls'
-import { getRequestListener, type Http2Bindings, type HttpBindings } from '@hono/node-server'
+import type { getRequestListener, Http2Bindings, HttpBindings } from '@hono/node-server'
 import { assert } from '../base/assert.ts'
+import { lazyPackage } from '../base/lazy-package.ts'
 import type { ConnectionBudget, Log } from '../base/ports.ts'
 import type { Millis } from '../base/units.ts'
 import type { HostPort } from '../config/listeners.ts'
+
+/** It loads Node's fetch and HTTP/2 implementations, which take 30 ms and 7 MiB, so it waits for the first request. */
+const adapter = lazyPackage<{ readonly getRequestListener: typeof getRequestListener }>('@hono/node-server')
 
 export interface HttpLimits {
   /**
@@ -45,13 +49,15 @@ export class HttpListener {
   private readonly deps: HttpListenerDeps
   private readonly limits: HttpLimits
   private readonly server: Server
+  private readonly respond: Respond
+  private handler: ReturnType<typeof getRequestListener> | null = null
   /** The number of pending requests of each connection, ordered by the time of its last request. */
   private readonly connections = new Map<Socket, { pending: number }>()
 
   constructor(deps: HttpListenerDeps, respond: Respond, limits = httpLimits) {
     this.deps = deps
     this.limits = limits
-    const handle = getRequestListener(respond, { overrideGlobalObjects: false, hostname: 'localhost' })
+    this.respond = respond
     const options = {
       maxHeaderSize: limits.headerBytesMax,
       headersTimeout: limits.requestTimeoutMs,
@@ -61,7 +67,7 @@ export class HttpListener {
     }
     this.server = deps.certificate === undefined ? createServer(options) : secureServer(options, deps.certificate)
     this.server.on('request', (request, response) => {
-      if (this.admit(request, response)) void handle(request, response)
+      if (this.admit(request, response)) this.handle(request, response)
     })
     this.server.timeout = limits.idleTimeoutMs
     this.server.on('connection', (socket) => this.onConnection(socket))
@@ -94,6 +100,21 @@ export class HttpListener {
   close(): void {
     this.server.close()
     for (const socket of this.connections.keys()) socket.destroy()
+  }
+
+  private handle(request: IncomingMessage, response: ServerResponse): void {
+    try {
+      this.handler ??= adapter().getRequestListener(this.respond, { overrideGlobalObjects: false, hostname: 'localhost' })
+    } catch (error) {
+      this.deps.log.write(
+        'error',
+        'request-failed',
+        `Failed to load the HTTP server's packages: ${String(error)}. The next request tries again.`,
+      )
+      response.writeHead(503, { Connection: 'close' }).end()
+      return
+    }
+    void this.handler(request, response)
   }
 
   private onConnection(socket: Socket): void {

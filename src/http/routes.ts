@@ -1,7 +1,10 @@
-import { type Context, Hono } from 'hono'
+import type { Context, Hono } from 'hono'
+import { lazyPackage } from '../base/lazy-package.ts'
 import type { Log } from '../base/ports.ts'
 import type { ScrapeOptions } from '../metrics/writer.ts'
 import { type HealthCheck, healthChecks, type Reason } from './health.ts'
+
+const hono = lazyPackage<{ readonly Hono: typeof Hono }>('hono')
 
 /** All that the routes may ask of the node. */
 export interface ServedNode {
@@ -13,7 +16,7 @@ export interface ServedNode {
 
 /** The routes of a node. They only read, and need no authentication. */
 export function routes(node: ServedNode, log: Log): Hono {
-  const app = new Hono()
+  const app = new (hono().Hono)()
   app.use(async (c, next) => {
     c.header('Cache-Control', 'no-store')
     c.header('X-Content-Type-Options', 'nosniff')

@@ -15,10 +15,13 @@ export async function serveHttp(
   node: ServedNode & ConsoleNode,
   mayFallBack: boolean,
 ): Promise<void> {
-  const monitoring = routes(node, deps.log)
+  let monitoring: Respond | null = null
   let consoleApp: Promise<Respond> | null = null
   const listener = new HttpListener(deps, async (request, bindings) => {
-    if (!node.config.console.isEnabled || !isConsoleRequest(request)) return monitoring.fetch(request)
+    if (!node.config.console.isEnabled || !isConsoleRequest(request)) {
+      monitoring ??= routes(node, deps.log).fetch
+      return monitoring(request, bindings)
+    }
     consoleApp ??= import('../http/console.ts').then(({ createConsole }) => createConsole(node).fetch)
     return (await consoleApp)(request, bindings)
   })

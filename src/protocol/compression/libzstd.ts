@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { MalformedError } from '../reader.ts'
-import { prepareToLoad } from './native-package.ts'
+import { prepareToLoad } from '../../base/lazy-package.ts'
 import { CodecUnavailableError } from './outcomes.ts'
 
 /**

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildBatch } from '../records/batch-builder.ts'
 import { decodeRecords } from '../records/records.ts'
-import { beforeLoadingPackages } from './native-package.ts'
+import { beforeLoadingPackages } from '../../base/lazy-package.ts'
 
 test('every codec lets the node free descriptors before its package is loaded, and not on later batches', () => {
   const prepared: string[] = []

@@ -1,0 +1,2 @@
+// An entry point of the bundler: the server is bundled apart from the other commands (scripts/prepare.mjs).
+export { runServer } from '../node/server-main.ts'
