@@ -2,7 +2,7 @@
 //   node test/measure/scale.mjs [--partitions 10000] [--rounds 1] [--profile DIRECTORY]
 // A round kills one node that is not the active controller, and then the one that is. TMPDIR sets the data location.
 // Failover is the time from the signal until each of 60 partitions, spread evenly, has acknowledged a write with acks=all. The client
-// retries every 10 ms and requests no metadata. Every partition holds a record before the first kill.
+// retries every 10 ms and requests no metadata. Every partition holds a record and has been checkpointed before the first kill.
 // Each line ends with the elections, the longest event-loop delay of any thread, and the CPU time of the nodes that ran throughout.
 // --profile writes a CPU profile of each thread for each line, which slows the nodes.
 import { readFileSync } from 'node:fs'
@@ -29,6 +29,8 @@ const partitionsPerTopic = 10_000
 const partitionsPerProduce = 500
 const probeCount = 60
 const retryMs = 10
+/** `replica.high.watermark.checkpoint.interval.ms`. The first checkpoint creates a leader epoch file for every partition. */
+const checkpointIntervalMs = 5000
 const timeoutMs = 120_000
 
 const all = Array.from({ length: count }, (_, at) => ({
@@ -205,6 +207,7 @@ async function measureShutdown() {
 try {
   process.stdout.write(`${count} partitions of 3 replicas on three nodes\n`)
   await measureCreation()
+  await sleep(checkpointIntervalMs)
   for (let round = 0; round < Number(values.rounds); round += 1) {
     await settle()
     await measureKill('a node with a standby controller', await standby())
