@@ -275,7 +275,7 @@ async function readFromSegment(source: Source, start: ReadStart, bounds: ReadBou
   const { files, segment } = source
   const until = segment.size
   let { position, from: next } = start
-  let wanted = bounds.maxBytes + searchBytes
+  let wanted = firstReadBytes(start, bounds)
   let fits = start.entry === null
   while (position < until) {
     const length = Math.min(wanted, until - position)
@@ -303,6 +303,14 @@ async function readFromSegment(source: Source, start: ReadStart, bounds: ReadBou
   if (start.isContiguous && next !== start.until)
     throw new CorruptLogError(segment.logPath, position, bounds.offset, `the segment ends at offset ${next}, not at ${start.until}`)
   return { read: emptyRead(bounds.offset), nextPosition: position, exhausted: true }
+}
+
+/**
+ * A read that starts at the requested batch needs no search. Without the extra bytes, a fetch of 1 MiB takes a pooled buffer of 1 MiB instead
+ * of 2 MiB, so the pool covers twice as many partitions.
+ */
+function firstReadBytes(start: ReadStart, { offset, maxBytes }: ReadBounds): number {
+  return start.entry === null && start.from === offset ? Math.max(maxBytes, searchBytes) : maxBytes + searchBytes
 }
 
 async function bytesAt({ files, segment }: Source, position: number, into: Buffer, bounds: ReadBounds): Promise<Buffer> {

@@ -1,6 +1,6 @@
 import { BufferPool } from '../../base/buffer-pool.ts'
 
-/** A fetch requests 1 MiB per partition by default, and the log reads slightly more. */
+/** A fetch requests 1 MiB per partition by default, and the log reads slightly more if it has to search. */
 const largestBytes = 4 * 1024 * 1024
 /** The pool size per thread: enough for the responses in flight to a few consumers. */
 const keptBytesMax = 32 * 1024 * 1024

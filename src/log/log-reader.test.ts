@@ -1,0 +1,42 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { asRead, LogWorld, buildTestBatch } from '../sim/log-world.ts'
+import { CorruptLogError } from './outcomes.ts'
+
+const batches = 600
+const batchBytes = buildTestBatch({}).length
+/** Enough batches to exceed the smallest file read. */
+const batchesPerRead = 200
+
+async function logInOneFile() {
+  const world = new LogWorld({ segmentBytes: 1_000_000 }).withoutTail()
+  const log = await world.open()
+  for (let i = 0; i < batches; i++) log.appendAsLeader(buildTestBatch({}), 1, 0)
+  await log.flush()
+  return { world, log }
+}
+
+test('a sequential read takes a buffer of its size limit, and returns every batch that fits', async (t) => {
+  const { world, log } = await logInOneFile()
+  const bufferToSend = t.mock.method(world.disk, 'bufferToSend')
+  for (let extra = 0; extra < batchBytes; extra++) {
+    const maxBytes = batchesPerRead * batchBytes + extra
+    bufferToSend.mock.resetCalls()
+    for (const offset of [0, batchesPerRead]) {
+      const read = asRead(await log.readToSend(offset, maxBytes, batches, true))
+      assert.deepEqual([read.startOffset, read.endOffset], [offset, offset + batchesPerRead])
+    }
+    assert.deepEqual(
+      bufferToSend.mock.calls.map((call) => call.arguments[0]),
+      [maxBytes, maxBytes],
+    )
+  }
+})
+
+test('a read that fills its buffer still checks the order of the batch after it', async () => {
+  const { world, log } = await logInOneFile()
+  const file = world.disk.open('logs/t-0/00000000000000000000.log', { create: false })
+  file.write(batchesPerRead * batchBytes, [Buffer.alloc(8)])
+  file.close()
+  await assert.rejects(async () => log.readToSend(0, batchesPerRead * batchBytes, batches, true), CorruptLogError)
+})
