@@ -141,7 +141,7 @@ export const cases = [
     settings: { partitions: 1000, recordSize: 1024, batchBytes: 16_000 },
     warmUpSeconds: 4,
     seconds: 6,
-    setUpSeconds: { odradek: 19, kafka: 30 },
+    setUpSeconds: { odradek: 19, kafka: 60 },
     figures: [
       cpuPerMB('producing 16 KB batches to 1,000 partitions'),
       { title: 'Idle CPU with 1,000 partitions', unit: '% of a core', path: ['idlePercent'] },
@@ -192,7 +192,7 @@ export const cases = [
     title: 'Share consumer outage after kill -9 of the leader',
     tool: 'share-failover',
     unit: 'ms',
-    settings: { partitions: 1, recordSize: 100, batchBytes: 2_000, consumers: 1, maxPollRecords: 10, pollPauseMs: 5, records: 80_000 },
+    settings: { partitions: 1, recordSize: 100, batchBytes: 2_000, consumers: 1, maxPollRecords: 10, pollPauseMs: 5 },
     seconds: 12,
     setUpSeconds: { odradek: 10, kafka: 36 },
   }),

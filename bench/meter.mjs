@@ -89,8 +89,9 @@ export class Meter {
   }
 }
 
-const quietSampleSeconds = 0.25
-const quietCores = 0.3
+const quietSampleSeconds = 0.4
+/** Two idle clusters together use up to this. */
+const quietCores = 0.4
 
 /** Waits until the processes have finished compiling and deleting files, or the time is over. @param {readonly number[]} pids @param {number} secondsMax */
 export async function waitUntilQuiet(pids, secondsMax) {

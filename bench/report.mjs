@@ -9,6 +9,7 @@ import { kafkaHeap, minInsync, replicas } from './subject.mjs'
 /** @typedef {import('./subject.mjs').System} System */
 
 export const chartName = 'benchmarks.svg'
+const idleCoresMax = 0.3
 
 /** Formats a number with three significant digits and thousands separators. @param {number} value */
 export const figureText = (value) => Number(value.toPrecision(3)).toLocaleString('en-US', { maximumSignificantDigits: 3 })
@@ -70,10 +71,12 @@ function warnings({ measured, quick }) {
   return [
     ...(quick ? ['This was a quick run, with short cases and little warm-up, which penalizes Kafka most. Do not quote its figures.'] : []),
     ...failed.map(({ name, system, round, why }) => `Failed: ${name}, ${system}, round ${round}: ${(why ?? '').split('\n')[0]}`),
+    ...(failed.length === 0 ? [] : ['The cases after a failure used a new cluster with a third of the warm-up.']),
     ...listOf(
       `Other processes used more than ${backgroundCpuMax * 100} % of a core during`,
       ({ strangers }) => strangers > backgroundCpuMax,
     ),
+    ...listOf(`The idle cluster used more than ${idleCoresMax * 100} % of a core during`, ({ idleCores = 0 }) => idleCores > idleCoresMax),
     ...listOf('A controller was elected or a broker lost leadership during', ({ elections = 0 }) => elections > 0),
     ...listOf('Shortened to keep the time limit', ({ scale = 1 }) => !quick && scale < 1),
     ...(measured.some(({ fileSystem }) => fileSystem === 'tmpfs') ? ['Data on tmpfs excludes the cost of a disk.'] : []),

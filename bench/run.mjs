@@ -25,7 +25,8 @@ const outputDirectory = join(root, '.build', 'bench')
 const GiB = 2 ** 30
 const bytesNeeded = 24 * GiB
 const quickScale = 0.15
-const quietWaitSecondsMax = 4
+/** Kafka is busy for many seconds after the deletion of 1,000 partitions. */
+const quietWaitSeconds = { usual: 4, afterManyPartitions: 25 }
 
 const print = (/** @type {string} */ text) => process.stdout.write(`${text}\n`)
 const messageOf = (/** @type {unknown} */ error) => (error instanceof Error ? error.message : String(error))
@@ -91,6 +92,8 @@ class Run {
     /** @type {ReturnType<typeof startPeer> | undefined} */
     this.peer = undefined
     this.failures = 0
+    /** Whether the previous measurement used many partitions. */
+    this.wasManyPartitions = false
   }
 
   get secondsLeft() {
@@ -191,7 +194,8 @@ class Run {
     const pidsOf = (/** @type {Measurable[]} */ subjects) => subjects.flatMap(({ pids }) => pids)
     const ownPids = () => [...pidsOf([...this.subjects.values()]), ...(this.peer === undefined ? [] : [this.peer.child.pid ?? 0])]
     const peer = this.javaPeer()
-    await waitUntilQuiet(ownPids(), quietWaitSecondsMax * Math.min(1, scale))
+    await waitUntilQuiet(ownPids(), this.wasManyPartitions ? quietWaitSeconds.afterManyPartitions : quietWaitSeconds.usual)
+    this.wasManyPartitions = it.tool === 'many-partitions'
     if (it.tool.endsWith('-produce')) await prefaultMemory(Math.min(1, scale))
     const epochs = async () => (it.tool.endsWith('-failover') ? null : subject.epochs())
     const before = await epochs()

@@ -14,7 +14,7 @@ const baselineWarmUpSeconds = 5
 const kafkaWarmUpFactor = 3
 const shorteningMin = 0.3
 /** A measurement fails after twice its expected time plus this margin. */
-const marginSeconds = 30
+const marginSeconds = 50
 
 /** @param {System} system @param {number} seconds Odradek's warm-up */
 export const warmUpFor = (system, seconds) => (system === 'kafka' ? kafkaWarmUpFactor : 1) * seconds

@@ -18,6 +18,8 @@ import { fill, producePlan, requireNoErrors, withTopic } from './workload-helper
 
 /** Two heartbeat intervals, after which every member has its partitions. */
 const assignmentSeconds = 11
+/** The consumer goes on while the last killed node restarts. */
+const spareBacklogSeconds = 25
 const warmUpBatchesPerSecond = 400
 /** The last records are left out, because some consumers have run out of records by then. */
 const measuredShare = 0.8
@@ -92,7 +94,8 @@ export function shareRate(job) {
 export function shareFailover(job) {
   const { cluster } = job.subject
   return withConsumers(job, async ({ topic, mark, collect }) => {
-    await fill(topic, job, job.settings.records * job.settings.recordSize)
+    const { maxPollRecords, pollPauseMs, recordSize } = job.settings
+    await fill(topic, job, ((job.seconds + spareBacklogSeconds) * 1000 * maxPollRecords * recordSize) / pollPauseMs)
     return killRepeatedly(job, topic, async (choose) => {
       await mark()
       await collect((deliveries) => deliveries.length > 0)

@@ -41,6 +41,7 @@ test('only a disturbed, shortened or quick run has warnings', () => {
   const pageWith = (/** @type {object} */ rest) => report(resultsOf(measurement('raw-16k', 'odradek', 1, rest))).page
   assert.doesNotMatch(pageWith({ elections: 0, scale: 1, fileSystem: 'ext4' }), /^>/m)
   assert.match(pageWith({ strangers: 0.5 }), /^> Other processes .*: raw-16k \(odradek\)\.$/m)
+  assert.match(pageWith({ idleCores: 1 }), /^> The idle cluster used more/m)
   assert.match(pageWith({ elections: 1 }), /^> A controller was elected/m)
   assert.match(pageWith({ scale: 0.5 }), /^> Shortened/m)
   assert.match(pageWith({ fileSystem: 'tmpfs' }), /^> Data on tmpfs/m)
