@@ -165,7 +165,9 @@ async function measureCreation() {
 /** Waits until the ISRs are full and the preferred replicas lead, and then until the nodes have finished the resulting work. */
 async function settle() {
   await untilEveryPartition((it) => it.isrNodes.length === 3)
-  await cluster.ask('electLeaders', 2, { electionType: 0, topicPartitions: null, timeoutMs })
+  // One request elects at most 10,000 leaders.
+  for (let elected = 0; elected < count; elected += partitionsPerTopic)
+    await cluster.ask('electLeaders', 2, { electionType: 0, topicPartitions: null, timeoutMs })
   await untilEveryPartition((it) => it.isrNodes.length === 3 && it.leaderId === it.replicaNodes[0])
   await writeTo(cluster.nodes, probes)
   await sleep(2000)
