@@ -143,6 +143,20 @@ test('a partition that is touched between the read and the response stays a cand
   assert.deepEqual(indexes(context), [1])
 })
 
+test('of two overlapping fetches, one that did not read a partition keeps it a candidate, unless the client forgot it', () => {
+  const sessions = newSessions()
+  const id = opened(sessions)
+  const partitions = [[0, 6], [1, 6]] as const // prettier-ignore
+  const first = sessions.open(request({ id, epoch: 1, partitions }), withIds, true, 0)
+  const results = read(first, some(1))
+  const second = sessions.open(request({ id, epoch: 2, partitions }), withIds, true, 0)
+  assert.deepEqual(indexes(second), [0, 1])
+  const third = sessions.open(request({ id, epoch: 3, forgotten: [1] }), withIds, true, 0)
+  first.respond(results, 0)
+  second.abandon()
+  assert.deepEqual(indexes(third), [0])
+})
+
 test('touching wakes followers for appends and consumers for high watermarks, and both for changes of state', () => {
   for (const [isFollower, expected] of [
     [true, ['appended', 'state']],

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { createHash, randomBytes } from 'node:crypto'
+import { createHash, randomBytes, randomFillSync } from 'node:crypto'
 import { test, type TestContext } from 'node:test'
 import { viewBytes } from '../../base/borrowed.ts'
 import type { Connection, Listener, Log } from '../../base/ports.ts'
@@ -12,6 +12,7 @@ import { SystemClock } from './clock.ts'
 import { SystemEntropy } from './entropy.ts'
 import { SystemNetwork } from './network.ts'
 import { SendBuffers } from './send-buffers.ts'
+import { SocketConnection } from './socket-connection.ts'
 
 const log: Log = { write: () => {} }
 const buffers = new SendBuffers()
@@ -296,4 +297,46 @@ test('a send buffer does not return to the pool from a broken connection', async
   await near.until(() => near.closed !== undefined)
   await new Promise((resolve) => setImmediate(resolve))
   assert.equal(buffers.isTracked(pooled), true)
+})
+
+test('short writes stay in order and keep their send buffers when the kernel accepts only a part', async (t) => {
+  const { near, far } = await pair(t)
+  far.connection.pause()
+  const expected = createHash('md5')
+  let bytes = 0
+  const write = (): Buffer => {
+    const pooled = randomFillSync(buffers.take(100_001))
+    const pieces = [randomBytes(7), Buffer.alloc(0), randomBytes(15_000), pooled]
+    for (const piece of pieces) {
+      expected.update(piece)
+      bytes += piece.length
+    }
+    near.connection.write(pieces)
+    return pooled
+  }
+  let pooled = write()
+  for (; near.connection.pendingBytes() === 0; pooled = write()) assert.ok(bytes < 100e6, 'the kernel buffer must fill up')
+  assert.equal(buffers.isTracked(pooled), true)
+  far.connection.resume()
+  for (let more = 0; more < 50; more += 1) {
+    write()
+    await new Promise((resolve) => setImmediate(resolve))
+  }
+  near.connection.end()
+  await far.until(() => far.closed !== undefined)
+  assert.equal(far.received, bytes)
+  assert.equal(far.digest.digest('hex'), expected.digest('hex'))
+  assert.equal(buffers.isTracked(pooled), false)
+})
+
+test('a write that finds the connection reset closes it with the error code', async (t) => {
+  const { near, far } = await pair(t)
+  near.connection.pause()
+  assert.ok(far.connection instanceof SocketConnection)
+  far.connection.reset()
+  while (near.closed === undefined) {
+    assert.equal(near.connection.write([Buffer.from('x')]), true)
+    await new Promise((resolve) => setImmediate(resolve))
+  }
+  assert.match(near.closed ?? '', /^(ECONNRESET|EPIPE)$/)
 })
