@@ -10,7 +10,7 @@ import { ManualClock } from '../../sim/manual-clock.ts'
 import { addressBytes } from '../../protocol/inet-address.ts'
 import { PeerVersions } from '../../client/negotiation.ts'
 import { brokerHandlers } from './broker-table.ts'
-import { contextOf, FakeBroker, roundTrip } from '../../sim/broker/fake-broker.ts'
+import { addBroker, contextOf, FakeBroker, roundTrip } from '../../sim/broker/fake-broker.ts'
 import { ProducerIds } from './producer-ids.ts'
 import { initProducerIdHandler } from './transactions/init-producer-id.ts'
 
@@ -214,7 +214,9 @@ describe('InitProducerId', () => {
   })
 
   test('invalid requests are rejected, and a transactional id waits until all brokers support transactions', async () => {
-    const { handler } = blocks(10)
+    const { broker, handler } = blocks(10)
+    // The features by which the first release is recognized.
+    addBroker(broker.image, 3, { features: ['eligible.leader.replicas.version'] })
     const code = async (changes: Partial<typeof request> | { transactionalId: string }) =>
       roundTrip(apis.initProducerId, 5, await handler({ ...request, ...changes }, contextOf(5))).errorCode
     assert.equal(await code({ transactionalId: 'x' }), ErrorCode.COORDINATOR_NOT_AVAILABLE)

@@ -83,7 +83,7 @@ export class PartitionController {
       listeners: [{ name: 'PLAINTEXT', host: `broker${id}`, port: 9092, securityProtocol: 0 }],
       features: [
         ...supportedFeatures.map(({ name, min, max }) => ({ name, minSupportedVersion: min, maxSupportedVersion: max })),
-        ...sessionFeatures({ ...defaultSessionTimes, sessionTimeoutMs: sessionMs }),
+        ...sessionFeatures(defaultSessionTimes),
       ],
       rack: null,
       logDirs: [directoryOf(id)],
