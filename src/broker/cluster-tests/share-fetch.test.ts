@@ -349,7 +349,7 @@ test('the partitions of a session take turns, and share the limits of one respon
     for (const value of ['a', 'b', 'c']) await produceRaw(world, 1, { topic: 'wide', partition }, batchOf(value))
   }
   const member = new Queue(world, topicId).member('1')
-  const partitions = [0, 1, 2, 9].map((partitionIndex) => ({ partitionIndex, partitionMaxBytes: 0, acknowledgementBatches: [] }))
+  const partitions = [0, 1, 2, 9].map((partitionIndex) => ({ partitionIndex, acknowledgementBatches: [] }))
   const fetch = async (fields: Partial<RequestOf<'shareFetch'>>) => {
     const { response } = await member.fetch({ topics: [], ...fields })
     return response.responses[0]?.partitions.map((it) => `${it.partitionIndex} ${errorName(it.errorCode)} ${it.records?.length ?? 0}`)

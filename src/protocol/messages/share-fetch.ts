@@ -34,7 +34,6 @@ export const shareFetchRequest = message(
       topicId: uuid('0+'),
       partitions: structs('0+', {
         partitionIndex: int32('0+'),
-        partitionMaxBytes: int32('0'),
         acknowledgementBatches: structs('0+', {
           firstOffset: int64('0+'),
           lastOffset: int64('0+'),
