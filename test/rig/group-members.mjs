@@ -34,15 +34,19 @@ export function joinShareGroup(port, groupId, memberId, topic) {
   return join(port, 'shareGroupHeartbeat', 1, { groupId, memberId }, { subscribedTopicNames: [topic] }, isAssigned)
 }
 
-/** Joins with a topology that only reads `topic`. */
+/** The body of a StreamsGroupHeartbeat that joins with a topology that only reads `sourceTopics`. */
+export const streamsJoin = (groupId, memberId, sourceTopics) => ({
+  groupId,
+  memberId,
+  rebalanceTimeoutMs: 60_000,
+  processId: memberId,
+  topology: { epoch: 0, subtopologies: [{ subtopologyId: '0', sourceTopics }] },
+  activeTasks: [],
+  standbyTasks: [],
+  warmupTasks: [],
+})
+
 export function joinStreamsGroup(port, groupId, memberId, topic) {
-  const first = {
-    rebalanceTimeoutMs: 60_000,
-    processId: memberId,
-    topology: { epoch: 0, subtopologies: [{ subtopologyId: '0', sourceTopics: [topic] }] },
-    activeTasks: [],
-    standbyTasks: [],
-    warmupTasks: [],
-  }
-  return join(port, 'streamsGroupHeartbeat', 0, { groupId, memberId }, first, (response) => response.activeTasks?.length > 0)
+  const isAssigned = (response) => response.activeTasks?.length > 0
+  return join(port, 'streamsGroupHeartbeat', 0, { groupId, memberId }, streamsJoin(groupId, memberId, [topic]), isAssigned)
 }

@@ -8,6 +8,17 @@ const differences = [
   [/^controller: AssignReplicasToDirs/, 'STALE_BROKER_EPOCH', 'BROKER_ID_NOT_REGISTERED'],
   // No id is generated for a topic that is only validated.
   [/CreateTopics v7 to validate/, ' id,', ','],
+  // The id of a denied topic is not disclosed. Entries are sorted by their text.
+  [
+    /AlterShareGroupOffsets/,
+    /(?<=^NONE \[).*(?=\]$)/,
+    (entries) =>
+      entries
+        .replace(/id\((\S+)\)(?= \[TOPIC_AUTH)/g, '$1')
+        .split(', ')
+        .sort()
+        .join(', '),
+  ],
   // An unusable code in an ACL or filter fails only its entry.
   [/createAcls \[\{"\w+":[01]\},/, /.+/, '[INVALID_REQUEST, NONE]'],
   [/createAcls \[\{"resourcePatternType":2\}/, /.+/, '[INVALID_REQUEST]'],

@@ -33,6 +33,7 @@ function startSecuredNode(kind, saslPort) {
     'listener.name.controller.plain.sasl.jaas.config': loginModule,
     'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
     'super.users': `User:ANONYMOUS;User:admin;User:${scenarios.find(({ name }) => name === 'super user').user}`,
+    'share.coordinator.state.topic.num.partitions': 1,
     'group.consumer.assignment.interval.ms': 0,
     'group.consumer.session.timeout.ms': 600_000,
     'group.consumer.max.session.timeout.ms': 600_000,
@@ -81,6 +82,10 @@ async function createResources(wire) {
     const partitions = [{ partitionIndex: 0, committedOffset: 1, committedMetadata: '' }]
     await succeed(wire, 'offsetCommit', 9, { groupId: name, topics: [{ name, partitions }] })
     await succeed(wire, 'consumerGroupHeartbeat', 1, joinConsumerGroup(`${name}-live`, { subscribedTopicNames: [name] }))
+    const startOffsets = [{ topicName: name, partitions: [{ partitionIndex: 0, startOffset: 0 }] }]
+    await until('the share coordinator serves', () =>
+      succeed(wire, 'alterShareGroupOffsets', 0, { groupId: `${name}-queue`, topics: startOffsets }),
+    )
     const { producerId, producerEpoch } = await succeed(wire, 'initProducerId', 5, { transactionalId: name, transactionTimeoutMs: 900_000 })
     const topics = [{ name, partitions: [0] }]
     await succeed(wire, 'addPartitionsToTxn', 5, {

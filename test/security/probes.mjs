@@ -2,9 +2,11 @@
 // invalid in a way that is checked after authorization, so scenarios do not affect each other.
 //
 // Before a scenario starts, these exist (@ is its user): the topics @ and @-doomed; the group @ with a committed offset; the consumer
-// group @-live with a member that is assigned topic @; the transactional id @ with an open transaction on topic @. No ACL names the topic,
-// group and transactional id `foreign`, and everyone may describe the topic `public`.
+// group @-live with a member that is assigned topic @; the empty share group @-queue with a start offset on topic @; the transactional id @
+// with an open transaction on topic @. No ACL names the topic, group and transactional id `foreign`, and everyone may describe
+// the topic `public`.
 import { apis, buildBatch, readResponse, writeRequest } from '../rig/build.mjs'
+import { streamsJoin } from '../rig/group-members.mjs'
 import { until } from '../rig/processes.mjs'
 import { errorName, summarize } from './summary.mjs'
 
@@ -175,6 +177,55 @@ const groupProbes = [
   },
 ]
 
+const joinShareGroup = (groupId, subscribedTopicNames) => ({ groupId, memberId: 'member', memberEpoch: 0, subscribedTopicNames })
+/** The partition does not exist, so an authorized request acquires nothing. Kafka fails a whole request that has an unknown topic id. */
+const shareSession = (c, shareSessionEpoch, acknowledgementBatches) => ({
+  groupId: `${c.user}-queue`,
+  memberId: 'member',
+  shareSessionEpoch,
+  topics: [c.topicId, c.foreignId].map((topicId) => ({ topicId, partitions: [{ partitionIndex: 9, acknowledgementBatches }] })),
+})
+const shareStateApis = [
+  'initializeShareGroupState',
+  'readShareGroupState',
+  'writeShareGroupState',
+  'deleteShareGroupState',
+  'readShareGroupStateSummary',
+]
+
+const shareProbes = [
+  request('findCoordinator', 6, 'of a share-partition', (c) => ({ coordinatorKeys: [`${c.user}-queue:${unknownId}:0`], keyType: 2 })),
+  request('shareGroupHeartbeat', 1, 'with its topic', ({ user }) => joinShareGroup(`${user}-d`, [user])),
+  request('shareGroupHeartbeat', 1, 'with three topics', (c) => joinShareGroup(`${c.user}-e`, topicNames(c))),
+  request('shareGroupDescribe', 1, '', ({ user }) => ({
+    groupIds: [`${user}-queue`, `${user}-missing`, 'foreign-queue'],
+    includeAuthorizedOperations: true,
+  })),
+  request('shareFetch', 2, '', (c) => ({ ...shareSession(c, 0, []), maxWaitMs: 0, maxRecords: 1, batchSize: 1 })),
+  request('shareAcknowledge', 2, '', (c) => shareSession(c, -1, [{ firstOffset: 0, lastOffset: 0, acknowledgeTypes: [1] }])),
+  request('describeShareGroupOffsets', 1, 'by name', (c) => ({
+    groups: [{ groupId: `${c.user}-queue`, topics: byName(c, { partitions: [0] }, 'topicName') }],
+  })),
+  request('describeShareGroupOffsets', 1, 'of all topics', ({ user }) => ({ groups: [{ groupId: `${user}-queue`, topics: null }] })),
+  request('alterShareGroupOffsets', 0, '', (c) => ({
+    groupId: `${c.user}-queue`,
+    topics: byName(c, { partitions: [{ partitionIndex: 0, startOffset: 0 }] }, 'topicName'),
+  })),
+  request('deleteShareGroupOffsets', 0, '', (c) => ({ groupId: `${c.user}-queue`, topics: byName(c, {}, 'topicName') })),
+  ...shareStateApis.map((api) =>
+    request(api, 0, '', ({ user }) => ({ groupId: `${user}-queue`, topics: [{ topicId: unknownId, partitions: [{ partition: 0 }] }] })),
+  ),
+]
+
+const streamsProbes = [
+  request('streamsGroupHeartbeat', 0, 'with its topic', ({ user }) => streamsJoin(`${user}-f`, 'member', [user])),
+  request('streamsGroupHeartbeat', 0, 'with three topics', (c) => streamsJoin(`${c.user}-g`, 'member', topicNames(c))),
+  request('streamsGroupDescribe', 0, '', ({ user }) => ({
+    groupIds: [`${user}-f`, `${user}-missing`, 'foreign'],
+    includeAuthorizedOperations: true,
+  })),
+]
+
 const transactionProbes = [
   request('listTransactions', 1, '', () => ({ stateFilters: [], producerIdFilters: [] })),
   request('describeTransactions', 0, '', (c) => ({ transactionalIds: topicNames(c) })),
@@ -340,5 +391,14 @@ const on = (listener, list) => list.map((probe) => ({ ...probe, listener, name: 
 /** @type {Probe[]} */
 export const probes = [
   ...on('controller', [...controllerProbes, ...adminProbes]),
-  ...on('broker', [...topicProbes, ...groupProbes, ...transactionProbes, ...adminProbes, ...brokerAdminProbes, ...finalProbes]),
+  ...on('broker', [
+    ...topicProbes,
+    ...groupProbes,
+    ...shareProbes,
+    ...streamsProbes,
+    ...transactionProbes,
+    ...adminProbes,
+    ...brokerAdminProbes,
+    ...finalProbes,
+  ]),
 ]

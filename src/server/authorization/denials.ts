@@ -50,7 +50,9 @@ export function deniedResponse(api: ApiName, version: number, request: Struct, d
 /** The results for one denied entry of the request's list. A topic without partitions has none. */
 export function deniedResults(layout: Layout, entry: unknown, denial: Denial): readonly Struct[] {
   if (layout.list === null) return []
-  const { failed } = splitRequest(layout, { [layout.list.inRequest]: [entry] }, failureOf(denial, 'inner'))
+  // A group fails as a whole, also when its entry names no topic.
+  const level = denial.errorCode === ErrorCode.GROUP_AUTHORIZATION_FAILED ? 'outer' : 'inner'
+  const { failed } = splitRequest(layout, { [layout.list.inRequest]: [entry] }, failureOf(denial, level))
   return failed === null ? [] : entriesOf(failed, layout.list.inResponse)
 }
 
