@@ -5,7 +5,7 @@
 // The load generator shares the machine. With fewer cores than brokers plus one, compare the brokers' CPU time per MB instead of the throughput.
 import { once } from 'node:events'
 import { availableParallelism } from 'node:os'
-import { parseArgs } from 'node:util'
+import { optionsOf } from '../scripts/options.mjs'
 import { cliFor } from '../test/rig/cli.mjs'
 import { programs } from '../test/rig/node.mjs'
 import { consecutivePorts, removeDirectory, spawnBound, temporaryDirectory, until } from '../test/rig/processes.mjs'
@@ -14,7 +14,7 @@ import { loadAverage } from './machine.mjs'
 import { Meter } from './meter.mjs'
 
 const defaults = { brokers: 2, 'batch-bytes': 16_384, seconds: 4, rounds: 3 }
-const { values } = parseArgs({ options: Object.fromEntries(Object.keys(defaults).map((name) => [name, { type: 'string' }])) })
+const values = optionsOf(Object.fromEntries(Object.keys(defaults).map((name) => [name, { type: 'string' }])))
 /** @param {keyof typeof defaults} name */
 function option(name) {
   const value = Number(values[name] ?? defaults[name])

@@ -41,7 +41,7 @@ const full = [
   /^test\/mixed\/(broker-controller|kill|move-partitions|quorum|swap)\.test/,
   /^test\/quorum\/stalled-appends\./,
   /^test\/security\/recording\./,
-  /^test\/storage\/(busy|corruption)\./,
+  /^test\/storage\/(busy|corruption|kafka-takeover)\./,
   /^test\/storage\/power-cut\./,
   /^test\/transactions\/recording\./,
   /^test\/zookeeper\/(blackhole|kafka-migration)\./,
