@@ -76,8 +76,8 @@ export const durableMutants = [
     edits: [
       {
         file: 'controller/brokers/broker-registration.ts',
-        find: 'hasDirectoryOf(state, request, existing, partition) && (all || isDurable(state, partition))',
-        replace: '(hasDirectoryOf(state, request, existing, partition) && all) || isDurable(state, partition)',
+        find: 'hasDirectoryOf(state, request, existing, partition) && (all || (flushesFirst && isDurable(state, partition)))',
+        replace: '(hasDirectoryOf(state, request, existing, partition) && all) || (flushesFirst && isDurable(state, partition))',
       },
     ],
     detectors: controller,

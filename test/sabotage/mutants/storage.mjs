@@ -66,8 +66,8 @@ export const storageMutants = [
     edits: [
       {
         file: recovery,
-        find: 'if (options.pageCacheSurvived !== true || !isBad) return',
-        replace: 'if (options.pageCacheSurvived !== undefined || !isBad) return',
+        find: 'if (!recovery.hasAllWrites || !isBad) return',
+        replace: 'if (recovery.hasAllWrites !== undefined || !isBad) return',
       },
     ],
     detectors: [{ test: 'log/torn-write.test.ts' }],
