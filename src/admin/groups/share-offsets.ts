@@ -6,6 +6,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import type { DescribeShareGroupOffsetsResponse } from '../../protocol/messages/describe-share-group-offsets.ts'
 import type { AdminClient } from '../admin-client.ts'
 import { check, onlyResult } from '../admin-error.ts'
+import { groupErrorCodes } from './describe-group.ts'
 
 export interface ShareOffset extends TopicPartition {
   readonly offset: Offset
@@ -28,7 +29,7 @@ export async function shareOffsets(client: AdminClient, groupId: string): Promis
     groupId,
     apis.describeShareGroupOffsets,
     { groups: [{ groupId, topics: null }] },
-    { errorCodes: (it) => it.groups.map(({ errorCode }) => errorCode) },
+    { errorCodes: groupErrorCodes },
   )
   const group = onlyResult(response.groups, action)
   check(group.errorCode, action, group.errorMessage)
