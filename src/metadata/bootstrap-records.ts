@@ -1,5 +1,5 @@
 import { encodeRecord } from './record-frame.ts'
-import { initialLevels } from './supported-features.ts'
+import { initialLevels } from './kafka-features.ts'
 
 /** The records of `bootstrap.checkpoint`: the initial feature levels of a new cluster. */
 export function bootstrapRecords(metadataVersion: number): readonly Buffer[] {

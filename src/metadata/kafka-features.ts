@@ -1,4 +1,12 @@
-import { ELR_VERSION, GROUP_VERSION, KRAFT_VERSION, SHARE_VERSION, STREAMS_VERSION, TRANSACTION_VERSION } from './supported-features.ts'
+import {
+  ELR_VERSION,
+  GROUP_VERSION,
+  KRAFT_VERSION,
+  METADATA_VERSION,
+  SHARE_VERSION,
+  STREAMS_VERSION,
+  TRANSACTION_VERSION,
+} from './supported-features.ts'
 
 export interface KafkaFeatureLevel {
   readonly level: number
@@ -30,4 +38,13 @@ export const kafkaFeatures: ReadonlyMap<string, readonly KafkaFeatureLevel[]> = 
 /** The level that Kafka gives a new cluster (Feature.defaultLevel). */
 export function kafkaDefaultLevel(name: string, metadataVersion: number): number {
   return kafkaFeatures.get(name)?.findLast((it) => it.defaultSince <= metadataVersion)?.level ?? 0
+}
+
+/** In the order of the bootstrap records. `kraft.version` has no such record. */
+const bootstrapFeatures = [GROUP_VERSION, ELR_VERSION, SHARE_VERSION, STREAMS_VERSION, TRANSACTION_VERSION]
+
+/** The feature levels of a new cluster (`kafka-storage format`), `metadata.version` first. Level 0 is omitted. */
+export function initialLevels(metadataVersion: number): readonly { readonly name: string; readonly featureLevel: number }[] {
+  const others = bootstrapFeatures.map((name) => ({ name, featureLevel: kafkaDefaultLevel(name, metadataVersion) }))
+  return [{ name: METADATA_VERSION, featureLevel: metadataVersion }, ...others.filter((it) => it.featureLevel > 0)]
 }

@@ -60,21 +60,3 @@ export function unsupportedLevels(levels: ReadonlyMap<string, number>): readonly
 export function describeLevels(levels: readonly UnsupportedLevel[]): string {
   return levels.map(({ name, level }) => `${name}=${level}`).join(', ')
 }
-
-/**
- * The lowest `metadata.version` at which a new cluster gets each level (GroupVersion.GV_1: 4.0-IV0; TransactionVersion.TV_2: 4.0-IV2;
- * EligibleLeaderReplicasVersion.ELRV_1: 4.1-IV0; ShareVersion.SV_1: 4.2-IV0; StreamsVersion.SV_1: 4.2-IV1).
- */
-const startsWith: readonly { readonly name: string; readonly level: number; readonly metadataVersion: number }[] = [
-  { name: GROUP_VERSION, level: 1, metadataVersion: 22 },
-  { name: ELR_VERSION, level: 1, metadataVersion: 26 },
-  { name: SHARE_VERSION, level: 1, metadataVersion: 28 },
-  { name: STREAMS_VERSION, level: 1, metadataVersion: 29 },
-  { name: TRANSACTION_VERSION, level: 2, metadataVersion: 24 },
-]
-
-/** The feature levels of a new cluster (`kafka-storage format`, Feature.defaultLevel), `metadata.version` first. Level 0 is omitted. */
-export function initialLevels(metadataVersion: number): readonly { readonly name: string; readonly featureLevel: number }[] {
-  const others = startsWith.filter((it) => it.metadataVersion <= metadataVersion)
-  return [{ name: METADATA_VERSION, featureLevel: metadataVersion }, ...others.map(({ name, level }) => ({ name, featureLevel: level }))]
-}

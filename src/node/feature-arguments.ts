@@ -1,7 +1,7 @@
 // The `--release-version` and `--feature` arguments of `odradek storage`. Every function throws StartProblem for an invalid argument.
-import { kafkaDefaultLevel, kafkaFeatures } from '../metadata/kafka-features.ts'
+import { initialLevels, kafkaDefaultLevel, kafkaFeatures } from '../metadata/kafka-features.ts'
 import { METADATA_VERSION_LATEST, type MetadataVersion, metadataVersionName, metadataVersions } from '../metadata/metadata-version.ts'
-import { initialLevels, KRAFT_VERSION, METADATA_VERSION, type UnsupportedLevel } from '../metadata/supported-features.ts'
+import { KRAFT_VERSION, METADATA_VERSION, type UnsupportedLevel } from '../metadata/supported-features.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
 
 function invalid(message: string): StartProblem {
