@@ -1,6 +1,7 @@
 import type { Entropy } from '../base/ports.ts'
 import type { NodeId, Offset, Uuid } from '../base/units.ts'
 import { ResourceType } from '../metadata/configs-image.ts'
+import { hostOf } from '../metadata/hosts.ts'
 import type { ClusterImage } from '../metadata/image.ts'
 import { newRecord } from '../metadata/new-record.ts'
 import { DIRECTORY_LOST, DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED, directoryOf, type PartitionImage } from '../metadata/partition-image.ts'
@@ -67,10 +68,17 @@ export function changeContext(
     metadataVersion: state.image.metadataVersion,
     isActive,
     hasReplica: (broker) => hasOnlineDirectory(state, partition, broker),
+    hostOf: (broker) => hostIn(state, broker),
     minIsr: topicRules(state, topic).minIsr,
     elrEnabled: isElrEnabled(state),
     directoryFor: (broker) => directoryFor(state, broker),
   }
+}
+
+/** An unregistered broker is its own host. */
+export function hostIn(state: ControllerState, broker: NodeId): NodeId {
+  const registered = state.image.brokers.byId(broker)
+  return registered === undefined ? broker : hostOf(registered)
 }
 
 /**

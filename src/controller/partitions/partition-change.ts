@@ -35,6 +35,7 @@ export interface ChangeContext {
   readonly isActive: (broker: NodeId) => boolean
   /** Whether the directory of the broker's replica is online. False after the disk was replaced. */
   readonly hasReplica: (broker: NodeId) => boolean
+  readonly hostOf: (broker: NodeId) => NodeId
   /** The topic's effective `min.insync.replicas`. */
   readonly minIsr: number
   /** `eligible.leader.replicas.version` is 1 or higher. */
@@ -76,6 +77,8 @@ interface Goal {
  *  6. A replica whose directory is gone has lost its data and cannot be elected cleanly, even if it is in the ISR. Its new directory is
  *     recorded when it rejoins the ISR or is elected uncleanly.
  *  7. Any change that satisfies a reassignment also completes it.
+ *  8. A reassignment never brings two brokers of one host into the ISR, so min ISR counts hosts. A move within a host completes by itself
+ *     in the change that would (decision 0064).
  */
 export function partitionChange(
   partition: PartitionImage,
@@ -128,13 +131,13 @@ function isAllNull(lists: EligibleChange | ReplicaChange): boolean {
  * reach min ISR or the current size of ISR plus ELR. Kafka accepts a single replica, which can leave acknowledged records with one copy.
  */
 function completed(partition: PartitionImage, target: PartitionTarget, context: ChangeContext): Goal {
-  const wanted = { replicas: target.replicas ?? partition.replicas, isr: target.isr ?? partition.isr }
+  const wanted = withHostMovesCompleted(partition, target, context)
   const goal = {
     replicas: wanted.replicas,
     isr: wanted.isr,
     elr: eligible(partition, wanted, target, context),
-    adding: target.adding ?? partition.addingReplicas,
-    removing: target.removing ?? partition.removingReplicas,
+    adding: wanted.adding,
+    removing: wanted.removing,
   }
   if (goal.adding.length === 0 && goal.removing.length === 0) return goal
   const isr = goal.isr.filter((replica) => !goal.removing.includes(replica))
@@ -144,6 +147,36 @@ function completed(partition: PartitionImage, target: PartitionTarget, context: 
   if (!goal.adding.every((replica) => isr.includes(replica))) return goal
   const after = { replicas, isr, adding: [], removing: [] }
   return { ...after, elr: eligible(partition, after, target, context) }
+}
+
+/**
+ * Drops each removing replica whose host has another ISR member, if either of the two joins the ISR in this change. The other one is no
+ * longer adding, so a cancellation keeps it. Two that were in the ISR before their host was declared stay until the reassignment completes.
+ */
+function withHostMovesCompleted(partition: PartitionImage, target: PartitionTarget, { hostOf }: ChangeContext): Omit<Goal, 'elr'> {
+  const requested = {
+    replicas: target.replicas ?? partition.replicas,
+    isr: target.isr ?? partition.isr,
+    adding: target.adding ?? partition.addingReplicas,
+    removing: target.removing ?? partition.removingReplicas,
+  }
+  let goal = requested
+  for (const old of requested.removing) {
+    const joins = (replica: NodeId): boolean => requested.isr.includes(replica) && !partition.isr.includes(replica)
+    const successor = goal.isr.find((replica) => replica !== old && (joins(replica) || joins(old)) && hostOf(replica) === hostOf(old))
+    if (successor === undefined) continue
+    goal = {
+      replicas: without(goal.replicas, old),
+      isr: without(goal.isr, old),
+      adding: without(goal.adding, successor),
+      removing: without(goal.removing, old),
+    }
+  }
+  return goal
+}
+
+function without(replicas: readonly NodeId[], dropped: NodeId): readonly NodeId[] {
+  return replicas.filter((replica) => replica !== dropped)
 }
 
 /** The replicas outside the ISR that have all acknowledged records (PartitionChangeBuilder.maybePopulateTargetElr), except removed ones. */

@@ -92,7 +92,7 @@ function originalReplicas(partition: PartitionImage): readonly NodeId[] {
 function cancelled(state: ControllerState, topic: TopicImage, partition: PartitionImage): PartitionTarget | Outcome {
   if (!isReassigning(partition)) return refused('NO_REASSIGNMENT_IN_PROGRESS', 'No partition reassignment is in progress.')
   const replicas = originalReplicas(partition)
-  // A second target turns the first one's in-sync additions into removing replicas, which a cancellation keeps.
+  // The original replicas can share a host that was declared after they were assigned, or after an unclean election of an adding replica.
   const shared = sharedHostIn(state, replicas)
   if (shared !== null) {
     const name = `${topic.name}:${partition.partition}`

@@ -4,15 +4,15 @@ import { grouped } from '../../base/grouped.ts'
 import { Prng } from '../../base/prng.ts'
 import { formatHosts, hostFeatures, parseHosts } from '../../metadata/hosts.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { directory, TestController } from '../fixture.test.ts'
+import { directory, formatPartition, TestController } from '../fixture.test.ts'
 import { placeReplicas, type UsableBroker } from './placement.ts'
 
 const hostOf = (id: number): number => id % 1000
 const spread = (values: readonly number[]): number => Math.max(...values) - Math.min(...values)
 
 /** Hosts 1 to 3, with two brokers each. Only the second broker declares its host. */
-function cluster(): TestController {
-  const controller = new TestController().up(1, 2, 3)
+function cluster(options = {}): TestController {
+  const controller = new TestController(options).up(1, 2, 3)
   for (const id of [1001, 1002, 1003]) {
     controller.register(id, { features: hostFeatures(hostOf(id)) })
     controller.heartbeat(id)
@@ -106,15 +106,64 @@ test('CreateTopics, CreatePartitions and a reassignment refuse two brokers of on
   }
 })
 
-test('a replica can move within its host, and no cancellation leaves both copies', () => {
+test('a replica that moves within its host replaces the old one as it joins the ISR, and a cancellation keeps it', () => {
   const controller = cluster()
-  controller.createTopic('t', [[3, 1, 2]])
-  assert.equal(reassign(controller, [3, 1001, 1002])?.errorCode, 0)
-  controller.alterIsr('t', [3, 1, 2, 1001])
-  assert.equal(reassign(controller, [3, 1, 1002])?.errorCode, 0)
+  const state = () => formatPartition(controller.partition('t'))
+  controller.createTopic('t', [[1, 2, 3]], { 'min.insync.replicas': '2' })
+  assert.equal(reassign(controller, [1001, 1002, 1003])?.errorCode, 0)
+  assert.equal(controller.alterIsr('t', [1, 2, 3, 1002]).errorCode, 0)
+  assert.equal(state(), '1/1 [1,3,1002] (1001,1002,1003,1,3) +1001,1003 -1,3')
+  assert.equal(controller.alterIsr('t', [1, 3, 1002, 1001]).errorCode, ErrorCode.NEW_LEADER_ELECTED)
+  assert.equal(state(), '1001/2 [3,1002,1001] (1001,1002,1003,3) +1003 -3')
+  assert.equal(reassign(controller, null)?.errorCode, 0)
+  assert.equal(state(), '1001/3 [3,1002,1001] (1001,1002,3)')
+})
+
+test('two replicas whose host was declared later stay in sync until their reassignment completes', () => {
+  const controller = new TestController().up(1, 2, 1001)
+  controller.createTopic('t', [[1, 1001]], { 'min.insync.replicas': '2' })
+  controller.passWithHeartbeats(20_000, 1, 2)
+  controller.register(1001, { features: hostFeatures(1) })
+  controller.heartbeat(1001)
+  controller.alterIsr('t', [1, 1001])
+  assert.equal(reassign(controller, [1, 2])?.errorCode, 0)
+  assert.deepEqual(controller.partition('t').isr, [1, 1001])
   assert.match(reassign(controller, null)?.errorMessage ?? '', /share a host/)
-  controller.alterIsr('t', [3, 1, 2, 1001, 1002])
-  assert.deepEqual(controller.partition('t').replicas, [3, 1, 1002])
+  controller.alterIsr('t', [1, 1001, 2])
+  assert.deepEqual(controller.partition('t').replicas, [1, 2])
+})
+
+test('no sequence of reassignments, failures and elections brings two brokers of one host into the ISR', () => {
+  const brokers = [1, 2, 3, 1001, 1002, 1003]
+  const hosts = (ids: readonly number[]): number => new Set(ids.map(hostOf)).size
+  for (let seed = 0; seed < 100; seed += 1) {
+    const prng = new Prng(seed)
+    const controller = cluster({ elr: seed % 2 === 0 })
+    const partition = () => controller.partition('t')
+    const some = (ids: readonly number[]) => ids.filter(() => prng.chance(0.6))
+    const lagging = () => partition().replicas.filter((id) => !partition().isr.includes(id))
+    const anyTarget = () => [1, 2, 3].slice(prng.between(0, 1)).map((host) => host + 1000 * prng.between(0, 1))
+    const steps = [
+      () => reassign(controller, prng.chance(0.2) ? null : anyTarget()),
+      () => controller.alterIsr('t', [...partition().isr, ...some(lagging())]),
+      () => controller.alterIsr('t', [...partition().isr, ...some(lagging())]),
+      () => controller.alterIsr('t', [...new Set([partition().leader, ...some(partition().isr)])]),
+      () => brokers.map((id) => controller.heartbeat(id, { wantFence: prng.chance(0.3) })),
+      () => brokers.map((id) => controller.heartbeat(id)),
+      () => controller.call('electLeaders', { electionType: 1, topicPartitions: [{ topic: 't', partitions: [0] }], timeoutMs: 0 }),
+    ]
+    controller.createTopic('t', [[1, 2, 3]], { 'min.insync.replicas': '2' })
+    for (let step = 0; step < 60; step += 1) {
+      prng.pick(steps)()
+      assert.equal(hosts(partition().isr), partition().isr.length, `seed ${seed}: ${formatPartition(partition())}`)
+    }
+    for (const id of brokers) controller.heartbeat(id)
+    steps.at(-1)?.()
+    const target = anyTarget()
+    assert.equal(reassign(controller, target)?.errorCode, 0)
+    controller.alterIsr('t', partition().replicas)
+    assert.deepEqual([partition().replicas, hosts(partition().isr)], [target, target.length], `seed ${seed}`)
+  }
 })
 
 test('a broker of another host cannot take the id of a stopped broker', () => {

@@ -1,6 +1,6 @@
 import type { NodeId } from '../../base/units.ts'
-import { hostOf, sharedHost } from '../../metadata/hosts.ts'
-import type { ControllerState } from '../state.ts'
+import { sharedHost } from '../../metadata/hosts.ts'
+import { type ControllerState, hostIn } from '../state.ts'
 
 /** Validates a manual assignment (ReplicationControlManager.validateManualPartitionAssignment). Returns Kafka's message, or null. */
 export function manualAssignmentProblem(
@@ -28,5 +28,5 @@ export function manualAssignmentProblem(
 
 /** Names two of `brokers` that share a host, or returns null. */
 export function sharedHostIn(state: ControllerState, brokers: readonly NodeId[]): string | null {
-  return sharedHost(brokers, (id) => hostOf(state.image.brokers.byId(id) ?? { id, features: [] }))
+  return sharedHost(brokers, (id) => hostIn(state, id))
 }
