@@ -35,6 +35,7 @@ const integration = [
 /** Too slow for CI, or tests the project's tools instead of the product. */
 const full = [
   /^test\/(bench|sabotage)\//,
+  /^test\/cli\/brokers-secure\./,
   /^test\/deploy\/image\./,
   /^test\/failover\/oauthbearer\./,
   /^test\/mixed\/kafka-[\d.]+\.test/,

@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { cliFor } from '../rig/cli.mjs'
-import { runServer } from '../rig/plain-server.mjs'
+import { runBrokers } from '../rig/plain-server.mjs'
 import { consecutivePorts, temporaryDirectory, until } from '../rig/processes.mjs'
 
 test('a node grows to two brokers, which are supervised and never share a partition', async (t) => {
@@ -20,12 +20,7 @@ test('a node grows to two brokers, which are supervised and never share a partit
     'odradek.server.port.step=3',
   ]
   for (const id of [1, 2]) writeFileSync(join(cwd, `${id}.properties`), properties(id).join('\n'))
-  const host = (id, args, env = {}) => {
-    const server = runServer(t, [`${id}.properties`, '--from-env', ...args], { cwd, env })
-    const logs = (text, times = 1) => until(text, () => server.output().split(text).length > times, { timeoutMs: 60_000 })
-    const pidOf = (broker) => Number([...server.output().matchAll(new RegExp(`broker ${broker} as process (\\d+)`, 'g'))].at(-1)?.[1])
-    return { ...server, logs, pidOf }
-  }
+  const host = (id, args, env = {}) => runBrokers(t, [`${id}.properties`, '--from-env', ...args], { cwd, env })
   const cli = cliFor(`127.0.0.1:${port + 1}`)
   const replicas = async () => (await cli.json('topic describe t')).partitions.map((it) => it.replicas)
 

@@ -32,6 +32,17 @@ export function runServer(t, args, { cwd, env = {} }) {
   return { exited, started, stop, output: () => output }
 }
 
+/** Like `runServer`, for a node with several brokers. */
+export function runBrokers(t, args, options) {
+  const server = runServer(t, args, options)
+  return {
+    ...server,
+    logs: (text, times = 1) => until(text, () => server.output().split(text).length > times, { timeoutMs: 60_000 }),
+    /** The broker's latest process. */
+    pidOf: (broker) => Number([...server.output().matchAll(new RegExp(`broker ${broker} as process (\\d+)`, 'g'))].at(-1)?.[1]),
+  }
+}
+
 /** @param {readonly number[]} ports */
 export function stockClient(ports) {
   const brokers = ports.map((port) => `127.0.0.1:${port}`)

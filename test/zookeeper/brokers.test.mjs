@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { cliFor } from '../rig/cli.mjs'
-import { runServer } from '../rig/plain-server.mjs'
-import { consecutivePorts, temporaryDirectory, until } from '../rig/processes.mjs'
+import { runBrokers } from '../rig/plain-server.mjs'
+import { consecutivePorts, temporaryDirectory } from '../rig/processes.mjs'
 import { startEnsemble, withoutZooKeeper } from './ensemble.mjs'
 
 test('a further broker takes over as the controller and still knows the hosts', { skip: withoutZooKeeper() }, async (t) => {
@@ -20,11 +20,10 @@ test('a further broker takes over as the controller and still knows the hosts', 
     KAFKA_LOG_DIRS: cwd,
     KAFKA_ODRADEK_SERVER_PORT_STEP: '2',
   }
-  const server = runServer(t, ['--brokers', '2'], { cwd, env })
-  const logs = (text, times = 1) => until(text, () => server.output().split(text).length > times, { timeoutMs: 60_000 })
-  await logs('(brokers-started)')
-  process.kill(Number(/broker 1 as process (\d+)/.exec(server.output())?.[1]), 'SIGTERM')
-  await logs('[broker 1] Node 1 started', 2)
+  const server = runBrokers(t, ['--brokers', '2'], { cwd, env })
+  await server.logs('(brokers-started)')
+  process.kill(server.pidOf(1), 'SIGTERM')
+  await server.logs('[broker 1] Node 1 started', 2)
   assert.match(server.output(), /\[broker 1001\].*\(controller-elected\)/)
   const cli = cliFor(`127.0.0.1:${port + 2}`)
   assert.match((await cli.run('topic create t --replication-factor 2')).stderr, /on only 1 host/)
