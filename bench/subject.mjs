@@ -153,11 +153,12 @@ export class Subject {
   /**
    * The sum of the quorum epoch and the leader epochs of `epochTopic`. It rises when a controller is elected, and when a broker is fenced
    * and loses its partition.
+   * @param {{ port: number }} [node] the broker whose metadata is read; any broker by default
    */
-  async epochs() {
+  async epochs(node) {
     const epochTopic = (this.epochTopic ??= await this.topic(replicas, 'bench-epochs'))
     return until('the cluster reports its epochs', async () => {
-      const [quorum, partitions] = [await this.cluster.quorum(), await this.cluster.partitions(epochTopic)]
+      const [quorum, partitions] = [await this.cluster.quorum(), await this.cluster.partitions(epochTopic, node)]
       return quorum?.errorCode === 0 && partitions.reduce((sum, { epoch }) => sum + epoch, quorum.leaderEpoch)
     })
   }

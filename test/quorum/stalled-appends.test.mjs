@@ -30,7 +30,8 @@ async function isFencedByStall(t, megabytes, stallMs) {
   const begun = performance.now()
   // Keep producing until the stall hits: strace takes a moment to attach to the thread.
   while (performance.now() - begun < 1_000) await fill(topic, { subject, settings }, settings.batchBytes)
-  const isFenced = (await subject.epochs()) > before
+  // The follower itself could respond before it has learned of its fencing.
+  const isFenced = (await subject.epochs(cluster.node(leader))) > before
   assert.ok(isFenced || performance.now() - begun >= stallMs, 'the produce request waited for the follower')
   await end()
   return isFenced
