@@ -38,6 +38,8 @@ describe('partitions move from Kafka to Odradek and back', { skip: without('java
       'group.streams.initial.rebalance.delay.ms': 0,
       'auto.leader.rebalance.enable': 'false',
       'log.cleaner.backoff.ms': 200,
+      // Odradek rolls a segment when it truncates, so the cleaner could otherwise compact just one replica of an internal topic.
+      'log.cleaner.min.compaction.lag.ms': 3_600_000,
       'log.initial.task.delay.ms': 0,
       // Larger than a segment of the topic `large`.
       'replica.fetch.max.bytes': 8 * mebibyte,
