@@ -3,7 +3,7 @@ import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from './prepare.mjs'
 
-/** Tests of stock clients use about half a core each, and a failed one is retried alone, so they run three at a time. */
+/** Tests of stock clients use about half a core each, so they run three at a time. */
 const stockClients = /^test\/compat\/(?!javascript-clients|groups-javascript|transactions-kafkajs)/
 
 /** Needs more than Node (Java, Go, Python, kcat, ZooKeeper, Linux tools), or is too slow for the quick tier. */

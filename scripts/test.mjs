@@ -25,9 +25,6 @@ if (!Object.hasOwn(tiers, tier)) {
 const isWholeTier = words.length === 0
 const skipsFail = process.env.ODRADEK_REQUIRE_PEERS === '1'
 
-/** Files whose timing depends on third-party programs and that check no acknowledged data. They are retried once (decision 0019). */
-const retriable = /^test\/(compat(?!\/transactions-streams)|zookeeper\/(blackhole|client|dev|differential|work))\b/
-
 /** The campaign needs only CPU and lowers its own priority, so it runs beside the tests that use real processes. */
 const campaign = 'test/simulation/campaign.test.mjs'
 
@@ -41,7 +38,7 @@ const fetchRetryDelaysMs = [5_000, 20_000]
 const slowestFilesListed = 12
 
 /** @type {{ name: string, file: string, result: 'passed' | 'failed' | 'skipped' }[]} */
-let outcomes = []
+const outcomes = []
 /** @type {Map<string, number>} */
 const durationMsByFile = new Map()
 const withResult = (result) => outcomes.filter((it) => it.result === result)
@@ -119,15 +116,6 @@ async function runOverZooKeeper(files) {
   process.env.ODRADEK_QUORUM = quorum
 }
 
-/** Runs the failed retriable files again; the second result counts. Returns the tests that failed only the first time. */
-async function retryFailed() {
-  const first = withResult('failed').filter(({ file }) => retriable.test(file))
-  const files = [...new Set(first.map(({ file }) => file))]
-  outcomes = outcomes.filter(({ file }) => !files.includes(file))
-  await runFiles('retrying alone', files)
-  return first.filter(({ file }) => !withResult('failed').some((it) => it.file === file))
-}
-
 function list(title, tests) {
   const lines = tests.map(({ name, file }) => `  ${file === '' ? name : `${name} (${file})`}\n`)
   if (lines.length > 0) process.stdout.write(`\n${title}:\n${lines.join('')}`)
@@ -156,7 +144,6 @@ await Promise.all([
 ])
 await runFiles('unit tests and simulations', unitFiles, { concurrency: 2 })
 if (isWholeTier && tier === 'full') runScript('all mutants are killed', 'sabotage.mjs')
-const flaky = isQuickTier ? [] : await retryFailed()
 
 const [passed, failed, skipped] = [withResult('passed'), withResult('failed'), withResult('skipped')]
 if (isWholeTier) {
@@ -164,7 +151,6 @@ if (isWholeTier) {
   process.stdout.write(`\nSlowest files:\n${slowest.map(([file, ms]) => `  ${(ms / 1000).toFixed(0).padStart(4)} s  ${file}\n`).join('')}`)
 }
 list('Skipped', skipped)
-list('Failed first, passed when retried alone', flaky)
 list('Failed', failed)
 const hasFatalSkips = skipsFail && skipped.length > 0
 if (hasFatalSkips)
