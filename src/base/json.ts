@@ -7,3 +7,20 @@ export function jsonObjectOf(text: string): Readonly<Record<string, unknown>> | 
     return null
   }
 }
+
+const typingMistakes: readonly (readonly [RegExp, string])[] = [
+  [/^\s*$/, 'it is empty'],
+  [/\0/, 'it mixes UTF-8 and UTF-16; save it as UTF-8'],
+  [/\/[/*]|#/, 'JSON has no comments; remove them'],
+  [/['\u2018-\u201e]|[{,]\s*\w+\s*:/, 'JSON needs straight double quotes around names and strings'],
+  [/,\s*[\]}]/, 'JSON allows no trailing comma before } or ]'],
+  [/[\u00a0\u200b\ufeff]/, 'it contains a no-break space or an invisible character'],
+]
+
+/** Names the usual causes of an `error` of JSON.parse, whose own message gives only a position. */
+export function jsonSyntaxProblem(text: string, error: unknown): string {
+  const outsideStrings = text.replace(/\\./g, '').replace(/"[^"]*"/g, '""')
+  const message = error instanceof Error ? error.message : String(error)
+  const cause = typingMistakes.find(([pattern]) => pattern.test(outsideStrings))?.[1]
+  return cause === undefined ? message : `${cause} (${message})`
+}

@@ -1,6 +1,4 @@
-import { readFileSync } from 'node:fs'
 import { checkOneBrokerForMigration } from '../node/brokers/directories.ts'
-import { exitCodes, StartProblem } from '../node/exit-codes.ts'
 import { failureOf } from '../node/failures.ts'
 import { jaasFileOf } from '../node/jaas-file.ts'
 import { logLinesFromEnvironment } from '../node/system/log-lines.ts'
@@ -8,6 +6,7 @@ import { fromZooKeeper, type MigrationOptions } from '../node/migration/from-zoo
 import { toZooKeeper } from '../node/migration/to-zookeeper.ts'
 import { type SystemPorts, systemPorts } from '../node/system/ports.ts'
 import { loadServerConfig } from '../node/server-properties.ts'
+import { decodeText, readUserFile } from '../node/text-encoding.ts'
 
 export interface MigrateFlags {
   readonly config: string
@@ -49,9 +48,5 @@ async function migrate(flags: MigrateFlags, work: (ports: SystemPorts, options: 
 }
 
 function digestIn(path: string): string {
-  try {
-    return readFileSync(path, 'utf8').trim()
-  } catch (error) {
-    throw new StartProblem(exitCodes.usage, `Cannot read --digest-file: ${error instanceof Error ? error.message : String(error)}.`)
-  }
+  return decodeText(path, readUserFile(path, '--digest-file')).trim()
 }

@@ -2,7 +2,7 @@ import type { TlsSettings } from '../base/tls-settings.ts'
 import type { ReportProblem } from './addresses.ts'
 import { brokerConfigs } from './broker-configs.ts'
 import { derivedControllerListener } from './derived-controller-listener.ts'
-import { parseJaasSetting } from './jaas-lookup.ts'
+import { type JaasFileSource, JaasLookup, loginModules, noJaasFile } from './jaas-lookup.ts'
 import { ListenerValues } from './listener-values.ts'
 import { parseProtocolMap, type SecurityProtocol, securityProtocols } from './listeners.ts'
 import { oauthLoginSettings } from './oauth-settings.ts'
@@ -49,11 +49,11 @@ function securityOf(config: ServerConfig, listener: NamedListener, sasl: SaslCli
 
 /**
  * Reads the security settings of a Java client's properties file, as given to Kafka's tools with `--command-config`. Other keys are ignored.
- * `systemProperties` holds the `-D` options of KAFKA_OPTS.
+ * Without `sasl.jaas.config`, the login is the KafkaClient section of `jaasFile`.
  */
 export function parseClientProperties(
   entries: readonly PropertyEntry[],
-  systemProperties: ReadonlyMap<string, string> = new Map(),
+  jaasFile: JaasFileSource = noJaasFile,
 ): { readonly security: ClientSecurity } | { readonly problems: readonly ConfigProblem[] } {
   const { owner } = plaintext
   const layer = new Map(entries.map(({ name, value }) => [name, value]))
@@ -72,21 +72,26 @@ export function parseClientProperties(
   }
   checkTls(layer, { name: owner, protocol }, false, report)
   const tls = tlsSettingsOf(layer, { name: owner, protocol })
-  const sasl = usesSasl(protocol) ? loginOf(layer, systemProperties, report) : null
+  const sasl = usesSasl(protocol) ? loginOf(layer, jaasFile, report) : null
   return problems.length > 0 ? { problems } : { security: { owner, protocol, tls: tls && { ...tls, owner }, sasl } }
 }
 
-function loginOf(layer: ConfigLayer, systemProperties: ReadonlyMap<string, string>, report: ReportProblem): SaslClientSettings | null {
+function loginOf(layer: ConfigLayer, jaasFile: JaasFileSource, report: ReportProblem): SaslClientSettings | null {
   const name = layer.get('sasl.mechanism') ?? 'GSSAPI'
   const mechanism = saslMechanisms.find((it) => it === name)
   if (mechanism === undefined) report('sasl.mechanism', `is ${name}, ${mechanismProblem(name)}`)
-  const jaas = parseJaasSetting(layer.get('sasl.jaas.config') ?? '')
-  if ('problem' in jaas) report('sasl.jaas.config', jaas.problem)
-  if (mechanism === undefined || 'problem' in jaas) return null
-  const entry = jaas.value
+  const found = new JaasLookup(layer, jaasFile, report).findForClient()
+  const fitting = found?.entries.find((it) =>
+    mechanism === 'OAUTHBEARER' ? it.loginModule === loginModules.oauthBearer : it.options.has('username'),
+  )
+  const entry = fitting ?? found?.entries[0]
+  if (mechanism === undefined || found === null || entry === undefined) return null
+  const { systemProperties = new Map<string, string>() } = jaasFile
   if (mechanism === 'OAUTHBEARER')
     return { mechanism, ...oauthLoginSettings({ values: new ListenerValues(layer, plaintext.owner), entry, systemProperties, report }) }
   const [username = '', password = ''] = [entry.options.get('username'), entry.options.get('password')]
-  if (username === '' || password === '') report('sasl.jaas.config', 'has no login; add username="<name>" password="<password>"')
+  const isLibrdkafka = layer.has('sasl.username') || layer.has('sasl.password')
+  const remedy = isLibrdkafka ? 'set both sasl.username and sasl.password' : 'add username="<name>" password="<password>"'
+  if (username === '' || password === '') report(found.key, `${found.where}has no login; ${remedy}`)
   return { mechanism, username, password }
 }

@@ -4,7 +4,7 @@ import { listenerPrefix } from './listener-values.ts'
 import type { Outcome } from './listeners.ts'
 import type { ConfigLayer } from './server-config.ts'
 
-/** Reads the static JAAS file. It is called only if a listener needs the file. A problem is a clause that follows "and". */
+/** Reads the static JAAS file. It is called only if a listener or client needs the file. A problem is a clause that follows "and". */
 export interface JaasFileSource {
   (): { readonly path: string; readonly sections: JaasSections } | { readonly problem: string }
   /** The `-D` options of KAFKA_OPTS, which also name the file. */
@@ -46,22 +46,32 @@ export class JaasLookup {
 
   /** Returns null after reporting a problem, or if the entries are in the file and there is no source for it. */
   find(listener: string, mechanism: string): FoundJaas | null {
-    const key = `${listenerPrefix(listener, mechanism)}sasl.jaas.config`
+    return this.findUnder(`${listenerPrefix(listener, mechanism)}sasl.jaas.config`, [
+      `${listener.toLowerCase()}.KafkaServer`,
+      'KafkaServer',
+    ])
+  }
+
+  /** Like `find`, for the properties of a client. */
+  findForClient(): FoundJaas | null {
+    return this.findUnder('sasl.jaas.config', ['KafkaClient'])
+  }
+
+  private findUnder(key: string, sectionNames: readonly string[]): FoundJaas | null {
     const text = this.layer.get(key)
-    if (text === undefined) return this.findInFile(listener, key)
+    if (text === undefined) return this.findInFile(key, sectionNames)
     const parsed = parseJaasSetting(text)
     return 'problem' in parsed ? this.fail(key, parsed.problem) : { entries: [parsed.value], key, where: '' }
   }
 
-  private findInFile(listener: string, key: string): FoundJaas | null {
+  private findInFile(key: string, names: readonly string[]): FoundJaas | null {
     if (this.source === null) return null
     const file = (this.file ??= this.source())
     if ('problem' in file) return this.fail(key, `is not set, and ${file.problem}${this.misspelling(key)}`)
-    const names = [`${listener.toLowerCase()}.KafkaServer`, 'KafkaServer']
     const name = names.find((it) => (file.sections.get(it)?.length ?? 0) > 0)
     const entries = name === undefined ? undefined : file.sections.get(name)
     if (entries === undefined) {
-      const remedy = 'add one of the three (section names are case-sensitive)'
+      const remedy = `add one of the ${names.length === 1 ? 'two' : 'three'} (section names are case-sensitive)`
       return this.fail(
         key,
         `is not set, and ${file.path} has no entry in a section ${names.join(' or ')}; ${remedy}${this.misspelling(key)}`,

@@ -5,8 +5,8 @@ import { usesTls } from './tls-configs.ts'
 import { directoryKeys } from './typing-mistakes.ts'
 
 /**
- * References to config providers (KIP-421): `${provider:key}` and `${provider:path:key}`. They are resolved once, in the node's own
- * configuration. Dynamic configurations never pass through here, so a client cannot make a node read a file or a variable.
+ * References to config providers (KIP-421): `${provider:key}` and `${provider:path:key}`. They are resolved once, in the file of a node
+ * or a command. Dynamic configurations never pass through here, so a client cannot make a node read a file or a variable.
  */
 
 /** A value, or the reason why there is none. The reason never contains a value. */
@@ -65,6 +65,18 @@ export function parseWithProviders(
   if ('config' in parsed && problems.length === 0) return { config: parsed.config, warnings }
   const others = 'problems' in parsed ? parsed.problems.filter(({ name }) => !problems.some((it) => it.name === name)) : []
   return { problems: [...problems, ...others.map(redact)].sort((a, b) => a.line - b.line), warnings }
+}
+
+/** For a client's file. As in Kafka, an unresolved reference stays as text. `redact` hides the resolved values of a problem's line. */
+export function resolveClientReferences(given: readonly PropertyEntry[], context: ProviderContext) {
+  const effective = new Map(given.map((it) => [it.name, it]))
+  const providers = providersOf(effective, context)
+  const results = [...effective.values()].map((entry) => ({ ...entry, ...substitute(entry, providers) }))
+  return {
+    entries: results.map(({ name, value, line }): PropertyEntry => ({ name, value, line })),
+    warnings: results.flatMap(({ name, line, failures }) => failures.map((message): ConfigProblem => ({ line, name, message }))),
+    redact: (problem: ConfigProblem): ConfigProblem => redacted(problem, results.find((it) => it.line === problem.line)?.values),
+  }
 }
 
 function providersOf(settings: ReadonlyMap<string, PropertyEntry>, context: ProviderContext): ReadonlyMap<string, ConfigProvider> {

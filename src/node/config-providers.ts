@@ -2,8 +2,10 @@ import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs'
 import { basename, isAbsolute, join, resolve, sep } from 'node:path'
 import type { Environment } from '../config/environment.ts'
 import type { ConfigProvider, Lookup, ProviderContext } from '../config/references.ts'
+import { StartProblem } from './exit-codes.ts'
 import { metaPropertiesName } from './log-directories.ts'
 import { readProperties } from './properties-file.ts'
+import { decodeText } from './text-encoding.ts'
 
 type Parameters = ReadonlyMap<string, string>
 
@@ -56,7 +58,7 @@ function wholeMatch(pattern: string): RegExp | null {
   }
 }
 
-/** `${file:PATH:KEY}`: a key of a properties file in UTF-8. */
+/** `${file:PATH:KEY}`: a key of a properties file. */
 function fileProvider(parameters: Parameters): ConfigProvider {
   return (path, key) => {
     if (path === '') return { problem: 'this provider takes a path and a key, as in ${file:/etc/secrets.properties:password}' }
@@ -67,7 +69,7 @@ function fileProvider(parameters: Parameters): ConfigProvider {
   }
 }
 
-/** `${dir:PATH:NAME}`: the content of a file directly in a directory. */
+/** `${dir:PATH:NAME}`: the content of a file directly in a directory, without its final line break. */
 function directoryProvider(parameters: Parameters): ConfigProvider {
   return (path, name) => {
     if (path === '' || basename(name) !== name)
@@ -86,8 +88,11 @@ function readAllowed(path: string, parameters: Parameters): Lookup {
     const contains = (root: string): boolean => real === root || real.startsWith(root.endsWith(sep) ? root : root + sep)
     if (allowed.length > 0 && !allowed.some((it) => contains(realpathSync(it))))
       return { problem: `${path} is outside the provider's allowed.paths` }
-    return statSync(real).isFile() ? { value: readFileSync(real, 'utf8') } : { problem: `${path} is not a regular file` }
+    return statSync(real).isFile()
+      ? { value: decodeText(path, readFileSync(real)).replace(/\n$/, '') }
+      : { problem: `${path} is not a regular file` }
   } catch (error) {
+    if (error instanceof StartProblem) return { problem: error.message.replace(/\.$/, '') }
     return { problem: `${path} cannot be read (${error instanceof Error && 'code' in error ? String(error.code) : String(error)})` }
   }
 }

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import type { Environment } from '../config/environment.ts'
 import { JaasError, parseJaasFile } from '../config/jaas.ts'
 import { jaasFileProperty, type JaasFileSource, noJaasFile } from '../config/jaas-lookup.ts'
-import { decodeText } from './properties-file.ts'
+import { decodeText } from './text-encoding.ts'
 
 /** The variables through which Kafka's start script and the JVM take system properties, lowest precedence first. */
 const optionVariables = ['JAVA_TOOL_OPTIONS', 'JDK_JAVA_OPTIONS', 'KAFKA_OPTS']

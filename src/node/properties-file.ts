@@ -1,12 +1,11 @@
-import { isUtf8 } from 'node:buffer'
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { Properties, type PropertyNode } from 'properties-file/parser'
 import { isSensitive } from '../config/config-key.ts'
 import { brokerKey } from '../config/layers.ts'
 import type { ConfigProblem, PropertyEntry } from '../config/server-config.ts'
 import { directoryKeys } from '../config/typing-mistakes.ts'
-import { exitCodes, StartProblem } from './exit-codes.ts'
+import { decodeLines, readUserFile, toByteEncoding } from './text-encoding.ts'
 
 /** The entries of a file, with the findings about its encoding and escapes. Duplicate names are kept. */
 export interface PropertiesFile {
@@ -17,7 +16,12 @@ export interface PropertiesFile {
 
 /** @throws StartProblem if the file cannot be read or decoded */
 export function readPropertiesFile(path: string): PropertiesFile {
-  const bytes = toByteEncoding(path, readBytes(path))
+  return parsePropertiesFile(path, readUserFile(path, 'the configuration'))
+}
+
+/** @throws StartProblem if the content cannot be decoded */
+export function parsePropertiesFile(path: string, content: Buffer): PropertiesFile {
+  const bytes = toByteEncoding(path, content)
   const { text, latin1Lines } = decodeLines(bytes)
   const { nodes, malformedLines } = parseNodes(text)
   const otherReadings = (['utf8', 'latin1'] as const).flatMap((it) => readProperties(bytes.toString(it)))
@@ -47,11 +51,6 @@ export function readPropertiesFile(path: string): PropertiesFile {
   return { entries, problems, warnings }
 }
 
-/** Decodes another configuration file by the same rules. @throws StartProblem for UTF-32 */
-export function decodeText(path: string, bytes: Buffer): string {
-  return decodeLines(toByteEncoding(path, bytes)).text
-}
-
 /** Parses the text of a Java properties file into entries with line numbers. Duplicate names are kept. */
 export function readProperties(text: string): readonly PropertyEntry[] {
   return parseNodes(text).nodes.map(entryOf)
@@ -59,38 +58,6 @@ export function readProperties(text: string): readonly PropertyEntry[] {
 
 function entryOf(node: PropertyNode): PropertyEntry {
   return { name: node.key, value: node.value.trim(), line: node.startingLineNumber }
-}
-
-function readBytes(path: string): Buffer {
-  try {
-    return readFileSync(path)
-  } catch (error) {
-    throw new StartProblem(exitCodes.usage, `Cannot read the configuration: ${error instanceof Error ? error.message : String(error)}.`)
-  }
-}
-
-/** Converts UTF-16, which Windows tools write, to UTF-8, and removes a byte order mark. */
-function toByteEncoding(path: string, bytes: Buffer): Buffer {
-  const head = bytes.toString('hex', 0, 4)
-  if (/^(?:fffe0000|0000feff|(?!00)..000000|000000(?!00)..)/.test(head)) {
-    throw new StartProblem(exitCodes.usage, `Cannot read the configuration: ${path} is encoded as UTF-32. Save it as UTF-8.`)
-  }
-  if (/^(?:fffe|..00..00)/.test(head)) return Buffer.from(new TextDecoder('utf-16le').decode(bytes))
-  if (/^(?:feff|00..00..)/.test(head)) return Buffer.from(new TextDecoder('utf-16be').decode(bytes))
-  return head.startsWith('efbbbf') ? bytes.subarray(3) : bytes
-}
-
-/** Each line is decoded by itself, so that a comment in another encoding does not change the meaning of a UTF-8 path. */
-function decodeLines(bytes: Buffer): { readonly text: string; readonly latin1Lines: readonly number[] } {
-  const latin1Lines: number[] = []
-  const lines = bytes.toString('latin1').split(/\r\n|\r|\n/)
-  const decoded = lines.map((line, i) => {
-    const lineBytes = Buffer.from(line, 'latin1')
-    if (isUtf8(lineBytes)) return lineBytes.toString('utf8')
-    latin1Lines.push(i + 1)
-    return line
-  })
-  return { text: decoded.join('\n'), latin1Lines }
 }
 
 /**

@@ -8,7 +8,7 @@ import { PassThrough } from 'node:stream'
 import { after, before, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { startCluster } from 'odradek/testing'
-import { cliFor } from '../rig/cli.mjs'
+import { cliFor, runCli } from '../rig/cli.mjs'
 import { freePorts, temporaryDirectory, until } from '../rig/processes.mjs'
 
 const directory = temporaryDirectory('cli')
@@ -57,6 +57,33 @@ test('a new user logs in, and can do what its ACLs allow', async () => {
 
   await admin.ok('user delete alice')
   await fails(alice, 'topic list', 1, /^Authentication with .* failed/)
+})
+
+test('files and input from PowerShell work, and an advised command repeats the scope and the connection', async () => {
+  const utf16 = (text) => Buffer.from(`\ufeff${text}\n`.replaceAll('\n', '\r\n'), 'utf16le')
+  const { username, password, ca } = cluster.admin
+  const settings = [
+    `bootstrap.servers=${String(cluster.bootstrapServers)}`,
+    'security.protocol=sasl_ssl',
+    `ssl.ca.location=${fileWith(utf16(ca))}`,
+    'sasl.mechanisms=SCRAM-SHA-256',
+    `sasl.username=${username}`,
+    `sasl.password=${password}`,
+  ]
+  await admin.ok('topic create windows --replica-assignment 1:2')
+  const produced = await runCli(['produce', 'windows', '-K:', '--command-config', fileWith(utf16(settings.join('\n')))], {
+    input: utf16('k:é'),
+  })
+  assert.equal(produced.status, 0, produced.stderr)
+  await admin.ok('produce windows -K: --raw', { input: '\ufeffk:v' })
+  assert.equal(await cliAs(cluster.admin, 'bootstrap.servers="overridden"').ok('consume windows -e -K: --raw'), 'k:é\n\ufeffk:v\n')
+  await fails(admin, `group reset g --topic windows --to ${Date.now()} -y`, 64, /If you mean milliseconds since 1970/)
+
+  const { stderr } = await admin.run('rebalance plan --topic windows --exclude 2')
+  assert.match(stderr, /"odradek rebalance apply --topic windows --exclude 2 -b \S+ --command-config .+"/)
+  const plan = fileWith(utf16('{"partitions":[{"topic":"windows","partition":0,"replicas":[1,2]}]}'))
+  assert.match(await admin.ok(['rebalance', 'apply', plan]), /Nothing to move/)
+  await admin.ok('topic delete windows')
 })
 
 test('the password prompt asks twice and shows nothing', async () => {

@@ -56,7 +56,7 @@ export function planFor(state: ClusterState, scope: RebalanceScope): Plan {
   for (const id of exclude) requireBroker(state, id)
   const moving = state.partitions.filter(isReassigning).length
   if (moving > 0) {
-    const remedy = 'Wait for them with "odradek rebalance apply", or stop them with "odradek rebalance cancel".'
+    const remedy = 'Follow them with "odradek rebalance status", or stop them with "odradek rebalance cancel".'
     throw new AdminError('REASSIGNMENT_IN_PROGRESS', `Cannot plan while reassignments are in progress (${moving} left). ${remedy}`)
   }
   const partitions = state.partitions.filter((it) => topics?.includes(it.topic) ?? true)

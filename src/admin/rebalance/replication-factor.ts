@@ -44,7 +44,7 @@ export function planReplicationFactor(brokers: readonly PlannedBroker[], partiti
     if (shared !== null)
       throw new AdminError(
         'INVALID_REPLICA_ASSIGNMENT',
-        `${refusal}: partition ${partition} would stay on ${shared}. Run "odradek rebalance" first.`,
+        `${refusal}: partition ${partition} would stay on ${shared}. Run "odradek rebalance apply --topic ${topic}" first.`,
       )
     moves.push({ topic, partition, from: replicas, to, bytes: bytes * added(replicas, to).length })
   }

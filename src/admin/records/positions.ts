@@ -6,7 +6,8 @@ import { earliestTimestamp, latestTimestamp, listOffsets } from '../offsets.ts'
 
 export type Position =
   | { readonly type: 'start' | 'end' }
-  | { readonly type: 'offset'; readonly offset: Offset }
+  /** `ambiguity` names another meaning of the number. With it, an offset beyond the end of every partition is refused. */
+  | { readonly type: 'offset'; readonly offset: Offset; readonly ambiguity?: string }
   | { readonly type: 'before-end'; readonly count: number }
   | { readonly type: 'time'; readonly timestamp: Timestamp }
 
@@ -33,6 +34,8 @@ export async function resolvePosition(
   // An open transaction must not move a position back to the last stable offset.
   const isAbsolute = position.type === 'offset' || position.type === 'time'
   const limits = readCommitted && isAbsolute ? await list(latestTimestamp) : ends
+  if (position.type === 'offset' && position.ambiguity !== undefined && limits.every((it) => position.offset > (it ?? 0)))
+    throw new AdminError('INVALID_ARGUMENT', `Offset ${position.offset} is beyond the end of every partition. ${position.ambiguity}`)
   const byTime = position.type === 'time' ? await list(position.timestamp) : []
   return partitions.map(({ topic, partition }, at) => {
     const [logStartOffset, endOffset, limit] = [starts[at] ?? 0, ends[at] ?? 0, limits[at] ?? 0]

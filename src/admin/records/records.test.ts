@@ -33,17 +33,35 @@ test('any record survives a batch and JSON', () => {
   fc.assert(property, { seed: 1, numRuns: 200 })
 })
 
+test('a JSON value is written as its text, with every digit and in its order', () => {
+  const valueOf = (json: string) => String(parseJsonRecord(Buffer.from(`{ "value" : ${json} }`)).value)
+  assert.equal(valueOf('{"b": 9007199254740993, "1": [1.10, 1e400, "\\\\", " ,"]}'), '{"b":9007199254740993,"1":[1.10,1e400,"\\\\"," ,"]}')
+  const property = fc.property(fc.array(fc.jsonValue()), (it) => valueOf(JSON.stringify(it, null, 2)) === JSON.stringify(it))
+  fc.assert(property, { seed: 1 })
+})
+
+test('the records of kcat and kafkajs are understood', () => {
+  const parse = (text: string) => parseJsonRecord(Buffer.from(text, 'latin1'))
+  const expected = parse('{"timestamp":5,"key":"7","value":{"base64":"/wA="},"headers":[{"key":"h","value":"1"},{"key":"h"}]}')
+  assert.deepEqual(
+    parse('{"offset":1,"tstype":"create","ts":5,"broker":1,"headers":["h","1","h",null],"key":"7","payload":"\xff\\u0000"}'),
+    expected,
+  )
+  assert.deepEqual(parse('{"timestamp":"5","key":7,"value":{"base64":"/wA="},"headers":{"h":["1",null]}}'), expected)
+})
+
 test('JSON input that would lose data is refused', () => {
   const reasons = {
     '[]': /JSON object/,
     '{}': /"value" is missing/,
     '{"value":"a","payload":1}': /unknown field "payload"/,
-    '{"value":{"a":1}}': /must be a string/,
+    '{"value":"a",}': /trailing comma/,
+    '{"payload":null,"payload_error":"Avro"}': /unknown field "payload_error"/,
     '{"value":{"base64":"a*b"}}': /base64/,
     '{"value":"\\ud800"}': /surrogate/,
     '{"value":"\xff"}': /UTF-8/,
     '{"value":null,"timestamp":1.5}': /"timestamp"/,
-    '{"value":null,"headers":{"a":"b"}}': /must be a list/,
+    '{"value":null,"headers":["a"]}': /must be a list/,
     '{"value":null,"headers":[{"value":"b"}]}': /headers\[0\]\.key/,
   }
   for (const [text, reason] of Object.entries(reasons)) assert.throws(() => parseJsonRecord(Buffer.from(text, 'latin1')), reason)

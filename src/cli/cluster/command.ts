@@ -6,7 +6,8 @@ import { parseDuration } from '../option-parsers.ts'
 import type { Context } from './context.ts'
 
 export interface ClusterFlags {
-  readonly bootstrapServer: readonly Endpoint[]
+  /** Undefined unless the option or its variable is set. */
+  readonly bootstrapServer?: readonly Endpoint[]
   readonly commandConfig?: string
   readonly output: string
   readonly timeout: Millis
@@ -17,6 +18,7 @@ export interface ClusterFlags {
 export type Run = (command: Command, work: (context: Context) => Promise<number | void>) => Promise<void>
 
 const defaultPort = 9092
+export const defaultBootstrap: readonly Endpoint[] = [{ host: '127.0.0.1', port: defaultPort }]
 const timeoutMsDefault: Millis = 15_000
 
 /** Parses `host:port,…`. As in Kafka, an address may start with a listener name, such as `PLAINTEXT://`. */
@@ -38,10 +40,12 @@ export function clusterCommand(
   formats: readonly string[] = ['table', 'json'],
 ): Command {
   const options = [
-    new Option('-b, --bootstrap-server <host:port,…>', 'brokers to connect to')
+    new Option(
+      '-b, --bootstrap-server <host:port,…>',
+      `brokers to connect to (default: those of --command-config, or 127.0.0.1:${defaultPort})`,
+    )
       .env('ODRADEK_BOOTSTRAP_SERVER')
-      .argParser(parseEndpoints)
-      .default([{ host: '127.0.0.1', port: defaultPort }], `127.0.0.1:${defaultPort}`),
+      .argParser(parseEndpoints),
     new Option('--command-config <file>', 'client properties file with TLS and SASL settings').env('ODRADEK_COMMAND_CONFIG'),
     new Option('-o, --output <format>', 'output format').choices(formats).default(formats[0]),
     new Option('--timeout <duration>', 'time limit of each request, with its retries')

@@ -1,9 +1,9 @@
 import { once } from 'node:events'
 import { AdminClient, type AdminClientOptions } from '../../admin/admin-client.ts'
 import { AdminError } from '../../admin/admin-error.ts'
+import { shellQuoted } from '../../base/shell-quoted.ts'
 import type { Millis } from '../../base/units.ts'
 import type { PeerPorts } from '../../client/peer.ts'
-import type { ClientSecurity } from '../../config/client-security.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
 import { SystemClock } from '../../node/system/clock.ts'
 import { SystemEntropy } from '../../node/system/entropy.ts'
@@ -27,6 +27,8 @@ export function usageError(message: string): CommandError {
   return new CommandError(message, exitCodes.usage)
 }
 
+type Connection = Pick<AdminClientOptions, 'bootstrap' | 'security'>
+
 /** Without a terminal, progress takes one line per interval. */
 const progressIntervalMs: Millis = 5_000
 const clearLine = '\r\u001b[K'
@@ -40,15 +42,15 @@ export class Context {
   /** Connects on first use. `signal` cancels its calls. */
   readonly client: AdminClient
   private readonly ports: PeerPorts
-  private readonly security: ClientSecurity
+  private readonly connection: Connection
   private readonly clients: AdminClient[] = []
   private showsProgress = false
   private nextProgressAt: Millis = 0
 
-  constructor(terminal: Terminal, flags: ClusterFlags, security: ClientSecurity, signal: AbortSignal) {
+  constructor(terminal: Terminal, flags: ClusterFlags, connection: Connection, signal: AbortSignal) {
     this.terminal = terminal
     this.flags = flags
-    this.security = security
+    this.connection = connection
     this.signal = signal
     // Failures reach the user as the command's error, so the network's log is dropped.
     const network = new SystemNetwork({ write: () => {} })
@@ -58,10 +60,21 @@ export class Context {
 
   /** Another client, which `signal` does not cancel: for cleaning up after an interrupt. It is closed when the command ends. */
   newClient(options: Partial<AdminClientOptions> = {}): AdminClient {
-    const { bootstrapServer: bootstrap, timeout: timeoutMs } = this.flags
-    const client = new AdminClient(this.ports, { bootstrap, timeoutMs, security: this.security, ...options })
+    const client = new AdminClient(this.ports, { ...this.connection, timeoutMs: this.flags.timeout, ...options })
     this.clients.push(client)
     return client
+  }
+
+  /** A command to advise, with the options that lead to the same cluster. */
+  commandLine(command: string, ...args: readonly (string | number)[]): string {
+    const { bootstrapServer, commandConfig } = this.flags
+    const addresses = bootstrapServer?.map(({ host, port }) => `${host.includes(':') ? `[${host}]` : host}:${port}`).join()
+    const words = [
+      ...args.map(String),
+      ...(addresses ? ['-b', addresses] : []),
+      ...(commandConfig ? ['--command-config', commandConfig] : []),
+    ]
+    return ['odradek', command, ...words.map((it) => shellQuoted(it))].join(' ')
   }
 
   /** Prints the result: `data` with `-o json`, otherwise the lines. */

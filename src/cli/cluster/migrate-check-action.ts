@@ -10,7 +10,9 @@ const levelWidth = 11
 export async function migrateCheck(context: Context, controllerConfig: string | undefined): Promise<number> {
   const { client, signal, terminal } = context
   const controllerClient =
-    controllerConfig === undefined ? client : context.newClient({ signal, security: readCommandConfig(controllerConfig, terminal.env) })
+    controllerConfig === undefined
+      ? client
+      : context.newClient({ signal, security: readCommandConfig(controllerConfig, terminal.env, (it) => context.note(it)).security })
   const { clusterId, inspectedNodeIds, findings } = await checkMigration(client, controllerClient)
   const count = (level: MigrationFinding['level']): number => findings.filter((it) => it.level === level).length
   const [blockers, warnings, unchecked, notes] = [count('blocker'), count('warning'), count('unchecked'), count('note')]

@@ -66,10 +66,12 @@ export async function drain(context: Context, id: NodeId, flags: DrainFlags): Pr
   context.print({ id, leadersMoved, leadersLeft: led - leadersMoved, safe, reasons }, () => [
     `Moved the leadership of ${counted(leadersMoved, 'partition')} off broker ${id}.`,
     ...(stillLed?.length ? [`It still leads ${partitionList(stillLed)}, with no other in-sync replica or an ongoing reassignment.`] : []),
-    safe ? `Broker ${id} is safe to stop. After its restart, run "odradek node wait-in-sync ${id}".` : `Broker ${id} is NOT safe to stop:`,
+    safe
+      ? `Broker ${id} is safe to stop. After its restart, run "${context.commandLine('node wait-in-sync', id)}".`
+      : `Broker ${id} is NOT safe to stop:`,
     ...reasons.map((it) => `- ${it.message}`),
   ])
-  context.note(`The broker keeps its replicas. To move them too, run "odradek node drain ${id} --replicas".`)
+  context.note(`The broker keeps its replicas. To move them too, run "${context.commandLine('node drain', id, '--replicas')}".`)
   return safe ? exitCodes.ok : exitCodes.unhealthy
 }
 
@@ -85,7 +87,7 @@ async function drainReplicas(context: Context, id: NodeId, flags: DrainFlags): P
   printFinished(context, finished)
   const left = (await readClusterState(client)).partitions.filter((it) => it.replicas.includes(id)).length
   if (left > 0) throw new CommandError(`Broker ${id} got ${counted(left, 'new replica')} in the meantime. Run this command again.`)
-  context.note(`Broker ${id} has no replicas. Stop it, and then run "odradek node remove ${id}".`)
+  context.note(`Broker ${id} has no replicas. Stop it, and then run "${context.commandLine('node remove', id)}".`)
 }
 
 export async function waitInSync(context: Context, id: NodeId, { wait = true }: WaitFlags): Promise<number> {

@@ -1,7 +1,7 @@
 import { createReadStream } from 'node:fs'
 import { addAbortSignal, type Readable } from 'node:stream'
 import { AdminError } from '../../admin/admin-error.ts'
-import { decodeText } from '../../node/properties-file.ts'
+import { decodeText } from '../../node/text-encoding.ts'
 import { type Context, usageError } from './context.ts'
 import { escapeText } from './output.ts'
 import { ask } from './prompt.ts'

@@ -19,6 +19,7 @@ import {
 import type { Copy } from '../../admin/rebalance/throttle-changes.ts'
 import { maybeReleaseThrottles, type Released } from '../../admin/rebalance/throttles.ts'
 import type { NodeId } from '../../base/units.ts'
+import { decodeText } from '../../node/text-encoding.ts'
 import { CommandError, type Context, usageError } from './context.ts'
 import { counted, formatBytes, table } from './output.ts'
 
@@ -46,14 +47,15 @@ export async function plan(context: Context, flags: PlanFlags): Promise<void> {
   if (save !== undefined)
     await writeFile(save, formatPlanFile({ clusterId: state.clusterId, moves: result.moves })).catch(fileError(`write ${save}`))
   context.print(result, () => [...moveLines(result), ...summaryLines(result)])
-  if (result.moves.length > 0) context.note(`Nothing was changed. To move them, run "odradek rebalance apply${save ? ` ${save}` : ''}".`)
+  const command = context.commandLine('rebalance apply', ...(save === undefined ? scopeArguments(flags) : [save.replace(/^-/, './-')]))
+  if (result.moves.length > 0) context.note(`Nothing was changed. To move them, run "${command}".`)
 }
 
 export async function apply(context: Context, file: string | undefined, flags: ApplyFlags): Promise<void> {
   const { client } = context
-  const hasScope = flags.topic !== undefined || flags.exclude !== undefined || flags.disableRackAware === true
+  const hasScope = scopeArguments(flags).length > 0
   if (file !== undefined && hasScope) throw usageError('A plan file cannot be combined with --topic, --exclude or --disable-rack-aware.')
-  const saved = file === undefined ? null : parsePlanFile(await readFile(file, 'utf8').catch(fileError(`read ${file}`)))
+  const saved = file === undefined ? null : parsePlanFile(decodeText(file, await readFile(file).catch(fileError(`read ${file}`))))
   noteReleased(context, await maybeReleaseThrottles(client))
   const state = await readClusterState(client)
   const names = new Set(saved?.moves.map(nameOf))
@@ -91,7 +93,9 @@ export async function runMoves(
     context.note(`Broker ${started.keptRates.join(', ')} already has a replication throttle rate, which applies instead of --throttle.`)
   if (flags.detach === true) {
     const count = started.moves.length
-    context.print({ started: count }, () => [`Started ${counted(count, 'move')}. Follow them with "odradek rebalance status".`])
+    context.print({ started: count }, () => [
+      `Started ${counted(count, 'move')}. Follow them with "${context.commandLine('rebalance status')}".`,
+    ])
     return null
   }
   try {
@@ -100,7 +104,9 @@ export async function runMoves(
     )
   } catch (error) {
     if (hasCode(error, 'CANCELLED', 'UNREACHABLE', 'REQUEST_TIMED_OUT'))
-      context.note('The moves continue in the cluster. Run "odradek rebalance apply", "status" or "cancel" to remove their throttles.')
+      context.note(
+        `The moves continue in the cluster. When they are complete, run "${context.commandLine('rebalance status')}" to remove their throttles.`,
+      )
     throw error
   }
 }
@@ -149,11 +155,21 @@ export function noteReleased(context: Context, { unthrottled, ratesLeft }: Relea
 
 function noteRatesLeft(context: Context, brokers: readonly NodeId[]): void {
   if (brokers.length > 0)
-    context.note(`Broker ${brokers.join(', ')} is down and keeps its throttle rate. Run "odradek rebalance status" when it is back.`)
+    context.note(
+      `Broker ${brokers.join(', ')} is down and keeps its throttle rate. Run "${context.commandLine('rebalance status')}" when it is back.`,
+    )
 }
 
 function scopeOf({ topic, exclude = [], disableRackAware = false }: ScopeFlags): RebalanceScope {
   return { ...(topic === undefined ? {} : { topics: topic }), exclude, ignoreRacks: disableRackAware }
+}
+
+function scopeArguments({ topic = [], exclude, disableRackAware = false }: ScopeFlags): string[] {
+  return [
+    ...topic.flatMap((it) => ['--topic', it]),
+    ...(exclude === undefined ? [] : ['--exclude', exclude.join()]),
+    ...(disableRackAware ? ['--disable-rack-aware'] : []),
+  ]
 }
 
 function moveLines({ moves }: Plan): string[] {

@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { LineSplitter } from './lines.ts'
 import { parsePosition } from './positions.ts'
+import { RecordReader } from './record-reader.ts'
 import { recordText } from './record-text.ts'
 
 test('lines do not depend on the boundaries of chunks', () => {
@@ -35,4 +36,47 @@ test('a time is UTC unless it has a zone, and an impossible one is refused', () 
   for (const [text, timestamp] of Object.entries(times)) assert.deepEqual(parsePosition(text, 10_000), { type: 'time', timestamp })
   for (const text of ['', '1.5', '2026-02-30', '2026-13-01', '2026-01-01T25:00', '1969-12-31', 'May 5'])
     assert.equal(parsePosition(text, 0), null, text)
+})
+
+test('a time may have the form that date, Python or PowerShell prints, and a doubtful epoch needs its unit', () => {
+  const timestamp = 1_769_860_800_000
+  for (const text of [
+    '@1769860800s',
+    '@1769860800000',
+    '2026-01-31T13:00:00+0100',
+    '2026-01-31T12:00:00.0000000Z',
+    '2026-01-31 12:00:00,000 UTC',
+  ])
+    assert.deepEqual(parsePosition(text, 0), { type: 'time', timestamp }, text)
+  assert.throws(() => parsePosition('@1769860800', 0), /Write @1769860800s/)
+  assert.throws(() => parsePosition('@1769860800000000', 0), /microseconds/)
+  const isAmbiguous = (text: string) => 'ambiguity' in (parsePosition(text, timestamp) ?? {})
+  assert.deepEqual(['1769860800', '1769860800000', '20260131', '10000000', '9999999999'].map(isAmbiguous), [true, true, true, false, false])
+})
+
+/** The values, warnings and error of an input, in order. */
+function eventsOf(input: 'text' | 'json', text: string): string {
+  const events: string[] = []
+  const reader = new RecordReader({ input, header: [] }, (it) => void events.push(it))
+  try {
+    for (const records of [reader.push(Buffer.from(text, 'latin1')), reader.end()]) for (const it of records) events.push(String(it.value))
+  } catch (error) {
+    events.push(`${reader.lineNumber}: ${String(error)}`)
+  }
+  return events.join('|')
+}
+
+test('JSON records may be indented or in an array, and a broken one is named by its first line', () => {
+  const records = [{ value: '}"' }, { value: { a: [{}] } }]
+  const concatenated = records.map((it) => `\xef\xbb\xbf${JSON.stringify(it, null, 2)}\r\n`).join('')
+  for (const text of [JSON.stringify(records), JSON.stringify(records, null, 2), concatenated])
+    assert.equal(eventsOf('json', text), '}"|{"a":[{}]}')
+  assert.match(eventsOf('json', '{"value":1}\n{"value":2\n{"value":3}\n'), /^1\|2: .*object is not closed$/)
+  assert.match(eventsOf('json', '[{"value":1},'), /^1\|1: .*array is not closed$/)
+})
+
+test('input that is probably not meant as it reads gets one warning', () => {
+  assert.match(eventsOf('text', 'a\n\xe9\n\xe9'), /^a\|Line 2 is not valid UTF-8[^|]*\|.\|.$/)
+  assert.match(eventsOf('text', 'a\rb\r'), /carriage return/)
+  assert.match(eventsOf('json', '{"value":1,"timestamp":1769860800}'), /looks like seconds/)
 })

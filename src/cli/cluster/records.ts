@@ -16,10 +16,11 @@ export function addRecordCommands(program: Command, run: Run): void {
   clusterCommand(program, 'produce', 'write each line of standard input to a topic')
     .argument('<topic>', 'name of the topic')
     .addOption(
-      new Option('-i, --input <format>', 'text: a line is a value; json: the output of consume -o json')
+      new Option('-i, --input <format>', 'text: a line is a value; json: records as from consume -o json or kcat -J')
         .choices(['text', 'json'])
         .default('text'),
     )
+    .option('--raw', 'keep a byte order mark, and do not convert UTF-16 to UTF-8')
     .option('-k, --key <key>', 'key of the records')
     .addOption(
       new Option('-K, --key-separator <text>', 'split each line into key and value at this text; \\t is a tab')

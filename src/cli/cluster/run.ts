@@ -1,7 +1,7 @@
 import { AdminError, hasCode } from '../../admin/admin-error.ts'
 import { plaintext } from '../../config/plaintext.ts'
 import { exitCodes, StartProblem } from '../../node/exit-codes.ts'
-import type { ClusterFlags } from './command.ts'
+import { type ClusterFlags, defaultBootstrap } from './command.ts'
 import { CommandError, Context } from './context.ts'
 import { escapeText } from './output.ts'
 import type { Terminal } from './terminal.ts'
@@ -24,13 +24,14 @@ export async function runCommand(
   })
   // The clock's timers do not keep the process alive, and between two attempts nothing else does.
   const keepAlive = setInterval(() => {}, keepAliveMs)
+  const warn = (message: string): void => void terminal.stderr.write(`${escapeText(message)}\n`)
   const fail = (message: string, status: number): number => {
-    terminal.stderr.write(`${escapeText(message)}\n`)
+    warn(message)
     return status
   }
   let status: number
   try {
-    const context = await openContext(terminal, flags, abort.signal)
+    const context = await openContext(terminal, flags, abort.signal, warn)
     status = (await work(context).finally(() => context.close())) ?? exitCodes.ok
     await new Promise((resolve) => terminal.stdout.write('', resolve))
   } catch (error) {
@@ -44,10 +45,16 @@ export async function runCommand(
   return fail(`Cannot write the output: ${output.error.message}.`, exitCodes.failed)
 }
 
-export async function openContext(terminal: Terminal, flags: ClusterFlags, signal: AbortSignal): Promise<Context> {
+export async function openContext(
+  terminal: Terminal,
+  flags: ClusterFlags,
+  signal: AbortSignal,
+  warn: (message: string) => void = () => {},
+): Promise<Context> {
   const path = flags.commandConfig ?? ''
-  const security = path === '' ? plaintext : (await import('./command-config.ts')).readCommandConfig(path, terminal.env)
-  return new Context(terminal, flags, security, signal)
+  const file = path === '' ? null : (await import('./command-config.ts')).readCommandConfig(path, terminal.env, warn)
+  const bootstrap = flags.bootstrapServer ?? file?.bootstrapServers() ?? defaultBootstrap
+  return new Context(terminal, flags, { bootstrap, security: file?.security ?? plaintext }, signal)
 }
 
 function messageOf(error: unknown, { commandConfig = '' }: ClusterFlags): string {

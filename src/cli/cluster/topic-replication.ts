@@ -14,7 +14,9 @@ export async function changeReplicationFactor(
 ): Promise<boolean> {
   const state = await readClusterState(context.client)
   if (ongoingMoves(state).some((it) => it.topic === topic))
-    throw new CommandError(`Topic ${topic} is being reassigned. Wait with "odradek rebalance apply", or run "odradek rebalance cancel".`)
+    throw new CommandError(
+      `Topic ${topic} is being reassigned. Follow it with "${context.commandLine('rebalance status')}", or run "${context.commandLine('rebalance cancel')}".`,
+    )
   const partitions = state.partitions.filter((it) => it.topic === topic)
   const plan = planReplicationFactor(plannedBrokers(state), partitions, factor)
   if (plan.moves.length === 0) return false

@@ -5,6 +5,7 @@ import type { Readable } from 'node:stream'
 import type { ConnectionOptions } from 'node:tls'
 import { type HttpRequest, type HttpResponse, NetworkError } from '../../base/ports.ts'
 import type { TlsSettings } from '../../base/tls-settings.ts'
+import { toByteEncoding } from '../text-encoding.ts'
 
 /** Implements `Http.fetch`. Requests are rare, so each has its own connection. */
 export async function fetchUrl(request: HttpRequest): Promise<HttpResponse> {
@@ -57,5 +58,5 @@ async function readBody(stream: Readable, { responseBytesMax }: HttpRequest): Pr
     if (bytes > responseBytesMax) throw new NetworkError('EMSGSIZE', `the response is larger than ${responseBytesMax} bytes`)
     chunks.push(chunk)
   }
-  return Buffer.concat(chunks).toString('utf8')
+  return toByteEncoding('the content', Buffer.concat(chunks)).toString('utf8')
 }

@@ -2,6 +2,8 @@ import type { KeyObject, X509Certificate } from 'node:crypto'
 import { readFileSync, statSync } from 'node:fs'
 import { type InlineStore, type Setting, type StoreFile, TlsSettingError } from '../../base/tls-settings.ts'
 import type { Timestamp } from '../../base/units.ts'
+import { StartProblem } from '../exit-codes.ts'
+import { toByteEncoding } from '../text-encoding.ts'
 import { chainOf, expiryOf, validityProblem } from './certificates.ts'
 import { FormatError } from './der.ts'
 import { isJks, readJks } from './jks.ts'
@@ -94,13 +96,15 @@ function contentsOfFile({ type, location, password }: StoreFile): StoreContents 
   return attempt(read, location, path, password)
 }
 
+/** PEM text may be UTF-16. No binary store starts like UTF-16, so those are unchanged. */
 function readFile(location: Setting<string>): Buffer {
   let problem
   try {
     const stats = statSync(location.value)
-    if (stats.isFile() && stats.size <= storeBytesMax) return readFileSync(location.value)
+    if (stats.isFile() && stats.size <= storeBytesMax) return toByteEncoding(location.value, readFileSync(location.value))
     problem = stats.isFile() ? `it is larger than ${storeBytesMax} bytes` : 'it is not a regular file'
   } catch (error) {
+    if (error instanceof StartProblem) throw new TlsSettingError(location, error.message.replace(/\.$/, ''))
     problem = error instanceof Error && 'code' in error ? String(error.code) : String(error)
   }
   throw new TlsSettingError(location, `${location.value} cannot be read (${problem}); correct the path or the file's permissions`)

@@ -1,0 +1,74 @@
+import { InvalidRecordError } from '../../admin/records/topic-record.ts'
+import { isJsonSpace, jsonStringEnd } from '../../base/json-source.ts'
+
+const lineBreak = Buffer.from('\n')
+
+/** Finds the JSON objects in a sequence of lines: one per line, indented over several lines, or in an array. It does not validate them. */
+export class JsonSplitter {
+  /** The line on which the current object starts. */
+  lineNumber = 0
+  private readonly objectBytesMax: number
+  private parts: Buffer[] = []
+  private partBytes = 0
+  private depth = 0
+  private isInArray = false
+  /** The first character of the previous token. */
+  private previous = ''
+
+  constructor(objectBytesMax: number) {
+    this.objectBytesMax = objectBytesMax
+  }
+
+  /** The objects that end on this line. @throws InvalidRecordError */
+  *push(line: Buffer, lineNumber: number): Generator<Buffer> {
+    // In ISO-8859-1, an index is a byte offset.
+    const text = line.toString('latin1')
+    let start = 0
+    for (let at = 0; at < text.length; at += 1) {
+      const char = text.charAt(at)
+      if (isJsonSpace(char)) continue
+      if (this.depth === 0) {
+        this.lineNumber = lineNumber
+        start = at
+        this.onTopLevel(char)
+      } else if (char === '"') {
+        at = jsonStringEnd(text, at) - 1
+        if (at < 0) throw new InvalidRecordError('a JSON string is not closed; write a line break in it as \\n')
+      } else if (char === '{') {
+        // Otherwise a truncated line would absorb the rest of the input.
+        if (!':,['.includes(this.previous)) throw notClosed('object')
+        this.depth += 1
+      } else if (char === '}' && --this.depth === 0) yield this.take(line.subarray(start, at + 1))
+      this.previous = char
+    }
+    if (this.depth === 0) return
+    this.parts.push(line.subarray(start), lineBreak)
+    this.partBytes += line.length - start + 1
+    if (this.partBytes > this.objectBytesMax)
+      throw new InvalidRecordError(`the JSON object exceeds the limit of ${this.objectBytesMax} bytes`)
+  }
+
+  /** @throws InvalidRecordError if the input is truncated */
+  end(): void {
+    if (this.depth > 0 || this.isInArray) throw notClosed(this.depth > 0 ? 'object' : 'array')
+  }
+
+  private onTopLevel(char: string): void {
+    if (char === '{') this.depth = 1
+    else if (char === (this.isInArray ? ']' : '[')) this.isInArray = !this.isInArray
+    else if (char === '/' || char === '#') throw new InvalidRecordError('JSON has no comments; remove the comment')
+    else if (char === '\0' || char === '\xff') throw new InvalidRecordError('the input mixes UTF-8 and UTF-16; save it as UTF-8')
+    else if (char !== ',') throw new InvalidRecordError('expected a JSON object such as {"key":"k","value":"v"}')
+  }
+
+  private take(last: Buffer): Buffer {
+    const object = this.parts.length === 0 ? last : Buffer.concat([...this.parts, last])
+    this.parts = []
+    this.partBytes = 0
+    return object
+  }
+}
+
+function notClosed(kind: string): InvalidRecordError {
+  return new InvalidRecordError(`the JSON ${kind} is not closed`)
+}

@@ -1,0 +1,122 @@
+import { isUtf8 } from 'node:buffer'
+import { parseJsonRecord } from '../../admin/records/record-json.ts'
+import { InvalidRecordError, type RawHeader, type RecordToProduce } from '../../admin/records/topic-record.ts'
+import { withoutByteOrderMark } from '../../node/text-encoding.ts'
+import { usageError } from './context.ts'
+import { JsonSplitter } from './json-splitter.ts'
+import { LineSplitter } from './lines.ts'
+import { likelyEpochUnit } from './positions.ts'
+
+export interface InputFlags {
+  readonly input: 'text' | 'json'
+  readonly raw?: boolean
+  readonly key?: string
+  readonly keySeparator?: string
+  readonly header: readonly string[]
+  readonly partition?: number
+  readonly keepPartition?: boolean
+}
+
+const lineBytesMax = 128 * 1024 * 1024
+
+/** Turns the input of `produce` into records. Its generators throw InvalidRecordError. */
+export class RecordReader {
+  private readonly flags: InputFlags
+  private readonly key: Buffer | null
+  private readonly separator: Buffer | null
+  private readonly headers: readonly RawHeader[]
+  private readonly lines = new LineSplitter(lineBytesMax)
+  private readonly objects = new JsonSplitter(lineBytesMax)
+  private isInJson = false
+  /** Null after the first warning. */
+  private warn: ((message: string) => void) | null
+
+  constructor(flags: InputFlags, warn: (message: string) => void) {
+    const { input, key, keySeparator } = flags
+    if (input === 'json' && keySeparator !== undefined) throw usageError('--key-separator cannot be used with --input json.')
+    if (input !== 'json' && flags.keepPartition === true) throw usageError('--keep-partition needs --input json.')
+    this.flags = flags
+    this.key = key === undefined ? null : Buffer.from(key)
+    this.separator = keySeparator === undefined ? null : Buffer.from(keySeparator)
+    this.headers = flags.header.map(parseHeader)
+    this.warn = flags.raw === true ? null : warn
+  }
+
+  /** The first line of the record that was returned or refused last. */
+  get lineNumber(): number {
+    return (this.isInJson ? this.objects : this.lines).lineNumber
+  }
+
+  push(chunk: Buffer): Generator<RecordToProduce> {
+    return this.recordsOf(this.lines.push(chunk))
+  }
+
+  *end(): Generator<RecordToProduce> {
+    yield* this.recordsOf(this.lines.end())
+    this.isInJson = this.flags.input === 'json'
+    this.objects.end()
+  }
+
+  private *recordsOf(lines: Iterable<Buffer>): Generator<RecordToProduce> {
+    for (const line of lines) {
+      if (this.flags.input === 'text') {
+        yield this.fromText(line)
+        continue
+      }
+      this.isInJson = true
+      // Each of several concatenated files may have a byte order mark.
+      for (const object of this.objects.push(withoutByteOrderMark(line), this.lines.lineNumber)) yield this.fromJson(object)
+      this.isInJson = false
+    }
+  }
+
+  private fromText(line: Buffer): RecordToProduce {
+    const { key, separator, headers } = this
+    const { partition, keySeparator } = this.flags
+    const problem = this.warn === null ? null : encodingProblem(line)
+    if (problem !== null) this.warnOnce(`${problem}. Its bytes are written unchanged. Save text as UTF-8, or pass --raw for binary data.`)
+    if (separator === null) return { key, value: line, headers, partition }
+    const at = line.indexOf(separator)
+    if (at < 0)
+      throw new InvalidRecordError(
+        `${line.length === 0 ? 'the line is empty, so ' : ''}the key separator ${JSON.stringify(keySeparator)} is missing`,
+      )
+    return { key: line.subarray(0, at), value: line.subarray(at + separator.length), headers, partition }
+  }
+
+  private fromJson(object: Buffer): RecordToProduce {
+    const { keepPartition = false, partition } = this.flags
+    const record = parseJsonRecord(object)
+    if (keepPartition && record.partition === undefined)
+      throw new InvalidRecordError('"partition" is missing, and --keep-partition needs it')
+    const unit = likelyEpochUnit(record.timestamp ?? 0)
+    if (unit !== 'milliseconds')
+      this.warnOnce(
+        `has the timestamp ${record.timestamp}, which looks like ${unit}. It is written as milliseconds since 1970, and retention depends on it.`,
+      )
+    return {
+      ...record,
+      key: record.key ?? this.key,
+      headers: [...record.headers, ...this.headers],
+      partition: keepPartition ? record.partition : partition,
+    }
+  }
+
+  private warnOnce(message: string): void {
+    this.warn?.(`Line ${this.lineNumber} ${message}`)
+    this.warn = null
+  }
+}
+
+function encodingProblem(line: Buffer): string | null {
+  if (line.includes(0x00)) return 'contains NUL bytes, as UTF-16 does'
+  if (line.includes(0x0d)) return 'contains a carriage return, but only LF and CRLF end a line'
+  if (withoutByteOrderMark(line) !== line) return 'starts with a byte order mark'
+  return isUtf8(line) ? null : 'is not valid UTF-8'
+}
+
+function parseHeader(text: string): RawHeader {
+  const at = text.indexOf('=')
+  if (at < 0) throw usageError(`Invalid header '${text}': expected name=value.`)
+  return { key: Buffer.from(text.slice(0, at)), value: Buffer.from(text.slice(at + 1)) }
+}
