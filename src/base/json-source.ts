@@ -17,13 +17,16 @@ export function isJsonSpace(char: string): boolean {
 /** The texts of the items of a valid array, or of the alternating names and values of a valid object, without space between tokens. */
 export function jsonChildren(text: string): string[] {
   const children: string[] = []
-  let [child, from, depth] = ['', 0, 0]
+  let child = ''
+  let from = 0
+  let depth = 0
   for (let at = 0; at < text.length; at += 1) {
     const char = text.charAt(at)
+    let isBoundary = false
     if (char === '"') at = Math.max(at, jsonStringEnd(text, at) - 1)
-    if (char === '{' || char === '[') depth += 1
-    const isBoundary = depth === 1 && '{[,:]}'.includes(char)
-    if (char === '}' || char === ']') depth -= 1
+    else if (char === ',' || char === ':') isBoundary = depth === 1
+    else if (char === '{' || char === '[') isBoundary = ++depth === 1
+    else if (char === '}' || char === ']') isBoundary = --depth === 0
     if (!isBoundary && !isJsonSpace(char)) continue
     child += text.slice(from, at)
     from = at + 1

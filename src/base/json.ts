@@ -11,6 +11,7 @@ export function jsonObjectOf(text: string): Readonly<Record<string, unknown>> | 
 const typingMistakes: readonly (readonly [RegExp, string])[] = [
   [/^\s*$/, 'it is empty'],
   [/\0/, 'it mixes UTF-8 and UTF-16; save it as UTF-8'],
+  [/```/, 'it has a Markdown code fence; remove it'],
   [/\/[/*]|#/, 'JSON has no comments; remove them'],
   [/['\u2018-\u201e]|[{,]\s*\w+\s*:/, 'JSON needs straight double quotes around names and strings'],
   [/,\s*[\]}]/, 'JSON allows no trailing comma before } or ]'],

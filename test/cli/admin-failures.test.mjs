@@ -72,7 +72,7 @@ test('files and input from PowerShell work, and an advised command repeats the s
   ]
   await admin.ok('topic create windows --replica-assignment 1:2')
   const produced = await runCli(['produce', 'windows', '-K:', '--command-config', fileWith(utf16(settings.join('\n')))], {
-    input: utf16('k:é'),
+    input: utf16('k:é\n \n'),
   })
   assert.equal(produced.status, 0, produced.stderr)
   await admin.ok('produce windows -K: --raw', { input: '\ufeffk:v' })

@@ -35,7 +35,7 @@ export function parsePlanFile(text: string): SavedPlan {
     throw invalid(jsonSyntaxProblem(text, error))
   }
   if (!isObject(file) || !Array.isArray(file['partitions'])) throw invalid('it has no list "partitions"')
-  if ((file['version'] ?? 1) !== 1) throw invalid('its "version" is not 1')
+  if ((file['version'] ?? 1) !== 1) throw invalid('its "version" is not the number 1')
   const moves = file['partitions'].map(parseMove)
   const names = new Set<string>()
   for (const { topic, partition } of moves) {
@@ -99,7 +99,7 @@ function parseMove(entry: unknown, index: number): SavedMove {
   const at = `entry ${index + 1} of "partitions"`
   if (!isObject(entry)) throw invalid(`${at} is not an object`)
   const { topic, partition, replicas, log_dirs: directories = [], current_replicas: from = null } = entry
-  if (typeof topic !== 'string' || !isId(partition)) throw invalid(`${at} needs a "topic" and a "partition"`)
+  if (typeof topic !== 'string' || !isId(partition)) throw invalid(`${at} needs a "topic" and a "partition" number`)
   if (!isReplicaList(replicas) || (from !== null && !isReplicaList(from))) throw invalid(`${at} needs "replicas" with distinct broker ids`)
   if (!Array.isArray(directories) || directories.some((it) => it !== 'any'))
     throw invalid(`${at} names a log directory; use kafka-reassign-partitions to move replicas between directories`)

@@ -113,7 +113,7 @@ function bytesFromJson(json: JsonText | undefined, name: string, encoding: Buffe
 
 /** Headers are a list of objects, kcat's list of alternating names and values, or kafkajs's object, in which a list repeats the name. */
 function headerPairs(json: JsonText): (readonly (JsonText | undefined)[])[] {
-  if (json === 'null') return []
+  if (json === 'null' || json === '[]') return []
   const items = jsonChildren(json)
   if (json.startsWith('{'))
     return pairsOf(items).flatMap(([name, value]) => (value.startsWith('[') ? jsonChildren(value) : [value]).map((it) => [name, it]))
@@ -133,7 +133,9 @@ function pairsOf(items: readonly JsonText[]): [JsonText, JsonText][] {
 }
 
 function membersOf(object: JsonText): ReadonlyMap<string, JsonText> {
-  return new Map(pairsOf(jsonChildren(object)).map(([name, value]) => [stringOf(name), value]))
+  const members = new Map<string, JsonText>()
+  for (const [name, value] of pairsOf(jsonChildren(object))) members.set(stringOf(name), value)
+  return members
 }
 
 function stringOf(json: JsonText): string {

@@ -83,6 +83,7 @@ test("librdkafka's keys are understood, and their values have no escapes", () =>
 test('a setting that cannot take effect is named', () => {
   assert.throws(() => read([...plain, 'sasl.username=a']), /:3: sasl\.username .* set both/)
   assert.throws(() => read(['bootstrap.servers="h:1"']).bootstrapServers(), /:1: bootstrap\.servers .* without quotes/)
+  assert.match(read(['sasl.password="pw"']).warnings, /:1: sasl\.password has quotes/)
   assert.match(read(['KAFKA_BOOTSTRAP_SERVERS=h:1']).warnings, /is ignored; write bootstrap\.servers/)
   assert.match(read(['enable.ssl.certificate.verification=false']).warnings, /always verified/)
   assert.match(read(['ssl.truststore.location=C:\\certs\\trust.jks']).warnings, /backslash/)

@@ -33,10 +33,15 @@ export function readCommandConfig(path: string, env: Terminal['env'], warn: (mes
     file.entries.filter((it) => connectionKey.test(it.name)),
     systemProviders(env),
   )
-  for (const it of [...file.warnings, ...misspelledKeys(file.entries), ...librdkafkaWarnings(file.entries), ...resolved.warnings])
+  for (const it of [
+    ...file.warnings,
+    ...misspelledKeys(file.entries),
+    ...literalValues(file.entries),
+    ...librdkafkaWarnings(file.entries),
+    ...resolved.warnings,
+  ])
     warn(describe(it))
-  if (file.entries.length > 0 && /^[{<]|^---$/.test(file.entries[0]?.name ?? ''))
-    warn(`${path} is not a properties file. Write one name=value per line.`)
+  if (/^[{<]|^---$/.test(file.entries[0]?.name ?? '')) warn(`${path} is not a properties file. Write one name=value per line.`)
   const entries = withJavaNames(resolved.entries, ({ name, value }) => decodeText(value, readUserFile(value, `${name} of ${path}`)))
   const parsed = parseClientProperties(entries, jaasFileOf(env))
   if ('problems' in parsed) throw refusal(parsed.problems.map(resolved.redact))
@@ -72,5 +77,15 @@ function misspelledKeys(entries: readonly PropertyEntry[]): ConfigProblem[] {
     if (close === undefined || entries.some((it) => it.name === key)) return []
     const cause = /[^ -~]/.test(close.name) ? ', because it contains invisible characters or has another encoding' : ''
     return [{ line: close.line, name: close.name, message: `is ignored${cause}; write ${key}` }]
+  })
+}
+
+/** Quotes and comments are habits from shell and .env files. */
+function literalValues(entries: readonly PropertyEntry[]): ConfigProblem[] {
+  return entries.flatMap(({ line, name, value }) => {
+    const kept = /^(["']).*\1$/.test(value) ? 'quotes' : /\s#\s/.test(value) ? 'an inline comment' : null
+    return kept !== null && connectionKey.test(name)
+      ? [{ line, name, message: `has ${kept}, which a properties file keeps in the value` }]
+      : []
   })
 }

@@ -58,7 +58,10 @@ export class JsonSplitter {
     else if (char === (this.isInArray ? ']' : '[')) this.isInArray = !this.isInArray
     else if (char === '/' || char === '#') throw new InvalidRecordError('JSON has no comments; remove the comment')
     else if (char === '\0' || char === '\xff') throw new InvalidRecordError('the input mixes UTF-8 and UTF-16; save it as UTF-8')
-    else if (char !== ',') throw new InvalidRecordError('expected a JSON object such as {"key":"k","value":"v"}')
+    else if (char !== ',')
+      throw new InvalidRecordError(
+        `expected a JSON object such as {"key":"k","value":"v"}, but found ${char <= '~' ? char : 'a non-ASCII character'}`,
+      )
   }
 
   private take(last: Buffer): Buffer {

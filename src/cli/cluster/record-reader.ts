@@ -60,7 +60,8 @@ export class RecordReader {
   private *recordsOf(lines: Iterable<Buffer>): Generator<RecordToProduce> {
     for (const line of lines) {
       if (this.flags.input === 'text') {
-        yield this.fromText(line)
+        const record = this.fromText(line)
+        if (record !== null) yield record
         continue
       }
       this.isInJson = true
@@ -70,17 +71,16 @@ export class RecordReader {
     }
   }
 
-  private fromText(line: Buffer): RecordToProduce {
+  /** Null for a blank line where a key is required. */
+  private fromText(line: Buffer): RecordToProduce | null {
     const { key, separator, headers } = this
     const { partition, keySeparator } = this.flags
     const problem = this.warn === null ? null : encodingProblem(line)
     if (problem !== null) this.warnOnce(`${problem}. Its bytes are written unchanged. Save text as UTF-8, or pass --raw for binary data.`)
     if (separator === null) return { key, value: line, headers, partition }
     const at = line.indexOf(separator)
-    if (at < 0)
-      throw new InvalidRecordError(
-        `${line.length === 0 ? 'the line is empty, so ' : ''}the key separator ${JSON.stringify(keySeparator)} is missing`,
-      )
+    if (at < 0 && line.every((byte) => byte === 0x20 || byte === 0x09)) return null
+    if (at < 0) throw new InvalidRecordError(`the key separator ${JSON.stringify(keySeparator)} is missing`)
     return { key: line.subarray(0, at), value: line.subarray(at + separator.length), headers, partition }
   }
 
