@@ -166,6 +166,8 @@ export const logEvents = {
     'group-member-removed': 'A member left its group, or missed the named deadline.',
     'group-converted': 'A group changed between the classic and the consumer protocol.',
     'group-deleted': 'A group was deleted, or expired with its offsets.',
+    'share-offset-out-of-range':
+      'The state of a share group reached past the end of a log, after an unclean election or an offset reset. Its start offset was reset.',
     'share-state-change-failed':
       'The state of a share group could not be initialized or deleted. The next heartbeat repeats an initialization.',
     'group-lines-suppressed': 'Further lines about groups were dropped by the rate limit.',

@@ -9,7 +9,7 @@ import { batchHeaders } from '../../protocol/records/batch-header.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
 import { deny } from '../../security/acls/fixture.test.ts'
 import type { RequestOf } from '../../server/handlers.ts'
-import { AcknowledgeType, type AcknowledgementBatch } from '../../share/partition/types.ts'
+import { AcknowledgeType, type AcknowledgementBatch, RecordState } from '../../share/partition/types.ts'
 import { ask, batchOf, createTopic, produceOver, produceRaw } from '../../sim/cluster-requests.ts'
 import { ClusterWorld, type ClusterWorldOptions } from '../../sim/cluster-world.ts'
 
@@ -68,6 +68,12 @@ class Queue {
   async initialize(stateEpoch: number, startOffset: number): Promise<void> {
     const { errorCode } = await this.world.run(this.broker.sharePersister.initialize(this.key, { stateEpoch, startOffset }))
     assert.equal(errorName(errorCode), 'NONE')
+  }
+
+  async storeAccepted(firstOffset: number, lastOffset: number): Promise<void> {
+    const stateBatches = [{ firstOffset, lastOffset, deliveryState: RecordState.ACKNOWLEDGED, deliveryCount: 1 }]
+    const write = { stateEpoch: -1, leaderEpoch: -1, startOffset: -1, deliveryCompleteCount: lastOffset - firstOffset + 1, stateBatches }
+    assert.equal(errorName((await this.world.run(this.broker.sharePersister.write(this.key, write))).errorCode), 'NONE')
   }
 
   async storedStartOffset(): Promise<number> {
@@ -222,6 +228,33 @@ test('altered offsets take effect although the session of an expired member is s
   await expired.acquire()
   assert.equal(await expired.acknowledge([range(0, 2, ACCEPT)]), 'NONE')
   await queue.initialize(2, 1)
+  assert.deepEqual((await queue.member('2').fetch()).values, ['b', 'c'])
+})
+
+test('a start offset past the end of the log moves to the end', async () => {
+  const queue = await Queue.start()
+  await queue.produce(batchOf('old'))
+  await queue.initialize(2, 1000)
+  const member = queue.member('1')
+  assert.equal(await member.acquire(), '')
+  await queue.produce(batchOf('new'))
+  assert.deepEqual((await member.fetch()).values, ['new'])
+  assert.equal(await member.acknowledge([range(1, 1, ACCEPT)]), 'NONE')
+  assert.equal(await queue.storedStartOffset(), 2)
+})
+
+test('the state of truncated offsets does not hide the records of a new leader', async () => {
+  const queue = await Queue.start({ nodes: 3 })
+  await queue.produce(batchOf('a', 'b'))
+  const { world, leader } = queue
+  world.kill(leader)
+  await world.until(() => ![-1, leader].includes(queue.leader), 10_000)
+  await world.clock.advance(100)
+  await queue.produce(batchOf('c'))
+  await queue.initialize(2, 5)
+  assert.deepEqual((await queue.member('1').fetch()).values, ['c'])
+  await queue.initialize(3, 1)
+  await queue.storeAccepted(2, 4)
   assert.deepEqual((await queue.member('2').fetch()).values, ['b', 'c'])
 })
 

@@ -1,6 +1,7 @@
 import type { ContainedErrors } from '../../base/containment.ts'
 import { addTo } from '../../base/grouped.ts'
-import { type Clock, DiskError } from '../../base/ports.ts'
+import { quoted } from '../../base/log-text.ts'
+import { type Clock, DiskError, type Log } from '../../base/ports.ts'
 import { type Epoch, type Millis, NEVER, NO_OFFSET, type Offset } from '../../base/units.ts'
 import { CorruptLogError } from '../../log/outcomes.ts'
 import { apis } from '../../protocol/apis.ts'
@@ -20,6 +21,7 @@ import type { ShareSettings } from './share-settings.ts'
 
 export interface SharePartitionDeps {
   readonly clock: Clock
+  readonly log: Log
   readonly wakeQueue: WakeQueue
   readonly containedErrors: ContainedErrors
   readonly persister: Persister
@@ -262,9 +264,14 @@ export class HostedSharePartition implements Sleeper {
     }
   }
 
-  /** Returns false if the start offset cannot be chosen yet. */
+  /** Returns false if the state must be read again: it was out of range, or the start offset cannot be chosen yet. */
   private async activate(stored: ReadStateResult): Promise<boolean> {
     if (this.isDiscarded) return true
+    const storedEnd = stored.stateBatches.reduce((end, { lastOffset }) => Math.max(end, lastOffset + 1), stored.startOffset)
+    if (storedEnd > this.hosted.log.logEndOffset) {
+      await this.resetOutOfRange(stored, storedEnd)
+      return false
+    }
     const startOffsetStored = stored.startOffset !== NO_OFFSET
     const startOffset = startOffsetStored ? stored.startOffset : await this.chooseStartOffset()
     if (startOffset === null || this.isDiscarded) return this.isDiscarded
@@ -274,6 +281,20 @@ export class HostedSharePartition implements Sleeper {
     this.followLogStart()
     this.notify()
     return true
+  }
+
+  /** Replaces state that reaches past the end of the log, under which new records would count as complete. A write cannot lower offsets. */
+  private async resetOutOfRange({ stateEpoch, startOffset: storedStart }: ReadStateResult, storedEnd: Offset): Promise<void> {
+    // Without the lease, another leader may have a longer log.
+    if (!this.hasLease()) return
+    const { hosted, key } = this
+    const { logEndOffset } = hosted.log
+    // If an election truncated the log, this leader's records reuse the lost offsets. In epoch 0 only an offset reset can be the cause.
+    const startOffset = Math.min(storedStart, this.leaderEpoch === 0 ? logEndOffset : hosted.replica.epochStartOffset)
+    const { errorCode } = await this.deps.persister.initialize(key, { stateEpoch, startOffset })
+    if (errorCode !== ErrorCode.NONE) return
+    const message = `Offset ${storedEnd} of share group ${quoted(key.groupId)} is out of range for ${hosted.name}, which ends at ${logEndOffset}. Resetting the start offset to ${startOffset}.`
+    this.deps.log.write('warn', 'share-offset-out-of-range', message, { groupId: key.groupId })
   }
 
   private async chooseStartOffset(): Promise<Offset | null> {

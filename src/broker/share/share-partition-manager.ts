@@ -45,6 +45,7 @@ export class SharePartitionManager {
     this.deps = {
       ...deps,
       clock: ports.clock,
+      log: ports.log,
       containedErrors: ports.containedErrors,
       wakeQueue,
       skippedMs: () => this.skippedMs,

@@ -52,6 +52,7 @@ test('a delayed write or initialization does not undo an acknowledgement', () =>
   shard.initialize(1, -1)
   shard.write({ startOffset: 10, deliveryCompleteCount: 1, stateBatches: [batch(12, 12, 2, 1)] })
   shard.write({ startOffset: 3, deliveryCompleteCount: 9, stateBatches: [batch(3, 12, 0, 1)] })
+  shard.write({ startOffset: 10, deliveryCompleteCount: 0 })
   assert.equal(shard.initialize(1, -1).errorCode, ErrorCode.NONE)
   assert.deepEqual(shard.read().stateBatches, [batch(10, 11, 0, 1), batch(12, 12, 2, 1)])
   const { startOffset, deliveryCompleteCount } = shard.submit({ api: 'readSummary', key })

@@ -61,7 +61,7 @@ const invalidOffsets = refusal(ErrorCode.INVALID_REQUEST, 'An offset is out of r
  *
  *  1. The leader epoch and the state epoch never decrease, and a request with a lower epoch changes nothing.
  *  2. Between initializations the start offset never decreases, and neither does an offset's pair of delivery count and state. A delayed or
- *     repeated write therefore cannot undo an acknowledgement. Kafka lets such a write lower the start offset.
+ *     repeated write therefore cannot undo an acknowledgement. Kafka 4.3 lets such a write lower the start offset.
  *  3. Replaying the log from `pruneOffset` gives the same state as replaying all of it.
  *  4. The snapshot of every share-partition fits in one batch.
  */
@@ -211,7 +211,8 @@ export class ShareStateMachine implements HostedStateMachine<ShareStateCommand, 
     if (isFenced(write.stateEpoch, state.stateEpoch)) return fencedState
     if (!this.exists(key)) return unknownPartition
     if (!hasValidOffsets(write)) return invalidOffsets
-    const isOutdated = write.startOffset !== NO_OFFSET && write.startOffset < state.startOffset
+    const progress = write.startOffset - state.startOffset || write.deliveryCompleteCount - state.deliveryCompleteCount
+    const isOutdated = write.startOffset !== NO_OFFSET && progress < 0
     const { startOffset, deliveryCompleteCount } = isOutdated ? state : write
     const stateBatches = normalizeBatches(write.stateBatches, Math.max(startOffset, state.startOffset))
     const update = { snapshotEpoch: state.snapshotEpoch, leaderEpoch: state.leaderEpoch, startOffset, deliveryCompleteCount, stateBatches }
