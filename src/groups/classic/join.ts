@@ -53,8 +53,11 @@ export function joinError(settings: GroupSettings, { groupId, sessionTimeoutMs }
 }
 
 function joinTo(state: GroupsState, result: ResultBuilder, group: ClassicGroup, command: Join): void {
-  const { memberId } = command.request
-  if (!acceptsMember(group, memberId, state.deps.settings.groupMaxSize)) return rejectOverMaxSize(state, result, group, command)
+  const { memberId, groupInstanceId } = command.request
+  // A static member that returns without its member id takes its own place
+  const instance = groupInstanceId === null ? undefined : group.members.byInstance(groupInstanceId)
+  if (!acceptsMember(group, instance?.memberId ?? memberId, state.deps.settings.groupMaxSize))
+    return rejectOverMaxSize(state, result, group, command)
   if (memberId === noMemberId) joinAsNew(state, result, group, command)
   else joinAgain(state, result, group, command)
 }

@@ -15,8 +15,8 @@ function restarted(client: ClassicClient, options: ClientOptions = {}): ClassicC
   return new ClassicClient(client.coordinator, { ...client.options, ...options })
 }
 
-test('A restarted static follower gets a new member id and causes no rebalance', () => {
-  const coordinator = new Coordinator()
+test('A restarted static follower gets a new member id and causes no rebalance, even in a full group', () => {
+  const coordinator = new Coordinator({ groupMaxSize: 2 })
   const [leader, follower] = statics(coordinator, 2)
   assert.ok(leader !== undefined && follower !== undefined)
   const again = restarted(follower)

@@ -140,6 +140,25 @@ describe('joining', () => {
     assert.equal(harness.join('a').errorCode, ErrorCode.NONE)
   })
 
+  test('a static member returns to a full group', () => {
+    const harness = new ConsumerHarness({ settings: { groupConsumerMaxSize: 1 } })
+    harness.join('a', { instanceId: 'i' })
+    assert.equal(harness.join('b', { instanceId: 'i' }).errorCode, ErrorCode.UNRELEASED_INSTANCE_ID)
+    harness.heartbeat({ memberId: 'a', instanceId: 'i', memberEpoch: -2 })
+    assert.equal(harness.join('b', { instanceId: 'j' }).errorCode, ErrorCode.GROUP_MAX_SIZE_REACHED)
+    assert.deepEqual(assignmentOf(harness.join('b', { instanceId: 'i' })), all)
+  })
+
+  test("a returning static member causes a new assignment if it changes the group's assignor", () => {
+    const harness = new ConsumerHarness()
+    const epochs = [null, 'uniform', 'range', 'range', null].map((serverAssignor, index) => {
+      const { memberEpoch } = harness.join(`m${index}`, { instanceId: 'i', serverAssignor })
+      harness.heartbeat({ memberId: `m${index}`, instanceId: 'i', memberEpoch: -2 })
+      return memberEpoch
+    })
+    assert.deepEqual(epochs, [2, 2, 3, 3, 4])
+  })
+
   test('members that join within the assignment interval are assigned together', () => {
     const harness = new ConsumerHarness({ config: { assignmentIntervalMs: 1_000 } })
     harness.join('a')

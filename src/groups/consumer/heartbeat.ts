@@ -76,7 +76,13 @@ function handleHeartbeat(state: GroupsState, result: ResultBuilder, { request, c
   const { draft, member } = outcome
   const { clientId, clientHost } = context
   const update = { ...request, rebalanceTimeoutMs: rebalanceTimeoutMs === -1 ? null : rebalanceTimeoutMs, clientId, clientHost }
-  const updated = updatedMember(member, { ...update, ...subscriptionOf(request), classicMemberMetadata: null })
+  // A join without an assignor withdraws the preference that a static member had before its restart
+  const dropsAssignor = request.memberEpoch === joinEpoch && request.serverAssignor === null && member.serverAssignor !== null
+  const updated = updatedMember(dropsAssignor ? { ...member, serverAssignor: null } : member, {
+    ...update,
+    ...subscriptionOf(request),
+    classicMemberMetadata: null,
+  })
   const change = saveMember(draft, member, updated, context.topicRights)
   maybeBumpGroupEpoch(draft, change.needsTarget)
   maybeAssign(draft)

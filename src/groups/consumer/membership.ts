@@ -46,7 +46,7 @@ export function resolveSender(state: GroupsState, result: ResultBuilder, request
   if (group === undefined && memberEpoch !== joinEpoch) return refusal('GROUP_ID_NOT_FOUND', `Consumer group ${groupId} not found.`)
   const found = group ?? new ConsumerGroup(groupId)
   const refused =
-    maxSizeRefusal(state, found.members, request.memberId) ?? memberRefusal(found, request, memberId) ?? regexRefusal(found, request)
+    maxSizeRefusal(state, found, memberId, request.instanceId) ?? memberRefusal(found, request, memberId) ?? regexRefusal(found, request)
   return refused ?? getOrCreateMember(new GroupDraft(state, result, found), request, memberId)
 }
 
@@ -69,19 +69,21 @@ function joinClassicGroup(
   }
   const upgrade = validateUpgrade(state, group)
   if (upgrade !== null) return refusal('GROUP_ID_NOT_FOUND', upgrade.errorMessage)
-  const members = { size: group.members.size, has: (id: string) => group.members.get(id) !== undefined }
-  const refused = maxSizeRefusal(state, members, request.memberId) ?? regexRefusal(null, request)
+  const refused = maxSizeRefusal(state, group, memberId, request.instanceId) ?? regexRefusal(null, request)
   return refused ?? getOrCreateMember(upgradeToConsumerGroup(state, result, group), request, memberId)
 }
 
-/** Enforces `group.consumer.max.size`. `memberId` is the id in the request, where '' means a new member. */
+/** Enforces `group.consumer.max.size`. A static member that returns under a new id needs no further place (KAFKA-20601). */
 export function maxSizeRefusal(
   { deps }: GroupsState,
-  members: { readonly size: number; has(memberId: string): boolean },
+  group: ConsumerGroup | ClassicGroup,
   memberId: string,
+  instanceId: string | null,
 ): Refusal | null {
   const { groupConsumerMaxSize: sizeMax } = deps.settings
-  if (members.size < sizeMax || (memberId !== '' && members.has(memberId))) return null
+  if (group.members.size < sizeMax || group.members.has(memberId)) return null
+  const ownerOf = (id: string) => (group.type === 'classic' ? group.members.byInstance(id) : group.staticMemberId(id))
+  if (instanceId !== null && ownerOf(instanceId) !== undefined) return null
   return refusal('GROUP_MAX_SIZE_REACHED', `The consumer group has reached its maximum capacity of ${sizeMax} members.`)
 }
 
@@ -197,7 +199,7 @@ export function fenceMembers(state: GroupsState, result: ResultBuilder, group: C
   removeUnusedRegexes(draft, removed)
   draft.setEpoch(draft.groupEpoch + 1, metadataHash(draft))
   // The assignment timestamp records when the group became empty, which offset expiry needs
-  if (draft.memberCount === 0) draft.setAssignmentEpoch(draft.assignmentEpoch, state.deps.wallTime())
+  if (draft.memberCount === 0) draft.setAssignmentEpoch(draft.groupEpoch, state.deps.wallTime())
 }
 
 /**

@@ -4,6 +4,7 @@ import { topicsHash } from '../subscriptions/topic-hash.ts'
 import { type ConsumerMember, isSameNames } from './consumer-member.ts'
 import type { GroupDraft } from './group-draft.ts'
 import { refreshRegexes, saveRegex } from './regular-expressions.ts'
+import { preferredAssignor } from './target-assignment.ts'
 
 /** The effect of a request on the member's subscription. */
 export interface SubscriptionChange {
@@ -26,11 +27,16 @@ export function saveMember(
   if (member === before && draft.member(member.memberId) === before) {
     return { subscription: false, needsTarget: refreshRegexes(draft, rights) }
   }
+  const assignor = () => preferredAssignor(draft.membersByAssignor(), draft.state.deps.settings)
+  const assignorBefore = assignor()
   draft.putMember(member)
   const names = !isSameNames(before.subscribedTopicNames, member.subscribedTopicNames)
   const regex = saveRegex(draft, before, member, rights)
   const refreshed = refreshRegexes(draft, rights)
-  return { subscription: names || regex !== 'same', needsTarget: names || regex === 'changed' || refreshed }
+  return {
+    subscription: names || regex !== 'same',
+    needsTarget: names || regex === 'changed' || refreshed || assignor() !== assignorBefore,
+  }
 }
 
 /**

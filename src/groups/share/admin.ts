@@ -58,9 +58,10 @@ function alter(
   if (topics.size === 0) return reply
   const stateEpoch = group.groupEpoch + (exists ? 1 : 0)
   const change = { kind: 'initialize', groupId, topics, stateEpoch, startOffsets } as const
+  const named = allPartitions([...topics.keys()].flatMap((topicId) => state.deps.topics.byId(topicId) ?? []))
   const records = [
     epochRecord(groupId, stateEpoch, group.metadataHash),
-    statePartitionsRecord(groupId, withInitializing(group.statePartitions, topics)),
+    statePartitionsRecord(groupId, withInitializing(group.statePartitions, named)),
   ]
   return writeAndStart(state, result, group, records, change) ?? { ...reply, stateChanges: [change] }
 }

@@ -104,6 +104,14 @@ test('the assignment interval delays a new target, but an unsubscribed topic goe
   assert.deepEqual(h.heartbeat('b').assignment, all)
 })
 
+test('an empty group has a current assignment, and its next member does not wait for the assignment interval', () => {
+  const h = withMember()
+  h.config.assignmentIntervalMs = 1_000
+  h.heartbeat('a', -1)
+  assert.deepEqual([h.group?.groupEpoch, h.group?.assignmentEpoch], [4, 4])
+  assert.deepEqual(h.join('b').assignment, all)
+})
+
 test('a session expires, also on a new coordinator, and the empty group never does', () => {
   const h = withMember()
   h.advance(44_000)
@@ -128,6 +136,35 @@ test('new partitions are initialized, and deleted topics are forgotten even if n
   h.failOver()
   h.advance(0)
   assert.deepEqual([h.group?.statePartitions.initialized.size, h.heartbeat('a').assignment], [0, { topicPartitions: [] }])
+})
+
+/** The start offsets by partition of `orders` in the latest initialization. */
+function startOffsets(h: ShareHarness) {
+  const change = h.changes.at(-1)
+  assert.ok(change?.kind === 'initialize')
+  return Object.fromEntries(change.startOffsets.get(topicId('orders')) ?? [])
+}
+
+test('only added partitions start at offset 0, also when another coordinator repeats the initialization', () => {
+  const h = new ShareHarness()
+  h.join('a')
+  assert.deepEqual(startOffsets(h), {})
+  h.complete(new Map([[topicId('orders'), new Map([[3, ErrorCode.COORDINATOR_NOT_AVAILABLE]])]]))
+  h.setTopic('orders', topic('orders', 6))
+  for (const attempts of [1, 2]) {
+    h.heartbeat('a')
+    assert.deepEqual([h.changes.length, startOffsets(h)], [attempts, { 4: 0, 5: 0 }])
+    h.failOver()
+  }
+})
+
+test('the partitions that an offset reset leaves out do not count as added', () => {
+  const h = new ShareHarness()
+  h.call('alterShareGroupOffsets', { groupId, topics: [{ topicName: 'orders', partitions: [{ partitionIndex: 0, startOffset: 7 }] }] })
+  h.complete()
+  h.setTopic('orders', topic('orders', 5))
+  h.join('a')
+  assert.deepEqual(startOffsets(h), { 4: 0 })
 })
 
 const consumerJoin = {

@@ -1,4 +1,4 @@
-import type { Millis, Uuid } from '../../base/units.ts'
+import type { Millis, Offset, Uuid } from '../../base/units.ts'
 import type { GroupAssignment, MemberAssignment } from '../assignors/assign.ts'
 import { assignSimply } from '../assignors/simple.ts'
 import { isTimeToAssign } from '../consumer/target-assignment.ts'
@@ -48,11 +48,29 @@ export function rebalance(deps: GroupsDeps, now: Millis, group: ShareGroup, send
   const assignmentEpoch = assigns ? groupEpoch : group.assignmentEpoch
   if (assigns) records.push(...targetRecords(group, targets), assignmentEpochRecord(groupId, groupEpoch, wallTime))
 
-  if (initializes) records.push(statePartitionsRecord(groupId, withInitializing(statePartitions, missing)))
-  const change = initializes
-    ? ({ kind: 'initialize', groupId, topics: missing, stateEpoch: groupEpoch, startOffsets: new Map() } as const)
-    : null
+  let change: ShareStateChange | null = null
+  if (initializes) {
+    const listed = withInitializing(statePartitions, missing)
+    records.push(statePartitionsRecord(groupId, listed))
+    change = {
+      kind: 'initialize',
+      groupId,
+      topics: missing,
+      stateEpoch: groupEpoch,
+      startOffsets: startOffsetsOf(missing, listed.initializing),
+    }
+  }
   return { records, assignmentEpoch, targets, change, isComplete: assignmentEpoch >= groupEpoch && missing.size === 0 }
+}
+
+/** An added partition starts at offset 0, because `share.auto.offset.reset` could skip its first records (KAFKA-20742). */
+function startOffsetsOf(missing: PartitionsByTopic, initializing: PartitionsByTopic): Map<Uuid, Map<number, Offset>> {
+  const offsets = new Map<Uuid, Map<number, Offset>>()
+  for (const [topicId, { partitions }] of missing) {
+    const added = [...partitions].filter((partition) => !hasPartition(initializing, topicId, partition))
+    if (added.length > 0) offsets.set(topicId, new Map(added.map((partition) => [partition, 0])))
+  }
+  return offsets
 }
 
 function splitByState(

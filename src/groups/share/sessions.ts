@@ -1,7 +1,7 @@
 import type { ResultBuilder } from '../result-builder.ts'
 import { type GroupsState, type GroupTopic, type GroupTopics, type RemovalReason, reportRemoval } from '../state.ts'
 import { topicsHash } from '../subscriptions/topic-hash.ts'
-import { epochRecord, memberTombstones } from './records.ts'
+import { assignmentEpochRecord, epochRecord, memberTombstones } from './records.ts'
 import type { ShareGroup, ShareMember } from './share-group.ts'
 
 /** Ids can contain any character. The length prefix keeps the keys of different pairs distinct. */
@@ -21,6 +21,8 @@ export function removeMember(state: GroupsState, result: ResultBuilder, group: S
   const hash = topicsHash(subscribedTopics(state.deps.topics, others))
   reportRemoval(state, groupId, memberId, reason)
   result.write(...memberTombstones(groupId, memberId), epochRecord(groupId, group.groupEpoch + 1, hash))
+  // An empty group has nothing to assign. Without a timestamp, its next member does not wait for the assignment interval.
+  if (others.length === 0) result.write(assignmentEpochRecord(groupId, group.groupEpoch + 1, 0))
   state.deadlines.cancel(sessionKey(groupId, memberId))
 }
 

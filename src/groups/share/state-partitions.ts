@@ -12,17 +12,19 @@ export type PartitionsByTopic = ReadonlyMap<Uuid, NamedPartitions>
 /**
  * The partitions for which the share coordinators hold, or may hold, state of one group (ShareGroupStatePartitionMetadata).
  *
- *   none         -> initializing  a member subscribes to the topic, or AlterShareGroupOffsets names the partition
+ *   none         -> initializing  the group first uses the topic: a member subscribes to it, or AlterShareGroupOffsets names it
  *   initializing -> initialized   the share coordinator has confirmed the new state
+ *   none         -> initialized   the same, for a partition that was added to the topic later
  *   either       -> deleting      DeleteShareGroupOffsets or DeleteGroups
  *   deleting     -> none          the share coordinator has confirmed the deletion
  *   deleting     -> initializing  the deletion failed, and the topic is used again
  *   any          -> none          the topic is deleted; the share coordinators delete its state themselves
  *
- *  1. A partition is listed here before its state is written, so deleting the group leaves no state behind.
+ *  1. A topic is listed here before its state is written, so deleting the group leaves no state behind.
  *  2. Only initialized partitions are assigned.
  *  3. Only AlterShareGroupOffsets replaces the state of an initialized partition. The partition stays initialized meanwhile, so that a
  *     failed request cannot cause a reset to `share.auto.offset.reset`.
+ *  4. An added partition is never initializing, so a repeated initialization, even by another coordinator, still recognizes it.
  */
 export interface StatePartitions {
   readonly initializing: PartitionsByTopic
@@ -33,8 +35,10 @@ export interface StatePartitions {
 
 export const noStatePartitions: StatePartitions = { initializing: new Map(), initialized: new Map(), deleting: new Map() }
 
-export function withInitializing(before: StatePartitions, added: PartitionsByTopic): StatePartitions {
-  return { ...before, initializing: union(before.initializing, added), deleting: omit(before.deleting, added) }
+/** Lists the topics that the group does not use yet. `topics` must have all their partitions. */
+export function withInitializing(before: StatePartitions, topics: PartitionsByTopic): StatePartitions {
+  const unused = omit(omit(topics, before.initializing), before.initialized)
+  return { ...before, initializing: union(before.initializing, unused), deleting: omit(before.deleting, topics) }
 }
 
 export function withInitialized(before: StatePartitions, confirmed: PartitionsByTopic): StatePartitions {

@@ -9,7 +9,7 @@ import { type ConsumerProtocolSubscription, parseSubscription } from '../../subs
 import type { ConsumerGroup } from '../consumer-group.ts'
 import { type ConsumerMember, hasRegex, isSameNames, joinEpoch, newMember, updatedMember } from '../consumer-member.ts'
 import { GroupDraft } from '../group-draft.ts'
-import { replaceMember } from '../membership.ts'
+import { maxSizeRefusal, replaceMember } from '../membership.ts'
 import { maybeReconcile } from '../reconcile.ts'
 import { cancelRevocationDeadline, renewSession } from '../sessions.ts'
 import { maybeBumpGroupEpoch, saveMember } from '../subscriptions.ts'
@@ -48,10 +48,10 @@ export function join(state: GroupsState, result: ResultBuilder, group: ConsumerG
   joinWith(state, result, group, command, joiner)
 }
 
-function errorOf({ deps }: GroupsState, group: ConsumerGroup, { memberId, protocolType, protocols }: GroupRequest<'joinGroup'>): ErrorCode {
-  const { groupConsumerMigrationPolicy, groupConsumerMaxSize } = deps.settings
-  if (groupConsumerMigrationPolicy === 'disabled') return ErrorCode.INCONSISTENT_GROUP_PROTOCOL
-  if (group.members.size >= groupConsumerMaxSize && !group.members.has(memberId)) return ErrorCode.GROUP_MAX_SIZE_REACHED
+function errorOf(state: GroupsState, group: ConsumerGroup, request: GroupRequest<'joinGroup'>): ErrorCode {
+  const { memberId, groupInstanceId, protocolType, protocols } = request
+  if (state.deps.settings.groupConsumerMigrationPolicy === 'disabled') return ErrorCode.INCONSISTENT_GROUP_PROTOCOL
+  if (maxSizeRefusal(state, group, memberId, groupInstanceId) !== null) return ErrorCode.GROUP_MAX_SIZE_REACHED
   const isCommon = protocols.some(({ name }) => (group.classicMembersByProtocol.get(name) ?? 0) === group.classicMemberCount)
   return protocolType === consumerProtocolType && isCommon ? ErrorCode.NONE : ErrorCode.INCONSISTENT_GROUP_PROTOCOL
 }
@@ -65,8 +65,7 @@ function joinerOf(group: ConsumerGroup, request: GroupRequest<'joinGroup'>, memb
     if (ownerId !== memberId) return ErrorCode.FENCED_INSTANCE_ID
   }
   const subscription = parseSubscription(protocols[0]?.metadata ?? Buffer.alloc(0))
-  // Kafka returns the same error
-  if (subscription === null) return ErrorCode.UNKNOWN_SERVER_ERROR
+  if (subscription === null) return ErrorCode.INCONSISTENT_GROUP_PROTOCOL
   const owner = ownerId === undefined || ownerId === memberId ? undefined : group.members.get(ownerId)
   return { memberId, replaces: owner ?? null, subscription }
 }

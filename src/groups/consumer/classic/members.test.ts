@@ -197,7 +197,7 @@ describe('a classic member of a consumer group', () => {
     assert.equal(new ClassicConsumer(coordinator, { protocols: ['roundrobin'] }).startJoin(), ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
     assert.equal(new ClassicConsumer(coordinator, { protocols: [] }).startJoin(), ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
     const odd = new ClassicConsumer(coordinator, { memberId: 'odd' })
-    assert.equal(coordinator.responseFor('joinGroup', odd.sendJoin(Buffer.from('x')))?.errorCode, ErrorCode.UNKNOWN_SERVER_ERROR)
+    assert.equal(coordinator.responseFor('joinGroup', odd.sendJoin(Buffer.from('x')))?.errorCode, ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
   })
 
   test('cannot join a full group, or when migration is disabled', () => {
@@ -252,8 +252,8 @@ describe('a static classic member of a consumer group', () => {
     return { staticMember, modern }
   }
 
-  test('keeps its partitions after a restart, and its old id is fenced', () => {
-    const coordinator = new Coordinator()
+  test('keeps its partitions after a restart, even in a full group, and its old id is fenced', () => {
+    const coordinator = new Coordinator({ settings: { groupConsumerMaxSize: 2 } })
     const { staticMember, modern } = withStatic(coordinator)
     const again = new ClassicConsumer(coordinator, { instanceId: 'i' })
     assert.equal(again.rejoin(), ErrorCode.NONE)
