@@ -23,7 +23,6 @@ const properties = {
   'group.streams.heartbeat.interval.ms': 200,
   'group.streams.initial.rebalance.delay.ms': 0,
   'group.streams.assignment.interval.ms': 100,
-  'group.streams.num.standby.replicas': 1,
 }
 
 describe('Kafka Streams', { skip: without('java', 'streams') }, () => {
@@ -96,7 +95,14 @@ describe('Kafka Streams', { skip: without('java', 'streams') }, () => {
 
   test('each word is counted exactly once while brokers are killed', async () => {
     await catchUp('after their start')
-    const { members } = await waitForGroup('Stable', 2)
+    const { groupEpoch } = await waitForGroup('Stable', 2)
+    const configs = [{ name: 'streams.num.standby.replicas', configOperation: 0, value: '1' }]
+    await cluster.ask('incrementalAlterConfigs', 1, {
+      resources: [{ resourceType: 32, resourceName: 'streams', configs }],
+      validateOnly: false,
+    })
+    const rebalanced = () => waitForGroup('Stable', 2).then((group) => group.groupEpoch > groupEpoch && group)
+    const { members } = await until('the running group applies its new setting', rebalanced, wait)
     const count = (role) => members.flatMap(({ assignment }) => assignment[role].flatMap(({ partitions }) => partitions)).length
     assert.deepEqual([count('activeTasks'), count('standbyTasks')], [6, 3])
 

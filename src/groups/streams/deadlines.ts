@@ -13,6 +13,9 @@ export type StreamsDeadline =
   | { readonly kind: 'streamsRevocation'; readonly groupId: string; readonly memberId: string }
   | { readonly kind: 'streamsInitialRebalance'; readonly groupId: string }
 
+/** Leaves half of the int32 range for increments. */
+const firstEndpointEpochMax = 2 ** 30
+
 /** Ids can contain any character. The length prefix keeps the keys of different pairs distinct. */
 function keyOf(kind: StreamsDeadline['kind'], groupId: string, memberId = ''): string {
   return `${kind}:${groupId.length}:${groupId}:${memberId}`
@@ -36,12 +39,17 @@ export function isInitialRebalanceDelayed({ deadlines }: GroupsState, groupId: s
   return deadlines.at(keyOf('streamsInitialRebalance', groupId)) !== null
 }
 
-/** Starts `streams.initial.rebalance.delay.ms`, unless it is 0 or already running. */
-export function maybeDelayInitialRebalance(state: GroupsState, result: ResultBuilder, groupId: string): void {
-  const delayMs = state.deps.streamsConfig(groupId).initialRebalanceDelayMs
-  if (delayMs === 0 || isInitialRebalanceDelayed(state, groupId)) return
+/** Starts `streams.initial.rebalance.delay.ms` for an empty group. A running delay is shortened if the setting has been lowered. */
+export function maybeDelayInitialRebalance(
+  { deps, deadlines }: GroupsState,
+  { now }: ResultBuilder,
+  { groupId, isEmpty }: StreamsGroup,
+): void {
+  const delayMs = deps.streamsConfig(groupId).initialRebalanceDelayMs
   const kind = 'streamsInitialRebalance'
-  state.deadlines.set(keyOf(kind, groupId), result.now + delayMs, { kind, groupId })
+  const endsAt = deadlines.at(keyOf(kind, groupId))
+  if (endsAt === null ? isEmpty && delayMs > 0 : now + delayMs < endsAt)
+    deadlines.set(keyOf(kind, groupId), now + delayMs, { kind, groupId })
 }
 
 /** Called when this broker becomes the coordinator. Every member gets a full session and, if it must revoke tasks, a full rebalance timeout. */
@@ -49,6 +57,8 @@ export function activateStreamsGroups(state: GroupsState, result: ResultBuilder)
   for (const group of state.groups.values()) {
     if (group.type !== 'streams') continue
     group.transient.configuration = null
+    // Counting from 0 again would soon repeat an epoch that a member got from the previous coordinator, with other endpoints
+    group.transient.endpointInformationEpoch = Math.floor(state.deps.wallTime()) % firstEndpointEpochMax
     for (const member of group.members.values()) {
       renewSession(state, result, group.groupId, member.memberId)
       resetRevocationDeadline(state, result, group.groupId, member)
@@ -78,10 +88,11 @@ function assignAfterDelay(state: GroupsState, result: ResultBuilder, group: Stre
 export function fenceMember(state: GroupsState, result: ResultBuilder, group: StreamsGroup, memberId: string, reason: RemovalReason): void {
   const { groupId, metadata } = group
   reportRemoval(state, groupId, memberId, reason)
+  if (group.members.get(memberId)?.metadata.userEndpoint !== null) group.transient.endpointInformationEpoch += 1
   result.write(...memberTombstones(groupId, memberId))
   result.write({ type: 'streamsGroupMetadata', key: { groupId }, value: { ...metadata, epoch: metadata.epoch + 1 } })
   // The retention of the group's offsets starts at this timestamp
-  if (group.members.size === 1) result.write(assignmentEpochRecord(groupId, group.assignmentEpoch, state.deps.wallTime()))
+  if (group.members.size === 1) result.write(assignmentEpochRecord(groupId, metadata.epoch + 1, state.deps.wallTime()))
   state.deadlines.cancel(keyOf('streamsSession', groupId, memberId))
   state.deadlines.cancel(keyOf('streamsRevocation', groupId, memberId))
 }

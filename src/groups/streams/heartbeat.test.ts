@@ -109,6 +109,20 @@ test('a change of streams.num.standby.replicas assigns standby tasks', () => {
   assert.deepEqual(partitionsOf(h.describe().members[1]?.targetAssignment.standbyTasks), kept)
 })
 
+test('a task changes its role on a member in one step, so the member keeps the state store', () => {
+  const h = new StreamsHarness({ numStandbyReplicas: 1 })
+  h.join('a')
+  const kept = h.join('b').standby ?? []
+  const moved = all.filter((it) => !kept.includes(it))
+  const demoted = h.heartbeat('a', 2)
+  assert.deepEqual([moved.length, demoted.active, demoted.standby], [2, kept, moved])
+  assert.equal(h.heartbeat('b', 3).active, null)
+  h.heartbeat('a', 2, running(kept, moved))
+  h.heartbeat('b', -1)
+  const promoted = h.heartbeat('a', 3)
+  assert.deepEqual([promoted.active, promoted.standby, h.group.stateName], [all, [], 'Stable'])
+})
+
 test('a shutdown request reaches every member until the group is empty', () => {
   const { h } = revoking()
   h.heartbeat('a', -1, { shutdownApplication: true })
@@ -130,6 +144,46 @@ test('endpoints are sent to a member whose endpoint epoch differs', () => {
     ],
   )
   assert.equal(h.heartbeat('b', 3, { endpointInformationEpoch }).partitionsByUserEndpoint, null)
+})
+
+test('the threads of one instance share one endpoint entry', () => {
+  const h = new StreamsHarness({ initialRebalanceDelayMs: 1 })
+  const userEndpoint = { host: 'a', port: 1 }
+  for (const memberId of ['a', 'b']) h.join(memberId, { processId: 'p', userEndpoint })
+  h.advance(1)
+  assert.equal(h.heartbeat('a', 1).active?.length, 2)
+  assert.deepEqual(h.heartbeat('b', 1).partitionsByUserEndpoint, [
+    { userEndpoint, activePartitions: [{ topic: 'orders', partitions: all }], standbyPartitions: [] },
+  ])
+})
+
+test('a member learns of an endpoint that leaves or moves, also from a new coordinator', () => {
+  const move = (h: StreamsHarness) => h.heartbeat('b', 3, { userEndpoint: { host: 'c', port: 1 } })
+  const changes: [(h: StreamsHarness) => unknown, string[]][] = [
+    [(h) => h.heartbeat('b', -1), []],
+    [(h) => h.join('b'), []],
+    [move, ['c']],
+    [(h) => [h.failOver(), move(h)], ['c']],
+  ]
+  for (const [change, hosts] of changes) {
+    const h = new StreamsHarness()
+    h.join('a')
+    const { endpointInformationEpoch } = h.join('b', { userEndpoint: { host: 'b', port: 1 } })
+    change(h)
+    assert.deepEqual(
+      h.heartbeat('a', 2, { endpointInformationEpoch }).partitionsByUserEndpoint?.map((it) => it.userEndpoint.host),
+      hosts,
+    )
+  }
+})
+
+test('lowering streams.initial.rebalance.delay.ms shortens a running delay', () => {
+  const h = new StreamsHarness({ initialRebalanceDelayMs: 3_600_000 })
+  h.join('a')
+  h.config.initialRebalanceDelayMs = 100
+  assert.deepEqual(h.heartbeat('a', 1).statuses, [StatusCode.ASSIGNMENT_DELAYED])
+  h.advance(100)
+  assert.deepEqual(h.heartbeat('a', 1).active, all)
 })
 
 test('refused heartbeats write nothing', () => {

@@ -73,7 +73,7 @@ function stay(state: GroupsState, result: ResultBuilder, command: Command): Hear
   for (const record of plan.records) result.write(record)
   renewSession(state, result, groupId, memberId)
   if (plan.member.current !== member.current) resetRevocationDeadline(state, result, groupId, plan.member)
-  if (group.isEmpty) maybeDelayInitialRebalance(state, result, groupId)
+  maybeDelayInitialRebalance(state, result, group)
   if (shutdownApplication) group.transient.shutdownRequestedBy ??= memberId
   return responseOf(state, command.request, sender, plan)
 }
@@ -135,7 +135,7 @@ function planOf(state: GroupsState, { group, member: before, configuration, owne
     target = { epoch: groupEpoch, tasks: targets.byMember.get(memberId) ?? target.tasks }
   }
 
-  const current = reconcile(before.current, target, owned, (task) => group.isHeld(task, metadata.processId))
+  const current = reconcile(before.current, target, owned, (task) => group.isHeld(task, memberId, metadata.processId))
   if (current !== before.current) records.push(currentAssignmentRecord(groupId, memberId, current))
   return { records, member: { memberId, metadata, current }, delay }
 }
@@ -170,7 +170,10 @@ function responseOf(state: GroupsState, request: Request, sender: Sender, plan: 
   const { memberId, metadata, current } = plan.member
   const { transient } = group
   const isChanged = request.memberEpoch === joinEpoch || !isSameTasks(sender.member.current.assigned, current.assigned)
-  if (isChanged && metadata.userEndpoint !== null) transient.endpointInformationEpoch += 1
+  const hasEndpoint = (metadata.userEndpoint ?? sender.member.metadata.userEndpoint) !== null
+  // A topic can gain partitions without a change of tasks
+  const hasOtherTopics = configuration.metadataHash !== group.metadata.metadataHash
+  if (hasEndpoint && (isChanged || hasOtherTopics || metadata !== sender.member.metadata)) transient.endpointInformationEpoch += 1
   // A member that reports other tasks may have lost the response that had them. Kafka does not repeat them.
   const includesTasks = isChanged || (owned !== null && !isSameTasks(owned, current.assigned))
   const includesEndpoints = transient.endpointInformationEpoch !== request.endpointInformationEpoch

@@ -8,7 +8,7 @@ import { compareText } from './tasks.ts'
 const seeds = 25
 const stepsPerSeed = 150
 
-/** A stream thread as it sees itself. It starts tasks at once, and stops revoked ones at some later step. */
+/** A stream thread as it sees itself. It starts and promotes tasks at once, and stops revoked ones at some later step. */
 interface Client {
   readonly memberId: string
   readonly processId: string
@@ -33,7 +33,7 @@ function beat(h: StreamsHarness, client: Client, isResponseLost: boolean): void 
   client.assigned = { active: response.active, standby: response.standby }
   client.runs = {
     active: [...new Set([...runs.active, ...response.active])],
-    standby: [...new Set([...runs.standby, ...response.standby])],
+    standby: [...new Set([...runs.standby.filter((it) => !client.assigned.active.includes(it)), ...response.standby])],
   }
 }
 
@@ -52,8 +52,8 @@ function check(h: StreamsHarness, clients: readonly Client[]): void {
   for (const { processId } of live) {
     const threads = live.filter((it) => it.processId === processId)
     assertDistinct(
-      threads.flatMap((it) => [...it.runs.active, ...it.runs.standby]),
-      'a process has a task twice',
+      threads.flatMap((it) => [...new Set([...it.runs.active, ...it.runs.standby])]),
+      'two threads of a process have the same task',
     )
   }
   assert.ok(group.groupEpoch >= group.assignmentEpoch)

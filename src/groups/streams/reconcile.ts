@@ -1,5 +1,5 @@
 import { type CurrentAssignment, isReconciledTo } from './streams-member.ts'
-import { containsAny, isSameTasks, noTasks, type Task, type Tasks } from './tasks.ts'
+import { containsAll, containsAny, isSameTasks, noTasks, type Task, taskKey, type TaskRole, type Tasks } from './tasks.ts'
 
 export interface Target {
   readonly epoch: number
@@ -16,6 +16,9 @@ export interface Target {
  *    any → stable                      it has exactly its target
  *
  * A member leaves `unrevoked` only with a heartbeat that lists none of the revoked tasks.
+ *
+ * A task that changes between standby and active on one member does so in one response. Kafka Streams then reuses the state store, whereas
+ * it would close the store of a revoked task and restore an in-memory one from the changelog.
  */
 export function reconcile(
   current: CurrentAssignment,
@@ -28,17 +31,19 @@ export function reconcile(
   const { state, memberEpoch: previousMemberEpoch } = current
   if (state === 'unrevoked' && (owned === null || mayOwn(current.pendingRevocation))) return current
 
-  const assigned = new Map<string, Task>()
-  const revoked = new Map<string, Task>()
-  for (const [key, task] of current.assigned) (target.tasks.has(key) ? assigned : revoked).set(key, task)
+  const { assigned, revoked } = splitByTarget(current.assigned, target, owned)
   if (mayOwn(revoked)) {
     const memberEpoch = state === 'unrevoked' ? previousMemberEpoch + 1 : previousMemberEpoch
     return { state: 'unrevoked', memberEpoch, previousMemberEpoch, assigned, pendingRevocation: revoked }
   }
 
-  for (const [key, task] of target.tasks) if (!assigned.has(key) && !isHeld(task)) assigned.set(key, { ...task, epoch: target.epoch })
+  for (const [key, task] of target.tasks) {
+    if (assigned.has(key) || isHeld(task)) continue
+    assigned.delete(keyAs('standby', task))
+    assigned.set(key, { ...task, epoch: target.epoch })
+  }
   const next: CurrentAssignment = {
-    state: assigned.size < target.tasks.size ? 'unreleased' : 'stable',
+    state: containsAll(assigned, target.tasks) ? 'stable' : 'unreleased',
     memberEpoch: target.epoch,
     previousMemberEpoch,
     assigned,
@@ -46,4 +51,28 @@ export function reconcile(
   }
   const isSameEpochs = target.epoch === previousMemberEpoch && previousMemberEpoch === current.previousMemberEpoch
   return next.state === state && isSameEpochs && isSameTasks(assigned, current.assigned) ? current : next
+}
+
+/** A standby stays until its promotion, and a demoted task becomes a standby at once. */
+function splitByTarget(tasks: Tasks, target: Target, owned: Tasks | null): Record<'assigned' | 'revoked', Map<string, Task>> {
+  const assigned = new Map<string, Task>()
+  const revoked = new Map<string, Task>()
+  for (const [key, task] of tasks) {
+    if (target.tasks.has(key) || (task.role === 'standby' && target.tasks.has(keyAs('active', task)))) {
+      assigned.set(key, task)
+      continue
+    }
+    revoked.set(key, task)
+    if (task.role !== 'active') continue
+    const standby: Task = { ...task, role: 'standby' }
+    const standbyKey = keyAs('standby', task)
+    if (target.tasks.has(standbyKey)) assigned.set(standbyKey, standby)
+    // The member has not applied the promotion, so it still uses the state directory
+    else if (owned?.has(standbyKey) === true) revoked.set(standbyKey, standby)
+  }
+  return { assigned, revoked }
+}
+
+function keyAs(role: TaskRole, { subtopologyId, partition }: Task): string {
+  return taskKey(role, subtopologyId, partition)
 }

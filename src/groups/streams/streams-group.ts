@@ -22,7 +22,7 @@ export interface TransientState {
   configuration: Configuration | null
   /** The first member that asked the whole application to shut down. Cleared when the group becomes empty. */
   shutdownRequestedBy: string | null
-  /** Increases when a member with an endpoint gets other tasks. */
+  /** Increases when the endpoints or their partitions change. */
   endpointInformationEpoch: number
 }
 
@@ -38,7 +38,7 @@ export interface TransientState {
  * Invariants, counting assigned tasks and those pending revocation:
  *
  *  1. An active task belongs to at most one member. It is free only after that member confirmed the revocation or was removed.
- *  2. A process gets a task only while none of its members has that task in any role, because they share one state directory.
+ *  2. A member gets a task only while no other member of its process has that task in any role, because they share one state directory.
  *  3. Group epoch ≥ assignment epoch ≥ member epoch. None decreases while the group exists.
  *  4. The topology is that of the first member, until the group is deleted.
  */
@@ -98,13 +98,13 @@ export class StreamsGroup implements AnyGroup {
     return this.subtopologyBySource.get(topic)
   }
 
-  /** Whether giving the task to a member of the process would break invariant 1 or 2. */
-  isHeld({ role, subtopologyId, partition }: Task, processId: string): boolean {
+  /** Whether giving the task to the member would break invariant 1 or 2. */
+  isHeld({ role, subtopologyId, partition }: Task, memberId: string, processId: string): boolean {
     return taskRoles.some((heldAs) => {
       const memberIds = this.holders.get(taskKey(heldAs, subtopologyId, partition))
       if (memberIds === undefined) return false
       if (role === 'active' && heldAs === 'active') return true
-      return [...memberIds].some((id) => this.memberById.get(id)?.metadata.processId === processId)
+      return [...memberIds].some((id) => id !== memberId && this.memberById.get(id)?.metadata.processId === processId)
     })
   }
 

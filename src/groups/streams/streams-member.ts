@@ -59,7 +59,8 @@ export function updatedMetadata(
   request: GroupRequest<'streamsGroupHeartbeat'>,
   { clientId, clientHost }: RequestContext,
 ): MemberMetadata {
-  const endpoint = request.userEndpoint ?? before.userEndpoint
+  // A join, which alone has a topology, states the endpoint if there is one
+  const endpoint = request.userEndpoint ?? (request.topology === null ? before.userEndpoint : null)
   // Kafka cannot load a record that repeats a tag
   const tags = new Map((request.clientTags ?? before.clientTags).map(({ key, value }) => [key, value]))
   const after: MemberMetadata = {

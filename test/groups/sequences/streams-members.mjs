@@ -126,9 +126,10 @@ export const streamsMembers = [
       advance(owning([0])),
       sdescribe(),
       sbeat({ memberEpoch: -1 }),
-      advance({ ...b, ...owning([], [0]) }),
-      advance({ ...b, ...owning([]) }),
-      sdescribe(),
+      ...[advance({ ...b, ...owning([], [0]) }), advance({ ...b, ...owning([]) }), sdescribe()].map((step) => ({
+        ...step,
+        differs: 'Odradek promotes a standby in one step, as Kafka 4.4 does',
+      })),
     ],
   },
   {
@@ -143,7 +144,7 @@ export const streamsMembers = [
       advance(b),
       sbeat({ endpointInformationEpoch: 99 }),
       sbeat({ ...b, memberEpoch: -1 }),
-      advance(),
+      { ...advance(), differs: 'Odradek also raises the endpoint epoch when a member leaves' },
     ],
   },
   {

@@ -62,6 +62,17 @@ test('a copartitioned repartition topic follows the source topic unless its coun
   assert.equal(configure(join(8), { a: 8, b: 2 }).status?.statusCode, StatusCode.INCORRECTLY_PARTITIONED_TOPICS)
 })
 
+test('a fixed count applies only to its own copartition group', () => {
+  const join = (partitions: number): Partial<Subtopology>[] => [
+    { sourceTopics: ['a'], repartitionSinkTopics: ['left', 'right', 'narrow', 'wide'] },
+    { repartitionSourceTopics: [info('left', partitions), info('right')], ...copartitioned([], [0, 1]) },
+    { repartitionSourceTopics: [info('narrow', 2), info('wide', 6)] },
+  ]
+  assert.deepEqual(toCreate(configure(join(0), { a: 4 })), { left: 4, right: 4, narrow: 2, wide: 6 })
+  assert.deepEqual(toCreate(configure(join(3), { a: 4 })), { left: 3, right: 3, narrow: 2, wide: 6 })
+  assert.equal(configure(join(0), { a: 4, left: 2, right: 2, narrow: 2, wide: 6 }).status, null)
+})
+
 test('keys are ordered as in java.util.HashMap', () => {
   const ids = Array.from({ length: 13 }, (_, index) => String(index))
   assert.equal(inHashMapOrder(ids, (id) => id).join(' '), '11 12 0 1 2 3 4 5 6 7 8 9 10')

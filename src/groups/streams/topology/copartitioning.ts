@@ -3,7 +3,8 @@ import type { Subtopology } from './topology.ts'
 
 /**
  * Gives the repartition topics of each copartition group one partition count (Kafka's CopartitionedTopicsEnforcer): that of the group's
- * source topics, or else that of the topology's topics with a fixed count, or else the group's largest.
+ * source topics, or else that of its topics with a fixed count, or else its largest. Kafka also compares the fixed counts of topics
+ * outside the group, and so refuses valid topologies.
  * @param countOf a topic's actual count if it exists, and otherwise its count in `derived`
  * @returns Kafka's description of the first conflict, or null
  */
@@ -15,8 +16,6 @@ export function enforceCopartitioning(
   const repartitionTopics = subtopologies.flatMap((each) => each.repartitionSourceTopics)
   const repartitioned = new Set(repartitionTopics.map(({ name }) => name))
   const fixed = new Set(repartitionTopics.filter(({ partitions }) => partitions !== 0).map(({ name }) => name))
-  // Kafka compares the fixed topics of the whole topology, not only those of the group.
-  const fixedCounts = new Set([...fixed].map(countOf))
   const mismatch = (topics: string[]): string =>
     `Following topics do not have the same number of partitions: [{${topics
       .sort()
@@ -26,7 +25,7 @@ export function enforceCopartitioning(
   for (const topics of inHashMapOrder(subtopologies, (each) => each.subtopologyId).flatMap(copartitionedTopics)) {
     const internal = topics.filter((topic) => repartitioned.has(topic))
     const external = topics.filter((topic) => !repartitioned.has(topic))
-    const required = external.length > 0 ? new Set(external.map(countOf)) : fixedCounts
+    const required = new Set((external.length > 0 ? external : internal.filter((topic) => fixed.has(topic))).map(countOf))
     if (required.size > 1) return mismatch(external.length > 0 ? external : internal)
     const [count = internal.reduce((largest, topic) => Math.max(largest, countOf(topic)), 0)] = required
     for (const topic of internal) {
