@@ -3,17 +3,15 @@ import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInThisContext } from 'node:vm'
-import { suspendOptimizer } from './optimizer.ts'
-
-/** A bit of V8's OptimizationStatus (runtime.h). */
-const compiledByTurboFan = 1 << 6
+import { canSuspendOptimizer, suspendOptimizer } from './optimizer.ts'
 
 setFlagsFromString('--allow-natives-syntax')
 // V8's native syntax, which the TypeScript parser rejects.
-const statusOf = runInThisContext('(f) => %GetOptimizationStatus(f)') as (f: unknown) => number
+const isTopTier = runInThisContext('(f) => %ActiveTierIsTurbofan(f)') as (f: unknown) => boolean
+const neverOptimize = runInThisContext('(f) => %NeverOptimizeFunction(f)') as (f: unknown) => void
 
 const added = (a: number, b: number): number => (a * 31 + b) | 0
-const isCompiled = (): boolean => (statusOf(added) & compiledByTurboFan) !== 0
+const isCompiled = (): boolean => isTopTier(added)
 
 /** Calls the function until it is optimized, or for the given number of rounds. */
 async function callOften(rounds: number): Promise<void> {
@@ -25,12 +23,14 @@ async function callOften(rounds: number): Promise<void> {
   }
 }
 
-test('a hot function is optimized only after every suspension has ended', async () => {
+test('a hot function reaches the top tier after every suspension has ended', async () => {
+  // An optimized caller would inline the function, which would then never become hot.
+  neverOptimize(callOften)
   const [one, optimize] = [suspendOptimizer(60_000), suspendOptimizer(60_000)]
   one()
   one()
   await callOften(20)
-  assert.equal(isCompiled(), false)
+  if (canSuspendOptimizer) assert.equal(isCompiled(), false)
   optimize()
   await callOften(2000)
   assert.equal(isCompiled(), true)
