@@ -1,4 +1,4 @@
-import { createServer, type IncomingMessage, type Server, type ServerOptions, type ServerResponse } from 'node:http'
+import type { IncomingMessage, Server, ServerOptions, ServerResponse } from 'node:http'
 import { createServer as createSecureServer } from 'node:https'
 import type { Socket } from 'node:net'
 import { type SecureContextOptions, TLSSocket } from 'node:tls'
@@ -8,6 +8,9 @@ import { lazyPackage } from '../base/lazy-package.ts'
 import type { ConnectionBudget, Log } from '../base/ports.ts'
 import type { Millis } from '../base/units.ts'
 import type { HostPort } from '../config/listeners.ts'
+
+// An import evaluates every export. From Node 22 these include WebSocket, which loads Node's fetch and HTTP/2 implementations.
+const { createServer } = process.getBuiltinModule('node:http')
 
 /** It loads Node's fetch and HTTP/2 implementations, which take 30 ms and 7 MiB, so it waits for the first request. */
 const adapter = lazyPackage<{ readonly getRequestListener: typeof getRequestListener }>('@hono/node-server')
