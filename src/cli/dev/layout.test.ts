@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
@@ -42,6 +42,17 @@ test('three nodes get consecutive ports, replication factor 3 and min.insync.rep
   assert.equal(third.get('min.insync.replicas'), '2')
   assert.equal(third.get('controller.quorum.voters'), '1@127.0.0.1:10092,2@127.0.0.1:10093,3@127.0.0.1:10094')
   layout.release()
+})
+
+test("the data directory gets a .gitignore for the cluster's files, and keeps an existing one", (t) => {
+  const data = directory(t)
+  const file = join(data, '.gitignore')
+  layOut(options(data)).release()
+  const patterns = readFileSync(file, 'utf8').split('\n')
+  for (const name of [...readdirSync(data), 'security']) assert.ok(patterns.includes(`/${name.replace(/\d+$/, '[0-9]*')}`), name)
+  writeFileSync(file, 'edited')
+  layOut(options(data, { fresh: true })).release()
+  assert.equal(readFileSync(file, 'utf8'), 'edited')
 })
 
 test('a single node gets replication factor 1, and --set overrides the generated properties', (t) => {

@@ -67,6 +67,7 @@ export function layOut(options: LayoutOptions): Layout {
   try {
     if (options.fresh && !options.memory) removeEarlierData(directory)
     checkAndWriteClusterFile(directory, options, describeQuorum(quorum))
+    maybeWriteGitignore(directory)
     const nodes = Array.from({ length: options.nodes }, (_, at) => nodeLayout(directory, options, at))
     const write = isSecure ? writePrivateFile : writeFileSync
     for (const place of nodes) write(place.propertiesFile, properties(place, nodes, options, quorum))
@@ -199,6 +200,15 @@ function temporaryDirectory(): string {
 
 const clusterFileName = 'cluster.json'
 const lockName = 'cluster.lock'
+const gitignoreName = '.gitignore'
+
+/** Keeps logs and secrets out of the user's repository. The directory may hold the user's files too, so the pattern is not `*`. */
+function maybeWriteGitignore(directory: string): void {
+  const file = join(directory, gitignoreName)
+  if (existsSync(file)) return
+  const names = [gitignoreName, clusterFileName, lockName, 'node-[0-9]*', ensembleDirectory, securityDirectory]
+  writeFileSync(file, `# Created by 'odradek dev'.\n${names.map((name) => `/${name}\n`).join('')}`)
+}
 
 interface ClusterFile {
   readonly nodes: number
@@ -210,7 +220,7 @@ interface ClusterFile {
 /** Removes only the files of an earlier run. A directory that `dev` did not create is never emptied. */
 function removeEarlierData(directory: string): void {
   const content = readClusterFile(directory)
-  if (content === null && readdirSync(directory).every((name) => name === lockName)) return
+  if (content === null && readdirSync(directory).every((name) => name === lockName || name === gitignoreName)) return
   if (content === null) {
     throw new LayoutProblem(
       `${directory} was not created by 'odradek dev' (it has no ${clusterFileName}), so --fresh will not empty it. Choose another directory with --data.`,
