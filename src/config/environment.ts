@@ -68,8 +68,18 @@ export function logLevelOfEnvironment(environment: Environment): LogLevel {
   return log4jLevels.get(environment['KAFKA_LOG4J_ROOT_LOGLEVEL']?.trim().toUpperCase() ?? '') ?? 'info'
 }
 
-/** The single node that the image runs when it is given no settings. */
-export const singleNodeProperties: readonly string[] = [
+/** Whether the key gives a node its place in a cluster or secures its listeners. Such a node must never start as the default one. */
+export function replacesSingleNode(key: string): boolean {
+  return /^(process\.roles$|(node|broker)\.id$|listeners$|(controller\.(quorum|listener)|zookeeper|listener|sasl|ssl)\.)/.test(key)
+}
+
+/** The properties of the image's default node, without those that the variables set. */
+export function singleNodeProperties(variables: readonly VariableEntry[]): readonly string[] {
+  const names = variables.map(({ name }) => (name === 'log.dir' ? 'log.dirs' : name))
+  return singleNodeDefaults.filter((it) => !names.some((name) => it.startsWith(`${name}=`)))
+}
+
+const singleNodeDefaults: readonly string[] = [
   'process.roles=broker,controller',
   'node.id=1',
   'controller.quorum.voters=1@localhost:9093',

@@ -101,6 +101,21 @@ test("without any setting, --from-env or CLUSTER_ID selects the image's single n
   assert.throws(() => load({}, { KAFKA_BROKERS: 'a:9092' }), { exitCode: 64, message: /No configuration was found/ })
 })
 
+test('variables adjust the single node, unless they place it in a cluster or secure it', () => {
+  const configOf = (environment: Environment) => load({ fromEnv: true }, environment).config
+  assert.equal(configOf({ KAFKA_ODRADEK_CONSOLE_ALLOW_REMOTE_ANONYMOUS: 'true' }).nodeId, 1)
+  assert.equal(configOf({ KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR: '2' }).offsetsTopicReplicationFactor, 2)
+  assert.equal(configOf({ KAFKA_ADVERTISED_LISTENERS: 'PLAINTEXT://kafka:19092' }).advertisedListeners[0]?.port, 19092)
+  for (const name of ['KAFKA_LOG_DIRS', 'KAFKA_LOG_DIR']) assert.match(configOf({ [name]: 'volume' }).logDirs.join(), /volume$/)
+  for (const environment of [
+    { KAFKA_BROKER_ID: '2' },
+    { KAFKA_CONTROLLER_QUORUM_VOTERS: '1@c1:9093' },
+    { KAFKA_SASL_ENABLED_MECHANISMS: 'PLAIN' },
+  ])
+    assert.throws(() => configOf(environment), /process\.roles is required/)
+  assert.throws(() => load({}, { KAFKA_NUM_PARTITIONS: '3' }), { exitCode: 64 })
+})
+
 test("the image's mounted file is the base if no file is given", () => {
   const pathOf = (file: string | undefined) => sourcesOf({ file, fromEnv: true, overrides: [] }, {}, () => true, { write: () => {} }).path
   assert.deepEqual([pathOf(undefined), pathOf('own')], ['/mnt/shared/config/server.properties', 'own'])

@@ -4,6 +4,7 @@ import {
   clusterIdOfEnvironment,
   type Environment,
   propertiesOfEnvironment,
+  replacesSingleNode,
   singleNodeProperties,
   type VariableEntry,
 } from '../config/environment.ts'
@@ -44,15 +45,14 @@ export function sourcesOf(given: ServerArguments, environment: Environment, exis
   }
   const path = given.file ?? (exists(mountedFile) ? mountedFile : null)
   const variables = propertiesOfEnvironment(environment)
-  // The image turns on the HTTP listener for every node, also for the default one.
-  const isConfigured = variables.some((it) => settings.includes(it.variable) && it.name !== 'odradek.http.listener')
+  const isConfigured = variables.some((it) => settings.includes(it.variable) && replacesSingleNode(it.name))
   if (path !== null || isConfigured || overrides.length > 0) return { path, variables, overrides }
   // A forgotten argument must not open a port on all interfaces.
   if (!given.fromEnv && clusterIdOfEnvironment(environment) === null) {
     throw new StartProblem(
       exitCodes.usage,
-      'No configuration was found. Pass a server.properties file, set KAFKA_* variables, or add --from-env to run one node with default settings.',
+      'No configuration was found. Pass a server.properties file, set KAFKA_PROCESS_ROLES and the other KAFKA_* variables, or add --from-env to run one node with default settings.',
     )
   }
-  return { path, variables, overrides: singleNodeProperties }
+  return { path, variables, overrides: singleNodeProperties(variables) }
 }
