@@ -7,7 +7,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")"
 
 mkdir -p "$root"/etc/kafka/{docker,secrets} "$root/etc/confluent/docker" "$root/opt/kafka/bin"
 install -m 755 kafka/{environment,health,run} "$root/etc/kafka/docker"
-install -m 755 confluent/{configure,ensure,run} "$root/etc/confluent/docker"
+install -m 755 confluent/{bash-config,configure,ensure,launch,run} "$root/etc/confluent/docker"
 install -m 755 kafka-tool "$root/opt/kafka/bin"
 ln -s ../../mnt/shared/config "$root/opt/kafka/config"
 

@@ -169,8 +169,12 @@ export class NodeRun {
     this.broker = broker
     if (this.stopping !== null) return
     await broker.start()
-    // Testcontainers waits for these words of Kafka's BrokerLifecycleManager.
-    this.ports.log.write('info', 'broker-running', 'The broker has been unfenced. Transitioning from RECOVERY to RUNNING.')
+    // Testcontainers waits for these words of Kafka's BrokerLifecycleManager (Java, Go) and KafkaRaftServer (Python).
+    this.ports.log.write(
+      'info',
+      'broker-running',
+      'The broker has been unfenced. Transitioning from RECOVERY to RUNNING. Kafka Server started.',
+    )
   }
 }
 

@@ -5,7 +5,7 @@ import { describe, test } from 'node:test'
 import kafkajs from 'kafkajs'
 import { produceAndConsume, stockClient } from '../rig/plain-server.mjs'
 import { Container, Network, writeKeyStore } from './containers.mjs'
-import { javaModule, nodeModule, waitingCommand } from './testcontainers.mjs'
+import { goModule, javaModule, nodeModule, pythonModule, waitingCommand } from './testcontainers.mjs'
 
 /** @param {import('node:test').TestContext} t @param {Record<string, string>} variables */
 async function create(t, variables) {
@@ -100,6 +100,16 @@ describe("the image's scripts", { concurrency: true, skip: process.platform !== 
     const client = secureClient(await port(9096), { ssl: { ca }, sasl: { mechanism: 'scram-sha-512', ...nodeModule.user } })
     assert.deepEqual(await produceAndConsume(client, 'events', 'one'), ['one'])
   })
+
+  for (const [name, module] of Object.entries({ Go: goModule, Python: pythonModule })) {
+    test(`Testcontainers for ${name} gets its log line through Confluent's launch script`, async (t) => {
+      const created = await create(t, module.variables)
+      const { container, port } = created
+      await startAs(module, created)
+      await container.waitFor('the log line', () => container.output.includes(module.readyLine))
+      assert.deepEqual(await produceAndConsume(stockClient([await port(9093)]), 'events', 'one'), ['one'])
+    })
+  }
 
   test('the variables of apache/kafka name files in /etc/kafka/secrets, and a missing one is reported', async (t) => {
     const { container, port } = await create(t, {

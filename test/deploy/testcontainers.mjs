@@ -62,3 +62,39 @@ export const nodeModule = {
       '/etc/confluent/docker/run \n',
     ].join('\n'),
 }
+
+/** A module that formats through Confluent's `configure` and then calls `launch`. */
+const launchingModule = ({ clusterIdVariable, formattedId, readyLine }) => ({
+  variables: {
+    ...javaModule.variables,
+    CLUSTER_ID: clusterIdVariable,
+    KAFKA_BROKER_ID: '1',
+    KAFKA_LISTENERS: 'PLAINTEXT://0.0.0.0:9093,BROKER://0.0.0.0:9092,CONTROLLER://0.0.0.0:9094',
+  },
+  advertised: 'PLAINTEXT://localhost:9093,BROKER://localhost:9092',
+  /** @param {string} advertised */
+  script: (advertised) =>
+    [
+      '#!/bin/bash',
+      '. /etc/confluent/docker/bash-config',
+      `export KAFKA_ADVERTISED_LISTENERS=${advertised}`,
+      `echo 'kafka-storage format --ignore-formatted -t ${formattedId} -c /etc/kafka/kafka.properties' >> /etc/confluent/docker/configure`,
+      '/etc/confluent/docker/configure',
+      '/etc/confluent/docker/launch',
+    ].join('\n'),
+  readyLine,
+})
+
+/** testcontainers-go, with WithClusterID(). */
+export const goModule = launchingModule({
+  clusterIdVariable: 'test-cluster',
+  formattedId: '"$(kafka-storage random-uuid)"',
+  readyLine: javaModule.readyLine,
+})
+
+/** testcontainers-python, with with_kraft(). Its cluster id is not canonical base64. */
+export const pythonModule = launchingModule({
+  clusterIdVariable: 'MkU3OEVBNTcwNTJENDM2Qk',
+  formattedId: 'MkU3OEVBNTcwNTJENDM2Qk',
+  readyLine: 'Kafka Server started',
+})
