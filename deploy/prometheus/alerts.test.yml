@@ -188,6 +188,8 @@ tests:
     input_series:
       - series: 'nodejs_eventloop_lag_p99_seconds{job="odradek",instance="n1"}'
         values: 0.01x10 0.25x10
+      - series: 'odradek_metrics_failed_collectors{job="odradek",instance="n1"}'
+        values: 0x20
     alert_rule_test:
       - { eval_time: 10m, alertname: KafkaEventLoopLag, exp_alerts: [] }
       - eval_time: 17m
@@ -367,3 +369,48 @@ tests:
             exp_annotations:
               summary: 2 streams groups wait for their topics and process nothing
               runbook: docs/operations/alerts.md#kafkastreamsgroupnotready
+
+  - name: A job of any name scrapes two clusters and other programs
+    interval: 1m
+    input_series:
+      - series: 'up{job="pods",namespace="a",instance="n1"}'
+        values: 1x5 0x420
+      - series: 'odradek_metrics_failed_collectors{job="pods",namespace="a",instance="n1"}'
+        values: 0x5 stale
+      - series: 'kafka_controller_kafkacontroller_activecontrollercount{job="pods",namespace="a",instance="n1"}'
+        values: 1x5 stale
+      - series: 'up{job="pods",namespace="b",instance="n2"}'
+        values: 1x20
+      - series: 'odradek_metrics_failed_collectors{job="pods",namespace="b",instance="n2"}'
+        values: 0x20
+      - series: 'kafka_controller_kafkacontroller_activecontrollercount{job="pods",namespace="b",instance="n2"}'
+        values: 1x20
+      - series: 'nodejs_eventloop_lag_p99_seconds{job="pods",namespace="b",instance="n2"}'
+        values: 0.25x20
+      - series: 'up{job="pods",namespace="shop",instance="web"}'
+        values: 1x10 0x420
+      - series: 'nodejs_eventloop_lag_p99_seconds{job="pods",namespace="shop",instance="web"}'
+        values: 0.25x10
+    alert_rule_test:
+      - { eval_time: 5m, alertname: KafkaNoActiveController, exp_alerts: [] }
+      - eval_time: 8m
+        alertname: KafkaNoActiveController
+        exp_alerts:
+          - exp_labels: { severity: critical, job: pods, namespace: a }
+            exp_annotations:
+              summary: The cluster has 0 active controllers instead of 1
+              runbook: docs/operations/alerts.md#kafkanoactivecontroller
+      - eval_time: 8m
+        alertname: KafkaEventLoopLag
+        exp_alerts:
+          - exp_labels: { severity: warning, job: pods, namespace: b, instance: n2 }
+            exp_annotations:
+              summary: The event loop of n2 is 250ms late at p99
+              runbook: docs/operations/alerts.md#kafkaeventlooplag
+      - eval_time: 7h
+        alertname: KafkaBrokerDown
+        exp_alerts:
+          - exp_labels: { severity: critical, job: pods, namespace: a, instance: n1 }
+            exp_annotations:
+              summary: n1 cannot be scraped
+              runbook: docs/operations/alerts.md#kafkabrokerdown

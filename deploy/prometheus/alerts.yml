@@ -1,11 +1,18 @@
-# Each job whose name starts with "odradek" is one cluster. Runbooks: docs/operations/alerts.md.
+# Nodes with the same job, namespace and kafka_cluster labels are one cluster; the last two are optional.
+# Runbooks: docs/operations/alerts.md.
 groups:
   - name: kafka-availability
     rules:
+      # The `up` series of Odradek's nodes, in a job of any name that may scrape other programs too. A node that is down exports nothing,
+      # so the rule remembers it. Only labels can identify a node that has never responded.
+      - record: odradek:up
+        expr: >-
+          up and on (job, instance, pod) (odradek_metrics_failed_collectors or last_over_time(odradek:up[6h])
+          or up{job=~"odradek.*"} or up{app_kubernetes_io_name="odradek"})
       # A standby may be out of date, so only the active controller counts.
       - alert: KafkaOfflinePartitions
         expr: >-
-          max by (job) (kafka_controller_kafkacontroller_offlinepartitionscount
+          max by (job, namespace, kafka_cluster) (kafka_controller_kafkacontroller_offlinepartitionscount
           and on (job, instance) kafka_controller_kafkacontroller_activecontrollercount == 1) > 0
         for: 30s
         labels: { severity: critical }
@@ -13,7 +20,7 @@ groups:
           summary: '{{ $value }} partitions have no leader'
           runbook: docs/operations/alerts.md#kafkaofflinepartitions
       - alert: KafkaUnderMinIsr
-        expr: sum by (job) (kafka_server_replicamanager_underminisrpartitioncount) > 0
+        expr: sum by (job, namespace, kafka_cluster) (kafka_server_replicamanager_underminisrpartitioncount) > 0
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -21,7 +28,7 @@ groups:
           runbook: docs/operations/alerts.md#kafkaunderminisr
       # The second term keeps the sum defined when no controller responds.
       - alert: KafkaNoActiveController
-        expr: sum by (job) (kafka_controller_kafkacontroller_activecontrollercount or 0 * up{job=~"odradek.*"}) != 1
+        expr: sum by (job, namespace, kafka_cluster) (kafka_controller_kafkacontroller_activecontrollercount or 0 * odradek:up) != 1
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -35,7 +42,7 @@ groups:
           summary: 'The controller on {{ $labels.instance }} does not report its status'
           runbook: docs/operations/alerts.md#kafkacontrollerstalled
       - alert: KafkaBrokerDown
-        expr: up{job=~"odradek.*"} == 0
+        expr: odradek:up == 0
         for: 2m
         labels: { severity: critical }
         annotations:
@@ -43,7 +50,7 @@ groups:
           runbook: docs/operations/alerts.md#kafkabrokerdown
       - alert: KafkaBrokerFenced
         expr: >-
-          max by (job) (kafka_controller_kafkacontroller_fencedbrokercount
+          max by (job, namespace, kafka_cluster) (kafka_controller_kafkacontroller_fencedbrokercount
           and on (job, instance) kafka_controller_kafkacontroller_activecontrollercount == 1) > 0
         for: 3m
         labels: { severity: warning }
@@ -51,7 +58,7 @@ groups:
           summary: '{{ $value }} registered brokers are fenced'
           runbook: docs/operations/alerts.md#kafkabrokerfenced
       - alert: KafkaUncleanLeaderElection
-        expr: sum by (job) (increase(kafka_controller_controllerstats_uncleanleaderelections_total[5m])) > 0
+        expr: sum by (job, namespace, kafka_cluster) (increase(kafka_controller_controllerstats_uncleanleaderelections_total[5m])) > 0
         labels: { severity: critical }
         annotations:
           summary: 'An unclean leader election may have lost acknowledged records'
@@ -61,7 +68,7 @@ groups:
     rules:
       # Shorter periods are normal in a rolling restart.
       - alert: KafkaUnderReplicatedPartitions
-        expr: sum by (job) (kafka_server_replicamanager_underreplicatedpartitions) > 0
+        expr: sum by (job, namespace, kafka_cluster) (kafka_server_replicamanager_underreplicatedpartitions) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -69,7 +76,7 @@ groups:
           runbook: docs/operations/alerts.md#kafkaunderreplicatedpartitions
       # The duration exceeds the range, so that one restart does not fire the alert.
       - alert: KafkaIsrFlapping
-        expr: sum by (job) (rate(kafka_server_replicamanager_isrshrinks_total[5m])) > 0.05
+        expr: sum by (job, namespace, kafka_cluster) (rate(kafka_server_replicamanager_isrshrinks_total[5m])) > 0.05
         for: 15m
         labels: { severity: warning }
         annotations:
@@ -83,7 +90,8 @@ groups:
           runbook: docs/operations/alerts.md#kafkaofflinelogdir
       - alert: KafkaPreferredLeaderImbalance
         expr: >-
-          max by (job) (kafka_controller_kafkacontroller_preferredreplicaimbalancecount / kafka_controller_kafkacontroller_globalpartitioncount
+          max by (job, namespace, kafka_cluster)
+          (kafka_controller_kafkacontroller_preferredreplicaimbalancecount / kafka_controller_kafkacontroller_globalpartitioncount
           and on (job, instance) kafka_controller_kafkacontroller_activecontrollercount == 1) > 0.2
         for: 30m
         labels: { severity: info }
@@ -94,7 +102,7 @@ groups:
   - name: kafka-saturation
     rules:
       - alert: KafkaEventLoopLag
-        expr: nodejs_eventloop_lag_p99_seconds{job=~"odradek.*"} > 0.1
+        expr: nodejs_eventloop_lag_p99_seconds > 0.1 and on (job, instance) odradek_metrics_failed_collectors
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -127,8 +135,8 @@ groups:
       # The cardinality guard removes the sums later than the series of partitions.
       - alert: KafkaConsumerGroupStuck
         expr: >-
-          max by (job, consumergroup, topic) (kafka_consumergroup_lag_sum) > 0
-          and max by (job, consumergroup, topic) (changes(kafka_consumergroup_current_offset_sum[10m])) == 0
+          max by (job, namespace, kafka_cluster, consumergroup, topic) (kafka_consumergroup_lag_sum) > 0
+          and max by (job, namespace, kafka_cluster, consumergroup, topic) (changes(kafka_consumergroup_current_offset_sum[10m])) == 0
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -136,8 +144,8 @@ groups:
           runbook: docs/operations/alerts.md#kafkaconsumergroupstuck
       - alert: KafkaConsumerGroupFallingBehind
         expr: >-
-          max by (job, consumergroup, topic) (kafka_consumergroup_lag_sum) > 10000
-          and max by (job, consumergroup, topic) (deriv(kafka_consumergroup_lag_sum[15m])) > 0
+          max by (job, namespace, kafka_cluster, consumergroup, topic) (kafka_consumergroup_lag_sum) > 10000
+          and max by (job, namespace, kafka_cluster, consumergroup, topic) (deriv(kafka_consumergroup_lag_sum[15m])) > 0
         for: 15m
         labels: { severity: warning }
         annotations:
@@ -146,9 +154,10 @@ groups:
       # Only partitions that have already lost records to retention count. In a new topic, every consumer starts at the oldest offset.
       - alert: KafkaConsumerNearRetention
         expr: >-
-          max by (job, consumergroup, topic, partition) (kafka_consumergroup_lag)
-          / on (job, topic, partition) group_left ()
-          max by (job, topic, partition) (kafka_topic_partition_current_offset - (kafka_topic_partition_oldest_offset > 0) > 1000) > 0.9
+          max by (job, namespace, kafka_cluster, consumergroup, topic, partition) (kafka_consumergroup_lag)
+          / on (job, namespace, kafka_cluster, topic, partition) group_left ()
+          max by (job, namespace, kafka_cluster, topic, partition)
+          (kafka_topic_partition_current_offset - (kafka_topic_partition_oldest_offset > 0) > 1000) > 0.9
         for: 5m
         labels: { severity: critical }
         annotations:
@@ -159,29 +168,29 @@ groups:
     rules:
       - alert: KafkaShareGroupStuck
         expr: >-
-          max by (job, group, topic) (kafka_sharegroup_lag_sum) > 0
-          and max by (job, group, topic) (changes(kafka_sharegroup_start_offset_sum[10m])) == 0
+          max by (job, namespace, kafka_cluster, group, topic) (kafka_sharegroup_lag_sum) > 0
+          and max by (job, namespace, kafka_cluster, group, topic) (changes(kafka_sharegroup_start_offset_sum[10m])) == 0
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.group }} has a lag of {{ $value }} on {{ $labels.topic }} and its start offsets do not move'
           runbook: docs/operations/alerts.md#kafkasharegroupstuck
       - alert: KafkaShareLocksExpiring
-        expr: sum by (job, group, topic) (rate(kafka_server_sharepartitionmetrics_acquisitionlocktimeout_total[5m])) > 0
+        expr: sum by (job, namespace, kafka_cluster, group, topic) (rate(kafka_server_sharepartitionmetrics_acquisitionlocktimeout_total[5m])) > 0
         for: 15m
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.group }} lets {{ $value | humanize }} locks per second expire on {{ $labels.topic }}'
           runbook: docs/operations/alerts.md#kafkasharelocksexpiring
       - alert: KafkaDeadLettersHeld
-        expr: sum by (job, group) (odradek_share_dead_letters_held{group!=""}) > 0
+        expr: sum by (job, namespace, kafka_cluster, group) (odradek_share_dead_letters_held{group!=""}) > 0
         for: 2m
         labels: { severity: critical }
         annotations:
           summary: '{{ $value }} records of {{ $labels.group }} cannot be written to its dead-letter topic'
           runbook: docs/operations/alerts.md#kafkadeadlettersheld
       - alert: KafkaStreamsGroupNotReady
-        expr: sum by (job) (kafka_server_group_coordinator_metrics_streams_group_count{state="NotReady"}) > 0
+        expr: sum by (job, namespace, kafka_cluster) (kafka_server_group_coordinator_metrics_streams_group_count{state="NotReady"}) > 0
         for: 10m
         labels: { severity: warning }
         annotations:

@@ -6,7 +6,7 @@ global:
 rule_files: [alerts.yml]
 
 scrape_configs:
-  # One job per cluster, with the odradek.http.listener of every broker and controller. The rules expect a name that starts with "odradek".
+  # One job per cluster, with the odradek.http.listener of every broker and controller.
   - job_name: odradek
     static_configs:
       - targets: ['127.0.0.1:9644', '127.0.0.1:9645', '127.0.0.1:9646']

@@ -15,16 +15,17 @@ import { freePorts, spawnBound, until } from '../rig/processes.mjs'
 import { coordinatorOf } from '../rig/raw-groups.mjs'
 import { ask } from '../rig/wire.mjs'
 
+const job = 'kubernetes-pods'
 const directory = join(root, 'deploy', 'prometheus')
 /** @param {string} path */
 const read = (path) => readFileSync(join(root, path), 'utf8')
-/** @type {{ alert: string, expr: string, annotations: { runbook: string } }[]} */
+/** @type {{ alert?: string, expr: string, annotations?: { runbook: string } }[]} */
 const rules = parse(read('deploy/prometheus/alerts.yml')).groups.flatMap((group) => group.rules)
 const dashboard = JSON.parse(read('deploy/grafana/odradek.json'))
 /** @type {string[]} with the variables that Grafana would fill in */
 const panelQueries = dashboard.panels
   .flatMap(({ targets = [] }) => targets)
-  .map(({ expr }) => expr.replaceAll('$job', 'odradek').replaceAll('$instance', '.*').replaceAll('$__rate_interval', '1m'))
+  .map(({ expr }) => expr.replaceAll('$job', job).replaceAll('$instance', '.*').replaceAll('$__rate_interval', '1m'))
 
 /** The remarks of `promtool check metrics` that follow from the names in Kafka's dashboards. docs/operations/monitoring.md lists them. */
 const remarksOnKafkaNames = [
@@ -63,11 +64,12 @@ describe('Prometheus', { skip: without('prometheus') }, () => {
   /** @param {string} alert */
   const expressionOf = (alert) => rules.find((rule) => rule.alert === alert)?.expr ?? assert.fail(`no rule ${alert}`)
 
-  /** Starts Prometheus with the sample configuration, changed only in its targets and intervals. */
+  /** Starts Prometheus with the sample configuration, changed only in its job name, targets and intervals. */
   async function startPrometheus() {
     const config = parse(read('deploy/prometheus/prometheus.yml'))
     config.global = { scrape_interval: '1s', evaluation_interval: '1s' }
     config.rule_files = config.rule_files.map((file) => join(directory, file))
+    config.scrape_configs[0].job_name = job
     config.scrape_configs[0].static_configs[0].targets = cluster.nodes.map(({ httpUrl }) => new URL(httpUrl).host)
     const file = join(cluster.dataDir, 'prometheus.yml')
     writeFileSync(file, stringify(config))
@@ -111,11 +113,12 @@ describe('Prometheus', { skip: without('prometheus') }, () => {
     const promtool = (...args) => promisify(execFile)('promtool', args, { cwd: directory })
     await promtool('check', 'config', 'prometheus.yml')
     await promtool('test', 'rules', 'alerts.test.yml')
-    const alerts = rules.map(({ alert }) => alert)
+    const alertRules = rules.filter(({ alert }) => alert !== undefined)
+    const alerts = alertRules.map(({ alert }) => alert)
     const tested = parse(read('deploy/prometheus/alerts.test.yml')).tests.map((it) => it.alert_rule_test[0].alertname)
-    assert.deepEqual(tested, alerts)
+    assert.deepEqual([...new Set(tested)], alerts)
     assert.deepEqual(read('docs/operations/alerts.md').match(/(?<=^## )Kafka\w+$/gm), alerts)
-    for (const { alert, annotations } of rules) assert.equal(annotations.runbook, `docs/operations/alerts.md#${alert.toLowerCase()}`)
+    for (const { alert, annotations } of alertRules) assert.equal(annotations.runbook, `docs/operations/alerts.md#${alert.toLowerCase()}`)
   })
 
   test("promtool parses the metrics, and remarks only on Kafka's names", async () => {
