@@ -2,6 +2,8 @@ import type { X509Certificate } from 'node:crypto'
 import type { Timestamp } from '../../base/units.ts'
 import { subjectOf } from './distinguished-name.ts'
 
+export const extendedKeyUsages = { server: '1.3.6.1.5.5.7.3.1', client: '1.3.6.1.5.5.7.3.2' } as const
+
 export function expiryOf(certificate: X509Certificate): Timestamp {
   return Date.parse(certificate.validTo)
 }

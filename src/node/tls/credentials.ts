@@ -2,11 +2,10 @@ import { constants, type X509Certificate } from 'node:crypto'
 import { createSecureContext, rootCertificates, type SecureContext, type SecureContextOptions } from 'node:tls'
 import { TlsSettingError, type TlsSettings } from '../../base/tls-settings.ts'
 import type { Timestamp } from '../../base/units.ts'
-import { leadsTo } from './certificates.ts'
+import { extendedKeyUsages, leadsTo } from './certificates.ts'
 import { negotiableOf } from './cipher-suites.ts'
 import { type KeyEntry, loadKeystore, loadTruststore, settingOf } from './stores.ts'
-
-const extendedKeyUsages = { server: '1.3.6.1.5.5.7.3.1', client: '1.3.6.1.5.5.7.3.2' } as const
+import { trustAnchorsOf } from './trust-anchors.ts'
 
 /** The loaded form of TLS settings. It never changes; a reload creates a new one. */
 export interface Credentials {
@@ -16,6 +15,7 @@ export interface Credentials {
   /** Null without a trust store. */
   readonly trusted: readonly X509Certificate[] | null
   readonly serverOptions: SecureContextOptions
+  readonly serverContext: SecureContext
   readonly clientContext: SecureContext
 }
 
@@ -25,7 +25,7 @@ export function loadCredentials(settings: TlsSettings, now: Timestamp): Credenti
   const entries = keystore === null ? [] : loadKeystore(keystore, settings.keyPassword, now)
   const trusted = truststore === null ? null : loadTruststore(truststore)
   const ownIssuers = settings.trustsOwnIssuers === true ? entries.flatMap((it) => it.chain.slice(1)) : []
-  const anchors = [...(trusted ?? []), ...ownIssuers].map(String)
+  const anchors = [...trustAnchorsOf(trusted ?? [], now), ...ownIssuers.map(String)]
   const shared = {
     ...negotiableOf(settings),
     ...(anchors.length === 0 ? {} : { ca: trusted === null ? [...rootCertificates, ...anchors] : anchors }),
@@ -35,9 +35,10 @@ export function loadCredentials(settings: TlsSettings, now: Timestamp): Credenti
   }
   const serverOptions = { ...shared, ...identityOf(entries, trusted, 'server'), honorCipherOrder: true }
   try {
-    createSecureContext(serverOptions)
+    // Without a session id context, OpenSSL fails to resume a session that has a client certificate.
+    const serverContext = createSecureContext({ ...serverOptions, sessionIdContext: 'odradek' })
     const clientContext = createSecureContext({ ...shared, ...identityOf(entries, trusted, 'client') })
-    return { settings, entries, trusted, serverOptions, clientContext }
+    return { settings, entries, trusted, serverOptions, serverContext, clientContext }
   } catch (error) {
     const setting = keystore === null ? settings.cipherSuites : settingOf(keystore)
     throw new TlsSettingError(setting, `is rejected by OpenSSL (${error instanceof Error ? error.message : String(error)})`)

@@ -38,7 +38,7 @@ function parseKey(label: string, body: string, passphrase: string): KeyObject {
   }
 }
 
-function armored(label: string, headers: string, base64: string): string {
+export function armored(label: string, headers: string, base64: string): string {
   const lines = base64.replace(/\s/g, '').match(/.{1,64}/g) ?? []
   return `${begin}${label}-----\n${headers}${lines.join('\n')}\n-----END ${label}-----\n`
 }

@@ -2,6 +2,7 @@ import { generateKeyPairSync, type KeyObject, randomBytes, sign, X509Certificate
 import { isIP } from 'node:net'
 import forge from 'node-forge'
 import { assert } from '../../base/assert.ts'
+import { extendedKeyUsages } from './certificates.ts'
 import { type Asn1, contextSpecific, decode, encode, oid, sequence, Tag, universal } from './der.ts'
 import { keywordsByOid } from './distinguished-name.ts'
 
@@ -12,6 +13,8 @@ export interface CertificateRequest {
   readonly hosts?: readonly string[]
   /** The certificate expires this many days from now: 3650 by default. A negative number gives an expired certificate. */
   readonly days?: number
+  /** The only extended key usage. By default the certificate is valid for both servers and clients. */
+  readonly usage?: keyof typeof extendedKeyUsages
   readonly keyType?: 'ec' | 'rsa'
 }
 
@@ -29,6 +32,7 @@ const Extension = {
   alternativeNames: '2.5.29.17',
   basicConstraints: '2.5.29.19',
   authorityKeyId: '2.5.29.35',
+  extendedKeyUsage: '2.5.29.37',
 } as const
 /** A bit string with keyCertSign and cRLSign. */
 const signsCertificates = Buffer.from([1, 0b110])
@@ -44,9 +48,9 @@ export class TestAuthority {
   private readonly intermediates: string
 
   /** With `parent`, it is an intermediate CA. */
-  constructor(subject = 'CN=Odradek test CA', parent?: TestAuthority) {
+  constructor(subject = 'CN=Odradek test CA', parent?: TestAuthority, request: Pick<CertificateRequest, 'days' | 'usage'> = {}) {
     this.subject = subject
-    this.certificate = (parent ?? this).sign({ subject }, this.keys.publicKey, [
+    this.certificate = (parent ?? this).sign({ ...request, subject }, this.keys.publicKey, [
       extension(Extension.basicConstraints, sequence(derTrue), true),
       extension(Extension.keyUsage, universal(Tag.bitString, signsCertificates), true),
       extension(Extension.subjectKeyId, universal(Tag.octetString, this.keyId)),
@@ -54,7 +58,6 @@ export class TestAuthority {
     this.intermediates = parent === undefined ? '' : this.certificate + parent.intermediates
   }
 
-  /** The certificate is valid for both servers and clients. */
   issue(request: CertificateRequest): IssuedCertificate {
     const { publicKey, privateKey } =
       request.keyType === 'rsa' ? generateKeyPairSync('rsa', { modulusLength: 2048 }) : generateKeyPairSync('ec', { namedCurve: 'P-256' })
@@ -66,9 +69,10 @@ export class TestAuthority {
     }
   }
 
-  private sign({ subject, days = 3650 }: CertificateRequest, publicKey: KeyObject, extensions: readonly Asn1[]): string {
+  private sign({ subject, days = 3650, usage }: CertificateRequest, publicKey: KeyObject, extensions: readonly Asn1[]): string {
     const algorithm = sequence(oid(ecdsaWithSha256))
     const expiry = Date.now() + days * dayMs
+    const usages = usage === undefined ? [] : [extension(Extension.extendedKeyUsage, sequence(oid(extendedKeyUsages[usage])))]
     const signed = sequence(
       contextSpecific(0, [universal(Tag.integer, Buffer.from([2]))]),
       universal(Tag.integer, Buffer.concat([Buffer.from([1]), randomBytes(15)])),
@@ -77,7 +81,9 @@ export class TestAuthority {
       sequence(timeOf(Math.min(Date.now(), expiry) - dayMs), timeOf(expiry)),
       nameOf(subject),
       decode(publicKey.export({ type: 'spki', format: 'der' })),
-      contextSpecific(3, [sequence(...extensions, extension(Extension.authorityKeyId, sequence(contextSpecific(0, this.keyId))))]),
+      contextSpecific(3, [
+        sequence(...extensions, ...usages, extension(Extension.authorityKeyId, sequence(contextSpecific(0, this.keyId)))),
+      ]),
     )
     const signature = Buffer.concat([Buffer.from([0]), sign('sha256', encode(signed), this.keys.privateKey)])
     return new X509Certificate(encode(sequence(signed, algorithm, universal(Tag.bitString, signature)))).toString()

@@ -56,6 +56,9 @@ export class TlsAcceptor {
       requestCert: clientAuth !== 'none',
       rejectUnauthorized: clientAuth === 'required',
     })
+    // A tls.Server drops `allowPartialTrustChain`, and has no option for a context. Were this undocumented property to go away, only
+    // clients whose own certificate is the trust anchor would be affected: they would be refused.
+    Reflect.set(server, '_sharedCreds', credentials.serverContext)
     // Node.js links a TLS socket to its TCP socket only through this undocumented property.
     const connectionOf = (socket: TLSSocket): AcceptedConnection | undefined => this.handshakes.get(Reflect.get(socket, '_parent'))
     server.on('secureConnection', (socket) => {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { createHash, randomBytes } from 'node:crypto'
+import { createHash, randomBytes, X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
 import { connect as connectTcp } from 'node:net'
 import { test, type TestContext } from 'node:test'
@@ -134,6 +134,37 @@ test('a dial verifies the issuer and the host name of the server', async (t) => 
     const connection = await server.dial(inlineSettings(null, anchor.certificate, unchecked))
     connection.start(ignored)
     connection.destroy()
+  }
+})
+
+test('any certificate of a chain is a trust anchor, for clients and for servers', async (t) => {
+  const issue = (issuer: TestAuthority, more = {}) => issuer.issue({ subject: 'CN=peer', hosts: [host], ...more })
+  const leafOf = ({ certificate }: typeof alice): string => new X509Certificate(certificate).toString()
+  const issuing = new TestAuthority('CN=issuing', authority)
+  const expiredCa = new TestAuthority('CN=expired', undefined, { days: -1 })
+  const serverCa = new TestAuthority('CN=servers', authority, { usage: 'server' })
+  const [peer, expired] = [issue(issuing), issue(issuing, { days: -1 })]
+  const cases = [
+    ['the intermediate', issuing.certificate, peer, true],
+    ['the leaf', leafOf(peer), peer, true],
+    ['the leaf, sent without its chain', leafOf(peer), { ...peer, certificate: leafOf(peer) }, true],
+    ['an expired CA', expiredCa.certificate, issue(expiredCa), true],
+    ['a CA for servers', serverCa.certificate, issue(serverCa), true],
+    ['another leaf with the same name and issuer', leafOf(peer), issue(issuing), false],
+    ['another intermediate with the same name and issuer', issuing.certificate, issue(new TestAuthority('CN=issuing', authority)), false],
+    ['an expired leaf', leafOf(expired), expired, false],
+  ] as const
+  for (const [name, trusted, identity, isAccepted] of cases) {
+    const verifier = await echoServer(t, { 'ssl.client.auth': 'required', 'ssl.truststore.certificates': trusted })
+    const outcome = await verifier.visit({ key: identity.key, cert: identity.certificate })
+    assert.match(outcome, isAccepted ? /^subject CN=peer$/ : /^the client's certificate/, name)
+    // A listener does not start with an expired certificate.
+    if (identity === expired) continue
+    const dialed = (await echoServer(t, {}, identity)).dial(inlineSettings(null, trusted)).then((connection) => {
+      connection.start(ignored)
+      connection.destroy()
+    })
+    await (isAccepted ? assert.doesNotReject(dialed, name) : assert.rejects(dialed, { code: tlsFailedCode }, name))
   }
 })
 
