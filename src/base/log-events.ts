@@ -40,6 +40,7 @@ export const logEvents = {
     'peer-authentication-failed':
       'The TLS handshake or SASL login to another node failed, and is retried. Apply the remedy in the message.',
     'jwks-unavailable': 'The keys for OAUTHBEARER tokens cannot be loaded. Check the key set URL and the identity provider.',
+    'oauth-claim-unverified': 'A listener accepts tokens with any issuer or audience. Set the expected value if you can.',
     'peer-authenticated': 'A connection to another node works after failed handshakes or logins.',
     'unsupported-request': 'A connection was closed because of an unsupported API or version.',
     'console-login': 'A user logged in to the console or its API. The line names the user and the address.',

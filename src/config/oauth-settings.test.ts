@@ -81,3 +81,14 @@ test('SEC-11: a file URL or a remote http URL needs the allow-list, and other sc
       assert.match(problemsOf({ [key]: url }, url), /(?:file URL|remove them)$/)
   }
 })
+
+test('each allow.unverified key makes only its own expected value optional', () => {
+  for (const [name, other] of [
+    ['issuer', 'audience'],
+    ['audience', 'issuer'],
+  ]) {
+    const optOut = { [`${prefix}sasl.oauthbearer.allow.unverified.${name}`]: 'true' }
+    assert.equal(problemsOf({ ...optOut, [`sasl.oauthbearer.expected.${name}`]: '' }), '')
+    assert.match(problemsOf({ ...optOut, [`sasl.oauthbearer.expected.${other}`]: '' }), new RegExp(`unverified.${other}=true$`))
+  }
+})

@@ -18,8 +18,9 @@ export interface OAuthValidatorSettings {
   readonly listener: string
   readonly endpoint: OAuthEndpoint
   readonly refreshMs: Millis
-  readonly issuer: string
-  /** A token must name at least one. */
+  /** Null accepts any issuer. */
+  readonly issuer: string | null
+  /** A token must name at least one. An empty list accepts any audience. */
   readonly audiences: readonly string[]
   readonly clockSkewSeconds: number
   readonly subClaimName: string
@@ -51,25 +52,29 @@ const kafkaPackage = 'org.apache.kafka.common.security.oauthbearer'
 const timeoutMsDefault: Millis = 5_000
 const timeoutMsMax: Millis = 600_000
 
-/** Unlike Kafka, it has no mode that skips the check of the signature, the issuer or the audience. */
+/** Unlike Kafka, it has no mode that skips the check of the signature. An expected issuer or audience is always checked. */
 export function oauthValidatorSettings(listener: string, sources: OAuthSources): OAuthValidatorSettings {
   const { values, report } = sources
   checkClass(sources, 'sasl.server.callback.handler.class', ['OAuthBearerValidatorCallbackHandler'])
   checkClass(sources, 'sasl.oauthbearer.jwt.validator.class', ['DefaultJwtValidator', 'BrokerJwtValidator'])
   const require = (name: string, remedy: string): void =>
     report(values.sourceOf(name), `is required, because listener ${listener} enables OAUTHBEARER; ${remedy}`)
+  const requireExpected = (name: 'issuer' | 'audience', claim: string): void => {
+    const optOut = `sasl.oauthbearer.allow.unverified.${name}`
+    if (values.value(optOut) !== true)
+      require(`sasl.oauthbearer.expected.${name}`, `set it to ${claim}, or accept any ${name} with ${optOut}=true`)
+  }
   const urlKey = 'sasl.oauthbearer.jwks.endpoint.url'
   const issuer = values.text('sasl.oauthbearer.expected.issuer')
   const audiences = values.list('sasl.oauthbearer.expected.audience')
   if (values.text(urlKey) === null) require(urlKey, "unsigned tokens are not supported, so set it to the identity provider's key set")
-  if (issuer === null) require('sasl.oauthbearer.expected.issuer', 'set it to the iss claim of your tokens')
-  if (audiences.length === 0)
-    require('sasl.oauthbearer.expected.audience', 'set it to the aud claim of your tokens, so that tokens for other services are rejected')
+  if (issuer === null) requireExpected('issuer', 'the iss claim of your tokens')
+  if (audiences.length === 0) requireExpected('audience', 'the aud claim of your tokens (client_id for Amazon Cognito)')
   return {
     listener,
     endpoint: endpointOf(sources, urlKey, 'sasl.oauthbearer.jwks.endpoint'),
     refreshMs: values.number('sasl.oauthbearer.jwks.endpoint.refresh.ms'),
-    issuer: issuer ?? '',
+    issuer,
     audiences,
     clockSkewSeconds: Math.max(0, values.number('sasl.oauthbearer.clock.skew.seconds')),
     subClaimName: values.text('sasl.oauthbearer.sub.claim.name') ?? 'sub',

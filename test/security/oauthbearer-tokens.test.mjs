@@ -78,6 +78,22 @@ test('a valid token gives its subject, and its expiry bounds the session', async
     assert.match((await logIn(token, 'n,,', extensions)).cause, /malformed/)
 })
 
+test("an issuer or audience is checked if one is expected, and Cognito's client_id counts as the audience", async (t) => {
+  const { provider, listener } = await setUp(t)
+  const cognito = { aud: undefined, token_use: 'access', client_id: provider.audience }
+  for (const [settings, claims, kind] of [
+    [{ audiences: [] }, { aud: undefined }, 'success'],
+    [{ audiences: [] }, { iss: 'another' }, 'failure'],
+    [{ issuer: null }, { iss: undefined }, 'success'],
+    [{ issuer: null }, { aud: 'billing' }, 'failure'],
+    [{}, cognito, 'success'],
+    [{}, { ...cognito, client_id: 'billing' }, 'failure'],
+    [{}, { ...cognito, aud: 'billing' }, 'failure'],
+    [{}, { ...cognito, token_use: undefined }, 'failure'],
+  ])
+    assert.equal((await listener(settings)(provider.token(Object.assign({ sub: 'alice' }, claims)))).kind, kind, JSON.stringify(claims))
+})
+
 test('SEC-13: a token is rejected unless its signature, issuer, audience and times are right', async (t) => {
   const { provider, listener } = await setUp(t)
   const logIn = listener()

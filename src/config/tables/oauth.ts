@@ -1,8 +1,14 @@
 import { anyList, between, boolean, className, int, list, long, oneOfAnyCase, password, string } from '../config-key.ts'
 import type { ConfigKey } from '../config-key.ts'
 
-/** SASL/OAUTHBEARER. */
+/** SASL/OAUTHBEARER. The `allow.unverified` keys come from Kafka 4.4.0. */
 export const oauthRows: readonly ConfigKey[] = [
+  boolean('sasl.oauthbearer.allow.unverified.audience', false, 'medium', {
+    does: 'Makes `sasl.oauthbearer.expected.audience` optional. Without that key, tokens issued for other services are accepted.',
+  }),
+  boolean('sasl.oauthbearer.allow.unverified.issuer', false, 'medium', {
+    does: 'Makes `sasl.oauthbearer.expected.issuer` optional. Without that key, tokens of every issuer that uses the signing keys are accepted.',
+  }),
   string('sasl.oauthbearer.assertion.algorithm', 'RS256', 'medium', { valid: oneOfAnyCase('ES256', 'RS256') }),
   string('sasl.oauthbearer.assertion.claim.aud', null, 'medium'),
   int('sasl.oauthbearer.assertion.claim.exp.seconds', 300, 'low', { valid: between(0, 86400) }),
@@ -22,11 +28,11 @@ export const oauthRows: readonly ConfigKey[] = [
   }),
   int('sasl.oauthbearer.clock.skew.seconds', 30, 'low', { does: "Tolerance for a token's `exp` and `nbf` claims." }),
   list('sasl.oauthbearer.expected.audience', '', 'high', {
-    does: "A token's `aud` claim must contain one of these values. Required for OAUTHBEARER.",
+    does: "A token's `aud` claim must contain one of these values. Required for OAUTHBEARER by default.",
     valid: anyList({ empty: true }),
   }),
   string('sasl.oauthbearer.expected.issuer', null, 'high', {
-    does: "A token's `iss` claim must have this value. Required for OAUTHBEARER.",
+    does: "A token's `iss` claim must have this value. Required for OAUTHBEARER by default.",
   }),
   long('sasl.oauthbearer.jwks.endpoint.refresh.ms', 3600000, 'low', { does: 'Age at which the next login reloads the signing keys.' }),
   long('sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms', 10000, 'low', {

@@ -16,7 +16,7 @@ const keySetBytesMax = 1024 * 1024
 export const refetchIntervalMsMin: Millis = 5_000
 
 /**
- * Validates the JWTs of one listener against the identity provider's key set (KIP-768). The signature, issuer, audience and expiry are
+ * Validates the JWTs of one listener against the identity provider's key set (KIP-768). The signature and the expiry are
  * always checked. Keys come only from the configured URL, never from a token's header. They stay in use while the provider is unreachable.
  */
 export class JwtValidator {
@@ -32,6 +32,8 @@ export class JwtValidator {
     this.settings = settings
     this.keys = new RefreshedValue(ports.clock, settings.endpoint, () => this.loadKeys())
     void this.keys.refresh()
+    if (settings.issuer === null) this.warnOfUnverified('issuer')
+    if (settings.audiences.length === 0) this.warnOfUnverified('audience')
   }
 
   /** Never rejects. A cause contains no part of the token. */
@@ -61,11 +63,10 @@ export class JwtValidator {
 
   private async verifyWithKnownKeys(token: string): Promise<JWTPayload> {
     const keys = await this.keys.get()
-    const { issuer, audiences, clockSkewSeconds } = this.settings
+    const { issuer, clockSkewSeconds } = this.settings
     const options: JWTVerifyOptions = {
       algorithms,
-      issuer,
-      audience: [...audiences],
+      ...(issuer === null ? {} : { issuer }),
       requiredClaims: ['exp', 'iat'],
       clockTolerance: clockSkewSeconds,
       currentDate: new Date(this.ports.clock.wall()),
@@ -87,7 +88,11 @@ export class JwtValidator {
   }
 
   private identityOf(claims: JWTPayload): Validation {
-    const { subClaimName, scopeClaimName } = this.settings
+    const { audiences, subClaimName, scopeClaimName } = this.settings
+    // The access tokens of Amazon Cognito have no aud claim. They name the application in client_id.
+    const audienceClaim = claims.aud === undefined && claims['token_use'] === 'access' ? 'client_id' : 'aud'
+    if (audiences.length > 0 && !audiences.some((it) => [claims[audienceClaim]].flat().includes(it)))
+      return { cause: `the token has no "${audienceClaim}" claim with a value of sasl.oauthbearer.expected.audience` }
     const subject = claims[subClaimName]
     if (typeof subject !== 'string' || subject.trim() === '')
       return { cause: `the token has no "${subClaimName}" claim (sasl.oauthbearer.sub.claim.name)` }
@@ -111,6 +116,11 @@ export class JwtValidator {
       if (error instanceof NetworkError) this.logOnce(error.message)
       throw error
     }
+  }
+
+  private warnOfUnverified(name: 'issuer' | 'audience'): void {
+    const message = `Listener ${this.settings.listener} accepts tokens with any ${name}. Set sasl.oauthbearer.expected.${name} to restrict them.`
+    this.ports.log.write('warn', 'oauth-claim-unverified', message)
   }
 
   private logOnce(problem: string): void {
