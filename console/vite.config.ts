@@ -2,6 +2,8 @@ import { defineConfig } from 'vite'
 
 export default defineConfig({
   logLevel: 'warn',
+  // A proxy may serve the console under a path prefix.
+  base: './',
   build: {
     outDir: '../dist/console',
     emptyOutDir: true,

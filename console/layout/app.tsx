@@ -6,7 +6,7 @@ import { watchDevCluster } from '../lib/dev-cluster.ts'
 import { ClusterContext, verdictOf } from '../lib/cluster.ts'
 import { useData } from '../lib/data.ts'
 import { connection, openEvents } from '../lib/events.ts'
-import { useLocation } from '../lib/router.ts'
+import { href, useRoutePath } from '../lib/router.ts'
 import { loadSession, logOut, session, sessionError } from '../lib/session.ts'
 import { useStore } from '../lib/store.ts'
 import { collectThroughput } from '../lib/throughput.ts'
@@ -18,8 +18,10 @@ import { Frame } from './frame.tsx'
 import { Login } from './login.tsx'
 
 function Navigation() {
-  const section = `/${useLocation().pathname.split('/')[1] ?? ''}`
-  const tabs = routes.flatMap(({ nav, path }) => (nav === undefined ? [] : [{ label: nav, href: path, current: path === section }]))
+  const section = `/${useRoutePath().split('/')[1] ?? ''}`
+  const tabs = routes.flatMap(({ nav, path }) =>
+    nav === undefined ? [] : [{ label: nav, href: href([path.slice(1)]), current: path === section }],
+  )
   return <Tabs label="Views" tabs={tabs} />
 }
 
@@ -31,7 +33,7 @@ const CLUSTER_POLL_MS = 2000
 function ClusterStatus({ cluster }: { cluster: ClusterOverview }) {
   const { tone, label } = verdictOf(cluster)
   return (
-    <a href="/" aria-label={`Cluster status: ${label}`}>
+    <a href={href([])} aria-label={`Cluster status: ${label}`}>
       <Badge tone={tone}>
         <ToneIcon tone={tone} />
         {label}

@@ -1,12 +1,12 @@
 import type { ComponentChildren } from 'preact'
 import { useErrorBoundary } from 'preact/hooks'
-import { matchRoute, useLocation } from '../lib/router.ts'
+import { href, matchRoute, useRoutePath } from '../lib/router.ts'
 import { Card, Empty, ErrorState, Page } from '../ui/index.ts'
 import { routes } from '../views.tsx'
 
 function NotFound() {
   const action = (
-    <a class="button" href="/">
+    <a class="button" href={href([])}>
       Go to the overview
     </a>
   )
@@ -26,7 +26,7 @@ function Boundary({ children }: { children: ComponentChildren }) {
 }
 
 export function CurrentView() {
-  const { pathname } = useLocation()
+  const pathname = useRoutePath()
   const match = matchRoute(routes, pathname)
   if (match === undefined) return <NotFound />
   const View = match.route.view

@@ -1,7 +1,7 @@
 import './layout.css'
 import type { ComponentChildren } from 'preact'
 import { useEffect, useRef } from 'preact/hooks'
-import { useLocation } from '../lib/router.ts'
+import { href, useLocation } from '../lib/router.ts'
 import { ThemeToggle } from './theme-toggle.tsx'
 
 /** A spool of thread. */
@@ -43,7 +43,7 @@ export function Frame({ nav, status, children }: { nav?: ComponentChildren; stat
       </a>
       <header class="top-bar">
         <div>
-          <a class="brand" href="/">
+          <a class="brand" href={href([])}>
             <svg width="20" height="20" viewBox="0 0 24 24" aria-hidden="true">
               <path d={LOGO} fill="var(--accent)" fill-rule="evenodd" />
             </svg>

@@ -1,6 +1,7 @@
+import { PATH_PREFIX } from './path-prefix.ts'
 import { Store } from './store.ts'
 
-export const API_ROOT = '/api/v1'
+export const API_ROOT = `${PATH_PREFIX}/api/v1`
 
 export type Query = Readonly<Record<string, string | number | boolean | undefined>>
 

@@ -1,6 +1,7 @@
 // Under `odradek dev`: follows the node processes, and moves the page to another node when its own node fails.
 import type { DevCluster } from '../../src/http/api/dev.ts'
 import { api, toApiError } from './api.ts'
+import { PATH_PREFIX } from './path-prefix.ts'
 import { Store } from './store.ts'
 
 const POLL_MS = 400
@@ -37,7 +38,7 @@ async function moveToSibling({ nodes, servingNodeId }: DevCluster): Promise<bool
     const url = await Promise.any(candidates.map(probe)).catch(() => undefined)
     if (url === undefined) continue
     // A second call would restart the navigation.
-    if (!isLeaving) location.replace(`${url}${location.pathname}${location.search}${MOVED_FROM}${servingNodeId}`)
+    if (!isLeaving) location.replace(`${url}${location.pathname.slice(PATH_PREFIX.length)}${location.search}${MOVED_FROM}${servingNodeId}`)
     isLeaving = true
     return true
   }

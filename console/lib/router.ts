@@ -1,5 +1,6 @@
 // The URL holds the state of the page. A path segment is one percent-encoded name, so names may contain slashes.
 import type { ComponentChildren } from 'preact'
+import { PATH_PREFIX } from './path-prefix.ts'
 import { Store, useStore } from './store.ts'
 
 export interface ViewProps<Name extends string = never> {
@@ -18,10 +19,13 @@ const current = new Store(new URL(location.href))
 
 export const useLocation = (): URL => useStore(current)
 
+/** The current path as the routes name it: without the prefix of a proxy. */
+export const useRoutePath = (): string => useLocation().pathname.slice(PATH_PREFIX.length)
+
 export function href(segments: readonly string[], query: Readonly<Record<string, string | undefined>> = {}): string {
   const search = new URLSearchParams()
   for (const [name, value] of Object.entries(query)) if (value !== undefined && value !== '') search.set(name, value)
-  return `/${segments.map(encodeURIComponent).join('/')}${search.size === 0 ? '' : `?${search.toString()}`}`
+  return `${PATH_PREFIX}/${segments.map(encodeURIComponent).join('/')}${search.size === 0 ? '' : `?${search.toString()}`}`
 }
 
 export function navigate(url: string, { replace = false }: { readonly replace?: boolean } = {}): void {
@@ -66,7 +70,7 @@ export function interceptLinks(): void {
     if (event.defaultPrevented || event.button !== 0 || event.metaKey || event.ctrlKey || event.shiftKey || event.altKey) return
     const link = event.target instanceof Element ? event.target.closest('a') : null
     if (link === null || link.origin !== location.origin || link.target !== '' || link.hasAttribute('download')) return
-    if (link.protocol !== location.protocol || link.hash !== '' || link.pathname.startsWith('/api/')) return
+    if (link.protocol !== location.protocol || link.hash !== '' || link.pathname.startsWith(`${PATH_PREFIX}/api/`)) return
     event.preventDefault()
     navigate(link.href)
   })

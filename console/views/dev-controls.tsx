@@ -22,7 +22,7 @@ function Hint({ cluster: { nodes, load } }: { cluster: DevCluster }) {
   if (absent !== undefined)
     return (
       <>
-        See the failover {location.pathname === '/timeline' ? 'below' : <a href="/timeline">on the timeline</a>}, then{' '}
+        See the failover {location.pathname === href(['timeline']) ? 'below' : <a href={href(['timeline'])}>on the timeline</a>}, then{' '}
         {absent.state === 'down' ? 'restart' : 'resume'} node {absent.id} and watch it catch up.
       </>
     )

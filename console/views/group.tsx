@@ -34,7 +34,7 @@ export function GroupView({ params: { groupId } }: ViewProps<'groupId'>) {
     return <ResetOffsets groupId={groupId} topics={[...new Set(partitions.map((it) => it.topic))]} onDone={group.reload} onClose={close} />
   }
   return (
-    <Page title={groupId} crumbs={[{ label: 'Groups', href: '/groups' }]} actions={actions}>
+    <Page title={groupId} crumbs={[{ label: 'Groups', href: href(['groups']) }]} actions={actions}>
       <Loaded of={group}>{(it) => <Details group={it} />}</Loaded>
       {dialog && data && dialogOf(dialog, data)}
     </Page>
@@ -194,7 +194,7 @@ function DeleteGroup({ groupId, isShare, onClose }: { readonly groupId: string; 
         </p>
       )}
       apply={() => send(false)}
-      onDone={() => navigate('/groups')}
+      onDone={() => navigate(href(['groups']))}
       onClose={onClose}
     />
   )

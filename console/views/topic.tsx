@@ -3,7 +3,7 @@ import type { Topic } from '../../src/http/api/topics.ts'
 import { apiPath } from '../lib/api.ts'
 import { useData } from '../lib/data.ts'
 import { plural } from '../lib/format.ts'
-import { href, useLocation, type ViewProps } from '../lib/router.ts'
+import { href, useRoutePath, type ViewProps } from '../lib/router.ts'
 import { Button, Loaded, Page, Tabs } from '../ui/index.ts'
 import { GroupList } from './groups/group-list.tsx'
 import { TopicMessages } from './topic-messages.tsx'
@@ -21,7 +21,7 @@ const tabs = [
 ]
 
 export function TopicView({ params: { topic: name } }: ViewProps<'topic'>) {
-  const tab = useLocation().pathname.split('/')[3] ?? ''
+  const tab = useRoutePath().split('/')[3] ?? ''
   const topic = useData<Topic>(apiPath('topics', name), tab === '' ? { refreshOn: ['metadata'], everyMs: refreshMs } : {})
   const [dialog, setDialog] = useState<'partitions' | 'delete'>()
   const close = () => setDialog(undefined)
@@ -41,7 +41,7 @@ export function TopicView({ params: { topic: name } }: ViewProps<'topic'>) {
     data &&
     `${data.isInternal ? 'Internal topic, ' : ''}${plural(data.partitions.length, 'partition')}, replication factor ${data.replicationFactor}`
   return (
-    <Page title={name} crumbs={[{ label: 'Topics', href: '/topics' }]} subtitle={subtitle} actions={actions}>
+    <Page title={name} crumbs={[{ label: 'Topics', href: href(['topics']) }]} subtitle={subtitle} actions={actions}>
       <Tabs
         label="Topic"
         tabs={tabs.map(({ label, segment }) => ({

@@ -16,6 +16,8 @@ export interface ConsoleConfig {
   readonly allowedHosts: readonly string[]
   /** In upper case. Null selects a listener by its protocol. */
   readonly listenerName: string | null
+  /** Empty, or a path without a final slash. */
+  readonly pathPrefix: string
   readonly sessionIdleMs: Millis
   readonly sessionMaxMs: Millis
 }
@@ -27,6 +29,7 @@ export function consoleConfigOf(values: ServerValues): ConsoleConfig {
     allowsRemoteAnonymous: values.boolean('odradek.console.allow.remote.anonymous'),
     allowsPlaintextLogin: values.boolean('odradek.console.allow.plaintext.login'),
     allowedHosts: values.list('odradek.console.allowed.hosts'),
+    pathPrefix: `/${values.text('odradek.console.path.prefix') ?? ''}`.replace(/\/+(?=\/|$)/g, ''),
     listenerName: values.text('odradek.console.listener.name')?.toUpperCase() ?? null,
     sessionIdleMs: values.number('odradek.console.session.idle.ms'),
     sessionMaxMs: values.number('odradek.console.session.max.ms'),

@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
 import type { Context } from 'hono'
+import { prefixHeader } from './path-prefix.ts'
 
 /** The compiled modules (dist/http) and the bundled program (dist/app) are both siblings of this directory. */
 const builtDirectory = fileURLToPath(new URL('../console/', import.meta.url))
@@ -49,19 +50,31 @@ export async function loadConsoleFiles(directory = builtDirectory): Promise<Read
   return files
 }
 
-export function fileResponse(http: Context, file: ConsoleFile, status: 200 | 404 = 200): Response {
+/** The built page refers to its files as `./NAME`, which is right only for the root path. */
+export function pageResponse(http: Context, page: ConsoleFile, rootUrl: string, status: 200 | 404): Response {
+  const headers = { 'Cache-Control': 'no-cache', ETag: page.etag, Vary: prefixHeader }
+  if (status === 200 && isCached(http, page)) return http.body(null, 304, headers)
+  const html = Buffer.from(page.plain).toString().replaceAll('="./', `="${rootUrl}`)
+  return http.body(html, status, { ...headers, 'Content-Type': page.contentType })
+}
+
+export function fileResponse(http: Context, file: ConsoleFile): Response {
   const headers = {
     'Cache-Control': file.isImmutable ? 'max-age=31536000, immutable' : 'no-cache',
     ETag: file.etag,
     Vary: 'Accept-Encoding',
   }
-  if (status === 200 && http.req.header('If-None-Match')?.includes(file.etag) === true) return http.body(null, 304, headers)
+  if (isCached(http, file)) return http.body(null, 304, headers)
   const acceptsGzip = /\bgzip\b(?!\s*;\s*q=0(\.0*)?\s*(,|$))/.test(http.req.header('Accept-Encoding') ?? '')
   const content = acceptsGzip ? file.gzipped : file.plain
-  return http.body(content, status, {
+  return http.body(content, 200, {
     ...headers,
     'Content-Type': file.contentType,
     'Content-Length': String(content.length),
     ...(acceptsGzip ? { 'Content-Encoding': 'gzip' } : {}),
   })
+}
+
+function isCached(http: Context, { etag }: ConsoleFile): boolean {
+  return http.req.header('If-None-Match')?.includes(etag) === true
 }

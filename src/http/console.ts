@@ -6,8 +6,9 @@ import { servedRoutes } from './api/dev.ts'
 import { ApiError, apiErrorOf } from './api/errors.ts'
 import { apiPrefix, type Route } from './api/route.ts'
 import { apiRoutes } from './api/routes.ts'
-import { type ConsoleFile, fileResponse, loadConsoleFiles } from './console-files.ts'
+import { type ConsoleFile, fileResponse, loadConsoleFiles, pageResponse } from './console-files.ts'
 import { isFilePath, isViewPath } from './console-paths.ts'
+import { rootUrlOf } from './path-prefix.ts'
 
 export interface ConsoleOptions {
   readonly routes?: readonly Route[]
@@ -27,7 +28,9 @@ export function createConsole(node: ConsoleNode, options: ConsoleOptions = {}): 
   if (!config.processRoles.includes('broker')) {
     const message = `Node ${config.nodeId} is a controller without the broker role. Send the request to a broker.`
     app.all('/api/*', (http) => http.json({ code: 'NOT_A_BROKER', message }, 404))
-    return app.all('*', (http) => http.html(controllerPage(node), 404, { 'Content-Security-Policy': "default-src 'none'" }))
+    return app.all('*', (http) =>
+      http.html(controllerPage(node, rootUrlOf(http.env.incoming)), 404, { 'Content-Security-Policy': "default-src 'none'" }),
+    )
   }
 
   const access = new ConsoleAccess({ ports, config, broker: () => node.broker, siblingOrigins: () => node.supervisor?.origins ?? [] })
@@ -62,7 +65,8 @@ export function createConsole(node: ConsoleNode, options: ConsoleOptions = {}): 
     })
     const files = await loading
     const file = files.get(isFilePath(path) ? path : '/index.html')
-    if (file !== undefined) return fileResponse(http, file, isFilePath(path) || isViewPath(path) ? 200 : 404)
+    if (file !== undefined && isFilePath(path)) return fileResponse(http, file)
+    if (file !== undefined) return pageResponse(http, file, rootUrlOf(http.env.incoming), isViewPath(path) ? 200 : 404)
     if (files.size > 0) throw new ApiError(404, 'NOT_FOUND', 'Unknown file. Reload the page.')
     loading = null
     throw new ApiError(404, 'NOT_FOUND', "The console is not built. Run 'npm run build'.")
@@ -78,7 +82,7 @@ export function createConsole(node: ConsoleNode, options: ConsoleOptions = {}): 
   return app
 }
 
-function controllerPage({ config }: ConsoleNode): string {
+function controllerPage({ config }: ConsoleNode, rootUrl: string): string {
   return `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
@@ -87,7 +91,7 @@ function controllerPage({ config }: ConsoleNode): string {
 <title>Odradek controller ${config.nodeId}</title>
 <h1>Open the console on a broker</h1>
 <p>Node ${config.nodeId} is a controller without the broker role. Each broker serves the console at the address in its <code>odradek.http.listener</code>.</p>
-<p>This node serves its <a href="/metrics">metrics</a> and <a href="/health/in-sync">health checks</a>.</p>
+<p>This node serves its <a href="${rootUrl}metrics">metrics</a> and <a href="${rootUrl}health/in-sync">health checks</a>.</p>
 </html>
 `
 }

@@ -8,6 +8,7 @@ import { lazyPackage } from '../base/lazy-package.ts'
 import type { ConnectionBudget, Log } from '../base/ports.ts'
 import type { Millis } from '../base/units.ts'
 import type { HostPort } from '../config/listeners.ts'
+import { removePrefix } from './path-prefix.ts'
 
 // An import evaluates every export. From Node 22 these include WebSocket, which loads Node's fetch and HTTP/2 implementations.
 const { createServer } = process.getBuiltinModule('node:http')
@@ -23,6 +24,7 @@ export interface HttpLimits {
   readonly connectionsMax: number
   /** Pipelined requests that one connection may have waiting for a response. */
   readonly pendingRequestsMax: number
+  /** A proxy with single sign-on may add a token and cookies of more than 10 KiB each. */
   readonly headerBytesMax: number
   /** The time to send a whole request. */
   readonly requestTimeoutMs: Millis
@@ -33,7 +35,7 @@ export interface HttpLimits {
 export const httpLimits: HttpLimits = {
   connectionsMax: 64,
   pendingRequestsMax: 4,
-  headerBytesMax: 16 * 1024,
+  headerBytesMax: 64 * 1024,
   requestTimeoutMs: 10_000,
   idleTimeoutMs: 75_000,
 }
@@ -43,6 +45,8 @@ export type Respond = (request: Request, bindings: HttpBindings | Http2Bindings)
 export interface HttpListenerDeps {
   readonly log: Log
   readonly connectionBudget: Pick<ConnectionBudget, 'add'>
+  /** Without a final slash. */
+  readonly pathPrefix?: string
   /** The current certificate, for HTTPS. It returns another object after a reload. */
   readonly certificate?: () => SecureContextOptions
 }
@@ -117,6 +121,7 @@ export class HttpListener {
       response.writeHead(503, { Connection: 'close' }).end()
       return
     }
+    removePrefix(request, this.deps.pathPrefix ?? '')
     void this.handler(request, response)
   }
 

@@ -17,7 +17,7 @@ export async function serveHttp(
 ): Promise<void> {
   let monitoring: Respond | null = null
   let consoleApp: Promise<Respond> | null = null
-  const listener = new HttpListener(deps, async (request, bindings) => {
+  const listener = new HttpListener({ ...deps, pathPrefix: node.config.console.pathPrefix }, async (request, bindings) => {
     if (!node.config.console.isEnabled || !isConsoleRequest(request)) {
       monitoring ??= routes(node, deps.log).fetch
       return monitoring(request, bindings)

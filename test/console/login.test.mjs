@@ -1,5 +1,7 @@
 // Logging in to the console of a secured cluster, as a super user and as a user without ACLs.
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { createServer, request } from 'node:http'
 import { after, before, describe, test } from 'node:test'
 import { setPassword } from '../../dist/admin/users.js'
 import { startBrowser, withoutChromium } from '../rig/browser.mjs'
@@ -49,6 +51,31 @@ describe('login', { skip: withoutChromium }, () => {
       .first()
       .waitFor()
     assert.doesNotMatch(await page.content(), /hidden-(topic|group|value)/)
+  })
+
+  test('works behind a proxy that removes a path prefix and adds its own Authorization header', async (t) => {
+    const prefix = '/tools/kafka'
+    const proxy = createServer((incoming, outgoing) => {
+      if (!incoming.url?.startsWith(`${prefix}/`)) return void outgoing.writeHead(404).end()
+      const headers = { ...incoming.headers, ...basic('proxy-user') }
+      const forwarded = request(url + incoming.url.slice(prefix.length), { method: incoming.method, headers }, (response) =>
+        response.pipe(outgoing.writeHead(response.statusCode ?? 502, response.headers)),
+      )
+      outgoing.on('close', () => forwarded.destroy())
+      incoming.pipe(forwarded).on('error', () => outgoing.destroy())
+    })
+    await once(proxy.listen(0, '127.0.0.1').unref(), 'listening')
+    const { port } = proxy.address()
+    const page = await browser.open(t, `http://127.0.0.1:${port}${prefix}/topics/${data.topic}/messages`)
+    t.after(() => proxy.close().closeAllConnections())
+    await logIn(page, 'admin')
+    await page.getByText(data.value).first().waitFor()
+    await page.getByRole('link', { name: 'Topics' }).first().click()
+    await page.reload()
+    await page.getByRole('link', { name: data.topic }).waitFor()
+    assert.equal(await page.locator(`a[href^="/"]:not([href^="${prefix}/"])`).count(), 0)
+    await page.getByRole('button', { name: 'Log out' }).click()
+    await page.getByLabel('User name').waitFor()
   })
 
   test('a user without ACLs is told so in every view, and sees no data', async (t) => {

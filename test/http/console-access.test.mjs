@@ -42,7 +42,7 @@ async function logIn(username) {
   const response = await send('POST', '/session', {}, { username, password: `${username}-secret` })
   assert.equal(response.status, 200)
   const cookie = response.headers.get('set-cookie')
-  assert.match(cookie, /^odradek_session_\d+=[\w-]{43}; Path=\/api\/v1; HttpOnly; SameSite=Strict$/)
+  assert.match(cookie, /^odradek_session_\d+=[\w-]{43}; HttpOnly; SameSite=Strict$/)
   return { Cookie: cookie.split(';')[0] }
 }
 

@@ -56,7 +56,7 @@ async function runDev(project) {
   assert.deepEqual(await produceAndConsume(stockClient([port]), 'greetings', 'hello'), ['hello'])
   const url = await until('the URL of the console', () => /Console: (\S+)/.exec(dev.output)?.[1])
   const script = /<script[^>]* src="([^"]+)"/.exec(await (await fetch(url)).text())?.[1]
-  assert.match((await fetch(`${url}${script}`)).headers.get('content-type'), /javascript/)
+  assert.match((await fetch(new URL(script, url))).headers.get('content-type'), /javascript/)
   assert.equal((await fetch(`${url}/api/v1/topics/greetings`)).status, 200)
   dev.child.kill('SIGTERM')
   await until('the cluster has stopped', () => processesOf(project).length === 0, { timeoutMs: 60_000 })

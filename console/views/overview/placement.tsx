@@ -79,7 +79,7 @@ export function Placement({ cluster: { brokers, placements, partitions } }: { cl
   const cells = placements !== null && placements.length > 0 ? placements : undefined
   if (partitions.total === 0) {
     const action = (
-      <a class="button" href="/topics">
+      <a class="button" href={href(['topics'])}>
         Go to topics
       </a>
     )

@@ -1,6 +1,7 @@
 import type { Timeline } from '../../../src/http/api/timeline.ts'
 import { useData } from '../../lib/data.ts'
 import { dateTime } from '../../lib/format.ts'
+import { href } from '../../lib/router.ts'
 import { Card } from '../../ui/index.ts'
 import { Figures, IncidentStatus, PhaseBar } from './figures.tsx'
 
@@ -10,7 +11,7 @@ export function LatestIncident() {
   const incident = timeline?.incidents[0]
   if (timeline === undefined || incident === undefined) return null
   return (
-    <Card title="Latest incident" actions={<a href="/timeline">Open the timeline</a>}>
+    <Card title="Latest incident" actions={<a href={href(['timeline'])}>Open the timeline</a>}>
       <div class="row">
         <strong>{incident.title}</strong>
         <IncidentStatus incident={incident} />

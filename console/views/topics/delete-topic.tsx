@@ -1,7 +1,7 @@
 import type { TopicDeletion } from '../../../src/http/api/topic-changes.ts'
 import { api, apiPath } from '../../lib/api.ts'
 import { bytes, count, plural } from '../../lib/format.ts'
-import { navigate } from '../../lib/router.ts'
+import { href, navigate } from '../../lib/router.ts'
 import { ConfirmDialog, Facts, Notice, Text } from '../../ui/index.ts'
 
 export function DeleteTopic({ topic, onClose }: { readonly topic: string; readonly onClose: () => void }) {
@@ -36,7 +36,7 @@ export function DeleteTopic({ topic, onClose }: { readonly topic: string; readon
         </>
       )}
       apply={({ topicId }) => send({ topicId })}
-      onDone={() => navigate('/topics')}
+      onDone={() => navigate(href(['topics']))}
       onClose={onClose}
     />
   )

@@ -44,6 +44,9 @@ export const odradekRows: readonly ConfigKey[] = [
   string('odradek.console.listener.name', null, 'low', {
     does: 'The Kafka listener through which the console acts. By default it is the first SASL listener for clients, or the inter-broker listener.',
   }),
+  string('odradek.console.path.prefix', null, 'low', {
+    does: 'A path, such as `/kafka`, under which every HTTP route is also served. Set it behind a proxy that does not remove its prefix.',
+  }),
   long('odradek.console.session.idle.ms', 1_800_000, 'low', {
     valid: atLeast(10_000),
     does: 'A console session ends after this time without a request or an open page.',

@@ -18,6 +18,7 @@ import {
   checkHost,
   checkOrigin,
   type ClientSocket,
+  isFromPage,
   isLocal,
   isLoopbackAddress,
   securityHeaders,
@@ -131,7 +132,11 @@ export class ConsoleAccess {
     }
     const address = addressOf(socket)
     if (method !== 'POST' && method !== 'DELETE') {
-      const session = await this.sessionOf(request, mode.kafka, address)
+      const session = await this.sessionOf(request, mode.kafka, address).catch((error: unknown) => {
+        // The page sends no Authorization header, so a refused one belongs to a proxy. The user needs the login form.
+        if (error instanceof AccessError && error.status < 500 && isFromPage(request)) return undefined
+        throw error
+      })
       return Response.json(session === undefined ? view('login-required') : view('logged-in', session.identity.user))
     }
     const id = randomBytes(secretBytes).toString('base64url')
@@ -169,8 +174,11 @@ export class ConsoleAccess {
   }
 
   private async sessionOf(request: Request, kafka: KafkaLogin, address: string): Promise<Session<Identity> | undefined> {
+    // The cookie comes first, because a proxy with its own login adds an Authorization header to every request.
+    const ofCookie = await this.validSession(sessionIdOf(request) ?? '')
+    if (ofCookie !== undefined) return ofCookie
     const credentials = credentialsInHeader(request)
-    if (credentials === null) return this.validSession(sessionIdOf(request) ?? '')
+    if (credentials === null) return undefined
     // A cookie cannot hold the colon. With the address in the id, a guess from elsewhere cannot skip the limits on logins.
     const id = `${address}:${createHmac('sha256', this.headerKey).update(JSON.stringify(credentials)).digest('base64url')}`
     const session = await this.validSession(id)

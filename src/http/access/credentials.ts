@@ -46,8 +46,8 @@ export function sessionIdOf(request: Request): string | undefined {
   return new RegExp(`(?:^|; *)${cookieName(request)}=([\\w-]+)`).exec(request.headers.get('cookie') ?? '')?.[1]
 }
 
-/** The value of Set-Cookie. A null id deletes the cookie. */
+/** The value of Set-Cookie. A null id deletes the cookie. Its path defaults to `/api/v1` under the prefix that the browser sees. */
 export function sessionCookie(request: Request, id: string | null, isSecure: boolean): string {
-  const attributes = ['Path=/api/v1', 'HttpOnly', 'SameSite=Strict', ...(isSecure ? ['Secure'] : []), ...(id === null ? ['Max-Age=0'] : [])]
+  const attributes = ['HttpOnly', 'SameSite=Strict', ...(isSecure ? ['Secure'] : []), ...(id === null ? ['Max-Age=0'] : [])]
   return [`${cookieName(request)}=${id ?? ''}`, ...attributes].join('; ')
 }

@@ -24,6 +24,11 @@ export function isLocal({ headers }: Request, socket: ClientSocket): boolean {
   return isLoopbackAddress(addressOf(socket)) && !proxyHeaders.some((it) => headers.has(it))
 }
 
+/** Whether a page sent the request. Browsers send Sec-Fetch-Site only to HTTPS and loopback addresses. */
+export function isFromPage({ headers }: Request): boolean {
+  return headers.has('sec-fetch-site') || headers.has('referer')
+}
+
 export function isChange({ method }: Request): boolean {
   return method !== 'GET' && method !== 'HEAD'
 }
