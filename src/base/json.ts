@@ -25,3 +25,9 @@ export function jsonSyntaxProblem(text: string, error: unknown): string {
   const cause = typingMistakes.find(([pattern]) => pattern.test(outsideStrings))?.[1]
   return cause === undefined ? message : `${cause} (${message})`
 }
+
+/** JSON that parses to the same value, and also escapes the control and format characters that `JSON.stringify` leaves. */
+export function jsonText(value: unknown, indent = 0): string {
+  const escapeUnit = (unit: string): string => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`
+  return JSON.stringify(value, null, indent).replace(/[\u007f-\u009f\u2028\u2029\p{Cf}]/gu, (it) => it.split('').map(escapeUnit).join(''))
+}

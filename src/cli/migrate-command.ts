@@ -1,7 +1,8 @@
+import { printable } from '../config/look-alikes.ts'
 import { checkOneBrokerForMigration } from '../node/brokers/directories.ts'
 import { failureOf } from '../node/failures.ts'
 import { jaasFileOf } from '../node/jaas-file.ts'
-import { logLinesFromEnvironment } from '../node/system/log-lines.ts'
+import { escapeMessage, logLinesFromEnvironment } from '../node/system/log-lines.ts'
 import { fromZooKeeper, type MigrationOptions } from '../node/migration/from-zookeeper.ts'
 import { toZooKeeper } from '../node/migration/to-zookeeper.ts'
 import { type SystemPorts, systemPorts } from '../node/system/ports.ts'
@@ -28,7 +29,7 @@ export function migrateToZooKeeper(flags: MigrateFlags): Promise<void> {
 }
 
 function print(line: string): void {
-  process.stdout.write(`${line}\n`)
+  process.stdout.write(`${printable(line)}\n`)
 }
 
 /** On failure, prints the error and exits with its status. */
@@ -42,7 +43,7 @@ async function migrate(flags: MigrateFlags, work: (ports: SystemPorts, options: 
     await work(ports, { config, ensemble, check: flags.check })
   } catch (error) {
     const { exitCode, message } = failureOf(error)
-    process.stderr.write(`${message}\n`)
+    process.stderr.write(`${escapeMessage('error', message)}\n`)
     process.exit(exitCode)
   }
 }

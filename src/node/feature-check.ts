@@ -1,6 +1,7 @@
 // Keeps a node off a directory whose feature levels it does not support, so that Kafka can still start on that directory.
 import { join } from 'node:path'
 import { type Disk, DiskError, type Ports } from '../base/ports.ts'
+import { shellQuoted } from '../base/shell-quoted.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import { featureLevelRecords } from '../metadata/bootstrap-records.ts'
 import { kafkaFeatures } from '../metadata/kafka-features.ts'
@@ -67,7 +68,7 @@ function checkBootstrap(disk: Disk, config: ServerConfig, propertiesPath: string
   throw new StartProblem(
     exitCodes.directory,
     `${join(config.metadataLogDir, bootstrapFileName)} sets ${describeLevels(unsupported)}, which Odradek does not support. Nothing was ` +
-      `changed. This node has never run, so lower the levels with 'odradek storage downgrade --config ${propertiesPath} ${flags}'. If other ` +
+      `changed. This node has never run, so lower the levels with 'odradek storage downgrade --config ${shellQuoted(propertiesPath)} ${flags}'. If other ` +
       `nodes of the cluster have run with Kafka, also run 'kafka-features --bootstrap-server <host:port> downgrade ${flags}' there.`,
   )
 }

@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { type Disk, DiskError, isDeadDisk } from '../base/ports.ts'
 import { burstPartitionsMin } from '../broker/replicas/open-queue.ts'
+import { shellQuoted } from '../base/shell-quoted.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import { CheckpointError, cleanShutdownName, parseMetaProperties, type DirectoryIdentity } from '../log/checkpoints.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
@@ -91,7 +92,7 @@ export function isOnDeadDisk(disk: Disk, directory: string): boolean {
 
 function notFormatted(directory: string, propertiesPath: string): string {
   return (
-    `${directory} is not formatted. Prepare it with: odradek storage format --cluster-id <id> --config ${propertiesPath} --ignore-formatted ` +
+    `${directory} is not formatted. Prepare it with: odradek storage format --cluster-id <id> --config ${shellQuoted(propertiesPath)} --ignore-formatted ` +
     "(use the same id on all nodes; 'odradek storage random-uuid' generates one)."
   )
 }

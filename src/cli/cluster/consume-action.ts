@@ -3,9 +3,10 @@ import type { Position } from '../../admin/records/positions.ts'
 import { readRecords } from '../../admin/records/read-records.ts'
 import { recordToJson } from '../../admin/records/record-json.ts'
 import type { ConsumedRecord } from '../../admin/records/topic-record.ts'
+import { jsonText } from '../../base/json.ts'
 import { type Millis, partitionName } from '../../base/units.ts'
 import { type Context, usageError } from './context.ts'
-import { counted, jsonText } from './output.ts'
+import { counted } from './output.ts'
 import { recordText } from './record-text.ts'
 
 export interface ConsumeFlags {

@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import { AdminClient, type AdminClientOptions } from '../../admin/admin-client.ts'
 import { AdminError } from '../../admin/admin-error.ts'
+import { jsonText } from '../../base/json.ts'
 import { shellQuoted } from '../../base/shell-quoted.ts'
 import type { Millis } from '../../base/units.ts'
 import type { PeerPorts } from '../../client/peer.ts'
@@ -10,7 +11,7 @@ import { SystemEntropy } from '../../node/system/entropy.ts'
 import { systemHttp } from '../../node/system/http.ts'
 import { SystemNetwork } from '../../node/system/network.ts'
 import type { ClusterFlags } from './command.ts'
-import { escapeText, jsonText } from './output.ts'
+import { escapeText } from './output.ts'
 import type { Terminal } from './terminal.ts'
 
 /** Ends a command with one message. */

@@ -29,12 +29,6 @@ function cellText(cell: Cell): string {
   return escapeText(typeof cell === 'object' ? cell.join(',') || '-' : String(cell))
 }
 
-/** JSON that parses to the same value, and also escapes the control and format characters that `JSON.stringify` leaves. */
-export function jsonText(value: unknown, indent = 0): string {
-  const escapeUnit = (unit: string): string => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`
-  return JSON.stringify(value, null, indent).replace(/[\u007f-\u009f\u2028\u2029\p{Cf}]/gu, (it) => it.split('').map(escapeUnit).join(''))
-}
-
 export function formatBytes(bytes: number): string {
   const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB']
   const power = Math.min(units.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10))

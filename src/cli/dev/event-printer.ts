@@ -1,4 +1,5 @@
 import { styleText } from 'node:util'
+import { escapeMessage } from '../../node/system/log-lines.ts'
 import type { NodeEvent } from './node-process.ts'
 
 type Style = Parameters<typeof styleText>[0]
@@ -37,7 +38,7 @@ export class EventPrinter {
   event(nodeId: number, event: NodeEvent): void {
     const paint = eventColors[event.event] ?? (event.level === 'error' || event.level === 'warn' ? 'yellow' : undefined)
     if (paint === undefined) return
-    this.write(`${this.paint('dim', `${clockText()}  node ${nodeId}`)}  ${this.paint(paint, event.message)}\n`)
+    this.write(`${this.paint('dim', `${clockText()}  node ${nodeId}`)}  ${this.paint(paint, escapeMessage(event.level, event.message))}\n`)
   }
 
   paint(paint: Style, text: string): string {

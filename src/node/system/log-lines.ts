@@ -1,7 +1,9 @@
+import { jsonText } from '../../base/json.ts'
 import type { LogEvent } from '../../base/log-events.ts'
 import { LogLevels } from '../../base/log-levels.ts'
 import type { Log, LogLevel } from '../../base/ports.ts'
 import type { NodeId } from '../../base/units.ts'
+import { printable } from '../../config/look-alikes.ts'
 
 type Fields = Readonly<Record<string, string | number | boolean | null>>
 
@@ -41,7 +43,7 @@ export class LogLines implements Log {
     const { broker } = this.options
     const line =
       this.options.format === 'json'
-        ? JSON.stringify({ time: now, level, node: broker, event, message, ...fields })
+        ? jsonText({ time: now, level, node: broker, event, message, ...fields })
         : textLine(now, level, event, broker === undefined ? message : `[broker ${broker}] ${message}`)
     if (process.stdout.writable) process.stdout.write(`${line}\n`)
   }
@@ -56,13 +58,20 @@ export class LogLines implements Log {
 
 /** `time` is in ISO 8601 format. */
 export function textLine(time: string, level: LogLevel, event: string, message: string): string {
-  return `[${time.slice(0, 10)} ${time.slice(11, 23)}] ${level.toUpperCase()} ${oneLine(message)} (${event})`
+  return `[${time.slice(0, 10)} ${time.slice(11, 23)}] ${level.toUpperCase()} ${escapeMessage(level, message)} (${event})`
 }
 
-/** Escapes control characters, which text from clients may contain. Tabs and line feeds stay, for stack traces. */
-function oneLine(message: string): string {
-  // eslint-disable-next-line no-control-regex
-  return message.replace(/[\u0000-\u0008\u000b-\u001f\u007f-\u009f]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, '0')}`)
+/**
+ * Escapes control and invisible characters, which text from clients may contain. Only an error keeps line feeds, for a stack trace or a
+ * list of problems, and only before an indented line that does not start like a log line.
+ */
+export function escapeMessage(level: string, message: string): string {
+  return level === 'error'
+    ? message
+        .split(/\n(?= {2,}[^ [{])/)
+        .map(printable)
+        .join('\n')
+    : printable(message)
 }
 
 export function logLinesFromEnvironment(defaultLevel: LogLevel = 'info', broker?: NodeId): LogLines {
