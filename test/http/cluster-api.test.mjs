@@ -35,7 +35,7 @@ function overviewWhere(what, matches) {
 test('the bundled program serves the page at the URL of a view, and its script', async () => {
   const { httpUrl } = cluster.node(1)
   const page = await (await fetch(`${httpUrl}/topics/orders.v1`)).text()
-  const script = await fetch(`${httpUrl}${/src="\.(\/assets\/[^"]+)"/.exec(page)?.[1]}`)
+  const script = await fetch(`${httpUrl}${/src="\.\.(\/assets\/[^"]+)"/.exec(page)?.[1]}`)
   assert.equal(script.status, 200)
   assert.match(script.headers.get('content-type') ?? '', /javascript/)
   assert.notEqual(await script.text(), '')
