@@ -47,7 +47,7 @@ function endInSameEpoch(deps: TransactionsDeps, current: TransactionMetadata, co
  *   state           abort          abort, retry       commit             commit, retry
  *   Ongoing         PrepareAbort   PRODUCER_FENCED    PrepareCommit      PRODUCER_FENCED
  *   Empty           PrepareAbort   PRODUCER_FENCED    INVALID_TXN_STATE  PRODUCER_FENCED
- *   CompleteAbort   PrepareAbort   NONE               INVALID_TXN_STATE  INVALID_TXN_STATE
+ *   CompleteAbort   PrepareAbort   NONE               INVALID_TXN_STATE  PRODUCER_FENCED
  *   CompleteCommit  PrepareAbort   INVALID_TXN_STATE  INVALID_TXN_STATE  NONE
  */
 function endWithEpochBump(deps: TransactionsDeps, current: TransactionMetadata, command: EndTxnCommand): Outcome {
@@ -59,6 +59,8 @@ function endWithEpochBump(deps: TransactionsDeps, current: TransactionMetadata, 
   if (command.producerEpoch === current.producerEpoch) return endCurrentEpoch(deps, current, command)
   const isRetry = isRetryOfRotation || command.producerEpoch === current.producerEpoch - 1
   if (!isRetry || current.state === 'Ongoing' || current.state === 'Empty') return rejected(command, ErrorCode.PRODUCER_FENCED)
+  // The coordinator aborted the transaction. Kafka Streams recovers from this error, but not from INVALID_TXN_STATE (KAFKA-20785).
+  if (command.committed && current.state === 'CompleteAbort') return rejected(command, ErrorCode.PRODUCER_FENCED)
   if (!hasCompletedAs(current, command)) return rejected(command, ErrorCode.INVALID_TXN_STATE)
   return { metadata: null, reply: producerReply(command.api, current) }
 }

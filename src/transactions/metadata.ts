@@ -32,7 +32,7 @@ export interface TransactionMetadata {
   readonly previousProducerId: number
   /** The id that replaces an exhausted producer id when the prepared transaction completes. */
   readonly nextProducerId: number
-  /** The epoch with which the producer may retry its epoch bump (KIP-360). The log has no field for it, so a load resets it. */
+  /** The epoch with which the producer may retry its epoch bump (KIP-360). Value version 0 does not store it. */
   readonly lastProducerEpoch: number
   readonly timeoutMs: Millis
   readonly topics: readonly TopicPartitions[]

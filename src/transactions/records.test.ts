@@ -10,6 +10,7 @@ const times = '0000000000000009 0000000000000008'
 const version0 = (state: string): Buffer => hex(`0000 0000000000000064 0005 0000ea60 ${state} 00000001 0001 74 00000001 00000003 ${times}`)
 const version1 = (tags: string): Buffer => hex(`0001 0000000000000064 7fff 0000ea60 02 02 02 74 02 00000003 00 ${times} ${tags}`)
 const knownTags = '00 08 0000000000000064 01 08 00000000000000c8 02 02 0002'
+const lastEpochTag = 'c49e01 02 7ffe'
 
 function decoded(value: Buffer | null): TransactionRecord {
   const record = decodeTransactionRecord(key, value)
@@ -18,7 +19,7 @@ function decoded(value: Buffer | null): TransactionRecord {
 }
 
 test('both value versions and tombstones round-trip', () => {
-  for (const value of [version0('01'), version1(`03 ${knownTags}`), null])
+  for (const value of [version0('01'), version1(`03 ${knownTags}`), version1(`04 ${knownTags} ${lastEpochTag}`), null])
     assert.deepEqual(encodeTransactionRecord(decoded(value)), { key, value })
 })
 
@@ -51,7 +52,7 @@ test('Dead and PrepareEpochFence can be read', () => {
 })
 
 test('recordBytesMax is an upper bound', () => {
-  const { metadata } = decoded(version1(`03 ${knownTags}`))
+  const { metadata } = decoded(version1(`04 ${knownTags} ${lastEpochTag}`))
   assert.ok(metadata)
   const records = [tombstone('é'.repeat(16_000))]
   for (const count of [0, 1, 200]) {

@@ -1,6 +1,6 @@
 import { codec } from '../protocol/codec.ts'
 import { MalformedError, Reader } from '../protocol/reader.ts'
-import { array, int16, int32, int64, int8, message, type Message, string, structs, within } from '../protocol/schema.ts'
+import { array, int16, int32, int64, int8, message, type Message, string, structs, type UnknownTag, within } from '../protocol/schema.ts'
 import { Writer } from '../protocol/writer.ts'
 import { NO_PRODUCER_EPOCH, NO_PRODUCER_ID, stateNames, type TransactionMetadata } from './metadata.ts'
 
@@ -27,6 +27,12 @@ export const transactionLogValue = message(
     clientTransactionVersion: int16('1+', { tag: 2, default: 0 }),
   },
 )
+
+/**
+ * A tagged field of value version 1 holds the last producer epoch as an int16, so that the next coordinator recognizes a retried epoch bump
+ * (KAFKA-20357). Kafka 4.4 has no such field and skips it. The tag is far above Kafka's, and stays out of the schema, which mirrors Kafka's.
+ */
+const lastProducerEpochTag = 20_292
 
 export interface TransactionRecord {
   readonly type: 'transaction'
@@ -79,8 +85,21 @@ function encodeValue(metadata: TransactionMetadata, version: number): Buffer {
     transactionLastUpdateTimestampMs: metadata.lastUpdateTimestamp,
     transactionStartTimestampMs: metadata.startTimestamp,
     clientTransactionVersion: metadata.clientTransactionVersion,
+    unknownTags: version >= 1 ? lastProducerEpochFields(metadata) : [],
   })
   return writer.toBuffer()
+}
+
+function lastProducerEpochFields({ lastProducerEpoch }: TransactionMetadata): UnknownTag[] {
+  if (lastProducerEpoch === NO_PRODUCER_EPOCH) return []
+  const bytes = Buffer.alloc(2)
+  bytes.writeInt16BE(lastProducerEpoch)
+  return [{ tag: lastProducerEpochTag, bytes }]
+}
+
+function lastProducerEpochOf({ unknownTags }: Message<typeof transactionLogValue>): number {
+  const field = unknownTags?.find((it) => it.tag === lastProducerEpochTag)
+  return field === undefined ? NO_PRODUCER_EPOCH : new Reader(field.bytes).int16()
 }
 
 /** @throws MalformedError if the bytes are not a valid record. */
@@ -109,7 +128,7 @@ function metadataOf(value: Message<typeof transactionLogValue>): TransactionMeta
     producerEpoch: value.producerEpoch,
     previousProducerId: value.previousProducerId,
     nextProducerId: value.nextProducerId,
-    lastProducerEpoch: NO_PRODUCER_EPOCH,
+    lastProducerEpoch: lastProducerEpochOf(value),
     timeoutMs: value.transactionTimeoutMs,
     topics: topics.map(({ topic, partitionIds }) => ({ topic, partitions: partitionIds })),
     startTimestamp: value.transactionStartTimestampMs,
@@ -120,7 +139,7 @@ function metadataOf(value: Message<typeof transactionLogValue>): TransactionMeta
 
 /** Upper bounds: a record's framing with the key's type and length; a value's numbers and tagged fields; a topic's lengths and tags. */
 const framingBytesMax = 24
-const valueFixedBytesMax = 64
+const valueFixedBytesMax = 70
 const topicFixedBytesMax = 8
 const partitionBytes = 4
 

@@ -5,7 +5,7 @@ import type { TransactionSettings } from './deps.ts'
 import { add, addOffsets, Coordinator, end, init, type Producer, summary, timeoutMs } from './fixture.test.ts'
 import type { TransactionMetadata, TransactionState } from './metadata.ts'
 import { transactionRecord } from './records.ts'
-import { abortRetryMs, markerWaitMaxMs } from './transaction-state-machine.ts'
+import { abortRetryMs, addOffsetsWaitMaxMs, markerWaitMaxMs } from './transaction-state-machine.ts'
 
 const at = (producerEpoch: number, producerId = 100): Producer => ({ producerId, producerEpoch })
 
@@ -49,6 +49,21 @@ describe('InitProducerId', () => {
     const coordinator = loaded('Empty')
     const responses = [init(at(5)), init(at(5)), init(), init(at(5)), init(at(6)), init(at(7, 99))].map((it) => coordinator.call(it))
     assert.deepEqual(responses, ['NONE 100:6', 'NONE 100:6', 'NONE 100:7', 'PRODUCER_FENCED', 'PRODUCER_FENCED', 'PRODUCER_FENCED'])
+  })
+
+  test('the next coordinator accepts the retry of an epoch bump, unless another producer has taken over', () => {
+    for (const [epoch, expected] of [
+      [5, 'NONE 100:6'],
+      [32_766, 'NONE 1:0'],
+    ] as const) {
+      const coordinator = loaded('Empty', at(epoch))
+      assert.equal(coordinator.call(init(at(epoch))), expected)
+      coordinator.failOver()
+      assert.equal(coordinator.call(init(at(epoch))), expected)
+      coordinator.call(init())
+      coordinator.failOver()
+      assert.equal(coordinator.call(init(at(epoch))), 'PRODUCER_FENCED')
+    }
   })
 
   test('an exhausted epoch rotates the producer id, and both bumps can be retried', () => {
@@ -155,7 +170,7 @@ describe('EndTxn', () => {
     [5, 'Ongoing', 'NONE 100:6 > PrepareAbort 100:6', fenced, 'NONE 100:6 > PrepareCommit 100:6', fenced],
     [5, 'PrepareAbort', 'pending', 'pending', 'pending', 'pending'],
     [5, 'PrepareCommit', 'pending', 'pending', 'pending', 'pending'],
-    [5, 'CompleteAbort', 'NONE 100:6 > PrepareAbort 100:6', 'NONE 100:5', invalid, invalid],
+    [5, 'CompleteAbort', 'NONE 100:6 > PrepareAbort 100:6', 'NONE 100:5', invalid, fenced],
     [5, 'CompleteCommit', 'NONE 100:6 > PrepareAbort 100:6', invalid, invalid, 'NONE 100:5'],
   ]
   for (const [version, state, ...expected] of table) {
@@ -249,6 +264,15 @@ describe('markers', () => {
     coordinator.writeMarkers()
     assert.equal(summary(second[0]), 'CONCURRENT_TRANSACTIONS')
     assert.deepEqual(coordinator.trace().slice(1), ['CompleteCommit 100:5'])
+  })
+
+  test('AddOffsetsToTxn waits longer', () => {
+    const coordinator = loaded('PrepareCommit')
+    const replies = coordinator.submit(addOffsets(at(5)))
+    coordinator.advance(addOffsetsWaitMaxMs - 1)
+    assert.equal(summary(replies[0]), 'pending')
+    coordinator.advance(1)
+    assert.equal(summary(replies[0]), 'CONCURRENT_TRANSACTIONS')
   })
 
   test('a wait also ends while the log cannot be written', () => {

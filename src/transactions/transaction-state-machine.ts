@@ -18,6 +18,8 @@ import { errorReply, type Outcome } from './replies.ts'
 
 /** A request waits this long for the markers of its id's previous transaction, and then gets CONCURRENT_TRANSACTIONS. */
 export const markerWaitMaxMs: Millis = 500
+/** The same for AddOffsetsToTxn, which kafkajs does not retry. Markers for new partitions wait until the followers have opened them. */
+export const addOffsetsWaitMaxMs: Millis = 3_000
 /** The retry interval for a timed-out transaction whose abort could not be written. */
 export const abortRetryMs: Millis = 5_000
 /** Kafka stores this timeout for two-phase commit transactions, which never time out. */
@@ -143,7 +145,11 @@ export class TransactionStateMachine implements HostedStateMachine<TransactionCo
       case 'addPartitionsToTxn':
       case 'addOffsetsToTxn':
       case 'endTxn':
-        this.decideRequest(result, { ticket, command, until: now + markerWaitMaxMs })
+        this.decideRequest(result, {
+          ticket,
+          command,
+          until: now + (command.api === 'addOffsetsToTxn' ? addOffsetsWaitMaxMs : markerWaitMaxMs),
+        })
         break
       case 'describeTransaction':
         result.replies.push({ to: ticket, reply: describeTransaction(this.metadataOf(command.transactionalId), command) })

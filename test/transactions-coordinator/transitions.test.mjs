@@ -92,7 +92,8 @@ function outputLine(it) {
     .writeMarkers()
     .map((m) => `${m.committed ? 'COMMIT' : 'ABORT'} ${m.producerId}:${m.producerEpoch} version ${m.transactionVersion}`)
   const records = coordinator.log.slice(1).map((record) => {
-    const { key, value } = encodeTransactionRecord(record)
+    // Kafka keeps the last epoch only in memory. Its input has the tagged field, which it must skip.
+    const { key, value } = encodeTransactionRecord({ ...record, metadata: { ...record.metadata, lastProducerEpoch: -1 } })
     return `${key.toString('hex')} ${value.toString('hex')} ${record.metadata.lastProducerEpoch}`
   })
   return [replies === null ? '-' : summary(replies[0]), markers.join(), records.join(), '.'].join('\t')
@@ -105,13 +106,19 @@ function kafkaFails({ stored, request, producer }) {
   return request === 'init' && stored.producerEpoch >= epochMax - 1 && ![-1, stored.producerEpoch].includes(producer.producerEpoch)
 }
 
+/** Applies the fix of KAFKA-20785, which Kafka 4.3.1 lacks, to Kafka's output. */
+function withLateCommitFenced({ stored, request, producer }, output) {
+  const isLate = request === 'commit2' && stored?.state === 'CompleteAbort' && producer.producerEpoch !== stored.producerEpoch
+  return isLate ? output.replace('INVALID_TXN_STATE', 'PRODUCER_FENCED') : output
+}
+
 test("every transition matches Kafka's TransactionCoordinator", { skip: without('java') }, () => {
   const cases = [...allCases()]
   const outputs = runJava('Transitions', [String(wallTime)], cases.map(inputLine), 'transactions-coordinator')
   assert.equal(outputs.length, cases.length)
   const differences = []
   for (const [i, it] of cases.entries()) {
-    const [ours, kafka] = [outputLine(it), outputs[i]]
+    const [ours, kafka] = [outputLine(it), withLateCommitFenced(it, outputs[i])]
     if (ours !== kafka && !(kafkaFails(it) && /^(!|UNKNOWN_SERVER_ERROR)/.test(kafka))) differences.push({ ...it, ours, kafka })
   }
   assert.deepEqual(

@@ -1,6 +1,9 @@
 // The responses in which Odradek deliberately differs from Kafka. docs/compatibility.md lists them under "Different behaviour".
 import assert from 'node:assert/strict'
 
+/** A commit in the epoch of an aborted transaction (KAFKA-20785). */
+const lateCommit = [/^EndTxn v5 .* commit => INVALID_TXN_STATE/, 'PRODUCER_FENCED -1/-1']
+
 /**
  * By sequence: a pattern for one line of Kafka's transcript, Odradek's response to that request (null if the line is absent), and optionally
  * the transaction versions at which they differ.
@@ -24,7 +27,10 @@ const differences = {
   'a delayed retry of a batch after its transaction': [[/=> OUT_OF_ORDER_SEQUENCE_NUMBER/, 'NONE offset=2']],
   // The timeout has fenced the producer, as in any other epoch.
   'a transaction times out in the last epoch (classic client)': [[/UNKNOWN_SERVER_ERROR/, 'PRODUCER_FENCED -1/-1', [0, 1]]],
-  'a transaction times out in the last epoch (KIP-890 client)': [[/UNKNOWN_SERVER_ERROR/, 'PRODUCER_FENCED -1/-1', [1]]],
+  'a transaction times out in the last epoch (KIP-890 client)': [[/UNKNOWN_SERVER_ERROR/, 'PRODUCER_FENCED -1/-1', [1]], lateCommit],
+  'a transaction times out (KIP-890 client)': [lateCommit],
+  'abort in the last epoch (KIP-890 client)': [lateCommit],
+  'duplicate and delayed requests after abort (KIP-890 client)': [lateCommit],
 }
 
 /** The transcript that Odradek must produce. @param {string} sequence @param {number} level @param {string[]} kafkaLines */

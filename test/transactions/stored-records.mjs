@@ -4,6 +4,8 @@ import { batchHeader, decodeRecords } from '../rig/build.mjs'
 
 const states = ['Empty', 'Ongoing', 'PrepareCommit', 'PrepareAbort', 'CompleteCommit', 'CompleteAbort', 'Dead', 'PrepareEpochFence']
 const tagNames = ['previousProducerId', 'nextProducerId', 'clientTransactionVersion', 'nextProducerEpoch']
+/** Holds the last producer epoch. Kafka skips it, and so does `decodeValue`. */
+const odradekTag = 20_292
 
 /** The complete batches in `bytes`, each as its header and records. @param {Buffer} [bytes] */
 export function batchesOf(bytes) {
@@ -46,7 +48,14 @@ export function decodeValue(bytes) {
     const count = length(4)
     return count < 0 ? null : Array.from({ length: count }, item)
   }
-  const tags = () => Object.fromEntries(Array.from({ length: version === 0 ? 0 : read(1) }, () => [tagNames[read(1)], read(read(1))]))
+  const varint = () => {
+    const [byte] = take(1)
+    return byte < 128 ? byte : byte - 128 + 128 * varint()
+  }
+  const tags = () => {
+    const fields = Array.from({ length: version === 0 ? 0 : read(1) }, () => [varint(), read(read(1))])
+    return Object.fromEntries(fields.filter(([tag]) => tag !== odradekTag).map(([tag, value]) => [tagNames[tag], value]))
+  }
   const value = {
     version,
     producerId: read(8),
