@@ -33,7 +33,7 @@ export class PeerVersions {
 
 /** In every version, the response header is only a correlation id, and the body starts with the error code. */
 const errorCodeAt = 4
-const software = { clientSoftwareName: 'odradek', clientSoftwareVersion: odradekVersion }
+export const software = { clientSoftwareName: 'odradek', clientSoftwareVersion: odradekVersion }
 
 /** Requests the peer's versions with the latest ApiVersions version, and falls back to version 0 (KIP-511). Rejects with PeerError. */
 export async function negotiate(peer: Peer, options: RequestOptions): Promise<PeerVersions> {

@@ -81,7 +81,7 @@ export const noResponse: unique symbol = Symbol('no response')
 export type RequestOf<Name extends ApiName> = Message<(typeof apis)[Name]['request']>
 export type ResponseDraftOf<Name extends ApiName> = Draft<(typeof apis)[Name]['response']>
 /** Only a Produce request may be decoded in place, so only its handler sees borrowed bytes. */
-type HandlerRequest<Name extends ApiName> = Name extends 'produce' ? Borrowed<RequestOf<Name>> : RequestOf<Name>
+export type HandlerRequest<Name extends ApiName> = Name extends 'produce' ? Borrowed<RequestOf<Name>> : RequestOf<Name>
 type HandlerResult<Response> = Response | typeof noResponse
 
 /**

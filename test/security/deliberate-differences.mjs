@@ -6,6 +6,8 @@ const differences = [
   [/^broker: Fetch v\d+ as a follower/, /NOT_LEADER_OR_FOLLOWER/g, 'FENCED_LEADER_EPOCH'],
   [/^controller: AlterPartition v/, 'NONE', 'STALE_BROKER_EPOCH'],
   [/^controller: AssignReplicasToDirs/, 'STALE_BROKER_EPOCH', 'BROKER_ID_NOT_REGISTERED'],
+  // The response waits for the new topic.
+  [/Metadata v12 with automatic creation/, 'UNKNOWN_TOPIC_OR_PARTITION', 'NONE [NONE] id'],
   // No id is generated for a topic that is only validated.
   [/CreateTopics v7 to validate/, ' id,', ','],
   // The id of a denied topic is not disclosed. Entries are sorted by their text.

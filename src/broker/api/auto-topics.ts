@@ -5,12 +5,16 @@ import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import type { Message } from '../../protocol/schema.ts'
 import type { RequestContext, RequestOf } from '../../server/handlers.ts'
 import { OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
+import { waitAtMost, waitUntil } from './bounded-waits.ts'
+import type { BrokerContext } from './context.ts'
 import { forward, type ForwardingContext } from './forwarding.ts'
 import { isInternalTopic, isValidTopicName } from './topic-entries.ts'
 
 /** Limits on auto-created topics per request and in flight. Topics beyond them are created when the client retries. */
 const topicsPerRequestMax = 100
 const topicsInFlightMax = 1000
+/** Counts from the start of a creation, so an unreachable controller delays only the requests that arrive in this time. */
+export const creationWaitMsMax: Millis = 1_000
 /** As a partition count or replication factor in CreateTopics, this selects the controller's default (KIP-464). */
 const controllerDefault = -1
 const clusterMetadataTopic = '__cluster_metadata'
@@ -25,40 +29,46 @@ const coordinatorTopics: ReadonlyMap<string, { readonly feature: string; readonl
   [SHARE_STATE_TOPIC, { feature: 'share groups', key: 'share.coordinator.state.topic.replication.factor' }],
 ])
 
+type CreatorContext = ForwardingContext & Pick<BrokerContext, 'image'>
+
 /**
  * Auto-creates missing topics (DefaultAutoTopicCreationManager) by forwarding a CreateTopics request. Each topic has at most one request in
  * flight.
  */
 export class AutoTopicCreator {
-  private readonly broker: ForwardingContext
-  private readonly inFlight = new Set<string>()
+  private readonly broker: CreatorContext
+  /** The bounded wait for each topic that is being created. */
+  private readonly inFlight = new Map<string, Promise<void>>()
   /** The latest failure to create each coordinator's topic. */
   private readonly failures = new Map<string, { readonly retryAt: Millis; readonly warning: string; readonly warnedAt: Millis }>()
 
-  constructor(broker: ForwardingContext) {
+  constructor(broker: CreatorContext) {
     this.broker = broker
   }
 
   /**
-   * Starts creating the topics and returns immediately. Skips invalid names, and internal topics without a coordinator. The controller
+   * Creates the topics, and resolves when this broker's metadata has them, their creation has failed, or `creationWaitMsMax` has passed.
+   * The result holds the topics that a retry may still find. Skips invalid names, and internal topics without a coordinator. The controller
    * authorizes the client of `context`, or this broker if it is null.
    */
-  createMissing(names: readonly string[], context: RequestContext | null): void {
+  async createMissing(names: readonly string[], context: RequestContext | null): Promise<ReadonlySet<string>> {
     const capacity = Math.min(topicsPerRequestMax, topicsInFlightMax - this.inFlight.size)
-    const wanted = names.filter((name) => this.isCreatable(name)).slice(0, Math.max(0, capacity))
-    if (wanted.length === 0) return
-    for (const name of wanted) this.inFlight.add(name)
-    this.create(wanted, context).then(
-      () => this.forget(wanted),
-      (error: unknown) => {
-        this.forget(wanted)
-        for (const name of wanted) this.warn(name, String(error))
-      },
-    )
+    const wanted = names.filter((name) => !this.inFlight.has(name) && this.isCreatable(name))
+    this.start(wanted.slice(0, capacity), context)
+    await Promise.all(new Set(names.flatMap((name) => this.inFlight.get(name) ?? [])))
+    return new Set([...wanted.slice(capacity), ...names.filter((name) => this.inFlight.has(name))])
+  }
+
+  private start(names: readonly string[], context: RequestContext | null): void {
+    if (names.length === 0) return
+    const creation = this.create(names, context)
+      .catch((error: unknown) => names.forEach((name) => this.warn(name, String(error))))
+      .finally(() => names.forEach((name) => this.inFlight.delete(name)))
+    const wait = waitAtMost(this.broker.clock, creationWaitMsMax, creation)
+    for (const name of names) this.inFlight.set(name, wait)
   }
 
   private isCreatable(name: string): boolean {
-    if (this.inFlight.has(name)) return false
     if (coordinatorTopics.has(name)) return this.broker.clock.mono() >= (this.failures.get(name)?.retryAt ?? -Infinity)
     return isValidTopicName(name) && !isInternalTopic(name) && name !== clusterMetadataTopic
   }
@@ -70,9 +80,17 @@ export class AutoTopicCreator {
     const outcome =
       context === null
         ? { response: await this.createAsBroker(request) }
-        : await forward(this.broker, apis.createTopics, request, { ...context, apiVersion: apis.createTopics.versionMax })
+        : await forward(this.broker, apis.createTopics, request, creationContext(context))
     if ('error' in outcome) throw new Error(errorName(outcome.error))
-    for (const topic of outcome.response.topics) this.onResult(topic.name, topic.errorCode, topic.errorMessage)
+    const created: string[] = []
+    for (const { name, errorCode, errorMessage } of outcome.response.topics) {
+      // TOPIC_ALREADY_EXISTS is harmless: another broker created the topic first.
+      if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.TOPIC_ALREADY_EXISTS) created.push(name)
+      else this.onFailure(name, errorCode, errorMessage)
+    }
+    await waitUntil(this.broker.clock, creationWaitMsMax, () =>
+      created.every((name) => this.broker.image.topics.byName(name) !== undefined),
+    )
   }
 
   private createAsBroker(request: RequestOf<'createTopics'>): Promise<Message<typeof apis.createTopics.response>> {
@@ -82,9 +100,7 @@ export class AutoTopicCreator {
     })
   }
 
-  /** TOPIC_ALREADY_EXISTS is harmless: another broker created the topic first. */
-  private onResult(name: string, error: number, message: string | null): void {
-    if (error === ErrorCode.NONE || error === ErrorCode.TOPIC_ALREADY_EXISTS) return
+  private onFailure(name: string, error: number, message: string | null): void {
     const advice = this.advice(name, error)
     this.warn(name, `${errorName(error)}${message === null ? '' : ` (${message})`}${advice}`)
   }
@@ -111,10 +127,11 @@ export class AutoTopicCreator {
     this.failures.set(name, { retryAt: now + coordinatorTopicRetryMs, warning, warnedAt: isRepeat ? last.warnedAt : now })
     return isRepeat
   }
+}
 
-  private forget(names: readonly string[]): void {
-    for (const name of names) this.inFlight.delete(name)
-  }
+/** As in Kafka, the controller's throttle time does not apply to the Metadata request that caused the creation. */
+function creationContext({ throttle: _throttle, ...context }: RequestContext): RequestContext {
+  return { ...context, apiVersion: apis.createTopics.versionMax }
 }
 
 /** One topic of a CreateTopics request. */

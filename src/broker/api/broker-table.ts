@@ -50,6 +50,8 @@ import { metadataHandler } from './metadata.ts'
 import { offsetForLeaderEpochHandler } from './offset-for-leader-epoch.ts'
 import type { AppendQueues, LongAppendOptions } from './produce/long-appends.ts'
 import { produceHandler } from './produce/produce.ts'
+import { readinessRules } from './readiness/readiness-rules.ts'
+import { readyHandlers } from './readiness/ready-handlers.ts'
 import { shareAcknowledgeHandler } from './share/share-acknowledge.ts'
 import { shareFetchHandler } from './share/share-fetch.ts'
 import { type ShareCoordinatorPort, shareStateHandlers } from './share/share-state-handlers.ts'
@@ -117,7 +119,7 @@ export function brokerTable(parts: BrokerParts): HandlerTable {
     () => table,
     () => parts.kraftVersion(),
   )
-  const handlers: Handlers = {
+  const handlers = readyHandlers(context, readinessRules(parts), {
     ...others,
     ...transactionHandlers(context, parts.transactions),
     ...shareStateHandlers(parts.shareCoordinator),
@@ -127,7 +129,7 @@ export function brokerTable(parts: BrokerParts): HandlerTable {
     shareFetch: shareFetchHandler(shareDeps),
     shareAcknowledge: shareAcknowledgeHandler(shareDeps),
     writeTxnMarkers: (request) => parts.markerWriter.write(request),
-  }
+  })
   // Produce is decoded in place, except while it has to wait at the gate or if a wrapper may keep it.
   const copiesProduce = (): boolean => !gate.isOpen || wrapHandlers !== undefined
   const node = { kind: 'broker', ports, authorizer: view.acls?.authorizer ?? null, image: () => view.image } as const

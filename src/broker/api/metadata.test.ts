@@ -19,7 +19,7 @@ function setUp() {
   const broker = new FakeBroker(clock)
   addTopic(broker.image, 't', { partitions: 2 })
   const handler = metadataHandler(broker, new AutoTopicCreator(broker))
-  const send = (version: number, request: Partial<RequestOf<'metadata'>>, listener?: string) => {
+  const handle = (version: number, request: Partial<RequestOf<'metadata'>>, listener?: string) => {
     const whole = {
       topics: null,
       allowAutoTopicCreation: false,
@@ -27,9 +27,12 @@ function setUp() {
       includeTopicAuthorizedOperations: false,
       ...request,
     }
-    return roundTrip(apis.metadata, version, handler(whole, contextOf(version, listener)))
+    return handler(whole, contextOf(version, listener))
   }
-  return { clock, broker, send }
+  const send = (...args: Parameters<typeof handle>) => roundTrip(apis.metadata, args[0], handle(...args))
+  const autoCreate = async (...names: readonly string[]) =>
+    roundTrip(apis.metadata, 9, await handle(9, { topics: named(...names), allowAutoTopicCreation: true })).topics.map((it) => it.errorCode)
+  return { clock, broker, send, autoCreate }
 }
 
 const named = (...names: readonly string[]) => names.map((name) => ({ name, topicId: NO_UUID }))
@@ -121,16 +124,16 @@ describe('Metadata', () => {
     assert.equal(send(8, { topics: named('t') }).topics[0]?.topicAuthorizedOperations, operationsOmitted)
   })
 
-  test('a missing topic is auto-created once, while clients get a retriable error', async () => {
-    const { clock, broker, send } = setUp()
+  test('a missing topic is auto-created once, and all requests wait for it', async () => {
+    const { clock, broker, autoCreate } = setUp()
     broker.config = fakeConfig({ 'num.partitions': '3', 'default.replication.factor': '2' })
     broker.stub = () => ({ topics: [{ name: 'new', errorCode: 0, errorMessage: null }] })
     const names = ['new', '__consumer_offsets', '__transaction_state', '__share_group_state', '../x']
-    for (let i = 0; i < 2; i += 1) {
-      const response = send(9, { topics: named(...names), allowAutoTopicCreation: true })
-      assert.equal(response.topics[0]?.errorCode, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
-    }
-    await clock.settle()
+    const responses = Promise.all([autoCreate(...names), autoCreate(...names)])
+    await clock.advance(100)
+    addTopic(broker.image, 'new', { id: other })
+    await clock.advance(100)
+    for (const [error] of await responses) assert.equal(error, ErrorCode.NONE)
     assert.equal(broker.seen.length, 1)
     const created = broker.seen[0]?.request as RequestOf<'createTopics'>
     assert.deepEqual(
@@ -142,12 +145,17 @@ describe('Metadata', () => {
         ['__share_group_state', 50, 3],
       ],
     )
-    send(9, { topics: named('new'), allowAutoTopicCreation: true })
-    await clock.settle()
-    assert.equal(broker.seen.length, 2)
     broker.config = fakeConfig({ 'auto.create.topics.enable': 'false' })
-    send(9, { topics: named('newer'), allowAutoTopicCreation: true })
-    await clock.settle()
+    assert.deepEqual(await autoCreate('newer'), [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION])
+    assert.equal(broker.seen.length, 1)
+  })
+
+  test('a refused topic is unknown and can be requested again; one beyond the limit has no leader yet', async () => {
+    const { broker, autoCreate } = setUp()
+    broker.stub = () => ({ topics: [{ name: 'n0', errorCode: ErrorCode.INVALID_REPLICATION_FACTOR, errorMessage: null }] })
+    const errors = await autoCreate(...Array.from({ length: 101 }, (_, i) => `n${i}`))
+    assert.deepEqual([errors[0], errors[100]], [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.LEADER_NOT_AVAILABLE])
+    await autoCreate('n0')
     assert.equal(broker.seen.length, 2)
   })
 
@@ -157,10 +165,10 @@ describe('Metadata', () => {
       [{ 'num.partitions': '1' }, [1, -1]],
       [{ 'default.replication.factor': '1' }, [-1, 1]],
     ] as const) {
-      const { clock, broker, send } = setUp()
+      const { clock, broker, autoCreate } = setUp()
       broker.config = fakeConfig(properties)
       broker.stub = () => ({ topics: [{ name: 'new', errorCode: 0, errorMessage: null }] })
-      send(9, { topics: named('new'), allowAutoTopicCreation: true })
+      void autoCreate('new')
       await clock.settle()
       const created = broker.seen[0]?.request as RequestOf<'createTopics'>
       assert.deepEqual(

@@ -12,24 +12,51 @@ type TopicEntry = NonNullable<ResponseDraftOf<'metadata'>['topics']>[number]
 
 /**
  * Metadata (3), versions 0–13. In version 0 an empty list selects all topics; later versions use null. Topic ids are accepted from version
- * 12. A missing topic is auto-created if the client and `auto.create.topics.enable` allow it; this response still has
- * UNKNOWN_TOPIC_OR_PARTITION, and the client retries. The reported controller is a random live broker.
+ * 12. A missing topic is auto-created if the client and `auto.create.topics.enable` allow it. The reported controller is a random live
+ * broker.
+ *
+ * Kafka returns UNKNOWN_TOPIC_OR_PARTITION while it creates a topic, which a kafkajs consumer does not retry. This response waits for the
+ * topic, and has LEADER_NOT_AVAILABLE if the creation takes too long.
  */
 export function metadataHandler(broker: BrokerContext, topicCreator: AutoTopicCreator): Handler<'metadata'> {
   return (request, context) => {
-    const version = context.apiVersion
-    const listener = context.connection.listenerName
-    const alive = brokersOf(broker.image, listener).filter((it) => !it.fenced)
-    const topics = wantedTopics(broker, request, context, topicCreator)
-    const includesClusterOperations = version >= 8 && version <= 10 && request.includeClusterAuthorizedOperations
-    return {
-      brokers: alive.map(({ nodeId, host, port, rack }) => ({ nodeId, host, port, rack })),
-      clusterId: broker.clusterId,
-      controllerId: advertisedController(alive, broker.entropy.uint32()),
-      topics,
-      clusterAuthorizedOperations: includesClusterOperations ? clusterOperations(accessOf(context)) : operationsOmitted,
-      errorCode: ErrorCode.NONE,
-    }
+    const topics = wantedTopics(broker, request, context)
+    const missing = mayAutoCreate(broker, request) ? topics.filter(isMissing).map((it) => it.name) : []
+    if (missing.length === 0) return responseOf(broker, topics, request, context)
+    return topicCreator.createMissing(missing, context).then((pending) => {
+      // All entries are built again, because leaders may have changed during the wait.
+      const updated = wantedTopics(broker, request, context).map((it) =>
+        isMissing(it) && pending.has(it.name) ? { ...it, errorCode: ErrorCode.LEADER_NOT_AVAILABLE } : it,
+      )
+      return responseOf(broker, updated, request, context)
+    })
+  }
+}
+
+function mayAutoCreate(broker: BrokerContext, request: RequestOf<'metadata'>): boolean {
+  return request.allowAutoTopicCreation && broker.config.autoCreateTopicsEnable
+}
+
+function isMissing(entry: TopicEntry): entry is TopicEntry & { readonly name: string } {
+  return entry.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+}
+
+function responseOf(
+  broker: BrokerContext,
+  topics: TopicEntry[],
+  request: RequestOf<'metadata'>,
+  context: RequestContext,
+): ResponseDraftOf<'metadata'> {
+  const version = context.apiVersion
+  const alive = brokersOf(broker.image, context.connection.listenerName).filter((it) => !it.fenced)
+  const includesClusterOperations = version >= 8 && version <= 10 && request.includeClusterAuthorizedOperations
+  return {
+    brokers: alive.map(({ nodeId, host, port, rack }) => ({ nodeId, host, port, rack })),
+    clusterId: broker.clusterId,
+    controllerId: advertisedController(alive, broker.entropy.uint32()),
+    topics,
+    clusterAuthorizedOperations: includesClusterOperations ? clusterOperations(accessOf(context)) : operationsOmitted,
+    errorCode: ErrorCode.NONE,
   }
 }
 
@@ -44,12 +71,7 @@ function hasValidTopicFields(request: RequestOf<'metadata'>, version: number): b
   return version >= 12 || (request.topics ?? []).every((topic) => topic.name !== null && topic.topicId === NO_UUID)
 }
 
-function wantedTopics(
-  broker: BrokerContext,
-  request: RequestOf<'metadata'>,
-  context: RequestContext,
-  topicCreator: AutoTopicCreator,
-): TopicEntry[] {
+function wantedTopics(broker: BrokerContext, request: RequestOf<'metadata'>, context: RequestContext): TopicEntry[] {
   const version = context.apiVersion
   const { topics: images } = broker.image
   const access = accessOf(context)
@@ -67,26 +89,22 @@ function wantedTopics(
     })
   }
   const names = new Set(request.topics.flatMap((it) => (it.name === null ? [] : [it.name])))
-  const mayAutoCreate = request.allowAutoTopicCreation && broker.config.autoCreateTopicsEnable
   const entries: TopicEntry[] = []
   const denied: TopicEntry[] = []
-  const absent: string[] = []
   for (const name of names) {
     const topic = images.byName(name)
     if (!access.authorize(rules.topic, name))
       denied.push({ ...absentEntry(name, NO_UUID, ErrorCode.TOPIC_AUTHORIZATION_FAILED), isInternal: false })
     else if (topic !== undefined) entries.push(toEntry(topic))
-    else if (mayAutoCreate && !access.has(rules.createAny) && !access.authorize(rules.create, name))
+    else if (mayAutoCreate(broker, request) && !access.has(rules.createAny) && !access.authorize(rules.create, name))
       denied.push(absentEntry(name, NO_UUID, ErrorCode.TOPIC_AUTHORIZATION_FAILED))
     else {
-      absent.push(name)
       entries.push({
         ...absentEntry(name, NO_UUID, absentTopicError(name)),
         topicAuthorizedOperations: operationsOn(name, request, context),
       })
     }
   }
-  if (mayAutoCreate && absent.length > 0) topicCreator.createMissing(absent, context)
   return [...entries, ...denied]
 }
 

@@ -138,8 +138,7 @@ describe('a client without some rights', () => {
     assert.deepEqual(errorsOf(created.topics), ['NONE', topicDenied])
     assert.deepEqual([errorName(created.topics[0]?.topicConfigErrorCode ?? 0), created.topics[0]?.configs], [topicDenied, []])
     const metadata = await ask(world, 1, apis.metadata, { topics: [{ name: 'auto' }, { name: 'visible' }], allowAutoTopicCreation: true })
-    assert.deepEqual(errorsOf(metadata.topics), ['UNKNOWN_TOPIC_OR_PARTITION', topicDenied])
-    await world.until(() => world.image().topics.byName('auto') !== undefined, 1_000)
+    assert.deepEqual(errorsOf(metadata.topics), ['NONE', topicDenied])
     assert.equal(world.image().topics.byName('visible'), undefined)
   })
 

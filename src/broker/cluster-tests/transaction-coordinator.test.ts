@@ -25,7 +25,7 @@ async function cluster(seed: number, properties: Readonly<Record<string, string>
   const world = new ClusterWorld(3, seed, { 'transaction.state.log.num.partitions': '1', ...properties })
   await world.startAll()
   await createTopic(world, 't', 3, {}, partitions.length)
-  assert.equal((await find(world))?.errorCode, ErrorCode.COORDINATOR_NOT_AVAILABLE)
+  assert.equal((await find(world))?.errorCode, ErrorCode.NONE)
   await world.until(() => coordinator(world) > 0, 5_000)
   await world.clock.advance(100)
   return world

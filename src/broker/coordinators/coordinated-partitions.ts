@@ -32,6 +32,13 @@ export class CoordinatedPartitions<Command, Rec, Reply> {
     return this.entries.get(partition)?.coordinated
   }
 
+  /** Also true if the load starts at the end of this event-loop iteration. */
+  isLoading(partition: number): boolean {
+    const coordinated = this.get(partition)
+    if (coordinated?.isActive === true) return false
+    return coordinated?.isLoading === true || [...this.touched].some((it) => it.partition === partition && it.isLeader)
+  }
+
   /** The local replica of a coordinated partition. */
   replicaOf(partition: number): HostedPartition | undefined {
     return this.entries.get(partition)?.hosted

@@ -98,6 +98,10 @@ export class GroupCoordinator implements GroupCoordinatorPort {
     this.options.wakeQueue.schedule(this)
   }
 
+  isLoading(partition: number): boolean {
+    return this.partitions.isLoading(partition)
+  }
+
   onTouched(partition: HostedPartition): void {
     this.partitions.onTouched(partition)
   }

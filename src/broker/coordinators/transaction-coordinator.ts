@@ -100,6 +100,10 @@ export class TransactionCoordinator implements TransactionCoordinatorPort {
     this.context.wakeQueue.schedule(this)
   }
 
+  isLoading(partition: number): boolean {
+    return this.partitions.isLoading(partition)
+  }
+
   onTouched(partition: HostedPartition): void {
     this.partitions.onTouched(partition)
   }

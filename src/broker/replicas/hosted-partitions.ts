@@ -84,6 +84,10 @@ export class HostedPartitions {
     return count
   }
 
+  get hasQueuedOpens(): boolean {
+    return !this.openQueue.isEmpty
+  }
+
   /** Many more replicas are waiting to be opened. */
   get isOpening(): boolean {
     return this.openQueue.hasBacklog

@@ -38,6 +38,10 @@ export class OpenQueue {
     return this.waiting.length > perSliceMax
   }
 
+  get isEmpty(): boolean {
+    return this.running === null
+  }
+
   add(open: () => Promise<void>): void {
     this.waiting.push(open)
     if (this.waiting.length >= burstPartitionsMin) this.endBurst ??= this.onBurst?.()

@@ -18,6 +18,9 @@ export class ShareStateService {
     const topicCreator = new AutoTopicCreator({
       ...ports,
       controller,
+      get image() {
+        return view.image
+      },
       get config() {
         return view.config
       },
@@ -32,7 +35,7 @@ export class ShareStateService {
       ...ports,
       brokerId: config.nodeId,
       image: () => view.image,
-      createStateTopic: () => topicCreator.createMissing([SHARE_STATE_TOPIC], null),
+      createStateTopic: () => void topicCreator.createMissing([SHARE_STATE_TOPIC], null),
       send: (brokerId, batch, timeoutMs) =>
         brokerId === config.nodeId
           ? Promise.all(batch.requests.map((it) => this.coordinator.submit(it)))

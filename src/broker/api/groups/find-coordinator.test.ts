@@ -13,7 +13,6 @@ import { AutoTopicCreator } from '../auto-topics.ts'
 import { findCoordinatorHandler } from './find-coordinator.ts'
 
 const offsetsTopic = '__consumer_offsets'
-const nextIteration = () => new Promise((done) => setImmediate(done))
 
 function setUp() {
   const clock = new ManualClock()
@@ -23,7 +22,9 @@ function setUp() {
     roundTrip(apis.findCoordinator, version, handler({ key, keyType, coordinatorKeys: [] }, contextOf(version, listener)))
   const sendAll = (version: number, coordinatorKeys: readonly string[], keyType = 0) =>
     roundTrip(apis.findCoordinator, version, handler({ key: '', keyType, coordinatorKeys }, contextOf(version))).coordinators
-  return { clock, broker, send, sendAll }
+  const sendFirst = async (key: string) =>
+    roundTrip(apis.findCoordinator, 3, await handler({ key, keyType: 0, coordinatorKeys: [] }, contextOf(3))).errorCode
+  return { clock, broker, send, sendAll, sendFirst }
 }
 
 describe('FindCoordinator', () => {
@@ -60,12 +61,14 @@ describe('FindCoordinator', () => {
   })
 
   test("the first request creates the offsets topic, once, with Kafka's configs", async () => {
-    const { broker, send } = setUp()
+    const { broker, clock, sendFirst } = setUp()
     broker.config = fakeConfig({ 'offsets.topic.num.partitions': '7', 'offsets.topic.replication.factor': '2' })
     broker.stub = () => ({ topics: [{ name: offsetsTopic, errorCode: 0, errorMessage: null }] })
-    assert.equal(send(3, 'a').errorCode, ErrorCode.COORDINATOR_NOT_AVAILABLE)
-    assert.equal(send(3, 'b').errorCode, ErrorCode.COORDINATOR_NOT_AVAILABLE)
-    await nextIteration()
+    const errors = Promise.all([sendFirst('a'), sendFirst('b')])
+    await clock.advance(100)
+    addTopic(broker.image, offsetsTopic, { partitions: 7 })
+    await clock.advance(100)
+    assert.deepEqual(await errors, [ErrorCode.NONE, ErrorCode.NONE])
     assert.equal(broker.seen.length, 1)
     const created = broker.seen[0]?.request as RequestOf<'createTopics'> | undefined
     const configs = [
@@ -77,24 +80,20 @@ describe('FindCoordinator', () => {
   })
 
   test('with too few brokers, creation is retried after a backoff and the warning is rate-limited', async () => {
-    const { broker, clock, send } = setUp()
+    const { broker, clock, sendFirst } = setUp()
     broker.stub = () => ({
       topics: [{ name: offsetsTopic, errorCode: ErrorCode.INVALID_REPLICATION_FACTOR, errorMessage: 'only 1 broker' }],
     })
-    send(3, 'a')
-    await nextIteration()
-    send(3, 'a')
-    await nextIteration()
+    assert.equal(await sendFirst('a'), ErrorCode.COORDINATOR_NOT_AVAILABLE)
+    assert.equal(await sendFirst('a'), ErrorCode.COORDINATOR_NOT_AVAILABLE)
     assert.equal(broker.seen.length, 1)
     await clock.advance(250)
-    send(3, 'a')
-    await nextIteration()
+    assert.equal(await sendFirst('a'), ErrorCode.COORDINATOR_NOT_AVAILABLE)
     assert.equal(broker.seen.length, 2)
     assert.equal(broker.lines.length, 1)
     assert.match(broker.lines[0] ?? '', /only 1 broker.*until 3 brokers are running or offsets.topic.replication.factor is lowered/)
     await clock.advance(30_000)
-    send(3, 'a')
-    await nextIteration()
+    assert.equal(await sendFirst('a'), ErrorCode.COORDINATOR_NOT_AVAILABLE)
     assert.equal(broker.lines.length, 2)
   })
 
@@ -119,17 +118,16 @@ describe('FindCoordinator', () => {
   test('a share key needs CLUSTER_ACTION, and a denied request creates no topic', async () => {
     const broker = new FakeBroker(new ManualClock())
     const handler = findCoordinatorHandler(broker, new AutoTopicCreator(broker))
-    const errorWith = (operation: 'ALTER' | 'CLUSTER_ACTION') => {
+    const errorWith = async (operation: 'ALTER' | 'CLUSTER_ACTION') => {
       const context = { ...contextOf(6), ...alice }
       const denials = new DenialLog({ clock: broker.clock, log: broker.log })
       const access = new RequestAccess(authorizerWith([allow(operation, 'Cluster', CLUSTER_NAME)]), denials, context, 'FindCoordinator')
       const request = { key: '', keyType: 2, coordinatorKeys: ['g:AAAAAAAAAAAAAAAAAAAAZA:0'] }
-      return roundTrip(apis.findCoordinator, 6, handler(request, { ...context, access })).coordinators[0]?.errorCode
+      return roundTrip(apis.findCoordinator, 6, await handler(request, { ...context, access })).coordinators[0]?.errorCode
     }
-    assert.equal(errorWith('ALTER'), ErrorCode.CLUSTER_AUTHORIZATION_FAILED)
-    await nextIteration()
+    assert.equal(await errorWith('ALTER'), ErrorCode.CLUSTER_AUTHORIZATION_FAILED)
     assert.deepEqual(broker.seen, [])
-    assert.equal(errorWith('CLUSTER_ACTION'), ErrorCode.COORDINATOR_NOT_AVAILABLE)
+    assert.equal(await errorWith('CLUSTER_ACTION'), ErrorCode.COORDINATOR_NOT_AVAILABLE)
   })
 
   test('a malformed share key, a share key before version 6 and an unknown type are invalid', () => {

@@ -3,7 +3,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { accessTable } from '../../../security/acls/access-table.ts'
 import { accessOf } from '../../../server/authorization/access.ts'
 import { denialOf } from '../../../server/authorization/denials.ts'
-import type { Handler, RequestContext } from '../../../server/handlers.ts'
+import type { Handler, RequestContext, ResponseDraftOf } from '../../../server/handlers.ts'
 import { coordinatorKeyOf, parseCoordinatorKey } from '../../../share/state/share-state.ts'
 import { endpointOf } from '../topic-entries.ts'
 import { partitionOfKey } from '../../coordinators/partition-of-key.ts'
@@ -17,7 +17,6 @@ const CoordinatorType = { GROUP: 0, TRANSACTION: 1, SHARE: 2 } as const
 
 interface Deps {
   readonly broker: GroupHandlersContext
-  readonly topicCreator: AutoTopicCreator
   nextUpgradeWarning: Millis
 }
 
@@ -27,6 +26,8 @@ interface Found {
   readonly port: number
   readonly errorCode: ErrorCode
   readonly errorMessage: string
+  /** The coordinator's topic, if it has to be created. */
+  readonly missingTopic?: string
 }
 
 const firstVersionWithKeys = 4
@@ -35,15 +36,24 @@ const upgradeWarningIntervalMs: Millis = 60_000
 
 /**
  * FindCoordinator (10), versions 0–6, with several keys from version 4. The coordinator of a group, transactional id or share-partition is
- * the leader of its partition of `__consumer_offsets`, `__transaction_state` or `__share_group_state`, which the first request creates. Until
- * that leader is reachable on the request's listener, the response is the retriable COORDINATOR_NOT_AVAILABLE.
+ * the leader of its partition of `__consumer_offsets`, `__transaction_state` or `__share_group_state`, which the first request creates and
+ * waits for. Until that leader is reachable on the request's listener, the response is the retriable COORDINATOR_NOT_AVAILABLE.
  */
 export function findCoordinatorHandler(broker: GroupHandlersContext, topicCreator: AutoTopicCreator): Handler<'findCoordinator'> {
-  const deps: Deps = { broker, topicCreator, nextUpgradeWarning: -Infinity }
+  const deps: Deps = { broker, nextUpgradeWarning: -Infinity }
   return (request, context) => {
-    const find = (key: string): Found => findByType(deps, request.keyType, key, context)
-    if (context.apiVersion < firstVersionWithKeys) return withNoneMessage(find(request.key))
-    return { coordinators: request.coordinatorKeys.map((key) => ({ key, ...find(key) })) }
+    const missingTopics = new Set<string>()
+    const find = (key: string): Found => {
+      const { missingTopic, ...found } = findByType(deps, request.keyType, key, context)
+      if (missingTopic !== undefined) missingTopics.add(missingTopic)
+      return found
+    }
+    const respond = (): ResponseDraftOf<'findCoordinator'> => {
+      if (context.apiVersion < firstVersionWithKeys) return withNoneMessage(find(request.key))
+      return { coordinators: request.coordinatorKeys.map((key) => ({ key, ...find(key) })) }
+    }
+    const response = respond()
+    return missingTopics.size === 0 ? response : topicCreator.createMissing([...missingTopics], null).then(respond)
   }
 }
 
@@ -88,13 +98,11 @@ function refusalDuringUpgrade(deps: Deps): Found | null {
   return failed(ErrorCode.COORDINATOR_NOT_AVAILABLE, message)
 }
 
-function findLeader({ broker, topicCreator }: Deps, topicName: string, key: string, context: RequestContext): Found {
+function findLeader({ broker }: Deps, topicName: string, key: string, context: RequestContext): Found {
   const { topics, brokers } = broker.image
   const topic = topics.byName(topicName)
-  if (topic === undefined) {
-    topicCreator.createMissing([topicName], null)
-    return failed(ErrorCode.COORDINATOR_NOT_AVAILABLE, `The topic ${topicName} is being created.`)
-  }
+  if (topic === undefined)
+    return { ...failed(ErrorCode.COORDINATOR_NOT_AVAILABLE, `The topic ${topicName} is being created.`), missingTopic: topicName }
   const partition = topicName === OFFSETS_TOPIC ? broker.groups.partitionFor(key) : partitionOfKey(key, topic.partitions.length)
   const leader = brokers.byId(topic.partitions[partition]?.leader ?? NO_NODE)
   const endpoint = endpointOf(leader, context.connection.listenerName)

@@ -15,6 +15,7 @@ export type ResponseTo<Command extends TransactionCommand> = TransactionResponse
 /** The handlers' interface to the coordinator. `TransactionCoordinator` implements it. */
 export interface TransactionCoordinatorPort {
   readonly producerIds: ProducerIds
+  isLoading(partition: number): boolean
   /** Submits a command to the partition of its transactional id. Errors such as NOT_COORDINATOR are ordinary responses, not rejections. */
   submit<Command extends KeyedCommand>(command: Command): Promise<ResponseTo<Command>>
   /** Submits ListTransactions to every partition that this broker coordinates. Each partition can fail separately. */

@@ -1,0 +1,20 @@
+import type { Clock } from '../../base/ports.ts'
+import { sleep } from '../../base/time-slices.ts'
+import type { Millis } from '../../base/units.ts'
+
+const pollIntervalMsMax: Millis = 16
+
+/** Resolves when `condition` holds, or after `timeoutMs`. It polls, so it suits only short and rare waits. */
+export async function waitUntil(clock: Clock, timeoutMs: Millis, condition: () => boolean): Promise<void> {
+  const deadline = clock.mono() + timeoutMs
+  for (let intervalMs = 1; !condition() && clock.mono() < deadline; intervalMs = Math.min(2 * intervalMs, pollIntervalMsMax))
+    await sleep(clock, intervalMs)
+}
+
+/** Settles like `work`, or resolves after `timeoutMs`. The work continues. */
+export function waitAtMost(clock: Clock, timeoutMs: Millis, work: Promise<void>): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const timer = clock.after(timeoutMs, resolve)
+    work.finally(() => timer.cancel()).then(resolve, reject)
+  })
+}

@@ -1,0 +1,44 @@
+import type { Millis } from '../../../base/units.ts'
+import { software } from '../../../client/negotiation.ts'
+import { apis } from '../../../protocol/apis.ts'
+import { NoControllerError } from '../../metadata/controller-channel.ts'
+import { waitAtMost } from '../bounded-waits.ts'
+import type { ForwardingContext } from '../forwarding.ts'
+
+/** Counts from the start of a round, so an unreachable controller delays only the requests that arrive in this time. */
+export const catchUpWaitMsMax: Millis = 500
+
+/**
+ * Waits until this broker has applied the metadata that the active controller has committed. A round reads the controller's offset from
+ * its ApiVersions response, which needs no ACL, and ends when the image reaches that offset. All callers share one round at a time.
+ */
+export class MetadataCatchUp {
+  private readonly broker: ForwardingContext
+  private round: Promise<void> | null = null
+
+  constructor(broker: ForwardingContext) {
+    this.broker = broker
+  }
+
+  async wait(): Promise<void> {
+    // A round in progress may have read the offset before the change that the caller needs.
+    await this.round
+    await (this.round ??= waitAtMost(this.broker.clock, catchUpWaitMsMax, this.runRound()))
+  }
+
+  private async runRound(): Promise<void> {
+    const { broker } = this
+    const timeoutMs = broker.config.requestTimeoutMs
+    try {
+      const { finalizedFeaturesEpoch } = await broker.controller.request(apis.apiVersions, apis.apiVersions.versionMax, software, {
+        timeoutMs,
+        errorOf: (response) => response.errorCode,
+      })
+      await broker.waitForMetadata(finalizedFeaturesEpoch, timeoutMs)
+    } catch (error) {
+      if (!(error instanceof NoControllerError)) throw error
+    } finally {
+      this.round = null
+    }
+  }
+}
