@@ -374,7 +374,7 @@ tests:
     interval: 1m
     input_series:
       - series: 'up{job="pods",namespace="a",instance="n1"}'
-        values: 1x5 0x420
+        values: 1x5 0x20
       - series: 'odradek_metrics_failed_collectors{job="pods",namespace="a",instance="n1"}'
         values: 0x5 stale
       - series: 'kafka_controller_kafkacontroller_activecontrollercount{job="pods",namespace="a",instance="n1"}'
@@ -388,7 +388,7 @@ tests:
       - series: 'nodejs_eventloop_lag_p99_seconds{job="pods",namespace="b",instance="n2"}'
         values: 0.25x20
       - series: 'up{job="pods",namespace="shop",instance="web"}'
-        values: 1x10 0x420
+        values: 1x10 0x20
       - series: 'nodejs_eventloop_lag_p99_seconds{job="pods",namespace="shop",instance="web"}'
         values: 0.25x10
     alert_rule_test:
@@ -407,7 +407,7 @@ tests:
             exp_annotations:
               summary: The event loop of n2 is 250ms late at p99
               runbook: docs/operations/alerts.md#kafkaeventlooplag
-      - eval_time: 7h
+      - eval_time: 20m
         alertname: KafkaBrokerDown
         exp_alerts:
           - exp_labels: { severity: critical, job: pods, namespace: a, instance: n1 }
