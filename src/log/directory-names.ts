@@ -8,9 +8,16 @@ export function isValidTopicName(name: string): boolean {
   return name !== '.' && name !== '..' && name.length <= topicNameMax && /^[A-Za-z0-9._-]+$/.test(name)
 }
 
-/** Parses a `topic-partition` directory name. Returns null for any other name. */
+const numberSuffix = /\+[1-9]\d*$/
+
+/** The directory of a partition whose `topic-partition` name is taken (`ReplicaPaths`). No topic name contains '+'. */
+export function numberedName(name: string, number: number): string {
+  return `${name}+${number}`
+}
+
+/** Parses a `topic-partition` directory name, numbered or not. Returns null for any other name. */
 export function parsePartitionName(name: string): TopicPartition | null {
-  const match = /^(.+)-(\d{1,10})$/.exec(name)
+  const match = /^(.+)-(\d{1,10})$/.exec(name.replace(numberSuffix, ''))
   const topic = match?.[1]
   const partition = Number(match?.[2])
   if (topic === undefined || !isValidTopicName(topic) || partition > 0x7fff_ffff || String(partition) !== match?.[2]) return null
@@ -74,5 +81,6 @@ export function renamedPath(directory: string, now: Timestamp, kind: '-delete' |
   const slash = directory.lastIndexOf('/')
   renameCount += 1
   const suffix = `.${now.toString(16).padStart(16, '0')}${renameCount.toString(16).padStart(16, '0')}${kind}`
-  return directory.slice(0, slash + 1) + directory.slice(slash + 1).slice(0, 255 - suffix.length) + suffix
+  const name = directory.slice(slash + 1).replace(numberSuffix, '')
+  return directory.slice(0, slash + 1) + name.slice(0, 255 - suffix.length) + suffix
 }

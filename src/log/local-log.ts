@@ -866,6 +866,8 @@ export class LocalLog {
     writeSmall(ports.disk, this.epochPath, formatEpochs(epochs.list()))
     if (this.end > 0) this.snapshots.write(this.end, producers.list())
     const snapshots = new ProducerSnapshots(ports.disk, directory, ports.disk.list(this.directory))
+    // Windows cannot rename a directory with open files.
+    for (const segment of this.segments) segment.close()
     ports.disk.rename(this.directory, directory)
 
     const segments = this.segments.map((segment) => segment.movedTo(directory))

@@ -7,6 +7,7 @@ import { CleanerCheckpoint } from './compaction/cleaner-checkpoint.ts'
 import { renamedPath, isValidTopicName } from './directory-names.ts'
 import { DirectoryCheckpoints, type HighWatermarkOf, checkpointEntry } from './directory/checkpoint-files.ts'
 import { FutureLogs } from './directory/future-logs.ts'
+import { ReplicaPaths } from './directory/replica-paths.ts'
 import { ShutdownMarkers } from './directory/shutdown-markers.ts'
 import { type CorruptLog, findPartitions, type FoundLog, StrayLogs, type UnopenedLog } from './directory/stray-logs.ts'
 import type { LogConfig } from './log-config.ts'
@@ -54,6 +55,9 @@ export class LogDirectory {
   private readonly lock: { release(): void }
   private readonly open = new Map<string, PartitionLog>()
   private readonly pendingDeletions: string[] = []
+  /** Removed logs whose directory could not be renamed yet. Windows refuses that while a read or flush holds one of its files open. */
+  private readonly pendingRenames = new Set<string>()
+  private readonly paths: ReplicaPaths
   private readonly strays: StrayLogs
   private storedIdentity: DirectoryIdentity | null
   private failedWith: DiskError | null = null
@@ -71,12 +75,13 @@ export class LogDirectory {
     this.ports = ports
     this.options = options
     this.lock = lock
+    this.paths = new ReplicaPaths(ports.disk, options.path)
     this.markers = new ShutdownMarkers(ports, options.path)
     this.storedIdentity = ports.disk.exists(this.identityPath)
       ? parseMetaProperties(ports.disk.readSmall(this.identityPath).toString())
       : null
     this.checkpoints = new DirectoryCheckpoints(ports, options.path, this.hasLog)
-    this.strays = new StrayLogs(ports, options.path, options.shared.files)
+    this.strays = new StrayLogs(ports, options.path, options.shared.files, this.paths)
     this.futureLogs = new FutureLogs(ports)
     this.cleanerCheckpoint = new CleanerCheckpoint(ports, options.path, this.hasLog)
   }
@@ -133,7 +138,7 @@ export class LogDirectory {
 
   /** Whether a log of that name exists, open or not. */
   holds(name: string): boolean {
-    return this.open.has(name) || this.ports.disk.exists(`${this.path}/${name}`)
+    return this.open.has(name) || (!this.pendingRenames.has(name) && this.paths.has(name))
   }
 
   /** Includes future logs that failed to open. */
@@ -180,6 +185,7 @@ export class LogDirectory {
     const found = await this.guard(
       Promise.resolve().then(() => descriptors.waitingIfShort(() => findPartitions(this.ports, this.path, this.pendingDeletions))),
     )
+    for (const it of found) if (!it.isFuture) this.paths.onFound(partitionName(it.topic, it.partition), it.path)
     const unopened = await this.openEach(found, configOf, onOpened)
     this.strays.addUnopened(unopened)
     this.opened = !this.abandoned
@@ -199,13 +205,14 @@ export class LogDirectory {
   async create(topic: string, partition: number, topicId: Uuid, config: LogConfig): Promise<PartitionLog> {
     if (!isValidTopicName(topic) || !Number.isInteger(partition) || partition < 0)
       throw new RangeError(`Invalid topic name or partition: ${topic}-${partition}`)
-    const existing = this.open.get(partitionName(topic, partition))
+    const name = partitionName(topic, partition)
+    const existing = this.open.get(name)
     if (existing !== undefined) return existing
-    const path = this.prepareName(topic, partition)
-    const isNew = !this.ports.disk.exists(path)
-    if (isNew) this.forget(partitionName(topic, partition))
+    this.prepareName(topic, partition)
+    const isNew = !this.paths.has(name)
+    if (isNew) this.forget(name)
     try {
-      const log = await this.openLog(path, topic, partition, topicId, config, false)
+      const log = await this.openLog(() => this.paths.pathOf(name), topic, partition, topicId, config, false)
       this.keep(log)
       if (log.topicId === null || log.topicId === topicId) return log
       // The log failed to open earlier for lack of space, and its topic has since been deleted and recreated.
@@ -213,18 +220,18 @@ export class LogDirectory {
       return await this.create(topic, partition, topicId, config)
     } catch (error) {
       // The next startup would mistake a directory without a topic id for a log of another topic.
-      if (isNew && isOutOfSpace(error)) this.ports.disk.removeTree(path)
+      if (isNew && isOutOfSpace(error)) this.ports.disk.removeTree(this.paths.pathOf(name))
       throw error
     }
   }
 
-  /** Returns the path of the partition's own directory. */
-  private prepareName(topic: string, partition: number): string {
+  /** Renames the partition's previous log, if it is still waiting for that. */
+  private prepareName(topic: string, partition: number): void {
     const name = partitionName(topic, partition)
     this.checkOnline()
     this.removeReplaced(topic, partition)
+    if (this.pendingRenames.has(name)) this.renameForDeletion(name)
     assert(!this.futureLogs.has(name), 'a directory never holds both the current and the future log of a partition')
-    return `${this.path}/${name}`
   }
 
   /** Drops the checkpoint entries of a name, so that a new log does not inherit them. */
@@ -239,10 +246,11 @@ export class LogDirectory {
   async createFuture(of: PartitionLog, topicId: Uuid): Promise<PartitionLog> {
     const { topic, partition } = of
     assert(!this.open.has(partitionName(topic, partition)), 'the current log is not in this directory')
-    const path = renamedPath(this.prepareName(topic, partition), this.ports.clock.wall(), '-future')
+    this.prepareName(topic, partition)
+    const path = renamedPath(`${this.path}/${of.name}`, this.ports.clock.wall(), '-future')
     this.forget(partitionName(topic, partition))
     try {
-      const log = await this.openLog(path, topic, partition, topicId, of.config, false)
+      const log = await this.openLog(() => path, topic, partition, topicId, of.config, false)
       this.futureLogs.add(log)
       return log
     } catch (error) {
@@ -259,7 +267,7 @@ export class LogDirectory {
     const { name } = current
     const future = this.futureLogs.open.get(name)
     assert(future !== undefined && from.open.get(name) === current, 'the current log and its future log are both open')
-    const log = future.promote(current, `${this.path}/${name}`)
+    const log = future.promote(current, this.paths.pathOf(name))
     this.futureLogs.promoted(name)
     this.open.set(name, log)
     from.open.delete(name)
@@ -297,7 +305,21 @@ export class LogDirectory {
     const log = this.open.get(name)
     if (log === undefined && !this.closed.has(name)) return
     this.open.delete(name)
+    this.renameOrPostpone(name, log)
+  }
+
+  private renameOrPostpone(name: string, log?: PartitionLog): void {
+    try {
+      this.renameForDeletion(name, log)
+    } catch (error) {
+      if (!(error instanceof DiskError) || error.code !== 'EBUSY') throw error
+      this.pendingRenames.add(name)
+    }
+  }
+
+  private renameForDeletion(name: string, log?: PartitionLog): void {
     this.pendingDeletions.push(log?.deleteOnDisk() ?? this.strays.discard(name))
+    this.pendingRenames.delete(name)
   }
 
   /** Renames a partition's directory, open or not, to a `-stray` name, so that a new log can take its place. Throws DiskError. */
@@ -314,6 +336,7 @@ export class LogDirectory {
 
   /** Deletes one queued directory. Returns false if there is none. Calls must not overlap. Rejects with DiskError. */
   async removeDeleted(): Promise<boolean> {
+    if (this.pendingDeletions.length === 0) for (const name of this.pendingRenames) this.renameOrPostpone(name)
     const path = this.pendingDeletions[0]
     if (path === undefined) return false
     await this.ports.disk.discardTree(path)
@@ -407,7 +430,7 @@ export class LogDirectory {
 
   private async openFound(found: FoundLog, config: LogConfig): Promise<void> {
     const { topic, partition, path, isFuture } = found
-    const open = (): Promise<PartitionLog> => this.openLog(path, topic, partition, null, config, this.cleanShutdown)
+    const open = (): Promise<PartitionLog> => this.openLog(() => path, topic, partition, null, config, this.cleanShutdown)
     if (isFuture) await this.futureLogs.addFound(partitionName(topic, partition), path, open)
     else this.keep(await open())
   }
@@ -419,8 +442,9 @@ export class LogDirectory {
     if (!this.abandoned) this.open.set(name, log)
   }
 
+  /** `pathOf` is called for each attempt, because another partition may take a free path in between. */
   private async openLog(
-    directory: string,
+    pathOf: () => string,
     topic: string,
     partition: number,
     topicId: Uuid | null,
@@ -428,8 +452,7 @@ export class LogDirectory {
     clean: boolean,
   ): Promise<PartitionLog> {
     const name = partitionName(topic, partition)
-    const options: PartitionLogOptions = {
-      directory,
+    const options: Omit<PartitionLogOptions, 'directory'> = {
       topic,
       partition,
       topicId,
@@ -450,16 +473,16 @@ export class LogDirectory {
       beforeLoweringCleanedOffset: (offset) => this.cleanerCheckpoint.lower(name, offset),
     }
     // An I/O error here takes the directory offline. If the log merely stayed closed, nothing would notice the missing replica.
-    const log = await this.guard(this.openWithRetries(options))
+    const log = await this.guard(this.openWithRetries(pathOf, options))
     if (this.abandoned) log.abandon()
     return log
   }
 
   /** An attempt that ran out of descriptors leaves the files as a crash during recovery would, so the next one does not assume a clean shutdown. */
-  private async openWithRetries(options: PartitionLogOptions): Promise<PartitionLog> {
+  private async openWithRetries(pathOf: () => string, options: Omit<PartitionLogOptions, 'directory'>): Promise<PartitionLog> {
     for (let { cleanShutdown } = options; ; cleanShutdown = false) {
       try {
-        return await PartitionLog.open(this.ports, { ...options, cleanShutdown })
+        return await PartitionLog.open(this.ports, { ...options, directory: pathOf(), cleanShutdown })
       } catch (error) {
         if (!isOutOfFiles(error)) throw error
         await sleep(this.ports.clock, openRetryMs)

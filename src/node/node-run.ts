@@ -21,7 +21,7 @@ import { watchLoop } from './loop-watch.ts'
 import type { Scraper } from './metrics/scraper.ts'
 import { createBroker } from './parts.ts'
 import { logStart } from './start-log.ts'
-import { maybeConnectToSupervisor } from './supervisor-channel.ts'
+import { isDevNode, maybeConnectToSupervisor } from './supervisor-channel.ts'
 import { collectPeriodically } from './system/periodic-gc.ts'
 import { descriptorLimitReader } from './system/descriptor-limit.ts'
 import { suspendOptimizer } from './system/optimizer.ts'
@@ -50,6 +50,7 @@ export class NodeRun {
   /** `onFailed` is called if the broker or the controller fails after it has started. */
   constructor(log: Required<Log>, config: ServerConfig, propertiesPath: string, onFailed: (error: Error) => void) {
     this.ports = nodePorts(log, DescriptorBudget.create(descriptorLimitReader()), config.socketListenBacklogSize)
+    if (isDevNode()) this.ports.disk.allowEstimatedBootId()
     this.logLevels = log.levels
     this.config = config
     this.propertiesPath = propertiesPath

@@ -4,9 +4,13 @@ import type { DevRequest, DevResponse, DevSupervisor, FromSupervisor, ToSupervis
 /** The supervisor responds from memory, unless it is suspended (Ctrl-Z). */
 const responseTimeoutMs: Millis = 5_000
 
-/** Null unless `odradek dev` started this process: the variable has no effect without the IPC channel that only a parent can open. */
+/** Whether `odradek dev` started this process: the variable has no effect without the IPC channel that only a parent can open. */
+export function isDevNode(): boolean {
+  return process.env['ODRADEK_SUPERVISOR'] === 'dev' && process.connected
+}
+
 export function maybeConnectToSupervisor(): DevSupervisor | null {
-  return process.env['ODRADEK_SUPERVISOR'] === 'dev' && process.connected ? new SupervisorChannel() : null
+  return isDevNode() ? new SupervisorChannel() : null
 }
 
 /** A node's end of the IPC channel to `odradek dev`. */

@@ -5,6 +5,7 @@ import { Prng } from '../../base/prng.ts'
 import { MemoryDisk } from '../../sim/memory-disk.ts'
 import { silentLog, FixedClock } from '../../sim/log-world.ts'
 import { ShutdownMarkers } from './shutdown-markers.ts'
+import { estimatedBootId } from './boot-ids.ts'
 
 class World {
   readonly disk = new MemoryDisk()
@@ -84,6 +85,18 @@ describe('shutdown markers', () => {
     assert.deepEqual(await world.found(), [false, 12], 'the epoch is older than the last registration')
     for (const text of ['', '[]', '{"version":0,"brokerEpoch":12}', '{"version":0,"bootId":"boot 1","brokerEpoch":"12"}']) {
       await world.disk.replaceSmall('data/.odradek_running', text)
+      assert.deepEqual(await world.found(), [false, -1])
+    }
+  })
+
+  test('accept an estimated boot id only from a process that estimates about the same boot time', async () => {
+    const world = new World()
+    const setBootId = (id: string | null) => Object.assign(world.disk, { bootId: () => id })
+    await world.markers(setBootId(estimatedBootId(1_004_999))).markRunning(12)
+    setBootId(estimatedBootId(1_005_001))
+    assert.deepEqual(await world.found(), [false, 12])
+    for (const other of [estimatedBootId(1_025_000), 'boot 1', null]) {
+      setBootId(other)
       assert.deepEqual(await world.found(), [false, -1])
     }
   })

@@ -1,6 +1,7 @@
 import { DiskError } from '../../base/ports.ts'
 import { cleanShutdownName, formatCleanShutdown, formatRunning, parseCleanShutdown, parseRunning } from '../checkpoints.ts'
 import type { LogPorts } from '../options.ts'
+import { isSameBoot } from './boot-ids.ts'
 
 /** The state in which the previous broker process left the directory. */
 export interface PreviousRun {
@@ -57,7 +58,7 @@ export class ShutdownMarkers {
   private runningEpoch(): number {
     const { disk } = this.ports
     const mark = disk.exists(this.runningPath) ? parseRunning(disk.readSmall(this.runningPath).toString()) : null
-    return mark !== null && mark.bootId === disk.bootId() ? mark.brokerEpoch : -1
+    return mark !== null && isSameBoot(mark.bootId, disk.bootId()) ? mark.brokerEpoch : -1
   }
 
   /** Records the epoch with which the broker has registered. If the write fails, a restart after a crash assumes data loss. */

@@ -13,6 +13,7 @@ import type { OpenFiles } from '../open-files.ts'
 import type { LogPorts } from '../options.ts'
 import { CorruptLogError } from '../outcomes.ts'
 import type { PartitionLog } from '../partition-log.ts'
+import type { ReplicaPaths } from './replica-paths.ts'
 
 export interface UnopenedLog extends TopicPartition {
   readonly error: Error
@@ -33,8 +34,10 @@ export class StrayLogs {
   private readonly ports: LogPorts
   private readonly path: string
   private readonly files: OpenFiles
+  private readonly paths: ReplicaPaths
 
-  constructor(ports: LogPorts, path: string, files: OpenFiles) {
+  constructor(ports: LogPorts, path: string, files: OpenFiles, paths: ReplicaPaths) {
+    this.paths = paths
     this.ports = ports
     this.files = files
     this.path = path
@@ -54,13 +57,13 @@ export class StrayLogs {
     else if (this.corrupt.has(name) || this.closed.has(name)) this.rename(name, '-stray')
   }
 
-  /** Renames a log in `closed` for deletion, and returns the new path. Throws DiskError. */
+  /** Renames a log that is not open for deletion, and returns the new path. Throws DiskError. */
   discard(name: string): string {
     return this.rename(name, '-delete')
   }
 
   private rename(name: string, kind: '-delete' | '-stray'): string {
-    const directory = `${this.path}/${name}`
+    const directory = this.paths.pathOf(name)
     // The failed attempt to open the log left files in the cache, and a new log will reuse their paths.
     const { disk } = this.ports
     for (const file of disk.descriptors.waitingIfShort(() => disk.list(directory))) this.files.forget(`${directory}/${file}`)
@@ -88,15 +91,23 @@ export interface FoundLog extends TopicPartition {
 }
 
 /** Lists the partitions in a log directory, and adds the paths of `-delete` directories to `pendingDeletions`. Throws DiskError. */
-export function findPartitions({ disk, log }: LogPorts, directory: string, pendingDeletions: string[]): readonly FoundLog[] {
+export function findPartitions(ports: LogPorts, directory: string, pendingDeletions: string[]): readonly FoundLog[] {
+  const { disk, log } = ports
   const found: FoundLog[] = []
+  const seen = new Set<string>()
   for (const name of disk.list(directory)) {
     const path = `${directory}/${name}`
     if (name === metadataTopicDirectory || !disk.isDirectory(path)) continue
     const place = parsePartitionName(name)
     const future = place === null ? parseFutureName(name) : null
-    if (place !== null) found.push({ ...place, path, isFuture: false })
-    else if (future !== null) found.push({ ...future, path, isFuture: true })
+    if (place !== null) {
+      const partition = partitionName(place.topic, place.partition)
+      // A release that ignores numbered directories has created the plain one, which sorts first, and has used it since.
+      if (seen.has(partition))
+        log.write('warn', 'log-directory-foreign', `Renamed ${path} to ${renameAside(ports, path)}: ${partition} has another directory`)
+      else found.push({ ...place, path, isFuture: false })
+      seen.add(partition)
+    } else if (future !== null) found.push({ ...future, path, isFuture: true })
     else if (isDeletedName(name)) pendingDeletions.push(path)
     else if (!isStrayName(name) && parseBrokerDirectoryName(name) === null)
       log.write('warn', 'log-directory-foreign', `Ignoring directory ${path}: its name is not in the form topic-partition`)

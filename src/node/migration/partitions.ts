@@ -30,9 +30,11 @@ export function partitionProblems(
   const others: string[] = []
   const old: string[] = []
   for (const directory of directories) {
-    for (const name of disk.exists(directory) ? disk.list(directory) : []) {
-      const path = join(directory, name)
-      if (parsePartitionName(name) === null || !disk.isDirectory(path)) continue
+    for (const entry of disk.exists(directory) ? disk.list(directory) : []) {
+      const path = join(directory, entry)
+      const at = parsePartitionName(entry)
+      if (at === null || !disk.isDirectory(path)) continue
+      const name = partitionName(at.topic, at.partition)
       const topicId = topicIdOf(disk, path)
       if (wanted.has(name) && topicId !== null && topicId !== wanted.get(name)) others.push(name)
       wanted.delete(name)

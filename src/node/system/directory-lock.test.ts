@@ -8,8 +8,9 @@ import { test, type TestContext } from 'node:test'
 import { Worker } from 'node:worker_threads'
 import { lockFile } from './directory-lock.ts'
 import { type KernelLock, loadGlibcBinary, tryKernelLock } from './kernel-lock.ts'
+import { skipOutsideLinux } from './platform-fixture.test.ts'
 
-const linuxOnly = { skip: process.platform !== 'linux' }
+const linuxOnly = skipOutsideLinux('needs /proc and Linux file locks')
 const moduleUrl = JSON.stringify(new URL('./directory-lock.js', import.meta.url).href)
 const silent = { write() {} }
 const held = { code: 'EAGAIN' }

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { DirectorySync } from './directory-sync.ts'
+import { skipOutsideLinux } from './platform-fixture.test.ts'
 
 const missing = join(tmpdir(), 'odradek-no-such-directory')
 
@@ -16,7 +17,7 @@ test('a directory is opened for fsync on every platform except Windows', async (
   await assert.rejects(linux.sync(missing), { code: 'ENOENT' })
 })
 
-test('a file system without directory fsync, such as /proc, causes one warning', { skip: process.platform !== 'linux' }, async () => {
+test('a file system without directory fsync, such as /proc, causes one warning', skipOutsideLinux('needs /proc'), async () => {
   const events: string[] = []
   const directorySync = new DirectorySync({ write: (_level, event) => void events.push(event) })
   directorySync.syncNow('/proc')

@@ -3,6 +3,7 @@ import { statfsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { test } from 'node:test'
 import { DiskSpace, type FileSystemStats, systemSpaceSource } from './disk-space.ts'
+import { skipOutsideLinux } from './platform-fixture.test.ts'
 
 const dockerDesktop = { type: 0x65735546, bsize: 1024 * 1024, blocks: 1_000_000, bavail: 250_000 }
 const trueSpace = { free: 250_000 * 4096, total: 1_000_000 * 4096 }
@@ -44,7 +45,7 @@ test('without df the transfer size is assumed, with one warning', () => {
   assert.deepEqual([total, dfCalls, events], [trueSpace.total * 256, 3, ['disk-block-size-unknown']])
 })
 
-test("the output of the system's df corrects an overstated block size", { skip: process.platform !== 'linux' }, () => {
+test("the output of the system's df corrects an overstated block size", skipOutsideLinux('df is used only on Linux'), () => {
   const { type, bsize, blocks, bavail } = statfsSync(tmpdir())
   const total = (factor: number): number =>
     new DiskSpace({ write() {} }, { ...systemSpaceSource, statfs: () => ({ type, bsize: bsize * factor, blocks, bavail }) }).measure(

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, unlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, unlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
@@ -8,6 +8,7 @@ import { Ballast, ballastFileName } from '../../log/ballast/ballast.ts'
 import { writeSmall } from '../../log/small-file.ts'
 import { SystemClock } from './clock.ts'
 import { SystemDisk } from './disk.ts'
+import { skipOnWindows } from './platform-fixture.test.ts'
 
 function temporaryDirectory(t: TestContext): string {
   const path = mkdtempSync(join(tmpdir(), 'odradek-disk-'))
@@ -83,7 +84,7 @@ test('failures are DiskErrors with the system error code', (t) => {
   )
 })
 
-test('a full disk causes ENOSPC', { skip: !readdirSync('/dev').includes('full') }, async () => {
+test('a full disk causes ENOSPC', { skip: !existsSync('/dev/full') && 'needs /dev/full' }, async () => {
   const file = disk.open('/dev/full', { create: false })
   assert.throws(() => file.write(0, [Buffer.from('x')]), { name: 'DiskError', code: 'ENOSPC' })
   await assert.rejects(file.writeAsync(0, [Buffer.from('x')]), { name: 'DiskError', code: 'ENOSPC' })
@@ -156,6 +157,8 @@ test('writeSmall and a concurrent replaceSmall of the same file do not corrupt i
   }
 })
 
+const defersFreeing = skipOnWindows('Windows frees the blocks of a deleted file in the calling thread')
+
 /** The number of pending thread pool calls. */
 const pendingCalls = (): number => process.getActiveResourcesInfo().filter((it) => it === 'FSReqCallback').length
 
@@ -164,7 +167,7 @@ async function waitForIdlePool(): Promise<void> {
   while (pendingCalls() > 0)
 }
 
-test('a file is unlinked immediately, and its blocks are freed in the thread pool', async (t) => {
+test('a file is unlinked immediately, and its blocks are freed in the thread pool', defersFreeing, async (t) => {
   const directory = temporaryDirectory(t)
   const path = join(directory, 'f')
   const whileRead = (): void => {
@@ -186,7 +189,7 @@ test('a file is unlinked immediately, and its blocks are freed in the thread poo
   }
 })
 
-test('deleted files hold a bounded number of descriptors, and release all of them', async (t) => {
+test('deleted files hold a bounded number of descriptors, and release all of them', defersFreeing, async (t) => {
   const path = join(temporaryDirectory(t), 'f')
   await waitForIdlePool()
   const before = readdirSync('/dev/fd').length
@@ -213,11 +216,13 @@ test('discardTree deletes recursively in the thread pool, without following link
   const doomed = join(path, 'd')
   disk.makeDirectory(join(doomed, 'e'))
   for (const file of [join(doomed, 'f'), join(doomed, 'e', 'f'), join(other, 'kept')]) writeFileSync(file, 'x')
-  symlinkSync(other, join(doomed, 'link'))
+  symlinkSync(other, join(doomed, 'link'), 'junction')
   const going = disk.discardTree(doomed)
   assert.deepEqual(disk.list(doomed), ['e', 'f', 'link'])
   await going
   assert.deepEqual([readdirSync(path), readdirSync(other)], [[], ['kept']])
   await disk.discardTree(doomed)
-  await assert.rejects(disk.discardTree(join(other, 'kept', 'below')), { name: 'DiskError', code: 'ENOTDIR' })
+  // Windows reports a path below a file as missing.
+  if (process.platform !== 'win32')
+    await assert.rejects(disk.discardTree(join(other, 'kept', 'below')), { name: 'DiskError', code: 'ENOTDIR' })
 })

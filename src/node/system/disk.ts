@@ -7,7 +7,6 @@ import {
   openSync,
   readdirSync,
   readFileSync,
-  renameSync,
   rmSync,
   statSync,
   unlinkSync,
@@ -17,6 +16,7 @@ import { open } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import { type Disk, DiskError, type File, type Log } from '../../base/ports.ts'
 import type { DescriptorShortage } from '../../log/descriptors/descriptor-shortage.ts'
+import { estimateBootId, readBootId } from './boot-id.ts'
 import { systemDescriptors } from './descriptors.ts'
 import { type FileLock, lockFile } from './directory-lock.ts'
 import { DirectorySync } from './directory-sync.ts'
@@ -25,10 +25,9 @@ import { DiskSpace } from './disk-space.ts'
 import { SystemFile } from './file.ts'
 import { removeTreeInPool, unlinkDeferringFree } from './deferred-deletion.ts'
 import { processWarnings } from './process-warnings.ts'
+import { renameWithRetries } from './rename.ts'
 import { SendBuffers } from './send-buffers.ts'
 import { openSlots, syncSlots } from './slots.ts'
-
-const bootIdPath = '/proc/sys/kernel/random/boot_id'
 
 /**
  * The operating system's file system. Methods that return no Promise block, because metadata calls take microseconds and writes go to the
@@ -49,6 +48,8 @@ export class SystemDisk implements Disk {
   private readonly log: Pick<Log, 'write'>
   private readonly directorySync: DirectorySync
   private readonly diskSpace: DiskSpace
+  private knownBootId: string | null = null
+  private estimatesBootId = false
 
   /** `buffers` is shared with the network that sends the data read from this disk. */
   constructor(buffers = new SendBuffers(), log = processWarnings, descriptors = systemDescriptors()) {
@@ -101,7 +102,7 @@ export class SystemDisk implements Disk {
   }
 
   rename(from: string, to: string): void {
-    runBlocking('rename', from, () => renameDeferringFree(from, to))
+    runBlocking('rename', from, () => renameWithRetries(from, to))
   }
 
   remove(path: string): void {
@@ -156,7 +157,7 @@ export class SystemDisk implements Disk {
         await handle.close()
       }
       if ((this.replaced.get(path) ?? 0) > order) return this.remove(temporary)
-      runBlocking('replace', path, () => renameDeferringFree(temporary, path))
+      runBlocking('replace', path, () => renameWithRetries(temporary, path))
     })
     await this.syncDirectory(dirname(path))
   }
@@ -174,7 +175,7 @@ export class SystemDisk implements Disk {
       } finally {
         closeSync(fd)
       }
-      renameDeferringFree(temporary, path)
+      renameWithRetries(temporary, path)
     })
     this.syncDirectoryNow(dirname(path))
   }
@@ -204,13 +205,19 @@ export class SystemDisk implements Disk {
     this.early.clear()
   }
 
+  /** For development and test clusters only: a wrong estimate lets a replica that has lost records count as complete. */
+  allowEstimatedBootId(): this {
+    this.estimatesBootId = true
+    return this
+  }
+
   bootId(): string | null {
     try {
-      return this.openingOrWaiting('read', bootIdPath, () => readFileSync(bootIdPath, 'latin1')).trim()
+      this.knownBootId ??= this.openingOrWaiting('read', 'the boot id', readBootId)
     } catch {
-      // Outside Linux, every restart after an unclean shutdown counts as a possible loss of data.
-      return null
+      // Without a boot id, every restart after an unclean shutdown counts as a possible loss of data.
     }
+    return this.knownBootId ?? (this.estimatesBootId ? estimateBootId() : null)
   }
 
   lock(path: string): FileLock {
@@ -237,10 +244,6 @@ export class SystemDisk implements Disk {
   private openingAsync(action: string, path: string, run: () => Promise<void>): Promise<void> {
     return openSlots.run(() => this.descriptors.retryAsync(() => runAsync(action, path, run)))
   }
-}
-
-function renameDeferringFree(from: string, to: string): void {
-  unlinkDeferringFree(to, () => renameSync(from, to))
 }
 
 function writeAll(fd: number, content: Buffer): void {

@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict'
-import { existsSync, mkdtempSync, readdirSync, readlinkSync, rmSync, writeFileSync } from 'node:fs'
+import fs, { existsSync, mkdtempSync, readdirSync, readlinkSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { Prng } from '../../base/prng.ts'
 import { cleanShutdownName } from '../../log/checkpoints.ts'
+import { pretendPlatform } from '../../node/system/platform-fixture.test.ts'
 import { chunkBytes, ChunkedBytes } from './chunked-bytes.ts'
 import { ClusterHost } from './cluster-host.ts'
 import { startFixture } from './fixture.test.ts'
@@ -38,6 +39,19 @@ test('dataDir keeps the data across a kill and across clusters, and only one mat
   const second = await startFixture(t, { brokers: 2, dataDir })
   assert.equal(second.host.clusterId, first.host.clusterId)
   assert.deepEqual(await second.values(), ['a', 'b'])
+})
+
+test('without a boot id, a dataDir keeps its leaders when all brokers are killed', async (t) => {
+  const read = fs.readFileSync
+  t.mock.method(fs, 'readFileSync', (...args: Parameters<typeof read>) => (String(args[0]).endsWith('boot_id') ? '' : read(...args)))
+  pretendPlatform(t, process.platform)
+  const cluster = await startFixture(t, { brokers: 2, dataDir: join(root, 'no-boot-id') })
+  await cluster.createTopic()
+  await cluster.produce('a')
+  for (const id of [1, 2]) await cluster.host.kill(id)
+  await Promise.all([1, 2].map((id) => cluster.host.restart(id)))
+  await cluster.produce('b')
+  assert.deepEqual(await cluster.values(), ['a', 'b'])
 })
 
 test('a dataDir that is a file is refused', async () => {

@@ -24,7 +24,7 @@ export class ClusterStorage {
     }
     const { SystemDisk } = await import('../../node/system/disk.ts')
     try {
-      return new ClusterStorage(dataDir, nodes, () => new SystemDisk(buffers, log))
+      return new ClusterStorage(dataDir, nodes, () => new SystemDisk(buffers, log).allowEstimatedBootId())
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
       const problem =
