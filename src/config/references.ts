@@ -20,8 +20,8 @@ export interface ProviderContext {
   isFormatted(directory: string): boolean
 }
 
-/** The syntax of Kafka's ConfigTransformer. The key may contain colons, and the path may not. */
-const referencePattern = /\$\{([^}:]*):(?:([^}:]*):)?([^}]*)\}/g
+/** The syntax of Kafka's ConfigTransformer. The key may contain colons, and the path only after a Windows drive letter. */
+const referencePattern = /\$\{([^}:]*):(?:((?:[A-Za-z]:[\\/])?[^}:]*):)?([^}]*)\}/g
 const providersKey = 'config.providers'
 
 /**

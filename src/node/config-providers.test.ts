@@ -7,6 +7,7 @@ import { parseServerConfig } from '../config/parse-server-config.ts'
 import { parseWithProviders } from '../config/references.ts'
 import type { ConfigProblem } from '../config/server-config.ts'
 import { systemProviders } from './config-providers.ts'
+import { skipOnWindows } from './system/platform-fixture.test.ts'
 
 const root = mkdtempSync(join(tmpdir(), 'odradek-providers-'))
 after(() => rmSync(root, { recursive: true }))
@@ -16,7 +17,6 @@ for (const directory of [secrets, outside]) {
   writeFileSync(join(directory, 'password'), 'hunter2\n')
   writeFileSync(join(directory, 'all.properties'), '# comment\nuser=old\nuser=zoë\nwith\\:colon=c\n')
 }
-symlinkSync(join(outside, 'password'), join(secrets, 'link'))
 
 const environment = { DATA: 'data', RACK: 'r$&1', NESTED: '${env:DATA}', EMPTY: '', SECRET: 'hunter2,Swordfish' }
 const password = 'odradek.zookeeper.digest.password'
@@ -102,12 +102,17 @@ test('an unresolved reference in a TLS or SASL password is an error only if a li
   assert.match(parse({ ...secrets, ...secured }).problems, /^ssl\.keystore\.password .*MISSING.*\n.*jaas\.config .*MISSING[^\n]*$/)
 })
 
-test('a formatted directory that is named like a reference keeps working, or is pointed out', () => {
+test('a formatted directory that is named like a reference keeps working, or is pointed out', skipOnWindows('needs : in a name'), () => {
   const literal = join(root, '${env:DATA}')
   mkdirSync(literal)
   writeFileSync(join(literal, 'meta.properties'), '')
   assert.deepEqual(parse({ 'log.dirs': literal, 'config.providers': '' }).config?.logDirs, [literal])
   assert.match(parse({ 'log.dirs': literal }).warnings, /formatted directory is literally named/)
+})
+
+test('a path may start with a drive letter', () => {
+  for (const path of ['C:\\odradek-missing', 'c:/odradek-missing'])
+    assert.ok(parse({ 'log.dirs': `\${file:${path}:key}` }).problems.includes(`${path} cannot be read`), path)
 })
 
 test('allowlist.pattern must match the whole name', () => {
@@ -118,7 +123,8 @@ test('allowlist.pattern must match the whole name', () => {
   for (const pattern of ['*', 'D)|(A']) assert.match(problemsWith(pattern), /not a valid regular expression/)
 })
 
-test('allowed.paths confines the file and directory providers', () => {
+test('allowed.paths confines the file and directory providers', skipOnWindows('needs symbolic links'), () => {
+  symlinkSync(join(outside, 'password'), join(secrets, 'link'))
   const problemsWith = (value: string, allowed = `${join(outside, 'all.properties')}, ${secrets}`) =>
     parse({ [password]: value, 'config.providers.file.param.allowed.paths': allowed, 'config.providers.dir.param.allowed.paths': allowed })
       .problems

@@ -6,8 +6,14 @@ import { after, test } from 'node:test'
 import { jaasFileOf } from './jaas-file.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'odradek-jaas-'))
-after(() => rmSync(directory, { recursive: true }))
-const path = join(directory, 'jaas.conf')
+// The path is relative, because the temporary directory may contain spaces.
+process.chdir(directory)
+after(() => {
+  process.chdir(tmpdir())
+  rmSync(directory, { recursive: true })
+})
+const path = 'jaas.conf'
+const url = `file:///${join(directory, path).replace(/^\//, '')}`
 const option = `-Djava.security.auth.login.config=`
 const text = 'KafkaServer {\r\n  M required password="${secret}é";\r\n};\r\n'
 
@@ -18,7 +24,7 @@ function read(KAFKA_OPTS: string): string | undefined {
 
 test('KAFKA_OPTS names the file and supplies its system properties', () => {
   writeFileSync(path, text)
-  for (const form of [`${option}${path}`, `${option}"${path}"`, `'${option}${path}'`, `${option}=${path}`, `${option}file://${path}`])
+  for (const form of [`${option}${path}`, `${option}"${path}"`, `'${option}${path}'`, `${option}=${path}`, `${option}"${url}"`])
     assert.equal(read(`-Xmx1g ${option}/overridden ${form}\n  -Dsecret=a=b`), 'a=bé', form)
   assert.equal(read(`"${option}${path} -Dsecret=a"`), 'aé')
 })
@@ -33,6 +39,7 @@ test('files from Windows tools are read', () => {
 test('a problem names the file and the position', () => {
   writeFileSync(path, text)
   assert.match(read(`${option}${path}`) ?? '', /jaas\.conf:2:23: the value refers to a system property/)
-  assert.match(read(`${option}${directory}`) ?? '', /cannot be read \(EISDIR\)/)
+  assert.match(read(`${option}.`) ?? '', /cannot be read \(EISDIR\)/)
+  assert.match(read(`${option}file:///C:/missing.conf`) ?? '', /file C:\/missing\.conf cannot/)
   assert.match(read('-Xmx1g') ?? '', /KAFKA_OPTS names no JAAS file/)
 })

@@ -14,8 +14,8 @@ export function jaasFileOf(environment: Environment): JaasFileSource {
 }
 
 function fileReader(properties: ReadonlyMap<string, string>): JaasFileSource {
-  // In Java, a second = means "only this file", and the value may be a URL.
-  const path = properties.get(jaasFileProperty)?.replace(/^=?(?:file:(?:\/\/(?=\/))?)?/, '') ?? ''
+  // In Java, a second = means "only this file", and the value may be a URL, such as file:///C:/jaas.conf.
+  const path = properties.get(jaasFileProperty)?.replace(/^=?(?:file:(?:\/+(?=[A-Za-z]:)|\/\/(?=\/))?)?/, '') ?? ''
   if (path === '') return () => noJaasFile()
   return () => {
     try {

@@ -94,5 +94,6 @@ function isDirectory(path: string): boolean {
 /** The path of a program on the PATH, or undefined. */
 export function onPath(name: string, environment: Readonly<Record<string, string | undefined>> = process.env): string | undefined {
   const directories = (environment['PATH'] ?? '').split(delimiter)
-  return directories.map((directory) => join(directory, name)).find((path) => existsSync(path))
+  const files = process.platform === 'win32' ? [`${name}.exe`, name] : [name]
+  return directories.flatMap((directory) => files.map((file) => join(directory, file))).find((path) => existsSync(path))
 }

@@ -154,7 +154,7 @@ export class ZooKeeperEnsemble {
       `tickTime=${tickMs}`,
       'initLimit=20',
       'syncLimit=4',
-      `dataDir=${join(directory, 'data')}`,
+      `dataDir=${join(directory, 'data').replaceAll('\\', '\\\\')}`,
       `clientPort=${members[at]?.clientPort}`,
       'clientPortAddress=127.0.0.1',
       'maxClientCnxns=0',
