@@ -92,6 +92,8 @@ function walk(directory, filter) {
 }
 
 const src = join(root, 'src')
+/** A path below src/, with forward slashes on every platform. */
+const sourceName = (file) => relative(src, file).replaceAll(sep, '/')
 const sources = walk(src, (name) => name.endsWith('.ts'))
 const importPattern =
   /(?:^|\n)\s*(?:(?:import|export)\s[^'"`;]*?from|import)\s+['"]([^'"]+)['"]|\bimport\(\s*['"]([^'"]+)['"]\s*\)|new URL\(\s*['"](\.[^'"]+)['"]/g
@@ -103,7 +105,7 @@ function withoutComments(text) {
 
 for (const file of sources) {
   const isTest = file.endsWith('.test.ts')
-  const directory = relative(src, file).split(sep)[0]
+  const directory = sourceName(file).split('/')[0]
   const rules = DIRECTORIES[directory]
   if (rules === undefined) {
     report(file, 0, `directory src/${directory} has no layer: add it to scripts/tidy.mjs and docs/internals/architecture.md`)
@@ -116,21 +118,21 @@ for (const file of sources) {
     if (target.startsWith('.')) {
       const path = resolve(dirname(file), target)
       if (!isTest) imported.add(path.replace(/\.js$/, '.ts'))
-      if (!path.startsWith(src + sep) || isTest) continue
-      const other = relative(src, path).split(sep)[0]
+      if (sourceName(path).startsWith('../') || isTest) continue
+      const other = sourceName(path).split('/')[0]
       if (other === directory || DIRECTORIES[other] === undefined) continue
       const lower = DIRECTORIES[other].layer < rules.layer
       if (!lower && !(rules.mayImport ?? []).includes(other))
         report(file, line, `${directory} (layer ${rules.layer}) may not import ${other} (layer ${DIRECTORIES[other].layer})`)
     } else if (target.startsWith('node:') && rules.ioClass !== 'shell' && !isTest) {
       const allowed = NODE_MODULES_ALLOWED[directory] ?? NODE_MODULES_ALLOWED[rules.ioClass]
-      const loadsCode = CODE_LOADERS.get(relative(src, file)) === target
+      const loadsCode = CODE_LOADERS.get(sourceName(file)) === target
       if (!allowed.has(target) && !loadsCode) report(file, line, `${rules.ioClass} code may not import ${target}: go through base/ports.ts`)
     }
   }
   if (isTest || rules.ioClass === 'shell') continue
   code.split('\n').forEach((text, at) => {
-    const synchronous = rules.ioClass === 'pure' && !PORTS.has(relative(src, file))
+    const synchronous = rules.ioClass === 'pure' && !PORTS.has(sourceName(file))
     const bans = synchronous ? [...BANNED, ...PURE_ONLY] : BANNED
     for (const [pattern, what, instead] of bans) {
       if (pattern.test(text.replace(/'(?:[^'\\]|\\.)*'/g, "''")))
@@ -150,7 +152,7 @@ const ENTRIES = new Set([
   'node/tls/test-authority.ts',
 ])
 for (const file of sources) {
-  const name = relative(src, file).replaceAll(sep, '/')
+  const name = sourceName(file)
   if (file.endsWith('.test.ts') || ENTRIES.has(name) || name.startsWith('sim/') || imported.has(file)) continue
   report(file, 0, 'no file imports this one: delete it, or add it to ENTRIES in scripts/tidy.mjs')
 }
@@ -158,7 +160,7 @@ for (const file of sources) {
 // The reference would describe an unused configuration field as if it had an effect.
 const configFile = join(src, 'config', 'server-config.ts')
 const ofServer = /interface ServerConfig .*?\n}/s.exec(readFileSync(configFile, 'utf8'))?.[0] ?? ''
-const readers = sources.filter((file) => !file.endsWith('.test.ts') && !relative(src, file).startsWith(`config${sep}`))
+const readers = sources.filter((file) => !file.endsWith('.test.ts') && !sourceName(file).startsWith('config/'))
 const read = new Set(readers.flatMap((file) => withoutComments(readFileSync(file, 'utf8')).match(/\w+/g)))
 for (const [, field] of ofServer.matchAll(/^ {2}readonly (\w+)/gm)) {
   if (!read.has(field)) report(configFile, 0, `${field} is never read: remove it, and remove \`does\` from its entry in config/tables`)

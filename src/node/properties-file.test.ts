@@ -6,6 +6,7 @@ import { after, describe, test } from 'node:test'
 import type { ServerConfig } from '../config/server-config.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
 import { loadServerConfig } from './server-properties.ts'
+import { escapeProperty } from '../cli/dev/secure-files.ts'
 
 const root = mkdtempSync(join(tmpdir(), 'odradek-properties-file-'))
 const path = join(root, 'server.properties')
@@ -73,14 +74,14 @@ describe('encodings', () => {
       mkdirSync(join(root, name))
       writeFileSync(join(root, name, 'meta.properties'), '')
     }
-    const latin1 = Buffer.from(withLine(6, `log.dirs=${root}/aü`), 'latin1')
+    const latin1 = Buffer.from(withLine(6, `log.dirs=${escapeProperty(root)}/aü`), 'latin1')
     format('a\ufffd')
     assert.deepEqual(load(latin1).config.logDirs, [`${root}/a\ufffd`])
     assert.match(load(latin1).warnings, /:6: log\.dirs is taken as .* holds this node's data/)
     format('aü')
     assert.deepEqual(load(latin1).config.logDirs, [`${root}/aü`])
     format('bÃ¼')
-    assert.deepEqual(load(withLine(6, `log.dirs=${root}/bü`)).config.logDirs, [`${root}/bÃ¼`])
+    assert.deepEqual(load(withLine(6, `log.dirs=${escapeProperty(root)}/bü`)).config.logDirs, [`${root}/bÃ¼`])
   })
 
   test('UTF-32, and UTF-16 appended to UTF-8, are named', () => {
@@ -111,7 +112,7 @@ describe('a mistake that leaves the file valid is named, and the value stays lit
     test(JSON.stringify(written), () => {
       const { config, warnings } = load(withLine(6, `log.dirs=${written}`))
       assert.deepEqual(config.logDirs, directories)
-      assert.match(warnings, /^\S+server\.properties:6: log\.dirs [^\n]+$/)
+      assert.match(warnings, /^.+server\.properties:6: log\.dirs [^\n]+$/)
       assert.match(warnings, cause)
     })
   }
@@ -124,7 +125,7 @@ describe('a mistake that leaves the file valid is named, and the value stays lit
   test('a key with a no-break space is ignored, as in Kafka', () => {
     const { config, warnings } = load(withLine(7, '\u00a0log.retention.ms\u00a0=\u00a05'))
     assert.equal(config.topicDefaults.retentionMs, 604_800_000)
-    assert.match(warnings, /^\S+:7: \\u00A0log\.retention\.ms\\u00A0 is not recognized.*no-break space \(U\+00A0\)[^\n]+$/)
+    assert.match(warnings, /^.+:7: \\u00A0log\.retention\.ms\\u00A0 is not recognized.*no-break space \(U\+00A0\)[^\n]+$/)
   })
 
   test('a password is never shown', () => {
@@ -155,7 +156,7 @@ describe('a mistake that makes the file invalid is the only error', () => {
   for (const [line, written, cause] of cases) {
     test(JSON.stringify(written), () => {
       const message = refusal(withLine(line, written))
-      assert.match(message, new RegExp(`^Invalid configuration:\n  \\S+server\\.properties:${line}: [^\n]+$`))
+      assert.match(message, new RegExp(`^Invalid configuration:\n  .+server\\.properties:${line}: [^\n]+$`))
       assert.match(message, cause)
     })
   }

@@ -10,6 +10,7 @@ import { ClusterClient } from '../client/cluster-client.ts'
 import { systemPorts } from './system/ports.ts'
 import { loadServerConfig } from './server-properties.ts'
 import { formatStorage } from './storage-format.ts'
+import { escapeProperty } from '../cli/dev/secure-files.ts'
 
 const silentLog: Log = { write: () => {} }
 const entry = `const { runServer } = await import(${JSON.stringify(new URL('./server-main.js', import.meta.url).href)}); await runServer({ file: process.argv[1], fromEnv: false, overrides: [] })`
@@ -34,7 +35,7 @@ async function node(t: TestContext, format: boolean) {
       `listeners=PLAINTEXT://127.0.0.1:${port},CONTROLLER://127.0.0.1:${controllerPort}`,
       'controller.listener.names=CONTROLLER',
       'listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT',
-      `log.dirs=${join(directory, 'data')}`,
+      `log.dirs=${escapeProperty(join(directory, 'data'))}`,
     ].join('\n'),
   )
   if (format) formatStorage(systemPorts(silentLog), loadServerConfig(path, [], silentLog), { clusterId: 'test', ignoreFormatted: false })
@@ -92,6 +93,7 @@ test('a node starts, serves, locks a second node out of its directory, and shuts
   const second = start(t, path)
   assert.equal(await second.ended, 70)
   assert.match(second.output(), /in use by another process/)
+  if (process.platform === 'win32') return t.skip('the clean shutdown needs SIGTERM')
   first.child.kill('SIGTERM')
   assert.equal(await first.ended, 0, first.output())
   assert.match(first.output(), /Shutdown completed/)

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import type { Log } from '../base/ports.ts'
 import { loadServerConfig } from './server-properties.ts'
+import { escapeProperty } from '../cli/dev/secure-files.ts'
 
 const silentLog: Log = { write: () => {} }
 
@@ -17,7 +18,7 @@ test('a listener without a host binds to all interfaces and advertises the host 
     'controller.quorum.voters=1@localhost:9093',
     'listeners=PLAINTEXT://:9092,CONTROLLER://:9093',
     'controller.listener.names=CONTROLLER',
-    `log.dirs=${directory}`,
+    `log.dirs=${escapeProperty(directory)}`,
   ]
   writeFileSync(file, lines.join('\n'))
   const config = loadServerConfig(file, [], silentLog)

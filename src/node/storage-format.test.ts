@@ -14,6 +14,7 @@ import { systemPorts } from './system/ports.ts'
 import { readProperties } from './properties-file.ts'
 import { loadServerConfig } from './server-properties.ts'
 import { describeStorage, formatStorage } from './storage-format.ts'
+import { escapeProperty } from '../cli/dev/secure-files.ts'
 
 const lines: string[] = []
 const log: Log = { write: (_level, _event, message) => void lines.push(message) }
@@ -30,7 +31,7 @@ function node(t: TestContext, ...more: readonly string[]) {
     'listeners=PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:19092',
     'controller.listener.names=CONTROLLER',
     'listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT',
-    `log.dirs=${join(directory, 'a')},${join(directory, 'b')}`,
+    escapeProperty(`log.dirs=${join(directory, 'a')},${join(directory, 'b')}`),
   ]
   writeFileSync(path, [...own, ...more].join('\n'))
   return { directory, path }
@@ -149,8 +150,8 @@ test('every error in server.properties is reported with its line, and the status
   const { path } = node(t, 'num.partitions=many', '# fine', 'min.insync.replicas=0')
   const { exitCode, message } = problem(() => loadServerConfig(path, [], log))
   assert.equal(exitCode, 64)
-  assert.match(message, new RegExp(`${path}:8: num.partitions`))
-  assert.match(message, new RegExp(`${path}:10: min.insync.replica`))
+  assert.ok(message.includes(`${path}:8: num.partitions`), message)
+  assert.ok(message.includes(`${path}:10: min.insync.replica`), message)
 })
 
 test('properties without effect share one warning, and an override takes precedence over the file', (t) => {

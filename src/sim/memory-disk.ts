@@ -426,7 +426,7 @@ function sectorsOf(position: number, bytes: number): number {
 }
 
 function segments(path: string): readonly string[] {
-  return path.split('/').filter((name) => name !== '' && name !== '.')
+  return path.split(/[/\\]/).filter((name) => name !== '' && name !== '.')
 }
 
 function parentPath(path: string): string {

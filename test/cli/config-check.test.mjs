@@ -3,7 +3,7 @@ import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { runCli, spawnCli } from '../rig/cli.mjs'
-import { removeDirectory, temporaryDirectory } from '../rig/processes.mjs'
+import { escapePath, removeDirectory, temporaryDirectory } from '../rig/processes.mjs'
 
 const directory = temporaryDirectory('config-check')
 const [file, data] = [join(directory, 'server.properties'), join(directory, 'data')]
@@ -13,7 +13,7 @@ const valid = [
   'controller.quorum.voters=1@127.0.0.1:24001',
   'listeners=PLAINTEXT://127.0.0.1:24000,CONTROLLER://127.0.0.1:24001',
   'controller.listener.names=CONTROLLER',
-  `log.dirs=${data}`,
+  `log.dirs=${escapePath(data)}`,
 ]
 after(() => removeDirectory(directory))
 
@@ -50,7 +50,7 @@ test('variables apply only with --from-env, and an error names its variable', as
 })
 
 test('a key store that cannot be read is an error', async () => {
-  const tls = [`ssl.keystore.location=${join(directory, 'missing.p12')}`, 'ssl.keystore.password=S3CRET']
+  const tls = [`ssl.keystore.location=${escapePath(join(directory, 'missing.p12'))}`, 'ssl.keystore.password=S3CRET']
   const { status, stdout } = await check(['listener.security.protocol.map=PLAINTEXT:SSL,CONTROLLER:SSL', ...tls])
   assert.equal(status, 1)
   assert.match(stdout, /^error .*ssl\.keystore\.location.*\nfailed +1 error/m)

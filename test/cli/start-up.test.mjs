@@ -28,7 +28,9 @@ function sourcesOf(url) {
   return [url.slice(url.lastIndexOf('dist/')), ...Array.from(bundled, ([, name]) => name)]
 }
 
-test('a plaintext node starts without the console, TLS, OAuth, ZooKeeper, regex and HTTP framework code', async () => {
+const skip = process.platform === 'win32' && 'needs SIGTERM: a killed process writes no coverage report'
+
+test('a plaintext node starts without the console, TLS, OAuth, ZooKeeper, regex and HTTP framework code', { skip }, async () => {
   const coverage = temporaryDirectory('coverage')
   const cluster = await startCluster({
     nodes: 1,

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { dist } from './build.mjs'
 import { classArchiveFlags, jarsDirectory, kafka39ClassPath, kafka44Jars, log4j } from './peers.mjs'
-import { spawnBound, until } from './processes.mjs'
+import { escapePath, spawnBound, until } from './processes.mjs'
 import { releasedMain } from './released.mjs'
 import { connect } from './wire.mjs'
 
@@ -92,7 +92,7 @@ export class Node {
     this.flags = []
     /** @type {readonly string[]} a wrapper command for later starts; it must exec its arguments */
     this.startedBy = []
-    const lines = Object.entries(properties).map(([key, value]) => `${key}=${value}`)
+    const lines = Object.entries(properties).map(([key, value]) => `${key}=${escapePath(String(value))}`)
     writeFileSync(this.file, `${lines.join('\n')}\n`)
   }
 

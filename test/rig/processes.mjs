@@ -5,7 +5,7 @@ import { randomInt } from 'node:crypto'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { isAbsolute, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { onPath } from './peers.mjs'
 
@@ -34,6 +34,9 @@ export function temporaryDirectory(name) {
   directories.add(directory)
   return directory
 }
+
+/** Escapes the backslashes of a Windows path for a properties file. Other values are already in that file's syntax. @param {string} value */
+export const escapePath = (value) => (isAbsolute(value) ? value.replaceAll('\\', '\\\\') : value)
 
 /** Removes a temporary directory early. @param {string} directory */
 export function removeDirectory(directory) {

@@ -1,6 +1,7 @@
 // Runs `odradek dev` of a given build on a given data directory.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
+import { existsSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import kafkajs from 'kafkajs'
@@ -35,15 +36,18 @@ export async function startDev(dist, data, settings = {}) {
   })
   assert.match(output, /Ready in/)
   const brokers = nodeIndexes.map((i) => `127.0.0.1:${port + i}`)
+  const logDirs = nodeIndexes.map((i) => join(data, `node-${i + 1}`, 'log'))
   return {
     pid: child.pid,
     port,
-    logDirs: nodeIndexes.map((i) => join(data, `node-${i + 1}`, 'log')),
+    logDirs,
     kafka: new kafkajs.Kafka({ brokers, logLevel: kafkajs.logLevel.NOTHING, connectionTimeout: 10_000, retry: { retries: 10 } }),
     async stop() {
       child.kill('SIGTERM')
       await closed
-      assert.equal(child.exitCode, 0, output)
+      // On Windows the signal kills at once. The nodes then shut down because their IPC channels close.
+      if (process.platform === 'win32') await until('the nodes have stopped', () => !logDirs.some((it) => existsSync(join(it, '.lock'))))
+      else assert.equal(child.exitCode, 0, output)
     },
   }
 }

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { normalize } from 'node:path'
 import { test } from 'node:test'
 import { configOf, dynamicController, staticController } from '../storage-fixture.test.ts'
 import { checkLayout, derivedProperties } from './layout.ts'
@@ -13,8 +14,11 @@ test('a further broker has its own id, ports and directories, the same rack and 
   assert.deepEqual([config.nodeId, config.hostId, config.brokerRack, config.processRoles], [2001, 1, 'z', ['broker']])
   assert.deepEqual([addresses(config.listeners), addresses(config.advertisedListeners)], [[':9112'], ['h1:9112']])
   assert.deepEqual(config.httpListener, { host: '::1', port: 9664 })
-  assert.deepEqual([config.logDirs, config.metadataLogDir], [['/a/node.2001', '/b/node.2001'], '/m/node.2001'])
-  assert.equal(config.staticConfig.get('cordoned.log.dirs'), '/b/node.2001')
+  assert.deepEqual(
+    [config.logDirs, config.metadataLogDir],
+    [[normalize('/a/node.2001'), normalize('/b/node.2001')], normalize('/m/node.2001')],
+  )
+  assert.equal(config.staticConfig.get('cordoned.log.dirs'), normalize('/b/node.2001'))
 })
 
 test('over ZooKeeper, each broker has a controller listener of its own', () => {
