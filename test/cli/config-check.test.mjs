@@ -25,7 +25,7 @@ function check(lines, flags = [], env = {}) {
 test('a valid file passes, and its directories are not created', async () => {
   const { status, stdout } = await check(['num.network.threads=3'], ['--strict'])
   assert.equal(status, 0)
-  assert.match(stdout, /^note +\S+:7: num\.network\.threads .*\nok +0 errors, 0 warnings\n$/)
+  assert.match(stdout, /^note .+:7: num\.network\.threads .*\nok +0 errors, 0 warnings\n$/)
   assert.equal(existsSync(data), false)
 })
 
