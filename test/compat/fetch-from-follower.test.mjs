@@ -3,13 +3,13 @@ import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
-import { startCluster } from '../rig/cluster.mjs'
 import { without } from '../rig/peers.mjs'
+import { startSteadyCluster } from '../rig/steady-cluster.mjs'
 
 const run = promisify(execFile)
 
 test('librdkafka fetches from the replica in its rack', { skip: without('kcat') }, async (t) => {
-  const cluster = await startCluster({
+  const cluster = await startSteadyCluster({
     properties: { 'replica.selector.class': 'org.apache.kafka.common.replica.RackAwareReplicaSelector' },
     perNode: async (addresses) => addresses.map(({ id }) => ({ 'broker.rack': `rack-${id}` })),
   })

@@ -3,16 +3,16 @@ import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { after, before, describe, test } from 'node:test'
 import { promisify } from 'node:util'
-import { startCluster } from '../rig/cluster.mjs'
 import { franzBinary, without } from '../rig/peers.mjs'
+import { startSteadyCluster } from '../rig/steady-cluster.mjs'
 
 const execute = promisify(execFile)
 
 describe('franz-go', { skip: without('franz') }, () => {
-  /** @type {Awaited<ReturnType<typeof startCluster>>} */
+  /** @type {Awaited<ReturnType<typeof startSteadyCluster>>} */
   let cluster
   before(async () => {
-    cluster = await startCluster()
+    cluster = await startSteadyCluster()
     const topics = [{ name: 'go', numPartitions: 3, replicationFactor: 3, assignments: [], configs: [] }]
     await cluster.ask('createTopics', 7, { topics, timeoutMs: 10_000, validateOnly: false })
     await cluster.waitInSync('go')

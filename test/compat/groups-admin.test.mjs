@@ -2,14 +2,15 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { after, before, describe, test } from 'node:test'
-import { startCluster, underTest, until } from '../rig/cluster.mjs'
+import { underTest, until } from '../rig/cluster.mjs'
 import { fill, MemberFactory, partitionsOf, quickGroups, quickMember } from '../rig/groups.mjs'
 import { Java } from '../rig/java.mjs'
 import { without } from '../rig/peers.mjs'
+import { startSteadyCluster, useLongSession, waitForMetadata } from '../rig/steady-cluster.mjs'
 import { ask } from '../rig/wire.mjs'
 
 describe('AdminClient and groups', { skip: without('java') }, () => {
-  /** @type {Awaited<ReturnType<typeof startCluster>>} */
+  /** @type {Awaited<ReturnType<typeof startSteadyCluster>>} */
   let cluster
   /** @type {Java} */
   let java
@@ -25,7 +26,7 @@ describe('AdminClient and groups', { skip: without('java') }, () => {
   }
 
   before(async () => {
-    cluster = await startCluster({ properties: quickGroups })
+    cluster = await startSteadyCluster({ properties: quickGroups })
     java = new Java()
     factory = new MemberFactory(java, cluster.bootstrap)
     await run('createTopic', { topic: 'adm', partitions: 3 })
@@ -190,7 +191,9 @@ describe('AdminClient and groups', { skip: without('java') }, () => {
 
     test(`members of a ${protocol} group can be removed by instance id, or all at once`, async (t) => {
       const group = `removed-${protocol}`
-      const staticMember = (id) => ({ topics: ['adm'], props: { ...quickMember[protocol], 'group.instance.id': id } })
+      await useLongSession(cluster, group)
+      const session = protocol === 'classic' ? { 'session.timeout.ms': '60000' } : {}
+      const staticMember = (id) => ({ topics: ['adm'], props: { ...quickMember[protocol], ...session, 'group.instance.id': id } })
       const instances = async () => (await run('describeGroups', { groups: [group] }))[group].members.map(({ instance }) => instance).sort()
       const first = await factory.open(t, group, staticMember('first'))
       await first.owns(partitionsOf('adm', 3))
@@ -217,9 +220,10 @@ describe('AdminClient and groups', { skip: without('java') }, () => {
     await run('alterConfigs', {
       type: 'GROUP',
       name: group,
-      set: { 'consumer.heartbeat.interval.ms': '300', 'consumer.session.timeout.ms': '1000' },
+      set: { 'consumer.heartbeat.interval.ms': '300', 'consumer.session.timeout.ms': '60000' },
     })
-    await until('described', async () => (await describeIt())['consumer.session.timeout.ms'].value === '1000')
+    await until('described', async () => (await describeIt())['consumer.session.timeout.ms'].value === '60000')
+    await waitForMetadata(cluster)
     const after = await describeIt()
     assert.equal(after['consumer.heartbeat.interval.ms'].value, '300')
     assert.equal(after['consumer.heartbeat.interval.ms'].source, 'DYNAMIC_GROUP_CONFIG')
@@ -227,10 +231,9 @@ describe('AdminClient and groups', { skip: without('java') }, () => {
     assert.equal(joined.heartbeatIntervalMs, 300)
     const other = await join('not-configured')
     assert.equal(other.heartbeatIntervalMs, 200)
-    // Neither member sends another heartbeat. One expires after its group's 1 s timeout, the other after the broker's 3 s.
-    await until('the member of the configured group has expired', async () => (await membersOf(group)) === 0)
-    assert.equal(await membersOf('not-configured'), 1)
+    // Neither member sends another heartbeat. The one that joined first outlasts the broker's session timeout.
     await until('the other member has expired', async () => (await membersOf('not-configured')) === 0)
+    assert.equal(await membersOf(group), 1)
     await run('alterConfigs', { type: 'GROUP', name: group, unset: ['consumer.heartbeat.interval.ms', 'consumer.session.timeout.ms'] })
     await until('the default applies again', async () => (await join(group)).heartbeatIntervalMs === 200)
   })

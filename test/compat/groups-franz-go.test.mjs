@@ -3,10 +3,11 @@ import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { after, before, describe, test } from 'node:test'
 import { promisify } from 'node:util'
-import { startCluster, until } from '../rig/cluster.mjs'
+import { until } from '../rig/cluster.mjs'
 import { runRebalanceScenario, waitBalanced, GroupFixture, MemberProcess } from '../rig/rebalance-scenario.mjs'
 import { assertExactly, partitionsOf, quickGroups } from '../rig/groups.mjs'
 import { franzBinary, without } from '../rig/peers.mjs'
+import { startSteadyCluster } from '../rig/steady-cluster.mjs'
 
 const execute = promisify(execFile)
 const variants = {
@@ -17,12 +18,12 @@ const variants = {
 }
 
 describe('franz-go groups', { skip: without('franz') }, () => {
-  /** @type {Awaited<ReturnType<typeof startCluster>>} */
+  /** @type {Awaited<ReturnType<typeof startSteadyCluster>>} */
   let cluster
   /** @type {GroupFixture} */
   let fixture
   before(async () => {
-    cluster = await startCluster({ properties: quickGroups })
+    cluster = await startSteadyCluster({ properties: quickGroups })
     fixture = new GroupFixture(cluster)
   })
   after(async () => {

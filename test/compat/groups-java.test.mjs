@@ -1,7 +1,7 @@
 // The Java KafkaConsumer in groups of both protocols: delivery, offset commits and rebalances.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
-import { startCluster, until } from '../rig/cluster.mjs'
+import { until } from '../rig/cluster.mjs'
 import {
   assertExactly,
   assertInOrder,
@@ -15,9 +15,10 @@ import {
 } from '../rig/groups.mjs'
 import { Java } from '../rig/java.mjs'
 import { without } from '../rig/peers.mjs'
+import { startSteadyCluster, waitForMetadata } from '../rig/steady-cluster.mjs'
 
 describe('KafkaConsumer in groups', { skip: without('java') }, () => {
-  /** @type {Awaited<ReturnType<typeof startCluster>>} */
+  /** @type {Awaited<ReturnType<typeof startSteadyCluster>>} */
   let cluster
   /** @type {Java} */
   let java
@@ -36,7 +37,7 @@ describe('KafkaConsumer in groups', { skip: without('java') }, () => {
   const all = (partitions, offset) => Object.fromEntries(partitions.map((name) => [name, offset]))
 
   before(async () => {
-    cluster = await startCluster({ properties: quickGroups })
+    cluster = await startSteadyCluster({ properties: quickGroups })
     java = new Java()
     factory = new MemberFactory(java, cluster.bootstrap)
   })
@@ -76,7 +77,8 @@ describe('KafkaConsumer in groups', { skip: without('java') }, () => {
         assertInOrder(first)
         await until(
           'all offsets are committed',
-          async () => (await first.state()).commits > 0 && Object.values(await committed(named('g'))).every((it) => it === 50),
+          async () =>
+            (await first.state()).commits > 0 && Object.values(await committed(named('g'))).filter((it) => it === 50).length === 3,
         )
         assert.deepEqual(await committed(named('g')), all(partitions, 50))
         await first.close()
@@ -233,6 +235,7 @@ describe('KafkaConsumer in groups', { skip: without('java') }, () => {
         await create(named('pat.c'), 1)
         await it.owns([named('pat.a-0'), named('pat.b-0'), named('pat.b-1'), named('pat.c-0')])
         await run('createPartitions', { topic: named('pat.a'), total: 2 })
+        await waitForMetadata(cluster)
         await cluster.waitInSync(named('pat.a'))
         await it.owns([named('pat.a-0'), named('pat.a-1'), named('pat.b-0'), named('pat.b-1'), named('pat.c-0')])
         await send(named('pat.a'), 2, 5)
@@ -259,7 +262,7 @@ describe('KafkaConsumer in groups', { skip: without('java') }, () => {
         await stalling.owns(partitions)
         const healthy = await factory.open(t, named('lazy'), { topics: [topic], ...member() })
         await waitAssigned([stalling, healthy], partitions)
-        await stalling.act('stall', { ms: 2500, later: true })
+        await stalling.act('stall', { ms: 5000, later: true })
         await healthy.owns(partitions)
         await waitAssigned([stalling, healthy], partitions)
         assert.ok(

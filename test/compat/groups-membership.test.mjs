@@ -2,7 +2,7 @@
 // protocols.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
-import { startCluster, until } from '../rig/cluster.mjs'
+import { until } from '../rig/cluster.mjs'
 import {
   assertExactly,
   assertInOrder,
@@ -16,6 +16,7 @@ import {
 } from '../rig/groups.mjs'
 import { Java } from '../rig/java.mjs'
 import { without } from '../rig/peers.mjs'
+import { startSteadyCluster, useLongSession } from '../rig/steady-cluster.mjs'
 
 const clientAssignor = (name) => ({
   ...quickMember.classic,
@@ -23,7 +24,7 @@ const clientAssignor = (name) => ({
 })
 
 describe('KafkaConsumer group membership', { skip: without('java') }, () => {
-  /** @type {Awaited<ReturnType<typeof startCluster>>} */
+  /** @type {Awaited<ReturnType<typeof startSteadyCluster>>} */
   let cluster
   /** @type {Java} */
   let java
@@ -43,7 +44,7 @@ describe('KafkaConsumer group membership', { skip: without('java') }, () => {
     )
 
   before(async () => {
-    cluster = await startCluster({ properties: quickGroups })
+    cluster = await startSteadyCluster({ properties: quickGroups })
     java = new Java()
     factory = new MemberFactory(java, cluster.bootstrap)
   })
@@ -164,6 +165,7 @@ describe('KafkaConsumer group membership', { skip: without('java') }, () => {
         const topic = named('restart')
         const partitions = partitionsOf(topic, 4)
         await create(topic, 4)
+        await useLongSession(cluster, topic)
         const longSession = { 'session.timeout.ms': '20000' }
         const options = (id) => ({
           topics: [topic],

@@ -4,10 +4,11 @@ import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { after, before, describe, test } from 'node:test'
 import { promisify } from 'node:util'
-import { startCluster, until } from '../rig/cluster.mjs'
+import { until } from '../rig/cluster.mjs'
 import { runRebalanceScenario, waitBalanced, GroupFixture, MemberProcess } from '../rig/rebalance-scenario.mjs'
 import { assertExactly, partitionsOf, quickGroups } from '../rig/groups.mjs'
 import { pythonProgram, without } from '../rig/peers.mjs'
+import { startSteadyCluster, useLongSession } from '../rig/steady-cluster.mjs'
 
 const execute = promisify(execFile)
 const quick = { 'session.timeout.ms': 3000, 'heartbeat.interval.ms': 200 }
@@ -30,12 +31,12 @@ async function ownsSoon(member, partitions) {
 }
 
 describe('Python client groups', { skip: without('python') }, () => {
-  /** @type {Awaited<ReturnType<typeof startCluster>>} */
+  /** @type {Awaited<ReturnType<typeof startSteadyCluster>>} */
   let cluster
   /** @type {GroupFixture} */
   let fixture
   before(async () => {
-    cluster = await startCluster({ properties: quickGroups })
+    cluster = await startSteadyCluster({ properties: quickGroups })
     fixture = new GroupFixture(cluster)
   })
   after(async () => {
@@ -87,6 +88,7 @@ describe('Python client groups', { skip: without('python') }, () => {
       const topic = `static-${protocol}`
       const partitions = partitionsOf(topic, 4)
       await fixture.create(topic, 4)
+      await useLongSession(cluster, topic)
       const session = protocol === 'classic' ? { 'session.timeout.ms': 20_000, 'heartbeat.interval.ms': 200 } : {}
       const member = (id) => {
         const it = open('confluent-kafka', topic, topic, { 'group.protocol': protocol, 'group.instance.id': id, ...session })

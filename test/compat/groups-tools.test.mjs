@@ -3,15 +3,16 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
-import { startCluster, temporaryDirectory, until } from '../rig/cluster.mjs'
+import { temporaryDirectory, until } from '../rig/cluster.mjs'
 import { fill, MemberFactory, partitionsOf, quickGroups, quickMember, waitAssigned } from '../rig/groups.mjs'
 import { Java, startTool } from '../rig/java.mjs'
 import { without } from '../rig/peers.mjs'
+import { startSteadyCluster, waitForMetadata } from '../rig/steady-cluster.mjs'
 
 const protocols = ['classic', 'consumer']
 
 describe("Kafka's tools and groups", { skip: without('java') }, () => {
-  /** @type {Awaited<ReturnType<typeof startCluster>>} */
+  /** @type {Awaited<ReturnType<typeof startSteadyCluster>>} */
   let cluster
   /** @type {Java} */
   let java
@@ -41,7 +42,7 @@ describe("Kafka's tools and groups", { skip: without('java') }, () => {
   }
 
   before(async () => {
-    cluster = await startCluster({ properties: quickGroups })
+    cluster = await startSteadyCluster({ properties: quickGroups })
     java = new Java()
     factory = new MemberFactory(java, cluster.bootstrap)
     directory = temporaryDirectory('group-tools')
@@ -159,11 +160,11 @@ describe("Kafka's tools and groups", { skip: without('java') }, () => {
   })
 
   test('consumer-groups resets offsets with every strategy', async () => {
-    const minute = 60_000
-    const base = Date.now() - 60 * minute
+    const hour = 3_600_000
+    const base = Date.now() - 60 * hour
     await create('reset', 2)
     const records = Array.from({ length: 20 }, (_, i) =>
-      [0, 1].map((partition) => ({ partition, value: `v${i}`, timestamp: base + i * minute })),
+      [0, 1].map((partition) => ({ partition, value: `v${i}`, timestamp: base + i * hour })),
     ).flat()
     await call('produce', { topic: 'reset', records })
     for (const partition of [0, 1]) await call('deleteRecords', { topic: 'reset', partition, before: 2 })
@@ -178,8 +179,8 @@ describe("Kafka's tools and groups", { skip: without('java') }, () => {
       [['--shift-by', '3'], 8],
       [['--shift-by', '-2'], 3],
       [['--shift-by', '-9'], 2],
-      [['--by-duration', 'PT50M30S'], 10],
-      [['--to-datetime', new Date(base + 7 * minute).toISOString().replace('Z', '')], 7],
+      [['--by-duration', 'PT50H30M'], 10],
+      [['--to-datetime', new Date(base + 7 * hour).toISOString().replace('Z', '')], 7],
       [['--to-current'], 5],
     ]
     for (const [args, expected] of strategies) {
@@ -239,6 +240,7 @@ describe("Kafka's tools and groups", { skip: without('java') }, () => {
       /Completed updating config for group seen-consumer/,
     )
     await until('described', async () => (await run('configs', '--describe', ...group)).includes('consumer.session.timeout.ms=4000'))
+    await waitForMetadata(cluster)
     await run('configs', '--alter', ...group, '--delete-config', 'consumer.session.timeout.ms')
   })
 
@@ -340,10 +342,12 @@ class EventChecker {
   }
 
   update() {
-    this.tools.forEach((tool, index) => {
-      for (const line of tool.lines.slice(this.seen[index])) this.take(index, JSON.parse(line))
-      this.seen[index] = tool.lines.length
-    })
+    const unseen = this.tools.flatMap(({ lines }, index) =>
+      lines.slice(this.seen[index]).map((line) => ({ index, event: JSON.parse(line) })),
+    )
+    this.seen = this.tools.map(({ lines }) => lines.length)
+    // One consumer resumes at the other's commit, so the order across consumers matters.
+    for (const { index, event } of unseen.sort((a, b) => a.event.timestamp - b.event.timestamp)) this.take(index, event)
   }
 
   take(index, event) {

@@ -1,20 +1,25 @@
 // Apache Kafka's Java clients, unmodified and with default settings: AdminClient, KafkaProducer, and KafkaConsumer with assign.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
-import { quorumMode, ascending, startCluster, until } from '../rig/cluster.mjs'
+import { quorumMode, ascending, until } from '../rig/cluster.mjs'
 import { Java } from '../rig/java.mjs'
 import { without } from '../rig/peers.mjs'
+import { startSteadyCluster, waitForMetadata } from '../rig/steady-cluster.mjs'
 
 describe('Java clients', { skip: without('java') }, () => {
-  /** @type {Awaited<ReturnType<typeof startCluster>>} */
+  /** @type {Awaited<ReturnType<typeof startSteadyCluster>>} */
   let cluster
   /** @type {Java} */
   let java
   /** @param {string} what @param {object} options */
-  const run = (what, options) => java.run(what, { bootstrap: cluster.bootstrap, ...options })
+  const run = async (what, options) => {
+    const result = await java.run(what, { bootstrap: cluster.bootstrap, ...options })
+    await waitForMetadata(cluster)
+    return result
+  }
 
   before(async () => {
-    cluster = await startCluster()
+    cluster = await startSteadyCluster()
     java = new Java()
   })
   after(async () => {

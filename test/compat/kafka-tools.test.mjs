@@ -4,13 +4,14 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
-import { quorumMode, ascending, startCluster, temporaryDirectory, until } from '../rig/cluster.mjs'
+import { quorumMode, ascending, temporaryDirectory, until } from '../rig/cluster.mjs'
 import { Java, toolProcess } from '../rig/java.mjs'
 import { without } from '../rig/peers.mjs'
 import { stockClient } from '../rig/plain-server.mjs'
+import { startSteadyCluster, waitForMetadata } from '../rig/steady-cluster.mjs'
 
 describe("Kafka's tools", { skip: without('java') }, () => {
-  /** @type {Awaited<ReturnType<typeof startCluster>>} */
+  /** @type {Awaited<ReturnType<typeof startSteadyCluster>>} */
   let cluster
   /** @type {Java} */
   let java
@@ -18,7 +19,7 @@ describe("Kafka's tools", { skip: without('java') }, () => {
   let directory
 
   before(async () => {
-    cluster = await startCluster()
+    cluster = await startSteadyCluster()
     java = new Java()
     directory = temporaryDirectory('tools')
   })
@@ -31,6 +32,7 @@ describe("Kafka's tools", { skip: without('java') }, () => {
   const runWith = async (status, name, ...args) => {
     const it = await java.tool(name, '--bootstrap-server', cluster.bootstrap, ...args)
     assert.equal(it.status, status, `${name} ${args.join(' ')}\n${it.out}\n${it.err}`)
+    await waitForMetadata(cluster)
     return it.out
   }
   const run = (name, ...args) => runWith(0, name, ...args)

@@ -2,9 +2,10 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { after, before, describe, test } from 'node:test'
-import { startCluster, until } from '../rig/cluster.mjs'
+import { until } from '../rig/cluster.mjs'
 import { spawnBound } from '../rig/processes.mjs'
 import { without } from '../rig/peers.mjs'
+import { startSteadyCluster } from '../rig/steady-cluster.mjs'
 
 const timeoutMs = 30_000
 
@@ -27,11 +28,11 @@ function kcat(args, input = '') {
 }
 
 describe('kcat', { skip: without('kcat') }, () => {
-  /** @type {Awaited<ReturnType<typeof startCluster>>} */
+  /** @type {Awaited<ReturnType<typeof startSteadyCluster>>} */
   let cluster
 
   before(async () => {
-    cluster = await startCluster({ properties: { 'group.initial.rebalance.delay.ms': 100 } })
+    cluster = await startSteadyCluster({ properties: { 'group.initial.rebalance.delay.ms': 100 } })
   })
   after(() => cluster?.stop())
 

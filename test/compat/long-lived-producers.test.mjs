@@ -4,10 +4,11 @@ import { createInterface } from 'node:readline'
 import { after, before, describe, test } from 'node:test'
 import { Kafka, logLevel, Partitioners } from 'kafkajs'
 import { recordsOf } from '../rig/build.mjs'
-import { startCluster, until } from '../rig/cluster.mjs'
+import { until } from '../rig/cluster.mjs'
 import { javaProgram } from '../rig/java.mjs'
 import { pythonProgram, without } from '../rig/peers.mjs'
 import { spawnBound } from '../rig/processes.mjs'
+import { startSteadyCluster, waitForMetadata } from '../rig/steady-cluster.mjs'
 import { ask } from '../rig/wire.mjs'
 
 const timeoutMs = 20_000
@@ -49,7 +50,7 @@ const clients = [
 ]
 
 describe('a long-lived idempotent producer', { concurrency: true }, () => {
-  /** @type {Awaited<ReturnType<typeof startCluster>>} */
+  /** @type {Awaited<ReturnType<typeof startSteadyCluster>>} */
   let cluster
   before(async () => {
     const properties = {
@@ -57,13 +58,15 @@ describe('a long-lived idempotent producer', { concurrency: true }, () => {
       'log.retention.check.interval.ms': 200,
       'log.initial.task.delay.ms': 200,
     }
-    cluster = await startCluster({ properties })
+    cluster = await startSteadyCluster({ properties })
   })
   after(() => cluster?.stop())
 
   async function create(name, brokerIds) {
     const topics = [{ name, numPartitions: -1, replicationFactor: -1, assignments: [{ partitionIndex: 0, brokerIds }], configs: [] }]
     assert.equal((await cluster.ask('createTopics', 7, { topics, timeoutMs })).topics[0].errorCode, 0)
+    // A lagging broker could report the same leader for the deleted topic of this name.
+    await waitForMetadata(cluster)
     await untilLeader(name, brokerIds[0])
   }
 

@@ -165,11 +165,12 @@ describe('share groups', { skip: without('java') }, () => {
   test('after kill -9 of the leader, no record is lost and no confirmed acceptance is delivered again', async () => {
     const total = 600
     await createQueue('failover', accepted(total))
+    const leader = await cluster.leaderOf('failover')
     const props = { 'share.acquire.mode': 'record_limit', 'max.poll.records': 10 }
     // The client's close waits for its session on the dead broker until the timeout.
     for (let worker = 0; worker < 2; worker += 1) await startWorker('failover', { props, pauseMs: 40, closeMs: 500 })
     await until('some records are accepted', () => deliveries.length >= 50, patience)
-    cluster.signal(await cluster.leaderOf('failover'), 'SIGKILL')
+    cluster.signal(leader, 'SIGKILL')
     assert.ok(deliveries.length < total, 'the leader was killed after the last delivery')
     await finish('failover')
 

@@ -1,15 +1,15 @@
 // Transactions with librdkafka, kafka-python, franz-go and the Java clients of Kafka 3.9, which predate transaction version 2 (KIP-890).
 import { after, before, describe } from 'node:test'
-import { startCluster } from '../rig/cluster.mjs'
 import { CommandProcess } from '../rig/command-process.mjs'
 import { java39Program } from '../rig/java.mjs'
 import { franzBinary, pythonProgram, without } from '../rig/peers.mjs'
+import { startSteadyCluster } from '../rig/steady-cluster.mjs'
 import { quickTransactions, transactionTests } from '../rig/transaction-scenario.mjs'
 
-/** @type {Awaited<ReturnType<typeof startCluster>>} */
+/** @type {Awaited<ReturnType<typeof startSteadyCluster>>} */
 let cluster
 before(async () => {
-  cluster = await startCluster({ properties: quickTransactions })
+  cluster = await startSteadyCluster({ properties: quickTransactions })
 })
 after(() => cluster?.stop())
 

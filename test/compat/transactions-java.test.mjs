@@ -1,13 +1,13 @@
 // Transactions with Apache Kafka's Java clients.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
-import { startCluster } from '../rig/cluster.mjs'
 import { Java } from '../rig/java.mjs'
 import { without } from '../rig/peers.mjs'
+import { startSteadyCluster } from '../rig/steady-cluster.mjs'
 import { createTopics, quickTransactions, TransactionSteps, transactionTests } from '../rig/transaction-scenario.mjs'
 
 describe('Java transactions', { skip: without('java') }, () => {
-  /** @type {Awaited<ReturnType<typeof startCluster>>} */
+  /** @type {Awaited<ReturnType<typeof startSteadyCluster>>} */
   let cluster
   /** @type {Java} */
   let java
@@ -15,7 +15,7 @@ describe('Java transactions', { skip: without('java') }, () => {
 
   before(async () => {
     java = new Java()
-    cluster = await startCluster({
+    cluster = await startSteadyCluster({
       properties: { ...quickTransactions, 'transaction.abort.timed.out.transaction.cleanup.interval.ms': 500 },
     })
   })

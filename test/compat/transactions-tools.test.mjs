@@ -2,16 +2,17 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { buildBatch } from '../rig/build.mjs'
-import { startCluster, until } from '../rig/cluster.mjs'
+import { until } from '../rig/cluster.mjs'
 import { Java } from '../rig/java.mjs'
 import { without } from '../rig/peers.mjs'
+import { startSteadyCluster } from '../rig/steady-cluster.mjs'
 import { createTopics, quickTransactions, transactionCoordinatorOf, TransactionSteps } from '../rig/transaction-scenario.mjs'
 import { ask } from '../rig/wire.mjs'
 
 const hourMs = 3_600_000
 
 describe('kafka-transactions', { skip: without('java') }, () => {
-  /** @type {Awaited<ReturnType<typeof startCluster>>} */
+  /** @type {Awaited<ReturnType<typeof startSteadyCluster>>} */
   let cluster
   /** @type {Java} */
   let java
@@ -35,7 +36,7 @@ describe('kafka-transactions', { skip: without('java') }, () => {
 
   before(async () => {
     java = new Java()
-    cluster = await startCluster({ properties: { ...quickTransactions, 'transaction.partition.verification.enable': 'false' } })
+    cluster = await startSteadyCluster({ properties: { ...quickTransactions, 'transaction.partition.verification.enable': 'false' } })
   })
   after(async () => {
     await java?.stop()

@@ -117,14 +117,18 @@ func admin(ctx context.Context, seeds []string, topic string) {
 	var configs kadm.ResourceConfigs
 	for start := time.Now(); time.Since(start) < timeout; time.Sleep(20 * time.Millisecond) {
 		configs = must(client.DescribeTopicConfigs(ctx, topic))
-		if valueOf(configs[0], "max.message.bytes") == value && len(must(client.Metadata(ctx, topic)).Topics[topic].Partitions) == 5 {
+		metadata = must(client.Metadata(ctx, topic))
+		if valueOf(configs[0], "max.message.bytes") == value && len(metadata.Topics[topic].Partitions) == 5 {
 			break
 		}
 	}
 	result["retention"] = valueOf(configs[0], "retention.ms")
 	result["maxMessage"] = valueOf(configs[0], "max.message.bytes")
-	result["grown"] = len(must(client.Metadata(ctx, topic)).Topics[topic].Partitions)
+	result["grown"] = len(metadata.Topics[topic].Partitions)
 	ends := must(client.ListEndOffsets(ctx, topic))
+	for start := time.Now(); time.Since(start) < timeout && (ends.Error() != nil || len(ends[topic]) < 5); time.Sleep(20 * time.Millisecond) {
+		ends = must(client.ListEndOffsets(ctx, topic))
+	}
 	check(ends.Error())
 	result["ends"] = len(ends[topic])
 	dirs := must(client.DescribeAllLogDirs(ctx, nil))

@@ -35,10 +35,11 @@ export class GroupFixture {
   /** Produces `count` records to each partition, with the values that assertExactly expects: `topic-0:0`, `topic-0:1`, … */
   async send(topic, partitions, count, from = 0) {
     await this.producer.connect()
-    const messages = Array.from({ length: partitions }, (_, partition) =>
-      Array.from({ length: count }, (__, i) => ({ partition, value: `${topic}-${partition}:${from + i}` })),
-    ).flat()
-    await this.producer.send({ topic, acks: -1, messages })
+    // kafkajs drops a partition's records if its leader moves during a send to several partitions.
+    for (let partition = 0; partition < partitions; partition += 1) {
+      const messages = Array.from({ length: count }, (_, i) => ({ partition, value: `${topic}-${partition}:${from + i}` }))
+      await this.producer.send({ topic, acks: -1, messages })
+    }
   }
 
   /** The node and port of a group's coordinator. @param {string} group */

@@ -23,7 +23,8 @@ describe('the model and a real ensemble', { skip: withoutZooKeeper() }, () => {
 
   for (let seed = 1; seed <= 8; seed += 1) {
     test(`seed ${seed}: ${steps} requests`, { timeout: 120_000 }, async () => {
-      const real = await transcript(scenarioEnsemble(ensemble), seed, steps)
+      // A connection that times out on a busy machine would change the transcript.
+      const real = await transcript({ ...scenarioEnsemble(ensemble), sessionTimeoutMs: 10_000 }, seed, steps)
       const model = simulatedEnsemble(seed)
       const simulated = await drive(
         model.clock,

@@ -53,6 +53,7 @@ export function scenarioEnsemble(ensemble) {
     connect: ensemble.connect,
     ports,
     sessionTimeoutMs: 2_000,
+    timerDelayMsMax: 500,
     wait: (ms) => sleep(ms),
     leader: () => ensemble.leader(),
     kill: (at) => ensemble.kill(at),

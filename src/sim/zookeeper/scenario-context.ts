@@ -12,6 +12,8 @@ export interface Ensemble {
   readonly ports: { readonly clock: Clock; readonly entropy: Entropy; readonly network: Network }
   /** The session timeout that clients request, and that the ensemble grants. */
   readonly sessionTimeoutMs: Millis
+  /** The longest delay of a timer on a busy machine. Absent with simulated time. */
+  readonly timerDelayMsMax?: Millis
   wait(ms: Millis): Promise<void>
   /** The index of the leader; -1 if there is none. */
   leader(): Promise<number>
@@ -45,6 +47,10 @@ export class ScenarioContext {
 
   get sessionTimeoutMs(): Millis {
     return this.ensemble.sessionTimeoutMs
+  }
+
+  get timerDelayMsMax(): Millis {
+    return this.ensemble.timerDelayMsMax ?? 0
   }
 
   now(): Millis {

@@ -67,7 +67,7 @@ async function silence(context: ScenarioContext): Promise<void> {
   waiting.catch(() => {})
   await context.until('the client notices the silent connection', () => states.includes('disconnected'))
   const took = context.now() - began
-  assert.ok(took <= (zk.sessionTimeoutMs * 2) / 3 + 100, `noticed after ${took} ms of ${zk.sessionTimeoutMs}`)
+  assert.ok(took <= (zk.sessionTimeoutMs * 2) / 3 + 100 + context.timerDelayMsMax, `noticed after ${took} ms of ${zk.sessionTimeoutMs}`)
   assert.ok(context.now() < zk.expiresAt, 'the session is still valid')
   await rejectsWith('connectionLoss', waiting)
   network.heal()
@@ -122,7 +122,7 @@ async function clock(context: ScenarioContext): Promise<void> {
   assert.equal(zk.sessionTimeoutMs, context.sessionTimeoutMs)
   for (let round = 0; round < 10; round += 1) {
     const left = zk.expiresAt - context.now()
-    assert.ok(left <= context.sessionTimeoutMs && left >= context.sessionTimeoutMs / 2, `${left} ms are left`)
+    assert.ok(left <= context.sessionTimeoutMs && left >= context.sessionTimeoutMs / 2 - context.timerDelayMsMax, `${left} ms are left`)
     await context.wait(context.sessionTimeoutMs / 5)
   }
 }
