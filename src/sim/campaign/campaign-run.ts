@@ -32,6 +32,13 @@ import { NetworkFaults } from './network-faults.ts'
 const topic = 'campaign'
 /** The cluster must recover within this time after the faults end. */
 const healMsMax: Millis = 30_000
+/**
+ * The scrubber gets this long to find corruption under load, and the rest of its time after the clients have stopped. With `segment.ms=1`
+ * on a slow disk, producers create segments faster than the scrubber reads them.
+ */
+const scrubUnderLoadMsMax: Millis = 15_000
+/** The scrubber reads a segment's records and its two indexes, one after another. */
+const scrubReadsPerSegment = 3
 /** Time limit for the clients to finish their operations. */
 const quietMsMax: Millis = 30_000
 /** Extra time for the final read. A fetch reads from one segment, and boundary settings can put every record in a segment of its own. */
@@ -260,10 +267,11 @@ export class CampaignRun {
     await this.untilNothingIsStuck(() => {
       this.startAll(away)
       this.restartNodesWithOfflineDirectories(alive)
+      const awaitsScrubber = away === null && clock.mono() - begin < scrubUnderLoadMsMax
       const silence = this.workload.acknowledged > acknowledged ? [] : ['no produce has succeeded']
       return [
         ...obstacles(this.world, alive),
-        ...(away === null ? this.corruption.describe() : []),
+        ...(awaitsScrubber ? this.corruption.describe() : []),
         ...silence,
         ...this.workload.obstacles(),
         ...(stalledTransactions?.() ?? []),
@@ -274,14 +282,14 @@ export class CampaignRun {
   }
 
   /** @throws Violation */
-  private async untilNothingIsStuck(check: () => readonly string[]): Promise<void> {
+  private async untilNothingIsStuck(check: () => readonly string[], limitMs = healMsMax): Promise<void> {
     const { clock } = this.world
     const begin = clock.mono()
     for (let stuck = check(); stuck.length > 0; stuck = check()) {
       checkInvariant(
-        clock.mono() - begin < healMsMax,
+        clock.mono() - begin < limitMs,
         'REP-15',
-        () => `not recovered after ${healMsMax / 1000} s without faults:\n  ${stuck.join('\n  ')}`,
+        () => `not recovered after ${limitMs / 1000} s without faults:\n  ${stuck.join('\n  ')}`,
       )
       await this.passUntil(clock.mono() + 50)
     }
@@ -315,12 +323,13 @@ export class CampaignRun {
   /** Faults can take effect after the cluster looked healthy: an isolated node gets fenced, or a controlled shutdown completes. */
   private untilIdle(): Promise<void> {
     const { world } = this
+    const scrubMsMax = this.corruption.segmentsToScrub() * scrubReadsPerSegment * this.options.diskDelayMs
     return this.untilNothingIsStuck(() => {
       this.startAll(null)
       this.restartNodesWithOfflineDirectories(this.nodes.ids)
       const undelivered = this.quorumChecker instanceof EnsembleChecker ? this.quorumChecker.undelivered() : []
       return [...obstacles(world, this.nodes.ids), ...laggingNodes(world), ...undelivered, ...this.corruption.describe()]
-    })
+    }, healMsMax + scrubMsMax)
   }
 
   private checkHistory(): void {

@@ -79,6 +79,14 @@ test('corruption and misdirected writes are never served and are repaired', asyn
   assert.ok(corruptions > 0)
 })
 
+test('the scrubber may find corruption after the clients have stopped', async () => {
+  const cluster = { nodes: 3, partitions: 1, latencyMs: 10, pieceBytesMax: 65_536, durable: false, hasBoundarySettings: false }
+  const clients = { producers: 1, readers: 0, classicMembers: 0, consumerMembers: 0, hasAdmin: false, transactions: null }
+  const faults = { faults: ['corrupt'], faultsMs: 8_000, pauseMsMax: 900, healsInTwoSteps: false } as const
+  const { failure } = await runSeed(1, { overrides: { ...cluster, ...clients, ...faults, scrubMs: 40_000 } })
+  assert.equal(failure === null ? '' : describeFailure(failure), '')
+})
+
 for (const quorum of ['kraft', 'zookeeper'] as const) {
   test(`a share group survives faults, with the same digest in two runs (${quorum})`, async () => {
     const overrides = { quorum, workload: 'share', share: { ...drawShare(2), failureProbability: 0.3 } } as const

@@ -61,6 +61,13 @@ export class CorruptionTracker {
     return [...new Set(this.present().map(({ node, path, position }) => `${path} of node ${node} is corrupt at byte ${position}`))]
   }
 
+  /** The number of segments on the running nodes that have corrupt data. */
+  segmentsToScrub(): number {
+    const nodes = new Set(this.present().map(({ node }) => node))
+    const replicas = [...nodes].flatMap((node) => [...(this.world.node(node).incarnation?.broker.partitions ?? [])])
+    return replicas.reduce((sum, { log }) => sum + log.segmentCount, 0)
+  }
+
   /** Corruption in files that still have their names. An entry is dropped once its node is running and the whole replica verifies. */
   private present(): readonly Corruption[] {
     const isInPlace = (it: Corruption): boolean => this.world.node(it.node).disk.fileAt(it.path) === it.file
