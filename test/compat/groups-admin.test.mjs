@@ -3,10 +3,10 @@ import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { after, before, describe, test } from 'node:test'
 import { underTest, until } from '../rig/cluster.mjs'
-import { fill, MemberFactory, partitionsOf, quickGroups, quickMember } from '../rig/groups.mjs'
+import { fill, MemberFactory, partitionsOf, quickMember } from '../rig/groups.mjs'
 import { Java } from '../rig/java.mjs'
 import { without } from '../rig/peers.mjs'
-import { startSteadyCluster, useLongSession, waitForMetadata } from '../rig/steady-cluster.mjs'
+import { startSteadyCluster, steadyGroups, waitForMetadata } from '../rig/steady-cluster.mjs'
 import { ask } from '../rig/wire.mjs'
 
 describe('AdminClient and groups', { skip: without('java') }, () => {
@@ -26,7 +26,7 @@ describe('AdminClient and groups', { skip: without('java') }, () => {
   }
 
   before(async () => {
-    cluster = await startSteadyCluster({ properties: quickGroups })
+    cluster = await startSteadyCluster({ properties: steadyGroups })
     java = new Java()
     factory = new MemberFactory(java, cluster.bootstrap)
     await run('createTopic', { topic: 'adm', partitions: 3 })
@@ -191,7 +191,6 @@ describe('AdminClient and groups', { skip: without('java') }, () => {
 
     test(`members of a ${protocol} group can be removed by instance id, or all at once`, async (t) => {
       const group = `removed-${protocol}`
-      await useLongSession(cluster, group)
       const session = protocol === 'classic' ? { 'session.timeout.ms': '60000' } : {}
       const staticMember = (id) => ({ topics: ['adm'], props: { ...quickMember[protocol], ...session, 'group.instance.id': id } })
       const instances = async () => (await run('describeGroups', { groups: [group] }))[group].members.map(({ instance }) => instance).sort()
@@ -216,13 +215,13 @@ describe('AdminClient and groups', { skip: without('java') }, () => {
     const group = 'configured'
     const describeIt = () => run('describeConfigs', { type: 'GROUP', name: group })
     const before = await describeIt()
-    assert.deepEqual([before['consumer.heartbeat.interval.ms'].value, before['consumer.session.timeout.ms'].value], ['200', '3000'])
+    assert.deepEqual([before['consumer.heartbeat.interval.ms'].value, before['consumer.session.timeout.ms'].value], ['200', '45000'])
     await run('alterConfigs', {
       type: 'GROUP',
       name: group,
-      set: { 'consumer.heartbeat.interval.ms': '300', 'consumer.session.timeout.ms': '60000' },
+      set: { 'consumer.heartbeat.interval.ms': '300', 'consumer.session.timeout.ms': '1000' },
     })
-    await until('described', async () => (await describeIt())['consumer.session.timeout.ms'].value === '60000')
+    await until('described', async () => (await describeIt())['consumer.session.timeout.ms'].value === '1000')
     await waitForMetadata(cluster)
     const after = await describeIt()
     assert.equal(after['consumer.heartbeat.interval.ms'].value, '300')
@@ -231,9 +230,9 @@ describe('AdminClient and groups', { skip: without('java') }, () => {
     assert.equal(joined.heartbeatIntervalMs, 300)
     const other = await join('not-configured')
     assert.equal(other.heartbeatIntervalMs, 200)
-    // Neither member sends another heartbeat. The one that joined first outlasts the broker's session timeout.
-    await until('the other member has expired', async () => (await membersOf('not-configured')) === 0)
-    assert.equal(await membersOf(group), 1)
+    // Neither member sends another heartbeat. Only one has the short session timeout.
+    await until('the member of the configured group has expired', async () => (await membersOf(group)) === 0)
+    assert.equal(await membersOf('not-configured'), 1)
     await run('alterConfigs', { type: 'GROUP', name: group, unset: ['consumer.heartbeat.interval.ms', 'consumer.session.timeout.ms'] })
     await until('the default applies again', async () => (await join(group)).heartbeatIntervalMs === 200)
   })

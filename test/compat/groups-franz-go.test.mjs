@@ -5,9 +5,9 @@ import { after, before, describe, test } from 'node:test'
 import { promisify } from 'node:util'
 import { until } from '../rig/cluster.mjs'
 import { runRebalanceScenario, waitBalanced, GroupFixture, MemberProcess } from '../rig/rebalance-scenario.mjs'
-import { assertExactly, partitionsOf, quickGroups } from '../rig/groups.mjs'
+import { assertExactly, partitionsOf } from '../rig/groups.mjs'
 import { franzBinary, without } from '../rig/peers.mjs'
-import { startSteadyCluster } from '../rig/steady-cluster.mjs'
+import { startSteadyCluster, steadyGroups, useShortSession } from '../rig/steady-cluster.mjs'
 
 const execute = promisify(execFile)
 const variants = {
@@ -23,7 +23,7 @@ describe('franz-go groups', { skip: without('franz') }, () => {
   /** @type {GroupFixture} */
   let fixture
   before(async () => {
-    cluster = await startSteadyCluster({ properties: quickGroups })
+    cluster = await startSteadyCluster({ properties: steadyGroups })
     fixture = new GroupFixture(cluster)
   })
   after(async () => {
@@ -40,6 +40,7 @@ describe('franz-go groups', { skip: without('franz') }, () => {
   for (const [name, variant] of Object.entries(variants)) {
     const topic = name.replace(' ', '-')
     test(`${name}: members join, leave and crash; each record is delivered once, in order`, async (t) => {
+      await useShortSession(cluster, topic)
       await runRebalanceScenario(t, { fixture, topic, open: () => open({ ...variant, group: topic, topic }) })
     })
   }

@@ -8,14 +8,13 @@ import {
   fill,
   MemberFactory,
   partitionsOf,
-  quickGroups,
   quickMember,
   waitAssigned,
   waitForRecords,
 } from '../rig/groups.mjs'
 import { Java } from '../rig/java.mjs'
 import { without } from '../rig/peers.mjs'
-import { startSteadyCluster, waitForMetadata } from '../rig/steady-cluster.mjs'
+import { startSteadyCluster, steadyGroups, useShortSession, waitForMetadata } from '../rig/steady-cluster.mjs'
 
 describe('KafkaConsumer in groups', { skip: without('java') }, () => {
   /** @type {Awaited<ReturnType<typeof startSteadyCluster>>} */
@@ -37,7 +36,7 @@ describe('KafkaConsumer in groups', { skip: without('java') }, () => {
   const all = (partitions, offset) => Object.fromEntries(partitions.map((name) => [name, offset]))
 
   before(async () => {
-    cluster = await startSteadyCluster({ properties: quickGroups })
+    cluster = await startSteadyCluster({ properties: steadyGroups })
     java = new Java()
     factory = new MemberFactory(java, cluster.bootstrap)
   })
@@ -182,6 +181,7 @@ describe('KafkaConsumer in groups', { skip: without('java') }, () => {
         const group = named('shared')
         await create(topic, 6)
         const options = { topics: [topic], commit: 'sync', ...member() }
+        await useShortSession(cluster, topic)
         const victim = new Java()
         t.after(() => victim.kill())
         let sent = 0

@@ -9,14 +9,13 @@ import {
   fill,
   MemberFactory,
   partitionsOf,
-  quickGroups,
   quickMember,
   waitAssigned,
   waitForRecords,
 } from '../rig/groups.mjs'
 import { Java } from '../rig/java.mjs'
 import { without } from '../rig/peers.mjs'
-import { startSteadyCluster, useLongSession } from '../rig/steady-cluster.mjs'
+import { startSteadyCluster, steadyGroups, useShortSession } from '../rig/steady-cluster.mjs'
 
 const clientAssignor = (name) => ({
   ...quickMember.classic,
@@ -44,7 +43,7 @@ describe('KafkaConsumer group membership', { skip: without('java') }, () => {
     )
 
   before(async () => {
-    cluster = await startSteadyCluster({ properties: quickGroups })
+    cluster = await startSteadyCluster({ properties: steadyGroups })
     java = new Java()
     factory = new MemberFactory(java, cluster.bootstrap)
   })
@@ -165,7 +164,6 @@ describe('KafkaConsumer group membership', { skip: without('java') }, () => {
         const topic = named('restart')
         const partitions = partitionsOf(topic, 4)
         await create(topic, 4)
-        await useLongSession(cluster, topic)
         const longSession = { 'session.timeout.ms': '20000' }
         const options = (id) => ({
           topics: [topic],
@@ -211,6 +209,7 @@ describe('KafkaConsumer group membership', { skip: without('java') }, () => {
         const topic = named('leaves')
         const partitions = partitionsOf(topic, 3)
         await create(topic, 3)
+        await useShortSession(cluster, topic)
         const open = (id) => factory.open(t, topic, { topics: [topic], props: staticProps(id) })
         const stays = await open('stays')
         const leaves = await open('leaves')

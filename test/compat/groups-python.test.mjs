@@ -6,9 +6,9 @@ import { after, before, describe, test } from 'node:test'
 import { promisify } from 'node:util'
 import { until } from '../rig/cluster.mjs'
 import { runRebalanceScenario, waitBalanced, GroupFixture, MemberProcess } from '../rig/rebalance-scenario.mjs'
-import { assertExactly, partitionsOf, quickGroups } from '../rig/groups.mjs'
+import { assertExactly, partitionsOf } from '../rig/groups.mjs'
 import { pythonProgram, without } from '../rig/peers.mjs'
-import { startSteadyCluster, useLongSession } from '../rig/steady-cluster.mjs'
+import { startSteadyCluster, steadyGroups, useShortSession } from '../rig/steady-cluster.mjs'
 
 const execute = promisify(execFile)
 const quick = { 'session.timeout.ms': 3000, 'heartbeat.interval.ms': 200 }
@@ -36,7 +36,7 @@ describe('Python client groups', { skip: without('python') }, () => {
   /** @type {GroupFixture} */
   let fixture
   before(async () => {
-    cluster = await startSteadyCluster({ properties: quickGroups })
+    cluster = await startSteadyCluster({ properties: steadyGroups })
     fixture = new GroupFixture(cluster)
   })
   after(async () => {
@@ -54,6 +54,7 @@ describe('Python client groups', { skip: without('python') }, () => {
   for (const [name, { client, settings }] of Object.entries(variants)) {
     const topic = name.replaceAll(/[^a-z]+/g, '-')
     test(`${name}: members join, leave and crash; each record is delivered once, in order`, async (t) => {
+      await useShortSession(cluster, topic)
       await runRebalanceScenario(t, { fixture, topic, open: () => open(client, topic, topic, settings) })
     })
 
@@ -88,7 +89,6 @@ describe('Python client groups', { skip: without('python') }, () => {
       const topic = `static-${protocol}`
       const partitions = partitionsOf(topic, 4)
       await fixture.create(topic, 4)
-      await useLongSession(cluster, topic)
       const session = protocol === 'classic' ? { 'session.timeout.ms': 20_000, 'heartbeat.interval.ms': 200 } : {}
       const member = (id) => {
         const it = open('confluent-kafka', topic, topic, { 'group.protocol': protocol, 'group.instance.id': id, ...session })

@@ -4,10 +4,10 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { temporaryDirectory, until } from '../rig/cluster.mjs'
-import { fill, MemberFactory, partitionsOf, quickGroups, quickMember, waitAssigned } from '../rig/groups.mjs'
+import { fill, MemberFactory, partitionsOf, quickMember, waitAssigned } from '../rig/groups.mjs'
 import { Java, startTool } from '../rig/java.mjs'
 import { without } from '../rig/peers.mjs'
-import { startSteadyCluster, waitForMetadata } from '../rig/steady-cluster.mjs'
+import { startSteadyCluster, steadyGroups, useShortSession, waitForMetadata } from '../rig/steady-cluster.mjs'
 
 const protocols = ['classic', 'consumer']
 
@@ -42,7 +42,7 @@ describe("Kafka's tools and groups", { skip: without('java') }, () => {
   }
 
   before(async () => {
-    cluster = await startSteadyCluster({ properties: quickGroups })
+    cluster = await startSteadyCluster({ properties: steadyGroups })
     java = new Java()
     factory = new MemberFactory(java, cluster.bootstrap)
     directory = temporaryDirectory('group-tools')
@@ -277,6 +277,7 @@ describe("Kafka's tools and groups", { skip: without('java') }, () => {
       const topic = `verified-${protocol}`
       await create(topic, 3)
       await send(topic, 3, 100)
+      await useShortSession(cluster, topic)
       const start = () => {
         const config = file('verifiable.properties', 'heartbeat.interval.ms=200\n')
         const session = protocol === 'classic' ? ['--session-timeout', '3000', '--command-config', config] : []

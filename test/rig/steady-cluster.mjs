@@ -1,7 +1,11 @@
 // Helpers that keep tests of clients independent of the machine's speed.
 import assert from 'node:assert/strict'
 import { startCluster, until } from './cluster.mjs'
+import { quickGroups } from './groups.mjs'
 import { ask } from './wire.mjs'
+
+/** Broker properties for quick rebalances, without expiring a member of the consumer protocol that waits for the CPU or restarts. */
+export const steadyGroups = { ...quickGroups, 'group.consumer.session.timeout.ms': 45_000 }
 
 /**
  * Starts a cluster whose brokers are not fenced when they wait for the CPU. Fencing would change leaders, leader epochs and ISRs.
@@ -29,11 +33,11 @@ async function metadataOffsetOf({ port }) {
 }
 
 /**
- * Gives a group of the consumer protocol a session timeout that outlasts the restart of a member.
+ * Gives a group of the consumer protocol a short session timeout, for a test that waits for a member to expire.
  * @param {Awaited<ReturnType<typeof startCluster>>} cluster @param {string} group
  */
-export async function useLongSession(cluster, group) {
-  const configs = [{ name: 'consumer.session.timeout.ms', value: '60000', configOperation: 0 }]
+export async function useShortSession(cluster, group) {
+  const configs = [{ name: 'consumer.session.timeout.ms', value: '3000', configOperation: 0 }]
   const resources = [{ resourceType: 32, resourceName: group, configs }]
   const { responses } = await cluster.ask('incrementalAlterConfigs', 1, { resources })
   assert.equal(responses[0].errorCode, 0)
