@@ -1,6 +1,6 @@
 import { type Clock, DiskError, type Log, type Timer } from '../../base/ports.ts'
 import { sleep } from '../../base/time-slices.ts'
-import type { Millis } from '../../base/units.ts'
+import type { Millis, Timestamp } from '../../base/units.ts'
 import type { ScrubControl } from '../../log/scrubbing/scrubber.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
@@ -15,6 +15,8 @@ export interface ScrubberOptions {
 
 /** Long waits are split into steps of this length, so that `stop` takes effect promptly. */
 const waitMsMax: Millis = 200
+/** The first round leaves the disk to replication after a start, but must begin even on a broker that restarts every day. */
+const firstRoundDelayMsMax: Millis = 60 * 60_000
 
 /**
  * Finds corruption in data that no client reads. It repeatedly verifies every segment of every log, at a limited rate and in time slices,
@@ -26,6 +28,8 @@ export class Scrubber {
   private readonly hosted: Pick<HostedPartitions, 'all'>
   private readonly options: ScrubberOptions
   private readonly failures: TaskFailures
+  /** Selects the first log of each round, so that rounds which restarts interrupt do not always miss the same logs. */
+  private readonly startedAt: Timestamp
   private timer: Timer | null = null
   private stopped = false
   /** The time at which the bytes read so far are within the rate limit. */
@@ -36,11 +40,12 @@ export class Scrubber {
     this.log = ports.log
     this.hosted = hosted
     this.options = options
+    this.startedAt = ports.clock.wall()
     this.failures = new TaskFailures(ports, 'Scrubbing')
   }
 
   start(): void {
-    if (this.options.bytesPerSecond > 0) this.beginAfter(this.options.intervalMs)
+    if (this.options.bytesPerSecond > 0) this.beginAfter(Math.min(this.options.intervalMs, firstRoundDelayMsMax))
   }
 
   stop(): void {
@@ -60,7 +65,9 @@ export class Scrubber {
   private async round(): Promise<void> {
     const began = this.clock.mono()
     let [bytes, logs, corrupt] = [0, 0, 0]
-    for (const partition of [...this.hosted.all()]) {
+    const partitions = [...this.hosted.all()]
+    const first = this.startedAt % partitions.length
+    for (const partition of [...partitions.slice(first), ...partitions.slice(0, first)]) {
       if (this.stopped) return
       if (partition.directory.failure !== null || this.failures.isBackingOff(partition)) continue
       const found = await this.scrub(partition)
