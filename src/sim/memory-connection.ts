@@ -55,6 +55,11 @@ export class MemoryConnection implements Connection {
     this.serverPort = serverPort
   }
 
+  /** This end opened the connection. */
+  get isClient(): boolean {
+    return this.localPort !== this.serverPort
+  }
+
   join(peer: MemoryConnection): void {
     this.peer = peer
   }

@@ -15,6 +15,19 @@ export interface MemoryNetworkOptions {
   readonly seed?: number
 }
 
+/** A firewall rule. It matches the connections that `from` opens, in both of their directions. */
+export interface FirewallRule {
+  readonly from: Place
+  /** Default: every place. */
+  readonly to?: Place
+  /** The listener's port. Default: every port. */
+  readonly port?: number
+  /** With `drop`, dials time out and sent data waits. With `reject`, dials get ECONNREFUSED and open connections are reset. */
+  readonly action: 'drop' | 'reject'
+  /** Open connections keep working, as behind a stateful firewall. */
+  readonly newOnly?: boolean
+}
+
 type Acceptor = (connection: Connection) => void
 
 interface Bound {
@@ -27,7 +40,7 @@ const dialRetriesMs: readonly Millis[] = [0, 1_000, 3_000, 7_000, 15_000]
 
 /**
  * An in-memory network driven by a clock. Written bytes arrive in order, in chunks, after the latency. Traffic between two places (see
- * `from`) passes over a directed link, which `change` can block, delay or throttle.
+ * `from`) passes over a directed link, which `change` can block, delay or throttle. `addRule` blocks single ports.
  */
 export class MemoryNetwork implements Network {
   readonly latencyMs: Millis
@@ -41,7 +54,7 @@ export class MemoryNetwork implements Network {
   /** The place of each address. An entry outlives its listener, because the machine does not move. */
   private readonly places = new Map<string, Place>()
   private readonly frozen = new Set<string>()
-  private readonly rejections = new Set<{ readonly from: readonly Place[]; readonly port: number }>()
+  private readonly rules = new Set<FirewallRule>()
   private readonly open = new Set<MemoryConnection>()
   private nextPort = 40_000
 
@@ -90,7 +103,11 @@ export class MemoryNetwork implements Network {
     const to = this.places.get(`${host}:${port}`) ?? ''
     const now = this.clock.mono()
     if (this.frozen.has(`${host}:${port}`) || this.links.isQuiet(from, to, now) || this.links.isQuiet(to, from, now)) return false
-    return !this.links.stateOf(from, to).refusesNew
+    return !this.links.stateOf(from, to).refusesNew && !this.hasRule('drop', from, to, port)
+  }
+
+  private hasRule(action: FirewallRule['action'], from: Place, to: Place, port: number): boolean {
+    return [...this.rules].some((rule) => rule.action === action && matches(rule, from, to, port))
   }
 
   private connect(from: Place, host: string, port: number): Promise<Connection> {
@@ -98,7 +115,7 @@ export class MemoryNetwork implements Network {
     return new Promise((resolve, reject) => {
       this.clock.after(this.delayOf(from, to, 0), () => {
         const bound = this.listeners.get(`${host}:${port}`)
-        const isRejected = [...this.rejections].some((it) => it.port === port && it.from.includes(from))
+        const isRejected = this.hasRule('reject', from, to, port)
         if (bound === undefined || isRejected) return reject(new NetworkError('ECONNREFUSED', `dial ${host}:${port}: refused`))
         const own = { place: from, host: '127.0.0.1', port: (this.nextPort += 1) }
         const [near, far] = connectedPair(this, { place: bound.place, host, port }, own)
@@ -155,15 +172,21 @@ export class MemoryNetwork implements Network {
     for (const connection of this.open) if (connection.serverPort === port) connection.destroy()
   }
 
-  /**
-   * Like a rejecting firewall in front of a running process: connections from these places to the port are reset, and new ones get
-   * ECONNREFUSED. Returns a function that removes the rule.
-   */
-  reject(from: readonly Place[], port: number): () => void {
-    const rule = { from, port }
-    this.rejections.add(rule)
-    for (const connection of [...this.open]) if (connection.serverPort === port && from.includes(connection.place)) connection.reset()
-    return () => void this.rejections.delete(rule)
+  /** Adds a firewall rule. Returns a function that removes the rule; waiting data then arrives at once. */
+  addRule(rule: FirewallRule): () => void {
+    const affected = (): readonly MemoryConnection[] => [...this.open].filter((it) => interrupts(rule, it))
+    this.rules.add(rule)
+    if (rule.action === 'reject') for (const connection of affected()) if (connection.isClient) connection.reset()
+    return () => {
+      this.rules.delete(rule)
+      if (rule.action === 'drop') for (const connection of affected()) connection.deliverAfter(this.latencyMs)
+    }
+  }
+
+  /** Rejects the connections from these places to a port. Returns a function that removes the rules. */
+  reject(places: readonly Place[], port: number): () => void {
+    const removals = places.map((from) => this.addRule({ from, port, action: 'reject' }))
+    return () => removals.forEach((remove) => remove())
   }
 
   /** Like SIGSTOP of the process at an address: nothing is delivered, and no connection is refused. */
@@ -179,12 +202,23 @@ export class MemoryNetwork implements Network {
   /** Whether delivery to this end is currently suspended. */
   isSuspended(connection: MemoryConnection): boolean {
     if (this.frozen.size > 0 && [...this.frozen].some((key) => key.endsWith(`:${connection.serverPort}`))) return true
+    for (const rule of this.rules) if (rule.action === 'drop' && interrupts(rule, connection)) return true
     return this.links.isQuiet(connection.remotePlace, connection.place, this.clock.mono() + timeGrain)
   }
 
   forget(connection: MemoryConnection): void {
     this.open.delete(connection)
   }
+}
+
+function matches(rule: FirewallRule, from: Place, to: Place, port: number): boolean {
+  return rule.from === from && (rule.to ?? to) === to && (rule.port ?? port) === port
+}
+
+/** Whether a rule applies to an open connection, given either of its ends. */
+function interrupts(rule: FirewallRule, { isClient, place, remotePlace, serverPort }: MemoryConnection): boolean {
+  if (rule.newOnly === true) return false
+  return isClient ? matches(rule, place, remotePlace, serverPort) : matches(rule, remotePlace, place, serverPort)
 }
 
 /** Tolerance for floating-point error when comparing times. */
