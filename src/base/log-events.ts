@@ -71,6 +71,9 @@ export const logEvents = {
     'registration-lost': 'The controller does not know the epoch of this broker.',
     'heartbeat-unanswered': 'No controller responds to heartbeats. Check the quorum and the network.',
     'heartbeat-answered': 'A controller responds to heartbeats again.',
+    'broker-isolated':
+      'The broker is cut off from the cluster, and sends its clients to other brokers. Check the network between the nodes.',
+    'broker-isolation-ended': 'The broker serves clients again.',
     'heartbeat-refused': 'The controller returned an error for a heartbeat.',
     'broker-was-fenced': 'This broker learned that it was fenced. It rejoins after catching up.',
     'deputy-failed':

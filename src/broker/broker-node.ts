@@ -21,6 +21,7 @@ import type { BrokerNodeOptions } from './broker-options.ts'
 import { type BrokerStatus, brokerStatus } from './broker-status.ts'
 import { GroupCoordinator } from './coordinators/group-coordinator.ts'
 import { TransactionCoordinator } from './coordinators/transaction-coordinator.ts'
+import { IsolationMonitor } from './isolation/isolation-monitor.ts'
 import { ExporterMetrics } from './lag/exporter-metrics.ts'
 import { Listeners } from './listeners/listeners.ts'
 import { openDirectories } from './log-dirs/directories.ts'
@@ -75,6 +76,7 @@ export class BrokerNode {
   private readonly verifier: PartitionVerifier
   private readonly markerWriter: MarkerWriter
   private readonly exporterMetrics: ExporterMetrics
+  private readonly isolation: IsolationMonitor
   private hasStarted = false
   private stopping: Promise<void> | null = null
 
@@ -115,6 +117,10 @@ export class BrokerNode {
     this.groups = this.createGroupCoordinator()
     this.transactions = this.createTransactionCoordinator()
     this.logDirs = new LogDirManager(this.context, this.metadataManager, this.replicas)
+    this.isolation = new IsolationMonitor(this.context, this.metadataManager, () => {
+      for (const partition of this.replicas.hosted.all()) partition.expireProduces()
+      this.listeners.disconnectClients()
+    })
     this.exporterMetrics = new ExporterMetrics(this.context, this.replicas.hosted, this.groups, this.shareState.persister)
   }
 
@@ -131,6 +137,7 @@ export class BrokerNode {
     this.groups.start()
     this.transactions.start()
     this.shareState.coordinator.start()
+    this.isolation.start()
     this.hasStarted = true
     const ms = Math.round(clock.mono() - startedAt)
     log.write('info', 'broker-ready', `Broker ${nodeId} started in ${ms} ms`, { nodeId, ms })
@@ -144,6 +151,7 @@ export class BrokerNode {
 
   private async shutDown(): Promise<void> {
     await this.metadataManager.beginShutdown()
+    this.isolation.stop()
     await this.logDirs.stop()
     this.verifierChannel.close()
     this.shares.stop()
@@ -174,6 +182,7 @@ export class BrokerNode {
     const { context, replicas, logDirs, hasStarted } = this
     this.listeners.collectMetrics(writer)
     this.transactions.collectMetrics(writer)
+    this.isolation.collectMetrics(writer)
     this.shares.collectMetrics(writer)
     this.deadLetters.collectMetrics(writer)
     await collectBroker(writer, { context, replicas, logDirs, hasStarted, lifecycle: this.metadataManager.lifecycle.state })
@@ -191,6 +200,7 @@ export class BrokerNode {
       nodeId: this.config.nodeId,
       image: view.image,
       lifecycle: this.metadataManager.lifecycle,
+      isIsolated: this.isolation.isIsolated,
       leaseLeftMs: this.metadataManager.leaseUntil - ports.clock.mono(),
       offlineDirectories: directories.filter((it) => it.failure !== null).length,
     })
@@ -383,6 +393,7 @@ export class BrokerNode {
       shareCoordinator: this.shareState.coordinator,
       shareOffsets: { persister: this.shareState.persister, endOffsets: this.exporterMetrics.endOffsets },
       gate: this.listeners.gate,
+      isolation: this.isolation,
       wrapHandlers: options.wrapHandlers,
       directories: servedDirectories(ports.disk, directories, hosted, moves),
       onDiskError: (partition, error) => this.logDirs.onDiskError(partition, error),

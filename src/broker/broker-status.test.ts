@@ -26,7 +26,14 @@ function statusOf(partitions: readonly Partial<RecordDraft<'partition'>>[], regi
         ...it,
       }),
     )
-  return brokerStatus({ nodeId: 1, image, lifecycle: { state: 'running', brokerEpoch: 5 }, leaseLeftMs: 1, offlineDirectories: 0 })
+  return brokerStatus({
+    nodeId: 1,
+    image,
+    lifecycle: { state: 'running', brokerEpoch: 5 },
+    isIsolated: false,
+    leaseLeftMs: 1,
+    offlineDirectories: 0,
+  })
 }
 
 test('replicas that are being added and partitions without a leader do not count as out of sync', () => {

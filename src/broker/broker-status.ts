@@ -10,6 +10,8 @@ export interface BrokerStatus {
   readonly state: LifecycleState
   /** Whether the controller has confirmed the broker's session recently. Otherwise its metadata may be stale. */
   readonly hasSession: boolean
+  /** The broker is cut off from the cluster, and refuses clients. */
+  readonly isIsolated: boolean
   /** The replicas that have to rejoin their ISR. */
   readonly outOfSync: { readonly count: number; readonly partitions: readonly string[] }
   readonly offlineDirectories: number
@@ -19,17 +21,19 @@ export interface BrokerStatusSource {
   readonly nodeId: NodeId
   readonly image: ClusterImage
   readonly lifecycle: { readonly state: LifecycleState; readonly brokerEpoch: number }
+  readonly isIsolated: boolean
   readonly leaseLeftMs: Millis
   readonly offlineDirectories: number
 }
 
-export function brokerStatus({ nodeId, image, lifecycle, leaseLeftMs, offlineDirectories }: BrokerStatusSource): BrokerStatus {
+export function brokerStatus({ nodeId, image, lifecycle, isIsolated, leaseLeftMs, offlineDirectories }: BrokerStatusSource): BrokerStatus {
   const registration = image.brokers.byId(nodeId)
   // The heartbeat response can arrive before the records that unfence the broker and change the ISRs.
   const isUnfenced = registration?.epoch === lifecycle.brokerEpoch && !registration.fenced
   return {
     state: lifecycle.state === 'running' && !isUnfenced ? 'fenced' : lifecycle.state,
     hasSession: leaseLeftMs > 0,
+    isIsolated,
     outOfSync: outOfSyncReplicas(image, nodeId),
     offlineDirectories,
   }

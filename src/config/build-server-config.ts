@@ -65,6 +65,7 @@ export function buildServerConfig(
     metadataLogMaxSnapshotIntervalMs: values.number('metadata.log.max.snapshot.interval.ms'),
     defaultReplicationFactor: values.number('default.replication.factor'),
     numPartitions: values.number('num.partitions'),
+    isolationDetectionEnable: values.boolean('odradek.isolation.detection.enable'),
     autoCreateTopicsEnable: values.boolean('auto.create.topics.enable'),
     deleteTopicEnable: values.boolean('delete.topic.enable'),
     autoLeaderRebalanceEnable: values.boolean('auto.leader.rebalance.enable'),

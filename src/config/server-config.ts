@@ -91,6 +91,7 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs, ShareCoordina
   readonly defaultReplicationFactor: number
   readonly numPartitions: number
   readonly autoCreateTopicsEnable: boolean
+  readonly isolationDetectionEnable: boolean
   readonly deleteTopicEnable: boolean
   readonly autoLeaderRebalanceEnable: boolean
   readonly leaderImbalanceCheckIntervalSeconds: number

@@ -2,7 +2,13 @@ import assert from 'node:assert/strict'
 import test from 'node:test'
 import { type BrokerHealth, type ControllerHealth, evaluate, healthChecks, type NodeHealth } from './health.ts'
 
-const broker: BrokerHealth = { state: 'running', hasSession: true, outOfSync: { count: 0, partitions: [] }, offlineDirectories: 0 }
+const broker: BrokerHealth = {
+  state: 'running',
+  hasSession: true,
+  isIsolated: false,
+  outOfSync: { count: 0, partitions: [] },
+  offlineDirectories: 0,
+}
 const controller: ControllerHealth = { leaderId: 2, hasJoined: true, isCaughtUp: true, isVoter: true }
 const voters = (...lags: number[]) => lags.map((lag, at) => ({ id: at + 1, logEndOffset: 7, lastCaughtUpAt: 10_000 - lag }))
 const healthy: NodeHealth = {
@@ -33,6 +39,7 @@ const cases: readonly (readonly [string, Partial<NodeHealth>, Record<string, str
     { started: 'starting', ready: 'starting', 'in-sync': 'starting', quorum: 'starting' },
   ],
   ['a node that shuts down', { isStopping: true }, { ready: 'shutting-down', 'in-sync': 'shutting-down' }],
+  ['an isolated broker', { broker: { ...broker, isIsolated: true } }, { ready: 'broker-isolated', 'in-sync': 'broker-isolated' }],
   ['a fenced broker', { broker: { ...broker, state: 'fenced' } }, { ready: 'broker-fenced', 'in-sync': 'broker-fenced' }],
   ['a broker outside an ISR', { broker: behind }, { 'in-sync': 'replicas-out-of-sync' }],
   [

@@ -4,7 +4,8 @@ import { type Millis, NO_NODE, type NodeId, type Offset, type Timestamp } from '
  * The health checks, as pure functions of a node's state. A check passes when it finds no reason to fail.
  *
  *  1. `in-sync` implies `ready`, and `ready` implies `started`.
- *  2. `ready` does not depend on the quorum once the node has joined it: brokers serve clients without an active controller.
+ *  2. `ready` does not depend on the quorum once the node has joined it: brokers serve clients without an active controller, unless
+ *     they are cut off from the other brokers.
  *  3. `in-sync` looks only at this node's own replicas and metadata log. A lost node therefore never makes another one fail it, as long as
  *     the quorum has a leader.
  *  4. `quorum` fails when the other voters are not known to be a majority.
@@ -18,6 +19,7 @@ export interface Reason {
     | 'starting'
     | 'shutting-down'
     | 'broker-fenced'
+    | 'broker-isolated'
     | 'no-controller-session'
     | 'replicas-out-of-sync'
     | 'log-directory-offline'
@@ -34,6 +36,7 @@ export interface Reason {
 export interface BrokerHealth {
   readonly state: 'starting' | 'fenced' | 'running' | 'shutting-down' | 'stopped'
   readonly hasSession: boolean
+  readonly isIsolated: boolean
   readonly outOfSync: { readonly count: number; readonly partitions: readonly string[] }
   readonly offlineDirectories: number
 }
@@ -74,6 +77,10 @@ export interface NodeHealth {
 const starting: Reason = { code: 'starting', message: 'The node is loading its logs, or waiting for the metadata quorum. See its log.' }
 const shuttingDown: Reason = { code: 'shutting-down', message: 'The node is shutting down.' }
 const unresponsive: Reason = { code: 'controller-unresponsive', message: 'The controller thread does not respond. Check its disk.' }
+const isolated: Reason = {
+  code: 'broker-isolated',
+  message: 'The broker is cut off from the cluster, and sends its clients to other brokers. Check the network between the nodes.',
+}
 const metadataBehind: Reason = {
   code: 'metadata-behind',
   message: 'The controller has not caught up with the quorum leader, or cannot reach it.',
@@ -107,7 +114,7 @@ function lifecycleReasons({ hasStarted, isStopping }: NodeHealth): readonly Reas
 /** The clients of a combined node use only its broker. */
 function readyReasons(node: NodeHealth): readonly Reason[] {
   const { broker, controller } = node
-  if (broker !== null) return fencingReasons(broker)
+  if (broker !== null) return broker.isIsolated ? [isolated] : fencingReasons(broker)
   return controller !== 'unresponsive' && controller?.hasJoined === true ? [] : metadataLogReasons(node)
 }
 
@@ -120,7 +127,7 @@ function replicaReasons({ broker, mayNameTopics }: NodeHealth): readonly Reason[
   if (broker === null) return []
   if (broker.state !== 'running') return fencingReasons(broker)
   const { count, partitions } = broker.outOfSync
-  const reasons: Reason[] = []
+  const reasons: Reason[] = broker.isIsolated ? [isolated] : []
   if (!broker.hasSession)
     reasons.push({ code: 'no-controller-session', message: 'No controller responds to heartbeats, so the broker may have been fenced.' })
   if (count === 0) return reasons

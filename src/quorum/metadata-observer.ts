@@ -1,4 +1,4 @@
-import type { Millis } from '../base/units.ts'
+import type { Millis, NodeId } from '../base/units.ts'
 import type { ClusterImage } from '../metadata/image.ts'
 import type { AliveBroker } from '../znodes/registration.ts'
 import type { QuorumLeader, QuorumListener } from './metadata-quorum.ts'
@@ -20,6 +20,8 @@ export interface MetadataObserver {
    * fence a broker.
    */
   readonly sessionUntil: Millis
+  /** The latest known voters. Only KRaft has them. */
+  voters?(): readonly NodeId[]
   /** Rejects when a service that is needed at startup is unreachable. The error message names the remedy. */
   start(listener: QuorumListener): Promise<void>
   stop(): Promise<void>

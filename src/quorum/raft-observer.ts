@@ -32,6 +32,7 @@ export function raftObserver(
       return node.kraftVersion
     },
     sessionUntil: Infinity,
+    voters: () => node.voters.map((it) => it.id),
     start: (listener) => node.start(listener),
     stop: () => node.stop(),
     onRegistered: () => {},

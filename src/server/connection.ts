@@ -59,6 +59,7 @@ interface Slot extends InFlightRequest, RequestTimes {
 }
 
 const emptyResponse: readonly Buffer[] = []
+const disconnectGraceMs: Millis = 100
 
 /**
  * One accepted connection. open → draining (no more requests are read, responses are sent) → ending (the last bytes are sent) → closed. Any
@@ -81,6 +82,7 @@ export class ServerConnection implements ConnectionContext {
   principal: Principal = anonymous
   softwareName = ''
   softwareVersion = ''
+  wasClosedByPeer = false
   private readonly host: ConnectionHost
   private readonly connection: Connection
   private readonly assembler: FrameAssembler
@@ -139,7 +141,10 @@ export class ServerConnection implements ConnectionContext {
       onHandshake: (peerSubject) => this.onHandshake(peerSubject),
       onHandshakeFailed: (cause) => this.onHandshakeFailed(cause),
       onDrain: () => this.onDrain(),
-      onClose: () => this.closed(),
+      onClose: (code) => {
+        this.wasClosedByPeer = code === null && this.state === 'open'
+        this.closed()
+      },
     })
   }
 
@@ -249,7 +254,7 @@ export class ServerConnection implements ConnectionContext {
   }
 
   /** False for other nodes, whose votes, heartbeats and replication must not wait behind client traffic. */
-  private get isClient(): boolean {
+  get isClient(): boolean {
     return !this.exempt && (this.listenerKind === 'broker' || this.isLoggingIn)
   }
 
@@ -474,6 +479,11 @@ export class ServerConnection implements ConnectionContext {
     this.state = 'draining'
     this.connection.pause()
     if (this.slots.length === 0 && this.outgoing.length === 0) this.end()
+  }
+
+  disconnect(): void {
+    this.drain()
+    this.host.after(disconnectGraceMs, () => this.destroy())
   }
 
   private end(): void {

@@ -37,6 +37,8 @@ export interface ConnectionContext {
   readonly quotas?: NodeQuotas | undefined
   /** Whether the peer can still receive a response. */
   readonly isOpen: boolean
+  /** The peer ended the connection with FIN, as opposed to a reset or a close by this side. */
+  readonly wasClosedByPeer: boolean
   /** Calls `run` once when the connection closes for any reason, or immediately if it is closed. Returns a function that unregisters it. */
   onClose(run: () => void): () => void
   /** Counts a response's errors and throttle time in the metrics. */
@@ -47,6 +49,8 @@ export interface ConnectionContext {
   holdRequests(): () => void
   /** Dispatches no request for this time (KIP-219). Responses are still sent, and the time counts towards no timeout. */
   muteFor(durationMs: Millis): void
+  /** Reads no more requests, sends the responses that are ready within a moment, and closes the connection. */
+  disconnect(): void
   /**
    * Marks the connection as coming from another node, so that the process-wide budgets never pause it. Replication must not wait for memory
    * that only replication can free.

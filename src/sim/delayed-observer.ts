@@ -31,6 +31,7 @@ export function delayedObserver(observer: MetadataObserver, clock: Clock, delayM
     get sessionUntil() {
       return observer.sessionUntil
     },
+    voters: () => observer.voters?.() ?? [],
     start: (listener) => observer.start(delayed(listener)),
     stop: () => observer.stop(),
     onRegistered: (broker) => observer.onRegistered(broker),

@@ -13,6 +13,8 @@ import { type Handlers, type HandlerTable, handlerTable } from '../../server/han
 import { saslHandlers } from '../../server/sasl-listener.ts'
 import type { BrokerNodeOptions } from '../broker-options.ts'
 import type { GroupCoordinator } from '../coordinators/group-coordinator.ts'
+import { isolatedHandlers } from '../isolation/isolated-handlers.ts'
+import type { IsolationMonitor } from '../isolation/isolation-monitor.ts'
 import type { StartupGate } from '../listeners/startup-gate.ts'
 import type { ReplicaMoves } from '../log-dirs/moves/replica-moves.ts'
 import type { ControllerChannel } from '../metadata/controller-channel.ts'
@@ -77,6 +79,7 @@ export interface BrokerParts {
   readonly shareOffsets: ShareOffsetSources
   readonly shares: SharePartitionManager
   readonly gate: StartupGate
+  readonly isolation: IsolationMonitor
   readonly wakeQueue: WakeQueue
   readonly directories: readonly ServedDirectory[]
   readonly longAppends: LongAppendOptions
@@ -133,7 +136,9 @@ export function brokerTable(parts: BrokerParts): HandlerTable {
   // Produce is decoded in place, except while it has to wait at the gate or if a wrapper may keep it.
   const copiesProduce = (): boolean => !gate.isOpen || wrapHandlers !== undefined
   const node = { kind: 'broker', ports, authorizer: view.acls?.authorizer ?? null, image: () => view.image } as const
-  const table: HandlerTable = handlerTable(gate.guard(authorizedHandlers(wrapHandlers?.(handlers) ?? handlers, node)), copiesProduce)
+  const authorized = authorizedHandlers(wrapHandlers?.(handlers) ?? handlers, node)
+  const served = isolatedHandlers(authorized, { clock: ports.clock, nodeId: view.config.nodeId, isolation: parts.isolation })
+  const table: HandlerTable = handlerTable(gate.guard(served), copiesProduce)
   return table
 }
 

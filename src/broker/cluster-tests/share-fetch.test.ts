@@ -369,7 +369,7 @@ test('an isolated leader stops delivering when its lease ends', async () => {
   const member = queue.member('1')
   assert.equal(await member.acquire({ maxRecords: 1 }), '0-0:1')
   for (const id of [1, 2, 3]) if (id !== leader) world.freeze(id)
-  await world.clock.advance(12_000)
+  await world.clock.advance(4_000)
   assert.equal((await member.fetch()).acquired, '')
 })
 

@@ -10,11 +10,14 @@ import { partitionOfKey } from './partition-of-key.ts'
 
 const groupId = 'g'
 const offsetsPartitions = 3
+/** A simulated kill resets every connection, so a last survivor would count as isolated. */
+const survivorServes = { 'odradek.isolation.detection.enable': 'false' }
 
-async function cluster(seed: number): Promise<ClusterWorld> {
+async function cluster(seed: number, properties: Readonly<Record<string, string>> = {}): Promise<ClusterWorld> {
   const world = new ClusterWorld(3, seed, {
     'offsets.topic.num.partitions': String(offsetsPartitions),
     'group.initial.rebalance.delay.ms': '0',
+    ...properties,
   })
   await world.startAll()
   await createTopic(world, 't', 3)
@@ -196,7 +199,7 @@ test('a controlled shutdown of the coordinator fails pending joins and moves its
 })
 
 test('a commit is not acknowledged while all other nodes are down, and acknowledged commits survive', async () => {
-  const world = await cluster(6)
+  const world = await cluster(6, survivorServes)
   const node = await coordinator(world)
   assert.equal(await commit(world, node, 5), ErrorCode.NONE)
   for (const other of others(world, node)) world.kill(other)
@@ -215,7 +218,7 @@ test('a commit is not acknowledged while all other nodes are down, and acknowled
 })
 
 test('ListGroups fails for as long as no controller is reachable, instead of returning an empty list', async () => {
-  const world = await cluster(7)
+  const world = await cluster(7, survivorServes)
   const node = await coordinator(world)
   const list = async () => ask(world, node, apis.listGroups, {})
   assert.equal(await commit(world, node, 5), ErrorCode.NONE)

@@ -98,6 +98,11 @@ export class Listeners {
     view.subscribe(() => follow(view.image))
   }
 
+  /** Closes every connection except those of followers. */
+  disconnectClients(): void {
+    for (const { connections } of this.servers) for (const connection of connections) if (connection.isClient) connection.disconnect()
+  }
+
   collectMetrics(writer: MetricWriter): void {
     collectRequests(writer, this.metrics, this.context.ports.clock.mono())
     collectConnections(writer, this.servers)

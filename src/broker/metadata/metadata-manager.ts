@@ -1,4 +1,4 @@
-import { type Millis, NO_UUID, type Offset, type Uuid } from '../../base/units.ts'
+import { type Millis, NO_UUID, type NodeId, type Offset, type Uuid } from '../../base/units.ts'
 import { withDialer } from '../../client/dialer.ts'
 import { controllerSecurity } from '../../config/client-security.ts'
 import type { MetadataObserver } from '../../quorum/metadata-observer.ts'
@@ -43,6 +43,11 @@ export class MetadataManager {
   /** The active controller's API versions, from the connection that is always open; null between controllers. */
   get controllerVersions(): PeerVersions | null {
     return this.heartbeatChannel.versions
+  }
+
+  /** Empty over ZooKeeper. */
+  get voters(): readonly NodeId[] {
+    return this.quorum.voters?.() ?? []
   }
 
   get kraftVersion(): number {

@@ -3,6 +3,9 @@ import type { Millis, NodeId } from '../../base/units.ts'
 import type { Contact } from '../../metadata/history-entry.ts'
 import type { ConnectionContext } from '../../server/handlers.ts'
 
+/** The last message on one connection may be read this long after the end of another. */
+const reorderMsMax: Millis = 100
+
 interface Link {
   lastMessageAt: Millis
   /** The first failure since the last message. It is a broken connection, or another failure such as a timeout. */
@@ -14,6 +17,7 @@ export class PeerContacts {
   private readonly clock: Clock
   private readonly leaders = new Map<NodeId, Link>()
   private readonly followers = new Map<NodeId, Link & { readonly connectionId: number; unwatch(): void }>()
+  private readonly closedAt = new Map<NodeId, Millis>()
 
   constructor(clock: Clock) {
     this.clock = clock
@@ -35,7 +39,7 @@ export class PeerContacts {
     this.leaders.delete(leader)
   }
 
-  onFollowerFetch(follower: NodeId, connection: Pick<ConnectionContext, 'id' | 'onClose'>): void {
+  onFollowerFetch(follower: NodeId, connection: Pick<ConnectionContext, 'id' | 'onClose' | 'wasClosedByPeer'>): void {
     const known = this.followers.get(follower)
     if (known?.connectionId === connection.id) {
       known.lastMessageAt = this.clock.mono()
@@ -43,8 +47,26 @@ export class PeerContacts {
     }
     const link: Link & { connectionId: number } = { connectionId: connection.id, lastMessageAt: this.clock.mono(), failure: null }
     known?.unwatch()
-    const unwatch = connection.onClose(() => (link.failure = { at: this.clock.mono(), isBroken: true }))
+    const unwatch = connection.onClose(() => {
+      link.failure = { at: this.clock.mono(), isBroken: true }
+      if (connection.wasClosedByPeer) this.onClosedByPeer(follower)
+    })
     this.followers.set(follower, Object.assign(link, { unwatch }))
+  }
+
+  /** The broker ended a replication connection with FIN. */
+  onClosedByPeer(id: NodeId): void {
+    this.closedAt.set(id, this.clock.mono())
+  }
+
+  /** -Infinity unless a FIN ended the replication traffic with that broker. */
+  closedByPeerAt(id: NodeId): Millis {
+    const at = this.closedAt.get(id) ?? -Infinity
+    return this.lastMessageAt(id) <= at + reorderMsMax ? at : -Infinity
+  }
+
+  lastMessageAt(id: NodeId): Millis {
+    return Math.max(this.leaders.get(id)?.lastMessageAt ?? -Infinity, this.followers.get(id)?.lastMessageAt ?? -Infinity)
   }
 
   /** A follower closes its connection when it has nothing left to fetch, so that connection counts only if `isFollower`. */

@@ -203,7 +203,13 @@ export class FetchLoop {
     if (this.peer !== null) return this.peer
     const endpoint = this.deps.endpointOf(this.leader)
     if (endpoint === undefined) throw new PeerError('EUNREACHABLE', `broker ${this.leader} has no inter-broker endpoint`)
-    this.peer = new Peer(this.deps.ports, { ...endpoint, clientId: `broker-${this.options.replicaId}-fetcher` })
+    this.peer = new Peer(this.deps.ports, {
+      ...endpoint,
+      clientId: `broker-${this.options.replicaId}-fetcher`,
+      onClosed: (code) => {
+        if (code === null) this.deps.contacts.onClosedByPeer(this.leader)
+      },
+    })
     return this.peer
   }
 

@@ -341,6 +341,17 @@ export class HostedPartition implements Sleeper {
     this.step({ type: 'produce', ticket, lastOffset, deadline })
   }
 
+  /** Fails every `awaitCommit` now, as its deadline would. The records stay in the log, and may still be committed. */
+  expireProduces(): void {
+    for (const ticket of Array.from(this.produces.keys())) {
+      const done = this.produces.get(ticket)
+      if (done === undefined) continue
+      // The replica still completes the ticket later.
+      this.produces.set(ticket, () => {})
+      done(ErrorCode.REQUEST_TIMED_OUT)
+    }
+  }
+
   /** Calls `listener` whenever the low watermark advances or leadership is lost. Returns a function that unsubscribes. */
   watchLowWatermark(listener: () => void): () => void {
     this.lowWatermarkWaiters.add(listener)

@@ -77,6 +77,9 @@ export const odradekRows: readonly ConfigKey[] = [
     valid: between(10, 60_000),
     does: 'Interval between free space checks of the log directories.',
   }),
+  boolean('odradek.isolation.detection.enable', true, 'low', {
+    does: 'Whether a broker that is cut off from the cluster sends its clients to other brokers. With false, it keeps serving from stale metadata, as Kafka does.',
+  }),
   long('odradek.metadata.ballast.bytes', 16_777_216, 'low', {
     valid: atLeast(0),
     does: 'Size of the ballast file in the metadata log directory, at most 2.5% of the disk. The space is released when the disk fills up, so that votes and metadata can still be written.',

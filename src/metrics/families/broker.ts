@@ -6,6 +6,7 @@ export const brokerFamilies = {
     '1 starting, 2 recovery, 3 running, 6 pending controlled shutdown, 7 shutting down.',
   ),
   isFenced: gauge('odradek_broker_fenced', '1 while the broker knows that it is fenced.'),
+  isIsolated: gauge('odradek_broker_isolated', '1 while the broker is cut off from the cluster and sends its clients to other brokers.'),
   containedErrors: counter('odradek_contained_errors_total', 'Bugs that failed a request, a task or a coordinator of the broker.', [
     'scope',
   ]),

@@ -33,7 +33,7 @@ export function cachedLayout(api: ApiName, version: number): Layout {
 /** The response to a request that fails as a whole (AbstractRequest.getErrorResponse). */
 export function deniedResponse(api: ApiName, version: number, request: Struct, denial: Denial): Struct {
   const layout = cachedLayout(api, version)
-  const isPerPartition = api === 'fetch' && denial.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED
+  const isPerPartition = api === 'fetch' && denial.errorCode !== ErrorCode.CLUSTER_AUTHORIZATION_FAILED
   const failure = failureOf(denial, isPerPartition ? 'inner' : repeatsError.has(api) ? 'both' : 'outer')
   const failed = (part: Struct): Struct => splitRequest(layout, part, failure).failed ?? emptyEntry(layout)
   if (api === 'alterReplicaLogDirs')

@@ -248,6 +248,8 @@ export function contextOf(apiVersion: number, listenerName = 'PLAINTEXT'): Reque
       onClose: () => () => undefined,
       setClientSoftware: () => undefined,
       holdRequests: () => () => undefined,
+      wasClosedByPeer: false,
+      disconnect: () => {},
       muteFor: () => undefined,
       exemptFromBudget: () => undefined,
     },

@@ -68,7 +68,7 @@ describe('faults', { concurrency: true }, () => {
     await until(() => partition().isr.length === 2)
   })
 
-  test('an isolated leader serves clients, cannot replicate, and loses its unreplicated records', async (t) => {
+  test('an isolated leader is reachable for clients, cannot replicate, and loses its unreplicated records', async (t) => {
     const { host, peer, createTopic, produce, values, partition } = await startFixture(t, { brokers: 2, config: shortSessions })
     await createTopic()
     await produce('a')

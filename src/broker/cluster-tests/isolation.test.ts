@@ -1,0 +1,147 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { NodeId } from '../../base/units.ts'
+import { ClusterClient } from '../../client/cluster-client.ts'
+import { type Api, apis } from '../../protocol/apis.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import { ask, batchOf, createTopic, fetchOver, fetchRaw, produceOver, produceRaw, requestMs, textsOf } from '../../sim/cluster-requests.ts'
+import { ClusterWorld, placeOf } from '../../sim/cluster-world.ts'
+import { referralAfterMs } from '../isolation/isolated-handlers.ts'
+
+const limit = { timeoutMs: requestMs }
+
+/** Each broker leads one partition of `t`. `at` is the partition of `victim`. */
+async function cluster({ nodes = 3, isController = false, properties = {}, hasZooKeeper = false } = {}) {
+  const world = new ClusterWorld(nodes, 1, properties, { quorum: hasZooKeeper ? 'zookeeper' : 'kraft' })
+  await world.startAll()
+  const topicId = await createTopic(world, 't', 3, {}, nodes)
+  const ids = [...world.nodes.keys()]
+  const victim = ids.find((id) => (id === world.activeController()) === isController) ?? assert.fail('no such node')
+  const at = { topic: 't', partition: ids.findIndex((_id, partition) => world.leaderOf('t', partition) === victim) }
+  await world.run(world.client().produce(at, [{ value: Buffer.from('a') }], limit))
+  await world.clock.advance(500)
+  const cutOff = (...side: NodeId[]): void => {
+    for (const from of ids)
+      for (const to of ids)
+        if (side.includes(from) !== side.includes(to)) world.network.change(placeOf(from), placeOf(to), { blocked: true })
+  }
+  const isolated = () => ids.filter((id) => world.node(id).incarnation?.broker.status().isIsolated)
+  const isolations = () => world.lines.filter((it) => it.includes(' broker-isolated: '))
+  return { world, topicId, ids, victim, others: ids.filter((id) => id !== victim), at, cutOff, isolated, isolations }
+}
+
+for (const [name, options] of [
+  ['leader', {}],
+  ['active controller', { isController: true }],
+  ['leader over ZooKeeper', { hasZooKeeper: true }],
+] as const) {
+  test(`an isolated ${name} fails waiting and new requests, and returns by itself`, async () => {
+    const { world, topicId, victim, at, cutOff, isolated, isolations } = await cluster(options)
+    cutOff(victim)
+    const fetch = assert.rejects(fetchOver(world.peer(victim), topicId, at.partition, 1, { maxWaitMs: 9_000 }), { code: 'ECLOSED' })
+    const produce = produceOver(world.peer(victim), at, batchOf('unacknowledged'), { timeoutMs: 30_000 })
+    assert.equal((await world.run(produce, 3_000)).errorCode, ErrorCode.REQUEST_TIMED_OUT)
+    await world.run(fetch, 200)
+    assert.deepEqual(isolated(), [victim])
+
+    const refused = await produceRaw(world, victim, at, batchOf('acks=1'), { acks: 1 })
+    assert.deepEqual([refused.errorCode, refused.currentLeader.leaderId], [ErrorCode.NOT_LEADER_OR_FOLLOWER, -1])
+    await assert.rejects(produceRaw(world, victim, at, batchOf('acks=0'), { acks: 0 }), { code: 'ECLOSED' })
+    assert.deepEqual(textsOf(world.recordsOf(victim, 't', at.partition)), ['a', 'unacknowledged'])
+    assert.equal((await fetchRaw(world, victim, topicId, at.partition, 0)).partition?.errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    await assert.rejects(ask(world, victim, apis.metadata, { topics: null }), { code: 'ECLOSED' })
+    await assert.rejects(ask(world, victim, apis.findCoordinator, { coordinatorKeys: ['g'] }), { code: 'ECLOSED' })
+
+    world.network.restoreAll()
+    await world.until(() => isolated().length === 0 && world.partition('t', at.partition)?.isr.length === 3, 10_000)
+    assert.equal((await ask(world, victim, apis.metadata, { topics: null })).topics.length, 1)
+    assert.equal(isolations().length, 1)
+  })
+}
+
+test('an isolated broker refers new clients to the others, shows its own view to the tools, and refuses every version', async () => {
+  const { world, victim, others, at, cutOff } = await cluster()
+  cutOff(victim)
+  await world.clock.advance(2_000 + referralAfterMs)
+  const { brokers, topics } = await ask(world, victim, apis.metadata, { topics: [{ name: 't' }, { name: 'new' }] })
+  assert.deepEqual(new Set(brokers.map((it) => it.nodeId)), new Set(others))
+  assert.deepEqual([topics[0]?.partitions[at.partition]?.leaderId, topics[1]?.errorCode], [-1, ErrorCode.LEADER_NOT_AVAILABLE])
+  const client = new ClusterClient(world.clientPorts(), { bootstrap: [world.endpoint(victim)], clientId: 'new' })
+  await world.run(client.metadata(['t'], limit))
+  assert.equal(await world.run(client.produce(at, [{ value: Buffer.from('b') }], limit)), 1)
+  const own = await world.run(world.peer(victim, 'odradek-admin').requestNegotiated(apis.metadata, { topics: null }, limit))
+  assert.equal(own.brokers.length, 3)
+  for (const api of [
+    apis.fetch,
+    apis.listOffsets,
+    apis.joinGroup,
+    apis.syncGroup,
+    apis.heartbeat,
+    apis.consumerGroupHeartbeat,
+    apis.offsetCommit,
+    apis.offsetFetch,
+  ] as Api[])
+    for (let version = api.versionMin; version <= api.versionMax; version += 1)
+      await assert.doesNotReject(world.run(world.peer(victim).request(api, version, {}, limit)), `${api.name} ${version}`)
+})
+
+test('two of five brokers are isolated although they reach each other', async () => {
+  const { world, cutOff, isolated } = await cluster({ nodes: 5 })
+  cutOff(1, 2)
+  await world.clock.advance(3_000)
+  assert.deepEqual(isolated(), [1, 2])
+})
+
+test('a broker that reaches no controller learns from its peers that it is fenced', async () => {
+  const { world, ids, victim, isolated, isolations } = await cluster()
+  for (const id of ids) world.network.reject([placeOf(victim)], world.controllerEndpoint(id).port)
+  await world.clock.advance(3_000)
+  assert.deepEqual(isolated(), [victim])
+  assert.match(isolations().join(), /reports it as fenced/)
+})
+
+test('rejected connections isolate a broker as dropped packets do', async () => {
+  const { world, victim, others, isolated } = await cluster()
+  const reject = (from: NodeId, to: NodeId): void => {
+    for (const { port } of [world.endpoint(to), world.controllerEndpoint(to)]) world.network.reject([placeOf(from)], port)
+  }
+  for (const id of others) reject(id, victim)
+  for (const id of others) reject(victim, id)
+  await world.clock.advance(3_000)
+  assert.deepEqual(isolated(), [victim])
+})
+
+test('leaders keep serving while only the quorum is down', async () => {
+  const { world, ids, victim, at, isolations } = await cluster()
+  for (const id of ids) world.network.reject(ids.map(placeOf), world.controllerEndpoint(id).port)
+  await world.clock.advance(8_000)
+  assert.equal(world.node(victim).incarnation?.broker.hasSession, false)
+  assert.equal((await produceRaw(world, victim, at, batchOf('b'))).errorCode, ErrorCode.NONE)
+  assert.deepEqual(isolations(), [])
+})
+
+test('the last survivor keeps serving after the other processes have exited', async () => {
+  const { world, topicId, victim, others, at, isolations } = await cluster({ properties: { 'controlled.shutdown.enable': 'false' } })
+  for (const id of others) await world.stop(id)
+  await world.clock.advance(8_000)
+  assert.equal((await fetchRaw(world, victim, topicId, at.partition, 0)).errorCode, ErrorCode.NONE)
+  assert.deepEqual(isolations(), [])
+})
+
+test('a pause of one node, or a short pause of the others, isolates no broker', async () => {
+  const { world, victim, others, isolations } = await cluster()
+  for (const paused of [[victim], others]) {
+    for (const id of paused) world.freeze(id)
+    await world.clock.advance(4_000)
+    for (const id of paused) world.thaw(id)
+    await world.clock.advance(3_000)
+  }
+  assert.deepEqual(isolations(), [])
+})
+
+test('with odradek.isolation.detection.enable=false, an isolated leader accepts acks=1', async () => {
+  const { world, victim, at, cutOff } = await cluster({ properties: { 'odradek.isolation.detection.enable': 'false' } })
+  cutOff(victim)
+  await world.clock.advance(4_000)
+  assert.equal((await produceRaw(world, victim, at, batchOf('b'), { acks: 1 })).errorCode, ErrorCode.NONE)
+})
