@@ -2,6 +2,7 @@ import { grouped } from '../base/grouped.ts'
 import { type NodeId, partitionName, type TopicPartition } from '../base/units.ts'
 import { apis } from '../protocol/apis.ts'
 import { ErrorCode } from '../protocol/errors.ts'
+import { type UnreachableBroker, unreachableBrokersOf } from '../protocol/unreachable-brokers.ts'
 import type { AdminClient, RetryOptions } from './admin-client.ts'
 import { check, hasCode } from './admin-error.ts'
 import type { LogDirectoryState } from './health/cluster-state.ts'
@@ -10,6 +11,7 @@ export interface BrokerLogs {
   /** Why the broker did not respond; otherwise null. */
   readonly failure: string | null
   readonly directories: readonly LogDirectoryState[]
+  readonly cannotReach: readonly UnreachableBroker[]
   /** Bytes by partition name. */
   readonly sizes: ReadonlyMap<string, number>
 }
@@ -23,18 +25,19 @@ export async function describeLogs(
 ): Promise<BrokerLogs> {
   const topics = partitions && partitionsByTopic(partitions)
   try {
-    const { errorCode, results } = await client.toBroker(broker, apis.describeLogDirs, { topics }, options)
+    const response = await client.toBroker(broker, apis.describeLogDirs, { topics }, options)
+    const { errorCode, results } = response
     check(errorCode, `describe the log directories of broker ${broker}`)
     const sizes = new Map<string, number>()
     for (const { name, partitions: replicas } of results.flatMap((it) => it.topics)) {
       for (const it of replicas) if (!it.isFutureKey) sizes.set(partitionName(name, it.partitionIndex), it.partitionSize)
     }
     const directories = results.map((it) => ({ path: it.logDir, isOffline: it.errorCode !== ErrorCode.NONE, isCordoned: it.isCordoned }))
-    return { failure: null, directories, sizes }
+    return { failure: null, directories, cannotReach: unreachableBrokersOf(response), sizes }
   } catch (error) {
     if (!hasCode(error, 'UNREACHABLE', 'REQUEST_TIMED_OUT', 'BROKER_NOT_AVAILABLE')) throw error
     const failure = error.code === 'REQUEST_TIMED_OUT' ? 'The request timed out.' : error.message
-    return { failure, directories: [], sizes: new Map() }
+    return { failure, directories: [], cannotReach: [], sizes: new Map() }
   }
 }
 

@@ -74,6 +74,8 @@ export const logEvents = {
     'broker-isolated':
       'The broker is cut off from the cluster, and sends its clients to other brokers. Check the network between the nodes.',
     'broker-isolation-ended': 'The broker serves clients again.',
+    'link-broken': 'This broker cannot reach another unfenced broker. Check the network, the firewall and `advertised.listeners`.',
+    'link-restored': 'This broker can reach the other broker again.',
     'heartbeat-refused': 'The controller returned an error for a heartbeat.',
     'broker-was-fenced': 'This broker learned that it was fenced. It rejoins after catching up.',
     'deputy-failed':

@@ -4,6 +4,7 @@ import type { ServerConfig } from '../config/server-config.ts'
 import type { DirectoryIdentity, LogDirectory } from '../log/log-directory.ts'
 import type { Histogram } from '../metrics/histogram.ts'
 import type { BrokerNodeOptions } from './broker-options.ts'
+import type { LinkMonitor } from './links/link-monitor.ts'
 import type { HistoryRecorder } from './metadata/history-recorder.ts'
 import type { MetadataView } from './metadata/metadata-view.ts'
 import type { BrokerTraffic } from './metrics/traffic.ts'
@@ -20,6 +21,7 @@ export interface BrokerContext {
   /** The entries of `log.dirs` that could be opened. */
   readonly directories: readonly LogDirectory[]
   readonly view: MetadataView
+  readonly links: LinkMonitor
   readonly history: HistoryRecorder
   readonly settings: TopicSettingsCache
   readonly wakeQueue: WakeQueue

@@ -23,6 +23,7 @@ import { GroupCoordinator } from './coordinators/group-coordinator.ts'
 import { TransactionCoordinator } from './coordinators/transaction-coordinator.ts'
 import { IsolationMonitor } from './isolation/isolation-monitor.ts'
 import { ExporterMetrics } from './lag/exporter-metrics.ts'
+import { LinkMonitor } from './links/link-monitor.ts'
 import { Listeners } from './listeners/listeners.ts'
 import { openDirectories } from './log-dirs/directories.ts'
 import { LogDirManager } from './log-dirs/log-dir-manager.ts'
@@ -101,7 +102,7 @@ export class BrokerNode {
       onDiskError: (partition, error) => this.logDirs.onDiskError(partition, error),
       onOutOfSpace: (directory) => this.logDirs.onOutOfSpace(directory),
     })
-    this.verifierChannel = new BrokerChannel(this.context.ports, this.context.view, `broker-${config.nodeId}-txn-verifier`)
+    this.verifierChannel = new BrokerChannel(this.context, `broker-${config.nodeId}-txn-verifier`)
     this.verifier = this.createVerifier()
     this.markerWriter = this.createMarkerWriter()
     this.deadLetters = this.createDeadLetterWriter()
@@ -153,6 +154,7 @@ export class BrokerNode {
     await this.metadataManager.beginShutdown()
     this.isolation.stop()
     await this.logDirs.stop()
+    this.context.links.stop()
     this.verifierChannel.close()
     this.shares.stop()
     this.deadLetters.stop()
@@ -275,8 +277,13 @@ export class BrokerNode {
     })
     const settings = new TopicSettingsCache(() => view.image, config)
     const wakeQueue = new WakeQueue(ports.clock)
+    const brokerPorts = withDialer({ ...ports, containedErrors }, interBrokerSecurity(config))
+    const links = new LinkMonitor(brokerPorts, view, () => this.hasSession)
+    const history = new HistoryRecorder(ports.clock, config.nodeId)
+    links.onUnreachable((broker) => history.onUnreachable(broker))
     return {
-      ports: withDialer({ ...ports, containedErrors }, interBrokerSecurity(config)),
+      ports: brokerPorts,
+      links,
       config,
       options,
       identity,
@@ -284,7 +291,7 @@ export class BrokerNode {
       view,
       settings,
       wakeQueue,
-      history: new HistoryRecorder(ports.clock, config.nodeId),
+      history,
       traffic: new BrokerTraffic(ports.clock),
       flushTimes,
     }
@@ -378,6 +385,7 @@ export class BrokerNode {
       sessions,
       leaderThrottle,
       contacts: this.context.history.contacts,
+      links: this.context.links,
       moves,
       longAppends,
       appendQueues,

@@ -104,6 +104,7 @@ export function buildServerConfig(
     logDirFailureTimeoutMs: values.number('log.dir.failure.timeout.ms'),
     logDirLowSpaceBytes: values.number('odradek.log.dir.low.space.bytes'),
     logDirSlowSyncMs: values.number('odradek.log.dir.slow.sync.ms'),
+    linkCheckEnable: values.boolean('odradek.link.check.enable'),
     logDirStallMaxMs: values.number('odradek.log.dir.stall.max.ms'),
     logDirSpaceCheckIntervalMs: values.number('odradek.log.dir.space.check.interval.ms'),
     metadataBallastBytes: values.number('odradek.metadata.ballast.bytes'),

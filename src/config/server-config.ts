@@ -142,6 +142,7 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs, ShareCoordina
   /** 0 disables slow-disk detection. */
   readonly logDirSlowSyncMs: Millis
   readonly logDirStallMaxMs: Millis
+  readonly linkCheckEnable: boolean
   readonly metadataBallastBytes: number
   /** Null if the node serves no HTTP. */
   readonly httpListener: HostPort | null

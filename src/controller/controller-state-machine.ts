@@ -6,6 +6,7 @@ import type { HostedStateMachine } from '../state-machine/state-machine-host.ts'
 import { isActive } from '../metadata/brokers-image.ts'
 import { ClusterImage } from '../metadata/image.ts'
 import type { MetadataRecord, RecordType } from '../metadata/record-types.ts'
+import { BrokenLinks } from './brokers/broken-links.ts'
 import { brokerHeartbeat } from './brokers/broker-heartbeat.ts'
 import { registerBroker } from './brokers/broker-registration.ts'
 import { fenceBroker } from './brokers/fencing.ts'
@@ -20,6 +21,7 @@ import { alterConfigs, incrementalAlterConfigs } from './configs/alter-configs.t
 import type { ConfigRules } from './configs/config-rules.ts'
 import { assignReplicasToDirs } from './partitions/assign-directories.ts'
 import { alterPartition } from './partitions/alter-partition.ts'
+import { avoidBrokenLinks } from './partitions/avoid-broken-links.ts'
 import { electLeaders, electUncleanLeaders, rebalanceLeaders } from './partitions/elect-leaders.ts'
 import { PartitionIndex } from './partitions/partition-index.ts'
 import { alterPartitionReassignments, listPartitionReassignments } from './partitions/reassignments.ts'
@@ -54,7 +56,7 @@ const lateWakeMsMin: Millis = 100
 /**
  * The controller's state machine, like Kafka's QuorumController. Invariants:
  *
- *  1. Only `replay` changes the image and the index. `decide` changes only the sessions, which are not in the log.
+ *  1. Only `replay` changes the image and the index. `decide` changes only the sessions and the broken links, which are not in the log.
  *  2. The controller is a standby, with no deadlines, until the `activate` command. There is no command to deactivate it: after a
  *     resignation the host creates a new instance, or later activates this one again.
  *  3. A decision never changes a partition twice, because both changes would start from the same state. Brokers are therefore fenced
@@ -80,7 +82,8 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     this.observer = observer
     const { image } = this
     const index = new PartitionIndex()
-    this.state = { settings, rules, entropy, image, index, sessions: new Sessions(settings), topicRules: new Map(), nextOffset: 0 }
+    const links = new BrokenLinks((broker) => image.brokers.isActive(broker))
+    this.state = { settings, rules, entropy, image, index, sessions: new Sessions(settings), links, topicRules: new Map(), nextOffset: 0 }
   }
 
   get index(): PartitionIndex {
@@ -154,6 +157,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     const { settings, sessions } = this.state
     sessions.begin(now, this.image.brokers.all(), silent, this.state.nextOffset - 1)
     if (replacedLeadsUntil > now) sessions.postponeAll(replacedLeadsUntil)
+    this.state.links.clear()
     this.isActive = true
     this.nextRebalance = settings.leaderRebalanceEnable ? now + settings.leaderRebalanceIntervalMs : NEVER
     this.nextUncleanRound = now + settings.uncleanElectionIntervalMs
@@ -170,7 +174,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
 
   wakeAt(): Millis {
     if (!this.isActive) return NEVER
-    return Math.min(this.nextExpiry()?.at ?? NEVER, this.nextRebalance, this.nextUncleanRound)
+    return Math.min(this.nextExpiry()?.at ?? NEVER, this.state.links.nextRoundAt, this.nextRebalance, this.nextUncleanRound)
   }
 
   private nextExpiry(): { readonly id: NodeId; readonly at: Millis } | null {
@@ -193,8 +197,10 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
       // Heartbeats that arrived during the stall are still unread, so allow time to process them.
       if (late > lateWakeMsMin) sessions.extendAll(late)
       else this.fenceSilent(expired.id, out)
+    } else if (this.state.links.nextRoundAt <= now) {
+      avoidBrokenLinks(this.state, now, out)
     } else if (this.nextRebalance <= now) {
-      const more = rebalanceLeaders(this.state, out)
+      const more = rebalanceLeaders(this.state, now, out)
       this.nextRebalance = more ? now : now + this.state.settings.leaderRebalanceIntervalMs
     } else {
       const more = electUncleanLeaders(this.state, out)

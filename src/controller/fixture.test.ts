@@ -1,3 +1,4 @@
+import { unreachableBrokersField } from '../protocol/unreachable-brokers.ts'
 import assert from 'node:assert/strict'
 import { Prng } from '../base/prng.ts'
 import { configRules } from '../config/config-rules.ts'
@@ -33,6 +34,8 @@ export class TestController {
   readonly follower = new ClusterImage()
   readonly host: StateMachineHost<ControllerCommand, MetadataRecord, ControllerReply>
   readonly epochs = new Map<number, number>()
+  /** The broken links that heartbeats report. */
+  links: readonly (readonly [from: number, to: number])[] = []
   private readonly settings: ControllerSettings
 
   constructor(
@@ -182,6 +185,7 @@ export class TestController {
       wantShutDown: options.wantShutDown ?? false,
       offlineLogDirs: options.offlineLogDirs ?? [],
       cordonedLogDirs: options.cordonedLogDirs ?? null,
+      ...unreachableBrokersField(this.links.flatMap(([from, to]) => (from === id ? [{ id: to, address: `broker${to}:9092` }] : []))),
     })
   }
 

@@ -8,6 +8,7 @@ import { DIRECTORY_LOST, DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED, directoryOf,
 import type { MetadataRecord, RecordDraft, RecordType } from '../metadata/record-types.ts'
 import { ELR_VERSION } from '../metadata/supported-features.ts'
 import type { TopicImage } from '../metadata/topics-image.ts'
+import type { BrokenLinks } from './brokers/broken-links.ts'
 import type { Sessions } from './brokers/sessions.ts'
 import type { ConfigRules } from './configs/config-rules.ts'
 import type { ChangeContext } from './partitions/partition-change.ts'
@@ -24,6 +25,7 @@ export interface ControllerState {
   readonly image: ClusterImage
   readonly index: PartitionIndex
   readonly sessions: Sessions
+  readonly links: BrokenLinks
   /** A cache of topic configs by topic name, cleared for each decision. */
   readonly topicRules: Map<string, TopicRules>
   /** The offset that the first record of the current decision will get. */
@@ -64,12 +66,14 @@ export function changeContext(
   partition: PartitionImage,
   isActive: (broker: NodeId) => boolean = (broker) => state.image.brokers.isActive(broker),
 ): ChangeContext {
+  const { minIsr } = topicRules(state, topic)
   return {
     metadataVersion: state.image.metadataVersion,
     isActive,
     hasReplica: (broker) => hasOnlineDirectory(state, partition, broker),
     hostOf: (broker) => hostIn(state, broker),
-    minIsr: topicRules(state, topic).minIsr,
+    chooseLeader: (candidates) => state.links.chooseLeader(candidates, partition.replicas, minIsr),
+    minIsr,
     elrEnabled: isElrEnabled(state),
     directoryFor: (broker) => directoryFor(state, broker),
   }

@@ -46,6 +46,8 @@ export interface HistoryEntry {
   readonly brokers: readonly BrokerTransition[]
   readonly partitions: readonly PartitionTransition[]
   readonly deletedTopics: readonly string[]
+  /** The previous leaders of these partitions that this broker could not reach. */
+  readonly brokenLinks?: { readonly from: NodeId; readonly to: readonly NodeId[] }
 }
 
 export interface ClusterHistory {

@@ -9,6 +9,7 @@ type IncidentEvent = Incident['events'][number]
 const TONES: Readonly<Record<IncidentEvent['type'], Tone>> = {
   connectionLost: 'bad',
   lastMessage: 'bad',
+  linkBroken: 'bad',
   offline: 'bad',
   fenced: 'warn',
   controlledShutdown: 'warn',

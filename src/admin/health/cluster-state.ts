@@ -1,5 +1,6 @@
 // The state of a cluster as plain data: the input of the health evaluation and of the planner.
 import type { NodeId, TopicPartition } from '../../base/units.ts'
+import type { UnreachableBroker } from '../../protocol/unreachable-brokers.ts'
 import type { QuorumReplica } from '../quorum.ts'
 
 export interface LogDirectoryState {
@@ -17,6 +18,8 @@ export interface BrokerState {
   /** Why an unfenced broker did not respond; otherwise null. */
   readonly failure: string | null
   readonly directories: readonly LogDirectoryState[]
+  /** The unfenced brokers that this one cannot reach, if it responded. */
+  readonly cannotReach?: readonly UnreachableBroker[]
 }
 
 export interface PartitionState extends TopicPartition {

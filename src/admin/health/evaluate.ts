@@ -2,6 +2,7 @@
 import { grouped } from '../../base/grouped.ts'
 import { type NodeId, partitionName } from '../../base/units.ts'
 import { abbreviated } from '../abbreviated.ts'
+import { brokersText, capitalized } from '../history/wording.ts'
 import { type BrokerState, type HealthState, isReassigning, isUp, type PartitionState, type VoterState } from './cluster-state.ts'
 
 export const problemKinds = [
@@ -9,6 +10,7 @@ export const problemKinds = [
   'voter-behind',
   'broker-fenced',
   'broker-unreachable',
+  'link-broken',
   'directory-offline',
   'offline',
   'under-min-isr',
@@ -53,6 +55,7 @@ export function evaluateHealth(state: HealthState): Health {
   const problems = [
     ...quorumProblems(state),
     ...brokers.flatMap(brokerProblems),
+    ...linkProblems(brokers),
     ...byCause(state, 'offline', offline, (it) => it.replicas, 'offline, without a leader'),
     ...byCause(state, 'under-min-isr', underMinIsr, outOfSync, 'under min ISR, so writes with acks=all fail'),
     ...byCause(
@@ -160,6 +163,16 @@ function brokerProblems({ id, address, isFenced, failure, directories }: BrokerS
     .map(({ path }) => problem('directory-offline', [id], `Log directory ${path} of broker ${id} is offline.`))
 }
 
+/** One problem for each broker that others cannot reach. */
+function linkProblems(brokers: readonly BrokerState[]): readonly Problem[] {
+  const links = brokers.flatMap(({ id: from, cannotReach = [] }) => cannotReach.map((to) => ({ from, to })))
+  return [...grouped(links, ({ to }) => to.id)].map(([to, group]) => {
+    const sources = capitalized(brokersText(group.map((it) => it.from)))
+    const remedy = 'Check the network, the firewall and advertised.listeners.'
+    return problem('link-broken', [to], `${sources} cannot reach broker ${to} at ${group[0]?.to.address}. ${remedy}`)
+  })
+}
+
 /** One problem for each set of brokers that partitions are missing. */
 function byCause(
   state: HealthState,
@@ -168,18 +181,26 @@ function byCause(
   missing: (partition: PartitionState) => readonly NodeId[],
   condition: string,
 ): readonly Problem[] {
-  const entries = partitions.map((it) => ({ name: partitionName(it.topic, it.partition), nodes: missing(it).toSorted((a, b) => a - b) }))
+  const entries = partitions.map((it) => ({
+    name: partitionName(it.topic, it.partition),
+    leader: it.leader,
+    nodes: missing(it).toSorted((a, b) => a - b),
+  }))
   return [...grouped(entries, (it) => it.nodes.join()).values()].map((group) => {
     const nodes = group[0]?.nodes ?? []
     const names = group.map((it) => it.name)
-    const cause = nodes.length === 0 ? 'the replication factor leaves no spare replica' : nodes.map((id) => causeOf(state, id)).join(', ')
+    const leaders = new Set(group.map((it) => it.leader))
+    const cause =
+      nodes.length === 0 ? 'the replication factor leaves no spare replica' : nodes.map((id) => causeOf(state, id, leaders)).join(', ')
     return problem(kind, nodes, `${partitionList(names)} ${names.length === 1 ? 'is' : 'are'} ${condition}: ${cause}.`, names)
   })
 }
 
-function causeOf({ brokers }: HealthState, id: NodeId): string {
+function causeOf({ brokers }: HealthState, id: NodeId, leaders: ReadonlySet<NodeId>): string {
   const broker = brokers.find((it) => it.id === id)
   if (broker === undefined || broker.isFenced) return `broker ${id} is fenced`
   if (broker.failure !== null) return `broker ${id} does not respond`
+  const unreachable = (broker.cannotReach ?? []).map((it) => it.id).filter((it) => leaders.has(it))
+  if (unreachable.length > 0) return `broker ${id} cannot reach ${brokersText(unreachable)}`
   return broker.directories.some((it) => it.isOffline) ? `broker ${id} has an offline log directory` : `broker ${id} is not in sync`
 }

@@ -94,7 +94,7 @@ async function readWith(client: AdminClient, reassignments: readonly Reassignmen
       if (broker.isFenced) return { ...known, failure: null, directories: [] }
       const logs = await describeLogs(client, broker.id, sizes ? null : [], { retry: false, timeoutMs: probeTimeoutMs(client) })
       for (const [name, bytes] of logs.sizes) largest.set(name, Math.max(bytes, largest.get(name) ?? 0))
-      return { ...known, failure: logs.failure, directories: logs.directories }
+      return { ...known, failure: logs.failure, directories: logs.directories, cannotReach: logs.cannotReach }
     }),
   )
   const moving = new Map(reassignments.map((it) => [nameOf(it), it]))

@@ -181,6 +181,8 @@ export class IncidentFold {
   }
 
   private finish(state: IncidentState, entry: HistoryEntry, changes: ReadonlyMap<PartitionEvent, readonly PartitionTransition[]>): void {
+    const links = entry.brokenLinks
+    if (links !== undefined) this.addEvent(state, entry, 'linkBroken', `Broker ${links.from} could not reach ${brokersText(links.to)}`)
     for (const type of partitionEvents) {
       const list = changes.get(type)
       if (list !== undefined) this.addEvent(state, entry, type, partitionEventText(type, list), list)

@@ -7,6 +7,7 @@ export type IncidentKind = (typeof incidentKinds)[number]
 export const eventTypes = [
   'connectionLost',
   'lastMessage',
+  'linkBroken',
   'controllerElected',
   'controlledShutdown',
   'fenced',

@@ -15,6 +15,7 @@ import type { BrokerNodeOptions } from '../broker-options.ts'
 import type { GroupCoordinator } from '../coordinators/group-coordinator.ts'
 import { isolatedHandlers } from '../isolation/isolated-handlers.ts'
 import type { IsolationMonitor } from '../isolation/isolation-monitor.ts'
+import type { LinkMonitor } from '../links/link-monitor.ts'
 import type { StartupGate } from '../listeners/startup-gate.ts'
 import type { ReplicaMoves } from '../log-dirs/moves/replica-moves.ts'
 import type { ControllerChannel } from '../metadata/controller-channel.ts'
@@ -69,6 +70,7 @@ export interface BrokerParts {
   readonly hosted: HostedPartitions
   readonly sessions: FetchSessions
   readonly contacts: PeerContacts
+  readonly links: LinkMonitor
   readonly leaderThrottle: LeaderThrottle
   readonly channel: ControllerChannel
   readonly controllerVersions: () => PeerVersions | null
@@ -155,6 +157,7 @@ function contextOf({
   verifier,
   directories,
   moves,
+  links,
 }: BrokerParts): GroupHandlersContext {
   return {
     brokerId: view.config.nodeId,
@@ -183,6 +186,7 @@ function contextOf({
     controllerVersions,
     partition: (topic, partition) => hosted.byName(topic, partition),
     directories,
+    unreachableBrokers: () => links.unreachable,
     moveReplica: (topic, partition, path) => moves.request(topic, partition, path),
     groups,
     verifier,

@@ -9,6 +9,7 @@ import type { PeerVersions } from '../../client/negotiation.ts'
 import type { Api } from '../../protocol/apis.ts'
 import type { ErrorCode } from '../../protocol/errors.ts'
 import type { Draft, Message, Schema } from '../../protocol/schema.ts'
+import type { UnreachableBroker } from '../../protocol/unreachable-brokers.ts'
 
 /** The handlers' view of a local replica. `HostedPartition` implements it. */
 export interface ServedPartition {
@@ -100,6 +101,7 @@ export interface BrokerContext {
   readonly controllerVersions?: () => PeerVersions | null
   partition(topic: string, partition: number): ServedPartition | undefined
   readonly directories: readonly ServedDirectory[]
+  readonly unreachableBrokers?: () => readonly UnreachableBroker[]
   /** Starts moving one replica for AlterReplicaLogDirs. */
   moveReplica(topic: string, partition: number, path: string): Promise<ErrorCode>
 }

@@ -3,6 +3,7 @@ import { cordonedLogDirsOf } from '../../config/cordoned-log-dirs.ts'
 import { mergeLayers } from '../../config/layers.ts'
 import { hasCordonedDirectories } from '../../metadata/metadata-version.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { unreachableBrokersField } from '../../protocol/unreachable-brokers.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../server/handlers.ts'
 import type { BrokerContext, ServedDirectory, FutureReplica, ServedPartition } from './context.ts'
 
@@ -16,13 +17,15 @@ const unknownBytes = -1
  * DescribeLogDirs (35), versions 1–5: the replicas, their sizes and the free space of each log directory (ReplicaManager.describeLogDirs).
  */
 export function describeLogDirsHandler(broker: BrokerContext): Handler<'describeLogDirs'> {
-  return (request) => {
+  return (request, { apiVersion }) => {
     const wanted = wantedOf(request)
     const cordoned = hasCordonedDirectories(broker.image.metadataVersion)
       ? cordonedLogDirsOf(mergeLayers(broker.layers), broker.config.logDirs)
       : []
     const results = broker.directories.map((directory) => resultOf(directory, wanted, cordoned.includes(directory.path)))
-    return { errorCode: ErrorCode.NONE, results }
+    // Version 1 has no tagged fields.
+    const unreachable = apiVersion >= 2 ? (broker.unreachableBrokers?.() ?? []) : []
+    return { errorCode: ErrorCode.NONE, results, ...unreachableBrokersField(unreachable) }
   }
 }
 

@@ -74,7 +74,7 @@ export class TransactionCoordinator implements TransactionCoordinatorPort {
     this.producerIds = options.producerIds
     this.deps = stateMachineDeps(context, options.producerIds, this.counts)
     this.partitions = new CoordinatedPartitions(TRANSACTIONS_TOPIC, ports.clock, (hosted) => this.coordinate(hosted))
-    this.channel = new BrokerChannel(ports, view, `broker-${config.nodeId}-txn-marker-sender`)
+    this.channel = new BrokerChannel(context, `broker-${config.nodeId}-txn-marker-sender`)
     this.sender = new MarkerSender({
       ...ports,
       brokerId: config.nodeId,

@@ -33,7 +33,7 @@ export class ExporterMetrics {
     this.hosted = hosted
     this.groups = groups
     this.shareLag = new ShareLag(ports.clock, persister)
-    this.channel = new BrokerChannel(ports, view, `broker-${config.nodeId}-consumer-lag`)
+    this.channel = new BrokerChannel(context, `broker-${config.nodeId}-consumer-lag`)
     this.endOffsets = new EndOffsets({
       clock: ports.clock,
       nodeId: config.nodeId,

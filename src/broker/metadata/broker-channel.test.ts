@@ -20,7 +20,10 @@ test('a held request delays no other request, and fails as soon as its broker is
     interBrokerEndpoint: (id: number) => world.endpoint(id),
     subscribe: (listener: () => void) => ((onMetadata = listener), () => {}),
   }
-  const channel = new BrokerChannel(world.clientPorts(), view, 'test')
+  const channel = new BrokerChannel(
+    { ports: world.clientPorts(), view, links: { watch: (_broker, _waitMs, response) => response, onUnreachable: () => {} } },
+    'test',
+  )
   const partitions = [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1024 }]
   const topics = [{ topicId: world.image().topics.byName('t')?.id ?? assert.fail('no topic'), partitions }]
   const held = channel.request(leader, apis.fetch, { maxWaitMs: 50_000, minBytes: 1, topics }, options)

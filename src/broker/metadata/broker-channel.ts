@@ -2,6 +2,7 @@ import type { Millis, NodeId, Offset } from '../../base/units.ts'
 import { Peer, PeerError, type PeerPorts } from '../../client/peer.ts'
 import type { Api } from '../../protocol/apis.ts'
 import type { Draft, Message, Schema } from '../../protocol/schema.ts'
+import type { LinkMonitor } from '../links/link-monitor.ts'
 import type { MetadataView } from './metadata-view.ts'
 
 /** Sends requests to other brokers. `BrokerChannel` implements it. */
@@ -16,6 +17,15 @@ export interface BrokerRequests {
 }
 
 export type BrokerChannelView = Pick<MetadataView, 'image' | 'interBrokerEndpoint' | 'subscribe'>
+
+interface BrokerChannelDeps {
+  readonly ports: PeerPorts
+  readonly view: BrokerChannelView
+  readonly links: Pick<LinkMonitor, 'watch' | 'onUnreachable'>
+}
+
+/** Most of these requests wait for a commit. One that takes longer makes the link monitor check the broker. */
+const expectedWaitMs: Millis = 500
 
 interface Destination {
   /** The broker epoch of the registration that the connections were opened for. */
@@ -38,21 +48,24 @@ export const connectionsPerBrokerMax = 32
  *
  *  1. A connection returns its responses in order, so each concurrent request gets its own connection, and a request that waits for one slow
  *     partition delays no other request. Connections are opened on demand and reused.
- *  2. When a broker is fenced, unregistered or registered again, its pending requests are rejected at once instead of timing out.
+ *  2. When a broker is fenced, unreachable, unregistered or registered again, its pending requests are rejected at once instead of timing out.
  */
 export class BrokerChannel implements BrokerRequests {
   private readonly ports: PeerPorts
   private readonly view: BrokerChannelView
+  private readonly links: BrokerChannelDeps['links']
   private readonly clientId: string
   private readonly destinations = new Map<NodeId, Destination>()
   private readonly unsubscribe: () => void
   private isClosed = false
 
-  constructor(ports: PeerPorts, view: BrokerChannelView, clientId: string) {
+  constructor({ ports, view, links }: BrokerChannelDeps, clientId: string) {
     this.ports = ports
     this.view = view
+    this.links = links
     this.clientId = clientId
     this.unsubscribe = view.subscribe(() => this.disconnectStale())
+    links.onUnreachable((brokerId) => this.disconnect(brokerId))
   }
 
   async request<Req extends Schema, Res extends Schema>(
@@ -64,7 +77,7 @@ export class BrokerChannel implements BrokerRequests {
     const connection = this.connectionTo(this.destinationOf(brokerId))
     connection.requests += 1
     try {
-      return await connection.peer.requestNegotiated(api, body, options)
+      return await this.links.watch(brokerId, expectedWaitMs, connection.peer.requestNegotiated(api, body, options))
     } finally {
       connection.requests -= 1
     }

@@ -19,6 +19,8 @@ export const historyChangesMax = 100_000
 const entryWeight = 5
 /** A batch that arrives later than this is being replayed, and the current state of the connections says nothing about it. */
 const liveBatchAgeMsMax: Millis = 2_000
+/** A partition change that comes later than this after a link broke has another cause. */
+const linkReportMsMax: Millis = 5_000
 
 type Position = Pick<CommittedBatch, 'lastOffset' | 'epoch' | 'appendTime' | 'leaderId'>
 
@@ -29,6 +31,8 @@ type Position = Pick<CommittedBatch, 'lastOffset' | 'epoch' | 'appendTime' | 'le
 export class HistoryRecorder implements ClusterHistory {
   readonly contacts: PeerContacts
   since: Timestamp | null = null
+  /** The brokers that have become unreachable, and that no entry names yet. */
+  private readonly unreachable = new Map<NodeId, Millis>()
   private readonly clock: Clock
   private readonly nodeId: NodeId
   private readonly changesMax: number
@@ -52,6 +56,10 @@ export class HistoryRecorder implements ClusterHistory {
   /** The log names its leaders only with KRaft, and a snapshot never does. */
   onLeaderChange(leader: QuorumLeader): void {
     if (leader.id !== NO_NODE) this.observedLeader = leader
+  }
+
+  onUnreachable(broker: NodeId): void {
+    this.unreachable.set(broker, this.clock.mono())
   }
 
   /** Call it before the replicas react to the changes, which closes the connections to a fenced leader. */
@@ -83,7 +91,17 @@ export class HistoryRecorder implements ClusterHistory {
     }
     const deletedTopics = Array.from(changes.topicsDeleted.values(), (it) => it.name)
     if (controller === null && brokers.length + partitions.length + deletedTopics.length === 0) return
-    this.keep({ offset, at, isFromSnapshot, controller, brokers, partitions, deletedTopics })
+    this.keep({ offset, at, isFromSnapshot, controller, brokers, partitions, deletedTopics, ...this.takeBrokenLinks(partitions) })
+  }
+
+  private takeBrokenLinks(partitions: HistoryEntry['partitions']): Pick<HistoryEntry, 'brokenLinks'> {
+    const to: NodeId[] = []
+    for (const [broker, since] of this.unreachable) {
+      if (!partitions.some((it) => it.leaderBefore === broker)) continue
+      this.unreachable.delete(broker)
+      if (this.clock.mono() - since <= linkReportMsMax) to.push(broker)
+    }
+    return to.length === 0 ? {} : { brokenLinks: { from: this.nodeId, to } }
   }
 
   /** Null for the first epoch in the history, which replaces no known controller. */

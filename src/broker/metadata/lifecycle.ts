@@ -4,6 +4,7 @@ import { sleep } from '../../base/time-slices.ts'
 import { type Millis, NO_OFFSET, type NodeId, type Offset, type Uuid } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
+import { type UnreachableBroker, unreachableBrokersField } from '../../protocol/unreachable-brokers.ts'
 import { superUsersRemedy } from '../../security/acls/acl.ts'
 import type { BrokerHeartbeatResponse } from '../../protocol/messages/broker-heartbeat.ts'
 import type { BrokerRegistrationRequestDraft } from '../../protocol/messages/broker-registration.ts'
@@ -37,6 +38,7 @@ export interface LifecycleOptions {
   readonly offlineLogDirs: () => readonly Uuid[]
   /** Null while they are unknown, which leaves the controller's list unchanged. */
   readonly cordonedLogDirs: () => readonly Uuid[] | null
+  readonly unreachableBrokers?: () => readonly UnreachableBroker[]
   /** The metadata lacks part of this broker's registration, and the current metadata version could store it. */
   readonly isRegistrationIncomplete: () => boolean
   /** The controller has assigned a broker epoch. The broker must catch up with the metadata log to that offset. */
@@ -269,6 +271,7 @@ export class BrokerLifecycle {
           wantShutDown: this.state === 'shutting-down',
           offlineLogDirs: options.offlineLogDirs(),
           cordonedLogDirs: options.cordonedLogDirs(),
+          ...unreachableBrokersField(options.unreachableBrokers?.() ?? []),
         },
         { timeoutMs: options.requestTimeoutMs, errorOf: (it) => it.errorCode },
       )

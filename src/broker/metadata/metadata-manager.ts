@@ -117,6 +117,7 @@ export class MetadataManager {
       isUnfencedInMetadata: () => isUnfenced(view.image, config.nodeId, this.lifecycle.brokerEpoch),
       offlineLogDirs: () => directories.filter((it) => it.failure !== null).map((it) => it.identity?.directoryId ?? NO_UUID),
       cordonedLogDirs: () => this.cordonedDirectoryIds(),
+      unreachableBrokers: () => this.context.links.unreachable,
       isRegistrationIncomplete: () => lacksDirectories(view.image, config.nodeId),
       onHeartbeat: () => options.backupHeartbeat?.onHeartbeat(this.lifecycle.brokerEpoch, this.quorum.leader.endpoint),
       onRegistered: () => {

@@ -28,6 +28,7 @@ export async function collectBroker(writer: MetricWriter, broker: MeasuredBroker
   const state = stateOf(broker)
   writer.add(families.state, state)
   writer.add(families.isFenced, Number(broker.lifecycle === 'starting' || broker.lifecycle === 'fenced'))
+  writer.add(families.unreachableBrokers, context.links.unreachable.length)
   for (const scope of ['request', 'task', 'coordinator'] as const)
     writer.add(families.containedErrors, containedErrors.count(scope), labels({ scope }))
   collectDirectories(writer, context, broker.logDirs)

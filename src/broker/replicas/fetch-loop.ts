@@ -13,6 +13,7 @@ import { MalformedError } from '../../protocol/reader.ts'
 import type { FetchAction, LogPosition, ReplicaFetcherOptions } from '../../replication/replica-fetcher.ts'
 import { ReplicaFetcher } from '../../replication/replica-fetcher.ts'
 import { truncationOffset } from '../../replication/truncation.ts'
+import type { LinkMonitor } from '../links/link-monitor.ts'
 import type { HostedPartition } from './hosted-partition.ts'
 import type { HostedPartitions } from './hosted-partitions.ts'
 import { type AppendQueues, discardWriteAhead, type LongAppendOptions, writeAhead } from '../api/produce/long-appends.ts'
@@ -33,6 +34,7 @@ export interface FetchLoopDeps {
   readonly hosted: HostedPartitions
   readonly throttle: FollowerThrottle
   readonly contacts: PeerContacts
+  readonly links: LinkMonitor
   /** This broker's epoch, which followers send with each fetch (KIP-903). */
   brokerEpoch(): number
   /** The leader's inter-broker endpoint; undefined if the metadata has none. */
@@ -178,7 +180,7 @@ export class FetchLoop {
     const options = { timeoutMs: (request.maxWaitMs ?? 0) + this.options.requestTimeoutMs }
     try {
       const peer = this.connected()
-      await peer.withVersion(apis.fetch, options, (version, left) =>
+      const fetched = peer.withVersion(apis.fetch, options, (version, left) =>
         peer.requestInPlace(apis.fetch, version, request, left, (response) => {
           if (isStale()) return undefined
           this.deps.contacts.onLeaderResponse(this.leader)
@@ -188,6 +190,7 @@ export class FetchLoop {
           return undefined
         }),
       )
+      await this.deps.links.watch(this.leader, request.maxWaitMs ?? 0, fetched)
       if (isStale()) return
       this.sendFetches()
     } catch (error) {

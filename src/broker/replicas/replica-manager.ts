@@ -104,6 +104,7 @@ export class ReplicaManager {
         hosted: this.hosted,
         throttle: this.followerThrottle,
         contacts: context.history.contacts,
+        links: context.links,
         longAppends: this.longAppends,
         brokerEpoch,
         endpointOf: (leader) => view.interBrokerEndpoint(leader),

@@ -67,6 +67,9 @@ export const odradekRows: readonly ConfigKey[] = [
       'A log directory counts as slow after three consecutive fsync probes take this long, and its leaders move to other replicas. For topics where acks=all waits for an fsync ' +
       '(`flush.messages`), its replicas also stay out of the ISR while `min.insync.replicas` other replicas are in sync. 0 disables the check.',
   }),
+  boolean('odradek.link.check.enable', true, 'low', {
+    does: 'Whether this broker reports the brokers that it cannot reach, so that the controller moves leadership to reachable replicas.',
+  }),
   long('odradek.log.dir.stall.max.ms', 5000, 'low', {
     valid: atLeast(0),
     does:

@@ -3,6 +3,7 @@ import type { Millis, Offset } from '../../base/units.ts'
 import { type BrokerImage, isActive } from '../../metadata/brokers-image.ts'
 import { hasCordonedDirectories } from '../../metadata/metadata-version.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { unreachableBrokersOf } from '../../protocol/unreachable-brokers.ts'
 import type { ControllerRequest, ControllerResponse } from '../commands.ts'
 import { sameList } from '../partitions/partition-change.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
@@ -31,6 +32,7 @@ export function brokerHeartbeat(state: ControllerState, now: Millis, request: Re
   if (broker === undefined || broker.epoch !== request.brokerEpoch)
     return { errorCode: ErrorCode.STALE_BROKER_EPOCH, shouldShutDown: false }
   state.sessions.touch(now, broker, request.currentMetadataOffset)
+  recordLinks(state, now, request)
   const from = phaseOf(broker)
   onDirectories(state, broker, request, out)
   // One decision must not change a partition twice. Failed directories go first; the state transition waits for the next heartbeat.
@@ -45,6 +47,13 @@ export function brokerHeartbeat(state: ControllerState, now: Millis, request: Re
     isFenced: to === 'fenced' || to === 'shut down',
     shouldShutDown: to === 'shut down',
   }
+}
+
+/** A heartbeat without an offset comes from the backup thread or from a broker without a lease. Neither knows the state of the links. */
+function recordLinks(state: ControllerState, now: Millis, request: Request): void {
+  if (request.currentMetadataOffset < 0) return
+  const unreachable = unreachableBrokersOf(request).map((it) => it.id)
+  state.links.onHeartbeat(now, request.brokerId, unreachable, state.nextOffset)
 }
 
 function phaseOf(broker: BrokerImage): BrokerPhase {

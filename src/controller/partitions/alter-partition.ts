@@ -7,6 +7,7 @@ import type { TopicImage } from '../../metadata/topics-image.ts'
 import { ErrorCode, type ErrorName } from '../../protocol/errors.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
 import { changeContext, type ControllerState, type RecordBatch, uncleanElectionAllowed } from '../state.ts'
+import { connectedIsr } from './avoid-broken-links.ts'
 import { partitionChange } from './partition-change.ts'
 
 type Request = ControllerRequest<'alterPartition'>
@@ -73,7 +74,9 @@ function alterOne(
     leaderRecoveryState: requested.leaderRecoveryState,
     election: uncleanElectionAllowed(state, topic) ? ('unclean' as const) : ('online' as const),
   }
-  const draft = partitionChange(partition, target, changeContext(state, topic, partition))
+  const cluster = changeContext(state, topic, partition)
+  if (addsOnlyDisconnected(state, partition, target.isr, cluster.minIsr)) return failed(requested, 'INELIGIBLE_REPLICA')
+  const draft = partitionChange(partition, target, cluster)
   const after = draft === null ? partition : merged(state, partition, draft)
   if (after.leader === NO_NODE && partition.leader !== NO_NODE) return failed(requested, 'INELIGIBLE_REPLICA')
   if (draft !== null) out.add('partitionChange', draft)
@@ -88,6 +91,13 @@ function alterOne(
     leaderRecoveryState: after.leaderRecoveryState,
     partitionEpoch: after.partitionEpoch,
   }
+}
+
+/** Whether `avoidBrokenLinks` would undo the whole expansion. A follower with a broken link may still fetch over an old connection. */
+function addsOnlyDisconnected({ links }: ControllerState, partition: PartitionImage, isr: readonly NodeId[], minIsr: number): boolean {
+  const { leader, replicas } = partition
+  const isNew = (id: NodeId): boolean => !partition.isr.includes(id)
+  return isr.some(isNew) && !connectedIsr(links, { leader, isr, replicas }, minIsr).some(isNew)
 }
 
 function merged(state: ControllerState, partition: PartitionImage, draft: RecordDraft<'partitionChange'>): PartitionImage {

@@ -1,4 +1,5 @@
 import { addTo } from '../../base/grouped.ts'
+import { type Millis, NO_NODE } from '../../base/units.ts'
 import { hasPreferredLeader } from '../../metadata/partition-image.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -76,11 +77,12 @@ function elect(state: ControllerState, topic: TopicImage, partitionId: number, k
 }
 
 /** One round of `auto.leader.rebalance.enable`. Returns true if it stopped at the limit. */
-export function rebalanceLeaders(state: ControllerState, out: RecordBatch): boolean {
+export function rebalanceLeaders(state: ControllerState, now: Millis, out: RecordBatch): boolean {
   for (const { topicId, partition } of state.index.imbalanced.all()) {
     if (out.size >= electionsPerRoundMax) return true
     const topic = state.image.topics.byId(topicId)
-    if (topic !== undefined) elect(state, topic, partition, 'preferred', out)
+    const preferred = topic?.partitions[partition]?.replicas[0] ?? NO_NODE
+    if (topic !== undefined && state.links.isQuiet(now, preferred)) elect(state, topic, partition, 'preferred', out)
   }
   return false
 }

@@ -36,6 +36,8 @@ export interface ChangeContext {
   /** Whether the directory of the broker's replica is online. False after the disk was replaced. */
   readonly hasReplica: (broker: NodeId) => boolean
   readonly hostOf: (broker: NodeId) => NodeId
+  /** The first candidate, unless broken links between brokers make another one better. */
+  readonly chooseLeader: (candidates: readonly NodeId[]) => NodeId | undefined
   /** The topic's effective `min.insync.replicas`. */
   readonly minIsr: number
   /** `eligible.leader.replicas.version` is 1 or higher. */
@@ -204,9 +206,9 @@ function elect(partition: PartitionImage, goal: Goal, election: Election, contex
   const candidates = goal.isr.length > 0 ? goal.isr : goal.elr
   const isValid = (broker: NodeId): boolean => candidates.includes(broker) && canLead(broker)
   const preferred = goal.replicas[0] ?? NO_NODE
-  if (election === 'preferred' && isValid(preferred)) return clean(preferred)
+  const online = context.chooseLeader(goal.replicas.filter(isValid))
+  if (election === 'preferred' && online === preferred) return clean(preferred)
   if (isValid(partition.leader)) return clean(partition.leader)
-  const online = goal.replicas.find(isValid)
   if (online !== undefined) return clean(online)
   const mayLose = election === 'unclean' || election === 'any'
   const lossy = mayLose ? uncleanLeader(partition, goal, election, context) : soleReplica(goal, context)

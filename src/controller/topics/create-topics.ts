@@ -198,8 +198,8 @@ export function placePartitions(state: ControllerState, partitions: number, repl
 }
 
 /**
- * Writes a new partition, whose leader is the first ISR member. If the ISR is below min ISR, the other replicas join the ELR, because no
- * record has been acknowledged yet. Kafka leaves the ELR empty.
+ * Writes a new partition, whose leader is the first well-connected ISR member. If the ISR is below min ISR, the other replicas join the
+ * ELR, because no record has been acknowledged yet. Kafka leaves the ELR empty.
  */
 export function addPartition(
   state: ControllerState,
@@ -216,7 +216,7 @@ export function addPartition(
     isr,
     removingReplicas: [],
     addingReplicas: [],
-    leader: isr[0] ?? -1,
+    leader: state.links.chooseLeader(isr, replicas, minIsr) ?? -1,
     leaderRecoveryState: 0,
     leaderEpoch: 0,
     partitionEpoch: 0,

@@ -43,7 +43,7 @@ export class DeadLetterProducer {
   constructor(context: BrokerContext, deps: DeadLetterProducerDeps) {
     this.context = context
     this.deps = deps
-    this.channel = new BrokerChannel(context.ports, context.view, `broker-${context.config.nodeId}-dead-letters`)
+    this.channel = new BrokerChannel(context, `broker-${context.config.nodeId}-dead-letters`)
   }
 
   /** Resolves with null when the batch is committed. After a problem, the batch may still be in the log. */

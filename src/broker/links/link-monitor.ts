@@ -1,0 +1,176 @@
+import { type Ports, type Timer, tlsFailedCode } from '../../base/ports.ts'
+import { type Millis, NEVER, type NodeId } from '../../base/units.ts'
+import type { Endpoint } from '../../client/connections.ts'
+import { Peer, PeerError } from '../../client/peer.ts'
+import { apis } from '../../protocol/apis.ts'
+import type { UnreachableBroker } from '../../protocol/unreachable-brokers.ts'
+import { LinkState, type ProbeResult } from '../../replication/link-state.ts'
+import type { MetadataView } from '../metadata/metadata-view.ts'
+
+/** A request is overdue this long after its expected wait, and again at each interval. */
+const overdueMs: Millis = 250
+const overdueIntervalMs: Millis = 1_000
+const dialTimeoutMs: Millis = 500
+const probeTimeoutMs: Millis = 2_000
+/** A timeout that fires this late shows that this broker stalled, and may have missed the connection. */
+const stallMsMin: Millis = 150
+const localErrorCodes: ReadonlySet<string> = new Set(['EMFILE', 'ENFILE', 'ENOBUFS', 'ENOMEM'])
+
+interface PendingRequest {
+  readonly link: LinkState
+  overdueAt: Millis
+}
+
+/** Watches the requests to other brokers, and drives a `LinkState` for each broker. Sends nothing while responses arrive in time. */
+export class LinkMonitor {
+  private readonly ports: Ports
+  private readonly view: MetadataView
+  private readonly hasSession: () => boolean
+  private readonly links = new Map<NodeId, LinkState>()
+  /** The brokers whose failure has been logged, and whose recovery has not. */
+  private readonly logged = new Set<NodeId>()
+  private readonly pending = new Set<PendingRequest>()
+  private readonly probes = new Set<Peer>()
+  private readonly listeners: ((broker: NodeId) => void)[] = []
+  private timer: Timer | null = null
+  private timerAt: Millis = NEVER
+  private isRunning: boolean
+
+  constructor(ports: Ports, view: MetadataView, hasSession: () => boolean) {
+    this.ports = ports
+    this.view = view
+    this.hasSession = hasSession
+    this.isRunning = view.config.linkCheckEnable
+  }
+
+  get unreachable(): readonly UnreachableBroker[] {
+    return [...this.links].flatMap(([id, link]) => {
+      const endpoint = link.isUnreachable ? this.endpointToProbe(id) : undefined
+      return endpoint === undefined ? [] : [{ id, address: addressOf(endpoint) }]
+    })
+  }
+
+  onUnreachable(listener: (broker: NodeId) => void): void {
+    this.listeners.push(listener)
+  }
+
+  /** Observes a request that the broker may hold for `waitMs`. Returns `response`. */
+  watch<T>(broker: NodeId, waitMs: Millis, response: Promise<T>): Promise<T> {
+    if (!this.isRunning || broker === this.view.config.nodeId) return response
+    const link = this.linkTo(broker)
+    const request = { link, overdueAt: this.ports.clock.mono() + waitMs + overdueMs }
+    this.pending.add(request)
+    this.wakeBy(request.overdueAt)
+    response.then(
+      () => {
+        this.pending.delete(request)
+        link.onResponse()
+      },
+      (error: unknown) => {
+        this.pending.delete(request)
+        if (error instanceof PeerError && error.code !== 'ESHUTDOWN') link.onFailure()
+        this.wakeBy(link.nextProbeAt())
+      },
+    )
+    return response
+  }
+
+  stop(): void {
+    this.isRunning = false
+    this.timer?.cancel()
+    for (const peer of this.probes) peer.close()
+  }
+
+  private linkTo(broker: NodeId): LinkState {
+    let link = this.links.get(broker)
+    if (link === undefined) this.links.set(broker, (link = new LinkState()))
+    return link
+  }
+
+  /** Undefined while either broker has no session. Fencing handles that failure, and a report of it would be stale when it arrived. */
+  private endpointToProbe(broker: NodeId): Endpoint | undefined {
+    return this.hasSession() && this.view.image.brokers.isActive(broker) ? this.view.interBrokerEndpoint(broker) : undefined
+  }
+
+  private wakeBy(at: Millis): void {
+    if (at >= this.timerAt || !this.isRunning) return
+    const { clock } = this.ports
+    this.timer?.cancel()
+    this.timerAt = at
+    this.timer = clock.after(Math.max(1, at - clock.mono()), () => this.wake())
+  }
+
+  private wake(): void {
+    const now = this.ports.clock.mono()
+    this.timerAt = NEVER
+    for (const request of this.pending) {
+      if (request.overdueAt <= now) {
+        request.link.onOverdue()
+        request.overdueAt = now + overdueIntervalMs
+      }
+      this.wakeBy(request.overdueAt)
+    }
+    for (const [broker, link] of this.links) {
+      if (this.view.image.brokers.byId(broker) === undefined) this.links.delete(broker)
+      else if (link.nextProbeAt() <= now) void this.check(broker, link)
+      else this.wakeBy(link.nextProbeAt())
+    }
+  }
+
+  private async check(broker: NodeId, link: LinkState): Promise<void> {
+    const { clock } = this.ports
+    const { hasFailedProbe, isUnreachable } = link
+    const endpoint = this.endpointToProbe(broker)
+    link.onProbeStarted(clock.mono())
+    const result = endpoint === undefined ? 'inconclusive' : await this.probe(endpoint, isUnreachable)
+    if (!this.isRunning) return
+    link.onProbeResult(clock.mono(), result)
+    this.wakeBy(link.nextProbeAt())
+    if (link.hasFailedProbe && !hasFailedProbe) this.suspectAll()
+    if (link.isUnreachable && !isUnreachable) for (const listener of this.listeners) listener(broker)
+    if (endpoint !== undefined) this.logChange(broker, endpoint, link, result)
+  }
+
+  /** The fault may be at this end. The controller needs all broken links, or it would try one unreachable leader after another. */
+  private suspectAll(): void {
+    for (const { id, fenced } of this.view.image.brokers.all()) if (id !== this.view.config.nodeId && !fenced) this.linkTo(id).onOverdue()
+    this.wakeBy(this.ports.clock.mono())
+  }
+
+  private async probe({ host, port }: Endpoint, isConfirmed: boolean): Promise<ProbeResult> {
+    const { clock } = this.ports
+    const lateAt = clock.mono() + dialTimeoutMs + stallMsMin
+    let failure: ProbeResult = 'no response'
+    const onDialFailed = (code: string): void => {
+      if (code === tlsFailedCode) return
+      const mayBeLocal = localErrorCodes.has(code) || (code === 'ETIMEDOUT' && clock.mono() > lateAt)
+      failure = mayBeLocal && !isConfirmed ? 'inconclusive' : 'no connection'
+    }
+    const peer = new Peer(this.ports, { host, port, clientId: `broker-${this.view.config.nodeId}-link-check`, dialTimeoutMs, onDialFailed })
+    this.probes.add(peer)
+    try {
+      await peer.request(apis.apiVersions, 0, {}, { timeoutMs: probeTimeoutMs })
+      return 'responded'
+    } catch (error) {
+      if (!(error instanceof PeerError)) throw error
+      return failure
+    } finally {
+      this.probes.delete(peer)
+      peer.close()
+    }
+  }
+
+  private logChange(broker: NodeId, endpoint: Endpoint, link: LinkState, result: ProbeResult): void {
+    const { log } = this.ports
+    const target = `broker ${broker} at ${addressOf(endpoint)}`
+    if (result === 'responded' && this.logged.delete(broker)) log.write('info', 'link-restored', `This broker can reach ${target} again`)
+    if (!link.isUnreachable || this.logged.has(broker)) return
+    this.logged.add(broker)
+    const remedy = 'Check the network, the firewall and advertised.listeners.'
+    log.write('warn', 'link-broken', `Unable to reach ${target} (${result}); reporting it to the controller. ${remedy}`)
+  }
+}
+
+function addressOf({ host, port }: Endpoint): string {
+  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
+}
