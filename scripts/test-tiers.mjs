@@ -19,7 +19,7 @@ const integration = [
   /^test\/mixed\/swap-short\./,
   /^test\/upgrade\//,
   /^dist\/broker\/log-dirs\/moves\/replica-moves\./,
-  /^dist\/broker\/cluster-tests\/(exporter-metrics|isolation|metrics)\./,
+  /^dist\/broker\/cluster-tests\/(broken-links|exporter-metrics|isolation|metrics)\./,
   /^dist\/broker\/log-dirs\/corruption\./,
   /^dist\/log\/compaction\/crash\./,
   /^dist\/quorum\/recovery\//,
