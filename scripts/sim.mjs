@@ -8,6 +8,7 @@
 //   npm run sim -- --kind cluster --seed 17 [--explain | --shrink]   one seed: its result, its timeline, or the fewest faults that fail it
 //   … --quorum zookeeper                                             use a simulated ZooKeeper ensemble, and inject faults into it too
 //   … --workload share                                               run a share group in place of the other groups and the transactions
+//   … --workload partial                                             run default clients through one lasting partial network fault
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { optionsOf } from './options.mjs'
@@ -37,8 +38,8 @@ if (quorum !== 'kraft' && quorum !== 'zookeeper') {
   process.stderr.write('--quorum takes kraft or zookeeper\n')
   process.exit(64)
 }
-if (workload !== 'mixed' && workload !== 'share') {
-  process.stderr.write('--workload takes mixed or share\n')
+if (!['mixed', 'share', 'partial'].includes(workload)) {
+  process.stderr.write('--workload takes mixed, share or partial\n')
   process.exit(64)
 }
 const seeds = Number(seedsGiven ?? '1000')
@@ -46,7 +47,7 @@ const from = Number(fromGiven ?? '1')
 if (process.env.ODRADEK_DIST === undefined) prepare()
 const dist = resolve(process.env.ODRADEK_DIST ?? join(root, 'dist'))
 const only = values.kind ?? values.only
-if (only === 'cluster' || workload === 'share' || seed !== undefined || minutes !== undefined) {
+if (only === 'cluster' || workload !== 'mixed' || seed !== undefined || minutes !== undefined) {
   const { runCampaign, runOne } = await import('./sim-campaign.mjs')
   if (seed !== undefined)
     process.exit(await runOne({ dist, quorum, workload, seed: Number(seed), explain: values.explain, shrinks: values.shrink }))

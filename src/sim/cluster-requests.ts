@@ -39,16 +39,17 @@ export async function createTopic(
   await world.run(client.createTopics([topic], { timeoutMs: requestMs }))
   const id = world.image().topics.byName(name)?.id
   assert(id !== undefined, 'the created topic is in the metadata')
-  await world.until(() => running(world).every((life) => life.controller.image.topics.byId(id) !== undefined), requestMs)
+  await world.until(() => runningImages(world).every((image) => image.topics.byId(id) !== undefined), requestMs)
   await world.clock.advance(50)
   client.close()
   return id
 }
 
-function running(world: ClusterWorld) {
-  return [...world.nodes.values()].flatMap(({ incarnation }) =>
-    incarnation === null || incarnation.process.isStopped ? [] : [incarnation],
-  )
+function runningImages(world: ClusterWorld) {
+  return [...world.nodes.values()].flatMap(({ id, incarnation }) => {
+    if (incarnation === null || incarnation.process.isStopped) return []
+    return [world.hasController(id) ? incarnation.controller.image : incarnation.broker.metadata.image]
+  })
 }
 
 export function batchOf(...values: readonly string[]): Buffer {

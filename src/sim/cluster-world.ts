@@ -36,6 +36,7 @@ import { ModelEnsemble, type ModelOptions } from './zookeeper/model-ensemble.ts'
 const host = '127.0.0.1'
 const brokerPort = 9_000
 const controllerPort = 9_100
+const internalPort = 9_200
 const clusterId = 'simulated-cluster'
 const step: Millis = 1
 const zookeeperSessionMs: Millis = 1_500
@@ -98,6 +99,8 @@ export interface ClusterWorldOptions {
   readonly ensemble?: ModelOptions
   /** With KRaft, nodes with a higher id are only brokers. Default: every node is a controller. */
   readonly controllers?: number
+  /** Brokers reach each other through a second listener. Default: they share the listener of the clients. */
+  readonly hasInternalListener?: boolean
 }
 
 /** A real node would refuse to start with these properties. */
@@ -137,12 +140,23 @@ export class ClusterWorld {
         : { 'zookeeper.connect': `${this.ensemble.connect}/kafka`, 'zookeeper.session.timeout.ms': String(zookeeperSessionMs) }),
     }
     for (const id of ids) {
-      const roles = controllers.includes(id) ? {} : { 'process.roles': 'broker', listeners: `PLAINTEXT://${host}:${brokerPort + id}` }
-      const config = configOf(id, { ...quorumProperties, ...roles, ...properties })
+      const roles = controllers.includes(id) ? {} : { 'process.roles': 'broker' }
+      const config = configOf(id, { ...quorumProperties, ...roles, ...this.listenerProperties(id), ...properties })
       const disk = new MemoryDisk()
       this.format(disk, config)
       const clock = new SkewedClock(this.clock, options.rateOf?.(id) ?? 1)
       this.nodes.set(id, { id, disk, config, clock, diskDelayMs: () => 0, incarnation: null })
+    }
+  }
+
+  private listenerProperties(id: NodeId): Record<string, string> {
+    const controller = this.hasController(id) ? `,CONTROLLER://${host}:${controllerPort + id}` : ''
+    const listeners = `PLAINTEXT://${host}:${brokerPort + id}${controller}`
+    if (this.options.hasInternalListener !== true) return { listeners }
+    return {
+      listeners: `${listeners},INTERNAL://${host}:${internalPort + id}`,
+      'inter.broker.listener.name': 'INTERNAL',
+      'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,INTERNAL:PLAINTEXT',
     }
   }
 
@@ -298,6 +312,10 @@ export class ClusterWorld {
     return { host, port: brokerPort + id }
   }
 
+  interBrokerEndpoint(id: NodeId): Endpoint {
+    return this.options.hasInternalListener === true ? { host, port: internalPort + id } : this.endpoint(id)
+  }
+
   controllerEndpoint(id: NodeId): Endpoint {
     return { host, port: controllerPort + id }
   }
@@ -426,7 +444,6 @@ function reasonOf(error: unknown): string {
 function configOf(id: NodeId, properties: Readonly<Record<string, string>>): ServerConfig {
   const own = {
     'node.id': String(id),
-    listeners: `PLAINTEXT://${host}:${brokerPort + id},CONTROLLER://${host}:${controllerPort + id}`,
     'controller.listener.names': 'CONTROLLER',
     'log.dirs': `/data/${id}`,
     'odradek.metadata.ballast.bytes': String(ballastBytes),

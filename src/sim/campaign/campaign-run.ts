@@ -18,6 +18,7 @@ import { Nodes } from './nodes.ts'
 import { type CampaignOptions, hasSilentFaults } from './options.ts'
 import { DataLossPolicy } from './data-loss-policy.ts'
 import { placesOf, Workload } from './clients/workload.ts'
+import { PartialFaultWorkload } from './partial/workload.ts'
 import { laggingNodes, dispensable, obstacles } from './progress.ts'
 import { drain } from './clients/reader.ts'
 import { QuorumChecker } from './quorum-checker.ts'
@@ -81,6 +82,7 @@ export class CampaignRun {
   private readonly workload: Workload
   private readonly transactions: TransactionWorkload | null
   private readonly share: ShareWorkload | null
+  private readonly partial: PartialFaultWorkload | null
   private uncaught: Error | null = null
   private nextCheckAt = 0
   private healedMs = 0
@@ -105,6 +107,11 @@ export class CampaignRun {
     this.workload = new Workload(options, this.context)
     this.transactions = options.transactions === null ? null : new TransactionWorkload(options.transactions, this.context, corruption)
     this.share = options.share === null ? null : new ShareWorkload(options.share, this.context, options.replicationFactor)
+    this.partial = options.partial === null ? null : new PartialFaultWorkload(options.partial, this.context, (ms) => this.pass(ms))
+  }
+
+  private get acknowledged(): number {
+    return (this.partial ?? this.workload).acknowledged
   }
 
   private createWorld(): ClusterWorld {
@@ -122,6 +129,8 @@ export class CampaignRun {
       longAppends: { fromBytes: options.longAppendBytes, pieceBytes: Math.ceil(options.longAppendBytes / 4) },
       // Seeds that split small appends into slices also apply metadata one record at a time.
       metadataPerSlice: options.longAppendBytes < 1_000_000 ? 1 : 200,
+      controllers: options.partial?.controllers ?? options.nodes,
+      hasInternalListener: options.partial?.hasInternalListener ?? false,
       ...quorumSettings,
     })
     for (const node of world.nodes.values()) {
@@ -142,14 +151,14 @@ export class CampaignRun {
       `broker settings ${JSON.stringify(boundaryPropertiesOf(options))}, topic settings ${JSON.stringify(settings)}`,
       true,
     )
-    const configs = { ...settings, 'min.insync.replicas': '2' }
+    const configs = { ...settings, 'min.insync.replicas': String(options.partial?.minIsr ?? 2) }
     this.context.topicId = await createTopic(world, topic, options.replicationFactor, configs, options.partitions)
     await this.transactions?.prepare(options.replicationFactor, configs)
     await this.share?.start()
     this.eventLog.record('campaign', `${options.nodes} nodes are serving; faults begin`)
     this.workload.start()
     this.transactions?.start()
-    await this.faultsPhase()
+    await (this.partial === null ? this.faultsPhase() : this.partial.runFault(options.faultsMs))
     await this.healPhase()
     await this.quietPhase()
     return this.report()
@@ -175,7 +184,7 @@ export class CampaignRun {
       simulatedMs: clock.mono(),
       events: clock.events,
       faults: this.faults.counts,
-      acknowledged: this.workload.acknowledged,
+      acknowledged: this.acknowledged,
       commits: this.transactions?.commits ?? 0,
       operations: this.recorder.history.size,
       healedMs: this.healedMs,
@@ -198,6 +207,10 @@ export class CampaignRun {
       if (this.faults.count < this.options.faultsAtOnceMax && this.faults.begin(planned)) this.check()
     }
     await this.passUntil(begin + this.options.faultsMs)
+  }
+
+  private pass(ms: Millis): Promise<void> {
+    return this.passUntil(this.world.clock.mono() + ms)
   }
 
   /** Advances time, ends expired faults and handles processes that have exited. */
@@ -261,19 +274,20 @@ export class CampaignRun {
   private async demandProgress(alive: readonly NodeId[]): Promise<void> {
     const { clock } = this.world
     const begin = clock.mono()
-    const acknowledged = this.workload.acknowledged
+    const acknowledged = this.acknowledged
     const [away = null] = this.nodes.ids.filter((id) => !alive.includes(id))
     const stalledTransactions = this.transactions?.watchProgress(away === null)
     await this.untilNothingIsStuck(() => {
       this.startAll(away)
       this.restartNodesWithOfflineDirectories(alive)
       const awaitsScrubber = away === null && clock.mono() - begin < scrubUnderLoadMsMax
-      const silence = this.workload.acknowledged > acknowledged ? [] : ['no produce has succeeded']
+      const silence = this.acknowledged > acknowledged ? [] : ['no produce has succeeded']
       return [
         ...obstacles(this.world, alive),
         ...(awaitsScrubber ? this.corruption.describe() : []),
         ...silence,
         ...this.workload.obstacles(),
+        ...(this.partial?.stalledSince(begin) ?? []),
         ...(stalledTransactions?.() ?? []),
       ]
     })
@@ -299,18 +313,18 @@ export class CampaignRun {
 
   private async quietPhase(): Promise<void> {
     const { world } = this
-    await world.run(Promise.all([this.workload.stop(), this.transactions?.stop()]), quietMsMax)
+    await world.run(Promise.all([this.workload.stop(), this.transactions?.stop(), this.partial?.stop()]), quietMsMax)
     // A disconnected follower stays in the ISR for a long time, so the cluster can look healthy before TCP has retransmitted.
     await this.passUntil(world.network.links.passableAt(world.clock.mono()) + 1_500)
-    await world.run(drain(this.context, 'drain'), quietMsMax + drainMsPerRecord * this.workload.acknowledged)
+    await world.run(drain(this.context, 'drain'), quietMsMax + drainMsPerRecord * this.acknowledged)
     await this.untilIdle()
     if (this.transactions !== null) {
-      await this.transactions.finish((ms) => this.passUntil(world.clock.mono() + ms))
+      await this.transactions.finish((ms) => this.pass(ms))
       await this.untilIdle()
       this.transactions.checker.checkReplicas()
     }
     if (this.share !== null) {
-      await this.share.finish((ms) => this.passUntil(world.clock.mono() + ms))
+      await this.share.finish((ms) => this.pass(ms))
       await this.untilIdle()
       this.share.check()
     }
@@ -385,6 +399,8 @@ function propertiesOf(options: CampaignOptions): Record<string, string> {
     'group.consumer.heartbeat.interval.ms': '400',
     ...(hasSilentFaults(options) ? { ...silentProperties, 'odradek.log.scrub.interval.ms': String(options.scrubMs) } : {}),
     ...(options.share === null ? {} : shareProperties(options.share)),
+    // Frequent preferred elections try to return leadership to a broker that is still unreachable.
+    ...(options.partial === null ? {} : { 'leader.imbalance.check.interval.seconds': '2' }),
     ...boundaryPropertiesOf(options),
     ...(options.durable ? durableProperties : {}),
     ...apart,

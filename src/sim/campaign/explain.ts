@@ -1,11 +1,13 @@
 import type { EnsembleOptions } from './ensemble-options.ts'
 import type { CampaignOptions } from './options.ts'
+import type { PartialFaultOptions } from './partial/options.ts'
 import type { ShareOptions } from './share/options.ts'
 import type { TransactionOptions } from './transactions/options.ts'
 
 /** Describes a run for a reader who is new to timelines. */
 export function explainOptions(options: CampaignOptions): string {
-  const { ensemble, transactions, share } = options
+  const { ensemble, transactions, share, partial } = options
+  if (partial !== null) return [describePartialFault(options, partial), describeEnvironment(options), howToRead].join('\n')
   const quorumSettings = ensemble === null ? [] : [describeZooKeeper(ensemble)]
   return [
     describeCluster(options),
@@ -75,6 +77,16 @@ function describeFaults({ faults, faultsMs, faultsAtOnceMax, healsInTwoSteps }: 
     ? 'then one node stays down for a while and the others must make progress without it'
     : 'then all faults end at once'
   return `The faults: for ${faultsMs / 1000} s, up to ${faultsAtOnceMax} at once, of these kinds: ${[...new Set(faults)].join(', ')}; ${then}.`
+}
+
+function describePartialFault(
+  { nodes, replicationFactor, faultsMs }: CampaignOptions,
+  { controllers, minIsr }: PartialFaultOptions,
+): string {
+  return (
+    `The cluster: ${nodes} brokers, of which ${controllers} are controllers. Each partition has ${replicationFactor} replicas, ` +
+    `min.insync.replicas=${minIsr}, and a producer and a consumer with default settings. One network fault lasts at least ${faultsMs / 1000} s.`
+  )
 }
 
 function countOf(count: number, what: string): string {

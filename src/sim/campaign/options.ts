@@ -2,6 +2,7 @@ import { Prng } from '../../base/prng.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
 import { describeEnsemble, drawEnsemble, type EnsembleOptions } from './ensemble-options.ts'
 import { durableFaultKinds, faultKinds, type FaultKind, silentFaultKinds } from './fault-kinds.ts'
+import { type PartialFaultOptions, partialWorkloadOf } from './partial/options.ts'
 import { drawShare, type ShareOptions } from './share/options.ts'
 import { drawTransactions, type TransactionOptions } from './transactions/options.ts'
 
@@ -55,6 +56,8 @@ export interface CampaignOptions {
   readonly transactions: TransactionOptions | null
   /** Null in a run without a share group. */
   readonly share: ShareOptions | null
+  /** One lasting fault that replaces the fault schedule; null in other runs. */
+  readonly partial: PartialFaultOptions | null
   /** The ZooKeeper ensemble; null in KRaft mode. */
   readonly ensemble: EnsembleOptions | null
 }
@@ -62,8 +65,8 @@ export interface CampaignOptions {
 /** Options that the caller fixes and the seed does not draw. */
 export type OptionOverrides = Partial<Omit<CampaignOptions, 'seed'>> & {
   readonly quorum?: 'kraft' | 'zookeeper'
-  /** `share` runs a share group in place of the other groups and the transactions. */
-  readonly workload?: 'mixed' | 'share'
+  /** `share` runs a share group in place of the other groups and the transactions. `partial` runs default clients through a partial fault. */
+  readonly workload?: 'mixed' | 'share' | 'partial'
 }
 
 /** Draws only fault kinds that the guarantees cover. Other combinations must be requested through `faults`. */
@@ -101,8 +104,10 @@ export function drawOptions(seed: number, { quorum = 'kraft', workload = 'mixed'
     hasBoundarySettings: prng.chance(0.4),
     transactions: drawTransactions(seed),
     share: null,
+    partial: null,
     ensemble: quorum === 'kraft' ? null : drawEnsemble(seed),
   }
+  if (workload === 'partial') return { ...drawn, ...partialWorkloadOf(drawn), ...overrides }
   const merged = { ...drawn, ...(workload === 'share' ? shareWorkloadOf(drawn) : {}), ...overrides }
   if (overrides.faults !== undefined) return merged
   if (!merged.durable) return { ...merged, faults: [...merged.faults, ...silentFaultsOf(seed)] }
@@ -140,13 +145,14 @@ export function hasSilentFaults({ faults }: CampaignOptions): boolean {
 }
 
 export function describeOptions(options: CampaignOptions): string {
-  const { clockRates, faults, ensemble, transactions, share, ...rest } = options
+  const { clockRates, faults, ensemble, transactions, share, partial, ...rest } = options
   const plain = describeFields(rest)
   const rates = [...clockRates].map(([id, rate]) => `${id}: ${rate.toFixed(4)}`).join(', ')
   const quorumSettings = ensemble === null ? [] : [`ensemble (${describeEnsemble(ensemble)})`]
   const transactional = `transactions (${transactions === null ? 'none' : describeFields(transactions)})`
   const shareGroup = share === null ? [] : [`share group (${describeFields(share)})`]
-  return [plain, transactional, ...shareGroup, `clocks (${rates})`, `faults ${faults.join(' ')}`, ...quorumSettings].join(', ')
+  const faultList = partial === null ? `faults ${faults.join(' ')}` : `partial fault (${describeFields(partial)})`
+  return [plain, transactional, ...shareGroup, `clocks (${rates})`, faultList, ...quorumSettings].join(', ')
 }
 
 function describeFields(options: object): string {

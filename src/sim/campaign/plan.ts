@@ -9,6 +9,7 @@ const shortestMs = 20
 
 /** Draws the fault schedule of a run, in time order. */
 export function drawPlan(options: CampaignOptions): readonly PlannedFault[] {
+  if (options.partial !== null) return []
   const plan = drawNodesPlan(options)
   return options.ensemble === null
     ? plan

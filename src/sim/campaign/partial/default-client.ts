@@ -1,0 +1,98 @@
+import type { Prng } from '../../../base/prng.ts'
+import type { Epoch, Millis, NodeId } from '../../../base/units.ts'
+import { ApiError, isRetriableError } from '../../../client/cluster-client.ts'
+import { Peer } from '../../../client/peer.ts'
+import { apis } from '../../../protocol/apis.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { type ClientContext, prngFor, reasonOf, sleep } from '../clients/client.ts'
+
+/** The Java client's `request.timeout.ms`. */
+export const defaultTimeout = { timeoutMs: 30_000 }
+const connectionDefaults = { dialTimeoutMs: 10_000, reconnectBackoffMs: 50, reconnectBackoffMaxMs: 1_000 }
+const retryBackoffMs: Millis = 100
+const retryBackoffMaxMs: Millis = 1_000
+
+/**
+ * Routes the requests for one partition as Kafka's Java client does with its default settings. It refreshes its metadata only after an
+ * error, and from a connected broker if there is one. It ignores leader hints (KIP-951), as older clients do.
+ */
+export class DefaultClient {
+  readonly name: string
+  /** The latest attempt, for failure reports. */
+  state = 'idle'
+  private readonly context: ClientContext
+  private readonly partition: number
+  private readonly prng: Prng
+  private readonly peers = new Map<NodeId, Peer>()
+  private readonly usedAt = new Map<NodeId, Millis>()
+  /** The brokers of the latest metadata; at first, one bootstrap broker. */
+  private brokers: readonly NodeId[]
+  private leader: NodeId = -1
+  private leaderEpoch: Epoch = -1
+
+  constructor(name: string, partition: number, context: ClientContext) {
+    this.name = name
+    this.context = context
+    this.partition = partition
+    this.prng = prngFor(context.seed, name)
+    this.brokers = [this.prng.pick([...context.world.nodes.keys()])]
+  }
+
+  /** Retries until the leader responds without an error. Rejects if an error is not retriable. */
+  async send<T extends { readonly errorCode: number }>(request: (leader: Peer, epoch: Epoch) => Promise<T | undefined>): Promise<T> {
+    for (let failures = 0; ; failures += 1) {
+      try {
+        if (failures > 0 || this.leader < 0) await this.refreshMetadata()
+        if (this.leader < 0) throw new ApiError(ErrorCode.LEADER_NOT_AVAILABLE, 'metadata')
+        this.state = `waiting for node ${this.leader}`
+        const response = await request(this.use(this.leader), this.leaderEpoch)
+        if (response?.errorCode === ErrorCode.NONE) return response
+        throw new ApiError(response?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR, `node ${this.leader}`)
+      } catch (error) {
+        if (!isRetriableError(error)) throw error
+        this.state = reasonOf(error)
+        this.context.eventLog.record('client', `${this.name}: ${this.state}`, true)
+        await sleep(this.context.world, Math.min(retryBackoffMs * 2 ** failures, retryBackoffMaxMs))
+      }
+    }
+  }
+
+  close(): void {
+    for (const peer of this.peers.values()) peer.close()
+    this.peers.clear()
+  }
+
+  private async refreshMetadata(): Promise<void> {
+    const source = this.leastLoadedBroker()
+    this.state = `waiting for metadata from node ${source}`
+    const body = { topics: [{ name: this.context.topic }], allowAutoTopicCreation: false }
+    const { brokers, topics } = await this.use(source).requestNegotiated(apis.metadata, body, defaultTimeout)
+    // Java does not reuse its bootstrap connection, and it ignores a response without brokers or with an older leader epoch.
+    if (this.leaderEpoch < 0) this.close()
+    if (brokers.length === 0) return
+    this.brokers = brokers.map((it) => it.nodeId)
+    const found = topics[0]?.partitions.find((it) => it.partitionIndex === this.partition)
+    if (found === undefined) this.leader = -1
+    else if (found.leaderEpoch < 0 || found.leaderEpoch >= this.leaderEpoch) this.leader = found.leaderId
+    this.leaderEpoch = Math.max(this.leaderEpoch, found?.leaderEpoch ?? -1)
+    if (!this.brokers.includes(this.leader)) this.leader = -1
+  }
+
+  /** As in `NetworkClient.leastLoadedNode`: a connected broker, or else the one that was tried longest ago. */
+  private leastLoadedBroker(): NodeId {
+    const connected = this.brokers.filter((id) => this.peers.get(id)?.connected === true)
+    if (connected.length > 0) return this.prng.pick(connected)
+    const usedAt = (id: NodeId): Millis => this.usedAt.get(id) ?? 0
+    const oldest = Math.min(...this.brokers.map(usedAt))
+    return this.prng.pick(this.brokers.filter((id) => usedAt(id) === oldest))
+  }
+
+  private use(id: NodeId): Peer {
+    const { world } = this.context
+    const peer =
+      this.peers.get(id) ?? new Peer(world.clientPorts(this.name), { ...world.endpoint(id), ...connectionDefaults, clientId: this.name })
+    this.peers.set(id, peer)
+    this.usedAt.set(id, world.clock.mono())
+    return peer
+  }
+}
