@@ -28,6 +28,8 @@ export const logEvents = {
   },
   'Connections and requests': {
     'accept-failed': 'A listener could not accept a connection.',
+    'dns-lookup-failed': 'The name of another node stopped resolving. Its last address stays in use. If that node is running, check DNS.',
+    'dns-resolved': 'The name of another node resolves again, or to a new address.',
     'connection-refused': 'A new connection was closed at a limit. Look for leaking clients, or raise the named limit.',
     'connection-throttled':
       'New connections are delayed or closed because of a connection rate. Reuse connections, or raise the named rate.',
@@ -198,6 +200,7 @@ export const logEvents = {
     'quorum-old-voter': 'A controller from before `quorum recover` asked for votes or claimed to lead. Stop it and format it.',
     'quorum-voters': 'The voters of a dynamic quorum, logged at start-up and after each change.',
     'voter-change-rejected': "The quorum leader rejected this controller's request to join or to update its address. It is retried.",
+    'voter-address-rejected': "A voter's advertised address is unreachable and was not stored. Correct its `advertised.listeners`.",
     'quorum-leader': 'The leader of the metadata quorum changed.',
     'controller-elected': 'This node became the active controller.',
     'controller-resigned': 'This node stopped being the active controller.',

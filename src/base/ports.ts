@@ -193,7 +193,7 @@ export interface File {
 }
 
 export interface DialOptions {
-  /** Includes the TLS handshake, unless `handshakeTimeoutMs` is set. */
+  /** Includes the TLS handshake, unless `handshakeTimeoutMs` is set. The first lookup of a host name may take as long again. */
   readonly timeoutMs: Millis
   readonly handshakeTimeoutMs?: Millis
   readonly tls?: TlsSettings | undefined

@@ -5,6 +5,7 @@ import type { Log } from '../base/ports.ts'
 import type { FromController, ThreadStart, ToController } from './controller-messages.ts'
 import { failureOf } from './failures.ts'
 import { watchLoop } from './loop-watch.ts'
+import { prefetchPeerNames } from './names/peer-names.ts'
 import { createController } from './parts.ts'
 import { collectPeriodically } from './system/periodic-gc.ts'
 import { DescriptorBudget } from '../server/descriptor-budget.ts'
@@ -20,7 +21,7 @@ const log: Log = {
   levels: new LogLevels(start.logLevels),
   write: (level, event, message, fields) => post({ kind: 'log', level, event, message, fields: fields ?? {} }),
 }
-const ports = nodePorts(log, new DescriptorBudget(start.descriptorCounters), start.config.socketListenBacklogSize)
+const ports = nodePorts(log, new DescriptorBudget(start.descriptorCounters), start.config)
 // The quorum cannot skip a write to its log or its state. While this thread waits, the other voters elect a new leader.
 ports.disk.descriptors.alwaysWait()
 ports.disk.descriptors.onShortage(() => {
@@ -36,6 +37,7 @@ async function run(): Promise<void> {
     else void controller.stop().then(() => post({ kind: 'stopped' }))
   })
   await controller.start()
+  prefetchPeerNames(ports, start.config, () => controller.image)
   watchLoop(ports.clock, log, 'controller', start.config.brokerSessionTimeoutMs / 4)
   post({ kind: 'started' })
 }

@@ -19,6 +19,7 @@ import { checkFeatureLevels } from './feature-check.ts'
 import { checkDirectories, type Identities, isLargeCleanStart, lockWorkingDirectories } from './log-directories.ts'
 import { watchLoop } from './loop-watch.ts'
 import type { Scraper } from './metrics/scraper.ts'
+import { prefetchPeerNames } from './names/peer-names.ts'
 import { createBroker } from './parts.ts'
 import { logStart } from './start-log.ts'
 import { isDevNode, maybeConnectToSupervisor } from './supervisor-channel.ts'
@@ -49,7 +50,7 @@ export class NodeRun {
 
   /** `onFailed` is called if the broker or the controller fails after it has started. */
   constructor(log: Required<Log>, config: ServerConfig, propertiesPath: string, onFailed: (error: Error) => void) {
-    this.ports = nodePorts(log, DescriptorBudget.create(descriptorLimitReader()), config.socketListenBacklogSize)
+    this.ports = nodePorts(log, DescriptorBudget.create(descriptorLimitReader()), config)
     if (isDevNode()) this.ports.disk.allowEstimatedBootId()
     this.logLevels = log.levels
     this.config = config
@@ -170,6 +171,7 @@ export class NodeRun {
     this.broker = broker
     if (this.stopping !== null) return
     await broker.start()
+    prefetchPeerNames(this.ports, config, () => broker.metadata.image)
     // Testcontainers waits for these words of Kafka's BrokerLifecycleManager (Java, Go) and KafkaRaftServer (Python).
     this.ports.log.write(
       'info',

@@ -4,6 +4,7 @@ import { isConsoleRequest } from '../http/console-paths.ts'
 import { HttpListener, type HttpListenerDeps, type Respond } from '../http/listener.ts'
 import { routes, type ServedNode } from '../http/routes.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
+import { bindAddressOf } from './names/system-lookup.ts'
 
 /**
  * Serves HTTP until the process exits, so that the health endpoints also respond during a shutdown. With `mayFallBack`, any free port
@@ -25,11 +26,11 @@ export async function serveHttp(
     consoleApp ??= import('../http/console.ts').then(({ createConsole }) => createConsole(node).fetch)
     return (await consoleApp)(request, bindings)
   })
-  const port = await listener
-    .listen(address)
+  const listen = async (port: number): Promise<number> => listener.listen({ host: await bindAddressOf(address.host), port })
+  const port = await listen(address.port)
     .catch((error: unknown) => {
       if (!mayFallBack) throw error
-      return listener.listen({ ...address, port: 0 })
+      return listen(0)
     })
     .catch((error: NodeJS.ErrnoException) => {
       throw new StartProblem(exitCodes.port, bindAdvice(error, address))

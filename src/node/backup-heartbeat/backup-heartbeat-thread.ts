@@ -2,6 +2,7 @@ import { parentPort, workerData } from 'node:worker_threads'
 import { assert } from '../../base/assert.ts'
 import { BackupHeartbeat } from '../../broker/metadata/backup-heartbeat.ts'
 import { withDialer } from '../../client/dialer.ts'
+import { sharedAddressCache } from '../names/shared-address-cache.ts'
 import { SystemClock } from '../system/clock.ts'
 import { SystemEntropy } from '../system/entropy.ts'
 import { systemHttp } from '../system/http.ts'
@@ -12,7 +13,10 @@ import type { BackupHeartbeatStart, ToBackupHeartbeat } from './backup-heartbeat
 // The entry point of the backup heartbeat thread. It touches no log directory and does not log, because the main thread writes the log lines.
 assert(parentPort !== null, 'the backup heartbeat must run in a worker thread')
 const start: BackupHeartbeatStart = workerData
-const ports = { clock: new SystemClock(), entropy: new SystemEntropy(), http: systemHttp, network: new SystemNetwork({ write: () => {} }) }
+const clock = new SystemClock()
+const silent = { write: () => {} }
+const network = new SystemNetwork(silent, { addresses: sharedAddressCache(clock, silent) })
+const ports = { clock, entropy: new SystemEntropy(), http: systemHttp, network }
 const backup = new BackupHeartbeat(withDialer(ports, start.security), start, () => Atomics.load(start.diskCalls, 0) > 0)
 parentPort.on('message', (message: ToBackupHeartbeat) => {
   if (message === null) return backup.cancel()

@@ -12,7 +12,10 @@ function setUp(t: TestContext) {
   const directory = mkdtempSync(join(tmpdir(), 'odradek-descriptors-'))
   const lines: string[] = []
   const budget = DescriptorBudget.create(() => 1_024)
-  const ports = nodePorts({ write: (_level, _event, message) => void lines.push(message) }, budget, 50)
+  const ports = nodePorts({ write: (_level, _event, message) => void lines.push(message) }, budget, {
+    listeners: [],
+    socketListenBacklogSize: 50,
+  })
   const shortage = { code: 'EMFILE', failures: 0 }
   const maybeFail = (): void => {
     if (shortage.failures === 0) return

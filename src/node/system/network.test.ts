@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict'
 import { createHash, randomBytes, randomFillSync } from 'node:crypto'
+import dns from 'node:dns'
+import { networkInterfaces } from 'node:os'
 import { test, type TestContext } from 'node:test'
 import { viewBytes } from '../../base/borrowed.ts'
 import type { Connection, Listener, Log } from '../../base/ports.ts'
@@ -8,6 +10,8 @@ import { probe } from '../../client/probe.ts'
 import { apis } from '../../protocol/apis.ts'
 import { handlerTable } from '../../server/handlers.ts'
 import { serve } from '../../server/serve.ts'
+import { ManualClock } from '../../sim/manual-clock.ts'
+import { AddressCache } from '../names/address-cache.ts'
 import { SystemClock } from './clock.ts'
 import { SystemEntropy } from './entropy.ts'
 import { SystemNetwork } from './network.ts'
@@ -339,4 +343,57 @@ test('a write that finds the connection reset closes it with the error code', as
     await new Promise((resolve) => setImmediate(resolve))
   }
   assert.match(near.closed ?? '', /^(ECONNRESET|EPIPE)$/)
+})
+
+test('a listener binds the IPv4 address of a name that has both kinds', async (t) => {
+  t.mock.method(dns.promises, 'lookup', () => Promise.resolve([{ address: '::1' }, { address: '127.0.0.1' }]))
+  const listener = await ports.network.listen('localhost', 0, () => {})
+  await listener.close()
+  assert.equal(listener.host, '127.0.0.1')
+})
+
+const hasIpv6 = Object.values(networkInterfaces()).some((all) => all?.some((it) => it.address === '::1'))
+
+test('0.0.0.0 accepts both families, unless IPv6 has its own listener', { skip: !hasIpv6 && 'needs IPv6' }, async (t) => {
+  const both = await ports.network.listen('0.0.0.0', 0, (it) => it.destroy())
+  const { port } = both
+  const found = await Promise.all(['127.0.0.1', '::1'].map((host) => probe(ports.network, host, port, 5_000)))
+  await both.close()
+  assert.deepEqual(found, ['listening', 'listening'])
+  const network = new SystemNetwork(log, { listeners: [{ port }, { port }] })
+  for (const host of ['0.0.0.0', '::']) {
+    const listener = await network.listen(host, port, () => {})
+    t.after(() => listener.close())
+  }
+})
+
+/** A network on which `peer.test` last resolved to 127.0.0.1 a second ago. Its lookups hang. */
+async function withHangingResolver() {
+  const clock = new ManualClock()
+  const addresses = new AddressCache({ clock, log, lookup: () => new Promise(() => {}) })
+  const resolveTo = (address: string): void => {
+    const now = clock.mono()
+    addresses.onResolution('peer.test', { addresses: [address], confirmedAt: now, finishedAt: now, failure: null, isSlow: true })
+  }
+  resolveTo('127.0.0.1')
+  await clock.advance(1_000)
+  return { clock, resolveTo, network: new SystemNetwork(log, { addresses }) }
+}
+
+test('a connection to the last known address is closed when the name resolves to another', async (t) => {
+  const { network, resolveTo } = await withHangingResolver()
+  const listener = await network.listen('127.0.0.1', 0, (it) => t.after(() => it.destroy()))
+  t.after(() => listener.close())
+  const end = new End(await network.dial('peer.test', listener.port, { timeoutMs: 5_000 }))
+  resolveTo('127.0.0.2')
+  await end.until(() => end.closed !== undefined)
+})
+
+test('a refusal at an address that has not been confirmed for a minute proves nothing', async () => {
+  const { clock, network } = await withHangingResolver()
+  const listener = await network.listen('127.0.0.1', 0, () => {})
+  await listener.close()
+  assert.equal(await probe(network, 'peer.test', listener.port, 5_000), 'refused')
+  await clock.advance(60_000)
+  assert.equal(await probe(network, 'peer.test', listener.port, 5_000), 'unknown')
 })

@@ -1,4 +1,4 @@
-import { connect, createServer, type Socket } from 'node:net'
+import { connect, createServer, isIP, type LookupFunction, type Socket } from 'node:net'
 import { assert } from '../../base/assert.ts'
 import {
   type Connection,
@@ -14,6 +14,8 @@ import {
 import type { TlsSettings } from '../../base/tls-settings.ts'
 import type { Millis } from '../../base/units.ts'
 import type { DescriptorShortage } from '../../log/descriptors/descriptor-shortage.ts'
+import { AddressCache, type Resolved } from '../names/address-cache.ts'
+import { bindAddressOf, isHostName, systemLookup } from '../names/system-lookup.ts'
 import type { TlsAcceptor } from '../tls/tls-acceptor.ts'
 import { SystemTlsStores } from '../tls/tls-stores.ts'
 import { SystemClock } from './clock.ts'
@@ -24,6 +26,7 @@ import { type SocketBuffers, SystemConnection } from './system-connection.ts'
 
 const outOfDescriptorsCodes: ReadonlySet<string> = new Set(['EMFILE', 'ENFILE'])
 const lookupFailedCodes: ReadonlySet<string> = new Set(['ENOTFOUND', 'EAI_AGAIN', 'EBUSY'])
+const silentHostCodes: ReadonlySet<string | undefined> = new Set(['ETIMEDOUT', 'EHOSTUNREACH'])
 /** TCP keep-alive eventually detects a dead peer machine, even on an idle connection. */
 const keepAliveAfterMs: Millis = 10_000
 /**
@@ -33,6 +36,9 @@ const keepAliveAfterMs: Millis = 10_000
 const dialledKeepAliveAfterMs: Millis = 1_000
 
 export interface SystemNetworkOptions {
+  readonly addresses?: AddressCache
+  /** The node's listeners. An IPv4 and an IPv6 listener may share a port. */
+  readonly listeners?: readonly { readonly port: number }[]
   readonly backlog?: number
   readonly buffers?: SendBuffers
   /** Outgoing connections are counted in it, but never refused. */
@@ -50,13 +56,18 @@ export class SystemNetwork implements Network {
   readonly tlsStores: SystemTlsStores
   private readonly log: Log
   private readonly clock = new SystemClock()
+  private readonly addresses: AddressCache
+  private readonly listeners: readonly { readonly port: number }[]
   private readonly backlog: number
   private readonly shared: SocketBuffers
   private readonly budget: ConnectionBudget | undefined
   private readonly descriptors: DescriptorShortage | undefined
 
   /** `buffers` is shared with the disk whose data this network sends. */
-  constructor(log: Log, { backlog = 511, buffers = new SendBuffers(), budget, descriptors }: SystemNetworkOptions = {}) {
+  constructor(log: Log, options: SystemNetworkOptions = {}) {
+    const { addresses, listeners = [], backlog = 511, buffers = new SendBuffers(), budget, descriptors } = options
+    this.addresses = addresses ?? new AddressCache({ clock: this.clock, log, lookup: systemLookup })
+    this.listeners = listeners
     this.log = log
     this.backlog = backlog
     this.shared = { reader: new SocketReader(), buffers }
@@ -67,7 +78,8 @@ export class SystemNetwork implements Network {
 
   async dial(host: string, port: number, { timeoutMs, handshakeTimeoutMs, tls }: DialOptions): Promise<Connection> {
     const remote = { host, port }
-    if (tls === undefined) return new SystemConnection(await this.connect(remote, timeoutMs, true), remote, this.shared)
+    const resolved = isHostName(host) ? await this.resolve(remote, timeoutMs) : null
+    if (tls === undefined) return new SystemConnection(await this.connect(remote, resolved, timeoutMs, true), remote, this.shared)
     const [{ secureOutgoing }, credentials] = await Promise.all([
       import('../tls/tls-connection.ts'),
       this.tlsStores.credentialsOf(tls),
@@ -75,12 +87,18 @@ export class SystemNetwork implements Network {
       throw new NetworkError(tlsFailedCode, `dial ${host}:${port}: ${error instanceof Error ? error.message : String(error)}`)
     })
     const deadline = this.clock.mono() + timeoutMs
-    const tcp = await this.connect(remote, timeoutMs, false)
+    const tcp = await this.connect(remote, resolved, timeoutMs, false)
     return secureOutgoing(tcp, remote, credentials.current, handshakeTimeoutMs ?? Math.max(1, deadline - this.clock.mono()), this.shared)
   }
 
-  /** Resolves with a paused socket. */
-  private connect({ host, port }: RemoteAddress, timeoutMs: Millis, isPlaintext: boolean): Promise<Socket> {
+  private resolve({ host, port }: RemoteAddress, timeoutMs: Millis): Promise<Resolved> {
+    return this.addresses.resolve(host, timeoutMs).catch((error: NetworkError) => {
+      throw this.maybeFreeDescriptors(new NetworkError(error.code, `dial ${host}:${port}: ${error.message}`))
+    })
+  }
+
+  /** Resolves with a paused socket. `resolved` is null if the host is an IP address. */
+  private connect({ host, port }: RemoteAddress, resolved: Resolved | null, timeoutMs: Millis, isPlaintext: boolean): Promise<Socket> {
     return new Promise((resolve, reject) => {
       const reading = isPlaintext ? { onread: this.shared.reader.onReadOptions(() => socket) } : {}
       const socket: Socket = connect({
@@ -90,13 +108,15 @@ export class SystemNetwork implements Network {
         keepAlive: true,
         keepAliveInitialDelay: dialledKeepAliveAfterMs,
         ...reading,
+        ...(resolved === null ? {} : { autoSelectFamily: true, lookup: lookupOf(resolved) }),
       })
+      if (resolved !== null && resolved.age !== 'fresh') this.closeIfMoved(socket, host, resolved)
       this.budget?.add('node', 1)
       socket.once('close', () => this.budget?.add('node', -1))
       const refuse = (error: Error): void => {
         clearTimeout(timer)
         socket.destroy()
-        reject(this.maybeFreeDescriptors(networkError(error, `dial ${host}:${port}`)))
+        reject(this.maybeFreeDescriptors(dialError(error, `dial ${host}:${port}`, resolved)))
       }
       const timer = setTimeout(
         () => refuse(new NetworkError('ETIMEDOUT', `dial ${host}:${port}: no connection within ${timeoutMs} ms`)),
@@ -112,6 +132,15 @@ export class SystemNetwork implements Network {
     })
   }
 
+  /** An unconfirmed address may belong to another node by now, and that node would keep the connection open. */
+  private closeIfMoved(socket: Socket, host: string, dialled: Resolved): void {
+    const cancel = this.addresses.onceConfirmed(host, (addresses) => {
+      if (dialled.addresses.some((it) => addresses.includes(it))) return
+      socket.destroy(socket.connecting ? new NetworkError('EHOSTUNREACH', `dial ${host}: its address has changed`) : undefined)
+    })
+    socket.once('close', cancel)
+  }
+
   async listen(
     host: string,
     port: number,
@@ -124,6 +153,7 @@ export class SystemNetwork implements Network {
       acceptor = new TlsAcceptor({ clock: this.clock, credentials, shared: this.shared })
     }
     if (tls !== undefined) await useTls(tls)
+    const binding = await this.bindingOf(host, port)
     return new Promise((resolve, reject) => {
       const options = { noDelay: true, keepAlive: true, keepAliveInitialDelay: keepAliveAfterMs, pauseOnConnect: true }
       const server = createServer(options, (socket) => {
@@ -134,7 +164,7 @@ export class SystemNetwork implements Network {
         onConnection(acceptor?.accept(socket, remote) ?? new SystemConnection(this.shared.reader.adopt(socket), remote, this.shared))
       })
       server.once('error', (error) => reject(networkError(error, `listen ${host}:${port}`)))
-      server.listen({ ...(host === '' ? {} : { host }), port, backlog: this.backlog, exclusive: true }, () => {
+      server.listen({ ...binding, port, backlog: this.backlog, exclusive: true }, () => {
         server.on('error', (error) => {
           const failure = this.maybeFreeDescriptors(networkError(error, `accept on port ${port}`))
           if (!outOfDescriptorsCodes.has(failure.code))
@@ -147,9 +177,20 @@ export class SystemNetwork implements Network {
           server.close()
           return Promise.resolve()
         }
-        resolve({ host: address.address, port: address.port, close, useTls })
+        resolve({ host: host === '0.0.0.0' ? host : address.address, port: address.port, close, useTls })
       })
     })
+  }
+
+  /** As in Java, every wildcard accepts both address families, unless the other family has its own listener on the port. */
+  private async bindingOf(host: string, port: number): Promise<{ readonly host?: string; readonly ipv6Only?: boolean }> {
+    const address = await bindAddressOf(host).catch((error: Error) => {
+      throw networkError(error, `listen ${host}:${port}`)
+    })
+    const isShared = port !== 0 && this.listeners.filter((it) => it.port === port).length > 1
+    if (isShared) return { host: address === '' ? '0.0.0.0' : address, ipv6Only: isIP(address) === 6 }
+    // Without a host, Node binds `::`, or `0.0.0.0` on a machine without IPv6.
+    return address === '' || address === '0.0.0.0' ? {} : { host: address }
   }
 
   /** Lets the next attempt succeed. A host name lookup without descriptors fails with codes of its own, so those are checked too. */
@@ -162,6 +203,19 @@ export class SystemNetwork implements Network {
 /** Converts an IPv4-mapped IPv6 address to plain IPv4. */
 function plainAddress(address: string): string {
   return address.startsWith('::ffff:') ? address.slice(7) : address
+}
+
+function lookupOf({ addresses }: Resolved): LookupFunction {
+  const all = addresses.map((address) => ({ address, family: isIP(address) }))
+  return (_host, _options, done) => process.nextTick(done, null, all)
+}
+
+/** Callers take ECONNREFUSED as proof that the peer has stopped. It is none if another address is silent, or if the address is old. */
+function dialError(error: Error, action: string, resolved: Resolved | null): NetworkError {
+  const attempts: readonly NodeJS.ErrnoException[] = error instanceof AggregateError ? error.errors : []
+  const failure = networkError(attempts.find(({ code }) => silentHostCodes.has(code)) ?? error, action)
+  if (failure.code !== 'ECONNREFUSED' || resolved?.age !== 'expired') return failure
+  return new NetworkError('EAI_AGAIN', `${action}: its last known address refuses connections, and no recent lookup confirms that address`)
 }
 
 function networkError(error: Error, action: string): NetworkError {

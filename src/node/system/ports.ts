@@ -1,5 +1,8 @@
 import type { Log, Ports } from '../../base/ports.ts'
+import type { ServerConfig } from '../../config/server-config.ts'
 import type { DescriptorBudget } from '../../server/descriptor-budget.ts'
+import type { AddressCache } from '../names/address-cache.ts'
+import { sharedAddressCache } from '../names/shared-address-cache.ts'
 import { SystemClock } from './clock.ts'
 import { systemDescriptors } from './descriptors.ts'
 import { SystemDisk } from './disk.ts'
@@ -15,6 +18,7 @@ export interface SystemPorts extends Ports {
 }
 
 export interface NodePorts extends SystemPorts {
+  readonly addresses: AddressCache
   readonly connectionBudget: DescriptorBudget
   readonly tlsStores: SystemNetwork['tlsStores']
 }
@@ -34,14 +38,22 @@ export function systemPorts(log: Log): SystemPorts {
   }
 }
 
-/** The real ports for one thread of a node. `backlog` is the listen backlog of each listener. */
-export function nodePorts(log: Log, budget: DescriptorBudget, backlog: number): NodePorts {
+/** The real ports for one thread of a node. */
+export function nodePorts(
+  log: Log,
+  budget: DescriptorBudget,
+  config: Pick<ServerConfig, 'listeners' | 'socketListenBacklogSize'>,
+): NodePorts {
+  const { listeners, socketListenBacklogSize: backlog } = config
+  const clock = new SystemClock()
+  const addresses = sharedAddressCache(clock, log)
   const buffers = new SendBuffers()
   const descriptors = systemDescriptors({ log, budget })
   limitDeletedFiles(budget.shares.deletedFiles)
-  const network = new SystemNetwork(log, { buffers, backlog, budget, descriptors })
+  const network = new SystemNetwork(log, { addresses, listeners, buffers, backlog, budget, descriptors })
   return {
-    clock: new SystemClock(),
+    addresses,
+    clock,
     entropy: new SystemEntropy(),
     http: systemHttp,
     disk: new SystemDisk(buffers, log, descriptors),
