@@ -39,13 +39,16 @@ export function readAddresses(values: ServerValues, roles: readonly Role[], node
   const voters = readVoters(values, report)
   const given = values.has('advertised.listeners') ? readListeners(values, 'advertised.listeners', protocols, report) : listeners
   const isController = (listener: ListenerAddress): boolean => controllerListenerNames.includes(listener.name)
+  const advertised = given.filter((listener) => !isController(listener))
+  const interBrokerListenerName = readInterBrokerListenerName(values, protocols, report)
+  const ownAddresses = [...voters.filter(({ id }) => id === nodeId), ...advertised.filter(({ name }) => name === interBrokerListenerName)]
   const out: Addresses = {
     voters,
     bootstrapServers: readBootstrapServers(values, report),
     listeners,
-    advertised: given.filter((listener) => !isController(listener)),
-    controllerAdvertised: roles.includes('controller') ? advertisedByController(listeners, given, isController, voters, nodeId) : [],
-    interBrokerListenerName: readInterBrokerListenerName(values, protocols, report),
+    advertised,
+    controllerAdvertised: roles.includes('controller') ? advertisedByController(listeners.filter(isController), given, ownAddresses) : [],
+    interBrokerListenerName,
     controllerListenerNames,
   }
   checkPorts(listeners, report)
@@ -135,19 +138,17 @@ function readInterBrokerListenerName(
   return given
 }
 
-/** A controller that binds all interfaces advertises its host from controller.quorum.voters or, without voters, the broker's host. */
+/**
+ * A controller that binds all interfaces advertises the first routable host of `ownAddresses`: its entry in controller.quorum.voters, then
+ * the inter-broker listener. Other listeners may have hosts that only clients can reach.
+ */
 function advertisedByController(
   listeners: readonly ListenerAddress[],
   given: readonly ListenerAddress[],
-  isController: (listener: ListenerAddress) => boolean,
-  voters: readonly VoterAddress[],
-  nodeId: NodeId,
+  ownAddresses: readonly HostPort[],
 ): readonly ListenerAddress[] {
-  const host =
-    voters.find((voter) => voter.id === nodeId && !isNonRoutable(voter.host))?.host ??
-    given.find((it) => !isController(it) && !isNonRoutable(it.host))?.host ??
-    ''
-  return listeners.filter(isController).map((listener) => {
+  const host = ownAddresses.find((it) => !isNonRoutable(it.host))?.host ?? ''
+  return listeners.map((listener) => {
     const advertised = given.find((it) => it.name === listener.name) ?? listener
     return advertised.host === '' || isNonRoutable(advertised.host) ? { ...advertised, host } : advertised
   })

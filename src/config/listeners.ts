@@ -142,6 +142,10 @@ export function connectionsProblem(perIpMax: number, overrides: string): readonl
     : ['max.connections.per.ip', 'is 0, so no client could connect; raise it, or set max.connections.per.ip.overrides']
 }
 
+export function isLoopbackHost(host: string): boolean {
+  return /^(?:localhost|127\.\d+\.\d+\.\d+|::1)$/i.test(host)
+}
+
 export function isNonRoutable(host: string): boolean {
   return host === '0.0.0.0' || host === '::' || host === '0:0:0:0:0:0:0:0'
 }

@@ -199,6 +199,17 @@ describe('server.properties', () => {
     assert.equal(config.controllerAdvertisedListeners[0]?.host, '127.0.0.1')
   })
 
+  test('a controller on all interfaces advertises the host of the inter-broker listener', () => {
+    const settings = {
+      listeners: 'OUTSIDE://:9092,INSIDE://:9094,CONTROLLER://:9093',
+      'advertised.listeners': 'OUTSIDE://public.example:9092,INSIDE://h1:9094',
+      'listener.security.protocol.map': 'OUTSIDE:PLAINTEXT,INSIDE:PLAINTEXT,CONTROLLER:PLAINTEXT',
+      'inter.broker.listener.name': 'INSIDE',
+      'controller.quorum.bootstrap.servers': 'h1:9093',
+    }
+    assert.equal(configOf(parse(settings, ['controller.quorum.voters'])).controllerAdvertisedListeners[0]?.host, 'h1')
+  })
+
   test('a custom listener name needs a security protocol, and the inter-broker listener must be advertised', () => {
     const listeners = 'INSIDE://127.0.0.1:9092,CONTROLLER://127.0.0.1:19092'
     const unmapped = parse({ listeners, 'inter.broker.listener.name': 'INSIDE', 'listener.security.protocol.map': 'CONTROLLER:PLAINTEXT' })

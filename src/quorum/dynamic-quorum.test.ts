@@ -12,6 +12,7 @@ import { type QuorumMember, QuorumWorld } from '../sim/quorum-world.ts'
 import { bootstrapSnapshotName, encodeBootstrapSnapshot } from './bootstrap-snapshot.ts'
 import { readQuorumState } from './quorum-state.ts'
 import type { RaftNodeOptions } from './raft-node-options.ts'
+import { voterAddressProblem } from './voter-address-check.ts'
 
 const directory = '/data/__cluster_metadata-0'
 const bootstrapCheckpoint = `${directory}/${bootstrapSnapshotName}`
@@ -35,6 +36,16 @@ class Quorum {
 
   endpointsOf(id: NodeId) {
     return [{ name: 'CONTROLLER', ...this.world.addressOf(id) }]
+  }
+
+  /** The controller listens at its first endpoint, and nothing listens at the advertised one. */
+  wronglyAdvertised(id: NodeId): Partial<RaftNodeOptions> {
+    return { endpoints: [{ name: 'BOUND', ...this.world.addressOf(id) }, ...this.endpointsOf(id + 20)] }
+  }
+
+  storedPorts(): string {
+    const listeners = this.world.leader()?.node.describeQuorum()?.listeners?.values() ?? []
+    return [...listeners].flatMap((all) => all.map(({ port }) => port - this.world.addressOf(0).port)).join()
   }
 
   start(id: NodeId, options: Partial<RaftNodeOptions> = {}, disk?: MemoryDisk): Promise<QuorumMember> {
@@ -173,6 +184,53 @@ test('a voter that restarts at another address updates the voter set', async () 
   await quorum.start(3, { endpoints: quorum.endpointsOf(7) })
   const { port } = quorum.world.addressOf(7)
   await quorum.world.until(() => [1, 2].every((id) => quorum.world.member(id).node.endpointOf(3)?.port === port), limitMs)
+})
+
+test('unreachable advertised addresses are not stored, and the quorum serves a new broker at the old ones', async () => {
+  const quorum = new Quorum()
+  await quorum.create(1, 2, 3)
+  await quorum.commit('a', 1, 2, 3)
+  for (const id of [1, 2, 3]) quorum.world.kill(id)
+  for (const id of [1, 2, 3]) await quorum.start(id, quorum.wronglyAdvertised(id))
+  await quorum.start(9, { directory: null, endpoints: [] })
+  await quorum.commit('b', 1, 2, 3, 9)
+  await quorum.world.clock.advance(3_000)
+  assert.equal(quorum.storedPorts(), '1,2,3')
+  assert.equal(quorum.world.lines.filter((line) => line.includes('voter-address-rejected')).length, 3)
+})
+
+test('voters that have all moved find each other through controller.quorum.voters, and store their addresses', async () => {
+  const quorum = new Quorum()
+  await quorum.create(1, 2, 3)
+  await quorum.commit('a', 1, 2, 3)
+  for (const id of [1, 2, 3]) quorum.world.kill(id)
+  const voters = [1, 2, 3].map((id) => ({ id, ...quorum.world.addressOf(id + 4) }))
+  for (const id of [1, 2, 3]) await quorum.start(id, { voters, endpoints: quorum.endpointsOf(id + 4) })
+  await quorum.commit('b', 1, 2, 3)
+  await quorum.world.until(() => quorum.storedPorts() === '5,6,7', limitMs)
+})
+
+test('the upgrade is refused while the leader or a follower advertises an unreachable address', async () => {
+  for (const wrong of [1, 2, 3]) {
+    const quorum = new Quorum(3)
+    const upgrade = async () => {
+      await quorum.world.clock.advance(3_000)
+      return quorum.finish((await quorum.leader()).node.changeVoters({ kind: 'upgrade', kraftVersion: 1, validateOnly: false }))
+    }
+    for (const id of [1, 2, 3]) await quorum.start(id, id === wrong ? quorum.wronglyAdvertised(id) : {})
+    assert.match((await upgrade()).message ?? '', new RegExp(`Voter ${wrong} advertises .* cannot reach`))
+    await quorum.world.stop(wrong)
+    await quorum.start(wrong)
+    assert.equal((await upgrade()).error, 'NONE')
+  }
+})
+
+test('an address at which another controller would respond is rejected', async () => {
+  const current = new Map([1, 2, 3].map((id) => [id, { host: `h${id}`, port: 9093 }]))
+  const problemOf = async (host: string) => (await voterAddressProblem(1, { host, port: 9093 }, current, () => Promise.resolve(true))) ?? ''
+  assert.match(await problemOf('localhost'), /other machines cannot reach/)
+  assert.match(await problemOf('h2'), /address of voter 2/)
+  assert.equal(await problemOf('h4'), '')
 })
 
 test('invalid voter requests get the errors of Kafka', async () => {

@@ -91,6 +91,7 @@ export class RaftNode implements ControllerQuorum {
     }
     this.peers = new RaftPeers(ports, sender, `raft-client-${options.nodeId}`, {
       endpointOf: (id) => this.endpointOf(id),
+      onAddressFailed: (id, address) => this.addresses.onFailed(id, address),
       onResponse: (call, inbound) => {
         this.addresses.onLeaderReported(inbound.response.leaderId, inbound.response.epoch, inbound.leaderEndpoint)
         this.inbound = inbound
@@ -99,7 +100,7 @@ export class RaftNode implements ControllerQuorum {
       },
       onFailed: (call, refused) => this.input({ kind: 'failed', call, refused }),
     })
-    this.voterChanges = new VoterChanges(ports, options, this.peers, (input) => this.input(input))
+    this.voterChanges = new VoterChanges(ports, options, { peers: this.peers, addresses: this.addresses }, (input) => this.input(input))
   }
 
   /** A controller keeps the log on disk, also while it is not a voter. */
@@ -462,6 +463,7 @@ export class RaftNode implements ControllerQuorum {
 
   private onLeaderChange(id: NodeId, epoch: Epoch): void {
     this.addresses.onEpoch(epoch)
+    this.voterChanges.onLeaderChange(id, epoch)
     const leader = { id, epoch, endpoint: this.endpointOf(id) }
     this.known = leader
     const text = id === NO_NODE ? `Quorum epoch ${epoch} has no known leader` : `Node ${id} is the quorum leader in epoch ${epoch}`

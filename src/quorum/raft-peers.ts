@@ -16,6 +16,8 @@ export interface PeerPorts {
 
 export interface RaftPeerEvents {
   endpointOf(id: NodeId): QuorumEndpoint | null
+  /** The address did not respond, or another node responded there. */
+  onAddressFailed(id: NodeId, address: QuorumEndpoint): void
   onResponse(call: CallId, inbound: InboundResponse): void
   /** `refused` means that the connection was refused, so no process listens at that address. */
   onFailed(call: CallId, refused: boolean): void
@@ -51,9 +53,14 @@ export class RaftPeers {
     sendRaftRequest(peer, this.sender, request, timeoutMs).then(
       (inbound) => {
         this.unavailable.delete(to)
+        if (isFromAnotherNode(to, request, inbound)) this.events.onAddressFailed(to, peer)
         if (!this.closed) this.events.onResponse(call, inbound)
       },
-      (error: unknown) => this.closed || this.onError(call, to, error),
+      (error: unknown) => {
+        if (this.closed) return
+        this.events.onAddressFailed(to, peer)
+        this.onError(call, to, error)
+      },
     )
   }
 
@@ -102,4 +109,9 @@ export class RaftPeers {
     this.peers.set(key, peer)
     return peer
   }
+}
+
+function isFromAnotherNode(to: NodeId, request: RaftRequest, { response }: InboundResponse): boolean {
+  if (response.error === 'INVALID_VOTER_KEY') return true
+  return request.kind === 'fetch' && response.error === 'NOT_LEADER_OR_FOLLOWER' && response.leaderId === to
 }

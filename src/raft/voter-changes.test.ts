@@ -244,12 +244,14 @@ test('auto-join removes the former directory, adds the new one, and does not und
   assert.deepEqual(requestsAfter(setOf(2, 3)), [])
 })
 
-test('a follower reports changed endpoints, and a leader records its own', () => {
+test('a follower reports changed endpoints, and a leader records its own only on request', () => {
   const moved = { ...voter(1), endpoints: endpoints(1, 9094) }
   const follower = new Controller([], { bootstrapServers: 1, endpoints: moved.endpoints }).discoverLeader()
   follower.receiveVoters(setOf(1, 2), true)
   assert.deepEqual(follower.requestedChanges(), [{ kind: 'updateVoter', epoch: 1, voter: moved }])
   const leader = new Controller([1, 2], { endpoints: moved.endpoints }).lead()
+  assert.deepEqual(leader.raft.voters, setOf(1, 2))
+  leader.change({ kind: 'updateVoter', epoch: 1, voter: moved })
   assert.deepEqual(leader.raft.voters?.voters, [moved, voter(2)])
 })
 

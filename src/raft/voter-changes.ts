@@ -172,13 +172,11 @@ function upgrade(core: RaftCore, now: Millis, role: Leader, ticket: Ticket, requ
   return null
 }
 
-/** Advances the pending change. Without one, the leader records its own endpoints if they have changed. */
+/** Advances the pending change. */
 export function advanceVoterChange(core: RaftCore, now: Millis, role: Leader): void {
   const { change } = role
-  if (change === null) {
-    const isIdle = core.history.kraftVersion > 0 && role.resignsAt === NEVER && notReady(core, role) === null
-    if (isIdle && core.localVoter !== null) maybeReplaceVoter(core, now, role, core.localVoter)
-  } else if (change.phase === 'committing') {
+  if (change === null) return
+  if (change.phase === 'committing') {
     if (core.history.isCommitted(core.highWatermark)) finish(core, role, 'NONE', null)
     else if (now >= change.deadline)
       finish(core, role, 'REQUEST_TIMED_OUT', 'The voter change is not committed yet. It may still take effect.')

@@ -1,3 +1,4 @@
+import { isLoopbackHost } from '../../config/listeners.ts'
 import type { NodeId } from '../../base/units.ts'
 import type { Endpoint } from '../../client/connections.ts'
 import type { SecurityProtocol } from '../../config/listeners.ts'
@@ -9,10 +10,6 @@ import type { Finding } from './findings.ts'
 export interface Reached {
   readonly address: Endpoint
   readonly responder: Responder
-}
-
-function isLoopback({ host }: Endpoint): boolean {
-  return /^(?:localhost|127\.\d+\.\d+\.\d+|::1)$/i.test(host)
 }
 
 export function bootstrapFinding(address: Endpoint, result: Responder | ProbeFailure, protocol: SecurityProtocol): Finding {
@@ -58,7 +55,8 @@ export function advertisedFinding(
   const there = result.brokers.find(({ id }) => id === broker.id)
   if (there !== undefined && addressOf(there) !== addressOf(broker))
     return finding('warning', 'wrong-listener', `reaches another listener, which sends clients on to ${addressOf(there)}`)
-  if (isLoopback(broker) && !isLoopback(bootstrap)) return finding('warning', 'loopback', 'only clients on its own machine can reach')
+  if (isLoopbackHost(broker.host) && !isLoopbackHost(bootstrap.host))
+    return finding('warning', 'loopback', 'only clients on its own machine can reach')
   const unverified = result.nodeId === null ? ' (its id is not verified, which needs DescribeConfigs on the cluster)' : ''
   return finding('ok', 'advertised', `reaches ${brokerText(result.nodeId)}${unverified}`, null)
 }
