@@ -1,5 +1,5 @@
 import type { VoterChange } from '../raft/messages.ts'
-import { keyOf } from '../raft/voters.ts'
+import { keyOf, supportedKraftVersions } from '../raft/voters.ts'
 import type { SimulatedNode } from './raft-simulated-node.ts'
 import type { RaftWorld } from './raft-world.ts'
 
@@ -20,6 +20,18 @@ export class RaftOperator {
       // A second request in the same instant must be rejected.
       const requests = world.random.chance(0.3) ? 2 : 1
       for (let sent = 0; sent < requests; sent += 1) world.changeVoters(leader, this.drawChange(leader), () => undefined)
+    }
+  }
+
+  /** A leader that has moved requests its own update, as its driver does. */
+  updateLeaderAddresses(): void {
+    const { world } = this
+    for (const node of world.controllers) {
+      const { machine } = node
+      if (machine?.role !== 'leader' || machine.kraftVersion === 0 || node.pausedUntil > world.now) continue
+      if (node.voters?.get(node.id)?.endpoints[0]?.port === node.port) continue
+      const voter = { ...node.key, endpoints: node.endpoints, kraftVersions: supportedKraftVersions }
+      world.changeVoters(node, { kind: 'updateVoter', epoch: machine.epoch, voter }, () => undefined)
     }
   }
 

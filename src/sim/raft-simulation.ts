@@ -69,6 +69,7 @@ class Simulation {
     this.world.every(options.changeVotersEveryMs, () => operator.changeVoters())
     this.world.every(options.wipeEveryMs, () => operator.wipeOne())
     this.world.every(options.moveEveryMs, () => operator.moveOne())
+    this.world.every(options.moveEveryMs, () => operator.updateLeaderAddresses())
     this.world.runUntil(startupMs, () => false)
     const early = this.world.oracle.elections
     this.world.runUntil(options.faultsMs, () => false)
