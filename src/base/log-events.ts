@@ -202,6 +202,7 @@ export const logEvents = {
     'voter-change-rejected': "The quorum leader rejected this controller's request to join or to update its address. It is retried.",
     'voter-address-rejected': "A voter's advertised address is unreachable and was not stored. Correct its `advertised.listeners`.",
     'quorum-leader': 'The leader of the metadata quorum changed.',
+    'controller-unreachable': 'Most brokers send no heartbeats to the active controller, so it resigns.',
     'controller-elected': 'This node became the active controller.',
     'controller-resigned': 'This node stopped being the active controller.',
     'controller-registration': 'The registration of this controller failed and is retried.',
@@ -230,7 +231,7 @@ export const logEvents = {
     'rebalance-job-failed': 'The node stopped following a rebalance. Run `odradek rebalance status` to remove its throttle.',
   },
   ZooKeeper: {
-    'controller-takeover': 'The active controller refuses connections, so this node replaced it before its ZooKeeper session expired.',
+    'controller-takeover': 'The active controller is unreachable, so this node replaced it before its ZooKeeper session expired.',
     'controller-deposed': 'ZooKeeper rejected a write, and this controller resigns.',
     'metadata-fetch-failed': 'A fetch from the active controller failed.',
     'metadata-went-back': 'The controller has less metadata than was committed. Check whether the ensemble lost data or was restored.',

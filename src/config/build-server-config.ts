@@ -39,6 +39,7 @@ export function buildServerConfig(
     zookeeper: zookeeperOf(values),
     controllerQuorumVoters: addresses.voters,
     controllerQuorumBootstrapServers: addresses.bootstrapServers,
+    controllerReachabilityCheckEnable: values.boolean('odradek.controller.reachability.check.enable'),
     controllerQuorumAutoJoinEnable: values.boolean('controller.quorum.auto.join.enable'),
     listeners: addresses.listeners,
     advertisedListeners: addresses.advertised,

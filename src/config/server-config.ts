@@ -66,6 +66,7 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs, ShareCoordina
   /** The static voters. They apply until the metadata log has a voter set (kraft.version 1). */
   readonly controllerQuorumVoters: readonly VoterAddress[]
   readonly controllerQuorumBootstrapServers: readonly HostPort[]
+  readonly controllerReachabilityCheckEnable: boolean
   readonly controllerQuorumAutoJoinEnable: boolean
   readonly controllerQuorumElectionTimeoutMs: Millis
   readonly controllerQuorumFetchTimeoutMs: Millis

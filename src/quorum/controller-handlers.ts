@@ -143,6 +143,7 @@ function stateMachineHandler<K extends ControllerApi>(
 function heartbeatHandler(deps: ControllerHandlerDeps): Handler<'brokerHeartbeat'> {
   return (request, context) => {
     if (deps.activeEpoch() !== null) deps.onHeartbeat(request.brokerId, context.connection)
+    if (deps.quorum.brokerSessions?.mayRenewLeases() === false) return { errorCode: ErrorCode.NOT_CONTROLLER, shouldShutDown: false }
     // A broker without a ZooKeeper session stays fenced, even if its heartbeats arrive.
     const lost = deps.quorum.brokerSessions?.isLost(request.brokerId) === true
     const command = {

@@ -20,6 +20,7 @@ export function writeControllerMetrics(writer: MetricWriter, status: ControllerS
   writer.add(families.appliedLagMs, status.appliedLagMs)
   writer.add(families.expiredSessions, counts.expiredSessions)
   writer.add(families.newActiveControllers, counts.newActiveControllers)
+  writer.add(families.unreachableFailovers, status.unreachableFailovers)
   writer.add(families.uncleanElections, counts.uncleanElections)
   writer.add(families.electionsFromElr, counts.electionsFromElr)
   writer.addDistribution(families.leaderElectionMs, counts.leaderElectionMs)

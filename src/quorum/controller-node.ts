@@ -40,6 +40,7 @@ import type { ControllerQuorum } from './metadata-log-server.ts'
 import type { CommittedBatch, MetadataSnapshot, QuorumLeader } from './metadata-quorum.ts'
 import { RaftNode } from './raft-node.ts'
 import { voterOptions } from './raft-node-options.ts'
+import { ReachabilityCheck } from './reachability-check.ts'
 
 export interface ControllerNodeOptions {
   readonly config: ServerConfig
@@ -78,6 +79,7 @@ export class ControllerNode {
   private readonly quorum: ControllerQuorum
   private readonly host: StateMachineHost<ControllerCommand, MetadataRecord, ControllerReply>
   private readonly watch: BrokerWatch
+  private readonly reachability: ReachabilityCheck
   private readonly eventLog: ControllerEventLog
   private readonly stats: ControllerStats
   private readonly registration: ControllerRegistration
@@ -106,6 +108,7 @@ export class ControllerNode {
     this.acls = aclLoaderFor(config)
     this.ballast = new Ballast(ports, config.metadataLogDir, config.metadataBallastBytes)
     this.quorum = options.quorum ?? this.createRaftNode()
+    this.quorum.brokerSessions?.useImage(() => this.image)
     this.quorum.brokerSessions?.onLost((broker) => this.fenceLost(broker))
     const settings = {
       ...defaultControllerSettings,
@@ -134,6 +137,7 @@ export class ControllerNode {
       onGone: (broker, silentForMs) => this.fence(broker, silentForMs),
       onConnectionLost: (broker) => this.submit({ api: 'brokerConnectionLost', brokerId: broker.id, brokerEpoch: broker.epoch }, () => {}),
     })
+    this.reachability = new ReachabilityCheck(ports, settings, this.quorum, () => this.image)
     this.eventLog = new ControllerEventLog(ports)
     this.registration = new ControllerRegistration(this.ports, config, {
       leader: () => this.quorum.leader,
@@ -211,6 +215,7 @@ export class ControllerNode {
         fencedBrokers,
       },
       counts: stats.counts(),
+      unreachableFailovers: quorum.brokerSessions?.takeovers() ?? this.reachability.resignations,
       appliedOffset: host.appliedOffset,
       appliedLagMs: isBehind ? Math.max(0, this.ports.clock.wall() - stats.lastAppendTime) : 0,
       waitingCommands: host.waiting,
@@ -232,6 +237,7 @@ export class ControllerNode {
         submit: (command, respond) => this.submit(command, respond),
         onHeartbeat: (id, connection) => {
           this.eventLog.onHeartbeat(id)
+          this.reachability.onHeartbeat(id)
           this.watch.onHeartbeat(id, connection)
         },
       },
@@ -300,6 +306,7 @@ export class ControllerNode {
     this.registration.stop()
     this.ballast.stop()
     this.watch.deactivate()
+    this.reachability.deactivate()
     await this.quorum.stop()
     this.timer?.cancel()
     await Promise.all(this.servers.map((server) => server.close({ graceMs: stopGraceMs })))
@@ -378,6 +385,7 @@ export class ControllerNode {
     const alive = [...this.image.brokers.all()].filter((it) => !it.fenced).map((it) => it.id)
     this.eventLog.onElected()
     this.watch.activate(alive)
+    if (this.quorum.usesVoting && this.options.config.controllerReachabilityCheckEnable) this.reachability.activate(epoch)
   }
 
   private lead(epoch: Epoch): void {
@@ -428,6 +436,7 @@ export class ControllerNode {
   private onResigned(): void {
     this.previousLeader = -1
     this.watch.deactivate()
+    this.reachability.deactivate()
     this.eventLog.onResigned()
     this.stats.onRolledBack()
     this.epoch = -1

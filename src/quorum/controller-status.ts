@@ -14,6 +14,8 @@ export interface ControllerStatus {
   readonly quorum: QuorumStatus
   readonly cluster: ClusterCounts
   readonly counts: ControllerCounts
+  /** This node's resignations because brokers did not reach it (KRaft), or its takeovers (ZooKeeper). */
+  readonly unreachableFailovers: number
   /** The exclusive end offset of the replayed records. */
   readonly appliedOffset: Offset
   /** The age of the last replayed record while committed records wait to be replayed; otherwise 0. */

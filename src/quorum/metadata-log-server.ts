@@ -1,4 +1,5 @@
 import type { Epoch, Millis, NodeId } from '../base/units.ts'
+import type { ClusterImage } from '../metadata/image.ts'
 import type { RaftRequest, VoterChange, VoterChangeResult } from '../raft/messages.ts'
 import type { QuorumRole } from './controller-status.ts'
 import type { MetadataQuorum, QuorumEndpoint, QuorumLeader } from './metadata-quorum.ts'
@@ -52,4 +53,10 @@ export interface BrokerSessions {
   onLost(listener: (broker: NodeId) => void): void
   /** The monotonic time until which a leader that this node took over from may still respond to heartbeats. */
   replacedLeadsUntil(): Millis
+  /** False while this leader may have been replaced without knowing it. It must then not respond to heartbeats. */
+  mayRenewLeases(): boolean
+  /** The number of leaders that this process has replaced before their sessions expired. */
+  takeovers(): number
+  /** Supplies the metadata image, which lists the nodes that confirm a takeover. */
+  useImage(image: () => ClusterImage): void
 }

@@ -52,6 +52,10 @@ export class RaftCore {
   /** Elections lost since the last contact with a leader. Each one lengthens the backoff. */
   lostElections = 0
   stopping = false
+  /** Terms that ended in a failed check-quorum since another voter's election request last reached this node. */
+  unreachedTerms = 0
+  /** When this node first won a pre-vote and left the election to others; null after contact with a leader. */
+  deferredSince: Millis | null = null
   /** The voter that an observer last probed for the leader. */
   lastProbed: NodeId = NO_NODE
   /** A leader that this observer timed out on. A response from another voter that names it does not make the observer follow it again. */
@@ -271,6 +275,7 @@ export class RaftCore {
   moveToEpoch(epoch: Epoch, leaderId: NodeId): void {
     assert(epoch > this.epoch, `the epoch increases: ${epoch} > ${this.epoch}`)
     this.epoch = epoch
+    this.deferredSince = null
     this.voted = null
     this.leaderId = leaderId
     this.leaderEnded = false

@@ -11,6 +11,8 @@ import { keyOf, type ReplicaKey, sameReplica } from './voters.ts'
 
 /** A random delay on top of the fetch timeout, so that two followers rarely start an election together. */
 const electionJitterMs = 60
+/** The longest deferral of a candidacy, in election timeouts. */
+const deferralTimeoutsMax = 8
 
 // --- learning the epoch and its leader from peers ---
 
@@ -129,11 +131,23 @@ export function onOwnVoteDurable(core: RaftCore, now: Millis): void {
 
 function afterVote(core: RaftCore, now: Millis, role: Prospective | Candidate): void {
   if (core.voters.isMajority(role.granted)) {
-    if (role.kind === 'prospective') becomeCandidate(core, now)
+    if (role.kind === 'prospective') onPreVoteWon(core, now)
     else becomeLeader(core, now, core.voters.voters.filter((voter) => role.granted.has(voter.id)).map(keyOf))
   } else if (!core.voters.canWin(role.refused)) {
     onElectionLost(core, now)
   }
+}
+
+/**
+ * Winning an election needs only outbound connections, but leading needs inbound ones. A node that the voters failed to reach therefore
+ * lets them go first, for a time that doubles with each such term. The time is limited, because it may have the only complete log.
+ */
+function onPreVoteWon(core: RaftCore, now: Millis): void {
+  if (core.unreachedTerms === 0) return becomeCandidate(core, now)
+  core.deferredSince ??= now
+  const deferralMs = Math.min(2 ** core.unreachedTerms, deferralTimeoutsMax) * core.timeouts.electionTimeoutMs(core.voters)
+  if (now >= core.deferredSince + deferralMs) becomeCandidate(core, now)
+  else onElectionLost(core, now)
 }
 
 /** Retries after a random backoff. */
@@ -282,6 +296,7 @@ function onLeaderResigned(core: RaftCore, now: Millis, preferred: readonly Repli
 export function onLeaderContact(core: RaftCore, role: RaftCore['role'], now: Millis): void {
   if (role.kind !== 'follower') return
   core.lostElections = 0
+  core.deferredSince = null
   role.lastContactAt = now
   role.leaderRefused = false
   if (core.canBeCandidate) role.electionAt = followerElectionAt(core, now)

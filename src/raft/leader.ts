@@ -258,6 +258,7 @@ export function leaderWakeAt(core: RaftCore, role: Leader): Millis {
 }
 
 export function onLeaderTimer(core: RaftCore, now: Millis, role: Leader): void {
+  if (now >= checkQuorumAt(core, role)) core.unreachedTerms += 1
   if (now >= checkQuorumAt(core, role) || now >= role.resignsAt) return becomeResigned(core, now)
   for (const voter of role.voters.values()) {
     const knows = voter.lastFetchEnd >= 0 || voter.endOffset >= 0
@@ -287,10 +288,10 @@ function maybeResign(core: RaftCore, now: Millis, role: Leader): void {
   if (hasCaughtUpVoter || role.voters.size === 0) becomeResigned(core, now)
 }
 
-/** Resigns after a failed check-quorum or on request. EndQuorumEpoch lists the voters as successors, longest log first. */
+/** Resigns after a failed check-quorum or on request. EndQuorumEpoch lists the voters as successors, longest log and latest fetch first. */
 export function becomeResigned(core: RaftCore, now: Millis): void {
   assert(core.role.kind === 'leader', 'only a leader resigns')
-  const voters = [...core.role.voters.values()].sort((a, b) => b.endOffset - a.endOffset)
+  const voters = [...core.role.voters.values()].sort((a, b) => b.endOffset - a.endOffset || b.lastFetchAt - a.lastFetchAt)
   const unacknowledged = new Map(voters.map((voter) => [voter.replica.id, { sendAt: now, inFlight: null }]))
   core.leaderEnded = true
   core.enter({ kind: 'resigned', deadline: core.electionRoundEnds(now), preferred: voters.map((voter) => voter.replica), unacknowledged })

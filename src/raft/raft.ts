@@ -256,6 +256,7 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
   }
 
   private onRequest(now: Millis, ticket: number, request: RaftRequest): void {
+    if (request.kind === 'vote' || request.kind === 'beginQuorumEpoch') this.core.unreachedTerms = 0
     switch (request.kind) {
       case 'vote':
         return onVoteRequest(this.core, now, ticket, request)

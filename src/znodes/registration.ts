@@ -45,10 +45,20 @@ export interface ActiveController {
   readonly port: number
   /** The timeout of the controller's ZooKeeper session. Null if its release does not expect a takeover while that session lasts. */
   readonly sessionTimeoutMs: Millis | null
+  /** Whether the controller stops responding to heartbeats when it reaches neither its standbys nor ZooKeeper. */
+  readonly checksQuorum: boolean
 }
 
-export function activeControllerText({ id, epoch, host, port, sessionTimeoutMs }: ActiveController): string {
-  return JSON.stringify({ version: 1, id, epoch, host, port, session_timeout_ms: sessionTimeoutMs ?? undefined })
+export function activeControllerText({ id, epoch, host, port, sessionTimeoutMs, checksQuorum }: ActiveController): string {
+  return JSON.stringify({
+    version: 1,
+    id,
+    epoch,
+    host,
+    port,
+    session_timeout_ms: sessionTimeoutMs ?? undefined,
+    check_quorum: checksQuorum,
+  })
 }
 
 /** @throws ZnodeError */
@@ -57,7 +67,14 @@ export function activeControllerIn(text: string): ActiveController {
   const number = (key: string): number => numberIn(paths.activeController, found, key)
   const host = stringIn(paths.activeController, found, 'host')
   const sessionTimeoutMs = 'session_timeout_ms' in found ? number('session_timeout_ms') : null
-  return { id: number('id'), epoch: number('epoch'), host, port: number('port'), sessionTimeoutMs }
+  return {
+    id: number('id'),
+    epoch: number('epoch'),
+    host,
+    port: number('port'),
+    sessionTimeoutMs,
+    checksQuorum: found['check_quorum'] === true,
+  }
 }
 
 /** ControllerEpochZNode, a decimal number. Returns -1 for invalid content. */

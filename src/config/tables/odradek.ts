@@ -23,6 +23,9 @@ export const odradekRows: readonly ConfigKey[] = [
   string('odradek.http.listener', null, 'medium', {
     does: 'The `host:port` of the [HTTP listener](http.md) for metrics and health checks. An empty host binds to all interfaces. If unset, the node serves no HTTP.',
   }),
+  boolean('odradek.controller.reachability.check.enable', true, 'low', {
+    does: 'Whether an active controller that most nodes cannot reach is replaced. Over KRaft it resigns; over ZooKeeper a majority of the nodes replaces it before its session expires.',
+  }),
   boolean('odradek.http.ssl.enable', false, 'medium', {
     does: "Whether the HTTP listener serves HTTPS, with the certificate of the console's Kafka listener, of another TLS listener, or of `ssl.keystore.*`.",
   }),

@@ -34,7 +34,7 @@ export const quorumRows: readonly ConfigKey[] = [
   }),
   int('controller.quorum.fetch.timeout.ms', 2000, 'high', {
     valid: atLeast(0),
-    does: 'Time without a successful fetch after which a voter starts an election. A leader resigns if a majority has not fetched for 1.5 times this long.',
+    does: 'Time without a successful fetch after which a voter starts an election. A leader resigns if a majority has not fetched for 1.5 times this long. Over ZooKeeper, standbys replace a controller that is silent for 1.25 times this long.',
     ours: 700,
     because: 'A hung controller is replaced in under a second. Pre-vote makes shorter stalls harmless.',
   }),

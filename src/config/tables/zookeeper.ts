@@ -13,9 +13,9 @@ export const zookeeperRows: readonly ConfigKey[] = [
   }),
   int('zookeeper.session.timeout.ms', 18000, 'high', {
     valid: atLeast(1),
-    does: 'Requested ZooKeeper session timeout. A controller that hangs is replaced when its session expires. ZooKeeper may negotiate a different value.',
+    does: 'Requested ZooKeeper session timeout. Without a majority of the nodes, a failed controller is replaced when its session expires. ZooKeeper may negotiate a different value.',
     ours: 6000,
-    because: 'A hung controller is replaced only when its session expires.',
+    because: 'It limits the time to replace a controller when no majority of the nodes is left.',
   }),
   boolean('zookeeper.set.acl', false, 'high', {
     does: 'Creates znodes with ACLs that give the digest user full access and everyone else read access. Requires `odradek.zookeeper.digest.username`.',

@@ -52,7 +52,7 @@ const observedHeartbeatsPerSession = 3
  * The times of a broker's session (decision 0062). A session is never shorter than the lease that the broker declared. A Kafka broker
  * declares nothing, so it gets at least Kafka's defaults.
  */
-function grantedTimes(configured: SessionTimes, features: readonly RegisteredFeature[]): SessionTimes {
+export function grantedTimes(configured: SessionTimes, features: readonly RegisteredFeature[]): SessionTimes {
   const declared = declaredSessionTimes(features)
   if (declared !== null) {
     return { ...declared, sessionTimeoutMs: Math.max(declared.sessionTimeoutMs, configured.sessionTimeoutMs) }

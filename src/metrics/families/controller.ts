@@ -20,6 +20,10 @@ export const controllerFamilies = {
   appliedLagMs: controller('lastappliedrecordlagms', 'Age of the latest committed record while it waits to be replayed, otherwise 0.'),
   expiredSessions: controller('timedoutbrokerheartbeatcount', 'Brokers that this controller fenced because their heartbeats stopped.'),
   newActiveControllers: controller('newactivecontrollerscount', 'Controller elections that this node has seen.'),
+  unreachableFailovers: counter(
+    'odradek_controller_unreachable_failovers_total',
+    'Times that this node resigned because most brokers did not reach it (KRaft), or took over from an unreachable controller (ZooKeeper).',
+  ),
   uncleanElections: counter(
     'kafka_controller_controllerstats_uncleanleaderelections_total',
     'Partition leaders that this controller elected from outside the ISR and the ELR.',

@@ -9,6 +9,7 @@ import type { QuorumEndpoint } from '../metadata-quorum.ts'
 import { type Elected, ForeignEnsembleError, isLatestElection, prepareEnsemble, stepDown, tryElection } from './election.ts'
 import type { EnsembleSession } from './ensemble-session.ts'
 import type { LoadedCluster } from './controller-term.ts'
+import type { LeaderLoss } from './leader-watch.ts'
 import { withRetries } from './retry.ts'
 import { getOrNull, loadZnodes, textOf } from './znode-load.ts'
 
@@ -28,8 +29,8 @@ export interface CandidacyEvents {
   onLost(why: string): void
   /** Reports the active controller that ZooKeeper names; null if there is none. */
   onActive(active: ActiveController | null): void
-  /** Whether the controller of `epoch` accepted a connection from this node, and now refuses connections. */
-  isGone(epoch: Epoch): boolean
+  /** The reason to take over from the controller of `epoch`; null if there is none. */
+  lossOf(epoch: Epoch): LeaderLoss | null
   onElected(zk: ZooKeeper, elected: Elected, loaded: LoadedCluster): void
   /** The ensemble belongs to another cluster. The check is not retried. */
   onForeign(error: ForeignEnsembleError): void
@@ -41,7 +42,7 @@ const electionBackoffMs: Millis = 1_000
 /** Each election raises the controller epoch, so a node that keeps failing to load the metadata waits longer each time, up to this limit. */
 const electionBackoffMsMax: Millis = 30_000
 /** The shortest time between two takeovers by one process. A second one means that the process was itself replaced while it was running. */
-const takeoverIntervalMs: Millis = 30_000
+const takeoverIntervalMs: Readonly<Record<LeaderLoss, Millis>> = { refused: 30_000, majority: 10_000 }
 
 interface CandidacyPorts {
   readonly clock: Clock
@@ -52,6 +53,7 @@ interface CandidacyPorts {
 export class Candidacy {
   /** Until this time, a controller that this node took over from may still consider itself the leader. */
   replacedLeadsUntil: Millis = -Infinity
+  takeovers = 0
   private readonly ports: CandidacyPorts
   private readonly session: EnsembleSession
   private readonly options: CandidacyOptions
@@ -59,7 +61,7 @@ export class Candidacy {
   private isRefreshing = false
   private again = false
   private backOffUntil: Millis = -Infinity
-  private nextTakeoverAt: Millis = -Infinity
+  private lastTakeoverAt: Millis = -Infinity
   private failedLoads = 0
   private retry: Timer | null = null
   private isStopped = false
@@ -150,7 +152,8 @@ export class Candidacy {
   }
 
   private mayTakeOver({ epoch, sessionTimeoutMs }: ActiveController): boolean {
-    return sessionTimeoutMs !== null && this.events.isGone(epoch) && this.ports.clock.mono() >= this.nextTakeoverAt
+    const loss = this.events.lossOf(epoch)
+    return sessionTimeoutMs !== null && loss !== null && this.ports.clock.mono() >= this.lastTakeoverAt + takeoverIntervalMs[loss]
   }
 
   /** Returns true if the election must be retried. `gone` is the controller to take over from. */
@@ -176,14 +179,17 @@ export class Candidacy {
     if (!this.mayTakeOver(gone)) return null
     const { clock, log } = this.ports
     const { nodeId, endpoint } = this.options
-    this.nextTakeoverAt = clock.mono() + takeoverIntervalMs
+    const hasMajority = this.events.lossOf(gone.epoch) === 'majority'
+    this.lastTakeoverAt = clock.mono()
     const elected = await tryElection(zk, nodeId, endpoint, clock.wall(), gone.epoch)
     if (elected === null) {
-      this.nextTakeoverAt = -Infinity
+      this.lastTakeoverAt = -Infinity
       return null
     }
-    this.replacedLeadsUntil = clock.mono() + (gone.sessionTimeoutMs ?? 0)
-    const text = `Node ${nodeId} took over from controller ${gone.id}, whose listener ${gone.host}:${gone.port} refuses connections`
+    this.takeovers += 1
+    if (!hasMajority || !gone.checksQuorum) this.replacedLeadsUntil = clock.mono() + (gone.sessionTimeoutMs ?? 0)
+    const problem = hasMajority ? 'does not serve a majority of the controllers' : 'refuses connections'
+    const text = `Node ${nodeId} took over from controller ${gone.id}, whose listener ${gone.host}:${gone.port} ${problem}`
     log.write('info', 'controller-takeover', text, { nodeId, epoch: elected.epoch })
     return elected
   }

@@ -1,5 +1,6 @@
-import { type Epoch, type Millis, NO_UUID, type NodeId } from '../../base/units.ts'
+import { type Epoch, type Millis, NO_NODE, NO_UUID, type NodeId } from '../../base/units.ts'
 import { Peer, PeerError } from '../../client/peer.ts'
+import type { ClusterImage } from '../../metadata/image.ts'
 import { MalformedError } from '../../protocol/reader.ts'
 import type { QuorumEndpoint, QuorumLeader } from '../metadata-quorum.ts'
 import { sendRaftRequest, RaftRejectedError, type RaftSender } from '../raft-wire.ts'
@@ -9,6 +10,15 @@ import type { FollowerPorts } from './log-follower.ts'
 export interface KnownController {
   readonly id: NodeId
   readonly endpoint: QuorumEndpoint
+  /** Whether the broker on its node is fenced or not registered. */
+  readonly isFenced: boolean
+}
+
+export function registeredControllers({ controllers, brokers }: ClusterImage, listenerName: string): readonly KnownController[] {
+  return [...controllers.all()].flatMap(({ id, endpoints }) => {
+    const found = endpoints.find((it) => it.name === listenerName)
+    return found === undefined ? [] : [{ id, endpoint: { host: found.host, port: found.port }, isFenced: brokers.byId(id)?.fenced ?? true }]
+  })
 }
 
 const requestTimeoutMs: Millis = 1_000
@@ -44,6 +54,19 @@ export class ControllerSearch {
       if (it !== null && endpoint !== undefined && it.epoch > (found?.epoch ?? known)) found = { ...it, endpoint }
     }
     return found
+  }
+
+  /** Whether `needed` of the controllers name no leader in `epoch`. Resolves as soon as they have, without waiting for the others. */
+  haveLostLeader(controllers: readonly KnownController[], epoch: Epoch, needed: number): Promise<boolean> {
+    return new Promise((resolve, reject) => {
+      let lost = 0
+      const queries = controllers.map(async (it) => {
+        const named = await this.queryController(it, epoch)
+        if (named?.epoch === epoch && named.id === NO_NODE) lost += 1
+        if (lost >= needed) resolve(true)
+      })
+      Promise.all(queries).then(() => resolve(false), reject)
+    })
   }
 
   private async queryController(

@@ -90,7 +90,10 @@ export async function tryElection(
       ...(replacedEpoch === null ? [] : electionPaths.map(deletion)),
       ephemeral(paths.controller, controllerText(id, now)),
       { op: 'set', path: paths.controllerEpoch, data: Buffer.from(String(epoch)), version: stat.version },
-      ephemeral(paths.activeController, activeControllerText({ id, epoch, ...endpoint, sessionTimeoutMs: zk.sessionTimeoutMs })),
+      ephemeral(
+        paths.activeController,
+        activeControllerText({ id, epoch, ...endpoint, sessionTimeoutMs: zk.sessionTimeoutMs, checksQuorum: true }),
+      ),
     ])
     return { epoch, epochVersion: stat.version + 1 }
   } catch (error) {

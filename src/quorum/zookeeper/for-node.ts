@@ -6,6 +6,7 @@ import { holdAnyPartition } from '../../log/directory/stray-logs.ts'
 import { sensitivePaths } from '../../znodes/paths.ts'
 import { ZooKeeperClient } from '../../zookeeper/client.ts'
 import type { MetadataObserver, ObservedCluster } from '../metadata-observer.ts'
+import { registeredControllers } from './controller-search.ts'
 import { ensembleClusterId } from './ensemble-cluster-id.ts'
 import type { OpenZooKeeper } from './ensemble-session.ts'
 import { ZooKeeperObserver } from './zookeeper-observer.ts'
@@ -17,6 +18,9 @@ export interface PortsWithEnsemble extends Ports {
   /** Dials ZooKeeper, if that needs another network than the other connections do (for TLS). */
   readonly toEnsemble?: Pick<Network, 'dial'>
 }
+
+/** The configuration allows 0, with which no controller could hold its lease. */
+const fetchTimeoutMsMin = 200
 
 function clientsOf(ports: PortsWithEnsemble, { connect, sessionTimeoutMs, digest }: ZooKeeperConfig): OpenZooKeeper {
   const options = { connect, sessionTimeoutMs, isSensitive, ...(digest === null ? {} : { digest }) }
@@ -41,6 +45,8 @@ export function quorumFor(ports: PortsWithEnsemble, config: ServerConfig, zookee
     clusterId,
     listenerName: config.controllerListenerNames[0] ?? 'CONTROLLER',
     endpoint: { host: own?.host ?? '', port: own?.port ?? 0 },
+    fetchTimeoutMs: Math.max(config.controllerQuorumFetchTimeoutMs, fetchTimeoutMsMin),
+    checksReachability: config.controllerReachabilityCheckEnable,
     holdsPartitions: () => holdAnyPartition(ports.disk, config.logDirs),
     open: clientsOf(ports, zookeeper),
     onForeign: (error) =>
@@ -62,11 +68,7 @@ export function observerFor(
     nodeId: config.nodeId,
     clusterId,
     listenerName,
-    controllers: () =>
-      [...image().controllers.all()].flatMap(({ id, endpoints }) => {
-        const endpoint = endpoints.find((it) => it.name === listenerName)
-        return endpoint === undefined ? [] : [{ id, endpoint: { host: endpoint.host, port: endpoint.port } }]
-      }),
+    controllers: () => registeredControllers(image(), listenerName),
     connectionTimeoutMs: zookeeper.connectionTimeoutMs,
     open: clientsOf(ports, zookeeper),
   })

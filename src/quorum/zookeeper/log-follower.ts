@@ -47,6 +47,7 @@ export class LogFollower {
   private readonly sender: RaftSender
   private readonly replicaId: NodeId
   private readonly events: FollowerEvents
+  private readonly maxWaitMs: Millis
   private leader: QuorumLeader | null = null
   private peer: Peer | null = null
   private timer: Timer | null = null
@@ -55,14 +56,19 @@ export class LogFollower {
   private hasFetched = false
   private committed: Offset = 0
   private lastContactAt: Millis
+  /** The latest epoch whose leader has served a fetch. */
+  private servedEpoch: Epoch = -1
   private rejectedInEpoch: Epoch = -1
   /** Consecutive refused connections to the leader; null until it has accepted one in its epoch. */
   private refusals: number | null = null
+  /** Whether the latest attempt to connect to the leader succeeded. */
+  private acceptsConnections = false
   private denied: LastingFailure | null = null
   /** Incremented whenever the leader changes or the follower stops, which cancels the running fetch loop. */
   private generation = 0
 
-  constructor(ports: FollowerPorts, sender: RaftSender, replicaId: NodeId, events: FollowerEvents) {
+  constructor(ports: FollowerPorts, sender: RaftSender, replicaId: NodeId, events: FollowerEvents, maxWaitMs = fetchMaxWaitMs) {
+    this.maxWaitMs = Math.min(maxWaitMs, fetchMaxWaitMs)
     this.ports = ports
     this.sender = sender
     this.replicaId = replicaId
@@ -90,6 +96,15 @@ export class LogFollower {
     return this.ports.clock.mono() - this.lastContactAt
   }
 
+  get isConnected(): boolean {
+    return this.peer?.connected === true
+  }
+
+  /** Like `silentForMs`, but 0 while a new leader accepts connections and has served no fetch, because it may be loading the metadata. */
+  get unresponsiveForMs(): Millis {
+    return this.servedEpoch !== this.leader?.epoch && this.acceptsConnections ? 0 : this.silentForMs
+  }
+
   /** Whether the leader of `epoch` accepted a connection from this follower, and now refuses connections. */
   isLeaderGone(epoch: Epoch): boolean {
     return this.leader?.epoch === epoch && (this.refusals ?? 0) >= refusalsNeeded
@@ -112,7 +127,9 @@ export class LogFollower {
       ...leader.endpoint,
       clientId: `metadata-${this.replicaId}`,
       onConnected: () => {
-        if (generation === this.generation) this.refusals = 0
+        if (generation !== this.generation) return
+        this.refusals = 0
+        this.acceptsConnections = true
       },
       onDialFailed: (code) => {
         if (generation === this.generation) this.onDialFailed(leader, code)
@@ -122,6 +139,7 @@ export class LogFollower {
   }
 
   private onDialFailed({ epoch }: QuorumLeader, code: string): void {
+    this.acceptsConnections = false
     if (this.refusals === null) return
     this.refusals = code === 'ECONNREFUSED' ? this.refusals + 1 : 0
     if (this.isLeaderGone(epoch)) this.events.onLeaderGone?.()
@@ -130,6 +148,7 @@ export class LogFollower {
   stop(): void {
     this.generation += 1
     this.refusals = null
+    this.acceptsConnections = false
     this.hasFetched = false
     this.timer?.cancel()
     this.peer?.close()
@@ -177,13 +196,14 @@ export class LogFollower {
         fetchOffset: this.at.offset,
         lastFetchedEpoch: this.at.epoch,
         highWatermark: this.at.offset,
-        maxWaitMs: fetchMaxWaitMs,
+        maxWaitMs: this.maxWaitMs,
       },
       requestTimeoutMs,
     )
     if (generation !== this.generation || response.kind !== 'fetch' || response.error !== 'NONE' || response.epoch !== leader.epoch)
       return false
     this.lastContactAt = this.ports.clock.mono()
+    this.servedEpoch = leader.epoch
     if (response.snapshotId !== null) {
       if (response.snapshotId.offset < this.at.offset) return this.rejectSnapshot(leader, response.snapshotId)
       return this.fetchSnapshot(generation, leader, peer, response.snapshotId)
@@ -234,6 +254,7 @@ export class LogFollower {
       if (chunk === null || chunk.length === 0 || response.position !== position)
         throw new MalformedError('the FetchSnapshot response lacks the requested chunk')
       chunks.push(chunk)
+      this.lastContactAt = this.ports.clock.mono()
       position += chunk.length
       size = response.size
     }

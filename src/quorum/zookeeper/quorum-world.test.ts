@@ -229,6 +229,8 @@ export class World {
       clusterId: 'the-cluster',
       listenerName: 'CONTROLLER',
       endpoint: { host, port: firstPort + id },
+      fetchTimeoutMs: 700,
+      checksReachability: true,
       holdsPartitions: () => false,
       open: () => (held.client = new MemoryZooKeeper(this.ensemble)),
       onForeign,
@@ -269,7 +271,8 @@ export class World {
       listenerName: 'CONTROLLER',
       open: () => (held.client = new MemoryZooKeeper(this.ensemble)),
       connectionTimeoutMs: 5_000,
-      controllers: () => [...this.members.keys()].map((member) => ({ id: member, endpoint: { host, port: firstPort + member } })),
+      controllers: () =>
+        [...this.members.keys()].map((member) => ({ id: member, isFenced: false, endpoint: { host, port: firstPort + member } })),
     })
     const listener = new Host(new Prng(this.prng.uint32()), this.history)
     const started = observer.start(listener)

@@ -153,8 +153,13 @@ test("neither a late takeover nor a late step-down deletes a successor's znodes"
   for (const path of [paths.controller, paths.activeController]) assert.equal(ensemble.exists(path)?.ephemeralOwner, successor.sessionId)
 })
 
-async function brokers(seed: number) {
-  const world = new ClusterWorld(3, seed, { 'zookeeper.session.timeout.ms': '6000' }, { quorum: 'zookeeper', ensemble: { tickMs: 500 } })
+async function brokers(seed: number, properties: Readonly<Record<string, string>> = {}) {
+  const world = new ClusterWorld(
+    3,
+    seed,
+    { 'zookeeper.session.timeout.ms': '6000', ...properties },
+    { quorum: 'zookeeper', ensemble: { tickMs: 500 } },
+  )
   await world.startAll()
   await createTopic(world, 'orders', 3, {}, 3)
   await world.clock.advance(500)
@@ -178,7 +183,7 @@ test("a killed controller's broker is fenced at once, and after a quick restart 
 })
 
 test('a broker is not fenced while a replaced controller can renew its lease', async () => {
-  const { world, controller, standby, isFenced } = await brokers(2)
+  const { world, controller, standby, isFenced } = await brokers(2, { 'odradek.controller.reachability.check.enable': 'false' })
   const others = ids.filter((id) => id !== controller)
   // The node learns of the takeover neither from ZooKeeper nor from the other controllers.
   for (const server of world.ensemble?.places ?? []) world.network.change(server, placeOf(controller), { blocked: true })

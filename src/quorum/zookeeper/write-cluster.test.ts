@@ -93,6 +93,8 @@ class World {
       clusterId: 'c',
       listenerName: 'CONTROLLER',
       endpoint: self.endpoint,
+      fetchTimeoutMs: 700,
+      checksReachability: true,
       holdsPartitions: () => false,
       open: () => new MemoryZooKeeper(this.ensemble),
       onForeign: (error) => assert.fail(error.message),

@@ -1,6 +1,6 @@
 import { assert } from '../../base/assert.ts'
 import type { Timer } from '../../base/ports.ts'
-import { type Epoch, NO_NODE, type NodeId, type Offset } from '../../base/units.ts'
+import { type Epoch, type Millis, NO_NODE, type NodeId, type Offset } from '../../base/units.ts'
 import type { RaftRequest, VoterChange, VoterChangeResult } from '../../raft/messages.ts'
 import { paths } from '../../znodes/paths.ts'
 import type { ActiveController } from '../../znodes/registration.ts'
@@ -11,10 +11,13 @@ import type { CommittedBatch, MetadataSnapshot, QuorumEndpoint, QuorumLeader, Qu
 import type { QuorumDescription, OutboundResponse, RaftVoter } from '../raft-node-options.ts'
 import { AliveBrokers } from './alive-brokers.ts'
 import { Candidacy } from './candidacy.ts'
-import type { Elected, ForeignEnsembleError } from './election.ts'
+import { type Elected, type ForeignEnsembleError, isLatestElection } from './election.ts'
+import { ControllerSearch, type KnownController, registeredControllers } from './controller-search.ts'
 import { EnsembleSession, type OpenZooKeeper } from './ensemble-session.ts'
 import { FeedServer } from './feed-server.ts'
-import { type FollowerPorts, LogFollower } from './log-follower.ts'
+import { LeaderLease } from './leader-lease.ts'
+import { LeaderWatch } from './leader-watch.ts'
+import { type FollowerEvents, type FollowerPorts, LogFollower } from './log-follower.ts'
 import type { MetadataFeed } from './metadata-feed.ts'
 import { type LoadedCluster, ControllerTerm } from './controller-term.ts'
 import type { WriteProblem } from './znode-writer.ts'
@@ -27,6 +30,10 @@ export interface ZooKeeperQuorumOptions {
   readonly endpoint: QuorumEndpoint
   /** Whether this node has partition logs. */
   readonly holdsPartitions: () => boolean
+  /** `controller.quorum.fetch.timeout.ms` */
+  readonly fetchTimeoutMs: Millis
+  /** If false, a standby asks no other standby, and takes over only after refused connections. */
+  readonly checksReachability: boolean
   readonly open: OpenZooKeeper
   /** The ensemble belongs to another cluster, so this node must stop. */
   readonly onForeign: (error: ForeignEnsembleError) => void
@@ -46,9 +53,9 @@ const partitionsPerTopicMax = 30_000
  *      ▲                                 │ another node won     │ znodes are unreadable;             │ session ended or may have expired;
  *      └─────────────────────────────────┴──────────────────────┴─takeover───────────────────────────┘ takeover; resign; stop
  *
- * Standbys and brokers fetch the log from the leader that `/odradek/controller` names. A leader is gone for a standby if it accepted a
- * connection from that standby in its epoch and then refuses two in a row. The standby then takes over without waiting for the session to
- * expire. A firewall can cause the same refusals, so no rule assumes that the replaced leader is dead.
+ * Standbys and brokers fetch the log from the leader that `/odradek/controller` names. When `LeaderWatch` finds that leader gone, a standby
+ * takes over without waiting for the session to expire. A firewall or a pause looks the same as a crash, so no
+ * rule assumes that the replaced leader is dead.
  *
  * 1. An epoch has one owner: a single multi creates `/controller` and increments `/controller_epoch` (ZK-1). In a takeover, that multi also
  *    deletes the previous election znodes. Every deletion of an election znode checks the version of `/controller_epoch`, so it never
@@ -65,9 +72,10 @@ const partitionsPerTopicMax = 30_000
  *    only after a takeover, and for less than the replaced leader's session timeout.
  * 7. `leads` guards only responses that need no record, such as those to heartbeats, which renew a broker's lease. After a takeover, the
  *    session of a broker that has not contacted the new leader therefore starts when the overlap of rule 6 ends (`replacedLeadsUntil`).
+ *    A takeover that a majority confirmed does not wait, because the replaced leader's `LeaderLease` ends those responses.
  * 8. A batch that ZooKeeper rejects (size, quota or ACL) does not end the epoch. The listener drops its uncommitted state and continues.
- * 9. Takeovers do not sustain each other. Each needs a port that stops accepting connections, so an address that always refuses causes
- *    none. One process takes over at most once in `takeoverIntervalMs`.
+ * 9. Takeovers do not sustain each other. Each needs a majority that has lost the leader, or a port that stops accepting connections.
+ *    One process takes over at most once in `takeoverIntervalMs`.
  * 10. Only a leader that states its session timeout in `/odradek/controller` is taken over. Releases that do not state it rely on the
  *    session for rules 1, 3 and 4.
  */
@@ -83,6 +91,11 @@ export class ZooKeeperQuorum implements ControllerQuorum {
   private readonly server: FeedServer
   private readonly alive: AliveBrokers
   private readonly candidacy: Candidacy
+  private readonly leaderWatch: LeaderWatch
+  /** A fetch's wait at the leader, plus the fetch timeout. */
+  private readonly silenceMsMax: Millis
+  private lease: LeaderLease | null = null
+  private controllers: () => readonly KnownController[] = () => []
   private listener: QuorumListener | null = null
   private known: QuorumLeader = { id: NO_NODE, epoch: 0, endpoint: null }
   private term: ControllerTerm | null = null
@@ -110,20 +123,31 @@ export class ZooKeeperQuorum implements ControllerQuorum {
       activeEpoch: () => this.term?.epoch ?? null,
       onLost: (why) => this.endTerm(why),
       onActive: (active) => this.onActive(active),
-      isGone: (epoch) => this.follower.isLeaderGone(epoch),
+      lossOf: (epoch) => this.leaderWatch.lossOf(epoch),
       onElected: (zk, elected, loaded) => this.beginTerm(zk, elected, loaded),
       onForeign: (error) => {
         this.abandon()
         options.onForeign(error)
       },
     })
-    this.follower = new LogFollower(ports, { ...options, endpoint: null }, options.nodeId, {
+    const sender = { ...options, endpoint: null }
+    const fetchWaitMs = Math.ceil(options.fetchTimeoutMs / 4)
+    this.silenceMsMax = fetchWaitMs + options.fetchTimeoutMs
+    const events: FollowerEvents = {
       onCommitted: (batch) => this.listener?.onCommitted(batch),
       onSnapshot: (snapshot) => this.listener?.onSnapshot(snapshot),
-      onLeaderGone: () => this.candidacy.refresh(),
+      onLeaderGone: () => this.leaderWatch.check(),
+    }
+    this.follower = new LogFollower(ports, sender, options.nodeId, events, fetchWaitMs)
+    const controllers = () => (options.checksReachability ? this.controllers() : [])
+    this.leaderWatch = new LeaderWatch(ports.clock, this.follower, new ControllerSearch(ports, sender, controllers), {
+      nodeId: options.nodeId,
+      timeoutMs: this.silenceMsMax,
+      controllers,
+      onLost: () => this.candidacy.refresh(),
     })
     this.server = new FeedServer(ports.clock, () => ({
-      leader: this.known,
+      leader: this.leaderWatch.hasLostLeader ? { id: NO_NODE, epoch: this.known.epoch, endpoint: null } : this.known,
       feed: this.term === null || !this.leads(this.term.epoch) ? null : this.feed,
     }))
     this.alive = new AliveBrokers(ports.clock, (broker) => this.brokerLost(broker))
@@ -133,6 +157,11 @@ export class ZooKeeperQuorum implements ControllerQuorum {
         this.brokerLost = listener
       },
       replacedLeadsUntil: () => this.candidacy.replacedLeadsUntil,
+      mayRenewLeases: () => this.lease?.isHeld === true,
+      takeovers: () => this.candidacy.takeovers,
+      useImage: (image) => {
+        this.controllers = () => registeredControllers(image(), options.listenerName)
+      },
     }
   }
 
@@ -211,6 +240,8 @@ export class ZooKeeperQuorum implements ControllerQuorum {
   private abandonTimers(): void {
     this.deadline?.cancel()
     this.candidacy.stop()
+    this.leaderWatch.stop()
+    this.lease?.stop()
   }
 
   leads(epoch: Epoch): boolean {
@@ -255,6 +286,7 @@ export class ZooKeeperQuorum implements ControllerQuorum {
   }
 
   handleRequest(request: RaftRequest, maxBytes: number): Promise<OutboundResponse> {
+    if (request.kind === 'fetch' && request.epoch === this.term?.epoch) this.lease?.onFetch(request.replica.id)
     return this.server.handleRequest(request, maxBytes)
   }
 
@@ -286,7 +318,9 @@ export class ZooKeeperQuorum implements ControllerQuorum {
     const { id, epoch, host, port } = active
     if (epoch < known.epoch || (epoch === known.epoch && known.id === id)) return
     this.notifyLeader({ id, epoch, endpoint: { host, port } })
-    if (id !== this.options.nodeId) this.follower.follow(this.known)
+    if (id === this.options.nodeId) return
+    this.follower.follow(this.known)
+    this.leaderWatch.start(active)
   }
 
   private notifyLeader(leader: QuorumLeader): void {
@@ -299,6 +333,12 @@ export class ZooKeeperQuorum implements ControllerQuorum {
   private beginTerm(zk: ZooKeeper, elected: Elected, loaded: LoadedCluster): void {
     const { epoch } = elected
     this.follower.stop()
+    this.leaderWatch.stop()
+    this.lease = new LeaderLease(this.ports.clock, {
+      timeoutMs: this.silenceMsMax,
+      standbys: () => this.controllers().flatMap(({ id }) => (id === this.options.nodeId ? [] : [id])),
+      isLatest: () => zk.sync(paths.controllerEpoch).then(() => isLatestElection(zk, elected.epochVersion)),
+    })
     const term = new ControllerTerm(this.ports, zk, elected, loaded, {
       onCommitted: (batches) => this.onCommitted(batches),
       onDeposed: (why) => this.onDeposed(epoch, why),
@@ -337,6 +377,7 @@ export class ZooKeeperQuorum implements ControllerQuorum {
     if (term === null) return
     this.deadline?.cancel()
     term.stop()
+    this.lease?.stop()
     this.alive.stop()
     this.term = null
     if (feed !== null) this.follower.seek({ offset: feed.endOffset, epoch: feed.endEpoch })
