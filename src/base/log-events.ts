@@ -208,6 +208,8 @@ export const logEvents = {
     'controller-registration': 'The registration of this controller failed and is retried.',
     'features-skipped': 'An update to the feature levels of a Kafka release left unsupported features disabled.',
     'broker-fenced': 'The controller fenced a broker.',
+    'broker-excluded':
+      'A broker has stalled repeatedly and stays out of ISRs and leadership for a time. Check its CPU, memory, disk and network.',
     'broker-unfenced': 'The controller unfenced a broker.',
     'broker-leaving': 'A broker began its controlled shutdown.',
     'leaders-changed': 'Partitions got new leaders. The line gives the time without a leader.',

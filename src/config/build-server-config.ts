@@ -107,6 +107,7 @@ export function buildServerConfig(
     logDirSlowSyncMs: values.number('odradek.log.dir.slow.sync.ms'),
     linkCheckEnable: values.boolean('odradek.link.check.enable'),
     logDirStallMaxMs: values.number('odradek.log.dir.stall.max.ms'),
+    brokerStallExclusionMaxMs: values.number('odradek.broker.stall.exclusion.max.ms'),
     logDirSpaceCheckIntervalMs: values.number('odradek.log.dir.space.check.interval.ms'),
     metadataBallastBytes: values.number('odradek.metadata.ballast.bytes'),
     httpListener: parseHostPort(values.text('odradek.http.listener') ?? '') ?? null,

@@ -144,6 +144,8 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs, ShareCoordina
   readonly logDirSlowSyncMs: Millis
   readonly logDirStallMaxMs: Millis
   readonly linkCheckEnable: boolean
+  /** 0 disables the exclusion of brokers that stall repeatedly. */
+  readonly brokerStallExclusionMaxMs: Millis
   readonly metadataBallastBytes: number
   /** Null if the node serves no HTTP. */
   readonly httpListener: HostPort | null

@@ -11,6 +11,7 @@ import { brokerHeartbeat } from './brokers/broker-heartbeat.ts'
 import { registerBroker } from './brokers/broker-registration.ts'
 import { fenceBroker } from './brokers/fencing.ts'
 import { Sessions, type SilentNode } from './brokers/sessions.ts'
+import { Stalls } from './brokers/stalls.ts'
 import { unregisterBroker } from './brokers/unregister-broker.ts'
 import { activate } from './cluster/activation.ts'
 import { registerController } from './cluster/controllers.ts'
@@ -44,10 +45,11 @@ const brokerRecords: ReadonlySet<RecordType> = new Set([
   'brokerRegistrationChange',
 ])
 
-/** Receives the events that leave no trace in the records, for metrics. */
+/** Receives the events that leave no trace in the records, for metrics and the log. */
 export interface ControllerObserver {
   onDecide(command: ControllerCommand): void
   onSessionExpired(): void
+  onBrokerExcluded(broker: NodeId, forMs: Millis): void
 }
 
 /** A wake-up later than this means that the controller itself stalled and could not receive heartbeats. */
@@ -56,7 +58,7 @@ const lateWakeMsMin: Millis = 100
 /**
  * The controller's state machine, like Kafka's QuorumController. Invariants:
  *
- *  1. Only `replay` changes the image and the index. `decide` changes only the sessions and the broken links, which are not in the log.
+ *  1. Only `replay` changes the image and the index. `decide` changes only the sessions, stalls and broken links, which are not in the log.
  *  2. The controller is a standby, with no deadlines, until the `activate` command. There is no command to deactivate it: after a
  *     resignation the host creates a new instance, or later activates this one again.
  *  3. A decision never changes a partition twice, because both changes would start from the same state. Brokers are therefore fenced
@@ -82,8 +84,9 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     this.observer = observer
     const { image } = this
     const index = new PartitionIndex()
+    const stalls = new Stalls(settings.stallExclusionMaxMs, (broker, forMs) => observer?.onBrokerExcluded(broker, forMs))
     const links = new BrokenLinks((broker) => image.brokers.isActive(broker))
-    this.state = { settings, rules, entropy, image, index, sessions: new Sessions(settings), links, topicRules: new Map(), nextOffset: 0 }
+    this.state = { settings, rules, entropy, image, index, sessions: new Sessions(settings), links, stalls, topicRules: new Map(), nextOffset: 0 }
   }
 
   get index(): PartitionIndex {
@@ -105,7 +108,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
 
   decide(now: Millis, ticket: Ticket, command: ControllerCommand): Decision<MetadataRecord, ControllerReply> {
     this.observer?.onDecide(command)
-    const out = this.newBatch()
+    const out = this.newBatch(now)
     const reply = isInternal(command) ? this.internal(now, command, out) : handle(this.state, now, command, out)
     return { records: out.records, replies: [{ to: ticket, reply }] }
   }
@@ -119,7 +122,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     const { brokerId, wantFence, wantShutDown } = command.request
     const broker = this.image.brokers.byId(brokerId)
     if (broker === undefined || !isActive(broker) || wantFence || wantShutDown) return null
-    const out = this.newBatch()
+    const out = this.newBatch(now)
     const reply = handle(this.state, now, command, out)
     return out.size === 0 ? reply : null
   }
@@ -133,7 +136,8 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     return this.state.sessions.heartbeatRecordsEnd(command.request.brokerId)
   }
 
-  private newBatch(): RecordBatch {
+  private newBatch(now: Millis): RecordBatch {
+    this.state.stalls.advanceTo(now)
     if (this.state.topicRules.size > 0) this.state.topicRules.clear()
     return new RecordBatch(this.image.metadataVersion)
   }
@@ -158,6 +162,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     sessions.begin(now, this.image.brokers.all(), silent, this.state.nextOffset - 1)
     if (replacedLeadsUntil > now) sessions.postponeAll(replacedLeadsUntil)
     this.state.links.clear()
+    this.state.stalls.clear()
     this.isActive = true
     this.nextRebalance = settings.leaderRebalanceEnable ? now + settings.leaderRebalanceIntervalMs : NEVER
     this.nextUncleanRound = now + settings.uncleanElectionIntervalMs
@@ -187,7 +192,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
   }
 
   wake(now: Millis): Decision<MetadataRecord, ControllerReply> {
-    const out = this.newBatch()
+    const out = this.newBatch(now)
     const due = this.wakeAt()
     if (now < due) return { records: [], replies: [] }
     const { sessions } = this.state
@@ -213,6 +218,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     const broker = this.image.brokers.byId(id)
     assert(broker !== undefined && !broker.fenced, `the session of broker ${id} expired, but it is fenced or not registered`)
     this.observer?.onSessionExpired()
+    this.state.stalls.onSessionExpired(broker)
     fenceBroker(this.state, broker, out)
   }
 }

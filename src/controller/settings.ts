@@ -2,6 +2,7 @@ import type { Millis } from '../base/units.ts'
 import { type FeatureRange, supportedFeatures } from '../metadata/supported-features.ts'
 import { METADATA_VERSION_LATEST } from '../metadata/metadata-version.ts'
 import { defaultSessionTimes } from '../config/session-times.ts'
+import { stallExclusionMaxMsDefault } from '../config/stall-exclusion.ts'
 
 /** The controller's settings. Comments give Kafka's config keys. */
 export interface ControllerSettings {
@@ -12,6 +13,8 @@ export interface ControllerSettings {
   readonly sessionTimeoutMs: Millis
   /** `broker.heartbeat.interval.ms` */
   readonly heartbeatIntervalMs: Millis
+  /** `odradek.broker.stall.exclusion.max.ms` */
+  readonly stallExclusionMaxMs: Millis
   /** `default.replication.factor` */
   readonly defaultReplicationFactor: number
   /** `num.partitions` */
@@ -35,6 +38,7 @@ export interface ControllerSettings {
 
 export const defaultControllerSettings: Omit<ControllerSettings, 'nodeId' | 'clusterId'> = {
   ...defaultSessionTimes,
+  stallExclusionMaxMs: stallExclusionMaxMsDefault,
   defaultReplicationFactor: 1,
   defaultPartitions: 1,
   deleteTopicEnable: true,

@@ -10,6 +10,7 @@ import { ELR_VERSION } from '../metadata/supported-features.ts'
 import type { TopicImage } from '../metadata/topics-image.ts'
 import type { BrokenLinks } from './brokers/broken-links.ts'
 import type { Sessions } from './brokers/sessions.ts'
+import type { Stalls } from './brokers/stalls.ts'
 import type { ConfigRules } from './configs/config-rules.ts'
 import type { ChangeContext } from './partitions/partition-change.ts'
 import type { PartitionIndex, PartitionKey } from './partitions/partition-index.ts'
@@ -26,6 +27,7 @@ export interface ControllerState {
   readonly index: PartitionIndex
   readonly sessions: Sessions
   readonly links: BrokenLinks
+  readonly stalls: Stalls
   /** A cache of topic configs by topic name, cleared for each decision. */
   readonly topicRules: Map<string, TopicRules>
   /** The offset that the first record of the current decision will get. */
@@ -70,6 +72,7 @@ export function changeContext(
   return {
     metadataVersion: state.image.metadataVersion,
     isActive,
+    isExcluded: (broker) => state.stalls.isExcluded(broker),
     hasReplica: (broker) => hasOnlineDirectory(state, partition, broker),
     hostOf: (broker) => hostIn(state, broker),
     chooseLeader: (candidates) => state.links.chooseLeader(candidates, partition.replicas, minIsr),

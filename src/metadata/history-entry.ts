@@ -14,7 +14,7 @@ export interface Contact {
 export interface BrokerTransition {
   readonly id: NodeId
   /** `replaced`: a new process registered while the previous one was still unfenced. */
-  readonly type: 'registered' | 'replaced' | 'unfenced' | 'controlledShutdown' | 'fenced' | 'unregistered'
+  readonly type: 'registered' | 'replaced' | 'unfenced' | 'controlledShutdown' | 'fenced' | 'unregistered' | 'excluded'
   readonly contact: Contact | null
 }
 

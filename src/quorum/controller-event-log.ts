@@ -53,6 +53,12 @@ export class ControllerEventLog {
     this.lastHeartbeatAt.set(broker, this.clock.mono() - silentForMs)
   }
 
+  /** An exclusion has no record to wait for. */
+  onBrokerExcluded(brokerId: NodeId, forMs: Millis): void {
+    const message = `Broker ${brokerId} has stalled repeatedly. Unless a partition needs it, it stays out of ISRs and leadership until it has run for ${forMs} ms without a stall. Check its CPU, memory, disk and network.`
+    this.log.write('warn', 'broker-excluded', message, { brokerId, forMs })
+  }
+
   onResigned(): void {
     this.pending = []
     this.lastHeartbeatAt.clear()

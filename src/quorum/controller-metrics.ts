@@ -19,6 +19,7 @@ export function writeControllerMetrics(writer: MetricWriter, status: ControllerS
   writer.add(families.appliedOffset, status.appliedOffset - 1)
   writer.add(families.appliedLagMs, status.appliedLagMs)
   writer.add(families.expiredSessions, counts.expiredSessions)
+  writer.add(families.brokerExclusions, counts.brokerExclusions)
   writer.add(families.newActiveControllers, counts.newActiveControllers)
   writer.add(families.unreachableFailovers, status.unreachableFailovers)
   writer.add(families.uncleanElections, counts.uncleanElections)

@@ -9,7 +9,7 @@ import type { ServerConfig } from '../config/server-config.ts'
 import type { ConfigRules } from '../controller/configs/config-rules.ts'
 import type { SilentNode } from '../controller/brokers/sessions.ts'
 import type { ControllerCommand, ControllerReply } from '../controller/commands.ts'
-import { ControllerStateMachine } from '../controller/controller-state-machine.ts'
+import { type ControllerObserver, ControllerStateMachine } from '../controller/controller-state-machine.ts'
 import { failedReply, notController } from '../controller/replies.ts'
 import { defaultControllerSettings } from '../controller/settings.ts'
 import { StateMachineHost } from '../state-machine/state-machine-host.ts'
@@ -117,6 +117,7 @@ export class ControllerNode {
       partitionsPerTopicMax: this.quorum.partitionsPerTopicMax,
       sessionTimeoutMs: config.brokerSessionTimeoutMs,
       heartbeatIntervalMs: config.brokerHeartbeatIntervalMs,
+      stallExclusionMaxMs: config.brokerStallExclusionMaxMs,
       defaultReplicationFactor: config.defaultReplicationFactor,
       defaultPartitions: config.numPartitions,
       hasAuthorizer: hasAuthorizer(config),
@@ -127,7 +128,7 @@ export class ControllerNode {
     }
     this.stats = new ControllerStats(ports.clock)
     this.host = new StateMachineHost<ControllerCommand, MetadataRecord, ControllerReply>({
-      create: () => new ControllerStateMachine(settings, rules, ports.entropy, this.stats),
+      create: () => new ControllerStateMachine(settings, rules, ports.entropy, this.createObserver()),
       refuse: notController,
       onCommandError: (command, error) => this.onCommandError(command, error),
       recordsPerSlice: options.recordsPerSlice ?? recordsPerSliceDefault,
@@ -151,6 +152,17 @@ export class ControllerNode {
     const { config, identity } = this.options
     const ballasted = { ...this.ports, disk: new BallastedDisk(this.ports.disk, this.ballast, 'all') }
     return new RaftNode(ballasted, { ...voterOptions(config, identity), onFailure: (error) => this.failProcess(error) })
+  }
+
+  private createObserver(): ControllerObserver {
+    return {
+      onDecide: (command) => this.stats.onDecide(command),
+      onSessionExpired: () => this.stats.onSessionExpired(),
+      onBrokerExcluded: (broker, forMs) => {
+        this.stats.onBrokerExcluded()
+        this.eventLog.onBrokerExcluded(broker, forMs)
+      },
+    }
   }
 
   private get stateMachine(): ControllerStateMachine {

@@ -13,6 +13,7 @@ export interface ControllerCounts {
   readonly uncleanElections: number
   readonly electionsFromElr: number
   readonly expiredSessions: number
+  readonly brokerExclusions: number
   readonly newActiveControllers: number
   /** From appending a batch that elects partition leaders to its commit. */
   readonly leaderElectionMs: Distribution
@@ -43,7 +44,7 @@ export class ControllerStats {
   /** The append time of the latest committed batch. */
   lastAppendTime: Timestamp = -1
   private readonly clock: Clock
-  private readonly totals = { uncleanElections: 0, electionsFromElr: 0, expiredSessions: 0, newActiveControllers: 0 }
+  private readonly totals = { uncleanElections: 0, electionsFromElr: 0, expiredSessions: 0, brokerExclusions: 0, newActiveControllers: 0 }
   private readonly commitLatencyMs = new WindowedStat()
   private readonly electionLatencyMs = new WindowedStat()
   private readonly appendedRecords = new WindowedStat()
@@ -113,6 +114,10 @@ export class ControllerStats {
 
   onSessionExpired(): void {
     this.totals.expiredSessions += 1
+  }
+
+  onBrokerExcluded(): void {
+    this.totals.brokerExclusions += 1
   }
 
   counts(): ControllerCounts {

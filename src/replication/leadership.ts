@@ -1,6 +1,7 @@
 import { assert } from '../base/assert.ts'
 import type { Ticket } from '../base/machine.ts'
 import { NEVER, type Epoch, type Millis, type NodeId, type Offset, type Uuid } from '../base/units.ts'
+import { needsExcludedReplica } from '../config/stall-exclusion.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import type { EffectList } from './effect-list.ts'
 import { FollowerProgress } from './follower-progress.ts'
@@ -152,6 +153,7 @@ export class Leadership {
 
   configure(now: Millis, minInsyncReplicas: number): void {
     this.minInsyncReplicas = minInsyncReplicas
+    this.proposeExpansion(now)
     this.advance(now)
   }
 
@@ -285,13 +287,19 @@ export class Leadership {
   private isAboutToJoin(now: Millis, follower: FollowerProgress): boolean {
     if (follower.logEndOffset < 0) return false
     const until = follower.lastCaughtUpTime + this.options.replicaLagTimeMaxMs
-    if (now >= until || !this.isEligible(follower)) return false
+    if (now >= until || !this.isAdmitted(follower)) return false
     this.heldBackUntil = Math.min(this.heldBackUntil, until)
     return true
   }
 
   private isEligible(follower: FollowerProgress): boolean {
     return this.options.brokers.isEligibleForIsr(follower.brokerId, follower.brokerEpoch)
+  }
+
+  /** An excluded follower keeps fetching, so it can join as soon as the ISR needs it. */
+  private isAdmitted(follower: FollowerProgress): boolean {
+    if (!this.isEligible(follower)) return false
+    return !this.options.brokers.isExcluded(follower.brokerId) || needsExcludedReplica(this.isr.length, this.minInsyncReplicas)
   }
 
   private nextProposalAt(): Millis {
@@ -337,7 +345,7 @@ export class Leadership {
 
   private mayJoin(now: Millis, follower: FollowerProgress): boolean {
     if (follower.logEndOffset < this.highWatermark || follower.logEndOffset < this.epochStartOffset) return false
-    return follower.isFetching(now, this.logEndOffset, this.options.replicaLagTimeMaxMs) && this.isEligible(follower)
+    return follower.isFetching(now, this.logEndOffset, this.options.replicaLagTimeMaxMs) && this.isAdmitted(follower)
   }
 
   private propose(isr: readonly NodeId[], unknownOutcomeAt = -Infinity): void {

@@ -36,6 +36,7 @@ class Fixture {
     const brokers = {
       isEligibleForIsr: (id: number, epoch: number) => !this.ineligible.has(id) && (epoch === -1 || epoch === this.epochOf(id)),
       brokerEpoch: (id: number) => this.epochOf(id),
+      isExcluded: () => false,
       isKafka: (id: number) => this.kafkaBrokers.has(id),
     }
     this.replica = new PartitionReplica({ brokerId: 1, brokers, replicaLagTimeMaxMs: lagMs, isrRetryBackoffMs: 100 })

@@ -14,6 +14,8 @@ export interface BrokerView {
   brokerEpoch(brokerId: NodeId): number
   /** The broker runs Apache Kafka. */
   isKafka(brokerId: NodeId): boolean
+  /** The controller has excluded the broker for repeated stalls (decision 0072). */
+  isExcluded(brokerId: NodeId): boolean
 }
 
 export interface PartitionReplicaOptions {

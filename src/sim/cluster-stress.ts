@@ -47,7 +47,7 @@ export class ClusterStress {
   private producing = true
 
   constructor(seed: number, options: StressOptions) {
-    this.world = new ClusterWorld(nodeCount, seed)
+    this.world = new ClusterWorld(nodeCount, seed, { 'odradek.broker.stall.exclusion.max.ms': '10000' })
     this.options = options
     this.prng = new Prng(seed + 1_000_003)
     this.outcomes = Array.from({ length: options.partitions }, (_unused, partition) => ({

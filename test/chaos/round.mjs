@@ -87,7 +87,11 @@ export async function startTestbed(kind, seed) {
   try {
     const { cluster, network, clients, bootstrap, enter } = await (networkKind === 'kernel' ? startHostedCluster : startProxiedCluster)({
       seed,
-      properties: { 'group.initial.rebalance.delay.ms': 0, ...(disks === undefined ? {} : { 'log.segment.bytes': 4_194_304 }) },
+      properties: {
+        'group.initial.rebalance.delay.ms': 0,
+        'odradek.broker.stall.exclusion.max.ms': 10_000,
+        ...(disks === undefined ? {} : { 'log.segment.bytes': 4_194_304 }),
+      },
       prepare: (it) => {
         if (feature !== 'clocks') return
         clocks = new Clocks(it.dataDir)

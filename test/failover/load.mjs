@@ -71,7 +71,8 @@ export class LoadedCluster {
    * @param {'plaintext' | 'sasl_ssl'} [options.security] overrides ODRADEK_SECURITY
    */
   static async start({ partitions = 3, properties = {}, producer = {}, security } = {}) {
-    const cluster = await startCluster({ properties, security })
+    // Each round is a separate measurement, so earlier pauses must not delay a node's return.
+    const cluster = await startCluster({ properties: { 'odradek.broker.stall.exclusion.max.ms': 0, ...properties }, security })
     const java = new Java()
     const it = new LoadedCluster(cluster, java)
     try {

@@ -202,7 +202,9 @@ export class CoordinatedGroups {
 
   /** @param {Record<string, string | number>} [properties] of the brokers */
   static async start(properties = {}) {
-    const cluster = await startCluster({ properties: { 'group.initial.rebalance.delay.ms': 200, ...properties } })
+    const cluster = await startCluster({
+      properties: { 'group.initial.rebalance.delay.ms': 200, 'odradek.broker.stall.exclusion.max.ms': 0, ...properties },
+    })
     const it = new CoordinatedGroups(cluster)
     try {
       await it.begin()

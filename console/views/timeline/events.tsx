@@ -12,6 +12,7 @@ const TONES: Readonly<Record<IncidentEvent['type'], Tone>> = {
   linkBroken: 'bad',
   offline: 'bad',
   fenced: 'warn',
+  excluded: 'warn',
   controlledShutdown: 'warn',
   isrShrunk: 'warn',
   controllerElected: 'info',

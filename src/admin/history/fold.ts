@@ -58,6 +58,11 @@ export class IncidentFold {
 
   private onBroker(entry: HistoryEntry, { id, type, contact }: BrokerTransition): void {
     let state = this.states.find((it) => it.down.has(id))
+    if (type === 'excluded') {
+      state ??= this.states.findLast((it) => it.shrunkBrokers.has(id))
+      if (state !== undefined) this.addEvent(state, entry, type, `Broker ${id} ${brokerTexts[type]}`)
+      return
+    }
     const isOutage = type === 'fenced' || type === 'replaced' || type === 'controlledShutdown'
     if (isOutage && state === undefined) {
       state = this.current(entry, id)
@@ -201,6 +206,7 @@ const brokerTexts: Readonly<Record<BrokerTransition['type'], string>> = {
   unfenced: 'was unfenced',
   controlledShutdown: 'began a controlled shutdown',
   fenced: 'was fenced',
+  excluded: 'has stalled repeatedly, and stays out of ISRs and leadership for a time',
   unregistered: 'was unregistered',
 }
 

@@ -11,6 +11,7 @@ export const eventTypes = [
   'controllerElected',
   'controlledShutdown',
   'fenced',
+  'excluded',
   'registered',
   'unfenced',
   'unregistered',

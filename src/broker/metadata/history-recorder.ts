@@ -75,6 +75,14 @@ export class HistoryRecorder implements ClusterHistory {
     this.controllerChange(position)
   }
 
+  /** An exclusion is not in the log. It takes the position of the latest entry, because this node's clock may differ from the controller's. */
+  onExcluded(id: NodeId): void {
+    const latest = this.entries().at(-1)
+    if (latest === undefined) return
+    const brokers = [{ id, type: 'excluded', contact: null }] as const
+    this.keep({ offset: latest.offset, at: latest.at, isFromSnapshot: false, controller: null, brokers, partitions: [], deletedTopics: [] })
+  }
+
   private record(position: Position, changes: ClusterChanges, isFromSnapshot: boolean): void {
     const { lastOffset: offset, appendTime: at } = position
     this.since ??= at

@@ -5,6 +5,7 @@ import { type Millis, NO_OFFSET, type NodeId, type Offset, type Uuid } from '../
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { type UnreachableBroker, unreachableBrokersField } from '../../protocol/unreachable-brokers.ts'
+import { excludedBrokersOf } from '../../protocol/excluded-brokers.ts'
 import { superUsersRemedy } from '../../security/acls/acl.ts'
 import type { BrokerHeartbeatResponse } from '../../protocol/messages/broker-heartbeat.ts'
 import type { BrokerRegistrationRequestDraft } from '../../protocol/messages/broker-registration.ts'
@@ -45,6 +46,8 @@ export interface LifecycleOptions {
   readonly onRegistered: () => void
   /** Called before each heartbeat is sent. */
   readonly onHeartbeat?: () => void
+  /** Called with the list in each successful heartbeat response. */
+  readonly onExcludedBrokers?: (brokers: readonly NodeId[]) => void
 }
 
 /** The controller rejected the registration, or it timed out. The message gives the cause and the remedy. */
@@ -316,6 +319,7 @@ export class BrokerLifecycle {
     if (this.state === 'stopped') return
     switch (response.errorCode) {
       case ErrorCode.NONE:
+        this.options.onExcludedBrokers?.(excludedBrokersOf(response))
         this.updateState(response)
         if (this.state === 'running' && this.options.isRegistrationIncomplete()) await this.tryToRegister(this.brokerEpoch)
         return

@@ -16,10 +16,13 @@ const controlledShutdownTimeoutMs: Millis = 10_000
 
 /** The broker's link to the controllers: follows the metadata log, registers the broker and sends its heartbeats. */
 export class MetadataManager {
+  /** The brokers that the controller has excluded for repeated stalls (decision 0072). */
+  excludedBrokers: readonly NodeId[] = []
   /** Carries all requests to the controller except registrations and heartbeats. */
   readonly channel: ControllerChannel
   readonly lifecycle: BrokerLifecycle
   private readonly context: BrokerContext
+  private readonly subscribers: () => MetadataSubscribers
   private readonly quorum: MetadataObserver
   /** Heartbeats have their own connection: responses arrive in order, so a slow request would delay them. */
   private readonly heartbeatChannel: ControllerChannel
@@ -32,6 +35,7 @@ export class MetadataManager {
     const ports = withDialer(context.ports, controllerSecurity(config))
     const { clusterId } = context.identity
     this.context = context
+    this.subscribers = subscribers
     this.quorum = options.createObserver?.({ clusterId, image: () => view.image }) ?? raftObserver(ports, config, context.identity)
     const createChannel = (): ControllerChannel => new ControllerChannel(ports, `broker-${config.nodeId}`, () => this.quorum.leader)
     this.heartbeatChannel = createChannel()
@@ -98,6 +102,14 @@ export class MetadataManager {
     )
   }
 
+  private onExcludedBrokers(brokers: readonly NodeId[]): void {
+    const added = brokers.filter((id) => !this.excludedBrokers.includes(id))
+    if (added.length === 0 && brokers.length === this.excludedBrokers.length) return
+    this.excludedBrokers = brokers
+    for (const id of added) this.context.history.onExcluded(id)
+    this.subscribers().replicas.hosted.onBrokersChanged()
+  }
+
   private createLifecycle(): BrokerLifecycle {
     const { ports, config, options, identity, directories, view } = this.context
     return new BrokerLifecycle(ports, this.heartbeatChannel, {
@@ -120,6 +132,7 @@ export class MetadataManager {
       unreachableBrokers: () => this.context.links.unreachable,
       isRegistrationIncomplete: () => lacksDirectories(view.image, config.nodeId),
       onHeartbeat: () => options.backupHeartbeat?.onHeartbeat(this.lifecycle.brokerEpoch, this.quorum.leader.endpoint),
+      onExcludedBrokers: (brokers) => this.onExcludedBrokers(brokers),
       onRegistered: () => {
         for (const directory of directories) void directory.markRunning(this.lifecycle.brokerEpoch)
         this.quorum.onRegistered(aliveBroker(config, ports.clock.wall()))

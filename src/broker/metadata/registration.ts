@@ -75,13 +75,19 @@ export function hasRegistration(image: ClusterImage, brokerId: NodeId, brokerEpo
 }
 
 /** Broker liveness and epochs from the metadata. This broker's own epoch comes from its registration, which may be newer. */
-export function brokerView(brokerId: number, image: () => ClusterImage, ownEpoch: () => number): BrokerView {
+export function brokerView(
+  brokerId: number,
+  image: () => ClusterImage,
+  ownEpoch: () => number,
+  excluded: () => readonly NodeId[],
+): BrokerView {
   return {
     isEligibleForIsr: (id, epoch) => {
       const broker = image().brokers.byId(id)
       return isActive(broker) && (epoch === -1 || broker?.epoch === epoch)
     },
     brokerEpoch: (id) => (id === brokerId ? ownEpoch() : (image().brokers.byId(id)?.epoch ?? -1)),
+    isExcluded: (id) => excluded().includes(id),
     isKafka: (id) => isKafkaBroker(image(), id),
   }
 }

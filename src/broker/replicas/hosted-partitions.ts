@@ -154,7 +154,7 @@ export class HostedPartitions {
     partition.configure(settings.log, settings.topic.minInsyncReplicas)
   }
 
-  private onBrokersChanged(): void {
+  onBrokersChanged(): void {
     for (const partition of this.all()) if (partition.isLeader) partition.step({ type: 'brokersChanged' })
   }
 

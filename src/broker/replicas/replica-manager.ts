@@ -72,7 +72,12 @@ export class ReplicaManager {
       brokerId,
       replica: {
         brokerId,
-        brokers: brokerView(brokerId, () => view.image, brokerEpoch),
+        brokers: brokerView(
+          brokerId,
+          () => view.image,
+          brokerEpoch,
+          () => metadata.excludedBrokers,
+        ),
         replicaLagTimeMaxMs: config.replicaLagTimeMaxMs,
         isrRetryBackoffMs,
       },

@@ -1,3 +1,4 @@
+import { stallExclusionMaxMsDefault } from '../stall-exclusion.ts'
 import { atLeast, between, boolean, int, list, long, string } from '../config-key.ts'
 import type { ConfigKey } from '../config-key.ts'
 import { serverBrokersMax } from '../server-config.ts'
@@ -78,6 +79,12 @@ export const odradekRows: readonly ConfigKey[] = [
     does:
       'Maximum time that heartbeats continue while a broker that writes at least 1 MB/s is blocked in a disk call. After that its session expires. ' +
       'With 0, a blocked broker is fenced like any other unresponsive broker.',
+  }),
+  long('odradek.broker.stall.exclusion.max.ms', stallExclusionMaxMsDefault, 'low', {
+    valid: atLeast(0),
+    does:
+      'Maximum time for which the controller keeps a broker that stalls repeatedly out of ISRs and leadership. The time is 5 s after the third ' +
+      'recent stall, and doubles with each further one. 0 disables the exclusion.',
   }),
   long('odradek.log.dir.space.check.interval.ms', 1000, 'low', {
     valid: between(10, 60_000),

@@ -1,9 +1,10 @@
 import { unreachable } from '../../base/assert.ts'
-import type { Millis, Offset } from '../../base/units.ts'
+import type { Millis, NodeId, Offset } from '../../base/units.ts'
 import { type BrokerImage, isActive } from '../../metadata/brokers-image.ts'
 import { hasCordonedDirectories } from '../../metadata/metadata-version.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { unreachableBrokersOf } from '../../protocol/unreachable-brokers.ts'
+import { excludedBrokersField } from '../../protocol/excluded-brokers.ts'
 import type { ControllerRequest, ControllerResponse } from '../commands.ts'
 import { sameList } from '../partitions/partition-change.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
@@ -46,6 +47,7 @@ export function brokerHeartbeat(state: ControllerState, now: Millis, request: Re
     isCaughtUp: isCaughtUp(state, broker, request),
     isFenced: to === 'fenced' || to === 'shut down',
     shouldShutDown: to === 'shut down',
+    ...excludedBrokersField(exclusionsToAnnounce(state)),
   }
 }
 
@@ -54,6 +56,12 @@ function recordLinks(state: ControllerState, now: Millis, request: Request): voi
   if (request.currentMetadataOffset < 0) return
   const unreachable = unreachableBrokersOf(request).map((it) => it.id)
   state.links.onHeartbeat(now, request.brokerId, unreachable, state.nextOffset)
+}
+
+/** While another broker is unreachable, an ISR may be unable to commit without the excluded ones, whatever its size. */
+function exclusionsToAnnounce({ stalls, links }: ControllerState): readonly NodeId[] {
+  const excluded = stalls.excluded()
+  return excluded.length > 0 && [...links.impaired()].every((id) => excluded.includes(id)) ? excluded : []
 }
 
 function phaseOf(broker: BrokerImage): BrokerPhase {

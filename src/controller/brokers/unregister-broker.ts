@@ -18,6 +18,7 @@ export function unregisterBroker(
   }
   removeFromIsrs(state, brokerId, state.index.inIsrOf(brokerId), out)
   out.add('unregisterBroker', { brokerId, brokerEpoch: broker.epoch })
+  state.stalls.forget(broker.id)
   state.sessions.forget(brokerId)
   return done
 }

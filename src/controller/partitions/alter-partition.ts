@@ -1,5 +1,6 @@
 import { assert } from '../../base/assert.ts'
 import { NO_NODE, type NodeId, type Offset } from '../../base/units.ts'
+import { needsExcludedReplica } from '../../config/stall-exclusion.ts'
 import { newRecord } from '../../metadata/new-record.ts'
 import { partitionAfter, type PartitionImage, RECOVERED, RECOVERING } from '../../metadata/partition-image.ts'
 import type { RecordDraft } from '../../metadata/record-types.ts'
@@ -76,10 +77,12 @@ function alterOne(
   }
   const cluster = changeContext(state, topic, partition)
   if (addsOnlyDisconnected(state, partition, target.isr, cluster.minIsr)) return failed(requested, 'INELIGIBLE_REPLICA')
+  if (addsExcludedBroker(state, partition, target.isr, cluster.minIsr)) return failed(requested, 'INELIGIBLE_REPLICA')
   const draft = partitionChange(partition, target, cluster)
   const after = draft === null ? partition : merged(state, partition, draft)
   if (after.leader === NO_NODE && partition.leader !== NO_NODE) return failed(requested, 'INELIGIBLE_REPLICA')
   if (draft !== null) out.add('partitionChange', draft)
+  trackLag(state, leader, partition, target.isr)
   // The leader removed itself, or completed a reassignment that removes it. The change is applied, and the error reports the new election.
   if (after.leader !== partition.leader) return failed(requested, 'NEW_LEADER_ELECTED')
   return {
@@ -98,6 +101,24 @@ function addsOnlyDisconnected({ links }: ControllerState, partition: PartitionIm
   const { leader, replicas } = partition
   const isNew = (id: NodeId): boolean => !partition.isr.includes(id)
   return isr.some(isNew) && !connectedIsr(links, { leader, isr, replicas }, minIsr).some(isNew)
+}
+
+/**
+ * Leaders apply an exclusion themselves once they know of it. A Kafka leader never does, and a lasting refusal would gain nothing there: it
+ * would repeat the proposal, and hold the high watermark for that follower all the same.
+ */
+function addsExcludedBroker({ stalls }: ControllerState, { isr }: PartitionImage, proposed: readonly NodeId[], minIsr: number): boolean {
+  return !needsExcludedReplica(isr.length, minIsr) && proposed.some((id) => !isr.includes(id) && stalls.isNewlyExcluded(id))
+}
+
+/** A removed follower counts as stalled only if another follower keeps up. Otherwise the leader may be the cause. */
+function trackLag({ stalls, image }: ControllerState, requester: NodeId, { isr }: PartitionImage, accepted: readonly NodeId[]): void {
+  for (const id of accepted) if (!isr.includes(id)) stalls.onJoinedIsr(id)
+  if (accepted.length < 2) return
+  for (const id of isr) {
+    const broker = image.brokers.byId(id)
+    if (broker !== undefined && id !== requester && !accepted.includes(id)) stalls.onLagged(broker)
+  }
 }
 
 function merged(state: ControllerState, partition: PartitionImage, draft: RecordDraft<'partitionChange'>): PartitionImage {

@@ -33,6 +33,8 @@ export interface ChangeContext {
   readonly metadataVersion: number
   /** Whether a broker is allowed to lead. */
   readonly isActive: (broker: NodeId) => boolean
+  /** Whether a broker has stalled repeatedly. It is then the last candidate of an election. */
+  readonly isExcluded: (broker: NodeId) => boolean
   /** Whether the directory of the broker's replica is online. False after the disk was replaced. */
   readonly hasReplica: (broker: NodeId) => boolean
   readonly hostOf: (broker: NodeId) => NodeId
@@ -206,7 +208,8 @@ function elect(partition: PartitionImage, goal: Goal, election: Election, contex
   const candidates = goal.isr.length > 0 ? goal.isr : goal.elr
   const isValid = (broker: NodeId): boolean => candidates.includes(broker) && canLead(broker)
   const preferred = goal.replicas[0] ?? NO_NODE
-  const online = context.chooseLeader(goal.replicas.filter(isValid))
+  const excludedLast = (a: NodeId, b: NodeId): number => Number(context.isExcluded(a)) - Number(context.isExcluded(b))
+  const online = context.chooseLeader(goal.replicas.filter(isValid).sort(excludedLast))
   if (election === 'preferred' && online === preferred) return clean(preferred)
   if (isValid(partition.leader)) return clean(partition.leader)
   if (online !== undefined) return clean(online)

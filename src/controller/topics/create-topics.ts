@@ -1,4 +1,5 @@
 import { type NodeId, NO_UUID, type Uuid } from '../../base/units.ts'
+import { needsExcludedReplica } from '../../config/stall-exclusion.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
 import { hasDirectories } from '../../metadata/metadata-version.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
@@ -205,9 +206,11 @@ export function addPartition(
   state: ControllerState,
   { topicId, minIsr }: { readonly topicId: Uuid; readonly minIsr: number },
   partitionId: number,
-  { replicas, isr }: NewPartition,
+  { replicas, isr: active }: NewPartition,
   out: RecordBatch,
 ): void {
+  const isr = active.filter((broker) => !state.stalls.isExcluded(broker))
+  for (const broker of active) if (!isr.includes(broker) && needsExcludedReplica(isr.length, minIsr)) isr.push(broker)
   const isEligible = isElrEnabled(state) && isr.length < Math.min(minIsr, replicas.length)
   out.add('partition', {
     partitionId,

@@ -19,6 +19,10 @@ export const controllerFamilies = {
   appliedOffset: controller('lastappliedrecordoffset', 'Offset of the last metadata record that this controller replayed.'),
   appliedLagMs: controller('lastappliedrecordlagms', 'Age of the latest committed record while it waits to be replayed, otherwise 0.'),
   expiredSessions: controller('timedoutbrokerheartbeatcount', 'Brokers that this controller fenced because their heartbeats stopped.'),
+  brokerExclusions: counter(
+    'odradek_controller_broker_exclusions_total',
+    'Stalls after which this controller kept a broker out of ISRs and leadership.',
+  ),
   newActiveControllers: controller('newactivecontrollerscount', 'Controller elections that this node has seen.'),
   unreachableFailovers: counter(
     'odradek_controller_unreachable_failovers_total',

@@ -388,6 +388,8 @@ function propertiesOf(options: CampaignOptions): Record<string, string> {
     'metadata.log.max.record.bytes.between.snapshots': String(options.snapshotBytes),
     'replica.fetch.response.max.bytes': String(options.replicaFetchBytes),
     'log.dirs': Array.from({ length: options.logDirs }, (_unused, at) => `/data/%id/${at}`).join(','),
+    // An exclusion has to end well within `healMsMax`.
+    'odradek.broker.stall.exclusion.max.ms': '10000',
     'offsets.topic.num.partitions': '1',
     'transaction.state.log.num.partitions': String(options.transactions?.statePartitions ?? 1),
     'min.insync.replicas': '2',

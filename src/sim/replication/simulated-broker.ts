@@ -168,6 +168,7 @@ export class SimulatedBroker {
     const brokers: BrokerView = {
       isEligibleForIsr: (id, brokerEpoch) => this.isEligibleForIsr(id, brokerEpoch),
       brokerEpoch: (id) => (id === this.id ? this.brokerEpoch : (this.image.brokers.get(id)?.brokerEpoch ?? -1)),
+      isExcluded: () => false,
       isKafka: () => false,
     }
     return new PartitionReplica({ brokerId: this.id, brokers, replicaLagTimeMaxMs, isrRetryBackoffMs: 50 })

@@ -1,0 +1,27 @@
+import type { NodeId } from '../base/units.ts'
+import type { UnknownTag } from './schema.ts'
+import { Writer } from './writer.ts'
+
+/**
+ * An Odradek controller adds one tagged field to the BrokerHeartbeat response: the brokers that are excluded for repeated stalls, as one
+ * int32 each (decision 0072). Like the field in envelope-offset.ts, it stays out of the schema.
+ */
+const excludedBrokersTag = 20_372
+const brokerIdBytes = 4
+
+interface Tagged {
+  readonly unknownTags?: readonly UnknownTag[]
+}
+
+export function excludedBrokersField(brokers: readonly NodeId[]): Tagged {
+  if (brokers.length === 0) return {}
+  const writer = new Writer()
+  for (const id of brokers) writer.int32(id)
+  return { unknownTags: [{ tag: excludedBrokersTag, bytes: writer.toBuffer() }] }
+}
+
+export function excludedBrokersOf(response: Tagged): readonly NodeId[] {
+  const bytes = response.unknownTags?.find((it) => it.tag === excludedBrokersTag)?.bytes
+  if (bytes === undefined) return []
+  return Array.from({ length: Math.floor(bytes.length / brokerIdBytes) }, (_unused, at) => bytes.readInt32BE(at * brokerIdBytes))
+}
