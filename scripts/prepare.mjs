@@ -97,6 +97,8 @@ const programEntries = [
   'cli/server-command.js',
   'node/controller-thread.js',
   'node/backup-heartbeat/backup-heartbeat-thread.js',
+  'node/watchdog/watchdog-thread.js',
+  'node/watchdog/watchdog-helper.js',
   'http/api/planner-thread.js',
 ]
 

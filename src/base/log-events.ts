@@ -21,6 +21,10 @@ export const logEvents = {
     'dynamic-config-without-effect': 'A dynamic broker, topic or group config was set that has no effect in Odradek.',
     'property-warning': 'A setting is accepted, but needs attention.',
     'controller-listener-derived': 'Reports the controller port of a ZooKeeper-mode node that configures none. Open it between the nodes.',
+    'broker-hung':
+      "The broker's event loop hangs, so its connections are ended. Check its disks and CPU; restart it if it does not resume.",
+    'watchdog-started': "The thread that watches the broker's event loop has started.",
+    'watchdog-failed': 'The event loop watchdog is not running. Check the limits on processes, memory and open files.',
     'event-loop-gap': 'A thread stalled. Check CPU, memory and disk load.',
     'file-descriptor-budget': 'Reports how the file descriptor limit is divided between clients and log files.',
     'out-of-file-descriptors': 'An operation hit EMFILE or ENFILE and is retried. Raise `ulimit -n`.',

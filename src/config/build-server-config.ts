@@ -108,6 +108,7 @@ export function buildServerConfig(
     linkCheckEnable: values.boolean('odradek.link.check.enable'),
     logDirStallMaxMs: values.number('odradek.log.dir.stall.max.ms'),
     brokerStallExclusionMaxMs: values.number('odradek.broker.stall.exclusion.max.ms'),
+    brokerHangTimeoutMs: values.number('odradek.broker.hang.timeout.ms'),
     logDirSpaceCheckIntervalMs: values.number('odradek.log.dir.space.check.interval.ms'),
     metadataBallastBytes: values.number('odradek.metadata.ballast.bytes'),
     httpListener: parseHostPort(values.text('odradek.http.listener') ?? '') ?? null,

@@ -146,6 +146,8 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs, ShareCoordina
   readonly linkCheckEnable: boolean
   /** 0 disables the exclusion of brokers that stall repeatedly. */
   readonly brokerStallExclusionMaxMs: Millis
+  /** 0 disables the event loop watchdog. */
+  readonly brokerHangTimeoutMs: Millis
   readonly metadataBallastBytes: number
   /** Null if the node serves no HTTP. */
   readonly httpListener: HostPort | null

@@ -86,7 +86,18 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     const index = new PartitionIndex()
     const stalls = new Stalls(settings.stallExclusionMaxMs, (broker, forMs) => observer?.onBrokerExcluded(broker, forMs))
     const links = new BrokenLinks((broker) => image.brokers.isActive(broker))
-    this.state = { settings, rules, entropy, image, index, sessions: new Sessions(settings), links, stalls, topicRules: new Map(), nextOffset: 0 }
+    this.state = {
+      settings,
+      rules,
+      entropy,
+      image,
+      index,
+      sessions: new Sessions(settings),
+      links,
+      stalls,
+      topicRules: new Map(),
+      nextOffset: 0,
+    }
   }
 
   get index(): PartitionIndex {

@@ -27,6 +27,7 @@ import { collectPeriodically } from './system/periodic-gc.ts'
 import { descriptorLimitReader } from './system/descriptor-limit.ts'
 import { suspendOptimizer } from './system/optimizer.ts'
 import { type NodePorts, nodePorts } from './system/ports.ts'
+import { Watchdog } from './watchdog/watchdog.ts'
 
 /** A graceful shutdown is abandoned after this time. */
 const stopMsMax: Millis = 20_000
@@ -45,6 +46,7 @@ export class NodeRun {
   private readonly stopped = new AbortController()
   private broker: BrokerNode | null = null
   private controller: ControllerWorker | null = null
+  private watchdog: Watchdog | null = null
   private scraper: Promise<Scraper> | null = null
   private stopping: Promise<boolean> | null = null
 
@@ -126,7 +128,7 @@ export class NodeRun {
   async scrape(options: ScrapeOptions = {}): Promise<string> {
     this.scraper ??= import('./metrics/scraper.ts').then(({ Scraper }) => new Scraper(this.ports.log))
     const scraper = await this.scraper
-    const parts = [this.broker, this.controller].filter((part) => part !== null)
+    const parts = [this.broker, this.watchdog, this.controller].filter((part) => part !== null)
     return scraper.scrape(parts, options)
   }
 
@@ -172,6 +174,8 @@ export class NodeRun {
     if (this.stopping !== null) return
     await broker.start()
     prefetchPeerNames(this.ports, config, () => broker.metadata.image)
+    this.watchdog = new Watchdog(this.ports, broker)
+    this.watchdog.start()
     // Testcontainers waits for these words of Kafka's BrokerLifecycleManager (Java, Go) and KafkaRaftServer (Python).
     this.ports.log.write(
       'info',

@@ -89,7 +89,7 @@ export class DescriptorBudget implements ConnectionBudget {
     Atomics.add(this.counters, at[kind], change)
   }
 
-  private count(kind: ConnectionKind): number {
+  count(kind: ConnectionKind): number {
     return Atomics.load(this.counters, at[kind])
   }
 

@@ -28,7 +28,7 @@ async function withStallingFollower() {
     writeMs.push(await timeWrite())
     await world.run(pause)
     world.thaw(stalling)
-    await world.run(sleep(world.clock, 3_000))
+    await world.clock.advance(3_000)
   }
   return { world, stalling, other, writeMs, timeWrite }
 }
@@ -40,7 +40,7 @@ test('a follower that keeps stalling stops delaying writes, and rejoins an idle 
     [true, true, true, false, false],
   )
   assert.ok(world.lines.some((line) => line.includes(`broker-excluded: Broker ${stalling} `)))
-  await world.run(sleep(world.clock, 15_000))
+  await world.clock.advance(15_000)
   assert.equal(world.partition('t', 0)?.isr.length, 2)
   await world.until(() => world.partition('t', 0)?.isr.length === 3, 4_000)
   const history = world.nodes.get(other)?.incarnation?.broker?.history

@@ -86,6 +86,12 @@ export const odradekRows: readonly ConfigKey[] = [
       'Maximum time for which the controller keeps a broker that stalls repeatedly out of ISRs and leadership. The time is 5 s after the third ' +
       'recent stall, and doubles with each further one. 0 disables the exclusion.',
   }),
+  long('odradek.broker.hang.timeout.ms', 2000, 'low', {
+    valid: atLeast(0),
+    does:
+      "Time for which a broker's event loop may hang. After that, a watchdog ends the broker's connections as soon as it is fenced. Linux only. " +
+      '0 disables the watchdog; other values below 1000 count as 1000.',
+  }),
   long('odradek.log.dir.space.check.interval.ms', 1000, 'low', {
     valid: between(10, 60_000),
     does: 'Interval between free space checks of the log directories.',

@@ -61,7 +61,7 @@ function recordLinks(state: ControllerState, now: Millis, request: Request): voi
 /** While another broker is unreachable, an ISR may be unable to commit without the excluded ones, whatever its size. */
 function exclusionsToAnnounce({ stalls, links }: ControllerState): readonly NodeId[] {
   const excluded = stalls.excluded()
-  return excluded.length > 0 && [...links.impaired()].every((id) => excluded.includes(id)) ? excluded : []
+  return excluded.length > 0 && links.impaired().every((id) => excluded.includes(id)) ? excluded : []
 }
 
 function phaseOf(broker: BrokerImage): BrokerPhase {

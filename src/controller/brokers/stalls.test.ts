@@ -8,7 +8,11 @@ import { TestController } from '../fixture.test.ts'
 const excluded = (controller: TestController) => excludedBrokersOf(controller.heartbeat(2))
 
 function cluster(stallExclusionMaxMs = 30_000): TestController {
-  const controller = new TestController({ settings: { ...defaultSessionTimes, stallExclusionMaxMs, leaderRebalanceIntervalMs: 1_000 } }).up(1, 2, 3)
+  const controller = new TestController({ settings: { ...defaultSessionTimes, stallExclusionMaxMs, leaderRebalanceIntervalMs: 1_000 } }).up(
+    1,
+    2,
+    3,
+  )
   controller.createTopic('t', [[1, 2, 3]])
   return controller
 }

@@ -8,6 +8,7 @@ export const brokerFamilies = {
   isFenced: gauge('odradek_broker_fenced', '1 while the broker knows that it is fenced.'),
   isIsolated: gauge('odradek_broker_isolated', '1 while the broker is cut off from the cluster and sends its clients to other brokers.'),
   unreachableBrokers: gauge('odradek_unreachable_brokers', 'Unfenced brokers whose inter-broker listener this broker cannot reach.'),
+  hangs: counter('odradek_broker_hangs_total', "Hangs of the event loop during which the watchdog ended the broker's connections."),
   containedErrors: counter('odradek_contained_errors_total', 'Bugs that failed a request, a task or a coordinator of the broker.', [
     'scope',
   ]),

@@ -15,6 +15,8 @@ export interface LogLinesOptions {
   readonly toParent: boolean
   /** Named in each line, if several brokers share the output. */
   readonly broker?: NodeId | undefined
+  /** Replaces standard output. */
+  readonly output?: ((text: string) => void) | undefined
 }
 
 const order: Readonly<Record<LogLevel, number>> = { debug: 0, info: 1, warn: 2, error: 3 }
@@ -40,12 +42,13 @@ export class LogLines implements Log {
 
   private print(level: LogLevel, event: LogEvent, message: string, fields: Fields): void {
     const now = new Date().toISOString()
-    const { broker } = this.options
+    const { broker, output } = this.options
     const line =
       this.options.format === 'json'
         ? jsonText({ time: now, level, node: broker, event, message, ...fields })
         : textLine(now, level, event, broker === undefined ? message : `[broker ${broker}] ${message}`)
-    if (process.stdout.writable) process.stdout.write(`${line}\n`)
+    if (output !== undefined) output(`${line}\n`)
+    else if (process.stdout.writable) process.stdout.write(`${line}\n`)
   }
 
   /** While the parent is not reading, only errors are sent, so that the IPC queue cannot grow without bound. */
@@ -74,12 +77,13 @@ export function escapeMessage(level: string, message: string): string {
     : printable(message)
 }
 
-export function logLinesFromEnvironment(defaultLevel: LogLevel = 'info', broker?: NodeId): LogLines {
+export function logLinesFromEnvironment(defaultLevel: LogLevel = 'info', broker?: NodeId, output?: LogLinesOptions['output']): LogLines {
   const level = process.env['ODRADEK_LOG_LEVEL'] ?? defaultLevel
   return new LogLines({
     format: process.env['ODRADEK_LOG_FORMAT'] === 'json' ? 'json' : 'text',
     level: level in order ? (level as LogLevel) : 'info',
     toParent: process.env['ODRADEK_EVENTS'] === 'ipc',
     broker,
+    output,
   })
 }

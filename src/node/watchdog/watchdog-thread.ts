@@ -1,0 +1,56 @@
+// The entry point of the watchdog thread. It runs the helper process for as long as the broker's event loop counts no tick.
+import { type ChildProcess, fork } from 'node:child_process'
+import { once } from 'node:events'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { parentPort, workerData } from 'node:worker_threads'
+import { assert } from '../../base/assert.ts'
+import type { Millis } from '../../base/units.ts'
+import { listenerSockets } from './listener-sockets.ts'
+import { counterAt, helperOutputFd, type HelperStart, tickMs, type WatchdogStart, type WatchedBroker } from './messages.ts'
+
+/** The helper competes for new connections with a broker that has resumed, so it must end quickly. */
+const resumePollMs: Millis = 10
+
+const { counters, timeoutMs, listenerPorts }: WatchdogStart = workerData
+const ticks = (): number => Atomics.load(counters, counterAt.ticks)
+
+/** Resolves with the last tick. It counts polls instead of time, so a pause of the whole process or machine is no hang. */
+async function waitForHang(): Promise<number> {
+  let last = ticks()
+  for (let silentMs = 0; silentMs < Math.max(timeoutMs, 4 * tickMs);) {
+    await sleep(tickMs)
+    const current = ticks()
+    silentMs = current === last ? silentMs + tickMs : 0
+    last = current
+  }
+  return last
+}
+
+/** The helper inherits each socket under the same descriptor number, which needs no spare descriptors. */
+function startHelper(broker: WatchedBroker): ChildProcess {
+  const sockets = listenerSockets(listenerPorts)
+  const length = sockets.reduce((highest, { fd }) => Math.max(highest, fd), helperOutputFd) + 1
+  const stdio = Array.from({ length }, (): 'ignore' | 'ipc' | number => 'ignore')
+  stdio[0] = 'ipc'
+  stdio[helperOutputFd] = 1
+  for (const { fd } of sockets) stdio[fd] = fd
+  // The node's debugger, preloaded agents and event channel are not meant for the helper.
+  const env = { ...process.env, NODE_OPTIONS: undefined, ODRADEK_EVENTS: undefined }
+  const helper = fork(new URL('./watchdog-helper.js', import.meta.url), { stdio, env, execArgv: [], serialization: 'advanced' })
+  helper.once('spawn', () => helper.send({ ...broker, sockets } satisfies HelperStart, () => {}))
+  helper.once('message', () => Atomics.add(counters, counterAt.hangs, 1))
+  return helper
+}
+
+assert(parentPort !== null, 'the watchdog must run in a worker thread')
+let watched: WatchedBroker | undefined
+parentPort.on('message', (message: WatchedBroker) => void (watched = message))
+await once(parentPort, 'message')
+assert(watched !== undefined, 'the first message describes the broker')
+parentPort.postMessage('started')
+for (;;) {
+  const last = await waitForHang()
+  const helper = startHelper(watched)
+  while (ticks() === last && helper.connected) await sleep(resumePollMs)
+  helper.kill('SIGKILL')
+}
