@@ -22,6 +22,7 @@ const integration = [
   /^dist\/broker\/cluster-tests\/(broken-links|exporter-metrics|isolation|metrics)\./,
   /^dist\/broker\/log-dirs\/corruption\./,
   /^dist\/log\/compaction\/crash\./,
+  /^dist\/quorum\/partial-faults\./,
   /^dist\/quorum\/recovery\//,
   /^dist\/quorum\/zookeeper\/server-settings\./,
   /^dist\/raft\/simulation\./,
