@@ -9,7 +9,7 @@ const stockClients = /^test\/compat\/(?!javascript-clients|groups-javascript|tra
 /** Needs more than Node (Java, Go, Python, kcat, ZooKeeper, Linux tools), or is too slow for the quick tier. */
 const integration = [
   stockClients,
-  /^test\/(abuse|chaos|config|elections|examples|failover|groups-assignors|groups-records|install|log|quorum|storage|transactions|transactions-coordinator|wire|zookeeper)\//,
+  /^test\/(abuse|chaos|config|elections|examples|failover|groups-assignors|groups-records|install|log|outages|quorum|storage|transactions|transactions-coordinator|wire|zookeeper)\//,
   /^test\/groups\/(accounting|kafka-takeover|log-compatibility|failover|scale)\./,
   /^test\/(console|deploy|http|monitoring)\//,
   /^test\/security\/(clients|differential)\./,

@@ -180,13 +180,14 @@ export class KernelNetwork {
 
 /**
  * Starts a cluster with a virtual host for each node. Returns the same shape as `startProxiedCluster`.
- * @param {{ nodes?: number, properties?: Record<string, string | number>, prepare?: (cluster: Awaited<ReturnType<typeof startCluster>>) => Promise<void> | void, directories?: (id: number, directory: string) => string }} [options]
+ * @param {{ kind?: 'odradek' | 'kafka', nodes?: number, properties?: Record<string, string | number>, prepare?: (cluster: Awaited<ReturnType<typeof startCluster>>) => Promise<void> | void, directories?: (id: number, directory: string) => string }} [options]
  */
-export async function startHostedCluster({ nodes: count = 3, properties = {}, prepare, directories } = {}) {
+export async function startHostedCluster({ kind, nodes: count = 3, properties = {}, prepare, directories } = {}) {
   const lan = await Lan.open(count)
   /** @type {Map<number, Ports>} */
   const ports = new Map()
   const cluster = await startCluster({
+    kind,
     nodes: count,
     properties,
     start: false,

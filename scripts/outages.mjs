@@ -1,0 +1,35 @@
+// npm run outages: measures how long faults stall stock clients, and prints the table of docs/failover.md (test/outages).
+// Results and logs stay in .build/outages, so the table can be measured one row at a time.
+// Exit status: 1 if an acknowledged record was lost or a measurement could not run.
+import { prepare } from './prepare.mjs'
+
+if (process.env.ODRADEK_DIST === undefined) prepare()
+// Imported late, because they need the dependencies and the build.
+const { Command, Option } = await import('commander')
+const { faults, measureOutage, missingPrerequisite } = await import('../test/outages/measure.mjs')
+const { formatTable, implementations, profiles, saveResult } = await import('../test/outages/table.mjs')
+
+const anyOf = (flags, description, table) => new Option(flags, description).choices(Object.keys(table)).default(Object.keys(table))
+const command = new Command('npm run outages --')
+  .addOption(anyOf('--cluster <names...>', 'the implementations to measure', implementations))
+  .addOption(anyOf('--fault <names...>', 'the faults to inject', faults))
+  .option('--steady <seconds>', 'end a run when all clients have made steady progress for this long', Number, 8)
+  .option('--watch <seconds>', 'end a run this long after the fault at the latest', Number, 40)
+  .option('--print', 'print the stored results without measuring')
+  .parse()
+const options = command.opts()
+if (!(options.steady >= 2 && options.watch >= options.steady)) command.error('error: --steady must be from 2 s to the value of --watch')
+
+if (!options.print) {
+  const missing = missingPrerequisite()
+  if (missing !== false) command.error(`error: the measurement ${missing}`)
+  for (const kind of options.cluster) {
+    for (const fault of options.fault) {
+      const result = await measureOutage({ kind, fault, profiles, steadyMs: options.steady * 1000, watchMs: options.watch * 1000 })
+      saveResult(kind, fault, result)
+      process.stderr.write(`${kind}, ${fault}: lost ${result.lost.length} of ${result.acknowledged} acknowledged records\n`)
+      if (result.lost.length > 0) process.exitCode = 1
+    }
+  }
+}
+process.stdout.write(formatTable())
