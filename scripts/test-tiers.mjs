@@ -10,7 +10,7 @@ const stockClients = /^test\/compat\/(?!javascript-clients|groups-javascript|tra
 const integration = [
   stockClients,
   /^test\/(abuse|chaos|config|elections|examples|failover|groups-assignors|groups-records|install|log|outages|quorum|storage|transactions|transactions-coordinator|wire|zookeeper)\//,
-  /^test\/groups\/(accounting|kafka-takeover|log-compatibility|failover|scale)\./,
+  /^test\/groups\/(accounting|kafka-takeover|kafkajs-rejoin|log-compatibility|failover|scale)\./,
   /^test\/(console|deploy|http|monitoring)\//,
   /^test\/security\/(clients|differential)\./,
   /^test\/share\/differential\./,

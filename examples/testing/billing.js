@@ -5,7 +5,7 @@ import { Kafka, logLevel, Partitioners } from 'kafkajs'
 export async function startBilling(brokers) {
   const kafka = new Kafka({ clientId: 'billing', brokers, logLevel: logLevel.NOTHING })
   const producer = kafka.producer({ idempotent: true, createPartitioner: Partitioners.DefaultPartitioner })
-  // kafkajs looks for a new group coordinator only after its retries are used up, and then waits for its old session to expire.
+  // A kafkajs consumer that uses up its retries restarts, and then waits for its old session to expire.
   const failover = { retry: { retries: 1, initialRetryTime: 100 }, sessionTimeout: 2000, heartbeatInterval: 200 }
   const consumer = kafka.consumer({ groupId: 'billing', maxWaitTimeInMs: 100, ...failover })
   await producer.connect()

@@ -12,6 +12,7 @@ import type { ClusterImage } from '../metadata/image.ts'
 import { Histogram } from '../metrics/histogram.ts'
 import type { MetricWriter } from '../metrics/writer.ts'
 import { apis } from '../protocol/apis.ts'
+import { OFFSETS_TOPIC } from '../protocol/internal-topics.ts'
 import type { HandlerTable } from '../server/handlers.ts'
 import { brokerTable } from './api/broker-table.ts'
 import { ProducerIds } from './api/producer-ids.ts'
@@ -20,6 +21,8 @@ import type { BrokerContext } from './broker-context.ts'
 import type { BrokerNodeOptions } from './broker-options.ts'
 import { type BrokerStatus, brokerStatus } from './broker-status.ts'
 import { GroupCoordinator } from './coordinators/group-coordinator.ts'
+import { KafkajsRejoin } from './coordinators/kafkajs-rejoin.ts'
+import { findMovedMembers } from './coordinators/moved-members.ts'
 import { TransactionCoordinator } from './coordinators/transaction-coordinator.ts'
 import { IsolationMonitor } from './isolation/isolation-monitor.ts'
 import { ExporterMetrics } from './lag/exporter-metrics.ts'
@@ -69,6 +72,8 @@ export class BrokerNode {
   private readonly metadataManager: MetadataManager
   private readonly replicas: ReplicaManager
   private readonly groups: GroupCoordinator
+  private readonly rejoinChannel: BrokerChannel
+  private readonly kafkajsRejoin: KafkajsRejoin
   private readonly transactions: TransactionCoordinator
   private readonly shareState: ShareStateService
   private readonly shares: SharePartitionManager
@@ -116,6 +121,8 @@ export class BrokerNode {
       leaseUntil: () => this.metadataManager.leaseUntil,
     })
     this.groups = this.createGroupCoordinator()
+    this.rejoinChannel = new BrokerChannel(this.context, `broker-${config.nodeId}-kafkajs-rejoin`)
+    this.kafkajsRejoin = new KafkajsRejoin({ ...this.context.ports, findMembers: (move) => findMovedMembers(this.rejoinChannel, move) })
     this.transactions = this.createTransactionCoordinator()
     this.logDirs = new LogDirManager(this.context, this.metadataManager, this.replicas)
     this.isolation = new IsolationMonitor(this.context, this.metadataManager, () => {
@@ -136,6 +143,7 @@ export class BrokerNode {
     await this.metadataManager.start(previousBrokerEpoch, incarnationId)
     this.logDirs.start()
     this.groups.start()
+    if (this.config.kafkajsRejoinEnable) this.watchCoordinatorMoves()
     this.transactions.start()
     this.shareState.coordinator.start()
     this.isolation.start()
@@ -156,6 +164,8 @@ export class BrokerNode {
     await this.logDirs.stop()
     this.context.links.stop()
     this.verifierChannel.close()
+    this.kafkajsRejoin.stop()
+    this.rejoinChannel.close()
     this.shares.stop()
     this.deadLetters.stop()
     this.exporterMetrics.close()
@@ -186,6 +196,7 @@ export class BrokerNode {
     this.transactions.collectMetrics(writer)
     this.isolation.collectMetrics(writer)
     this.shares.collectMetrics(writer)
+    this.kafkajsRejoin.collectMetrics(writer)
     this.deadLetters.collectMetrics(writer)
     await collectBroker(writer, { context, replicas, logDirs, hasStarted, lifecycle: this.metadataManager.lifecycle.state })
     await this.exporterMetrics.collect(writer)
@@ -315,6 +326,13 @@ export class BrokerNode {
     })
   }
 
+  private watchCoordinatorMoves(): void {
+    const { view } = this.context
+    const update = (): void => this.kafkajsRejoin.onMetadata(view.image.topics.byName(OFFSETS_TOPIC)?.partitions ?? [])
+    update()
+    view.subscribe(update)
+  }
+
   private createVerifier(): PartitionVerifier {
     const { ports, view } = this.context
     return new PartitionVerifier({
@@ -396,6 +414,7 @@ export class BrokerNode {
       lifecycle,
       kraftVersion: () => this.metadataManager.kraftVersion,
       groups: this.groups,
+      kafkajsRejoin: this.kafkajsRejoin,
       transactions: this.transactions,
       shares: this.shares,
       shareCoordinator: this.shareState.coordinator,

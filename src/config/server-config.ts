@@ -152,6 +152,7 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs, ShareCoordina
   /** Null if the node serves no HTTP. */
   readonly httpListener: HostPort | null
   readonly httpSslEnable: boolean
+  readonly kafkajsRejoinEnable: boolean
   readonly console: ConsoleConfig
   /** 0 disables scrubbing. */
   readonly logScrubBytesPerSecond: number

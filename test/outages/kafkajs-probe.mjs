@@ -16,7 +16,8 @@ async function produce(name, producer, partition) {
 }
 
 async function run({ name, group, settings }) {
-  const log = (entry) => process.stderr.write(`${entry.log.timestamp} ${name} ${entry.namespace} ${entry.log.message} ${entry.log.error ?? ''}\n`)
+  const log = (entry) =>
+    process.stderr.write(`${entry.log.timestamp} ${name} ${entry.namespace} ${entry.log.message} ${entry.log.error ?? ''}\n`)
   const kafka = new Kafka({ clientId: name, brokers: bootstrap.split(','), logCreator: () => log, ...settings })
   const producer = kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner, ...settings })
   await producer.connect()

@@ -13,6 +13,9 @@ for (const fault of ['isolated-broker', 'followers-cut']) {
     const { stalls, lost } = await measureOutage({ kind: 'odradek', fault, profiles: ['default'], steadyMs, watchMs })
     t.diagnostic(stalls.map(({ name, write, read }) => `${name} ${write.ms} / ${read.ms} ms`).join(', '))
     assert.deepEqual(lost, [])
-    assert.deepEqual(stalls.filter(({ write, read }) => [write, read].some(({ ms, isOngoing }) => isOngoing || ms > maxStallMs)), [])
+    assert.deepEqual(
+      stalls.filter(({ write, read }) => [write, read].some(({ ms, isOngoing }) => isOngoing || ms > maxStallMs)),
+      [],
+    )
   })
 }

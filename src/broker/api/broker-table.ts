@@ -16,6 +16,7 @@ import type { GroupCoordinator } from '../coordinators/group-coordinator.ts'
 import { isolatedHandlers } from '../isolation/isolated-handlers.ts'
 import type { IsolationMonitor } from '../isolation/isolation-monitor.ts'
 import type { LinkMonitor } from '../links/link-monitor.ts'
+import type { KafkajsRejoin } from '../coordinators/kafkajs-rejoin.ts'
 import type { StartupGate } from '../listeners/startup-gate.ts'
 import type { ReplicaMoves } from '../log-dirs/moves/replica-moves.ts'
 import type { ControllerChannel } from '../metadata/controller-channel.ts'
@@ -76,6 +77,7 @@ export interface BrokerParts {
   readonly controllerVersions: () => PeerVersions | null
   readonly lifecycle: BrokerLifecycle
   readonly groups: GroupCoordinator
+  readonly kafkajsRejoin: KafkajsRejoin
   readonly transactions: TransactionCoordinatorPort
   readonly shareCoordinator: ShareCoordinatorPort
   readonly shareOffsets: ShareOffsetSources
@@ -129,7 +131,7 @@ export function brokerTable(parts: BrokerParts): HandlerTable {
     ...transactionHandlers(context, parts.transactions),
     ...shareStateHandlers(parts.shareCoordinator),
     produce: produceHandler(shared),
-    fetch: fetchHandler(shared),
+    fetch: parts.kafkajsRejoin.guard(fetchHandler(shared)),
     describeShareGroupOffsets: describeShareGroupOffsetsHandler(context, parts.shareOffsets),
     shareFetch: shareFetchHandler(shareDeps),
     shareAcknowledge: shareAcknowledgeHandler(shareDeps),

@@ -30,6 +30,9 @@ export const odradekRows: readonly ConfigKey[] = [
   boolean('odradek.http.ssl.enable', false, 'medium', {
     does: "Whether the HTTP listener serves HTTPS, with the certificate of the console's Kafka listener, of another TLS listener, or of `ssl.keystore.*`.",
   }),
+  boolean('odradek.kafkajs.rejoin.enable', true, 'low', {
+    does: 'Whether a broker fails one fetch of a kafkajs consumer whose group coordinator has moved, so that the consumer finds the new one.',
+  }),
   boolean('odradek.console.enable', true, 'medium', {
     does: 'Whether the HTTP listener serves the console and its API. Metrics and health checks do not depend on it.',
   }),

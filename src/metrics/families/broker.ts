@@ -9,6 +9,7 @@ export const brokerFamilies = {
   isIsolated: gauge('odradek_broker_isolated', '1 while the broker is cut off from the cluster and sends its clients to other brokers.'),
   unreachableBrokers: gauge('odradek_unreachable_brokers', 'Unfenced brokers whose inter-broker listener this broker cannot reach.'),
   hangs: counter('odradek_broker_hangs_total', "Hangs of the event loop during which the watchdog ended the broker's connections."),
+  kafkajsRejoins: counter('odradek_kafkajs_rejoins_total', 'Fetches that were failed to send a kafkajs consumer to its new coordinator.'),
   containedErrors: counter('odradek_contained_errors_total', 'Bugs that failed a request, a task or a coordinator of the broker.', [
     'scope',
   ]),
