@@ -1,5 +1,6 @@
 // Runs stock clients and records their progress. A client is a producer and a group consumer with one library and one profile of settings.
-// Each library has a probe program, whose argument is JSON: { bootstrap, topic, partitions, intervalMs, clients: [{ name, group, settings }] }.
+// Its name is also the name of its topic.
+// Each library has a probe program, whose argument is JSON: { bootstrap, partitions, intervalMs, clients: [{ name, group, settings }] }.
 // A probe prints "NAME write PARTITION SEQUENCE" for an acknowledged record, whose value is that line, and "NAME read PARTITION OFFSET".
 import { createWriteStream } from 'node:fs'
 import { join } from 'node:path'
@@ -10,7 +11,7 @@ import { javaProgram } from '../rig/java.mjs'
 import { pythonProgram } from '../rig/peers.mjs'
 import { spawnBound } from '../rig/processes.mjs'
 
-const intervalMs = 100
+const intervalMs = 200
 
 /** docs/client-settings.md publishes the tuned settings. */
 export const libraries = {
@@ -70,16 +71,16 @@ export class Clients {
   /** @type {import('node:child_process').ChildProcess[]} */
   probes = []
 
-  /** @param {{ enter: readonly string[], bootstrap: string, topic: string, logDir: string }} target */
+  /** @param {{ enter: readonly string[], bootstrap: string, logDir: string }} target */
   constructor(target) {
     this.target = target
   }
 
   /** @param {string} library @param {readonly { name: string, group: string, settings: object }[]} clients */
   start(library, clients) {
-    const { enter, bootstrap, topic, logDir } = this.target
+    const { enter, bootstrap, logDir } = this.target
     for (const { name } of clients) this.progress.set(name, { write: new Progress(), read: new Progress() })
-    const plan = JSON.stringify({ bootstrap, topic, partitions: partitionCount, intervalMs, clients })
+    const plan = JSON.stringify({ bootstrap, partitions: partitionCount, intervalMs, clients })
     const probe = spawnBound([...enter, ...libraries[library].probe(), plan], { stdio: ['ignore', 'pipe', 'pipe'] })
     probe.stderr?.pipe(createWriteStream(join(logDir, `${library}.log`)))
     if (probe.stdout !== null) createInterface({ input: probe.stdout }).on('line', (line) => this.onLine(line))

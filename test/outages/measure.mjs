@@ -1,5 +1,5 @@
 // Measures the outage that one lasting fault causes for stock clients, on three nodes in network namespaces. The victim leads one of
-// three partitions and coordinates every consumer group. It is not the active controller.
+// each topic's three partitions and coordinates every consumer group. It is not the active controller.
 import { copyFileSync, mkdirSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -12,7 +12,6 @@ import { until } from '../rig/processes.mjs'
 import { Clients, libraries } from './clients.mjs'
 
 export const resultsDir = join(root, '.build', 'outages')
-const topic = 'outage'
 /** Clients flow while no partition stalls for this long. */
 const flowingGapMs = 1500
 const warmUpMs = 3000
@@ -35,10 +34,11 @@ export const missingPrerequisite = () => needsHosts() ?? without('java', 'python
 const haveFlowed = (clients, forMs) =>
   clients.stallsSince(performance.now() - forMs).every(({ write, read }) => Math.max(write.ms, read.ms) < flowingGapMs)
 
-/** Returns the acknowledged values that the topic lacks. @param {import('../chaos/hosts.mjs').Host} host @param {Clients} clients */
-async function findLost(host, { target, acknowledged }) {
-  const values = await host.run(['timeout', '60', 'kcat', '-C', '-e', '-q', '-b', target.bootstrap, '-t', topic])
-  const stored = new Set(values.split('\n'))
+/** Returns the acknowledged values that the topics lack. @param {import('../chaos/hosts.mjs').Host} host @param {Clients} clients */
+async function findLost(host, { target, progress, acknowledged }) {
+  const read = (topic) => host.run(['timeout', '60', 'kcat', '-C', '-e', '-q', '-b', target.bootstrap, '-t', topic])
+  const outputs = await Promise.all([...progress.keys()].map(read))
+  const stored = new Set(outputs.flatMap((it) => it.split('\n')))
   return acknowledged.filter((value) => !stored.has(value))
 }
 
@@ -50,11 +50,12 @@ export async function measureOutage({ kind, fault, profiles, steadyMs, watchMs }
   const logDir = join(resultsDir, `${kind}-${fault}`)
   mkdirSync(logDir, { recursive: true })
   const { cluster, network, bootstrap, enter } = await startHostedCluster({ kind })
-  const clients = new Clients({ enter, bootstrap, topic, logDir })
+  const clients = new Clients({ enter, bootstrap, logDir })
+  const topics = Object.keys(libraries).flatMap((library) => profiles.map((profile) => `${library}-${profile}`))
   try {
     await createOffsetsTopic(cluster)
     await waitUntilStable(cluster)
-    const victim = (await applyLayout(cluster, 'spread', [topic])).roles.coordinator
+    const victim = (await applyLayout(cluster, 'spread', topics)).roles.coordinator
     for (const [library, { tuned }] of Object.entries(libraries)) {
       const plans = profiles.map(async (profile) => {
         const name = `${library}-${profile}`
@@ -63,7 +64,7 @@ export async function measureOutage({ kind, fault, profiles, steadyMs, watchMs }
       clients.start(library, await Promise.all(plans))
     }
     await until(`all clients write and read (logs: ${logDir})`, () => haveFlowed(clients, warmUpMs), { timeoutMs: 90_000, everyMs: 200 })
-    if (!(await cluster.partitions(topic)).some(({ leader }) => leader === victim.id))
+    if (!(await cluster.partitions(topics[0])).some(({ leader }) => leader === victim.id))
       throw new Error(`node ${victim.id} lost its leadership before the fault; the machine is overloaded`)
 
     const heal = await faults[fault](network, victim)
@@ -75,7 +76,7 @@ export async function measureOutage({ kind, fault, profiles, steadyMs, watchMs }
     clients.stop()
     await heal?.()
     // The victim must have truncated its log, or it could serve records that the cluster has lost.
-    if (victim.isUp) await cluster.waitInSync(topic)
+    if (victim.isUp) await cluster.waitInSync(...topics)
     return { stalls, lost: await findLost(network.lan.host(clientsHost), clients), acknowledged: clients.acknowledged.length }
   } finally {
     clients.stop()

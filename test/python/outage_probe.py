@@ -26,14 +26,14 @@ def produce(client):
     for sequence in itertools.count():
         for partition in range(plan["partitions"]):
             value = f"{client['name']} write {partition} {sequence}"
-            producer.produce(plan["topic"], value, partition=partition, on_delivery=on_delivery)
+            producer.produce(client["name"], value, partition=partition, on_delivery=on_delivery)
         time.sleep(plan["intervalMs"] / 1000)
         producer.poll(0)
 
 
 def consume(client):
     consumer = Consumer({"bootstrap.servers": plan["bootstrap"], "group.id": client["group"], **client["settings"]})
-    consumer.subscribe([plan["topic"]])
+    consumer.subscribe([client["name"]])
     while True:
         message = consumer.poll(1)
         if message is not None and message.error() is None:

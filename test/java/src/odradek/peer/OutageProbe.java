@@ -39,7 +39,7 @@ public final class OutageProbe {
         for (long sequence = 0; ; sequence++) {
             for (int partition = 0; partition < plan.get("partitions").asInt(); partition++) {
                 String value = name + " write " + partition + " " + sequence;
-                producer.send(new ProducerRecord<>(plan.get("topic").asText(), partition, null, value), (metadata, error) -> {
+                producer.send(new ProducerRecord<>(name, partition, null, value), (metadata, error) -> {
                     if (error == null) System.out.println(value);
                 });
             }
@@ -51,7 +51,7 @@ public final class OutageProbe {
         Properties properties = properties(plan, client);
         properties.put("group.id", client.get("group").asText());
         var consumer = new KafkaConsumer<>(properties, new StringDeserializer(), new StringDeserializer());
-        consumer.subscribe(List.of(plan.get("topic").asText()));
+        consumer.subscribe(List.of(client.get("name").asText()));
         while (true) {
             for (var record : consumer.poll(Duration.ofMillis(100))) {
                 System.out.println(client.get("name").asText() + " read " + record.partition() + " " + record.offset());
