@@ -54,7 +54,7 @@ export interface RunReport {
   readonly digest: string
   readonly simulatedMs: Millis
   readonly events: number
-  readonly faults: ReadonlyMap<FaultKind, number>
+  readonly faults: ReadonlyMap<FaultKind | 'partial', number>
   readonly acknowledged: number
   /** The number of acknowledged transaction commits. */
   readonly commits: number
@@ -183,7 +183,7 @@ export class CampaignRun {
       digest: this.digest.text,
       simulatedMs: clock.mono(),
       events: clock.events,
-      faults: this.faults.counts,
+      faults: this.partial === null ? this.faults.counts : new Map([['partial', 1]]),
       acknowledged: this.acknowledged,
       commits: this.transactions?.commits ?? 0,
       operations: this.recorder.history.size,
@@ -216,8 +216,10 @@ export class CampaignRun {
   /** Advances time, ends expired faults and handles processes that have exited. */
   private async passUntil(time: Millis): Promise<void> {
     const { clock } = this.world
+    // With a partial fault, no process restarts and no scheduled fault ends.
+    const stepMs = this.partial === null ? tickMs : checkIntervalMs
     while (clock.mono() < time) {
-      await clock.advance(Math.min(tickMs, time - clock.mono()))
+      await clock.advance(Math.min(stepMs, time - clock.mono()))
       if (this.uncaught !== null) throw this.uncaught
       const isDue = this.faults.nextEnd <= clock.mono()
       this.nodes.reapExited()

@@ -96,3 +96,16 @@ for (const quorum of ['kraft', 'zookeeper'] as const) {
     assert.equal((await runSeed(2, { overrides })).report?.digest, report?.digest)
   })
 }
+
+const partialFaults = [
+  { quorum: 'kraft', seed: 3 },
+  { quorum: 'kraft', seed: 10 },
+  { quorum: 'zookeeper', seed: 6 },
+] as const
+
+for (const { quorum, seed } of partialFaults) {
+  test(`default clients progress during a lasting partial fault (${quorum}, seed ${seed})`, async () => {
+    const { failure } = await runSeed(seed, { overrides: { quorum, workload: 'partial' } })
+    assert.equal(failure === null ? '' : describeFailure(failure), '')
+  })
+}

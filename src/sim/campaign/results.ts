@@ -1,4 +1,3 @@
-import type { FaultKind } from './fault-kinds.ts'
 import type { RunReport } from './campaign-run.ts'
 
 /** The totals of a campaign. */
@@ -9,7 +8,7 @@ export interface CampaignTotals {
   events: number
   acknowledged: number
   commits: number
-  readonly faults: Map<FaultKind, number>
+  readonly faults: Map<string, number>
   /** The failed seeds, with the rule that each violated. */
   readonly findings: { readonly seed: number; readonly rule: string }[]
 }
