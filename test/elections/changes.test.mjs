@@ -84,6 +84,7 @@ function oursOf(partitionChange, { partition, target, active, minIsr, elrEnabled
   const { isr, ...others } = target
   const change = partitionChange(image, isr === undefined ? others : target, {
     chooseLeader: (candidates) => candidates[0],
+    isExcluded: () => false,
     metadataVersion: 30,
     isActive: (id) => active.includes(id),
     hasReplica: () => true,
