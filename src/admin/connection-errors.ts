@@ -1,11 +1,8 @@
+import { addressOf } from '../base/address.ts'
 import type { Endpoint } from '../client/connections.ts'
 import type { PeerError } from '../client/peer-error.ts'
 import type { SecurityProtocol } from '../config/listeners.ts'
 import { AdminError } from './admin-error.ts'
-
-export function addressOf({ host, port }: Endpoint): string {
-  return `${host.includes(':') ? `[${host}]` : host}:${port}`
-}
 
 /** A PeerError's message, without the address and the API name that precede the cause. */
 function causeOf(error: PeerError, { host, port }: Endpoint): string {

@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import { addressOf } from '../base/address.ts'
 import type { Disk, Ports } from '../base/ports.ts'
 import { type NodeId, partitionName } from '../base/units.ts'
 import type { Environment } from '../config/environment.ts'
@@ -120,7 +121,7 @@ export class Survivor {
   checkRecoverable(): void {
     const { controllerQuorumVoters: voters } = this.config
     if (voters.length === 0) return
-    const servers = voters.map(({ host, port }) => `${host.includes(':') ? `[${host}]` : host}:${port}`).join(',')
+    const servers = voters.map(addressOf).join(',')
     throw refusal(
       `Recovery creates a dynamic quorum, but ${this.source} sets controller.quorum.voters. Formatted controllers with that setting would form ` +
         `a second quorum. On every node, replace it with controller.quorum.bootstrap.servers=${servers}. Nothing was changed.`,

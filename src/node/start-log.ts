@@ -1,3 +1,4 @@
+import { addressOf } from '../base/address.ts'
 import type { Log } from '../base/ports.ts'
 import { version } from '../base/version.ts'
 import type { ListenerAddress } from '../config/listeners.ts'
@@ -28,5 +29,5 @@ export function logStart(log: Log, config: ServerConfig, identities: Identities)
 }
 
 function listenersText(listeners: readonly ListenerAddress[]): string {
-  return listeners.map(({ name, host, port }) => `${name}://${host.includes(':') ? `[${host}]` : host}:${port}`).join(',')
+  return listeners.map((it) => `${it.name}://${addressOf(it)}`).join(',')
 }

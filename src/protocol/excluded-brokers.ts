@@ -1,5 +1,5 @@
 import type { NodeId } from '../base/units.ts'
-import type { UnknownTag } from './schema.ts'
+import type { Tagged } from './schema.ts'
 import { Writer } from './writer.ts'
 
 /**
@@ -8,10 +8,6 @@ import { Writer } from './writer.ts'
  */
 const excludedBrokersTag = 20_372
 const brokerIdBytes = 4
-
-interface Tagged {
-  readonly unknownTags?: readonly UnknownTag[]
-}
 
 export function excludedBrokersField(brokers: readonly NodeId[]): Tagged {
   if (brokers.length === 0) return {}

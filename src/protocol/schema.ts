@@ -92,6 +92,11 @@ export interface UnknownTag {
   readonly bytes: Buffer
 }
 
+/** A message or struct with tagged fields that its schema does not declare. */
+export interface Tagged {
+  readonly unknownTags?: readonly UnknownTag[]
+}
+
 export type StructOf<F extends Fields> = { readonly [K in keyof F]: F[K] extends Field<infer T, infer _In, infer _O> ? T : never } & {
   readonly unknownTags?: readonly UnknownTag[]
 }

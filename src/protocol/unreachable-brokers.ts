@@ -1,7 +1,7 @@
 import type { NodeId } from '../base/units.ts'
 import { decode, encode } from './codec.ts'
 import { MalformedError } from './reader.ts'
-import { int32, message, string, structs, type UnknownTag } from './schema.ts'
+import { int32, message, string, structs, type Tagged } from './schema.ts'
 
 /** A broker that the sender cannot reach. */
 export interface UnreachableBroker {
@@ -21,10 +21,6 @@ const field = message(
   { versions: '0', flexible: '0+' },
   { brokers: structs('0+', { id: int32('0+'), address: string('0+') }) },
 )
-
-interface Tagged {
-  readonly unknownTags?: readonly UnknownTag[]
-}
 
 /** To be spread into a message. Adds nothing if the list is empty. */
 export function unreachableBrokersField(brokers: readonly UnreachableBroker[]): Tagged {

@@ -1,3 +1,4 @@
+import { addressOf } from '../base/address.ts'
 import type { Epoch, Millis, NodeId, Timestamp } from '../base/units.ts'
 import { numberIn, parseObject, stringIn } from './json.ts'
 import { paths } from './paths.ts'
@@ -18,7 +19,7 @@ export function brokerIdText(broker: AliveBroker): string {
     version: 5,
     host: plain?.host ?? null,
     port: plain?.port ?? -1,
-    endpoints: broker.listeners.map((it) => `${it.name}://${it.host.includes(':') ? `[${it.host}]` : it.host}:${it.port}`),
+    endpoints: broker.listeners.map((it) => `${it.name}://${addressOf(it)}`),
     listener_security_protocol_map: Object.fromEntries(broker.listeners.map((it) => [it.name, it.securityProtocol])),
     jmx_port: -1,
     timestamp: String(broker.timestamp),

@@ -1,8 +1,8 @@
+import { addressOf } from '../../base/address.ts'
 import { isLoopbackHost } from '../../config/listeners.ts'
 import type { NodeId } from '../../base/units.ts'
 import type { Endpoint } from '../../client/connections.ts'
 import type { SecurityProtocol } from '../../config/listeners.ts'
-import { addressOf } from '../connection-errors.ts'
 import type { AdvertisedBroker, ProbeFailure, Responder } from './address-probe.ts'
 import type { Finding } from './findings.ts'
 

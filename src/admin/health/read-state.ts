@@ -1,4 +1,5 @@
 // Reads the state of a cluster. A broker or quorum that does not respond becomes part of the state, and is not an error.
+import { addressOf } from '../../base/address.ts'
 import { type Millis, NO_NODE, type NodeId, partitionName } from '../../base/units.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
 import { BROKER_HOSTS, parseHosts } from '../../metadata/hosts.ts'
@@ -8,7 +9,6 @@ import type { AdminClient } from '../admin-client.ts'
 import { hasCode } from '../admin-error.ts'
 import { describeCluster } from '../cluster.ts'
 import { describeConfigs } from '../configs.ts'
-import { addressOf } from '../connection-errors.ts'
 import { describeLogs } from '../log-dirs.ts'
 import { describeQuorum, quorumType } from '../quorum.ts'
 import { listReassignments, nameOf, type Reassignment } from '../rebalance/reassignments.ts'

@@ -1,3 +1,4 @@
+import { addressOf } from '../../base/address.ts'
 import { type Ports, type Timer, tlsFailedCode } from '../../base/ports.ts'
 import { type Millis, NEVER, type NodeId } from '../../base/units.ts'
 import type { Endpoint } from '../../client/connections.ts'
@@ -169,8 +170,4 @@ export class LinkMonitor {
     const remedy = 'Check the network, the firewall and advertised.listeners.'
     log.write('warn', 'link-broken', `Unable to reach ${target} (${result}); reporting it to the controller. ${remedy}`)
   }
-}
-
-function addressOf({ host, port }: Endpoint): string {
-  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }

@@ -1,4 +1,5 @@
 import { once } from 'node:events'
+import { addressOf } from '../../base/address.ts'
 import { AdminClient, type AdminClientOptions } from '../../admin/admin-client.ts'
 import { AdminError } from '../../admin/admin-error.ts'
 import { jsonText } from '../../base/json.ts'
@@ -69,7 +70,7 @@ export class Context {
   /** A command to advise, with the options that lead to the same cluster. */
   commandLine(command: string, ...args: readonly (string | number)[]): string {
     const { bootstrapServer, commandConfig } = this.flags
-    const addresses = bootstrapServer?.map(({ host, port }) => `${host.includes(':') ? `[${host}]` : host}:${port}`).join()
+    const addresses = bootstrapServer?.map(addressOf).join()
     const words = [
       ...args.map(String),
       ...(addresses ? ['-b', addresses] : []),

@@ -1,6 +1,6 @@
 // The overview of the cluster. Partitions and registrations come from this node's metadata, so they need no other node.
 import * as v from 'valibot'
-import { addressOf } from '../../admin/connection-errors.ts'
+import { addressOf } from '../../base/address.ts'
 import type { BrokerState, HealthState, PartitionState, QuorumState } from '../../admin/health/cluster-state.ts'
 import { evaluateHealth, minIsrOf, outOfSync, problemKinds } from '../../admin/health/evaluate.ts'
 import type { NodeId } from '../../base/units.ts'

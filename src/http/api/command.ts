@@ -1,4 +1,4 @@
-import { addressOf } from '../../admin/connection-errors.ts'
+import { addressOf } from '../../base/address.ts'
 import { shellQuoted } from '../../base/shell-quoted.ts'
 import type { RequestContext } from './context.ts'
 

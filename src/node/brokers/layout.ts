@@ -1,6 +1,7 @@
 // Derives the settings of each broker of `odradek server --brokers N` from the one configuration (decision 0064). Broker 0, the first, is the
 // configured node itself.
 import { join } from 'node:path'
+import { addressOf } from '../../base/address.ts'
 import type { NodeId } from '../../base/units.ts'
 import { intMax } from '../../config/config-key.ts'
 import { CORDONED_LOG_DIRS, cordonedLogDirsOf } from '../../config/cordoned-log-dirs.ts'
@@ -24,7 +25,7 @@ export function brokerDirectory(directory: string, id: NodeId): string {
 /** The properties in which a further broker differs from the first. */
 export function derivedProperties(config: ServerConfig, index: number): ReadonlyMap<string, string> {
   const id = brokerIdAt(config, index)
-  const address = ({ host, port }: HostPort): string => `${host.includes(':') ? `[${host}]` : host}:${portAt(config, index, port)}`
+  const address = ({ host, port }: HostPort): string => addressOf({ host, port: portAt(config, index, port) })
   const listeners = (all: readonly ListenerAddress[]): string =>
     all.flatMap((it) => (isInherited(config, it) ? [`${it.name}://${address(it)}`] : [])).join()
   const directories = (all: readonly string[]): string => all.map((it) => brokerDirectory(it, id)).join()
