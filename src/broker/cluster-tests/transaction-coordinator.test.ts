@@ -3,13 +3,13 @@ import { test } from 'node:test'
 import type { NodeId } from '../../base/units.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
 import { apis } from '../../protocol/apis.ts'
-import { ErrorCode } from '../../protocol/errors.ts'
+import { ErrorCode, errorName, isRetriable } from '../../protocol/errors.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { batchHeaders } from '../../protocol/records/batch-header.ts'
 import { readControlRecord } from '../../protocol/records/control-batches.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
 import { ask, createTopic } from '../../sim/cluster-requests.ts'
-import { ClusterWorld } from '../../sim/cluster-world.ts'
+import { ClusterWorld, placeOf } from '../../sim/cluster-world.ts'
 import { TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
 
 const transactionalId = 'tx'
@@ -44,16 +44,19 @@ async function init(world: ClusterWorld, transactionTimeoutMs = 60_000): Promise
   return { producerId, producerEpoch }
 }
 
-/** Writes one record to each partition. Produce 12 adds the partition to the transaction. */
+/** Produce 12 adds the partition to the transaction. */
+async function writeTo(world: ClusterWorld, producer: Producer, index: number) {
+  const records = buildBatch({ ...producer, baseSequence: 0, isTransactional: true, timestamp: world.clock.wall() }, [
+    { value: Buffer.from('v') },
+  ])
+  const body = { transactionalId, acks: -1, timeoutMs: 1_000, topicData: [{ name: 't', partitionData: [{ index, records }] }] }
+  const response = await ask(world, world.leaderOf('t', index), apis.produce, body, 12)
+  return response.responses[0]?.partitionResponses[0] ?? assert.fail('no partition in the response')
+}
+
+/** Writes one record to each partition. */
 async function write(world: ClusterWorld, producer: Producer): Promise<void> {
-  for (const index of partitions) {
-    const records = buildBatch({ ...producer, baseSequence: 0, isTransactional: true, timestamp: world.clock.wall() }, [
-      { value: Buffer.from('v') },
-    ])
-    const body = { transactionalId, acks: -1, timeoutMs: 1_000, topicData: [{ name: 't', partitionData: [{ index, records }] }] }
-    const response = await ask(world, world.leaderOf('t', index), apis.produce, body, 12)
-    assert.equal(response.responses[0]?.partitionResponses[0]?.errorCode, ErrorCode.NONE)
-  }
+  for (const index of partitions) assert.equal((await writeTo(world, producer, index)).errorCode, ErrorCode.NONE)
 }
 
 const end = (world: ClusterWorld, producer: Producer, committed: boolean) =>
@@ -205,3 +208,37 @@ test('with too few brokers, the lookup is retriable and one warning names the se
   }
   assert.equal(world.lines.filter((it) => /until 3 brokers are running or transaction.state.log.replication.factor/.test(it)).length, 1)
 })
+
+for (const action of ['drop', 'reject'] as const) {
+  for (const [from, to] of [
+    [0, 1],
+    [1, 0],
+    [1, 2],
+  ] as const) {
+    const roles = ['the coordinator', 'a leader', 'another leader']
+    test(`transactions commit within seconds while ${roles[from]} cannot reach ${roles[to]} (${action})`, async () => {
+      const world = await cluster(1, { 'min.insync.replicas': '2' })
+      const ids = world.partition(TRANSACTIONS_TOPIC, 0)?.replicas ?? []
+      let producer = await init(world)
+      await write(world, producer)
+      world.network.addRule({ from: placeOf(ids[from] ?? 0), port: world.endpoint(ids[to] ?? 0).port, action })
+      const deadline = world.clock.mono() + 5_000
+      const retry = async <T extends { readonly errorCode: number }>(send: () => Promise<T>): Promise<T> => {
+        for (;;) {
+          const response = await send()
+          const code = response.errorCode
+          assert.ok(world.clock.mono() < deadline, `${errorName(code)} after the deadline\n${world.describe()}`)
+          if (code === ErrorCode.NONE) return response
+          assert.ok(isRetriable(code), errorName(code))
+          await world.clock.advance(100)
+        }
+      }
+      producer = await retry(() => end(world, producer, true))
+      for (const index of partitions) await retry(() => writeTo(world, producer, index))
+      await retry(() => end(world, producer, true))
+      await untilState(world, 'CompleteCommit')
+      // A new coordinator or leader may repeat a marker.
+      for (const index of partitions) assert.match(logOf(world, index).join(' '), /^data( commit \d+)+ data( commit \d+)+$/i)
+    })
+  }
+}
