@@ -48,6 +48,8 @@ export interface HistoryEntry {
   readonly deletedTopics: readonly string[]
   /** The previous leaders of these partitions that this broker could not reach. */
   readonly brokenLinks?: { readonly from: NodeId; readonly to: readonly NodeId[] }
+  /** This broker, if it was isolated before it received the batch. */
+  readonly isolatedBroker?: NodeId
 }
 
 export interface ClusterHistory {

@@ -10,6 +10,7 @@ const TONES: Readonly<Record<IncidentEvent['type'], Tone>> = {
   connectionLost: 'bad',
   lastMessage: 'bad',
   linkBroken: 'bad',
+  isolated: 'bad',
   offline: 'bad',
   fenced: 'warn',
   excluded: 'warn',

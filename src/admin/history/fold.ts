@@ -186,7 +186,9 @@ export class IncidentFold {
   }
 
   private finish(state: IncidentState, entry: HistoryEntry, changes: ReadonlyMap<PartitionEvent, readonly PartitionTransition[]>): void {
-    const links = entry.brokenLinks
+    const { brokenLinks: links, isolatedBroker } = entry
+    if (isolatedBroker !== undefined)
+      this.addEvent(state, entry, 'isolated', `Broker ${isolatedBroker} was isolated, and sent its clients to other brokers`)
     if (links !== undefined) this.addEvent(state, entry, 'linkBroken', `Broker ${links.from} could not reach ${brokersText(links.to)}`)
     for (const type of partitionEvents) {
       const list = changes.get(type)

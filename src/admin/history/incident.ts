@@ -8,6 +8,7 @@ export const eventTypes = [
   'connectionLost',
   'lastMessage',
   'linkBroken',
+  'isolated',
   'controllerElected',
   'controlledShutdown',
   'fenced',

@@ -139,10 +139,12 @@ export class IsolationMonitor {
           : `these brokers are unreachable: ${cause.unreachable.join(', ')}`
       const action = 'Sending clients to other brokers. Check the network between the nodes; recovery is automatic.'
       log.write('warn', 'broker-isolated', `This broker is isolated: it has no controller session, and ${evidence}. ${action}`)
+      this.context.history.onIsolated()
       this.onIsolated()
     } else if (cause === null && this.isolatedSince !== null) {
       const ms = Math.round(now - this.isolatedSince)
       this.isolatedSince = null
+      this.context.history.onIsolationEnded()
       log.write('info', 'broker-isolation-ended', `This broker serves clients again after ${ms} ms of isolation`, { ms })
     }
   }

@@ -21,6 +21,8 @@ const entryWeight = 5
 const liveBatchAgeMsMax: Millis = 2_000
 /** A partition change that comes later than this after a link broke has another cause. */
 const linkReportMsMax: Millis = 5_000
+/** A fencing or an election that arrives later than this after an isolation has another cause. */
+const isolationReportMsMax: Millis = 30_000
 
 type Position = Pick<CommittedBatch, 'lastOffset' | 'epoch' | 'appendTime' | 'leaderId'>
 
@@ -38,6 +40,8 @@ export class HistoryRecorder implements ClusterHistory {
   private readonly changesMax: number
   /** A Set iterates in insertion order, and drops its oldest member in constant time. */
   private readonly kept = new Set<HistoryEntry>()
+  /** Null unless this broker has had an isolation that no entry names yet. `endedAt` is Infinity while it lasts. */
+  private isolation: { endedAt: Millis } | null = null
   private weight = 0
   private controller: { readonly epoch: Epoch; readonly id: NodeId | null } | null = null
   private observedLeader: QuorumLeader | null = null
@@ -60,6 +64,15 @@ export class HistoryRecorder implements ClusterHistory {
 
   onUnreachable(broker: NodeId): void {
     this.unreachable.set(broker, this.clock.mono())
+  }
+
+  /** An isolated broker receives no batches, so the isolation joins the fencing or the election that arrives afterwards. */
+  onIsolated(): void {
+    this.isolation = { endedAt: Infinity }
+  }
+
+  onIsolationEnded(): void {
+    if (this.isolation !== null) this.isolation.endedAt = this.clock.mono()
   }
 
   /** Call it before the replicas react to the changes, which closes the connections to a fenced leader. */
@@ -99,7 +112,24 @@ export class HistoryRecorder implements ClusterHistory {
     }
     const deletedTopics = Array.from(changes.topicsDeleted.values(), (it) => it.name)
     if (controller === null && brokers.length + partitions.length + deletedTopics.length === 0) return
-    this.keep({ offset, at, isFromSnapshot, controller, brokers, partitions, deletedTopics, ...this.takeBrokenLinks(partitions) })
+    const isolation = controller !== null || brokers.some((it) => it.id === this.nodeId) ? this.takeIsolation() : {}
+    this.keep({
+      offset,
+      at,
+      isFromSnapshot,
+      controller,
+      brokers,
+      partitions,
+      deletedTopics,
+      ...isolation,
+      ...this.takeBrokenLinks(partitions),
+    })
+  }
+
+  private takeIsolation(): Pick<HistoryEntry, 'isolatedBroker'> {
+    const isRecent = this.isolation !== null && this.clock.mono() - this.isolation.endedAt <= isolationReportMsMax
+    this.isolation = null
+    return isRecent ? { isolatedBroker: this.nodeId } : {}
   }
 
   private takeBrokenLinks(partitions: HistoryEntry['partitions']): Pick<HistoryEntry, 'brokenLinks'> {
