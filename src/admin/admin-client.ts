@@ -7,6 +7,7 @@ import type { ClientSecurity } from '../config/client-security.ts'
 import { plaintext } from '../config/plaintext.ts'
 import { type Api, apis } from '../protocol/apis.ts'
 import { ErrorCode, isRetriable } from '../protocol/errors.ts'
+import { isFromIsolatedBroker } from '../protocol/isolated-broker.ts'
 import type { MetadataResponse } from '../protocol/messages/metadata.ts'
 import type { Message, Schema } from '../protocol/schema.ts'
 import { AdminError, brokerError, check, hasCode } from './admin-error.ts'
@@ -48,6 +49,8 @@ export interface PartitionResult extends TopicPartition {
 
 /** The time for a bootstrap server's connection, login and first response. */
 const bootstrapMsMax: Millis = 8_000
+/** The wait for a connected broker, before the client uses an isolated one. */
+const searchWaitMsMax: Millis = 1_000
 const dialTimeoutMs: Millis = 4_000
 const backoffFirstMs: Millis = 25
 const backoffMaxMs: Millis = 500
@@ -77,6 +80,8 @@ export function isTransient(code: number): boolean {
  * new → bootstrapped (a bootstrap server has responded) → closed. Until it is bootstrapped, a call tries every bootstrap server once, in
  * parallel, so a wrong address or password fails at once. Afterwards, a call retries lost connections until its timeout, because the cluster
  * is known to exist. A request may therefore be executed twice.
+ *
+ * An isolated broker's metadata is stale, so the client uses such a broker only while no connected one responds.
  */
 export class AdminClient {
   /** With the dialer for this client's TLS and SASL settings. */
@@ -87,6 +92,9 @@ export class AdminClient {
   private bootstrapped: Promise<Endpoint> | null = null
   private preferred: Endpoint | null = null
   private brokers: ReadonlyMap<NodeId, Endpoint> = new Map()
+  private search: Promise<void> | null = null
+  /** Stays resolved until a connected broker responds, so that a last survivor delays the client only once. */
+  private searchWait: Promise<void> | null = null
   private failovers = 0
   private isClosed = false
 
@@ -137,7 +145,9 @@ export class AdminClient {
   /** Null requests all topics. Never creates a topic. The caller checks each topic's error code. */
   async metadata(topics: readonly string[] | null, options: RetryOptions = {}): Promise<MetadataResponse> {
     const body = { topics: topics?.map((name) => ({ name })) ?? null, allowAutoTopicCreation: false }
-    return this.rememberBrokers(await this.toAny(apis.metadata, body, options))
+    const response = await this.toAny(apis.metadata, body, options)
+    const hasMoved = isFromIsolatedBroker(response) && (await this.leaveIsolatedBroker(response))
+    return this.rememberBrokers(hasMoved ? await this.toAny(apis.metadata, body, options) : response)
   }
 
   toAny<Req extends Schema, Res extends Schema>(
@@ -309,8 +319,11 @@ export class AdminClient {
     const contact = async (endpoint: Endpoint, index: number): Promise<Endpoint> => {
       try {
         // A SASL listener responds to ApiVersions without a login, so only a second request shows that the settings are right.
-        if ((await this.connections.versions(endpoint, { timeoutMs })).best(apis.metadata) !== undefined)
-          this.rememberBrokers(await this.connections.send(endpoint, apis.metadata, { topics: [] }, { timeoutMs }))
+        if ((await this.connections.versions(endpoint, { timeoutMs })).best(apis.metadata) !== undefined) {
+          const response = await this.connections.send(endpoint, apis.metadata, { topics: [] }, { timeoutMs })
+          if (this.preferred === null && isFromIsolatedBroker(response)) await this.leaveIsolatedBroker(response)
+          if (this.brokers.size === 0) this.rememberBrokers(response)
+        }
         return (this.preferred ??= endpoint)
       } catch (error) {
         if (error instanceof PeerError) failures[index] = { endpoint, error }
@@ -325,7 +338,29 @@ export class AdminClient {
     return this.bootstrapped
   }
 
+  /** Returns whether a connected broker responded in time. The search continues afterwards, for later requests. */
+  private async leaveIsolatedBroker(stale: MetadataResponse): Promise<boolean> {
+    this.search ??= this.preferConnectedBroker(stale).finally(() => (this.search = null))
+    this.searchWait ??= Promise.race([this.search, this.sleep(Math.min(searchWaitMsMax, this.options.timeoutMs / 4))])
+    await this.searchWait
+    return this.searchWait === null
+  }
+
+  private async preferConnectedBroker({ brokers, clusterId }: MetadataResponse): Promise<void> {
+    const options = { timeoutMs: bootstrapMsMax, connection: 'search' }
+    const contact = async (endpoint: Endpoint) => {
+      const response = await this.connections.send(endpoint, apis.metadata, { topics: [] }, options)
+      if (isFromIsolatedBroker(response) || response.clusterId !== clusterId) throw new Error('not connected to the cluster')
+      return { endpoint, response }
+    }
+    const found = await Promise.any([...this.options.bootstrap, ...brokers].map(contact)).catch(() => null)
+    if (found === null) return
+    this.preferred = found.endpoint
+    this.rememberBrokers(found.response)
+  }
+
   private rememberBrokers(response: MetadataResponse): MetadataResponse {
+    if (!isFromIsolatedBroker(response)) this.searchWait = null
     this.brokers = new Map(response.brokers.map(({ nodeId, host, port }) => [nodeId, { host, port }]))
     return response
   }

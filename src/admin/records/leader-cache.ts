@@ -1,5 +1,6 @@
 import { type Millis, NO_NODE, type TopicPartition } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { isFromIsolatedBroker } from '../../protocol/isolated-broker.ts'
 import type { MetadataResponse } from '../../protocol/messages/metadata.ts'
 import type { AdminClient, RetryOptions } from '../admin-client.ts'
 import { hasCode } from '../admin-error.ts'
@@ -16,6 +17,8 @@ export interface Leader {
 export const retryBackoffMs: Millis = 50
 /** New partitions are noticed after this time. */
 const metadataAgeMsMax: Millis = 30_000
+/** After a failure, the age doubles from this value: the metadata may still name an isolated leader, whose fetches succeed but stay empty. */
+const metadataAgeMsMin: Millis = 500
 const attemptsPerTimeout = 3
 
 /** One attempt takes only a part of the client's timeout, so that time remains for a hung broker's successor. */
@@ -41,6 +44,7 @@ export class LeaderCache {
   private readonly leaders = new Map<string, readonly Leader[]>()
   private readonly topicErrors = new Map<string, number>()
   private refreshAt: Millis = -Infinity
+  private ageMs: Millis = metadataAgeMsMax
 
   constructor(client: AdminClient, topics: readonly string[]) {
     this.client = client
@@ -60,6 +64,7 @@ export class LeaderCache {
 
   invalidate(): void {
     this.refreshAt = -Infinity
+    this.ageMs = metadataAgeMsMin
   }
 
   /** Keeps the old leaders if the broker does not respond. The next call then asks another one. */
@@ -72,9 +77,11 @@ export class LeaderCache {
     }
   }
 
-  update({ topics }: MetadataResponse): void {
-    this.refreshAt = this.client.ports.clock.mono() + metadataAgeMsMax
-    for (const { name, errorCode, partitions } of topics) {
+  update(response: MetadataResponse): void {
+    if (isFromIsolatedBroker(response)) this.ageMs = metadataAgeMsMin
+    this.refreshAt = this.client.ports.clock.mono() + this.ageMs
+    this.ageMs = Math.min(2 * this.ageMs, metadataAgeMsMax)
+    for (const { name, errorCode, partitions } of response.topics) {
       this.topicErrors.set(name ?? '', errorCode)
       if (errorCode !== ErrorCode.NONE) continue
       const leaders = partitions

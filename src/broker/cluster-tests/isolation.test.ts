@@ -1,5 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { AdminClient } from '../../admin/admin-client.ts'
+import { readHealthState } from '../../admin/health/read-state.ts'
+import { readTimeline } from '../../admin/history/timeline.ts'
+import { Producer } from '../../admin/records/producer.ts'
+import { readRecords } from '../../admin/records/read-records.ts'
 import type { NodeId } from '../../base/units.ts'
 import { ClusterClient } from '../../client/cluster-client.ts'
 import { type Api, apis } from '../../protocol/apis.ts'
@@ -30,6 +35,10 @@ async function cluster({ nodes = 3, isController = false, properties = {}, hasZo
   return { world, topicId, ids, victim, others: ids.filter((id) => id !== victim), at, cutOff, isolated, isolations }
 }
 
+function adminOf(world: ClusterWorld, ...bootstrap: NodeId[]): AdminClient {
+  return new AdminClient(world.clientPorts(), { bootstrap: bootstrap.map((id) => world.endpoint(id)), ...limit })
+}
+
 for (const [name, options] of [
   ['leader', {}],
   ['active controller', { isController: true }],
@@ -56,6 +65,10 @@ for (const [name, options] of [
     await world.until(() => isolated().length === 0 && world.partition('t', at.partition)?.isr.length === 3, 10_000)
     assert.equal((await ask(world, victim, apis.metadata, { topics: null })).topics.length, 1)
     assert.equal(isolations().length, 1)
+    const history = world.node(victim).incarnation?.broker.history ?? assert.fail('the broker is down')
+    const { incidents } = await world.run(readTimeline(history, world.clock))
+    const texts = incidents.flatMap((it) => it.events).flatMap((it) => (it.type === 'isolated' ? it.text : []))
+    assert.deepEqual(texts, [`Broker ${victim} was isolated, and sent its clients to other brokers`])
   })
 }
 
@@ -83,6 +96,57 @@ test('an isolated broker refers new clients to the others, shows its own view to
   ] as Api[])
     for (let version = api.versionMin; version <= api.versionMax; version += 1)
       await assert.doesNotReject(world.run(world.peer(victim).request(api, version, {}, limit)), `${api.name} ${version}`)
+})
+
+test('new and running tools leave an isolated broker for a connected one', async () => {
+  const { world, victim, others, cutOff } = await cluster()
+  const running = adminOf(world, victim)
+  await world.run(running.metadata([]))
+  cutOff(victim)
+  await world.clock.advance(3_000)
+  for (const admin of [running, adminOf(world, victim), adminOf(world, victim, ...others)]) {
+    const { quorum, brokers } = await world.run(readHealthState(admin), 500)
+    assert.deepEqual([quorum.kind, brokers.filter((it) => it.isFenced).map((it) => it.id)], ['kraft', [victim]])
+  }
+  const { brokers } = await world.run(adminOf(world, victim).toAny(apis.metadata, { topics: [] }), 500)
+  assert.equal(brokers.length, 2)
+})
+
+test('produce and consume follow a partition away from their isolated bootstrap server', async () => {
+  const { world, victim, at, cutOff } = await cluster({ isController: true })
+  const consume = async () => {
+    const texts: string[] = []
+    for await (const { records } of readRecords(adminOf(world, victim), {
+      topic: 't',
+      from: { type: 'start' },
+      toEnd: false,
+      recordsMax: 2,
+    }))
+      texts.push(...records.map((it) => String(it.value)))
+    return texts
+  }
+  const consumed = consume()
+  const producer = await world.run(Producer.open(adminOf(world, victim), { topic: 't' }))
+  await world.clock.advance(100)
+  cutOff(victim)
+  producer.append({ partition: at.partition, key: null, value: Buffer.from('b'), headers: [] }, 0)
+  await world.run(producer.flush(), 4_000)
+  assert.deepEqual(await world.run(consumed, 2_000), ['a', 'b'])
+})
+
+test('a tool waits once for the other brokers, and uses the isolated one until they respond', async () => {
+  const { world, victim, others, cutOff } = await cluster()
+  cutOff(victim)
+  await world.clock.advance(3_000)
+  for (const id of others) world.freeze(id)
+  const admin = adminOf(world, victim, ...others)
+  const brokerCount = async (withinMs: number) => (await world.run(admin.metadata([]), withinMs)).brokers.length
+  assert.equal(await brokerCount(1_100), 3)
+  await world.clock.advance(9_000)
+  assert.equal(await brokerCount(100), 3)
+  for (const id of others) world.thaw(id)
+  await world.clock.advance(3_000)
+  assert.equal(await brokerCount(100), 2)
 })
 
 test('two of five brokers are isolated although they reach each other', async () => {

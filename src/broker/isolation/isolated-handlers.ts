@@ -2,6 +2,7 @@ import type { Clock } from '../../base/ports.ts'
 import { type Millis, NO_NODE, type NodeId } from '../../base/units.ts'
 import type { ApiName } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { markedAsIsolated } from '../../protocol/isolated-broker.ts'
 import { isNodeClientId } from '../../server/admission.ts'
 import { deniedResponse } from '../../server/authorization/denials.ts'
 import { type Handler, type Handlers, noResponse, type ResponseDraftOf } from '../../server/handlers.ts'
@@ -17,6 +18,8 @@ export interface IsolatedHandlersDeps {
 
 /** The command line and the console must be able to inspect an isolated broker. The client id grants no rights. */
 const toolClientId = /^odradek-(admin|console|doctor|dev-status|testing)$/
+/** Metadata has tagged fields from this version on. */
+const taggedMetadataVersion = 9
 const handshakeApis: ReadonlySet<ApiName> = new Set(['apiVersions', 'saslHandshake', 'saslAuthenticate'])
 
 /** The errors that make a client look for another broker. For other APIs, the closed connection does that. */
@@ -44,9 +47,11 @@ export function isolatedHandlers(handlers: Handlers, deps: IsolatedHandlersDeps)
 function guard(name: ApiName, handler: Handler<ApiName>, { clock, nodeId, isolation }: IsolatedHandlersDeps): Handler<ApiName> {
   const errorCode = errors[name]
   const referral = name === 'metadata' ? (referralHandler(handler, nodeId) as Handler<ApiName>) : null
+  const ownView = name === 'metadata' ? (ownViewHandler(handler) as Handler<ApiName>) : handler
   return (request, context) => {
     const { isolatedSince } = isolation
-    if (isolatedSince === null || isExempt(name, context.clientId)) return handler(request, context)
+    if (isolatedSince === null) return handler(request, context)
+    if (isExempt(name, context.clientId)) return ownView(request, context)
     if (referral !== null && clock.mono() - isolatedSince >= referralAfterMs) return referral(request, context)
     context.connection.disconnect()
     if (errorCode === undefined || ('acks' in request && request.acks === 0)) return noResponse
@@ -56,6 +61,14 @@ function guard(name: ApiName, handler: Handler<ApiName>, { clock, nodeId, isolat
 
 function isExempt(name: ApiName, clientId: string): boolean {
   return name !== 'produce' && (isNodeClientId(clientId) || toolClientId.test(clientId))
+}
+
+/** Marks the metadata as stale, so that a tool looks for a connected broker. */
+function ownViewHandler(metadata: Handler<'metadata'>): Handler<'metadata'> {
+  return async (request, context) => {
+    const response = await metadata(request, context)
+    return response === noResponse || context.apiVersion < taggedMetadataVersion ? response : markedAsIsolated(response)
+  }
 }
 
 /** Gives the other brokers' addresses to a client that has only this broker as its bootstrap server. */
