@@ -75,7 +75,7 @@ export function changeContext(
     isExcluded: (broker) => state.stalls.isExcluded(broker),
     hasReplica: (broker) => hasOnlineDirectory(state, partition, broker),
     hostOf: (broker) => hostIn(state, broker),
-    chooseLeader: (candidates) => state.links.chooseLeader(candidates, partition.replicas, minIsr),
+    chooseLeader: (candidates) => state.links.chooseLeader(topic.name, candidates, partition.replicas, minIsr),
     minIsr,
     elrEnabled: isElrEnabled(state),
     directoryFor: (broker) => directoryFor(state, broker),

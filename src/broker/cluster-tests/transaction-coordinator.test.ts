@@ -21,10 +21,10 @@ interface Producer {
 }
 
 /** Three brokers, each the leader of one partition of t. */
-async function cluster(seed: number, properties: Readonly<Record<string, string>> = {}): Promise<ClusterWorld> {
+async function cluster(seed: number, properties: Readonly<Record<string, string>> = {}, replicas = 3): Promise<ClusterWorld> {
   const world = new ClusterWorld(3, seed, { 'transaction.state.log.num.partitions': '1', ...properties })
   await world.startAll()
-  await createTopic(world, 't', 3, {}, partitions.length)
+  await createTopic(world, 't', replicas, {}, partitions.length)
   assert.equal((await find(world))?.errorCode, ErrorCode.NONE)
   await world.until(() => coordinator(world) > 0, 5_000)
   await world.clock.advance(100)
@@ -209,15 +209,19 @@ test('with too few brokers, the lookup is retriable and one warning names the se
   assert.equal(world.lines.filter((it) => /until 3 brokers are running or transaction.state.log.replication.factor/.test(it)).length, 1)
 })
 
-for (const action of ['drop', 'reject'] as const) {
+for (const [action, replicas] of [
+  ['drop', 3],
+  ['reject', 3],
+  ['drop', 1],
+] as const) {
   for (const [from, to] of [
     [0, 1],
     [1, 0],
     [1, 2],
   ] as const) {
     const roles = ['the coordinator', 'a leader', 'another leader']
-    test(`transactions commit within seconds while ${roles[from]} cannot reach ${roles[to]} (${action})`, async () => {
-      const world = await cluster(1, { 'min.insync.replicas': '2' })
+    test(`transactions commit within seconds while ${roles[from]} cannot reach ${roles[to]} (${action}, RF ${replicas})`, async () => {
+      const world = await cluster(1, { 'min.insync.replicas': '2' }, replicas)
       const ids = world.partition(TRANSACTIONS_TOPIC, 0)?.replicas ?? []
       let producer = await init(world)
       await write(world, producer)

@@ -1,4 +1,5 @@
 import { type Millis, NEVER, type NodeId, type Offset } from '../../base/units.ts'
+import { TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
 
 /** The least time between two rounds of `avoidBrokenLinks`. */
 const roundIntervalMs: Millis = 250
@@ -73,9 +74,19 @@ export class BrokenLinks {
     return this.reports.get(from)?.get(to) === 'broken'
   }
 
+  /** The brokers at either end of a broken link. */
+  affected(): readonly NodeId[] {
+    return [...this.degrees.keys()]
+  }
+
+  /** A transaction coordinator must reach every leader, including one that cannot move, so it avoids both ends of a broken link. */
+  shouldAvoid(broker: NodeId, topic: string): boolean {
+    return topic === TRANSACTIONS_TOPIC ? this.degrees.has(broker) : this.isImpaired(broker)
+  }
+
   /** The brokers that should not lead if a better connected replica can. */
   impaired(): readonly NodeId[] {
-    return [...this.degrees.keys()].filter((broker) => this.isImpaired(broker))
+    return this.affected().filter((broker) => this.isImpaired(broker))
   }
 
   /** Whether the broker's links have worked for long enough that leadership may return to it automatically. */
@@ -90,13 +101,13 @@ export class BrokenLinks {
   }
 
   /**
-   * Returns the first candidate, unless it is impaired and another is strictly better. The criteria are, in order: it can commit; it has
+   * Returns the first candidate, unless it is avoided and another is strictly better. The criteria are, in order: it can commit; it has
    * fewer broken links, because leaders and coordinators call each other too; more replicas reach it. None depends on the leader or the ISR,
    * so leadership cannot move in a circle while the graph stays the same.
    */
-  chooseLeader(candidates: readonly NodeId[], replicas: readonly NodeId[], minIsr: number): NodeId | undefined {
+  chooseLeader(topic: string, candidates: readonly NodeId[], replicas: readonly NodeId[], minIsr: number): NodeId | undefined {
     const first = candidates[0]
-    if (first === undefined || !this.isImpaired(first)) return first
+    if (first === undefined || !this.shouldAvoid(first, topic)) return first
     const advantage = (a: NodeId, b: NodeId): number =>
       Number(this.canCommit(a, replicas, minIsr)) - Number(this.canCommit(b, replicas, minIsr)) ||
       this.linkCount(b) - this.linkCount(a) ||

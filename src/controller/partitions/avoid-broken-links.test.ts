@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
 import { formatPartition, TestController } from '../fixture.test.ts'
 
 function cluster(assignments = [[1, 2, 3]], seed = 1) {
@@ -23,6 +24,13 @@ test('the best connected ISR member leads, and followers that cannot reach it le
   assert.equal(cluster().report('3>1 3>2'), '1/0 [1,2] (1,2,3)')
   assert.equal(cluster([[1, 2]]).report('2>1'), '2/1 [1,2] (1,2)')
   assert.equal(cluster([[1, 2]]).report('2>1 1>2'), '1/0 [1,2] (1,2)')
+})
+
+test('a transaction coordinator leaves both ends of a broken link, and stays away while it is broken', () => {
+  const { c, report } = cluster()
+  c.createTopic(TRANSACTIONS_TOPIC, [[1, 2, 3]])
+  report('1>2', 5_000)
+  assert.equal(formatPartition(c.partition(TRANSACTIONS_TOPIC)), '3/1 [1,2,3] (1,2,3)')
 })
 
 test('a leader that is alone in the ISR is replaced from the ELR, and never by a replica that left earlier', () => {

@@ -14,12 +14,12 @@ import { type ChangeContext, partitionChange } from './partition-change.ts'
  *  3. If no ISR member could commit but an ELR member could, the ISR is emptied, as if its members were fenced, and that replica is elected.
  */
 export function avoidBrokenLinks(state: ControllerState, now: Millis, out: RecordBatch): void {
-  for (const broker of state.links.impaired()) {
+  for (const broker of state.links.affected()) {
     for (const key of state.index.inIsrOf(broker)) {
       if (out.size >= electionsPerRoundMax) return state.links.onRoundInterrupted(now)
       const topic = state.image.topics.byId(key.topicId)
       const partition = topic?.partitions[key.partition]
-      if (topic === undefined || partition?.leader !== broker) continue
+      if (topic === undefined || partition?.leader !== broker || !state.links.shouldAvoid(broker, topic.name)) continue
       const draft = changeOf(state.links, partition, changeContext(state, topic, partition))
       if (draft !== null && draft.leader !== NO_NODE) out.add('partitionChange', draft)
     }

@@ -47,7 +47,7 @@ function grow(state: ControllerState, requested: Topic, partitionsLeft: number, 
   if (out === null) return done
   const { configs } = state.image
   const minIsr = Number(state.rules.topicValue(MIN_ISR, configs.ofTopic(topic.name), configs.clusterDefaults()))
-  partitions.forEach((partition, at) => addPartition(state, { topicId: topic.id, minIsr }, has + at, partition, out))
+  partitions.forEach((partition, at) => addPartition(state, { name: topic.name, topicId: topic.id, minIsr }, has + at, partition, out))
   return done
 }
 

@@ -99,7 +99,7 @@ function createTopic(state: ControllerState, topic: Topic, context: RequestConte
     for (const [name, value] of configs) out.add('config', { resourceType: ResourceType.TOPIC, resourceName: topic.name, name, value })
     out.add('topic', { name: topic.name, topicId })
     const minIsr = Number(state.rules.topicValue(MIN_ISR, configs, state.image.configs.clusterDefaults()))
-    partitions.forEach((partition, at) => addPartition(state, { topicId, minIsr }, at, partition, out))
+    partitions.forEach((partition, at) => addPartition(state, { name: topic.name, topicId, minIsr }, at, partition, out))
   }
   return {
     topicId: out === null ? NO_UUID : topicId,
@@ -204,7 +204,7 @@ export function placePartitions(state: ControllerState, partitions: number, repl
  */
 export function addPartition(
   state: ControllerState,
-  { topicId, minIsr }: { readonly topicId: Uuid; readonly minIsr: number },
+  { name, topicId, minIsr }: { readonly name: string; readonly topicId: Uuid; readonly minIsr: number },
   partitionId: number,
   { replicas, isr: active }: NewPartition,
   out: RecordBatch,
@@ -219,7 +219,7 @@ export function addPartition(
     isr,
     removingReplicas: [],
     addingReplicas: [],
-    leader: state.links.chooseLeader(isr, replicas, minIsr) ?? -1,
+    leader: state.links.chooseLeader(name, isr, replicas, minIsr) ?? -1,
     leaderRecoveryState: 0,
     leaderEpoch: 0,
     partitionEpoch: 0,
