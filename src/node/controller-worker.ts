@@ -5,6 +5,7 @@ import { writeControllerMetrics } from '../quorum/controller-metrics.ts'
 import type { ControllerStatus } from '../quorum/controller-status.ts'
 import type { FromController, ThreadStart, ToController } from './controller-messages.ts'
 import { StartProblem } from './exit-codes.ts'
+import { withSharedAddresses } from './names/shared-address-cache.ts'
 import type { NodePart } from './parts.ts'
 import { SharedRequest } from './shared-request.ts'
 import type { NodePorts } from './system/ports.ts'
@@ -45,7 +46,7 @@ export class ControllerWorker implements NodePart {
       }
       this.onFailed = reject
       const worker = new Worker(new URL('./controller-thread.js', import.meta.url), {
-        workerData: this.data,
+        ...withSharedAddresses(this.data),
         resourceLimits: heapLimits,
         execArgv: [],
       })

@@ -7,6 +7,7 @@ import type { Millis } from '../../base/units.ts'
 import { type ClientSecurity, controllerSecurity } from '../../config/client-security.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { QuorumEndpoint } from '../../quorum/metadata-quorum.ts'
+import { withSharedAddresses } from '../names/shared-address-cache.ts'
 import { diskActivity } from '../system/disk-activity.ts'
 import { WriteLoad } from './write-load.ts'
 
@@ -66,12 +67,12 @@ export class BackupHeartbeatWorker {
     const stallMsMax = this.config.logDirStallMaxMs
     this.ports.disk.descriptors.checkAvailable('a thread')
     const worker = new Worker(new URL('./backup-heartbeat-thread.js', import.meta.url), {
-      workerData: {
+      ...withSharedAddresses({
         intervalMs,
         stallMsMax,
         diskCalls: diskActivity.calls,
         security: controllerSecurity(this.config),
-      } satisfies BackupHeartbeatStart,
+      } satisfies BackupHeartbeatStart),
       resourceLimits: { maxYoungGenerationSizeMb: 1 },
       execArgv: [],
     })

@@ -7,7 +7,7 @@ import { sleep } from '../../base/time-slices.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
 import { AddressCache, namesMax, type Resolution } from './address-cache.ts'
 import { LookupLocks } from './lookup-locks.ts'
-import { sharedAddressCache } from './shared-address-cache.ts'
+import { sharedAddressCache, withSharedAddresses } from './shared-address-cache.ts'
 
 /** The caches of three threads. A name without a record fails after 5 s. */
 function threeThreads(records: Record<string, string>, delayMs = 1) {
@@ -93,11 +93,14 @@ test('a thread that starts while the resolver hangs gets the addresses of the ma
   const program = `
     const { parentPort, workerData } = require('node:worker_threads')
     parentPort.on('message', () => {})
-    import(workerData).then(async ({ sharedAddressCache }) => {
+    import(workerData.url).then(async ({ sharedAddressCache }) => {
       const cache = sharedAddressCache({ after: () => ({ cancel() {} }) }, { write() {} }, () => new Promise(() => {}))
       parentPort.postMessage((await cache.resolve('a', 1)).addresses)
     })`
-  const worker = new Worker(program, { eval: true, workerData: new URL('./shared-address-cache.js', import.meta.url).href })
+  const worker = new Worker(program, {
+    eval: true,
+    ...withSharedAddresses({ url: new URL('./shared-address-cache.js', import.meta.url).href }),
+  })
   t.after(() => worker.terminate())
   assert.deepEqual(await once(worker, 'message'), [['127.0.0.7']])
 })
