@@ -84,15 +84,17 @@ test('brokers and controllers register the security protocol of their listeners'
   )
 })
 
-test('a wrong inter-broker password is logged once with the remedy, and no broker is fenced for it', async () => {
+test('a wrong inter-broker password is logged once per peer with the remedy, and no broker is fenced for it', async () => {
   const wrong = { ...secured, 'listener.name.plaintext.plain.sasl.jaas.config': login('broker', 'secret-%id', 'secret-1') }
   const { world, lines } = await start(wrong)
   await world.clock.advance(8_000)
   const failures = lines.filter((it) => it.event === 'peer-authentication-failed')
   assert.deepEqual(
     failures.map((it) => it.node).sort((a, b) => a - b),
-    [2, 3].filter((id) => id !== world.leaderOf('t', 0)),
+    // A failed fetch makes a follower check its links to both other brokers.
+    [2, 2, 3, 3].filter((id) => id !== world.leaderOf('t', 0)),
   )
+  assert.equal(new Set(failures.map((it) => `${it.node} ${it.message}`)).size, failures.length)
   for (const { message } of failures)
     assert.match(message, /listener PLAINTEXT, SASL_PLAINTEXT.*Invalid username or password.*sasl\.jaas\.config/)
   for (const id of [1, 2, 3]) assert.equal(world.node(1).incarnation?.broker.metadata.image.brokers.byId(id)?.fenced, false)
