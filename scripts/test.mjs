@@ -124,9 +124,12 @@ function list(title, tests) {
 prepare()
 for (const [name, value] of Object.entries(tiers[tier].env)) process.env[name] ??= value
 const isQuickTier = isWholeTier && tier === 'quick'
-// test/rig/peers.mjs then fails any test that asks for a tool, so this tier is the same on every machine.
-if (isQuickTier) process.env.ODRADEK_NODE_ONLY = '1'
-else if (isWholeTier && skipsFail) await fetchPeers()
+if (isQuickTier) {
+  // test/rig/peers.mjs then fails any test that asks for a tool, so this tier is the same on every machine.
+  process.env.ODRADEK_NODE_ONLY = '1'
+  // This tier downloads nothing, and each of its hundreds of processes would parse these certificates.
+  delete process.env.NODE_EXTRA_CA_CERTS
+} else if (isWholeTier && skipsFail) await fetchPeers()
 
 const allFiles = testFiles()
 const files = allFiles.filter((file) => (isWholeTier ? tiersOf(file).includes(tier) : words.some((word) => file.includes(word))))
