@@ -1,4 +1,4 @@
-// Workloads with Java's producer and consumer (TimedLoad.java in test/java).
+// Workloads with Java's producer and consumer (TimedLoad.java in test/rig/java).
 import { CommandProcess } from '../test/rig/command-process.mjs'
 import { javaClassPath, log4j } from '../test/rig/peers.mjs'
 import { Meter } from './meter.mjs'

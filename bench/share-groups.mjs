@@ -1,4 +1,4 @@
-// Workloads with Java's KafkaShareConsumer (ShareLoad.java in test/java).
+// Workloads with Java's KafkaShareConsumer (ShareLoad.java in test/rig/java).
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterKillMs, killRepeatedly, longestPause } from './failover.mjs'
 import { generate } from './generator/generator.mjs'

@@ -1,4 +1,4 @@
-// Workloads with transactional Java producers (TransactionLoad.java in test/java).
+// Workloads with transactional Java producers (TransactionLoad.java in test/rig/java).
 import { setTimeout as sleep } from 'node:timers/promises'
 import { transactionCoordinatorOf } from '../test/rig/transaction-scenario.mjs'
 import { afterKillMs, beforeKillMs, killRepeatedly, longestPause } from './failover.mjs'

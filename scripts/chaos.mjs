@@ -1,5 +1,5 @@
 // npm run chaos: injects faults into real processes, one scenario at a time, then checks and measures what the clients observed
-// (test/chaos).
+// (test/system/chaos).
 //   npm run chaos                                     every scenario once
 //   npm run chaos -- --scenarios kill,pause-leader    scenarios with these name prefixes
 //   npm run chaos -- --rounds 30                      each scenario 30 times
@@ -26,5 +26,5 @@ if (at !== -1) {
   process.env.ODRADEK_QUORUM = quorum
 }
 // Imported late, because its modules read ODRADEK_QUORUM when they load.
-const { campaign } = await import('../test/chaos/campaign.mjs')
+const { campaign } = await import('../test/system/chaos/campaign.mjs')
 process.exit(await campaign(args))

@@ -1,4 +1,4 @@
-// npm run outages: measures how long faults stall stock clients, and prints the table of docs/failover.md (test/outages).
+// npm run outages: measures how long faults stall stock clients, and prints the table of docs/failover.md (test/broker/outages).
 // Results and logs stay in .build/outages, so the table can be measured one row at a time.
 // Exit status: 1 if an acknowledged record was lost or a measurement could not run.
 import { prepare } from './prepare.mjs'
@@ -6,8 +6,8 @@ import { prepare } from './prepare.mjs'
 if (process.env.ODRADEK_DIST === undefined) prepare()
 // Imported late, because they need the dependencies and the build.
 const { Command, Option } = await import('commander')
-const { faults, measureOutage, missingPrerequisite } = await import('../test/outages/measure.mjs')
-const { formatTable, implementations, profiles, saveResult } = await import('../test/outages/table.mjs')
+const { faults, measureOutage, missingPrerequisite } = await import('../test/broker/outages/measure.mjs')
+const { formatTable, implementations, profiles, saveResult } = await import('../test/broker/outages/table.mjs')
 
 const anyOf = (flags, description, table) => new Option(flags, description).choices(Object.keys(table)).default(Object.keys(table))
 const command = new Command('npm run outages --')

@@ -49,8 +49,8 @@ if (process.argv.includes('--tier=full')) {
     if (!kafka44JarsComplete()) fetchKafka44Jars()
   })
 }
-await step('Java programs of test/java', () => javaClassPath())
-await step('Kafka Streams and the application of test/java/streams', () => {
+await step('Java programs of test/rig/java', () => javaClassPath())
+await step('Kafka Streams and the application of test/rig/java/streams', () => {
   if (!streamsJarsComplete()) fetchStreamsJars()
   streamsClassPath()
 })
@@ -61,8 +61,8 @@ await step("class data sharing archive of Kafka's jars", async () => {
   const { buildClassArchive } = await import('../test/rig/class-archive.mjs')
   await buildClassArchive()
 })
-await step('franz-go program of test/go', () => franzBinary())
-await step('Python packages of test/python', () => {
+await step('franz-go program of test/rig/go', () => franzBinary())
+await step('Python packages of test/rig/python', () => {
   if (python() === undefined) createPythonEnvironment()
 })
 await step('kafka-python 2.0.2', () => {

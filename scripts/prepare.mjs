@@ -99,7 +99,7 @@ const programEntries = [
   'node/backup-heartbeat/backup-heartbeat-thread.js',
   'node/watchdog/watchdog-thread.js',
   'node/watchdog/watchdog-helper.js',
-  'http/api/planner-thread.js',
+  'admin/http/api/planner-thread.js',
 ]
 
 /**

@@ -8,10 +8,10 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { optionsOf } from './options.mjs'
-import { bundle, root } from '../test/sabotage/bundle.mjs'
-import { mutants } from '../test/sabotage/mutants.mjs'
-import { formatReport } from '../test/sabotage/report.mjs'
-import { runMutant } from '../test/sabotage/run-mutant.mjs'
+import { bundle, root } from '../test/system/sabotage/bundle.mjs'
+import { mutants } from '../test/system/sabotage/mutants.mjs'
+import { formatReport } from '../test/system/sabotage/report.mjs'
+import { runMutant } from '../test/system/sabotage/run-mutant.mjs'
 
 const reportPath = join(root, '.build', 'sabotage', 'report.md')
 const options = { only: { type: 'string' }, missing: { type: 'boolean', default: false }, jobs: { type: 'string' } }

@@ -4,28 +4,29 @@ import { join } from 'node:path'
 import { root } from './prepare.mjs'
 
 /** Tests of stock clients use about half a core each, so they run three at a time. */
-const stockClients = /^test\/compat\/(?!javascript-clients|groups-javascript|transactions-kafkajs)/
+const stockClients = /^test\/system\/compat\/(?!javascript-clients|groups-javascript|transactions-kafkajs)/
 
 /** Needs more than Node (Java, Go, Python, kcat, ZooKeeper, Linux tools), or is too slow for the quick tier. */
 const integration = [
   stockClients,
-  /^test\/(abuse|chaos|config|elections|examples|failover|groups-assignors|groups-records|install|log|outages|quorum|storage|transactions|transactions-coordinator|wire|zookeeper)\//,
-  /^test\/groups\/(accounting|kafka-takeover|kafkajs-rejoin|log-compatibility|failover|scale)\./,
-  /^test\/(console|deploy|http|monitoring)\//,
-  /^test\/security\/(clients|differential)\./,
-  /^test\/share\/differential\./,
+  /^test\/(broker|config|controller|log|metadata|protocol)\//,
+  /^test\/(network\/abuse|node\/install|system\/(chaos|examples)|coordinators\/transactions)\//,
+  /^test\/coordinators\/groups\/(accounting|assignors|record-bytes|record-definitions|kafka-takeover|kafkajs-rejoin|log-compatibility|failover|scale)\./,
+  /^test\/(admin|node\/deploy)\//,
+  /^test\/network\/security\/(clients|differential)\./,
+  /^test\/coordinators\/share\/differential\./,
   /^test\/cli\/(admin|admin-failures|brokers|demo|dev-plain|dev-secure|dev-terminal|records|records-faults|signals)\./,
   /^test\/testing\/secure\./,
-  /^test\/mixed\/swap-short\./,
-  /^test\/upgrade\//,
+  /^test\/system\/mixed\/swap-short\./,
+  /^test\/node\/upgrade\//,
   /^dist\/broker\/log-dirs\/moves\/replica-moves\./,
   /^dist\/broker\/cluster-tests\/(broken-links|exporter-metrics|isolation|metrics)\./,
   /^dist\/broker\/log-dirs\/corruption\./,
   /^dist\/log\/compaction\/crash\./,
-  /^dist\/quorum\/partial-faults\./,
-  /^dist\/quorum\/recovery\//,
-  /^dist\/quorum\/zookeeper\/server-settings\./,
-  /^dist\/raft\/simulation\./,
+  /^dist\/metadata\/quorum\/partial-faults\./,
+  /^dist\/metadata\/quorum\/recovery\//,
+  /^dist\/metadata\/zookeeper\/quorum\/server-settings\./,
+  /^dist\/metadata\/raft\/simulation\./,
   /^dist\/sim\/boundaries\/boundaries\./,
   /^dist\/sim\/campaign\/campaign\./,
   /^dist\/sim\/campaign\/share\/injected-bugs\./,
@@ -35,32 +36,32 @@ const integration = [
 
 /** Too slow for CI, or tests the project's tools instead of the product. */
 const full = [
-  /^test\/(bench|sabotage)\//,
+  /^test\/(performance\/bench|system\/sabotage)\//,
   /^test\/cli\/brokers-secure\./,
-  /^test\/deploy\/image\./,
-  /^test\/failover\/oauthbearer\./,
-  /^test\/mixed\/kafka-[\d.]+\.test/,
-  /^test\/mixed\/(broker-controller|kill|move-partitions|quorum|swap)\.test/,
-  /^test\/quorum\/stalled-appends\./,
-  /^test\/security\/recording\./,
-  /^test\/storage\/(busy|corruption|kafka-takeover)\./,
-  /^test\/storage\/power-cut\./,
-  /^test\/transactions\/recording\./,
-  /^test\/zookeeper\/(blackhole|kafka-migration)\./,
+  /^test\/node\/deploy\/image\./,
+  /^test\/broker\/failover\/oauthbearer\./,
+  /^test\/system\/mixed\/kafka-[\d.]+\.test/,
+  /^test\/system\/mixed\/(broker-controller|kill|move-partitions|quorum|swap)\.test/,
+  /^test\/metadata\/quorum\/stalled-appends\./,
+  /^test\/network\/security\/recording\./,
+  /^test\/log\/(busy|corruption|kafka-takeover)\./,
+  /^test\/log\/power-cut\./,
+  /^test\/coordinators\/transactions\/recording\./,
+  /^test\/metadata\/zookeeper\/(blackhole|kafka-migration)\./,
   /^dist\/log\/crash-points\/directory-move\./,
   /^dist\/log\/crash-points\/enumeration\./,
   /^dist\/sim\/large-cluster\./,
 ]
 
 /** Runs in every tier, with the sizes in that tier's `env`. */
-const everyTier = [/^test\/simulation\/campaign\./]
+const everyTier = [/^test\/system\/simulation\/campaign\./]
 
 /** Runs again in the full tier, with more seeds or scenarios. */
 const againInFull = [
-  /^test\/compat\/transactions-streams\./,
-  /^test\/chaos\/chaos\./,
-  /^test\/storage\/differential\./,
-  /^dist\/quorum\/zookeeper\/simulation\./,
+  /^test\/system\/compat\/transactions-streams\./,
+  /^test\/system\/chaos\/chaos\./,
+  /^test\/log\/differential\./,
+  /^dist\/metadata\/zookeeper\/quorum\/simulation\./,
 ]
 
 /**
@@ -68,18 +69,18 @@ const againInFull = [
  * still passes on a busy machine. A file that limits an outage, forbids elections or keeps both cores busy must run alone.
  */
 const paired = [
-  /^test\/(config|elections|examples|groups-assignors|groups-records|install|transactions|transactions-coordinator|wire)\//,
-  /^test\/zookeeper\/(?!cluster|server-settings)/,
-  /^test\/(console|deploy|http|monitoring)\//,
+  /^test\/(config|controller|protocol|system\/examples|node\/install|coordinators\/transactions)\//,
+  /^test\/metadata\/zookeeper\/(?!cluster|server-settings)/,
+  /^test\/(admin|node\/deploy)\//,
   /^test\/cli\/(admin|admin-failures|records|records-faults)\./,
-  /^test\/groups\/(kafka-takeover|log-compatibility)\./,
-  /^test\/share\/differential\./,
-  /^test\/deploy\/(clusters|manifests|scripts)\./,
+  /^test\/coordinators\/groups\/(assignors|record-bytes|record-definitions|kafka-takeover|log-compatibility)\./,
+  /^test\/coordinators\/share\/differential\./,
+  /^test\/node\/deploy\/(clusters|manifests|scripts)\./,
   /^test\/log\/dump-log\./,
-  /^test\/security\/(clients|differential)\./,
+  /^test\/network\/security\/(clients|differential)\./,
   /^test\/testing\/secure\./,
-  /^test\/quorum\/(metadata-log|standalone-directory)\./,
-  /^test\/storage\/(busy|descriptors|kafka-format|kafka-takeover|lock|lock-java|produce-differential)\./,
+  /^test\/metadata\/quorum\/(metadata-log|standalone-directory)\./,
+  /^test\/log\/(busy|descriptors|kafka-format|kafka-takeover|lock|lock-java|produce-differential)\./,
 ]
 
 /** How many files of this file's kind run at the same time. @param {string} file a file in test/ */

@@ -26,12 +26,12 @@ const isWholeTier = words.length === 0
 const skipsFail = process.env.ODRADEK_REQUIRE_PEERS === '1'
 
 /** The campaign needs only CPU and lowers its own priority, so it runs beside the tests that use real processes. */
-const campaign = 'test/simulation/campaign.test.mjs'
+const campaign = 'test/system/simulation/campaign.test.mjs'
 
 /** Files that each tier runs over a ZooKeeper ensemble. ODRADEK_QUORUM=zookeeper runs any file that way. */
 const overZooKeeper = {
-  integration: /^test\/(compat\/(java-clients|transactions-java)|groups\/differential)\./,
-  full: /^test\/compat\/(kcat|transactions-(clients|streams|tools))\./,
+  integration: /^test\/(system\/compat\/(java-clients|transactions-java)|coordinators\/groups\/differential)\./,
+  full: /^test\/system\/compat\/(kcat|transactions-(clients|streams|tools))\./,
 }
 
 const fetchRetryDelaysMs = [5_000, 20_000]

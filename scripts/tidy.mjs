@@ -12,27 +12,29 @@ import { root } from './prepare.mjs'
  */
 const DIRECTORIES = {
   base: { layer: 0, ioClass: 'pure' },
+  'base/metrics': { layer: 1, ioClass: 'pure' },
+  'base/state-machine': { layer: 1, ioClass: 'pure', mayImport: ['protocol'] },
   protocol: { layer: 1, ioClass: 'pure' },
   config: { layer: 1, ioClass: 'pure' },
   log: { layer: 1, ioClass: 'ported', mayImport: ['protocol', 'config'] },
-  metrics: { layer: 1, ioClass: 'pure' },
-  raft: { layer: 1, ioClass: 'pure', mayImport: ['protocol'] },
-  'state-machine': { layer: 1, ioClass: 'pure', mayImport: ['protocol'] },
-  zookeeper: { layer: 1, ioClass: 'ported', mayImport: ['protocol'] },
+  'network/security': { layer: 2, ioClass: 'pure', mayImport: ['metadata'] },
+  'network/client': { layer: 3, ioClass: 'ported' },
+  'network/server': { layer: 3, ioClass: 'ported' },
   metadata: { layer: 2, ioClass: 'pure' },
-  replication: { layer: 2, ioClass: 'pure' },
-  security: { layer: 2, ioClass: 'pure', mayImport: ['metadata'] },
-  controller: { layer: 3, ioClass: 'pure' },
-  znodes: { layer: 3, ioClass: 'pure' },
-  groups: { layer: 3, ioClass: 'pure' },
-  share: { layer: 3, ioClass: 'pure' },
-  transactions: { layer: 3, ioClass: 'pure' },
-  client: { layer: 3, ioClass: 'ported' },
-  server: { layer: 3, ioClass: 'ported' },
-  quorum: { layer: 4, ioClass: 'ported' },
-  broker: { layer: 4, ioClass: 'ported', mayImport: ['quorum'] },
-  http: { layer: 4, ioClass: 'shell', mayImport: ['admin', 'broker', 'quorum'] },
+  'metadata/raft': { layer: 1, ioClass: 'pure', mayImport: ['protocol'] },
+  'metadata/quorum': { layer: 4, ioClass: 'ported' },
+  'metadata/zookeeper/client': { layer: 1, ioClass: 'ported', mayImport: ['protocol'] },
+  'metadata/zookeeper/znodes': { layer: 3, ioClass: 'pure' },
+  'metadata/zookeeper/quorum': { layer: 4, ioClass: 'ported', mayImport: ['metadata/quorum'] },
+  controller: { layer: 4, ioClass: 'ported', mayImport: ['metadata/quorum'] },
+  'controller/state': { layer: 3, ioClass: 'pure' },
+  'coordinators/groups': { layer: 3, ioClass: 'pure' },
+  'coordinators/share': { layer: 3, ioClass: 'pure' },
+  'coordinators/transactions': { layer: 3, ioClass: 'pure' },
+  broker: { layer: 4, ioClass: 'ported', mayImport: ['metadata/quorum'] },
+  'broker/replication': { layer: 2, ioClass: 'pure' },
   admin: { layer: 4, ioClass: 'ported' },
+  'admin/http': { layer: 4, ioClass: 'shell', mayImport: ['admin', 'broker', 'metadata/quorum'] },
   node: { layer: 5, ioClass: 'shell' },
   sim: { layer: 5, ioClass: 'shell' },
   cli: { layer: 6, ioClass: 'shell' },
@@ -70,7 +72,7 @@ const PORTS = new Set(['base/ports.ts', 'base/refreshed-value.ts', 'base/simulat
 const NODE_MODULES_ALLOWED = {
   pure: new Set(),
   ported: new Set(),
-  security: new Set(['node:crypto']),
+  'network/security': new Set(['node:crypto']),
   protocol: new Set(['node:crypto', 'node:zlib', 'node:module', 'node:vm']),
 }
 
@@ -94,6 +96,9 @@ function walk(directory, filter) {
 const src = join(root, 'src')
 /** A path below src/, with forward slashes on every platform. */
 const sourceName = (file) => relative(src, file).replaceAll(sep, '/')
+const longestFirst = Object.keys(DIRECTORIES).sort((a, b) => b.length - a.length)
+/** The innermost entry of DIRECTORIES that contains the file. */
+const directoryOf = (file) => longestFirst.find((directory) => sourceName(file).startsWith(`${directory}/`))
 const sources = walk(src, (name) => name.endsWith('.ts'))
 const importPattern =
   /(?:^|\n)\s*(?:(?:import|export)\s[^'"`;]*?from|import)\s+['"]([^'"]+)['"]|\bimport\(\s*['"]([^'"]+)['"]\s*\)|new URL\(\s*['"](\.[^'"]+)['"]/g
@@ -105,10 +110,10 @@ function withoutComments(text) {
 
 for (const file of sources) {
   const isTest = file.endsWith('.test.ts')
-  const directory = sourceName(file).split('/')[0]
+  const directory = directoryOf(file)
   const rules = DIRECTORIES[directory]
   if (rules === undefined) {
-    report(file, 0, `directory src/${directory} has no layer: add it to scripts/tidy.mjs and docs/internals/architecture.md`)
+    report(file, 0, 'its directory has no layer: add it to scripts/tidy.mjs and docs/internals/architecture.md')
     continue
   }
   const code = withoutComments(readFileSync(file, 'utf8'))
@@ -119,7 +124,7 @@ for (const file of sources) {
       const path = resolve(dirname(file), target)
       if (!isTest) imported.add(path.replace(/\.js$/, '.ts'))
       if (sourceName(path).startsWith('../') || isTest) continue
-      const other = sourceName(path).split('/')[0]
+      const other = directoryOf(path)
       if (other === directory || DIRECTORIES[other] === undefined) continue
       const lower = DIRECTORIES[other].layer < rules.layer
       if (!lower && !(rules.mayImport ?? []).includes(other))

@@ -1,6 +1,6 @@
-import type { SessionView } from '../../src/http/access/session-view.ts'
+import type { SessionView } from '../../src/admin/http/access/session-view.ts'
 import { useEffect, useState } from 'preact/hooks'
-import type { ClusterOverview } from '../../src/http/api/cluster.ts'
+import type { ClusterOverview } from '../../src/admin/http/api/cluster.ts'
 import { toApiError } from '../lib/api.ts'
 import { watchDevCluster } from '../lib/dev-cluster.ts'
 import { ClusterContext, verdictOf } from '../lib/cluster.ts'

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks'
-import type { LoginMethod } from '../../src/http/access/session-view.ts'
+import type { LoginMethod } from '../../src/admin/http/access/session-view.ts'
 import { toApiError } from '../lib/api.ts'
 import { visible } from '../lib/format.ts'
 import { logIn } from '../lib/session.ts'

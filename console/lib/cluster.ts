@@ -1,4 +1,4 @@
-import type { ClusterOverview } from '../../src/http/api/cluster.ts'
+import type { ClusterOverview } from '../../src/admin/http/api/cluster.ts'
 import { createContext } from 'preact'
 import { useContext } from 'preact/hooks'
 import type { Tone } from '../ui/index.ts'

@@ -1,5 +1,5 @@
 // Under `odradek dev`: follows the node processes, and moves the page to another node when its own node fails.
-import type { DevCluster } from '../../src/http/api/dev.ts'
+import type { DevCluster } from '../../src/admin/http/api/dev.ts'
 import { api, toApiError } from './api.ts'
 import { PATH_PREFIX } from './path-prefix.ts'
 import { Store } from './store.ts'

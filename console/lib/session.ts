@@ -1,4 +1,4 @@
-import type { Credentials, SessionView } from '../../src/http/access/session-view.ts'
+import type { Credentials, SessionView } from '../../src/admin/http/access/session-view.ts'
 import { api, type ApiError, toApiError, unauthorized } from './api.ts'
 import { failedAttempts } from './events.ts'
 import { Store, useStore } from './store.ts'

@@ -1,4 +1,4 @@
-import type { ThroughputEvent } from '../../src/http/api/throughput.ts'
+import type { ThroughputEvent } from '../../src/admin/http/api/throughput.ts'
 import { onEvent } from './events.ts'
 import { Store } from './store.ts'
 

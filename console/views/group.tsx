@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks'
-import type { Group, GroupDeletion } from '../../src/http/api/groups.ts'
+import type { Group, GroupDeletion } from '../../src/admin/http/api/groups.ts'
 import { api, apiPath } from '../lib/api.ts'
 import { useData } from '../lib/data.ts'
 import { count, duration, plural } from '../lib/format.ts'

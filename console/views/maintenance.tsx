@@ -1,5 +1,5 @@
-import type { BrokerList } from '../../src/http/api/brokers.ts'
-import type { Reassignments } from '../../src/http/api/reassignments.ts'
+import type { BrokerList } from '../../src/admin/http/api/brokers.ts'
+import type { Reassignments } from '../../src/admin/http/api/reassignments.ts'
 import { useData } from '../lib/data.ts'
 import { Loaded, Page } from '../ui/index.ts'
 import { Brokers } from './maintenance/brokers.tsx'

@@ -1,5 +1,5 @@
 import './overview.css'
-import type { ClusterOverview } from '../../src/http/api/cluster.ts'
+import type { ClusterOverview } from '../../src/admin/http/api/cluster.ts'
 import { useCluster, verdictOf } from '../lib/cluster.ts'
 import { useConnected } from '../lib/events.ts'
 import { count, plural } from '../lib/format.ts'

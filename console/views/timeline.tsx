@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks'
-import type { Timeline } from '../../src/http/api/timeline.ts'
+import type { Timeline } from '../../src/admin/http/api/timeline.ts'
 import { apiUrl } from '../lib/api.ts'
 import { useData } from '../lib/data.ts'
 import { count, dateTime } from '../lib/format.ts'

@@ -1,6 +1,6 @@
 import { useEffect, useState } from 'preact/hooks'
 import type { RecordExcerpt } from '../../src/admin/records/record-excerpt.ts'
-import type { ProducedRecord } from '../../src/http/api/records.ts'
+import type { ProducedRecord } from '../../src/admin/http/api/records.ts'
 import { apiPath } from '../lib/api.ts'
 import { bytes, count } from '../lib/format.ts'
 import { href, navigate, useLocation } from '../lib/router.ts'

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks'
-import type { Topic } from '../../src/http/api/topics.ts'
+import type { Topic } from '../../src/admin/http/api/topics.ts'
 import { apiPath } from '../lib/api.ts'
 import { useData } from '../lib/data.ts'
 import { plural } from '../lib/format.ts'

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks'
-import type { TopicList } from '../../src/http/api/topics.ts'
+import type { TopicList } from '../../src/admin/http/api/topics.ts'
 import { useData } from '../lib/data.ts'
 import { bytes, count, plural } from '../lib/format.ts'
 import { href, useLocation } from '../lib/router.ts'

@@ -1,7 +1,7 @@
 import { apis } from '../protocol/apis.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import type { DescribeAclsResponse } from '../protocol/messages/describe-acls.ts'
-import { ANY } from '../security/acls/acl-filter.ts'
+import { ANY } from '../network/security/acls/acl-filter.ts'
 import { type AclBinding, type AclFilter, type AclName, aclNames } from './acl-bindings.ts'
 import type { AdminClient } from './admin-client.ts'
 import { AdminError, check } from './admin-error.ts'

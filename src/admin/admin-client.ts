@@ -1,8 +1,8 @@
 import { addTo } from '../base/grouped.ts'
 import { type Millis, type NodeId, partitionName, type TopicPartition } from '../base/units.ts'
-import { Connections, type Endpoint, type RequestBody } from '../client/connections.ts'
-import { type Dialer, withDialer } from '../client/dialer.ts'
-import { PeerError, type PeerPorts } from '../client/peer.ts'
+import { Connections, type Endpoint, type RequestBody } from '../network/client/connections.ts'
+import { type Dialer, withDialer } from '../network/client/dialer.ts'
+import { PeerError, type PeerPorts } from '../network/client/peer.ts'
 import type { ClientSecurity } from '../config/client-security.ts'
 import { plaintext } from '../config/plaintext.ts'
 import { type Api, apis } from '../protocol/apis.ts'
@@ -13,7 +13,7 @@ import type { Message, Schema } from '../protocol/schema.ts'
 import { AdminError, brokerError, check, hasCode } from './admin-error.ts'
 import { bootstrapError, type BootstrapFailure, requestError } from './connection-errors.ts'
 
-export type { Endpoint } from '../client/connections.ts'
+export type { Endpoint } from '../network/client/connections.ts'
 
 export interface AdminClientOptions {
   /** Some brokers of the cluster, or some controllers for the APIs that controllers serve. */

@@ -1,6 +1,6 @@
 import { addressOf } from '../base/address.ts'
-import type { Endpoint } from '../client/connections.ts'
-import type { PeerError } from '../client/peer-error.ts'
+import type { Endpoint } from '../network/client/connections.ts'
+import type { PeerError } from '../network/client/peer-error.ts'
 import type { SecurityProtocol } from '../config/listeners.ts'
 import { AdminError } from './admin-error.ts'
 

@@ -1,7 +1,7 @@
 import type { OnBurst } from '../base/burst.ts'
-import type { MetadataObserver, ObservedCluster } from '../quorum/metadata-observer.ts'
-import type { QuorumEndpoint } from '../quorum/metadata-quorum.ts'
-import type { Handlers } from '../server/handlers.ts'
+import type { MetadataObserver, ObservedCluster } from '../metadata/quorum/metadata-observer.ts'
+import type { QuorumEndpoint } from '../metadata/quorum/metadata-quorum.ts'
+import type { Handlers } from '../network/server/handlers.ts'
 import type { LongAppendOptions } from './api/produce/long-appends.ts'
 
 /** Broker options that come from the embedding process rather than from the configuration. */

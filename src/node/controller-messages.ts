@@ -2,7 +2,7 @@ import type { LogEvent } from '../base/log-events.ts'
 import type { LogLevel } from '../base/ports.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { DirectoryIdentity } from '../log/checkpoints.ts'
-import type { ControllerStatus } from '../quorum/controller-status.ts'
+import type { ControllerStatus } from '../metadata/quorum/controller-status.ts'
 import type { Failure } from './failures.ts'
 
 /** The `workerData` of the controller thread. */

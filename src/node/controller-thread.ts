@@ -8,7 +8,7 @@ import { watchLoop } from './loop-watch.ts'
 import { prefetchPeerNames } from './names/peer-names.ts'
 import { createController } from './parts.ts'
 import { collectPeriodically } from './system/periodic-gc.ts'
-import { DescriptorBudget } from '../server/descriptor-budget.ts'
+import { DescriptorBudget } from '../network/server/descriptor-budget.ts'
 import { nodePorts } from './system/ports.ts'
 
 /** The entry point of the controller thread. It has its own event loop, so elections and heartbeats never wait behind client traffic. */

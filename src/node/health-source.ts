@@ -1,14 +1,14 @@
 import { NO_NODE, type Millis } from '../base/units.ts'
 import type { BrokerStatus } from '../broker/broker-status.ts'
-import { withDialer } from '../client/dialer.ts'
-import { Peer, PeerError, type PeerPorts } from '../client/peer.ts'
+import { withDialer } from '../network/client/dialer.ts'
+import { Peer, PeerError, type PeerPorts } from '../network/client/peer.ts'
 import { hasAuthorizer } from '../config/authorizer-configs.ts'
 import { controllerSecurity } from '../config/client-security.ts'
 import type { ServerConfig } from '../config/server-config.ts'
-import { type ControllerHealth, evaluate, type HealthCheck, type NodeHealth, type Reason } from '../http/health.ts'
+import { type ControllerHealth, evaluate, type HealthCheck, type NodeHealth, type Reason } from '../admin/http/health.ts'
 import { apis } from '../protocol/apis.ts'
 import { ErrorCode, errorName } from '../protocol/errors.ts'
-import type { ControllerStatus, QuorumStatus } from '../quorum/controller-status.ts'
+import type { ControllerStatus, QuorumStatus } from '../metadata/quorum/controller-status.ts'
 
 const describeQuorumTimeoutMs: Millis = 1_000
 

@@ -1,6 +1,6 @@
 import { httpsSettingsOf } from '../config/console-configs.ts'
 import type { ServerConfig } from '../config/server-config.ts'
-import type { HttpListenerDeps } from '../http/listener.ts'
+import type { HttpListenerDeps } from '../admin/http/listener.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
 import type { NodePorts } from './system/ports.ts'
 

@@ -2,7 +2,7 @@ import type { Entropy } from '../base/ports.ts'
 import type { Uuid } from '../base/units.ts'
 import { isNonRoutable, parseHostPort } from '../config/listeners.ts'
 import type { ServerConfig } from '../config/server-config.ts'
-import type { InitialVoter } from '../quorum/bootstrap-snapshot.ts'
+import type { InitialVoter } from '../metadata/quorum/bootstrap-snapshot.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
 
 /** `--standalone`, `--no-initial-controllers`, or the argument of `--initial-controllers`. */

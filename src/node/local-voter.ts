@@ -1,4 +1,4 @@
-import type { Voter } from '../raft/voters.ts'
+import type { Voter } from '../metadata/raft/voters.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
 import { readIdentity } from './log-directories.ts'
 import { loadServerConfig } from './server-properties.ts'

@@ -2,9 +2,9 @@ import type { Ports } from '../base/ports.ts'
 import type { BrokerNode } from '../broker/broker-node.ts'
 import type { BrokerNodeOptions } from '../broker/broker-options.ts'
 import type { ServerConfig, ZooKeeperConfig } from '../config/server-config.ts'
-import type { MetricWriter } from '../metrics/writer.ts'
-import type { ControllerNode } from '../quorum/controller-node.ts'
-import type { PortsWithEnsemble } from '../quorum/zookeeper/for-node.ts'
+import type { MetricWriter } from '../base/metrics/writer.ts'
+import type { ControllerNode } from '../controller/controller-node.ts'
+import type { PortsWithEnsemble } from '../metadata/zookeeper/quorum/for-node.ts'
 import type { ThreadStart } from './controller-messages.ts'
 import { suspendOptimizer } from './system/optimizer.ts'
 import type { NodePorts } from './system/ports.ts'
@@ -26,13 +26,16 @@ export interface NodePart extends MetricCollector {
 
 export async function createController(ports: Ports, start: ThreadStart): Promise<ControllerNode> {
   const [{ ControllerNode }, { configRules }] = await Promise.all([
-    import('../quorum/controller-node.ts'),
+    import('../controller/controller-node.ts'),
     import('../config/config-rules.ts'),
   ])
   const options = { ...start, rules: configRules(start.config.staticConfig) }
   const { zookeeper } = start.config
   if (zookeeper === null) return new ControllerNode(ports, options)
-  const [{ quorumFor }, withEnsemble] = await Promise.all([import('../quorum/zookeeper/for-node.ts'), withEnsembleDialer(ports, zookeeper)])
+  const [{ quorumFor }, withEnsemble] = await Promise.all([
+    import('../metadata/zookeeper/quorum/for-node.ts'),
+    withEnsembleDialer(ports, zookeeper),
+  ])
   return new ControllerNode(ports, { ...options, quorum: quorumFor(withEnsemble, start.config, zookeeper, start.identity.clusterId) })
 }
 
@@ -53,7 +56,7 @@ export async function createBroker(ports: NodePorts, config: ServerConfig, onFat
   const create = (all: BrokerNodeOptions): BrokerNode => ports.disk.descriptors.waitingIfShort(() => new BrokerNode(ports, config, all))
   if (zookeeper === null) return create(options)
   const [{ observerFor }, withEnsemble] = await Promise.all([
-    import('../quorum/zookeeper/for-node.ts'),
+    import('../metadata/zookeeper/quorum/for-node.ts'),
     withEnsembleDialer(ports, zookeeper),
   ])
   return create({ ...options, createObserver: (cluster) => observerFor(withEnsemble, config, zookeeper, cluster) })
@@ -62,7 +65,7 @@ export async function createBroker(ports: NodePorts, config: ServerConfig, onFat
 /** The ensemble's cluster id. An empty ensemble gets `proposed`. */
 export async function clusterIdOfEnsemble(ports: Ports, zookeeper: ZooKeeperConfig, proposed: string): Promise<string> {
   const [{ clusterIdFor }, withEnsemble] = await Promise.all([
-    import('../quorum/zookeeper/for-node.ts'),
+    import('../metadata/zookeeper/quorum/for-node.ts'),
     withEnsembleDialer(ports, zookeeper),
   ])
   return clusterIdFor(withEnsemble, zookeeper, proposed)

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { Prng } from '../base/prng.ts'
 import { METADATA_VERSION_LATEST } from '../metadata/metadata-version.ts'
 import { decodeRecord } from '../metadata/record-frame.ts'
-import { deriveKeys } from '../security/sasl/scram-keys.ts'
+import { deriveKeys } from '../network/security/sasl/scram-keys.ts'
 import { StartProblem } from './exit-codes.ts'
 import { scramRecords } from './scram-arguments.ts'
 

@@ -3,8 +3,8 @@ import { hasScram } from '../metadata/metadata-version.ts'
 import { newRecord } from '../metadata/new-record.ts'
 import { encodeRecord } from '../metadata/record-frame.ts'
 import type { UserScramCredentialRecord } from '../metadata/records/security.ts'
-import { scramMechanisms, scramMechanismTypes, storedKeysOf } from '../security/sasl/scram-credential.ts'
-import { deriveKeys, iterationsMax, iterationsMin } from '../security/sasl/scram-keys.ts'
+import { scramMechanisms, scramMechanismTypes, storedKeysOf } from '../network/security/sasl/scram-credential.ts'
+import { deriveKeys, iterationsMax, iterationsMin } from '../network/security/sasl/scram-keys.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
 
 const keys: readonly string[] = ['name', 'password', 'saltedpassword', 'salt', 'iterations']

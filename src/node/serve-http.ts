@@ -1,8 +1,8 @@
 import type { HostPort } from '../config/listeners.ts'
-import type { ConsoleNode } from '../http/api/context.ts'
-import { isConsoleRequest } from '../http/console-paths.ts'
-import { HttpListener, type HttpListenerDeps, type Respond } from '../http/listener.ts'
-import { routes, type ServedNode } from '../http/routes.ts'
+import type { ConsoleNode } from '../admin/http/api/context.ts'
+import { isConsoleRequest } from '../admin/http/console-paths.ts'
+import { HttpListener, type HttpListenerDeps, type Respond } from '../admin/http/listener.ts'
+import { routes, type ServedNode } from '../admin/http/routes.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
 import { bindAddressOf } from './names/system-lookup.ts'
 
@@ -23,7 +23,7 @@ export async function serveHttp(
       monitoring ??= routes(node, deps.log).fetch
       return monitoring(request, bindings)
     }
-    consoleApp ??= import('../http/console.ts').then(({ createConsole }) => createConsole(node).fetch)
+    consoleApp ??= import('../admin/http/console.ts').then(({ createConsole }) => createConsole(node).fetch)
     return (await consoleApp)(request, bindings)
   })
   const listen = async (port: number): Promise<number> => listener.listen({ host: await bindAddressOf(address.host), port })

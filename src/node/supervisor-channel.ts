@@ -1,5 +1,5 @@
 import type { Millis } from '../base/units.ts'
-import type { DevRequest, DevResponse, DevSupervisor, FromSupervisor, ToSupervisor } from '../http/dev-supervisor.ts'
+import type { DevRequest, DevResponse, DevSupervisor, FromSupervisor, ToSupervisor } from '../admin/http/dev-supervisor.ts'
 
 /** The supervisor responds from memory, unless it is suspended (Ctrl-Z). */
 const responseTimeoutMs: Millis = 5_000

@@ -1,6 +1,6 @@
 import { assert } from '../base/assert.ts'
 import type { Millis, NodeId, Offset, TopicPartition, Uuid } from '../base/units.ts'
-import type { Peer } from '../client/peer.ts'
+import type { Peer } from '../network/client/peer.ts'
 import { type Api, apis } from '../protocol/apis.ts'
 import { buildBatch } from '../protocol/records/batch-builder.ts'
 import { type DecodedRecord, decodeRecords } from '../protocol/records/records.ts'

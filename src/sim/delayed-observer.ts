@@ -1,7 +1,7 @@
 import type { Clock } from '../base/ports.ts'
 import type { Millis } from '../base/units.ts'
-import type { MetadataObserver } from '../quorum/metadata-observer.ts'
-import type { CommittedBatch, QuorumListener } from '../quorum/metadata-quorum.ts'
+import type { MetadataObserver } from '../metadata/quorum/metadata-observer.ts'
+import type { CommittedBatch, QuorumListener } from '../metadata/quorum/metadata-quorum.ts'
 
 /** Delivers committed batches `delayMs()` late and in order. Leader changes are not delayed, so the broker still finds the controller. */
 export function delayedObserver(observer: MetadataObserver, clock: Clock, delayMs: () => Millis): MetadataObserver {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { durablePointFileName } from '../quorum/durable-point.ts'
+import { durablePointFileName } from '../metadata/quorum/durable-point.ts'
 import { QuorumWorld } from './quorum-world.ts'
 
 const directory = (id: number): string => `/data/${id}/__cluster_metadata-0`

@@ -1,5 +1,5 @@
-import type { VoterChange } from '../raft/messages.ts'
-import { keyOf, supportedKraftVersions } from '../raft/voters.ts'
+import type { VoterChange } from '../metadata/raft/messages.ts'
+import { keyOf, supportedKraftVersions } from '../metadata/raft/voters.ts'
 import type { SimulatedNode } from './raft-simulated-node.ts'
 import type { RaftWorld } from './raft-world.ts'
 

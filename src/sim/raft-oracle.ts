@@ -1,7 +1,7 @@
 import { assert } from '../base/assert.ts'
 import { type Epoch, NO_UUID, type NodeId, type Offset } from '../base/units.ts'
-import type { VotersRecord } from '../raft/voter-history.ts'
-import type { ReplicaKey, VoterSet } from '../raft/voters.ts'
+import type { VotersRecord } from '../metadata/raft/voter-history.ts'
+import type { ReplicaKey, VoterSet } from '../metadata/raft/voters.ts'
 import { type Directory, type Entry, mixHash, type SimulatedNode, type Snapshot } from './raft-simulated-node.ts'
 
 /** Checks the invariants RAFT-1 to RAFT-17 with a global view of all nodes. Each assertion names its invariant. */

@@ -1,10 +1,10 @@
 import { assert } from '../base/assert.ts'
 import { type Epoch, NO_UUID, type NodeId, type Offset, type Uuid } from '../base/units.ts'
-import { type EpochStart, type LogOutline, type OffsetAndEpoch } from '../raft/log-shape.ts'
-import type { DurableState, LogLoss, WriteId } from '../raft/messages.ts'
-import type { Raft } from '../raft/raft.ts'
-import { bootstrapOffset, type VotersRecord } from '../raft/voter-history.ts'
-import type { ReplicaKey, VoterEndpoint, VoterSet } from '../raft/voters.ts'
+import { type EpochStart, type LogOutline, type OffsetAndEpoch } from '../metadata/raft/log-shape.ts'
+import type { DurableState, LogLoss, WriteId } from '../metadata/raft/messages.ts'
+import type { Raft } from '../metadata/raft/raft.ts'
+import { bootstrapOffset, type VotersRecord } from '../metadata/raft/voter-history.ts'
+import type { ReplicaKey, VoterEndpoint, VoterSet } from '../metadata/raft/voters.ts'
 
 /** A simulated Raft replica: its state machine, its clock, and its log both as written and as durable. */
 

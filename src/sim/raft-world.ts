@@ -11,11 +11,11 @@ import type {
   RaftRequest,
   RaftResponse,
   VoterChange,
-} from '../raft/messages.ts'
-import { kafkaTiming } from '../raft/peer-timeouts.ts'
-import { Raft } from '../raft/raft.ts'
-import { defaultTiming } from '../raft/roles.ts'
-import { bootstrapServerId, type ReplicaKey, supportedKraftVersions, VoterSet } from '../raft/voters.ts'
+} from '../metadata/raft/messages.ts'
+import { kafkaTiming } from '../metadata/raft/peer-timeouts.ts'
+import { Raft } from '../metadata/raft/raft.ts'
+import { defaultTiming } from '../metadata/raft/roles.ts'
+import { bootstrapServerId, type ReplicaKey, supportedKraftVersions, VoterSet } from '../metadata/raft/voters.ts'
 import { Oracle, votersOf } from './raft-oracle.ts'
 import { type Entry, SimulatedNode, type Snapshot, type StoreChange, votersRecordsOf } from './raft-simulated-node.ts'
 import type { SimulationOptions } from './raft-simulation-options.ts'

@@ -13,7 +13,7 @@ const commands = [
   'scripts/fuzz.mjs',
   'scripts/sabotage.mjs',
   'bench/profile.mjs',
-  'test/measure/size.mjs',
+  'test/performance/measure/size.mjs',
 ]
 
 /** @param {string} file @param {string} option */

@@ -12,11 +12,11 @@ import { temporaryDirectory, until } from '../rig/processes.mjs'
 const packagesAtStart = /^(commander|properties-file|@node-rs\/crc32.*|fs-native-extensions|require-addon|which-runtime|bare-.*)$/
 const lazyBuiltIns = ['node:http2']
 const lazySources = [
-  'dist/http/console.js',
+  'dist/admin/http/console.js',
   'dist/node/metrics/scraper.js',
   'dist/node/tls/tls-acceptor.js',
-  'dist/server/oauth/jwt-validator.js',
-  'dist/quorum/zookeeper/for-node.js',
+  'dist/network/server/oauth/jwt-validator.js',
+  'dist/metadata/zookeeper/quorum/for-node.js',
   'dist/cli/cluster/run.js',
   'dist/cli/dev/dev-command.js',
 ]
@@ -52,7 +52,7 @@ test('a plaintext node starts without the console, TLS, OAuth, ZooKeeper, regex 
   }
   const urls = readdirSync(coverage).flatMap((name) => JSON.parse(readFileSync(join(coverage, name), 'utf8')).result.map(({ url }) => url))
   const sources = urls.flatMap(sourcesOf)
-  for (const name of ['dist/broker/broker-node.js', 'dist/quorum/controller-node.js', 'dist/http/listener.js'])
+  for (const name of ['dist/broker/broker-node.js', 'dist/controller/controller-node.js', 'dist/admin/http/listener.js'])
     assert.ok(sources.includes(name), `the report covers ${name}`)
 
   const packages = new Set(urls.flatMap((url) => /.*\/node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(url)?.[1] ?? []))

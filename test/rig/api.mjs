@@ -1,7 +1,7 @@
 // A client of a node's HTTP API. It checks every successful response and every event against the declaration of its route.
 import assert from 'node:assert/strict'
 import * as v from 'valibot'
-import { apiRoutes } from '../../dist/http/api/routes.js'
+import { apiRoutes } from '../../dist/admin/http/api/routes.js'
 
 const eventTimeoutMs = 30_000
 

@@ -29,7 +29,7 @@ class Cluster {
     this.nodes = nodes
     this.ensemble = ensemble
     /**
-     * @type {import('../chaos/ensemble-proxies.mjs').EnsembleProxies | undefined} proxies between the nodes and the ensemble, for network
+     * @type {import('../system/chaos/ensemble-proxies.mjs').EnsembleProxies | undefined} proxies between the nodes and the ensemble, for network
      * partitions
      */
     this.ensembleProxies = undefined
@@ -236,7 +236,7 @@ class Cluster {
 
 /** @typedef {{ id: number, port: number, controllerPort: number }} Address */
 /**
- * A ZooKeeper ensemble whose servers can be killed (../zookeeper/ensemble.mjs).
+ * A ZooKeeper ensemble whose servers can be killed (../metadata/zookeeper/ensemble.mjs).
  * @typedef {{
  *   connect: string, members: readonly { clientPort: number }[], leader: () => Promise<number>, serve: () => Promise<void>, remove: () => Promise<void>,
  *   kill: (at: number) => Promise<void>, launch: (at: number) => void, pause: (at: number) => void, resume: (at: number) => void,
@@ -245,7 +245,7 @@ class Cluster {
 
 /** Starts a real ensemble. The import is dynamic so that KRaft tests do not load it. @returns {Promise<Ensemble>} */
 async function startOwnEnsemble() {
-  const { startEnsemble } = await import('../zookeeper/ensemble.mjs')
+  const { startEnsemble } = await import('../metadata/zookeeper/ensemble.mjs')
   return startEnsemble()
 }
 

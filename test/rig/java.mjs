@@ -1,4 +1,4 @@
-// Drives a Java process (test/java) that runs Kafka's own clients and tools, one command at a time.
+// Drives a Java process (test/rig/java) that runs Kafka's own clients and tools, one command at a time.
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -41,13 +41,13 @@ function commandLine(classPath = javaClassPath()) {
   return [...jvm, `-Dlog4j2.configurationFile=${log4j('log4j2.yaml')}`, '-cp', classPath]
 }
 
-/** The command line that runs a program of test/java. @param {string} name the main class @param {string[]} [flags] for the JVM */
+/** The command line that runs a program of test/rig/java. @param {string} name the main class @param {string[]} [flags] for the JVM */
 export const javaProgram = (name, flags = []) => [...commandLine(), ...flags, name]
 
-/** The command line that runs a program of test/java with the clients of Kafka 3.9. @param {string} name the main class */
+/** The command line that runs a program of test/rig/java with the clients of Kafka 3.9. @param {string} name the main class */
 export const java39Program = (name) => [...commandLine(javaClassPath(zkDataJars())), name]
 
-/** The command line that runs a Kafka Streams application of test/java/streams. @param {string} name the main class */
+/** The command line that runs a Kafka Streams application of test/rig/java/streams. @param {string} name the main class */
 export const streamsProgram = (name) => [...commandLine(streamsClassPath()), name]
 
 /**
@@ -64,7 +64,7 @@ export async function toolProcess(name, ...args) {
   return { status, out: texts[0] ?? '', err: texts[1] ?? '' }
 }
 
-/** Runs Kafka's DumpLogSegments synchronously. Needs Kafka's jars, but not test/java. @param {...string} args */
+/** Runs Kafka's DumpLogSegments synchronously. Needs Kafka's jars, but not test/rig/java. @param {...string} args */
 export function dumpLogSegments(...args) {
   const [java, ...options] = commandLine(join(jarsDirectory(), '*'))
   return spawnSync(java, [...options, tools['dump-log'], ...args], { encoding: 'utf8', maxBuffer: 1 << 29 })

@@ -9,9 +9,9 @@ import { fileURLToPath } from 'node:url'
 
 export const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))))
 export const kafkaVersion = '4.3.1'
-const javaDirectory = join(root, 'test', 'java')
-const goDirectory = join(root, 'test', 'go')
-const pythonDirectory = join(root, 'test', 'python')
+const javaDirectory = join(root, 'test', 'rig', 'java')
+const goDirectory = join(root, 'test', 'rig', 'go')
+const pythonDirectory = join(root, 'test', 'rig', 'python')
 const builds = join(root, '.build', 'peers')
 const cache = process.env.ODRADEK_PEERS ?? join(process.env.XDG_CACHE_HOME ?? join(homedir(), '.cache'), 'odradek-peers')
 const FETCH = 'run: node scripts/peers.mjs'
@@ -63,7 +63,7 @@ export const zkDataJars = () => process.env.KAFKA39_JARS ?? join(cache, 'zkdata-
 
 export const zkDataJarsComplete = () => process.env.KAFKA39_JARS !== undefined || existsSync(join(zkDataJars(), '.complete'))
 
-export const fetchZkDataJars = () => fetchWithMaven(join(root, 'test', 'zookeeper', 'zkdata', 'pom.xml'), zkDataJars())
+export const fetchZkDataJars = () => fetchWithMaven(join(root, 'test', 'metadata', 'zookeeper', 'zkdata', 'pom.xml'), zkDataJars())
 
 /** The directory of the jars of Kafka 4.4.0: KAFKA44_JARS, or the one that `scripts/peers.mjs --tier=full` fills. */
 export const kafka44Jars = () => process.env.KAFKA44_JARS ?? join(cache, 'test-jars-4.4.0')
@@ -124,7 +124,7 @@ export const classArchive = join(builds, `kafka-${kafkaVersion}.jsa`)
 export const classArchiveFlags =
   process.env.NODE_TEST_CONTEXT !== undefined && existsSync(classArchive) ? [`-XX:SharedArchiveFile=${classArchive}`, '-Xlog:cds*=off'] : []
 
-/** The class path of the programs in test/java/src. Recompiles them if their sources changed. @param {string} [jars] to run them with */
+/** The class path of the programs in test/rig/java/src. Recompiles them if their sources changed. @param {string} [jars] to run them with */
 export function javaClassPath(jars = jarsDirectory()) {
   const sources = filesBelow(join(javaDirectory, 'src'), '.java')
   const classes = buildOnce('java', sources, (out) =>
@@ -133,7 +133,7 @@ export function javaClassPath(jars = jarsDirectory()) {
   return [join(jars, '*'), classes].join(delimiter)
 }
 
-/** The class path of the Kafka Streams application in test/java/streams. Recompiles it if its sources changed. */
+/** The class path of the Kafka Streams application in test/rig/java/streams. Recompiles it if its sources changed. */
 export function streamsClassPath() {
   const sources = filesBelow(join(javaDirectory, 'streams'), '.java')
   const jars = [jarsDirectory(), streamsJars()].map((directory) => join(directory, '*')).join(delimiter)
@@ -141,7 +141,7 @@ export function streamsClassPath() {
   return [jars, classes].join(delimiter)
 }
 
-/** Builds the franz-go program in test/go if needed, and returns its path. */
+/** Builds the franz-go program in test/rig/go if needed, and returns its path. */
 export function franzBinary() {
   const sources = [...filesBelow(goDirectory, '.go'), join(goDirectory, 'go.mod'), join(goDirectory, 'go.sum')]
   const directory = buildOnce('go', sources, (out) =>
@@ -156,7 +156,7 @@ export function franzBinary() {
 /** Two versions of kafka-python cannot share a virtual environment, so the old one has its own requirements file. */
 export const oldPythonRequirements = 'requirements-old.txt'
 
-/** The Python of the virtual environment for a requirements file of test/python; undefined if scripts/peers.mjs has not created it. */
+/** The Python of the virtual environment for a requirements file of test/rig/python; undefined if scripts/peers.mjs has not created it. */
 export function python(requirements = 'requirements.txt') {
   const directory = pythonEnvironment(requirements)
   return existsSync(join(directory, '.complete')) ? join(directory, 'bin', 'python') : undefined
@@ -178,7 +178,7 @@ export function createPythonEnvironment(requirements = 'requirements.txt') {
   writeFileSync(join(directory, '.complete'), '')
 }
 
-/** The command line that runs a program of test/python. @param {string} program @param {...string} args */
+/** The command line that runs a program of test/rig/python. @param {string} program @param {...string} args */
 export const pythonProgram = (program, ...args) => [python() ?? 'python3', join(pythonDirectory, program), ...args]
 
 export const log4j = (file) => join(javaDirectory, file)

@@ -1,4 +1,4 @@
-// The entry points and types of odradek/testing. test/install runs the packed package under real test runners.
+// The entry points and types of odradek/testing. test/node/install runs the packed package under real test runners.
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'

@@ -1,4 +1,4 @@
-import type { GroupList as GroupPage } from '../../../src/http/api/groups.ts'
+import type { GroupList as GroupPage } from '../../../src/admin/http/api/groups.ts'
 import { useData } from '../../lib/data.ts'
 import { count } from '../../lib/format.ts'
 import { href } from '../../lib/router.ts'

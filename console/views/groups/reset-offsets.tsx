@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks'
-import type { OffsetReset } from '../../../src/http/api/groups.ts'
+import type { OffsetReset } from '../../../src/admin/http/api/groups.ts'
 import { api, apiPath } from '../../lib/api.ts'
 import { count, plural } from '../../lib/format.ts'
 import { ConfirmDialog, Notice, SelectField, Table, Text, TextField } from '../../ui/index.ts'

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks'
-import type { Broker, Drained, Restored } from '../../../src/http/api/brokers.ts'
+import type { Broker, Drained, Restored } from '../../../src/admin/http/api/brokers.ts'
 import { api } from '../../lib/api.ts'
 import { bytes, count, plural } from '../../lib/format.ts'
 import { href, navigate } from '../../lib/router.ts'

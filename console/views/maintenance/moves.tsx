@@ -1,5 +1,5 @@
 import { useMemo, useRef, useState } from 'preact/hooks'
-import type { Cancelled, Leftover, Reassignments, Throttled } from '../../../src/http/api/reassignments.ts'
+import type { Cancelled, Leftover, Reassignments, Throttled } from '../../../src/admin/http/api/reassignments.ts'
 import { api } from '../../lib/api.ts'
 import { useData } from '../../lib/data.ts'
 import { bytes, count, duration, plural } from '../../lib/format.ts'

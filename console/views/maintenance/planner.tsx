@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks'
-import type { Broker } from '../../../src/http/api/brokers.ts'
-import type { Applied, RebalancePlan } from '../../../src/http/api/reassignments.ts'
+import type { Broker } from '../../../src/admin/http/api/brokers.ts'
+import type { Applied, RebalancePlan } from '../../../src/admin/http/api/reassignments.ts'
 import { api } from '../../lib/api.ts'
 import { useData } from '../../lib/data.ts'
 import { bytes, count, plural } from '../../lib/format.ts'

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks'
-import type { ProducedRecord, ProduceImpact } from '../../../src/http/api/records.ts'
+import type { ProducedRecord, ProduceImpact } from '../../../src/admin/http/api/records.ts'
 import { api, apiPath } from '../../lib/api.ts'
 import { bytes } from '../../lib/format.ts'
 import { Button, Checkbox, ConfirmDialog, Dialog, SelectField, Text, TextField } from '../../ui/index.ts'

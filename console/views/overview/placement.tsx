@@ -1,5 +1,5 @@
 // One row per broker. A small cluster gets a cell for each replica, and a large one gets a bar of each broker's replicas by role.
-import type { ClusterOverview, Placement as Partition } from '../../../src/http/api/cluster.ts'
+import type { ClusterOverview, Placement as Partition } from '../../../src/admin/http/api/cluster.ts'
 import { grouped } from '../../../src/base/grouped.ts'
 import { count, plural } from '../../lib/format.ts'
 import { href } from '../../lib/router.ts'

@@ -1,4 +1,4 @@
-import type { ClusterOverview } from '../../../src/http/api/cluster.ts'
+import type { ClusterOverview } from '../../../src/admin/http/api/cluster.ts'
 import { count, duration } from '../../lib/format.ts'
 import { href } from '../../lib/router.ts'
 import { Badge, Card, type Column, Replicas, Table, Text } from '../../ui/index.ts'

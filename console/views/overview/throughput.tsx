@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks'
-import type { ThroughputEvent } from '../../../src/http/api/throughput.ts'
+import type { ThroughputEvent } from '../../../src/admin/http/api/throughput.ts'
 import { bytes, compact, time } from '../../lib/format.ts'
 import { useStore } from '../../lib/store.ts'
 import { samples } from '../../lib/throughput.ts'

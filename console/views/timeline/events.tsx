@@ -1,4 +1,4 @@
-import type { Incident } from '../../../src/http/api/timeline.ts'
+import type { Incident } from '../../../src/admin/http/api/timeline.ts'
 import { count, plural } from '../../lib/format.ts'
 import { href } from '../../lib/router.ts'
 import { Replicas, Text } from '../../ui/index.ts'

@@ -1,5 +1,5 @@
 import { useEffect, useMemo, useState } from 'preact/hooks'
-import type { Incident, Timeline } from '../../../src/http/api/timeline.ts'
+import type { Incident, Timeline } from '../../../src/admin/http/api/timeline.ts'
 import { duration } from '../../lib/format.ts'
 import { Badge } from '../../ui/index.ts'
 import './timeline.css'

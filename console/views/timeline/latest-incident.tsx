@@ -1,4 +1,4 @@
-import type { Timeline } from '../../../src/http/api/timeline.ts'
+import type { Timeline } from '../../../src/admin/http/api/timeline.ts'
 import { useData } from '../../lib/data.ts'
 import { dateTime } from '../../lib/format.ts'
 import { href } from '../../lib/router.ts'

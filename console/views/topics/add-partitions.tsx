@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks'
-import type { PartitionIncrease } from '../../../src/http/api/topic-changes.ts'
+import type { PartitionIncrease } from '../../../src/admin/http/api/topic-changes.ts'
 import { api, apiPath } from '../../lib/api.ts'
 import { count, plural } from '../../lib/format.ts'
 import { ConfirmDialog, Notice, TextField } from '../../ui/index.ts'

@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks'
-import type { ConfigAlteration } from '../../../src/http/api/topic-changes.ts'
-import type { TopicConfigs } from '../../../src/http/api/topics.ts'
+import type { ConfigAlteration } from '../../../src/admin/http/api/topic-changes.ts'
+import type { TopicConfigs } from '../../../src/admin/http/api/topics.ts'
 import { api, apiPath } from '../../lib/api.ts'
 import { useData } from '../../lib/data.ts'
 import { bytes, duration } from '../../lib/format.ts'

@@ -1,5 +1,5 @@
 import { useEffect, useState } from 'preact/hooks'
-import type { TopicCreation } from '../../../src/http/api/topic-changes.ts'
+import type { TopicCreation } from '../../../src/admin/http/api/topic-changes.ts'
 import { api } from '../../lib/api.ts'
 import { count, plural } from '../../lib/format.ts'
 import { href, navigate } from '../../lib/router.ts'

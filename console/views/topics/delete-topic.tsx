@@ -1,4 +1,4 @@
-import type { TopicDeletion } from '../../../src/http/api/topic-changes.ts'
+import type { TopicDeletion } from '../../../src/admin/http/api/topic-changes.ts'
 import { api, apiPath } from '../../lib/api.ts'
 import { bytes, count, plural } from '../../lib/format.ts'
 import { href, navigate } from '../../lib/router.ts'

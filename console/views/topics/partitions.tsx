@@ -1,4 +1,4 @@
-import type { Topic } from '../../../src/http/api/topics.ts'
+import type { Topic } from '../../../src/admin/http/api/topics.ts'
 import { bytes, count } from '../../lib/format.ts'
 import { Badge, Card, Replicas, Stat, Stats, Table } from '../../ui/index.ts'
 import { known, totalOf } from '../lists/known.tsx'

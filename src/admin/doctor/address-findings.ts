@@ -1,7 +1,7 @@
 import { addressOf } from '../../base/address.ts'
 import { isLoopbackHost } from '../../config/listeners.ts'
 import type { NodeId } from '../../base/units.ts'
-import type { Endpoint } from '../../client/connections.ts'
+import type { Endpoint } from '../../network/client/connections.ts'
 import type { SecurityProtocol } from '../../config/listeners.ts'
 import type { AdvertisedBroker, ProbeFailure, Responder } from './address-probe.ts'
 import type { Finding } from './findings.ts'

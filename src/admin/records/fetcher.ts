@@ -1,7 +1,7 @@
 import { addTo, grouped } from '../../base/grouped.ts'
 import { TimeSlices } from '../../base/time-slices.ts'
 import { type Millis, type NodeId, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
-import { VisibleBatches } from '../../client/visible-batches.ts'
+import { VisibleBatches } from '../../network/client/visible-batches.ts'
 import { apis } from '../../protocol/apis.ts'
 import { CodecUnavailableError, DecompressedTooLargeError } from '../../protocol/compression/outcomes.ts'
 import type { Pause } from '../../protocol/compression/work-budget.ts'

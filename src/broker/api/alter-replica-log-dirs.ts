@@ -1,4 +1,4 @@
-import type { Handler, ResponseDraftOf } from '../../server/handlers.ts'
+import type { Handler, ResponseDraftOf } from '../../network/server/handlers.ts'
 import type { BrokerContext } from './context.ts'
 
 type TopicResult = NonNullable<ResponseDraftOf<'alterReplicaLogDirs'>['results']>[number]

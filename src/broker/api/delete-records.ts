@@ -1,7 +1,7 @@
 import { DiskError } from '../../base/ports.ts'
 import type { Millis, Offset } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import type { Handler, RequestOf, ResponseDraftOf } from '../../server/handlers.ts'
+import type { Handler, RequestOf, ResponseDraftOf } from '../../network/server/handlers.ts'
 import type { BrokerContext, ServedPartition } from './context.ts'
 import { leaderPartition } from './partition-access.ts'
 import { isInternalTopic } from './topic-entries.ts'

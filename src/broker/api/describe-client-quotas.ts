@@ -1,8 +1,8 @@
-import { type Outcome, refused } from '../../controller/outcome.ts'
+import { type Outcome, refused } from '../../controller/state/outcome.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { type QuotaEntity, quotaEntityTypes } from '../../metadata/quotas-image.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import type { Handler, RequestOf } from '../../server/handlers.ts'
+import type { Handler, RequestOf } from '../../network/server/handlers.ts'
 
 type Component = RequestOf<'describeClientQuotas'>['components'][number]
 

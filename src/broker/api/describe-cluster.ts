@@ -1,6 +1,6 @@
 import { ErrorCode } from '../../protocol/errors.ts'
-import { accessOf } from '../../server/authorization/access.ts'
-import type { Handler, ResponseDraftOf } from '../../server/handlers.ts'
+import { accessOf } from '../../network/server/authorization/access.ts'
+import type { Handler, ResponseDraftOf } from '../../network/server/handlers.ts'
 import type { BrokerContext } from './context.ts'
 import { advertisedController, brokersOf, operationsOmitted } from './topic-entries.ts'
 

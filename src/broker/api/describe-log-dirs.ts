@@ -4,7 +4,7 @@ import { mergeLayers } from '../../config/layers.ts'
 import { hasCordonedDirectories } from '../../metadata/metadata-version.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { unreachableBrokersField } from '../../protocol/unreachable-brokers.ts'
-import type { Handler, RequestOf, ResponseDraftOf } from '../../server/handlers.ts'
+import type { Handler, RequestOf, ResponseDraftOf } from '../../network/server/handlers.ts'
 import type { BrokerContext, ServedDirectory, FutureReplica, ServedPartition } from './context.ts'
 
 type Result = NonNullable<ResponseDraftOf<'describeLogDirs'>['results']>[number]

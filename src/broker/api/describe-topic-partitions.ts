@@ -1,9 +1,9 @@
 import { NO_UUID } from '../../base/units.ts'
 import type { PartitionImage } from '../../metadata/partition-image.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { accessTable } from '../../security/acls/access-table.ts'
-import { accessOf } from '../../server/authorization/access.ts'
-import type { Handler, RequestOf, ResponseDraftOf } from '../../server/handlers.ts'
+import { accessTable } from '../../network/security/acls/access-table.ts'
+import { accessOf } from '../../network/server/authorization/access.ts'
+import type { Handler, RequestOf, ResponseDraftOf } from '../../network/server/handlers.ts'
 import type { BrokerContext } from './context.ts'
 import { absentTopicError, isInternalTopic, operationsOmitted, partitionEntry } from './topic-entries.ts'
 

@@ -1,4 +1,4 @@
-import type { FeatureVersions } from '../../server/api-versions.ts'
+import type { FeatureVersions } from '../../network/server/api-versions.ts'
 import { finalizedFeatures, supportedFeatures } from '../../metadata/supported-features.ts'
 import type { BrokerContext } from './context.ts'
 

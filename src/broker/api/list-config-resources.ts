@@ -1,6 +1,6 @@
 import { ResourceType } from '../../config/alter.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import type { Handler } from '../../server/handlers.ts'
+import type { Handler } from '../../network/server/handlers.ts'
 import type { BrokerContext } from './context.ts'
 import { brokersOf } from './topic-entries.ts'
 

@@ -4,7 +4,7 @@ import type { Offset } from '../../base/units.ts'
 import { OldFormatError } from '../../log/old-format.ts'
 import { CorruptLogError, type TimestampedOffset } from '../../log/outcomes.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import type { Handler, RequestOf, ResponseDraftOf } from '../../server/handlers.ts'
+import type { Handler, RequestOf, ResponseDraftOf } from '../../network/server/handlers.ts'
 import type { BrokerContext, ServedPartition } from './context.ts'
 import { leaderPartition } from './partition-access.ts'
 

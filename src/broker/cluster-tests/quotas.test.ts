@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { NO_UUID, type Uuid } from '../../base/units.ts'
-import type { Peer } from '../../client/peer.ts'
+import type { Peer } from '../../network/client/peer.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { batchHeaders } from '../../protocol/records/batch-header.ts'

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ClusterClient } from '../../client/cluster-client.ts'
+import { ClusterClient } from '../../network/client/cluster-client.ts'
 import { interBrokerSecurity } from '../../config/client-security.ts'
 import { requestMs, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld, type ClusterWorldOptions, type LogLine } from '../../sim/cluster-world.ts'

@@ -2,10 +2,18 @@ import { assert } from '../../base/assert.ts'
 import type { ContainedErrors } from '../../base/containment.ts'
 import type { DiskError, Log } from '../../base/ports.ts'
 import { type Millis, NEVER } from '../../base/units.ts'
-import type { ApiCommandOf, ApiReply, GroupApi, GroupCommand, GroupReply, GroupResponse, TransactionMarker } from '../../groups/commands.ts'
-import { GroupStateMachine, type GroupView } from '../../groups/group-state-machine.ts'
-import type { GroupLogRecord } from '../../groups/records/group-record.ts'
-import { refusedReply } from '../../groups/replies.ts'
+import type {
+  ApiCommandOf,
+  ApiReply,
+  GroupApi,
+  GroupCommand,
+  GroupReply,
+  GroupResponse,
+  TransactionMarker,
+} from '../../coordinators/groups/commands.ts'
+import { GroupStateMachine, type GroupView } from '../../coordinators/groups/group-state-machine.ts'
+import type { GroupLogRecord } from '../../coordinators/groups/records/group-record.ts'
+import { refusedReply } from '../../coordinators/groups/replies.ts'
 import type { AppendOrigin } from '../../log/append-plan.ts'
 import { type ClusterChanges, changedPartitions } from '../../metadata/changes.ts'
 import { ErrorCode } from '../../protocol/errors.ts'

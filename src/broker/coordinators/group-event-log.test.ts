@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import test from 'node:test'
-import type { GroupLogRecord } from '../../groups/records/group-record.ts'
+import type { GroupLogRecord } from '../../coordinators/groups/records/group-record.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
 import { GroupEventLog, groupLinesPerWindowMax, groupLineWindowMs } from './group-event-log.ts'
 

@@ -2,8 +2,8 @@ import type { LogEvent } from '../../base/log-events.ts'
 import { quoted } from '../../base/log-text.ts'
 import type { Clock, Log } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
-import type { GroupLogRecord } from '../../groups/records/group-record.ts'
-import type { GroupEvent, RemovalReason } from '../../groups/state.ts'
+import type { GroupLogRecord } from '../../coordinators/groups/records/group-record.ts'
+import type { GroupEvent, RemovalReason } from '../../coordinators/groups/state.ts'
 
 /** Clients decide how often groups change, so a broker writes at most this many lines per window, and counts the rest. */
 export const groupLinesPerWindowMax = 200

@@ -3,7 +3,7 @@ import { groupOverride } from '../../config/group-rules.ts'
 import { noLayer } from '../../config/layers.ts'
 import type { ConfigLayer, ServerConfig } from '../../config/server-config.ts'
 import type { StreamsGroupConfigs } from '../../config/streams-group-configs.ts'
-import type { ConsumerGroupConfig, GroupSettings, ShareGroupConfig, StreamsGroupConfig } from '../../groups/settings.ts'
+import type { ConsumerGroupConfig, GroupSettings, ShareGroupConfig, StreamsGroupConfig } from '../../coordinators/groups/settings.ts'
 
 /**
  * The settings of the group state machines. `groupVersion` is the finalized `group.version`; `recordBatchBytesMax` is `max.message.bytes`

@@ -1,6 +1,6 @@
 import type { Epoch } from '../../base/units.ts'
 import type { WriteTxnMarkersRequest, WriteTxnMarkersResponseDraft } from '../../protocol/messages/write-txn-markers.ts'
-import type { PreparedTransaction } from '../../transactions/commands.ts'
+import type { PreparedTransaction } from '../../coordinators/transactions/commands.ts'
 
 export interface MarkerSource {
   readonly transaction: PreparedTransaction

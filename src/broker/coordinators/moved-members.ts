@@ -1,6 +1,6 @@
 import type { Millis, NodeId } from '../../base/units.ts'
-import { PeerError } from '../../client/peer.ts'
-import { parseAssignment } from '../../groups/subscriptions/consumer-protocol.ts'
+import { PeerError } from '../../network/client/peer.ts'
+import { parseAssignment } from '../../coordinators/groups/subscriptions/consumer-protocol.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { BrokerRequests } from '../metadata/broker-channel.ts'

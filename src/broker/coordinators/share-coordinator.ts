@@ -5,10 +5,15 @@ import { SHARE_STATE_TOPIC } from '../../protocol/internal-topics.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { type BatchHeader, CODECS } from '../../protocol/records/batch-header.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
-import { failureReply, type ShareStateCommand, type ShareStateReply, type ShareStateRequest } from '../../share/state/commands.ts'
-import { decodeShareStateRecord, encodeShareStateRecord, type ShareStateRecord } from '../../share/state/records.ts'
-import { ShareStateMachine } from '../../share/state/share-state-machine.ts'
-import { coordinatorKeyOf } from '../../share/state/share-state.ts'
+import {
+  failureReply,
+  type ShareStateCommand,
+  type ShareStateReply,
+  type ShareStateRequest,
+} from '../../coordinators/share/state/commands.ts'
+import { decodeShareStateRecord, encodeShareStateRecord, type ShareStateRecord } from '../../coordinators/share/state/records.ts'
+import { ShareStateMachine } from '../../coordinators/share/state/share-state-machine.ts'
+import { coordinatorKeyOf } from '../../coordinators/share/state/share-state.ts'
 import type { ShareCoordinatorPort } from '../api/share/share-state-handlers.ts'
 import type { BrokerContext } from '../broker-context.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'

@@ -1,11 +1,11 @@
 import type { Log } from '../../base/ports.ts'
 import { quoted } from '../../base/log-text.ts'
 import { NO_OFFSET, type Uuid } from '../../base/units.ts'
-import type { ApiReply } from '../../groups/commands.ts'
-import { type StateChangeOutcome, withOutcome } from '../../groups/share/admin.ts'
-import type { CompleteShareStateChangeCommand, ShareStateChange, StateFailures } from '../../groups/share/state-change.ts'
+import type { ApiReply } from '../../coordinators/groups/commands.ts'
+import { type StateChangeOutcome, withOutcome } from '../../coordinators/groups/share/admin.ts'
+import type { CompleteShareStateChangeCommand, ShareStateChange, StateFailures } from '../../coordinators/groups/share/state-change.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
-import type { SharePartitionKey, StateResult } from '../../share/state/share-state.ts'
+import type { SharePartitionKey, StateResult } from '../../coordinators/share/state/share-state.ts'
 import type { Persister } from '../share/persister.ts'
 
 export interface ShareStateChangesDeps {

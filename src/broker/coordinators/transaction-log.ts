@@ -2,7 +2,7 @@ import type { Timestamp } from '../../base/units.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import type { BatchHeader } from '../../protocol/records/batch-header.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
-import { decodeTransactionRecord, encodeTransactionRecord, type TransactionRecord } from '../../transactions/records.ts'
+import { decodeTransactionRecord, encodeTransactionRecord, type TransactionRecord } from '../../coordinators/transactions/records.ts'
 
 /** Encodes the records as one batch of `__transaction_state`, which Kafka never compresses. */
 export function encodeTransactionBatch(records: readonly TransactionRecord[], timestamp: Timestamp): Buffer {

@@ -3,9 +3,9 @@ import { type Millis, NO_NODE, type NodeId } from '../../base/units.ts'
 import type { ApiName } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { markedAsIsolated } from '../../protocol/isolated-broker.ts'
-import { isNodeClientId } from '../../server/admission.ts'
-import { deniedResponse } from '../../server/authorization/denials.ts'
-import { type Handler, type Handlers, noResponse, type ResponseDraftOf } from '../../server/handlers.ts'
+import { isNodeClientId } from '../../network/server/admission.ts'
+import { deniedResponse } from '../../network/server/authorization/denials.ts'
+import { type Handler, type Handlers, noResponse, type ResponseDraftOf } from '../../network/server/handlers.ts'
 
 /** For this long, Metadata gets no response, so that running clients take their next metadata from a broker that knows the new leaders. */
 export const referralAfterMs: Millis = 5_000

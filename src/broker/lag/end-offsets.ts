@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/ports.ts'
 import { TimeSlices } from '../../base/time-slices.ts'
 import type { Epoch, Millis, NodeId, Offset, Uuid } from '../../base/units.ts'
-import { PeerError } from '../../client/peer.ts'
+import { PeerError } from '../../network/client/peer.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'

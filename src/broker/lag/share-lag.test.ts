@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { noStatePartitions } from '../../groups/share/state-partitions.ts'
-import { MetricWriter } from '../../metrics/writer.ts'
+import { noStatePartitions } from '../../coordinators/groups/share/state-partitions.ts'
+import { MetricWriter } from '../../base/metrics/writer.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import type { StateSummaryResult } from '../../share/state/share-state.ts'
+import type { StateSummaryResult } from '../../coordinators/share/state/share-state.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
 import { ShareLag, writeShareLag } from './share-lag.ts'
 

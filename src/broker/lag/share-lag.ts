@@ -1,11 +1,11 @@
 import type { Clock } from '../../base/ports.ts'
 import { TimeSlices } from '../../base/time-slices.ts'
 import type { Millis, Offset, Uuid } from '../../base/units.ts'
-import type { ShareGroup } from '../../groups/share/share-group.ts'
-import { shareGroupFamilies as families } from '../../metrics/families/share-groups.ts'
-import { labels, type MetricWriter } from '../../metrics/writer.ts'
+import type { ShareGroup } from '../../coordinators/groups/share/share-group.ts'
+import { shareGroupFamilies as families } from '../../base/metrics/families/share-groups.ts'
+import { labels, type MetricWriter } from '../../base/metrics/writer.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { coordinatorKeyOf, type SharePartitionKey, type StateSummaryResult } from '../../share/state/share-state.ts'
+import { coordinatorKeyOf, type SharePartitionKey, type StateSummaryResult } from '../../coordinators/share/state/share-state.ts'
 import type { Persister } from '../share/persister.ts'
 
 export type LaggingGroup = Pick<ShareGroup, 'groupId' | 'statePartitions'>

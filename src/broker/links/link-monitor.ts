@@ -1,11 +1,11 @@
 import { addressOf } from '../../base/address.ts'
 import { type Ports, type Timer, tlsFailedCode } from '../../base/ports.ts'
 import { type Millis, NEVER, type NodeId } from '../../base/units.ts'
-import type { Endpoint } from '../../client/connections.ts'
-import { Peer, PeerError } from '../../client/peer.ts'
+import type { Endpoint } from '../../network/client/connections.ts'
+import { Peer, PeerError } from '../../network/client/peer.ts'
 import { apis } from '../../protocol/apis.ts'
 import type { UnreachableBroker } from '../../protocol/unreachable-brokers.ts'
-import { LinkState, type ProbeResult } from '../../replication/link-state.ts'
+import { LinkState, type ProbeResult } from '../replication/link-state.ts'
 import type { MetadataView } from '../metadata/metadata-view.ts'
 
 /** A request is overdue this long after its expected wait, and again at each interval. */

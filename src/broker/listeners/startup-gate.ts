@@ -1,5 +1,5 @@
 import type { ApiName } from '../../protocol/apis.ts'
-import type { Handler, Handlers } from '../../server/handlers.ts'
+import type { Handler, Handlers } from '../../network/server/handlers.ts'
 
 /** Holds requests that arrive during startup, so that an early client is served as soon as the broker is ready. */
 export class StartupGate {

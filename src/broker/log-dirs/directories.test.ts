@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { bootstrapRecords } from '../../metadata/bootstrap-records.ts'
-import { writeBootstrap } from '../../quorum/bootstrap.ts'
+import { writeBootstrap } from '../../metadata/quorum/bootstrap.ts'
 import { batchOf, createTopic, produceRaw, requestMs, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
 import { DirectoryProblem } from './directories.ts'

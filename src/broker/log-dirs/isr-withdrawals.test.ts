@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { directory, TestController } from '../../controller/fixture.test.ts'
+import { directory, TestController } from '../../controller/state/fixture.test.ts'
 import { DIRECTORY_LOST } from '../../metadata/partition-image.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { FakeControllers } from '../../sim/fake-controllers.ts'

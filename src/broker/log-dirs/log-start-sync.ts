@@ -1,7 +1,7 @@
 import { grouped } from '../../base/grouped.ts'
 import { DiskError, type Ports } from '../../base/ports.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
-import { Peer, PeerError } from '../../client/peer.ts'
+import { Peer, PeerError } from '../../network/client/peer.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'

@@ -1,5 +1,5 @@
 import type { Millis, NodeId, Offset } from '../../base/units.ts'
-import { Peer, PeerError, type PeerPorts } from '../../client/peer.ts'
+import { Peer, PeerError, type PeerPorts } from '../../network/client/peer.ts'
 import type { Api } from '../../protocol/apis.ts'
 import type { Draft, Message, Schema } from '../../protocol/schema.ts'
 import type { LinkMonitor } from '../links/link-monitor.ts'

@@ -50,7 +50,7 @@ const readByName = [
 ]
 
 /** The code that could act on a setting. */
-const sources = ['broker', 'controller', 'groups', 'log', 'share']
+const sources = ['broker', 'controller/state', 'coordinators', 'log']
   .flatMap((name) => {
     const directory = new URL(`../../../src/${name}/`, import.meta.url)
     const files = readdirSync(directory, { recursive: true, encoding: 'utf8' }).filter((it) => /(?<!\.test)\.ts$/.test(it))

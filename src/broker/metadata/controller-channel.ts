@@ -1,11 +1,11 @@
 import type { Clock, Ports } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
-import type { PeerVersions } from '../../client/negotiation.ts'
-import { Peer, PeerError, type PeerErrorCode } from '../../client/peer.ts'
+import type { PeerVersions } from '../../network/client/negotiation.ts'
+import { Peer, PeerError, type PeerErrorCode } from '../../network/client/peer.ts'
 import type { Api } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Draft, Message, Schema } from '../../protocol/schema.ts'
-import type { QuorumEndpoint, QuorumLeader } from '../../quorum/metadata-quorum.ts'
+import type { QuorumEndpoint, QuorumLeader } from '../../metadata/quorum/metadata-quorum.ts'
 
 /** Backoff before retrying a request that found no active controller. A leader change ends it early. */
 const retryBackoffMs: Millis = 25

@@ -11,7 +11,7 @@ import {
   partitionTransitions,
 } from '../../metadata/history-entry.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
-import type { CommittedBatch, MetadataSnapshot, QuorumLeader } from '../../quorum/metadata-quorum.ts'
+import type { CommittedBatch, MetadataSnapshot, QuorumLeader } from '../../metadata/quorum/metadata-quorum.ts'
 import { PeerContacts } from './peer-contacts.ts'
 
 /** The history holds this many changes, of about 100 bytes each. An entry itself counts as `entryWeight` changes. */

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ErrorCode } from '../../protocol/errors.ts'
-import type { Handlers, RequestOf, ResponseDraftOf } from '../../server/handlers.ts'
+import type { Handlers, RequestOf, ResponseDraftOf } from '../../network/server/handlers.ts'
 import { FakeControllers } from '../../sim/fake-controllers.ts'
 import { ControllerChannel } from './controller-channel.ts'
 import { BrokerLifecycle, RegistrationRefusedError } from './lifecycle.ts'

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { NO_UUID, type Offset } from '../../base/units.ts'
 import { encodeRecord } from '../../metadata/record-frame.ts'
 import { newRecord } from '../../metadata/new-record.ts'
-import type { CommittedBatch } from '../../quorum/metadata-quorum.ts'
+import type { CommittedBatch } from '../../metadata/quorum/metadata-quorum.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
 import { MetadataLoader } from './metadata-loader.ts'
 

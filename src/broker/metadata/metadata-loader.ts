@@ -3,7 +3,7 @@ import type { Clock, Timer } from '../../base/ports.ts'
 import { TimeSlices } from '../../base/time-slices.ts'
 import { decodeRecord } from '../../metadata/record-frame.ts'
 import type { MetadataRecord } from '../../metadata/record-types.ts'
-import type { CommittedBatch } from '../../quorum/metadata-quorum.ts'
+import type { CommittedBatch } from '../../metadata/quorum/metadata-quorum.ts'
 import { burstPartitionsMin } from '../replicas/open-queue.ts'
 
 /**

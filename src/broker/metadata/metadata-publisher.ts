@@ -1,7 +1,7 @@
 import type { Log } from '../../base/ports.ts'
 import type { Offset } from '../../base/units.ts'
 import type { MetadataRecord } from '../../metadata/record-types.ts'
-import type { CommittedBatch, MetadataSnapshot } from '../../quorum/metadata-quorum.ts'
+import type { CommittedBatch, MetadataSnapshot } from '../../metadata/quorum/metadata-quorum.ts'
 import type { BrokerContext } from '../broker-context.ts'
 import type { GroupCoordinator } from '../coordinators/group-coordinator.ts'
 import type { StartupGate } from '../listeners/startup-gate.ts'

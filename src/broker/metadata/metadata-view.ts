@@ -9,8 +9,8 @@ import { ResourceType } from '../../metadata/configs-image.ts'
 import { ClusterImage } from '../../metadata/image.ts'
 import { decodeRecord } from '../../metadata/record-frame.ts'
 import type { MetadataRecord } from '../../metadata/record-types.ts'
-import type { MetadataSnapshot } from '../../quorum/metadata-quorum.ts'
-import { type AclLoader, aclLoaderFor } from '../../server/authorization/acl-loader.ts'
+import type { MetadataSnapshot } from '../../metadata/quorum/metadata-quorum.ts'
+import { type AclLoader, aclLoaderFor } from '../../network/server/authorization/acl-loader.ts'
 import { DeletedTopics } from './deleted-topics.ts'
 
 interface OffsetWaiter {

@@ -10,8 +10,8 @@ import { supportedFeatures } from '../../metadata/supported-features.ts'
 import { NO_OFFSET, type NodeId, type Timestamp } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { writeRequest } from '../../protocol/frames.ts'
-import type { BrokerView } from '../../replication/partition-replica.ts'
-import type { AliveBroker } from '../../znodes/registration.ts'
+import type { BrokerView } from '../replication/partition-replica.ts'
+import type { AliveBroker } from '../../metadata/zookeeper/znodes/registration.ts'
 
 /** This broker's heartbeat interval and lease. */
 export function sessionTimesOf(config: ServerConfig): SessionTimes {

@@ -1,6 +1,6 @@
 import { TimeSlices } from '../../base/time-slices.ts'
-import { brokerFamilies as families } from '../../metrics/families/broker.ts'
-import { labels, type MetricWriter } from '../../metrics/writer.ts'
+import { brokerFamilies as families } from '../../base/metrics/families/broker.ts'
+import { labels, type MetricWriter } from '../../base/metrics/writer.ts'
 import type { BrokerContext } from '../broker-context.ts'
 import type { LogDirManager } from '../log-dirs/log-dir-manager.ts'
 import type { LifecycleState } from '../metadata/lifecycle.ts'

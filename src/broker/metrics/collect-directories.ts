@@ -1,7 +1,7 @@
 import { DiskError } from '../../base/ports.ts'
-import { logFamilies as families } from '../../metrics/families/logs.ts'
-import { distributionOf } from '../../metrics/histogram.ts'
-import { labels, type MetricWriter } from '../../metrics/writer.ts'
+import { logFamilies as families } from '../../base/metrics/families/logs.ts'
+import { distributionOf } from '../../base/metrics/histogram.ts'
+import { labels, type MetricWriter } from '../../base/metrics/writer.ts'
 import type { BrokerContext } from '../broker-context.ts'
 import type { LogDirManager } from '../log-dirs/log-dir-manager.ts'
 

@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/ports.ts'
 import type { TimeSlices } from '../../base/time-slices.ts'
-import { trafficFamilies as families } from '../../metrics/families/traffic.ts'
-import { labels, type MetricWriter } from '../../metrics/writer.ts'
+import { trafficFamilies as families } from '../../base/metrics/families/traffic.ts'
+import { labels, type MetricWriter } from '../../base/metrics/writer.ts'
 import { type BrokerTraffic, trafficCounters } from './traffic.ts'
 
 const rates = [

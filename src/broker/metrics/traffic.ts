@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/ports.ts'
 import type { Millis, Uuid } from '../../base/units.ts'
-import { MovingRate } from '../../metrics/moving-rate.ts'
+import { MovingRate } from '../../base/metrics/moving-rate.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 
 const slots = {

@@ -5,7 +5,7 @@ import type { Millis, NodeId, Uuid } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { AlterPartitionResponse } from '../../protocol/messages/alter-partition.ts'
-import type { IsrResponse, PartitionEffect } from '../../replication/partition-replica.ts'
+import type { IsrResponse, PartitionEffect } from '../replication/partition-replica.ts'
 import { type ControllerChannel, NoControllerError } from '../metadata/controller-channel.ts'
 import type { HostedPartition } from './hosted-partition.ts'
 

@@ -11,14 +11,14 @@ import type { PartitionLog } from '../../log/partition-log.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { baseOffsetAt, batchHeaderBytes, lastOffsetAt } from '../../protocol/records/batch-header.ts'
 import { endTransactionBatch } from '../../protocol/records/control-batches.ts'
-import type { TouchKind } from '../../replication/fetch-sessions.ts'
+import type { TouchKind } from '../replication/fetch-sessions.ts'
 import {
   type PartitionAssignment,
   type PartitionEffect,
   type PartitionInput,
   PartitionReplica,
   type PartitionReplicaOptions,
-} from '../../replication/partition-replica.ts'
+} from '../replication/partition-replica.ts'
 import type { BrokerTraffic, Traffic } from '../metrics/traffic.ts'
 import { type DurableCallback, GroupCommit } from './group-commit.ts'
 import { type TransactionMarker, VerificationGuards } from './verification-guard.ts'

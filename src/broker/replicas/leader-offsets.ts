@@ -1,5 +1,5 @@
 import type { Epoch, Millis, NodeId, Offset } from '../../base/units.ts'
-import { type Peer, PeerError } from '../../client/peer.ts'
+import { type Peer, PeerError } from '../../network/client/peer.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { HostedPartition } from './hosted-partition.ts'

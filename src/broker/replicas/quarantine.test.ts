@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { TestController } from '../../controller/fixture.test.ts'
+import { TestController } from '../../controller/state/fixture.test.ts'
 import type { CorruptLogError } from '../../log/outcomes.ts'
 import { DIRECTORY_LOST, type PartitionImage } from '../../metadata/partition-image.ts'
 import { FakeControllers } from '../../sim/fake-controllers.ts'

@@ -3,12 +3,17 @@ import type { ContainedErrors } from '../../base/containment.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
 import { TurnoverMap } from '../../base/turnover-map.ts'
 import { type Epoch, type Millis, NO_EPOCH, NO_NODE, type NodeId } from '../../base/units.ts'
-import { PeerError } from '../../client/peer.ts'
+import { PeerError } from '../../network/client/peer.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { SHARE_STATE_TOPIC } from '../../protocol/internal-topics.ts'
-import { failureReply, type ShareStateReply, type ShareStateRequest } from '../../share/state/commands.ts'
-import { coordinatorKeyOf, type SharePartitionKey, type StateInitialization, type StateWrite } from '../../share/state/share-state.ts'
+import { failureReply, type ShareStateReply, type ShareStateRequest } from '../../coordinators/share/state/commands.ts'
+import {
+  coordinatorKeyOf,
+  type SharePartitionKey,
+  type StateInitialization,
+  type StateWrite,
+} from '../../coordinators/share/state/share-state.ts'
 import { partitionOfKey } from '../coordinators/partition-of-key.ts'
 import type { Persister } from './persister.ts'
 import type { StateRequestBatch } from './state-requests.ts'

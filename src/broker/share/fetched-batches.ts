@@ -10,7 +10,7 @@ import {
   recordsLogOverhead,
   transactionalBit,
 } from '../../protocol/records/batch-header.ts'
-import type { FetchedBatch, OffsetRange } from '../../share/partition/types.ts'
+import type { FetchedBatch, OffsetRange } from '../../coordinators/share/partition/types.ts'
 import type { CommittedRead } from '../api/fetch/committed-read.ts'
 
 /** A batch of a read, with its position: bytes [from, to) of `piece`. */

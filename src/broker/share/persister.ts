@@ -6,7 +6,7 @@ import type {
   StateResult,
   StateSummaryResult,
   StateWrite,
-} from '../../share/state/share-state.ts'
+} from '../../coordinators/share/state/share-state.ts'
 
 /**
  * Reads and writes the state of share-partitions at their share coordinators (Kafka's Persister). Errors are values. A call retries while

@@ -3,7 +3,7 @@ import { noLayer } from '../../config/layers.ts'
 import { type OffsetReset, parseOffsetReset } from '../../config/offset-reset.ts'
 import type { ConfigLayer } from '../../config/server-config.ts'
 import type { BoundedDefault, SharePartitionConfigs } from '../../config/share-partition-configs.ts'
-import type { SharePartitionSettings } from '../../share/partition/types.ts'
+import type { SharePartitionSettings } from '../../coordinators/share/partition/types.ts'
 import { clamped } from '../coordinators/group-settings.ts'
 
 /** The effective configuration of one share group on the leaders of its partitions. */

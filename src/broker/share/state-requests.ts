@@ -2,8 +2,8 @@ import { grouped } from '../../base/grouped.ts'
 import type { Millis, NodeId, Uuid } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { failureReply, type ShareStateReply, type ShareStateRequest, successReply } from '../../share/state/commands.ts'
-import { coordinatorKeyOf, type StateWrite } from '../../share/state/share-state.ts'
+import { failureReply, type ShareStateReply, type ShareStateRequest, successReply } from '../../coordinators/share/state/commands.ts'
+import { coordinatorKeyOf, type StateWrite } from '../../coordinators/share/state/share-state.ts'
 import type { BrokerRequests } from '../metadata/broker-channel.ts'
 
 type PartitionResult = Partial<Omit<ShareStateReply, 'errorCode'>> & { readonly partition: number; readonly errorCode: number }

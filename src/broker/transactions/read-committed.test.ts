@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Uuid } from '../../base/units.ts'
-import type { Peer } from '../../client/peer.ts'
+import type { Peer } from '../../network/client/peer.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ask, batchOf } from '../../sim/cluster-requests.ts'
 import { contentOf, follower, leader, limit, timestamp, transactional, transactionCluster } from './fixture.test.ts'

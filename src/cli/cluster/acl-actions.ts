@@ -1,7 +1,7 @@
 import { isIP } from 'node:net'
 import { type AclBinding, type AclName, aclNames, type AclSelection, bindingsOf, filtersOf } from '../../admin/acl-bindings.ts'
 import { createAcls, deleteAcls, listAcls } from '../../admin/acls.ts'
-import { CLUSTER_NAME, WILDCARD } from '../../security/acls/acl.ts'
+import { CLUSTER_NAME, WILDCARD } from '../../network/security/acls/acl.ts'
 import { type Context, usageError } from './context.ts'
 import { counted, table } from './output.ts'
 

@@ -1,4 +1,4 @@
-import type { Endpoint } from '../../client/connections.ts'
+import type { Endpoint } from '../../network/client/connections.ts'
 import { type ClientSecurity, parseClientProperties } from '../../config/client-security.ts'
 import { librdkafkaEntries, librdkafkaWarnings, withJavaNames } from '../../config/librdkafka-properties.ts'
 import { resolveClientReferences } from '../../config/references.ts'

@@ -1,7 +1,7 @@
 // The options that all cluster commands share. Every start of the program loads this file, so it imports only types from the rest.
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import type { Millis } from '../../base/units.ts'
-import type { Endpoint } from '../../client/connections.ts'
+import type { Endpoint } from '../../network/client/connections.ts'
 import { parseDuration } from '../option-parsers.ts'
 import type { Context } from './context.ts'
 

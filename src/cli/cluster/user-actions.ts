@@ -1,6 +1,6 @@
 import { deleteCredential, listUsers, setPassword } from '../../admin/users.ts'
-import { scramMechanisms } from '../../security/sasl/scram-credential.ts'
-import type { ScramMechanism } from '../../security/sasl/scram-keys.ts'
+import { scramMechanisms } from '../../network/security/sasl/scram-credential.ts'
+import type { ScramMechanism } from '../../network/security/sasl/scram-keys.ts'
 import { CommandError, type Context, usageError } from './context.ts'
 import { table } from './output.ts'
 import { readPassword } from './password.ts'

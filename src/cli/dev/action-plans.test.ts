@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { ActionPlan, NodeAction, NodeState } from '../../http/dev-supervisor.ts'
+import type { ActionPlan, NodeAction, NodeState } from '../../admin/http/dev-supervisor.ts'
 import { type ClusterFacts, planLoadAction, planNodeAction } from './action-plans.ts'
 
 /** Plans the action for node 1. */

@@ -1,5 +1,5 @@
 // The impact of the console's buttons, computed from the states of the node processes.
-import type { ActionPlan, DevNode, LoadStatus, NodeAction, NodeState } from '../../http/dev-supervisor.ts'
+import type { ActionPlan, DevNode, LoadStatus, NodeAction, NodeState } from '../../admin/http/dev-supervisor.ts'
 import { demoGroup, demoTopic, ordersPerSecond } from './load-settings.ts'
 
 export interface ClusterFacts {

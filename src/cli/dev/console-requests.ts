@@ -1,5 +1,5 @@
 import type { Millis } from '../../base/units.ts'
-import type { ActionPlan, DevRequest, DevResponse, DevStatus, NodeAction } from '../../http/dev-supervisor.ts'
+import type { ActionPlan, DevRequest, DevResponse, DevStatus, NodeAction } from '../../admin/http/dev-supervisor.ts'
 import { planLoadAction, planNodeAction } from './action-plans.ts'
 import type { LoadControl } from './load-control.ts'
 import { hasSignals, type NodeProcess } from './node-process.ts'

@@ -10,7 +10,7 @@ import { type ResolvedPosition, resolvePosition, selectPartitions } from '../../
 import { Producer } from '../../admin/records/producer.ts'
 import { createTopic } from '../../admin/topic-changes.ts'
 import type { Millis, Offset } from '../../base/units.ts'
-import type { LoadStatus } from '../../http/dev-supervisor.ts'
+import type { LoadStatus } from '../../admin/http/dev-supervisor.ts'
 import { systemPorts } from '../../node/system/ports.ts'
 import { ErrorCode, isRetriable } from '../../protocol/errors.ts'
 import { demoOrder, orderNumberOf } from './demo-orders.ts'

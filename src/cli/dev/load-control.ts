@@ -1,4 +1,4 @@
-import type { LoadStatus } from '../../http/dev-supervisor.ts'
+import type { LoadStatus } from '../../admin/http/dev-supervisor.ts'
 import type { DemoLoad } from './demo-load.ts'
 import type { EventPrinter } from './event-printer.ts'
 import type { Layout } from './layout.ts'

@@ -1,6 +1,6 @@
 import { exitCodes } from '../../node/exit-codes.ts'
 import type { EnsembleMember } from '../ensemble/launcher.ts'
-import { parseConnectString, ZooKeeperSettingError } from '../../zookeeper/connect-string.ts'
+import { parseConnectString, ZooKeeperSettingError } from '../../metadata/zookeeper/client/connect-string.ts'
 import { LayoutProblem } from './layout-problem.ts'
 
 /** Where the cluster keeps its metadata: in a KRaft quorum, in a ZooKeeper ensemble that `dev` starts, or in an existing ensemble. */

@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { closeSync, openSync } from 'node:fs'
-import type { DevRequest, DevResponse, FromSupervisor, NodeState, ToSupervisor } from '../../http/dev-supervisor.ts'
+import type { DevRequest, DevResponse, FromSupervisor, NodeState, ToSupervisor } from '../../admin/http/dev-supervisor.ts'
 import type { NodeLayout } from './layout.ts'
 
 /** A log event that a node sends to its parent over IPC (see node/system/log-lines.ts). */

@@ -1,5 +1,5 @@
 // The part of `odradek dev --secure` that talks to the nodes. It is imported lazily.
-import { ClusterClient } from '../../client/cluster-client.ts'
+import { ClusterClient } from '../../network/client/cluster-client.ts'
 import { type ClientSecurity, interBrokerSecurity, plaintext } from '../../config/client-security.ts'
 import { adminUser, clientMechanism } from '../../node/generated-security.ts'
 import { loadServerConfig } from '../../node/server-properties.ts'

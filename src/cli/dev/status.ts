@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
-import { withDialer } from '../../client/dialer.ts'
-import { Peer, PeerError, type PeerPorts } from '../../client/peer.ts'
+import { withDialer } from '../../network/client/dialer.ts'
+import { Peer, PeerError, type PeerPorts } from '../../network/client/peer.ts'
 import { logLinesFromEnvironment } from '../../node/system/log-lines.ts'
 import { systemPorts } from '../../node/system/ports.ts'
 import { apis } from '../../protocol/apis.ts'

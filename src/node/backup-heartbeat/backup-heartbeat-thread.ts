@@ -1,7 +1,7 @@
 import { parentPort, workerData } from 'node:worker_threads'
 import { assert } from '../../base/assert.ts'
 import { BackupHeartbeat } from '../../broker/metadata/backup-heartbeat.ts'
-import { withDialer } from '../../client/dialer.ts'
+import { withDialer } from '../../network/client/dialer.ts'
 import { sharedAddressCache } from '../names/shared-address-cache.ts'
 import { SystemClock } from '../system/clock.ts'
 import { SystemEntropy } from '../system/entropy.ts'

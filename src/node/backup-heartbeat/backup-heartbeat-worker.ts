@@ -6,7 +6,7 @@ import { encodeBackupHeartbeat, sessionTimesOf } from '../../broker/metadata/reg
 import type { Millis } from '../../base/units.ts'
 import { type ClientSecurity, controllerSecurity } from '../../config/client-security.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
-import type { QuorumEndpoint } from '../../quorum/metadata-quorum.ts'
+import type { QuorumEndpoint } from '../../metadata/quorum/metadata-quorum.ts'
 import { withSharedAddresses } from '../names/shared-address-cache.ts'
 import { diskActivity } from '../system/disk-activity.ts'
 import { WriteLoad } from './write-load.ts'

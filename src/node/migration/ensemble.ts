@@ -1,9 +1,9 @@
 import type { Millis } from '../../base/units.ts'
-import { sensitivePaths } from '../../znodes/paths.ts'
-import { explain } from '../../zookeeper/advice.ts'
-import { ZooKeeperClient, type ZooKeeperPorts } from '../../zookeeper/client.ts'
-import { parseConnectString } from '../../zookeeper/connect-string.ts'
-import { type ZooKeeper, ZooKeeperError } from '../../zookeeper/zookeeper.ts'
+import { sensitivePaths } from '../../metadata/zookeeper/znodes/paths.ts'
+import { explain } from '../../metadata/zookeeper/client/advice.ts'
+import { ZooKeeperClient, type ZooKeeperPorts } from '../../metadata/zookeeper/client/client.ts'
+import { parseConnectString } from '../../metadata/zookeeper/client/connect-string.ts'
+import { type ZooKeeper, ZooKeeperError } from '../../metadata/zookeeper/client/zookeeper.ts'
 import { exitCodes, StartProblem } from '../exit-codes.ts'
 
 export interface EnsembleAddress {

@@ -10,7 +10,7 @@ import {
   parseCleanShutdown,
   parseMetaPropertiesV0,
 } from '../../log/checkpoints.ts'
-import { MIGRATED_BROKER_EPOCH } from '../../znodes/kafka/cluster.ts'
+import { MIGRATED_BROKER_EPOCH } from '../../metadata/zookeeper/znodes/kafka/cluster.ts'
 import { exitCodes, StartProblem } from '../exit-codes.ts'
 import { directoriesOf, lockDirectories, metaPropertiesName, readIdentity } from '../log-directories.ts'
 

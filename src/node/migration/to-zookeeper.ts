@@ -3,16 +3,16 @@ import { sleep } from '../../base/time-slices.ts'
 import type { Millis } from '../../base/units.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { DirectoryIdentity } from '../../log/checkpoints.ts'
-import { hasKRaftAdvanced } from '../../quorum/zookeeper/kraft-progress.ts'
-import { MigrationQuorum } from '../../quorum/zookeeper/migration-quorum.ts'
+import { hasKRaftAdvanced } from '../../metadata/zookeeper/quorum/kraft-progress.ts'
+import { MigrationQuorum } from '../../metadata/zookeeper/quorum/migration-quorum.ts'
 import {
   type ClusterToWrite,
   type MigrationMarker,
   readMigrationMarker,
   MigrationTargetError,
   writeCluster,
-} from '../../quorum/zookeeper/write-cluster.ts'
-import { type ZooKeeper, ZooKeeperError } from '../../zookeeper/zookeeper.ts'
+} from '../../metadata/zookeeper/quorum/write-cluster.ts'
+import { type ZooKeeper, ZooKeeperError } from '../../metadata/zookeeper/client/zookeeper.ts'
 import { exitCodes, StartProblem } from '../exit-codes.ts'
 import { type EnsembleAddress, hasChroot, withEnsemble } from './ensemble.ts'
 import type { MigrationOptions } from './from-zookeeper.ts'

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { record } from '../../znodes/fixture.test.ts'
+import { record } from '../../metadata/zookeeper/znodes/fixture.test.ts'
 import { unenforcedIn } from './unenforced.ts'
 
 test('only ACLs without an authorizer are unenforced', () => {

@@ -2,7 +2,7 @@ import type { Clock } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
-import { parseConnectString } from '../../zookeeper/connect-string.ts'
+import { parseConnectString } from '../../metadata/zookeeper/client/connect-string.ts'
 import type { AddressCache } from './address-cache.ts'
 import { isHostName } from './system-lookup.ts'
 

@@ -4,7 +4,7 @@ import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { mock, test, type TestContext } from 'node:test'
-import { DescriptorBudget } from '../../server/descriptor-budget.ts'
+import { DescriptorBudget } from '../../network/server/descriptor-budget.ts'
 import { descriptorLimitReader, reportedLimit } from './descriptor-limit.ts'
 import { nodePorts } from './ports.ts'
 

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { DiskError, isOutOfFiles, type Log } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import { DescriptorShortage, type ShortageDeps } from '../../log/descriptors/descriptor-shortage.ts'
-import type { DescriptorBudget } from '../../server/descriptor-budget.ts'
+import type { DescriptorBudget } from '../../network/server/descriptor-budget.ts'
 import { diskError } from './disk-errors.ts'
 
 const sparesMax = 12

@@ -1,6 +1,6 @@
 import type { Log, Ports } from '../../base/ports.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
-import type { DescriptorBudget } from '../../server/descriptor-budget.ts'
+import type { DescriptorBudget } from '../../network/server/descriptor-budget.ts'
 import type { AddressCache } from '../names/address-cache.ts'
 import { sharedAddressCache } from '../names/shared-address-cache.ts'
 import { SystemClock } from './clock.ts'

@@ -1,7 +1,7 @@
 import type { GroupCoordinatorPort } from '../../broker/api/groups/context.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import type { ApiCommand, ApiCommandOf, GroupApi, GroupReply, GroupResponse } from '../../groups/commands.ts'
-import { refusedReply } from '../../groups/replies.ts'
+import type { ApiCommand, ApiCommandOf, GroupApi, GroupReply, GroupResponse } from '../../coordinators/groups/commands.ts'
+import { refusedReply } from '../../coordinators/groups/replies.ts'
 
 /** Group coordinators for handler tests. Records each command and responds from `stub`, by default with NOT_COORDINATOR. */
 export class FakeGroups implements GroupCoordinatorPort {

@@ -1,6 +1,6 @@
 import type { NodeId } from '../../base/units.ts'
-import { paths } from '../../znodes/paths.ts'
-import { brokerIdPath } from '../../znodes/registration.ts'
+import { paths } from '../../metadata/zookeeper/znodes/paths.ts'
+import { brokerIdPath } from '../../metadata/zookeeper/znodes/registration.ts'
 import { placeOf } from '../cluster-world.ts'
 import type { ModelEnsemble } from '../zookeeper/model-ensemble.ts'
 import type { EnsembleFaultKind, PlannedFault, Target } from './fault-kinds.ts'

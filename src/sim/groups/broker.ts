@@ -1,10 +1,15 @@
 import { assert } from '../../base/assert.ts'
 import { Prng } from '../../base/prng.ts'
 import { type Epoch, type Millis, type NodeId, type Timestamp, type Uuid } from '../../base/units.ts'
-import type { ApiCommand } from '../../groups/commands.ts'
-import { refusedReply } from '../../groups/replies.ts'
-import { defaultShareGroupConfig, defaultStreamsGroupConfig, type ConsumerGroupConfig, type GroupSettings } from '../../groups/settings.ts'
-import type { GroupsDeps } from '../../groups/state.ts'
+import type { ApiCommand } from '../../coordinators/groups/commands.ts'
+import { refusedReply } from '../../coordinators/groups/replies.ts'
+import {
+  defaultShareGroupConfig,
+  defaultStreamsGroupConfig,
+  type ConsumerGroupConfig,
+  type GroupSettings,
+} from '../../coordinators/groups/settings.ts'
+import type { GroupsDeps } from '../../coordinators/groups/state.ts'
 import { type CoordinatorBroker, type CoordinatorDeps, type ServedReply, SimulatedCoordinator } from './coordinator.ts'
 import type { GroupsOptions } from './options.ts'
 import type { LogCopy } from './replicated-log.ts'

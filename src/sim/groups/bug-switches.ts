@@ -1,8 +1,8 @@
 import type { Decision, Ticket } from '../../base/machine.ts'
 import type { Millis, Offset } from '../../base/units.ts'
-import type { GroupCommand, GroupReply } from '../../groups/commands.ts'
-import type { GroupLogRecord } from '../../groups/records/group-record.ts'
-import type { HostedStateMachine } from '../../state-machine/state-machine-host.ts'
+import type { GroupCommand, GroupReply } from '../../coordinators/groups/commands.ts'
+import type { GroupLogRecord } from '../../coordinators/groups/records/group-record.ts'
+import type { HostedStateMachine } from '../../base/state-machine/state-machine-host.ts'
 
 export type HostedGroups = HostedStateMachine<GroupCommand, GroupLogRecord, GroupReply>
 

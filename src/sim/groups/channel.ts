@@ -1,5 +1,5 @@
 import type { Millis } from '../../base/units.ts'
-import type { ApiCommand } from '../../groups/commands.ts'
+import type { ApiCommand } from '../../coordinators/groups/commands.ts'
 import type { SimulatedBroker } from './broker.ts'
 import type { ServedReply } from './coordinator.ts'
 import type { GroupsOptions } from './options.ts'

@@ -1,5 +1,5 @@
-import type { GroupReply } from '../../groups/commands.ts'
-import { GroupStateMachine } from '../../groups/group-state-machine.ts'
+import type { GroupReply } from '../../coordinators/groups/commands.ts'
+import { GroupStateMachine } from '../../coordinators/groups/group-state-machine.ts'
 import type { Request, Response } from './clients/link.ts'
 import type { Member } from './clients/member.ts'
 import type { SimulatedCoordinator } from './coordinator.ts'

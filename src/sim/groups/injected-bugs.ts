@@ -1,6 +1,6 @@
 import type { Millis } from '../../base/units.ts'
-import type { GroupCommand } from '../../groups/commands.ts'
-import type { GroupLogRecord } from '../../groups/records/group-record.ts'
+import type { GroupCommand } from '../../coordinators/groups/commands.ts'
+import type { GroupLogRecord } from '../../coordinators/groups/records/group-record.ts'
 import { type BugSwitches, noBugs, TamperedStateMachine, tampering, type Tampering } from './bug-switches.ts'
 import { drawOptions, type GroupKind, type GroupsOptions } from './options.ts'
 

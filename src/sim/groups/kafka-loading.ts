@@ -1,5 +1,5 @@
-import type { GroupLogRecord, GroupRecord, GroupValue } from '../../groups/records/group-record.ts'
-import { encodeGroupRecord } from '../../groups/records/record-bytes.ts'
+import type { GroupLogRecord, GroupRecord, GroupValue } from '../../coordinators/groups/records/group-record.ts'
+import { encodeGroupRecord } from '../../coordinators/groups/records/record-bytes.ts'
 import { checkRule } from './violation.ts'
 
 type GroupType = 'simple' | 'classic' | 'consumer' | 'share' | 'streams'

@@ -1,6 +1,6 @@
 import type { Millis } from '../../base/units.ts'
-import type { ApiCommand, GroupCommand } from '../../groups/commands.ts'
-import type { GroupLogRecord, GroupRecordOf } from '../../groups/records/group-record.ts'
+import type { ApiCommand, GroupCommand } from '../../coordinators/groups/commands.ts'
+import type { GroupLogRecord, GroupRecordOf } from '../../coordinators/groups/records/group-record.ts'
 import type { MemberIdentity } from './clients/member.ts'
 import type { GroupsOptions } from './options.ts'
 import type { Ownership } from './ownership.ts'

@@ -1,6 +1,6 @@
 import type { Millis, Timestamp } from '../../base/units.ts'
-import type { GroupCommand } from '../../groups/commands.ts'
-import type { GroupLogRecord, GroupRecordOf } from '../../groups/records/group-record.ts'
+import type { GroupCommand } from '../../coordinators/groups/commands.ts'
+import type { GroupLogRecord, GroupRecordOf } from '../../coordinators/groups/records/group-record.ts'
 import type { SimulatedBroker } from './broker.ts'
 import type { LogCopy } from './replicated-log.ts'
 import { type PartitionKey, partitionKey, type Shadow, type ShadowConsumer } from './shadow.ts'

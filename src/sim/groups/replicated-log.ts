@@ -1,8 +1,8 @@
 import { assert } from '../../base/assert.ts'
 import type { Prng } from '../../base/prng.ts'
 import type { Epoch, Millis, NodeId, Offset } from '../../base/units.ts'
-import type { GroupLogRecord, GroupRecord } from '../../groups/records/group-record.ts'
-import { decodeGroupRecord, encodeGroupRecord } from '../../groups/records/record-bytes.ts'
+import type { GroupLogRecord, GroupRecord } from '../../coordinators/groups/records/group-record.ts'
+import { decodeGroupRecord, encodeGroupRecord } from '../../coordinators/groups/records/record-bytes.ts'
 import { Shadow } from './shadow.ts'
 
 export interface StoredRecord {

@@ -1,6 +1,6 @@
 import type { Prng } from '../../base/prng.ts'
 import type { Uuid } from '../../base/units.ts'
-import type { GroupTopic, GroupTopics } from '../../groups/state.ts'
+import type { GroupTopic, GroupTopics } from '../../coordinators/groups/state.ts'
 import { type PartitionKey, partitionKey, splitKey } from './shadow.ts'
 
 export interface SimulatedTopic {

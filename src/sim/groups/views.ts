@@ -1,4 +1,4 @@
-import type { ApiCommand, GroupReply } from '../../groups/commands.ts'
+import type { ApiCommand, GroupReply } from '../../coordinators/groups/commands.ts'
 import { apis } from '../../protocol/apis.ts'
 import { decode, encode } from '../../protocol/codec.ts'
 import { ErrorCode } from '../../protocol/errors.ts'

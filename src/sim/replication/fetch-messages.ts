@@ -1,7 +1,7 @@
 import type { Offset } from '../../base/units.ts'
 import type { ErrorCode } from '../../protocol/errors.ts'
 import type { FetchRequest, FetchRequestDraft, FetchResponse } from '../../protocol/messages/fetch.ts'
-import type { FetchResponseBody, PartitionData } from '../../replication/fetch-sessions.ts'
+import type { FetchResponseBody, PartitionData } from '../../broker/replication/fetch-sessions.ts'
 
 /** The fetch response data for the single partition. */
 export function dataOf(errorCode: ErrorCode, highWatermark: Offset, records: Buffer): PartitionData {

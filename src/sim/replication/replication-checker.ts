@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import type { Millis, NodeId, Offset } from '../../base/units.ts'
-import type { PartitionEffect } from '../../replication/partition-replica.ts'
+import type { PartitionEffect } from '../../broker/replication/partition-replica.ts'
 import type { SimulatedBroker } from './simulated-broker.ts'
 import type { PartitionController, Proposal } from './partition-controller.ts'
 import { mix } from './simulated-log.ts'

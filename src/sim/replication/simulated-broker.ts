@@ -11,13 +11,13 @@ import {
   type PartitionResult,
   type TouchKind,
   type SessionPartition,
-} from '../../replication/fetch-sessions.ts'
-import { type BrokerView, type PartitionEffect, type PartitionInput, PartitionReplica } from '../../replication/partition-replica.ts'
-import { type FetchAction, ReplicaFetcher } from '../../replication/replica-fetcher.ts'
+} from '../../broker/replication/fetch-sessions.ts'
+import { type BrokerView, type PartitionEffect, type PartitionInput, PartitionReplica } from '../../broker/replication/partition-replica.ts'
+import { type FetchAction, ReplicaFetcher } from '../../broker/replication/replica-fetcher.ts'
 import { dataOf, toRequest, toResponse } from './fetch-messages.ts'
 import { entriesOf, SimulatedLog } from './simulated-log.ts'
 import type { Image, Proposal } from './partition-controller.ts'
-import { divergence, truncationOffset } from '../../replication/truncation.ts'
+import { divergence, truncationOffset } from '../../broker/replication/truncation.ts'
 
 export interface BrokerOptions {
   readonly replicaLagTimeMaxMs: Millis
@@ -50,7 +50,7 @@ interface DelayedFetch {
   readonly sendResponse: (response: FetchResponse) => void
 }
 
-/** A broker with one partition: the state machines of src/replication, an in-memory log and minimal glue code. */
+/** A broker with one partition: the state machines of src/broker/replication, an in-memory log and minimal glue code. */
 export class SimulatedBroker {
   readonly id: NodeId
   readonly log = new SimulatedLog()

@@ -1,5 +1,5 @@
 import type { Epoch, Offset } from '../../base/units.ts'
-import type { EpochEndOffset } from '../../replication/truncation.ts'
+import type { EpochEndOffset } from '../../broker/replication/truncation.ts'
 
 /** One record of a simulated log. `chain` hashes it and all earlier records, so one number compares two logs up to an offset. */
 export interface Entry {

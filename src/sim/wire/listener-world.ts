@@ -5,9 +5,9 @@ import { FrameAssembler } from '../../protocol/frame-assembler.ts'
 import { writeRequest } from '../../protocol/frames.ts'
 import { ManualClock } from '../manual-clock.ts'
 import { MemoryNetwork, type MemoryNetworkOptions } from '../memory-network.ts'
-import { apiVersionsHandler } from '../../server/api-versions.ts'
-import { type Handlers, handlerTable, type HandlerTable } from '../../server/handlers.ts'
-import { serve, type ServeOptions } from '../../server/serve.ts'
+import { apiVersionsHandler } from '../../network/server/api-versions.ts'
+import { type Handlers, handlerTable, type HandlerTable } from '../../network/server/handlers.ts'
+import { serve, type ServeOptions } from '../../network/server/serve.ts'
 
 interface Line {
   readonly level: LogLevel

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { type Acl, permissions } from '../../zookeeper/wire/records.ts'
+import { type Acl, permissions } from '../../metadata/zookeeper/client/wire/records.ts'
 
 export interface Identity {
   readonly scheme: string

@@ -1,11 +1,16 @@
 import { type BorrowedBytes, copyBytes } from '../../base/borrowed.ts'
 import type { Connection } from '../../base/ports.ts'
 import { FrameAssembler } from '../../protocol/frame-assembler.ts'
-import { type Response, writeResponse, writeEvent } from '../../zookeeper/wire/responses.ts'
-import { numberOf } from '../../zookeeper/wire/errors.ts'
-import { type ConnectRequest, passwordBytes, readConnectRequest, writeConnectResponse } from '../../zookeeper/wire/handshake.ts'
-import { readRequest, type Request, xids } from '../../zookeeper/wire/requests.ts'
-import type { ZooKeeperErrorCode } from '../../zookeeper/zookeeper.ts'
+import { type Response, writeResponse, writeEvent } from '../../metadata/zookeeper/client/wire/responses.ts'
+import { numberOf } from '../../metadata/zookeeper/client/wire/errors.ts'
+import {
+  type ConnectRequest,
+  passwordBytes,
+  readConnectRequest,
+  writeConnectResponse,
+} from '../../metadata/zookeeper/client/wire/handshake.ts'
+import { readRequest, type Request, xids } from '../../metadata/zookeeper/client/wire/requests.ts'
+import type { ZooKeeperErrorCode } from '../../metadata/zookeeper/client/zookeeper.ts'
 import { digestIdentity, type Identity, may } from './acls.ts'
 import type { ServerSettings } from './server-settings.ts'
 import type { Origin, Transaction } from './transaction.ts'

@@ -1,6 +1,6 @@
 import type { Prng } from '../../base/prng.ts'
 import type { Millis } from '../../base/units.ts'
-import { passwordBytes } from '../../zookeeper/wire/handshake.ts'
+import { passwordBytes } from '../../metadata/zookeeper/client/wire/handshake.ts'
 
 interface SessionRecord {
   readonly password: Buffer

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import type { ZNode, ZooKeeperErrorCode } from '../../zookeeper/zookeeper.ts'
+import type { ZNode, ZooKeeperErrorCode } from '../../metadata/zookeeper/client/zookeeper.ts'
 import type { ScenarioContext } from './scenario-context.ts'
 import type { Scenario } from './scenarios.ts'
 

@@ -1,8 +1,8 @@
 import type { Clock, Entropy, Network } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
-import { ZooKeeperClient, type ZooKeeperOptions } from '../../zookeeper/client.ts'
-import type { WatchEvent } from '../../zookeeper/wire/responses.ts'
-import type { SessionState } from '../../zookeeper/zookeeper.ts'
+import { ZooKeeperClient, type ZooKeeperOptions } from '../../metadata/zookeeper/client/client.ts'
+import type { WatchEvent } from '../../metadata/zookeeper/client/wire/responses.ts'
+import type { SessionState } from '../../metadata/zookeeper/client/zookeeper.ts'
 import { BreakableNetwork } from './breakable-network.ts'
 
 /** An ensemble under test: the model or a real one. */

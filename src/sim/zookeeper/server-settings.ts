@@ -1,5 +1,5 @@
-import type { Operation } from '../../zookeeper/wire/operations.ts'
-import type { Request } from '../../zookeeper/wire/requests.ts'
+import type { Operation } from '../../metadata/zookeeper/client/wire/operations.ts'
+import type { Request } from '../../metadata/zookeeper/client/wire/requests.ts'
 import type { Tree } from './tree.ts'
 
 /** A hard quota on a znode and its descendants, with `enforceQuota=true`. */

@@ -1,4 +1,4 @@
-import type { WatchEvent } from '../../zookeeper/wire/responses.ts'
+import type { WatchEvent } from '../../metadata/zookeeper/client/wire/responses.ts'
 
 interface Shown<T> {
   value: T

@@ -1,5 +1,5 @@
 import type { Timestamp } from '../../base/units.ts'
-import type { Response } from '../../zookeeper/wire/responses.ts'
+import type { Response } from '../../metadata/zookeeper/client/wire/responses.ts'
 import type { Effect } from './tree.ts'
 
 /** One entry of the transaction log. A rejected request gets an entry too, so that its response stays in order. */

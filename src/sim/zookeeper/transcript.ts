@@ -1,12 +1,12 @@
 import { Prng } from '../../base/prng.ts'
-import type { ZooKeeperOptions } from '../../zookeeper/client.ts'
+import type { ZooKeeperOptions } from '../../metadata/zookeeper/client/client.ts'
 import {
   type CreateMode,
   type ZNodeStat,
   ZooKeeperError,
   type ZooKeeperOperation,
   type ZooKeeperResult,
-} from '../../zookeeper/zookeeper.ts'
+} from '../../metadata/zookeeper/client/zookeeper.ts'
 import { type Ensemble, ScenarioContext, type RecordingClient } from './scenario-context.ts'
 
 const names = ['/a', '/b', '/a/c', '/a/d', '/a/c/e', '/b/f', '/', '/a/', 'x'] as const

@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.ts'
 import type { Timestamp } from '../../base/units.ts'
-import type { WatchEvent } from '../../zookeeper/wire/responses.ts'
-import type { Acl, Stat } from '../../zookeeper/wire/records.ts'
+import type { WatchEvent } from '../../metadata/zookeeper/client/wire/responses.ts'
+import type { Acl, Stat } from '../../metadata/zookeeper/client/wire/records.ts'
 
 /** An immutable znode, without its children. */
 export interface DataNode {

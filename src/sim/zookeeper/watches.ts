@@ -1,5 +1,5 @@
-import type { WatchEvent } from '../../zookeeper/wire/responses.ts'
-import type { WatchesToSet } from '../../zookeeper/wire/requests.ts'
+import type { WatchEvent } from '../../metadata/zookeeper/client/wire/responses.ts'
+import type { WatchesToSet } from '../../metadata/zookeeper/client/wire/requests.ts'
 import type { Tree } from './tree.ts'
 
 /** The watches of one connection (org.apache.zookeeper.server.watch.WatchManager). */

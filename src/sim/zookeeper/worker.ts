@@ -1,5 +1,5 @@
 import type { Prng } from '../../base/prng.ts'
-import { ZooKeeperError, type ZNodeStat } from '../../zookeeper/zookeeper.ts'
+import { ZooKeeperError, type ZNodeStat } from '../../metadata/zookeeper/client/zookeeper.ts'
 import { SessionView } from './session-view.ts'
 import type { ScenarioContext, RecordingClient } from './scenario-context.ts'
 import type { RegisterOperation, WorkloadHistory } from './workload-history.ts'

@@ -1,4 +1,4 @@
-import type { ConnectionContext } from '../../server/handlers.ts'
+import type { ConnectionContext } from '../../network/server/handlers.ts'
 
 /** Keeps the requests of one connection in order while a rule holds one of them back. */
 export class ConnectionOrder {

@@ -1,7 +1,7 @@
 import { NO_UUID } from '../../base/units.ts'
 import { type ApiName, apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { finalSessionEpoch } from '../../replication/session-epochs.ts'
+import { finalSessionEpoch } from '../../broker/replication/session-epochs.ts'
 import { type Failure, mergeResponses, type Selection, type Split, splitRequest } from '../../protocol/error-response.ts'
 import { entriesOf, type Layout, layoutOf, type Struct } from '../../protocol/response-layout.ts'
 

@@ -1,5 +1,5 @@
-import { finalSessionEpoch, initialSessionEpoch, noSessionId } from '../../replication/session-epochs.ts'
-import type { RequestOf } from '../../server/handlers.ts'
+import { finalSessionEpoch, initialSessionEpoch, noSessionId } from '../../broker/replication/session-epochs.ts'
+import type { RequestOf } from '../../network/server/handlers.ts'
 
 type FetchRequest = RequestOf<'fetch'>
 type FetchTopic = FetchRequest['topics'][number]

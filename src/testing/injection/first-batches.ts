@@ -1,7 +1,7 @@
 import { headerOrProblem } from '../../log/segments/batch.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import type { RequestOf } from '../../server/handlers.ts'
+import type { RequestOf } from '../../network/server/handlers.ts'
 import { mergeResponses } from '../../protocol/error-response.ts'
 import type { FailurePlan } from './failure-plan.ts'
 import { layoutOf } from '../../protocol/response-layout.ts'

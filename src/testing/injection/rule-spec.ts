@@ -1,6 +1,6 @@
 import { type Api, type ApiName, apis } from '../../protocol/apis.ts'
 import { ErrorCode, type ErrorName } from '../../protocol/errors.ts'
-import { isNodeClientId } from '../../server/admission.ts'
+import { isNodeClientId } from '../../network/server/admission.ts'
 import { ClusterError, suggestion } from '../cluster-error.ts'
 import type { InjectionRequest } from '../messages.ts'
 import { internalClientId } from '../worker/cluster-admin.ts'

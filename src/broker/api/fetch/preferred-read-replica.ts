@@ -1,6 +1,6 @@
 import { NO_NODE, type NodeId, type Offset } from '../../../base/units.ts'
 import { type BrokerImage, isActive } from '../../../metadata/brokers-image.ts'
-import type { FollowerProgress } from '../../../replication/follower-progress.ts'
+import type { FollowerProgress } from '../../replication/follower-progress.ts'
 
 export interface ConsumerLocation {
   /** `client.rack`; not empty. */

@@ -1,6 +1,6 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { accessOf } from '../../../server/authorization/access.ts'
-import type { Handler, RequestContext } from '../../../server/handlers.ts'
+import { accessOf } from '../../../network/server/authorization/access.ts'
+import type { Handler, RequestContext } from '../../../network/server/handlers.ts'
 import { operationsOmitted } from '../topic-entries.ts'
 import { groupCommand, isGroupId } from './group-command.ts'
 import { byPartition } from './by-partition.ts'

@@ -1,4 +1,4 @@
-import type { ApiCommandOf, GroupApi, GroupResponse, TransactionMarker } from '../../../groups/commands.ts'
+import type { ApiCommandOf, GroupApi, GroupResponse, TransactionMarker } from '../../../coordinators/groups/commands.ts'
 import type { ErrorCode } from '../../../protocol/errors.ts'
 import type { PartitionVerifier } from '../../transactions/partition-verifier.ts'
 import type { BrokerContext } from '../context.ts'

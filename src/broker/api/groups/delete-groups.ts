@@ -1,4 +1,4 @@
-import type { Handler } from '../../../server/handlers.ts'
+import type { Handler } from '../../../network/server/handlers.ts'
 import { groupCommand } from './group-command.ts'
 import { byPartition } from './by-partition.ts'
 import type { GroupHandlersContext } from './context.ts'

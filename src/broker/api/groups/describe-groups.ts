@@ -1,6 +1,6 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { accessOf } from '../../../server/authorization/access.ts'
-import type { Handler } from '../../../server/handlers.ts'
+import { accessOf } from '../../../network/server/authorization/access.ts'
+import type { Handler } from '../../../network/server/handlers.ts'
 import { operationsOmitted } from '../topic-entries.ts'
 import { groupCommand } from './group-command.ts'
 import { byPartition } from './by-partition.ts'

@@ -1,8 +1,8 @@
-import type { ApiCommandOf, GroupApi, GroupRequest, TopicRights } from '../../../groups/commands.ts'
+import type { ApiCommandOf, GroupApi, GroupRequest, TopicRights } from '../../../coordinators/groups/commands.ts'
 import { canonicalAddress } from '../../../protocol/inet-address.ts'
-import { accessTable } from '../../../security/acls/access-table.ts'
-import type { Access } from '../../../server/authorization/access.ts'
-import type { RequestContext } from '../../../server/handlers.ts'
+import { accessTable } from '../../../network/security/acls/access-table.ts'
+import type { Access } from '../../../network/server/authorization/access.ts'
+import type { RequestContext } from '../../../network/server/handlers.ts'
 
 /** Wraps a request in a command for the group coordinator. */
 export function groupCommand<K extends GroupApi>(api: K, request: GroupRequest<K>, context: RequestContext): ApiCommandOf<K> {

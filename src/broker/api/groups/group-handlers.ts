@@ -1,4 +1,4 @@
-import type { Handlers } from '../../../server/handlers.ts'
+import type { Handlers } from '../../../network/server/handlers.ts'
 import type { AutoTopicCreator } from '../auto-topics.ts'
 import { consumerGroupDescribeHandler } from './consumer-group-describe.ts'
 import { consumerGroupHeartbeatHandler } from './consumer-group-heartbeat.ts'

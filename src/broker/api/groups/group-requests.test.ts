@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import type { ApiCommand } from '../../../groups/commands.ts'
+import type { ApiCommand } from '../../../coordinators/groups/commands.ts'
 import { newRecord } from '../../../metadata/new-record.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'

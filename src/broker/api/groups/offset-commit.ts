@@ -1,7 +1,7 @@
 import { NO_UUID } from '../../../base/units.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import type { Handler, RequestOf, ResponseDraftOf } from '../../../server/handlers.ts'
+import type { Handler, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
 import { groupCommand } from './group-command.ts'
 import type { GroupHandlersContext } from './context.ts'
 

@@ -1,9 +1,9 @@
 import { NO_EPOCH, NO_OFFSET, NO_UUID, type Uuid } from '../../../base/units.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { accessTable } from '../../../security/acls/access-table.ts'
-import { accessOf } from '../../../server/authorization/access.ts'
-import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../../server/handlers.ts'
+import { accessTable } from '../../../network/security/acls/access-table.ts'
+import { accessOf } from '../../../network/server/authorization/access.ts'
+import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
 import { groupCommand } from './group-command.ts'
 import type { GroupHandlersContext } from './context.ts'
 

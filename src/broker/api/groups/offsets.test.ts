@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { NO_UUID } from '../../../base/units.ts'
-import type { ApiCommand } from '../../../groups/commands.ts'
+import type { ApiCommand } from '../../../coordinators/groups/commands.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { addTopic, contextOf, FakeBroker, roundTrip, topicId } from '../../../sim/broker/fake-broker.ts'

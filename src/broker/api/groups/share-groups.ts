@@ -1,6 +1,6 @@
 import { SHARE_VERSION } from '../../../metadata/supported-features.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import type { Handler } from '../../../server/handlers.ts'
+import type { Handler } from '../../../network/server/handlers.ts'
 import type { BrokerContext } from '../context.ts'
 import { describeModernGroups, undescribedGroup } from './consumer-group-describe.ts'
 import type { GroupHandlersContext } from './context.ts'

@@ -1,5 +1,5 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
-import type { Handler, RequestOf, ResponseDraftOf } from '../../../server/handlers.ts'
+import type { Handler, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
 import { groupCommand, isGroupId } from './group-command.ts'
 import type { GroupHandlersContext } from './context.ts'
 

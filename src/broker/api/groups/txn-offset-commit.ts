@@ -1,6 +1,6 @@
-import { txnOffsetCommitResponse } from '../../../groups/offsets/offset-commit.ts'
+import { txnOffsetCommitResponse } from '../../../coordinators/groups/offsets/offset-commit.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../../server/handlers.ts'
+import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
 import { OFFSETS_TOPIC } from '../../../protocol/internal-topics.ts'
 import type { VerificationOperation } from '../../transactions/partition-verifier.ts'
 import type { GroupHandlersContext } from './context.ts'

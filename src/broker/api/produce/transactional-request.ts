@@ -2,9 +2,9 @@ import { type Borrowed, viewBytes } from '../../../base/borrowed.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { attributesAtByte, batchHeaderBytes, type BatchHeader, transactionalBit } from '../../../protocol/records/batch-header.ts'
 import { headerOrProblem } from '../../../log/segments/batch.ts'
-import { accessTable } from '../../../security/acls/access-table.ts'
-import type { Access } from '../../../server/authorization/access.ts'
-import type { RequestOf } from '../../../server/handlers.ts'
+import { accessTable } from '../../../network/security/acls/access-table.ts'
+import type { Access } from '../../../network/server/authorization/access.ts'
+import type { RequestOf } from '../../../network/server/handlers.ts'
 
 export interface RequestRefusal {
   readonly error: ErrorCode

@@ -1,5 +1,5 @@
 import type { Millis } from '../../../base/units.ts'
-import { software } from '../../../client/negotiation.ts'
+import { software } from '../../../network/client/negotiation.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { NoControllerError } from '../../metadata/controller-channel.ts'
 import { waitAtMost } from '../bounded-waits.ts'

@@ -1,7 +1,7 @@
 import { copyBytes } from '../../../base/borrowed.ts'
 import type { Millis } from '../../../base/units.ts'
 import type { ApiName } from '../../../protocol/apis.ts'
-import { type Handler, type HandlerRequest, type Handlers, noResponse, type RequestContext } from '../../../server/handlers.ts'
+import { type Handler, type HandlerRequest, type Handlers, noResponse, type RequestContext } from '../../../network/server/handlers.ts'
 import { waitUntil } from '../bounded-waits.ts'
 import type { ForwardingContext } from '../forwarding.ts'
 import { MetadataCatchUp } from './metadata-catch-up.ts'

@@ -1,6 +1,6 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
-import type { Handler } from '../../../server/handlers.ts'
-import { closingEpoch } from '../../../share/sessions/share-sessions.ts'
+import type { Handler } from '../../../network/server/handlers.ts'
+import { closingEpoch } from '../../../coordinators/share/sessions/share-sessions.ts'
 import { acknowledgeAll, byTopic, leaderHintOf, leaderHintsFor, memberOf, type ShareRequestDeps } from './share-request.ts'
 
 /**

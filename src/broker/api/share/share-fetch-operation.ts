@@ -2,9 +2,14 @@ import { DiskError } from '../../../base/ports.ts'
 import { type Millis, NEVER } from '../../../base/units.ts'
 import { CorruptLogError } from '../../../log/outcomes.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import type { RequestContext, RequestOf } from '../../../server/handlers.ts'
-import { moveToEnd, type SessionPartition, type ShareSession, type TopicPartitionId } from '../../../share/sessions/share-sessions.ts'
-import type { StateResult } from '../../../share/state/share-state.ts'
+import type { RequestContext, RequestOf } from '../../../network/server/handlers.ts'
+import {
+  moveToEnd,
+  type SessionPartition,
+  type ShareSession,
+  type TopicPartitionId,
+} from '../../../coordinators/share/sessions/share-sessions.ts'
+import type { StateResult } from '../../../coordinators/share/state/share-state.ts'
 import type { Sleeper } from '../../replicas/wake-queue.ts'
 import type { Delivery, HostedSharePartition } from '../../share/hosted-share-partition.ts'
 import { consumerBytesMax, readFailureCode } from '../fetch/fetch-read.ts'

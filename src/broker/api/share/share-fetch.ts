@@ -1,7 +1,7 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
-import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../../server/handlers.ts'
-import { closingEpoch, openingEpoch, partitionKeyOf, type ShareSession } from '../../../share/sessions/share-sessions.ts'
-import type { StateResult } from '../../../share/state/share-state.ts'
+import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
+import { closingEpoch, openingEpoch, partitionKeyOf, type ShareSession } from '../../../coordinators/share/sessions/share-sessions.ts'
+import type { StateResult } from '../../../coordinators/share/state/share-state.ts'
 import { AcquireMode, type FetchedShare, ShareFetchOperation } from './share-fetch-operation.ts'
 import {
   acknowledgeAll,

@@ -1,7 +1,7 @@
 import type { Uuid } from '../../../base/units.ts'
-import type { Handlers } from '../../../server/handlers.ts'
-import type { ShareStateReply, ShareStateRequest } from '../../../share/state/commands.ts'
-import type { SharePartitionKey } from '../../../share/state/share-state.ts'
+import type { Handlers } from '../../../network/server/handlers.ts'
+import type { ShareStateReply, ShareStateRequest } from '../../../coordinators/share/state/commands.ts'
+import type { SharePartitionKey } from '../../../coordinators/share/state/share-state.ts'
 
 /** The handlers' view of the share coordinator. */
 export interface ShareCoordinatorPort {

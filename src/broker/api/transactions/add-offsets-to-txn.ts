@@ -1,4 +1,4 @@
-import type { Handler } from '../../../server/handlers.ts'
+import type { Handler } from '../../../network/server/handlers.ts'
 import type { GroupCoordinatorPort } from '../groups/context.ts'
 import type { TransactionCoordinatorPort } from './context.ts'
 

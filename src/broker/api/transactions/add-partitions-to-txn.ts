@@ -1,6 +1,6 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { AddPartitionsToTxnRequest, AddPartitionsToTxnResponseDraft } from '../../../protocol/messages/add-partitions-to-txn.ts'
-import type { Handler } from '../../../server/handlers.ts'
+import type { Handler } from '../../../network/server/handlers.ts'
 import type { TransactionCoordinatorPort } from './context.ts'
 
 type Transactions = AddPartitionsToTxnRequest['transactions']

@@ -5,7 +5,7 @@ import type {
   TransactionCommand,
   TransactionListing,
   TransactionResponses,
-} from '../../../transactions/commands.ts'
+} from '../../../coordinators/transactions/commands.ts'
 import type { ProducerIds } from '../producer-ids.ts'
 
 /** A command for one transactional id. */

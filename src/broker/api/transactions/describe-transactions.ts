@@ -1,4 +1,4 @@
-import type { Handler } from '../../../server/handlers.ts'
+import type { Handler } from '../../../network/server/handlers.ts'
 import type { TransactionCoordinatorPort } from './context.ts'
 
 /** DescribeTransactions (65), version 0. Each transactional id has its own error code. */

@@ -1,4 +1,4 @@
-import type { Handler } from '../../../server/handlers.ts'
+import type { Handler } from '../../../network/server/handlers.ts'
 import type { TransactionCoordinatorPort } from './context.ts'
 
 /** EndTxn (26), versions 0–5. The response follows the commit of the PrepareCommit or PrepareAbort record; the markers are written afterwards. */

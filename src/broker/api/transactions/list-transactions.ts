@@ -1,5 +1,5 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
-import type { Handler } from '../../../server/handlers.ts'
+import type { Handler } from '../../../network/server/handlers.ts'
 import type { TransactionCoordinatorPort } from './context.ts'
 
 /**

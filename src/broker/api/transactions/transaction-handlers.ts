@@ -1,4 +1,4 @@
-import type { Handlers } from '../../../server/handlers.ts'
+import type { Handlers } from '../../../network/server/handlers.ts'
 import type { GroupHandlersContext } from '../groups/context.ts'
 import { addOffsetsToTxnHandler } from './add-offsets-to-txn.ts'
 import { addPartitionsToTxnHandler } from './add-partitions-to-txn.ts'

@@ -1,5 +1,5 @@
 import { partitionName } from '../../../base/units.ts'
-import { PeerError } from '../../../client/peer.ts'
+import { PeerError } from '../../../network/client/peer.ts'
 import { deadLetterKeys as keys } from '../../../config/dead-letter-configs.ts'
 import { readSliceBytes, runInSlices } from '../../../log/run-in-slices.ts'
 import { apis } from '../../../protocol/apis.ts'

@@ -1,6 +1,6 @@
 import type { Prng } from '../../../base/prng.ts'
 import type { Millis } from '../../../base/units.ts'
-import { Peer } from '../../../client/peer.ts'
+import { Peer } from '../../../network/client/peer.ts'
 import { type Api, apis } from '../../../protocol/apis.ts'
 import { errorName } from '../../../protocol/errors.ts'
 import type { Draft, Message, Schema } from '../../../protocol/schema.ts'

@@ -1,5 +1,5 @@
 import type { Millis, NodeId } from '../../../base/units.ts'
-import { Peer } from '../../../client/peer.ts'
+import { Peer } from '../../../network/client/peer.ts'
 import { type Api, apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Draft, Message, Schema } from '../../../protocol/schema.ts'

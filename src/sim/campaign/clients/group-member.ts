@@ -1,6 +1,6 @@
 import type { Prng } from '../../../base/prng.ts'
 import { type Millis, type Offset, partitionName } from '../../../base/units.ts'
-import type { ClusterClient } from '../../../client/cluster-client.ts'
+import type { ClusterClient } from '../../../network/client/cluster-client.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isCoordinatorError } from '../../groups/clients/coordinator-errors.ts'

@@ -1,5 +1,5 @@
 import { type Millis, type Offset, partitionName } from '../../../base/units.ts'
-import type { ClusterClient } from '../../../client/cluster-client.ts'
+import type { ClusterClient } from '../../../network/client/cluster-client.ts'
 import { type CampaignClient, type ClientContext, sleep, prngFor, reasonOf } from './client.ts'
 
 const requestTimeoutMs: Millis = 3_000

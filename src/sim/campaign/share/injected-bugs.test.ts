@@ -1,8 +1,8 @@
 /** Each test breaks the share-partitions of a simulated cluster, and expects the checker to name the rule. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { SharePartition } from '../../../share/partition/share-partition.ts'
-import { AcknowledgeType } from '../../../share/partition/types.ts'
+import { SharePartition } from '../../../coordinators/share/partition/share-partition.ts'
+import { AcknowledgeType } from '../../../coordinators/share/partition/types.ts'
 import { runSeed } from '../run-seed.ts'
 import { drawShare } from './options.ts'
 

@@ -2,7 +2,7 @@ import { type Epoch, type NodeId, type Offset, partitionName } from '../../../ba
 import type { HostedPartition } from '../../../broker/replicas/hosted-partition.ts'
 import { type BatchAt, type BatchHeader, batchHeaders } from '../../../protocol/records/batch-header.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
-import { decodeTransactionRecord } from '../../../transactions/records.ts'
+import { decodeTransactionRecord } from '../../../coordinators/transactions/records.ts'
 import type { ClusterWorld } from '../../cluster-world.ts'
 import { wasCleaned } from '../compare-logs.ts'
 import { type CorruptionTracker, directoryOf } from '../corruption-tracker.ts'

@@ -1,5 +1,5 @@
 import type { Millis, NodeId } from '../../../base/units.ts'
-import { Peer, PeerError } from '../../../client/peer.ts'
+import { Peer, PeerError } from '../../../network/client/peer.ts'
 import { type Api, apis } from '../../../protocol/apis.ts'
 import { ErrorCode, isRetriable } from '../../../protocol/errors.ts'
 import type { Draft, Message, Schema } from '../../../protocol/schema.ts'

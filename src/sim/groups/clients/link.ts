@@ -1,5 +1,5 @@
 import type { Millis, NodeId } from '../../../base/units.ts'
-import type { ApiCommand, GroupApi, GroupReply } from '../../../groups/commands.ts'
+import type { ApiCommand, GroupApi, GroupReply } from '../../../coordinators/groups/commands.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { decode, encode } from '../../../protocol/codec.ts'
 import type { Draft, Message, Schema } from '../../../protocol/schema.ts'

@@ -10,7 +10,7 @@ import {
   type ZooKeeperListener,
   type ZooKeeperOperation,
   type ZooKeeperResult,
-} from '../../../zookeeper/zookeeper.ts'
+} from '../../../metadata/zookeeper/client/zookeeper.ts'
 import type { EnsembleClient, MemoryEnsemble, WatchEvent } from './ensemble.ts'
 
 /** The maximum request size. The server closes the connection of a client that exceeds it. */

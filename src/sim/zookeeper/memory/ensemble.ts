@@ -9,7 +9,7 @@ import {
   type ZooKeeperListener,
   type ZooKeeperOperation,
   type ZooKeeperResult,
-} from '../../../zookeeper/zookeeper.ts'
+} from '../../../metadata/zookeeper/client/zookeeper.ts'
 
 interface StoredZnode {
   data: Buffer

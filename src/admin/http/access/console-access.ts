@@ -1,0 +1,257 @@
+import { createHmac, randomBytes } from 'node:crypto'
+import { hostname, networkInterfaces } from 'node:os'
+import type { Timer } from '../../../base/ports.ts'
+import { hasAuthorizer } from '../../../config/authorizer-configs.ts'
+import { consoleListenerOf } from '../../../config/console-configs.ts'
+import { printable } from '../../../config/look-alikes.ts'
+import { usesSasl } from '../../../config/sasl-settings.ts'
+import { CLUSTER_NAME } from '../../../network/security/acls/acl.ts'
+import { userPrincipal } from '../../../network/security/principal.ts'
+import { AccessError } from './access-error.ts'
+import type { Caller } from './caller.ts'
+import { credentialsInBody, credentialsInHeader, sessionCookie, sessionIdOf } from './credentials.ts'
+import { type Connect, KafkaLogin, type KafkaLoginDeps } from './kafka-login.ts'
+import { type Identity, Logins, nameInLog, recheckMs } from './logins.ts'
+import {
+  addressOf,
+  checkContentType,
+  checkHost,
+  checkOrigin,
+  type ClientSocket,
+  isFromPage,
+  isLocal,
+  isLoopbackAddress,
+  securityHeaders,
+} from './request-checks.ts'
+import type { Credentials, SessionView } from './session-view.ts'
+import { type Session, Sessions } from './sessions.ts'
+
+export interface ConsoleAccessDeps extends KafkaLoginDeps {
+  /** Further origins to which the page may connect. */
+  readonly siblingOrigins?: () => readonly string[]
+}
+
+type Mode =
+  | { readonly kind: 'closed'; readonly reason: string }
+  | { readonly kind: 'anonymous'; readonly connect: Connect }
+  | { readonly kind: 'login'; readonly kafka: KafkaLogin }
+
+const secretBytes = 32
+const auditTextCharsMax = 2_000
+
+/**
+ * Decides who may use the console and its API, and as which Kafka user. The configuration selects one mode:
+ *
+ *  - `login`: a broker listener uses SASL. Every caller has credentials that this listener accepted within `recheckMs`.
+ *  - `anonymous`: the cluster does not restrict its clients. Callers are on this machine, unless a setting allows others.
+ *  - `closed`: the cluster restricts its clients in a way that a browser cannot satisfy. Nobody is admitted.
+ *
+ * The methods throw or reject with AccessError.
+ */
+export class ConsoleAccess {
+  private readonly deps: ConsoleAccessDeps
+  private readonly mode: Mode
+  private readonly hostNames: ReadonlySet<string>
+  private readonly logins: Logins
+  private readonly sessions: Sessions<Identity>
+  /** Keys the session ids of clients that send an Authorization header. */
+  private readonly headerKey = randomBytes(secretBytes)
+  /** Parallel requests with the same Authorization header share one login. */
+  private readonly headerLogins = new Map<string, Promise<Session<Identity>>>()
+
+  constructor(deps: ConsoleAccessDeps) {
+    const { config, ports } = deps
+    this.deps = deps
+    this.mode = modeOf(deps)
+    const own = [...config.advertisedListeners.map((it) => it.host), config.httpListener?.host ?? '']
+    this.hostNames = new Set(['localhost', hostname(), ...own, ...config.console.allowedHosts].map((it) => it.toLowerCase()))
+    this.logins = new Logins(ports)
+    this.sessions = new Sessions(ports.clock, config.console)
+  }
+
+  headers(): Record<string, string> {
+    return securityHeaders(this.deps.siblingOrigins?.() ?? [])
+  }
+
+  /** The first step for every page, asset and API request. Pages hold no data, so they need nothing more. */
+  screen(request: Request, socket: ClientSocket): void {
+    checkHost(request, this.hostNames)
+    checkOrigin(request, socket)
+    checkContentType(request)
+  }
+
+  /** The second step for an API request. */
+  async admit(request: Request, socket: ClientSocket): Promise<Caller> {
+    const mode = this.modeFor(request, socket)
+    const address = addressOf(socket)
+    if (mode.kind === 'closed') throw new AccessError('ACCESS_DENIED', mode.reason)
+    if (mode.kind === 'anonymous') return this.callerOf(request, address, mode.connect, null)
+    const session = await this.sessionOf(request, mode.kafka, address)
+    if (session === undefined)
+      throw new AccessError('SASL_AUTHENTICATION_FAILED', 'Log in, or send Kafka credentials in an Authorization header (Basic or Bearer).')
+    this.checkHostAcls(session.identity.user, address)
+    return this.callerOf(request, address, session.identity.connect, session)
+  }
+
+  /** Runs a change unless the console is read-only, and logs its outcome. `action` must hold no secret and no record contents. */
+  async change<T>({ user, address }: Pick<Caller, 'user' | 'address'>, action: () => string, run: () => T | Promise<T>): Promise<T> {
+    const { config, ports } = this.deps
+    const audit = (outcome: string): void => {
+      const text = printable(action().slice(0, auditTextCharsMax))
+      const message = `Console change by user ${nameInLog(user ?? 'ANONYMOUS')} from ${address}: ${text}: ${outcome}`
+      ports.log.write('info', 'console-change', message, { user: printable(user ?? 'ANONYMOUS'), address, outcome })
+    }
+    try {
+      if (config.console.isReadOnly) throw new AccessError('READ_ONLY', 'The console is read-only (odradek.console.read.only).')
+      const result = await run()
+      audit('OK')
+      return result
+    } catch (error) {
+      // An error message may quote a submitted value, so the line has only the code.
+      audit(error instanceof Error && 'code' in error && typeof error.code === 'string' ? error.code : 'UNKNOWN_SERVER_ERROR')
+      throw error
+    }
+  }
+
+  /** Serves `/api/v1/session`: GET describes the client's access, POST logs in, and DELETE logs out. */
+  async session(request: Request, socket: ClientSocket): Promise<Response> {
+    const { method } = request
+    if (!['GET', 'HEAD', 'POST', 'DELETE'].includes(method)) throw new AccessError('METHOD_NOT_ALLOWED', 'Use GET, POST or DELETE.')
+    const mode = this.modeFor(request, socket)
+    const view = (access: SessionView['access'], user: string | null = null): SessionView => ({
+      access,
+      user,
+      methods: mode.kind === 'login' ? mode.kafka.methods : [],
+      readOnly: this.deps.config.console.isReadOnly,
+      reason: mode.kind === 'closed' ? mode.reason : null,
+    })
+    if (mode.kind !== 'login') {
+      if (method !== 'POST') return Response.json(view(mode.kind === 'closed' ? 'refused' : 'open'))
+      if (mode.kind === 'closed') throw new AccessError('ACCESS_DENIED', mode.reason)
+      throw new AccessError('INVALID_REQUEST', 'The cluster does not use SASL, so the console needs no login.')
+    }
+    const address = addressOf(socket)
+    if (method !== 'POST' && method !== 'DELETE') {
+      const session = await this.sessionOf(request, mode.kafka, address).catch((error: unknown) => {
+        // The page sends no Authorization header, so a refused one belongs to a proxy. The user needs the login form.
+        if (error instanceof AccessError && error.status < 500 && isFromPage(request)) return undefined
+        throw error
+      })
+      return Response.json(session === undefined ? view('login-required') : view('logged-in', session.identity.user))
+    }
+    const id = randomBytes(secretBytes).toString('base64url')
+    const session = method === 'POST' ? await this.logIn(id, mode.kafka, await credentialsInBody(request), address) : null
+    this.sessions.end(sessionIdOf(request) ?? '')
+    const isSecure = socket.encrypted === true || request.headers.get('origin')?.startsWith('https:') === true
+    const headers = { 'Set-Cookie': sessionCookie(request, session?.id ?? null, isSecure) }
+    return Response.json(session === null ? view('login-required') : view('logged-in', session.identity.user), { headers })
+  }
+
+  /** The mode for one client: closed if it may not connect from where it is. */
+  private modeFor(request: Request, socket: ClientSocket): Mode {
+    const { mode } = this
+    const { allowsRemoteAnonymous, allowsPlaintextLogin } = this.deps.config.console
+    if (isLocal(request, socket)) return mode
+    if (mode.kind === 'anonymous' && !allowsRemoteAnonymous) {
+      const reason =
+        'Without SASL, the console serves only clients on the machine of the broker. Use an SSH tunnel, configure SASL, ' +
+        'or set odradek.console.allow.remote.anonymous=true to give full access to everyone who can reach this port.'
+      return { kind: 'closed', reason }
+    }
+    if (mode.kind === 'login' && socket.encrypted !== true && !allowsPlaintextLogin) {
+      const reason =
+        'A login over plain HTTP would expose the password to the network. Set odradek.http.ssl.enable=true, ' +
+        'or odradek.console.allow.plaintext.login=true if a proxy provides HTTPS.'
+      return { kind: 'closed', reason }
+    }
+    return mode
+  }
+
+  private async logIn(id: string, kafka: KafkaLogin, credentials: Credentials, address: string): Promise<Session<Identity>> {
+    const identity = await this.logins.logIn(kafka.candidates(credentials), address)
+    this.checkHostAcls(identity.user, address)
+    return this.sessions.start(id, identity)
+  }
+
+  private async sessionOf(request: Request, kafka: KafkaLogin, address: string): Promise<Session<Identity> | undefined> {
+    // The cookie comes first, because a proxy with its own login adds an Authorization header to every request.
+    const ofCookie = await this.validSession(sessionIdOf(request) ?? '')
+    if (ofCookie !== undefined) return ofCookie
+    const credentials = credentialsInHeader(request)
+    if (credentials === null) return undefined
+    // A cookie cannot hold the colon. With the address in the id, a guess from elsewhere cannot skip the limits on logins.
+    const id = `${address}:${createHmac('sha256', this.headerKey).update(JSON.stringify(credentials)).digest('base64url')}`
+    const session = await this.validSession(id)
+    if (session !== undefined) return session
+    const login = this.headerLogins.get(id) ?? this.logIn(id, kafka, credentials, address).finally(() => this.headerLogins.delete(id))
+    this.headerLogins.set(id, login)
+    return login
+  }
+
+  private async validSession(id: string): Promise<Session<Identity> | undefined> {
+    const session = this.sessions.use(id)
+    if (session === undefined) return undefined
+    if (!(await this.logins.isValid(session.identity))) this.sessions.end(id)
+    return session.ended.aborted ? undefined : session
+  }
+
+  /** Brokers see this node's address instead of the browser's. A user whom that could give more rights is refused. */
+  private checkHostAcls(user: string, address: string): void {
+    const authorizer = this.deps.broker()?.security.authorizer
+    const requester = { principal: userPrincipal(user), clientHost: address }
+    if (authorizer?.mayGainThrough(requester, isOwnAddress) !== true) return
+    throw new AccessError(
+      'ACCESS_DENIED',
+      "ACLs for specific hosts apply to this user, and the console connects from the broker's address, which could bypass them. " +
+        'Use the command line, or a user whose ACLs apply to all hosts.',
+    )
+  }
+
+  private callerOf(request: Request, address: string, connect: Connect, session: Session<Identity> | null): Caller {
+    const { ports, config, broker } = this.deps
+    const controller = new AbortController()
+    const admin = connect(controller.signal)
+    const user = session?.identity.user ?? null
+    const causes = session === null ? [request.signal] : [request.signal, session.ended]
+    let timer: Timer | undefined
+    const release = (): void => {
+      timer?.cancel()
+      for (const cause of causes) cause.removeEventListener('abort', release)
+      controller.abort()
+    }
+    // A stream must not outlast the credentials with which it began.
+    const recheckLater = ({ id, identity }: Session<Identity>): void => {
+      const recheck = async (): Promise<void> => {
+        const current = await this.validSession(id)
+        this.checkHostAcls(identity.user, address)
+        if (current !== undefined && !controller.signal.aborted) recheckLater(current)
+      }
+      timer = ports.clock.after(recheckMs, () => void recheck().catch(release))
+    }
+    for (const cause of causes) cause.addEventListener('abort', release)
+    if (session !== null) recheckLater(session)
+    if (causes.some((it) => it.aborted)) release()
+    const requester = { principal: userPrincipal(user ?? 'ANONYMOUS'), clientHost: address }
+    const isRestricted = hasAuthorizer(config)
+    const may: Caller['may'] = (operation, resource, name) =>
+      !isRestricted || broker()?.security.authorizer?.allows(requester, operation, resource, name) === true
+    const mayDescribeCluster = (): boolean => may('DESCRIBE', 'Cluster', CLUSTER_NAME)
+    return { user, address, admin, signal: controller.signal, createAdmin: connect, may, mayDescribeCluster, release }
+  }
+}
+
+function modeOf(deps: KafkaLoginDeps): Mode {
+  const listener = consoleListenerOf(deps.config)
+  if ('problem' in listener) return { kind: 'closed', reason: listener.problem }
+  const kafka = new KafkaLogin(deps, listener.value)
+  return usesSasl(listener.value.protocol) ? { kind: 'login', kafka } : { kind: 'anonymous', connect: kafka.anonymous() }
+}
+
+let ownAddresses: ReadonlySet<string> | undefined
+
+function isOwnAddress(address: string): boolean {
+  ownAddresses ??= new Set(
+    Object.values(networkInterfaces()).flatMap((all = []) => all.map((it) => addressOf({ remoteAddress: it.address }))),
+  )
+  return isLoopbackAddress(address) || ownAddresses.has(address)
+}

@@ -1,0 +1,117 @@
+import { AdminClient, type Endpoint } from '../../admin-client.ts'
+import { jsonObjectOf } from '../../../base/json.ts'
+import type { Ports } from '../../../base/ports.ts'
+import type { Millis } from '../../../base/units.ts'
+import type { BrokerNode } from '../../../broker/broker-node.ts'
+import { Dialer } from '../../../network/client/dialer.ts'
+import type { ClientSecurity } from '../../../config/client-security.ts'
+import type { ListenerAddress } from '../../../config/listeners.ts'
+import type { SaslClientSettings, SaslServerMechanism } from '../../../config/sasl-settings.ts'
+import type { ServerConfig } from '../../../config/server-config.ts'
+import { tlsSettingsOf } from '../../../config/tls-configs.ts'
+import { scramMechanismTypes } from '../../../network/security/sasl/scram-credential.ts'
+import { AccessError } from './access-error.ts'
+import type { Credentials, LoginMethod } from './session-view.ts'
+
+const requestTimeoutMs: Millis = 10_000
+
+export type AccessBroker = Pick<BrokerNode, 'metadata' | 'security'>
+
+export interface KafkaLoginDeps {
+  readonly ports: Pick<Ports, 'clock' | 'entropy' | 'network' | 'log' | 'tlsStores'>
+  readonly config: ServerConfig
+  /** Null until the broker exists. */
+  readonly broker: () => AccessBroker | null
+}
+
+/** Creates clients of one user. Aborting the signal closes the client. */
+export type Connect = (signal?: AbortSignal, timeoutMs?: Millis) => AdminClient
+
+/** A way to log in that has not been tried. `user` is the principal's name if the login succeeds. */
+export interface Candidate {
+  readonly user: string
+  readonly connect: Connect
+}
+
+/** Connects console users to one of this broker's Kafka listeners, with their own credentials and never with the node's. */
+export class KafkaLogin {
+  private readonly deps: KafkaLoginDeps
+  private readonly listener: ListenerAddress
+
+  constructor(deps: KafkaLoginDeps, listener: ListenerAddress) {
+    this.deps = deps
+    this.listener = listener
+  }
+
+  get methods(): readonly LoginMethod[] {
+    return [...new Set(this.mechanisms().map((it) => (it.name === 'OAUTHBEARER' ? 'token' : 'password')))]
+  }
+
+  /** For a listener without SASL. */
+  anonymous(): Connect {
+    return this.connector(null)
+  }
+
+  /** The mechanisms that know the user, so that a correct password causes no failed login. Empty if none takes such credentials. */
+  candidates(credentials: Credentials): readonly Candidate[] {
+    const mechanisms = this.mechanisms()
+    if ('token' in credentials) {
+      const { token } = credentials
+      const oauth = mechanisms.find((it) => it.name === 'OAUTHBEARER')
+      if (oauth === undefined) return []
+      // The listener verifies the signature of these claims.
+      const subject = jsonObjectOf(Buffer.from(token.split('.')[1] ?? '', 'base64url').toString())?.[oauth.validator.subClaimName]
+      return [{ user: typeof subject === 'string' ? subject : '', connect: this.connector({ mechanism: 'OAUTHBEARER', token }) }]
+    }
+    const { username, password } = credentials
+    const { security } = this.broker().metadata.image
+    const usable = mechanisms.filter((it) => it.name !== 'OAUTHBEARER')
+    const knowing = usable.filter((it) =>
+      it.name === 'PLAIN' ? it.passwords.has(username) : security.scramCredential(username, scramMechanismTypes[it.name]) !== undefined,
+    )
+    return (knowing.length > 0 ? knowing : usable.slice(0, 1)).map(({ name }) => ({
+      user: username,
+      connect: this.connector({ mechanism: name, username, password }),
+    }))
+  }
+
+  private mechanisms(): readonly SaslServerMechanism[] {
+    const { broker, config } = this.deps
+    return (broker()?.security.sasl ?? config.sasl).listeners.get(this.listener.name)?.mechanisms ?? []
+  }
+
+  private broker(): AccessBroker {
+    const broker = this.deps.broker()
+    if (broker === null) throw starting()
+    return broker
+  }
+
+  /** The clients share one dialer, which derives SCRAM's salted password once. */
+  private connector(sasl: SaslClientSettings | null): Connect {
+    const { clock, entropy, network, tlsStores } = this.deps.ports
+    // Without the log, because a user's wrong password is not a failure between nodes.
+    const ports = { clock, entropy, network }
+    const initial = tlsSettingsOf(this.deps.config.staticConfig, this.listener)
+    const current = initial && (tlsStores?.currentOf(initial) ?? initial)
+    const tls = current && { ...current, owner: 'the console', keystore: null, keyPassword: { ...current.keyPassword, value: null } }
+    const security: ClientSecurity = { owner: 'the console', protocol: this.listener.protocol, tls, sasl }
+    const options = { security, dialer: new Dialer(ports, security), clientId: 'odradek-console' }
+    return (signal, timeoutMs = requestTimeoutMs) =>
+      new AdminClient(ports, { ...options, timeoutMs, bootstrap: [this.endpoint()], ...(signal === undefined ? {} : { signal }) })
+  }
+
+  /** The advertised address, which the certificate names. The registration has the real port of a listener on port 0. */
+  private endpoint(): Endpoint {
+    const { config } = this.deps
+    const isOwn = (it: { readonly name: string }): boolean => it.name === this.listener.name
+    const registered = this.broker().metadata.image.brokers.byId(config.nodeId)?.endpoints.find(isOwn)
+    const advertised = config.advertisedListeners.find(isOwn)
+    const endpoint = advertised !== undefined && advertised.port !== 0 && advertised.host !== '' ? advertised : registered
+    if (endpoint === undefined) throw starting()
+    return { host: endpoint.host, port: endpoint.port }
+  }
+}
+
+function starting(): AccessError {
+  return new AccessError('BROKER_NOT_AVAILABLE', 'The broker is starting: it is loading its logs, or waiting for the metadata quorum.')
+}

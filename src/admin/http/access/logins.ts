@@ -1,0 +1,96 @@
+import { AdminError } from '../../admin-error.ts'
+import type { Clock, Log } from '../../../base/ports.ts'
+import { sleep } from '../../../base/time-slices.ts'
+import type { Millis } from '../../../base/units.ts'
+import { printable } from '../../../config/look-alikes.ts'
+import { quotedName } from '../../../network/server/throttling/throttle-log.ts'
+import { AccessError } from './access-error.ts'
+import type { Candidate } from './kafka-login.ts'
+
+/** Every failed login takes this long, so the time does not show whether the user exists. */
+export const failedLoginMs: Millis = 1_000
+export const pendingLoginsPerAddressMax = 4
+export const pendingLoginsMax = 32
+/** A session repeats its login after this time, which detects a deleted or changed password and an expired token. */
+export const recheckMs: Millis = 2_000
+const loginTimeoutMs: Millis = 5_000
+
+/** A user whose credentials the listener has accepted. */
+export interface Identity extends Candidate {
+  checkedAt: Millis
+  checking: Promise<boolean> | null
+}
+
+/** Checks credentials by logging in to the Kafka listener. A failed login keeps its slot during the delay, which limits guessing. */
+export class Logins {
+  private readonly ports: { readonly clock: Clock; readonly log: Log }
+  /** The address of each pending login. */
+  private readonly pending: string[] = []
+
+  constructor(ports: Logins['ports']) {
+    this.ports = ports
+  }
+
+  /** Rejects with AccessError. */
+  async logIn(candidates: readonly Candidate[], address: string): Promise<Identity> {
+    const { pending } = this
+    if (pending.length >= pendingLoginsMax || pending.filter((it) => it === address).length >= pendingLoginsPerAddressMax)
+      throw new AccessError('TOO_MANY_REQUESTS', 'Too many logins are in progress. Try again in a few seconds.')
+    pending.push(address)
+    try {
+      return await this.tryEach(candidates, address)
+    } finally {
+      pending.splice(pending.indexOf(address), 1)
+    }
+  }
+
+  /** Whether the listener still accepts the credentials. Rejects with AccessError if it does not respond. */
+  isValid(identity: Identity): Promise<boolean> {
+    const { clock } = this.ports
+    if (clock.mono() - identity.checkedAt < recheckMs) return Promise.resolve(true)
+    identity.checking ??= rejectionOf(identity)
+      .then((rejection) => {
+        if (rejection === null) identity.checkedAt = clock.mono()
+        return rejection === null
+      })
+      .finally(() => (identity.checking = null))
+    return identity.checking
+  }
+
+  private async tryEach(candidates: readonly Candidate[], address: string): Promise<Identity> {
+    const { clock, log } = this.ports
+    const startedAt = clock.mono()
+    let cause = 'The listener has no SASL mechanism for this kind of credentials.'
+    for (const candidate of candidates) {
+      const rejection = await rejectionOf(candidate)
+      if (rejection === null) {
+        log.write('info', 'console-login', `User ${nameInLog(candidate.user)} logged in to the console from ${address}.`, { address })
+        return { ...candidate, checkedAt: clock.mono(), checking: null }
+      }
+      cause = rejection
+    }
+    const user = nameInLog(candidates[0]?.user ?? '')
+    log.write('warn', 'console-login-failed', `Failed console login of user ${user} from ${address}. ${printable(cause)}`, { address })
+    await sleep(clock, Math.max(0, startedAt + failedLoginMs - clock.mono()))
+    throw new AccessError('SASL_AUTHENTICATION_FAILED', "The login failed. Check your credentials; the broker's log has the cause.")
+  }
+}
+
+export function nameInLog(user: string): string {
+  return printable(quotedName(user))
+}
+
+/** Null if the login succeeds. */
+async function rejectionOf({ connect }: Candidate): Promise<string | null> {
+  const admin = connect()
+  try {
+    await admin.metadata([], { retry: false, timeoutMs: loginTimeoutMs })
+    return null
+  } catch (error) {
+    if (!(error instanceof AdminError)) throw error
+    if (error.code === 'AUTHENTICATION_FAILED') return error.message
+    throw new AccessError('BROKER_NOT_AVAILABLE', `The credentials cannot be checked. ${error.message}`)
+  } finally {
+    admin.close()
+  }
+}

@@ -1,0 +1,138 @@
+// Whether brokers are safe to stop, and moving leadership off and back to one.
+import * as v from 'valibot'
+import type { HealthState } from '../../health/cluster-state.ts'
+import { evaluateStop, type StopCheck } from '../../health/evaluate.ts'
+import { readHealthState, waitForVoterFetches } from '../../health/read-state.ts'
+import { drainLeaders, findSyncProblem, planLeaderDrain, restoreLeaders, summarizeNodes } from '../../nodes.ts'
+import { requireBroker } from '../../rebalance/rebalance.ts'
+import type { NodeId } from '../../../base/units.ts'
+import { commandLine } from './command.ts'
+import type { RequestContext } from './context.ts'
+import { ApiError } from './errors.ts'
+import { impatientAdmin, uninterrupted } from './maintenance-clients.ts'
+import { change, integerParam, type Route, route, type Shape } from './route.ts'
+
+const params = v.object({ id: integerParam(0, 2 ** 31 - 1) })
+
+const verdict = v.object({
+  safeToStop: v.boolean(),
+  reasons: v.array(v.object({ kind: v.string(), message: v.string(), nodes: v.array(v.number()) })),
+})
+
+const broker = v.object({
+  id: v.number(),
+  address: v.nullable(v.string()),
+  rack: v.nullable(v.string()),
+  state: v.picklist(['up', 'fenced', 'unreachable']),
+  controller: v.nullable(v.picklist(['active', 'voter'])),
+  leaders: v.number(),
+  leadersToRestore: v.pipe(
+    v.number(),
+    v.description('Partitions that prefer this broker and have it in their ISR, but have another leader.'),
+  ),
+  replicas: v.number(),
+  outOfSync: v.number(),
+  bytes: v.number(),
+  ...verdict.entries,
+})
+const brokerList = v.object({ brokers: v.array(broker) })
+const drained = v.object({ command: v.string(), leadersMoved: v.number(), leadersLeft: v.number(), ...verdict.entries })
+const restored = v.object({ command: v.string(), leadersMoved: v.number() })
+
+export type Broker = Shape<typeof broker>
+export type BrokerList = Shape<typeof brokerList>
+export type Drained = Shape<typeof drained>
+export type Restored = Shape<typeof restored>
+
+function verdictOf({ safe, reasons }: StopCheck): Shape<typeof verdict> {
+  return { safeToStop: safe, reasons: reasons.map(({ kind, message, nodes }) => ({ kind, message, nodes })) }
+}
+
+function leadersToRestore({ partitions }: HealthState, id: NodeId): number {
+  return partitions.filter((it) => it.replicas[0] === id && it.leader !== id && it.isr.includes(id)).length
+}
+
+/** A state in which a voter that has just stopped does not count. `id` may be a controller without the broker role. */
+async function readStateOf(context: RequestContext, id: NodeId): Promise<HealthState> {
+  const admin = impatientAdmin(context)
+  await waitForVoterFetches(admin)
+  const state = await readHealthState(admin)
+  const { quorum } = state
+  if (quorum.kind === 'zookeeper' || (quorum.kind === 'kraft' && !quorum.voters.some((it) => it.id === id))) requireBroker(state, id)
+  return state
+}
+
+async function drain(context: RequestContext, id: NodeId, { dryRun }: { readonly dryRun: boolean }): Promise<Drained> {
+  const state = await readStateOf(context, id)
+  if (state.quorum.kind === 'unavailable')
+    throw new ApiError(503, 'NOT_CONTROLLER', `Cannot drain broker ${id}: the metadata quorum has no active controller.`)
+  const moves = planLeaderDrain(state, id)
+  const led = state.partitions.filter((it) => it.leader === id).length
+  const leadersLeft = dryRun ? led - moves.length : (await uninterrupted(context, (admin) => drainLeaders(admin, id, moves))).length
+  const command = commandLine(context, ['node', 'drain', String(id)])
+  return { command, leadersMoved: Math.max(0, led - leadersLeft), leadersLeft, ...verdictOf(evaluateStop(state, id)) }
+}
+
+async function restore(context: RequestContext, id: NodeId, { dryRun }: { readonly dryRun: boolean }): Promise<Restored> {
+  const state = await readStateOf(context, id)
+  const problem = await findSyncProblem(context.admin, state, id)
+  if (problem !== null) throw new ApiError(409, 'PREFERRED_LEADER_NOT_AVAILABLE', `Broker ${id} is not in sync: ${problem}.`)
+  const leadersMoved = dryRun ? leadersToRestore(state, id) : await restoreLeaders(context.admin, state, id)
+  return { command: commandLine(context, ['node', 'wait-in-sync', String(id)]), leadersMoved }
+}
+
+export const brokerRoutes: readonly Route[] = [
+  route({
+    id: 'listBrokers',
+    method: 'GET',
+    path: '/brokers',
+    summary: 'List the brokers, their load, and whether each is safe to stop',
+    response: brokerList,
+    async handle(context) {
+      const state = await readHealthState(impatientAdmin(context), { sizes: true })
+      const brokers = summarizeNodes(state).map((it): Broker => {
+        const { id, address, rack, controller, leaders, replicas, outOfSync, bytes } = it
+        const status = it.isFenced ? 'fenced' : it.failure === null ? 'up' : 'unreachable'
+        const load = { leaders, leadersToRestore: status === 'up' ? leadersToRestore(state, id) : 0, replicas, outOfSync, bytes }
+        return { id, address, rack, state: status, controller, ...load, ...verdictOf(it.stop) }
+      })
+      return { brokers }
+    },
+  }),
+  route({
+    id: 'checkSafeToStop',
+    method: 'GET',
+    path: '/brokers/{id}/safe-to-stop',
+    summary: 'Check that stopping a node keeps every partition writable and the quorum intact',
+    params,
+    response: verdict,
+    statuses: { 409: 'Stopping the node is not safe.' },
+    async handle(context, { params: { id } }) {
+      const check = evaluateStop(await readStateOf(context, id), id)
+      if (!check.safe) context.http.status(409)
+      return verdictOf(check)
+    },
+  }),
+  change({
+    id: 'drainBroker',
+    method: 'POST',
+    path: '/brokers/{id}/drain',
+    summary: 'Move leadership off a broker',
+    params,
+    impact: drained,
+    response: drained,
+    preview: (context, input) => drain(context, input.params.id, { dryRun: true }),
+    apply: (context, input) => drain(context, input.params.id, { dryRun: false }),
+  }),
+  change({
+    id: 'restoreLeaders',
+    method: 'POST',
+    path: '/brokers/{id}/restore-leaders',
+    summary: 'Give a broker that is in sync back its leaderships',
+    params,
+    impact: restored,
+    response: restored,
+    preview: (context, input) => restore(context, input.params.id, { dryRun: true }),
+    apply: (context, input) => restore(context, input.params.id, { dryRun: false }),
+  }),
+]

@@ -1,0 +1,213 @@
+import * as v from 'valibot'
+import type { AdminClient } from '../../admin-client.ts'
+import { AdminError } from '../../admin-error.ts'
+import { deleteGroup } from '../../groups/delete-group.ts'
+import { describeGroup } from '../../groups/describe-group.ts'
+import { committedOffsets, groupLag } from '../../groups/group-lag.ts'
+import { groupSortKeys, listGroupPage } from '../../groups/group-page.ts'
+import { applyReset, planReset, type ResetPlan, type ResetTarget } from '../../groups/reset-offsets.ts'
+import { commandLine, withOperand } from './command.ts'
+import { pageParams } from './paging.ts'
+import { change, route, type Shape } from './route.ts'
+import { topicName } from './topics.ts'
+
+/** The command takes at most 15 digits. */
+const resetValueMax = 10 ** 15 - 1
+
+const params = v.object({ groupId: v.string() })
+const numberOrNull = v.nullable(v.number())
+
+const groupList = v.object({
+  groups: v.array(
+    v.object({
+      groupId: v.string(),
+      type: v.string(),
+      state: v.string(),
+      protocolType: v.string(),
+      coordinator: v.number(),
+      topics: v.pipe(v.array(v.string()), v.description('The topics with committed offsets.')),
+      lag: v.pipe(numberOrNull, v.description('In records. Null without committed offsets, or if a broker does not respond.')),
+    }),
+  ),
+  total: v.pipe(v.number(), v.description('The groups that match, on all pages.')),
+  unavailableBrokers: v.pipe(v.array(v.number()), v.description('The groups that these brokers coordinate may be missing.')),
+})
+export type GroupList = Shape<typeof groupList>
+
+const group = v.object({
+  groupId: v.string(),
+  type: v.string(),
+  state: v.string(),
+  protocolType: v.string(),
+  assignor: v.nullable(v.string()),
+  members: v.array(
+    v.object({
+      memberId: v.string(),
+      instanceId: v.nullable(v.string()),
+      clientId: v.string(),
+      host: v.string(),
+      assignment: v.array(v.object({ topic: v.string(), partitions: v.array(v.number()) })),
+      tasks: v.optional(
+        v.pipe(v.object({ active: v.array(v.string()), standby: v.array(v.string()) }), v.description('Only in a streams group.')),
+      ),
+    }),
+  ),
+  partitions: v.array(
+    v.object({
+      topic: v.string(),
+      partition: v.number(),
+      committedOffset: v.pipe(numberOrNull, v.description('In a share group, the start offset.')),
+      endOffset: numberOrNull,
+      lag: numberOrNull,
+      lagSeconds: v.pipe(numberOrNull, v.description('The age of the first unread record. Null without READ on the topic.')),
+      memberId: v.pipe(v.nullable(v.string()), v.description('Null in a share group, whose members read the same partitions.')),
+      error: v.pipe(v.nullable(v.string()), v.description('Why the end offset is unknown.')),
+    }),
+  ),
+})
+export type Group = Shape<typeof group>
+
+const resetRequest = v.object({
+  to: v.picklist(['start', 'end', 'offset', 'time', 'shift']),
+  value: v.optional(
+    v.pipe(
+      v.number(),
+      v.integer(),
+      v.minValue(-resetValueMax),
+      v.maxValue(resetValueMax),
+      v.description('The offset, the time in milliseconds since 1970, or the number to add to each committed offset.'),
+    ),
+  ),
+  topics: v.optional(
+    v.pipe(
+      v.array(
+        v.object({
+          topic: topicName,
+          partitions: v.optional(v.pipe(v.array(v.pipe(v.number(), v.integer(), v.minValue(0))), v.minLength(1))),
+        }),
+      ),
+      v.description('Default: the partitions with committed offsets.'),
+    ),
+    [],
+  ),
+})
+
+/** Counted from offsets, so they include transaction markers and compacted records. */
+const resetCounts = { skipped: v.number(), readAgain: v.number() }
+const resetResult = v.object({
+  changes: v.array(
+    v.object({
+      topic: v.string(),
+      partition: v.number(),
+      committedOffset: numberOrNull,
+      newOffset: v.number(),
+      endOffset: v.number(),
+      ...resetCounts,
+    }),
+  ),
+  ...resetCounts,
+})
+const offsetReset = v.object({ command: v.string(), ...resetResult.entries })
+export type OffsetReset = Shape<typeof offsetReset>
+
+const groupDeletion = v.object({ command: v.string(), offsetCount: v.number(), topics: v.array(v.string()) })
+export type GroupDeletion = Shape<typeof groupDeletion>
+
+/** The target, and the command's options for it. */
+function targetOf({ to, value }: Shape<typeof resetRequest>): [ResetTarget, string[]] {
+  if (to === 'start' || to === 'end') return [{ type: to }, ['--to', to]]
+  if (value === undefined) throw new AdminError('INVALID_ARGUMENT', `A reset with to=${to} needs a value.`)
+  if (to === 'shift') return [{ type: to, by: value }, [`--shift-by=${value}`]]
+  if (value < 0) throw new AdminError('INVALID_ARGUMENT', `The ${to} must not be negative.`)
+  return to === 'offset' ? [{ type: to, offset: value }, ['--to', String(value)]] : [{ type: to, timestamp: value }, ['--to', `@${value}`]]
+}
+
+function resetOptions(body: Shape<typeof resetRequest>): string[] {
+  const selections = body.topics.flatMap(({ topic, partitions }) => ['--topic', partitions ? `${topic}:${partitions.join(',')}` : topic])
+  return [...targetOf(body)[1], ...selections]
+}
+
+function plan(admin: AdminClient, groupId: string, body: Shape<typeof resetRequest>): Promise<ResetPlan> {
+  return planReset(admin, groupId, targetOf(body)[0], body.topics)
+}
+
+function resultOf(reset: ResetPlan): Shape<typeof resetResult> {
+  const changes = reset.changes.map(({ logStartOffset, ...it }) => {
+    // A committed offset may lie outside the log, where there are no records to skip.
+    const distance = it.newOffset - Math.max(logStartOffset, Math.min(it.endOffset, it.committedOffset ?? it.newOffset))
+    return { ...it, skipped: Math.max(0, distance), readAgain: Math.max(0, -distance) }
+  })
+  const total = (key: 'skipped' | 'readAgain'): number => changes.reduce((sum, it) => sum + it[key], 0)
+  return { changes, skipped: total('skipped'), readAgain: total('readAgain') }
+}
+
+export const groupRoutes = [
+  route({
+    id: 'listGroups',
+    method: 'GET',
+    path: '/groups',
+    summary: 'List one page of the groups, with their lag.',
+    query: v.object({
+      ...pageParams(groupSortKeys),
+      topic: v.optional(v.pipe(topicName, v.description('Only groups with committed offsets for this topic, and only their lag on it.'))),
+    }),
+    response: groupList,
+    handle: ({ admin }, { query }) => listGroupPage(admin, query),
+  }),
+  route({
+    id: 'getGroup',
+    method: 'GET',
+    path: '/groups/{groupId}',
+    summary: "Describe a group's members, and its lag on each partition.",
+    params,
+    response: group,
+    handle: async ({ admin }, { params: { groupId } }) => {
+      const described = await describeGroup(admin, groupId)
+      return { ...described, partitions: await groupLag(admin, described) }
+    },
+  }),
+  change({
+    id: 'resetGroupOffsets',
+    method: 'POST',
+    path: '/groups/{groupId}/reset',
+    summary: 'Move the committed offsets of a group that has no members.',
+    params,
+    body: resetRequest,
+    audit: ({ body }) => resetOptions(body).join(' '),
+    impact: offsetReset,
+    response: resetResult,
+    preview: async (context, { params: { groupId }, body }) => {
+      return {
+        command: commandLine(context, ['group', 'reset', ...withOperand(groupId, [...resetOptions(body), '--execute'])]),
+        ...resultOf(await plan(context.admin, groupId, body)),
+      }
+    },
+    apply: async ({ admin }, { params: { groupId }, body }) => {
+      const reset = await plan(admin, groupId, body)
+      await applyReset(admin, reset)
+      return resultOf(reset)
+    },
+  }),
+  change({
+    id: 'deleteGroup',
+    method: 'DELETE',
+    path: '/groups/{groupId}',
+    summary: 'Delete a group that has no members, with its committed offsets.',
+    params,
+    impact: groupDeletion,
+    response: v.object({ groupId: v.string() }),
+    preview: async (context, { params: { groupId } }) => {
+      await deleteGroup(context.admin, groupId, { validateOnly: true })
+      const offsets = await committedOffsets(context.admin, await describeGroup(context.admin, groupId))
+      return {
+        command: commandLine(context, ['group', 'delete', ...withOperand(groupId)]),
+        offsetCount: offsets.length,
+        topics: [...new Set(offsets.map((it) => it.topic))].sort(),
+      }
+    },
+    apply: async ({ admin }, { params: { groupId } }) => {
+      await deleteGroup(admin, groupId)
+      return { groupId }
+    },
+  }),
+]

@@ -1,0 +1,21 @@
+import type { AdminClient } from '../../admin-client.ts'
+import type { Millis } from '../../../base/units.ts'
+import type { RequestContext } from './context.ts'
+
+/** A broker or quorum that takes longer is reported as unavailable. */
+const readTimeoutMs: Millis = 2500
+
+/** For reads that must not wait long for a paused broker or a lost quorum. It closes with the request. */
+export function impatientAdmin({ caller, signal }: RequestContext): AdminClient {
+  return caller.createAdmin(signal, readTimeoutMs)
+}
+
+/** Runs a change of several steps to its end, even if the HTTP client leaves. */
+export async function uninterrupted<T>({ caller, node }: RequestContext, run: (admin: AdminClient) => Promise<T>): Promise<T> {
+  const admin = caller.createAdmin(node.stopped)
+  try {
+    return await run(admin)
+  } finally {
+    admin.close()
+  }
+}

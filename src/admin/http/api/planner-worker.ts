@@ -1,0 +1,43 @@
+// Computes rebalance plans in a worker thread, because a plan for 10,000 partitions would block the broker's event loop for too long.
+import { once } from 'node:events'
+import { Worker } from 'node:worker_threads'
+import { AdminError } from '../../admin-error.ts'
+import type { Plan } from '../../rebalance/planner.ts'
+import type { PlannerInput, PlannerOutput } from './planner-thread.ts'
+
+/** Plans that run or wait in one process. Each holds a copy of the cluster's state. */
+export const plansPendingMax = 4
+const heapMbMax = 1024
+
+let pending = 0
+let last: Promise<unknown> = Promise.resolve()
+
+/** Runs one plan at a time. Aborting ends the thread. */
+export async function planInWorker(input: PlannerInput, signal: AbortSignal): Promise<Plan> {
+  if (pending >= plansPendingMax)
+    throw new AdminError('THROTTLING_QUOTA_EXCEEDED', `This node is already computing ${plansPendingMax} plans. Try again later.`)
+  pending += 1
+  const result = last.then(() => run(input, signal)).finally(() => (pending -= 1))
+  last = result.then(
+    () => {},
+    () => {},
+  )
+  return result
+}
+
+async function run(workerData: PlannerInput, signal: AbortSignal): Promise<Plan> {
+  const cancelled = new AdminError('CANCELLED', 'The operation was cancelled.')
+  if (signal.aborted) throw cancelled
+  const resourceLimits = { maxOldGenerationSizeMb: heapMbMax }
+  const worker = new Worker(new URL('./planner-thread.js', import.meta.url), { workerData, resourceLimits, execArgv: [] })
+  try {
+    const [output] = (await once(worker, 'message', { signal })) as [PlannerOutput]
+    if ('plan' in output) return output.plan
+    throw new AdminError(output.code, output.message)
+  } catch (error) {
+    throw signal.aborted ? cancelled : error
+  } finally {
+    // An error event without a listener would stop the process.
+    await worker.on('error', () => {}).terminate()
+  }
+}

@@ -1,0 +1,228 @@
+// The records of a topic: scan, live tail, one record and produce.
+import * as v from 'valibot'
+import { partitionForKey } from '../../records/partitioner.ts'
+import { selectPartitions } from '../../records/positions.ts'
+import { Producer } from '../../records/producer.ts'
+import { parseJsonRecord } from '../../records/record-json.ts'
+import { readRecord, Scan, type ScanOptions } from '../../records/scan.ts'
+import { type ScanUpdate, stopReasons } from '../../records/scan-update.ts'
+import { tailRecords } from '../../records/tail.ts'
+import { contentBytes, InvalidRecordError, type RecordToProduce } from '../../records/topic-record.ts'
+import { shellQuoted } from '../../../base/shell-quoted.ts'
+import type { Millis } from '../../../base/units.ts'
+import { commandLine } from './command.ts'
+import { perNode, type RequestContext } from './context.ts'
+import { ApiError } from './errors.ts'
+import type { EventStream } from './event-stream.ts'
+import { change, integerParam, route, type Route, type Shape, streamRoute } from './route.ts'
+
+/** Per node. Each holds at most one fetch response per broker and one decompressed batch. */
+export const readersMax = { scans: 4, 'live tails': 4, 'record lookups': 2 } as const
+const scanRecordsDefault = 50
+const scanRecordsMax = 500
+const scanBytesMax = 1024 * 1024 * 1024
+const scanDurationMsMax: Millis = 30_000
+const tailRecordsPerSecondMax = 50
+const tailBytesPerSecondMax = 8 * 1024 * 1024
+const tailDurationMsMax: Millis = 3_600_000
+const filterCharsMax = 256
+const partitionMax = 2 ** 31 - 1
+
+function described<Schema extends v.GenericSchema>(schema: Schema, description: string) {
+  return v.pipe(schema, v.description<v.InferOutput<Schema>, string>(description))
+}
+
+const bytesExcerpt = v.object({
+  sizeBytes: described(v.number(), 'The size before truncation.'),
+  isTruncated: v.boolean(),
+  encoding: v.picklist(['utf8', 'base64']),
+  data: v.string(),
+})
+
+const recordExcerpt = v.object({
+  partition: v.number(),
+  offset: v.number(),
+  timestamp: described(v.nullable(v.string()), 'Milliseconds since 1970, as a decimal int64.'),
+  key: v.nullable(bytesExcerpt),
+  value: v.nullable(bytesExcerpt),
+  headers: v.array(v.object({ key: bytesExcerpt, value: v.nullable(bytesExcerpt) })),
+  headerCount: described(v.number(), 'Includes the headers that are omitted.'),
+})
+
+const update = v.object({
+  records: described(v.array(recordExcerpt), 'The matches since the previous update. The other fields are totals.'),
+  scanned: v.number(),
+  matched: v.number(),
+  skipped: described(v.number(), 'The offsets that a live tail passed over to stay within its rate limits.'),
+  bytesRead: v.number(),
+  offsetsRemaining: v.number(),
+  warnings: v.array(v.object({ partition: v.number(), message: v.string() })),
+  cursor: described(v.nullable(v.string()), 'Repeat the request with this cursor to continue. Null if nothing remains.'),
+  stopReason: described(v.nullable(v.picklist(stopReasons)), 'Set in the last update.'),
+})
+
+const topicParams = v.object({ topic: v.string() })
+
+const readQuery = {
+  partition: described(v.optional(v.array(integerParam(0, partitionMax))), 'Repeatable. Default: all.'),
+  filter: described(
+    v.optional(v.pipe(v.string(), v.maxLength(filterCharsMax)), ''),
+    'Text in the key, the value or a header, in any case.',
+  ),
+  isolationLevel: v.optional(v.picklist(['read_uncommitted', 'read_committed']), 'read_uncommitted'),
+  cursor: described(v.optional(v.string()), 'From an update of the same request.'),
+}
+
+const scanQuery = v.object({
+  ...readQuery,
+  from: described(v.optional(v.picklist(['newest', 'oldest'])), 'newest, the default, scans backward.'),
+  offset: described(v.optional(integerParam(0)), 'Scans forward from this offset.'),
+  timestamp: described(v.optional(integerParam(0)), 'Scans forward from this time, in milliseconds since 1970.'),
+  limit: described(v.optional(integerParam(1, scanRecordsMax)), `The records to return. Default: ${scanRecordsDefault}.`),
+  bytesMax: described(v.optional(integerParam(1, scanBytesMax)), 'Lowers the bytes after which the scan stops.'),
+})
+
+const jsonBytes = v.union([v.string(), v.strictObject({ base64: v.string() })])
+const newRecord = v.strictObject({
+  key: v.optional(v.nullable(jsonBytes)),
+  value: described(v.nullable(jsonBytes), 'Null is a tombstone.'),
+  headers: v.optional(v.array(v.strictObject({ key: jsonBytes, value: v.nullable(jsonBytes) }))),
+  partition: described(v.optional(v.pipe(v.number(), v.integer(), v.minValue(0), v.maxValue(partitionMax))), 'Default: by key.'),
+})
+
+const produceImpact = v.object({
+  command: v.string(),
+  partition: described(v.nullable(v.number()), 'Null if the record has neither a key nor a partition.'),
+  sizeBytes: v.number(),
+})
+const producedRecord = v.object({
+  partition: v.number(),
+  offset: described(v.nullable(v.number()), 'Null if the broker acknowledged a retry without the offset.'),
+})
+
+export type ProduceImpact = Shape<typeof produceImpact>
+export type ProducedRecord = Shape<typeof producedRecord>
+
+const readers = perNode(() => ({ scans: 0, 'live tails': 0, 'record lookups': 0 }))
+
+async function asReader<T>({ node }: RequestContext, kind: keyof typeof readersMax, read: () => Promise<T>): Promise<T> {
+  const counts = readers(node)
+  if (counts[kind] >= readersMax[kind])
+    throw new ApiError(
+      429,
+      'TOO_MANY_READERS',
+      `This node already runs ${readersMax[kind]} ${kind}. Try again later, or use another broker.`,
+    )
+  counts[kind] += 1
+  try {
+    return await read()
+  } finally {
+    counts[kind] -= 1
+  }
+}
+
+/** The next update is read only when the socket has taken the previous one. */
+async function sendUpdates(updates: AsyncIterable<ScanUpdate>, stream: EventStream<{ update: ScanUpdate }>): Promise<void> {
+  for await (const it of updates) await stream.send('update', it)
+}
+
+function readOptions(topic: string, { partition, filter, isolationLevel, cursor }: Pick<Shape<typeof scanQuery>, keyof typeof readQuery>) {
+  return { topic, partitions: partition, filter, cursor, readCommitted: isolationLevel === 'read_committed' }
+}
+
+function startOf({ from, offset, timestamp }: Shape<typeof scanQuery>): ScanOptions['from'] {
+  if ([from, offset, timestamp].filter((it) => it !== undefined).length > 1)
+    throw new ApiError(400, 'INVALID_REQUEST', 'Give only one of from, offset and timestamp.')
+  if (offset !== undefined) return { type: 'offset', offset }
+  return timestamp === undefined ? { type: from === 'oldest' ? 'start' : 'end' } : { type: 'time', timestamp }
+}
+
+/** Rejects a missing topic, which a producer might otherwise create. */
+async function planRecord({ admin }: RequestContext, topic: string, body: Shape<typeof newRecord>): Promise<RecordToProduce> {
+  const partitions = await selectPartitions(admin, topic, body.partition === undefined ? undefined : [body.partition])
+  try {
+    const record = parseJsonRecord(Buffer.from(JSON.stringify(body)))
+    return { ...record, partition: record.partition ?? (record.key === null ? undefined : partitionForKey(record.key, partitions.length)) }
+  } catch (error) {
+    throw error instanceof InvalidRecordError ? new ApiError(400, 'INVALID_RECORD', `The record is not valid: ${error.message}.`) : error
+  }
+}
+
+export const recordRoutes: readonly Route[] = [
+  streamRoute({
+    id: 'scanRecords',
+    path: '/topics/{topic}/records/scan',
+    summary: 'Read or search the records of a topic',
+    params: topicParams,
+    query: scanQuery,
+    events: { update },
+    open: (context, { params, query }, stream) => {
+      const scan = new Scan(context.admin, {
+        ...readOptions(params.topic, query),
+        from: startOf(query),
+        recordsMax: query.limit ?? scanRecordsDefault,
+        bytesMax: query.bytesMax ?? scanBytesMax,
+        durationMsMax: scanDurationMsMax,
+      })
+      return asReader(context, 'scans', () => sendUpdates(scan.updates(), stream))
+    },
+  }),
+  streamRoute({
+    id: 'tailRecords',
+    path: '/topics/{topic}/records/tail',
+    summary: 'Follow the new records of a topic',
+    params: topicParams,
+    query: v.object(readQuery),
+    events: { update },
+    open: (context, { params, query }, stream) => {
+      const updates = tailRecords(context.admin, {
+        ...readOptions(params.topic, query),
+        recordsPerSecondMax: tailRecordsPerSecondMax,
+        bytesPerSecondMax: tailBytesPerSecondMax,
+        durationMsMax: tailDurationMsMax,
+      })
+      return asReader(context, 'live tails', () => sendUpdates(updates, stream))
+    },
+  }),
+  route({
+    id: 'getRecord',
+    method: 'GET',
+    path: '/topics/{topic}/partitions/{partition}/records/{offset}',
+    summary: 'Read one record',
+    params: v.object({ topic: v.string(), partition: integerParam(0, partitionMax), offset: integerParam(0) }),
+    response: recordExcerpt,
+    handle: async (context, { params: { topic, partition, offset } }) => {
+      const record = await asReader(context, 'record lookups', () => readRecord(context.admin, topic, partition, offset))
+      if (record !== null) return record
+      const causes = 'It may have been deleted or compacted, or the offset may hold a transaction marker.'
+      throw new ApiError(404, 'RECORD_NOT_FOUND', `Partition ${partition} has no record at offset ${offset}. ${causes}`)
+    },
+  }),
+  change({
+    id: 'produceRecord',
+    method: 'POST',
+    path: '/topics/{topic}/records',
+    summary: 'Produce one record',
+    params: topicParams,
+    body: newRecord,
+    impact: produceImpact,
+    response: producedRecord,
+    preview: async (context, { params: { topic }, body }) => {
+      const record = await planRecord(context, topic, body)
+      const { partition, ...content } = body
+      const options = ['-i', 'json', ...(partition === undefined ? [] : ['-p', String(partition)])]
+      const produce = commandLine(context, topic.startsWith('-') ? ['produce', ...options, '--', topic] : ['produce', topic, ...options])
+      const command = `printf '%s\\n' ${shellQuoted(JSON.stringify(content))} | ${produce}`
+      return { command, partition: record.partition ?? null, sizeBytes: contentBytes(record) }
+    },
+    apply: async (context, { params: { topic }, body }) => {
+      const record = await planRecord(context, topic, body)
+      let produced: ProducedRecord = { partition: -1, offset: null }
+      const onWritten = (partition: number, offset: number): void => void (produced = { partition, offset: offset < 0 ? null : offset })
+      const producer = await Producer.open(context.admin, { topic, onWritten })
+      producer.append(record, 0)
+      await producer.flush()
+      return produced
+    },
+  }),
+]

@@ -1,0 +1,217 @@
+import * as v from 'valibot'
+import type { AdminClient } from '../../admin-client.ts'
+import { AdminError, onlyResult } from '../../admin-error.ts'
+import { alterConfigs, describeConfigs, type ResourceChanges } from '../../configs.ts'
+import { listGroupPage } from '../../groups/group-page.ts'
+import { totalOf } from '../../paging.ts'
+import { awaitTopicConfigs, createPartitions, createTopic, deleteTopic, previewTopic } from '../../topic-changes.ts'
+import { describeTopicDetails, summarizeTopic } from '../../topic-details.ts'
+import { configWarning, movedKeyShare, toleratedFailures } from '../../topic-impact.ts'
+import { describeTopics, type TopicDescription } from '../../topics.ts'
+import { commandLine, withOperand } from './command.ts'
+import { change, type Shape } from './route.ts'
+import { topicName, topicParams } from './topics.ts'
+
+/** The preview of a deletion names this many groups, and counts the rest. */
+const namedGroupsMax = 10
+/** The limit of a string in the protocol is 32,767 bytes, and a UTF-16 code unit takes up to three. */
+const configLengthMax = 10_000
+
+const countUpTo = (max: number) => v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(max))
+const partitionCount = countUpTo(2 ** 31 - 1)
+const configText = v.pipe(v.string(), v.maxLength(configLengthMax))
+const settings = v.optional(v.array(v.object({ name: configText, value: configText })), [])
+const configChanges = v.object({ set: settings, delete: v.optional(v.array(configText), []) })
+const createdTopic = v.object({ name: v.string(), partitions: v.nullable(v.number()), replicationFactor: v.nullable(v.number()) })
+
+const topicCreation = v.object({
+  command: v.string(),
+  ...createdTopic.entries,
+  minInsyncReplicas: v.nullable(v.number()),
+  toleratedFailures: v.nullable(
+    v.object({
+      writes: v.pipe(v.number(), v.description('Brokers that may be down while writes with acks=all continue.')),
+      records: v.pipe(v.number(), v.description('Disks that may be lost without losing an acknowledged record.')),
+    }),
+  ),
+})
+export type TopicCreation = Shape<typeof topicCreation>
+
+const configAlteration = v.object({
+  command: v.string(),
+  changes: v.array(
+    v.object({
+      name: v.string(),
+      oldValue: v.nullable(v.string()),
+      newValue: v.pipe(v.nullable(v.string()), v.description('Null returns the property to its default.')),
+    }),
+  ),
+  warnings: v.array(v.string()),
+})
+export type ConfigAlteration = Shape<typeof configAlteration>
+
+const partitionIncrease = v.object({
+  command: v.string(),
+  previousCount: v.number(),
+  count: v.number(),
+  movedKeyShare: v.pipe(v.number(), v.description('The share of keys, from 0 to 1, that a hash partitioner maps to another partition.')),
+})
+export type PartitionIncrease = Shape<typeof partitionIncrease>
+
+const topicDeletion = v.object({
+  command: v.string(),
+  topicId: v.string(),
+  partitions: v.number(),
+  records: v.pipe(v.nullable(v.number()), v.description('An upper bound, from the offsets.')),
+  sizeBytes: v.nullable(v.number()),
+  groupCount: v.pipe(v.number(), v.description('The groups with committed offsets for the topic.')),
+  groups: v.pipe(
+    v.array(v.object({ groupId: v.string(), state: v.string() })),
+    v.description(`The first ${namedGroupsMax} of these groups.`),
+  ),
+  unavailableBrokers: v.array(v.number()),
+})
+export type TopicDeletion = Shape<typeof topicDeletion>
+
+const option = (name: string, value: number | undefined): string[] => (value === undefined ? [] : [name, String(value)])
+const configOptions = (all: Shape<typeof settings>): string[] => all.flatMap(({ name, value }) => ['--config', `${name}=${value}`])
+
+async function describeTopic(admin: AdminClient, name: string): Promise<TopicDescription> {
+  return onlyResult(await describeTopics(admin, [name]), `describe topic ${name}`)
+}
+
+function resourceOf(name: string, body: Shape<typeof configChanges>): ResourceChanges {
+  const changes = [
+    ...body.set.map((it) => ({ ...it, operation: 'set' as const })),
+    ...body.delete.map((it) => ({ name: it, operation: 'delete' as const })),
+  ]
+  if (changes.length === 0) throw new AdminError('INVALID_ARGUMENT', 'Nothing to alter. Name a property in set or delete.')
+  return { type: 'topic', name, changes }
+}
+
+export const topicChangeRoutes = [
+  change({
+    id: 'createTopic',
+    method: 'POST',
+    path: '/topics',
+    summary: "Create a topic. Omitted counts take the brokers' defaults.",
+    body: v.object({
+      name: topicName,
+      partitions: v.optional(partitionCount),
+      replicationFactor: v.optional(countUpTo(2 ** 15 - 1)),
+      configs: settings,
+    }),
+    audit: ({ body }) => body.name,
+    impact: topicCreation,
+    response: createdTopic,
+    preview: async (context, { body }) => {
+      const topic = await previewTopic(context.admin, body)
+      const { replicationFactor: replicas, minInsyncReplicas: minIsr } = topic
+      const options = [
+        ...option('--partitions', body.partitions),
+        ...option('--replication-factor', body.replicationFactor),
+        ...configOptions(body.configs),
+      ]
+      return {
+        command: commandLine(context, ['topic', 'create', ...withOperand(body.name, options)]),
+        ...topic,
+        toleratedFailures: replicas === null || minIsr === null ? null : toleratedFailures(replicas, minIsr),
+      }
+    },
+    apply: ({ admin }, { body }) => createTopic(admin, body),
+  }),
+  change({
+    id: 'alterTopicConfigs',
+    method: 'PATCH',
+    path: '/topics/{topic}/configs',
+    summary: 'Set properties of a topic, or return them to their defaults. Other properties keep their values.',
+    params: topicParams,
+    body: configChanges,
+    audit: ({ body }) => [...body.set.map((it) => `set ${it.name}=${it.value}`), ...body.delete.map((it) => `delete ${it}`)].join(', '),
+    impact: configAlteration,
+    response: v.object({ name: v.string() }),
+    preview: async (context, { params: { topic }, body }) => {
+      const { admin } = context
+      const resource = resourceOf(topic, body)
+      await alterConfigs(admin, [resource], { validateOnly: true })
+      const current = (await describeConfigs(admin, [resource])).flatMap((it) => it.configs)
+      const { replicationFactor } = summarizeTopic(await describeTopic(admin, topic))
+      const changes = resource.changes.map(({ name, value }) => ({
+        name,
+        oldValue: current.find((it) => it.name === name)?.value ?? null,
+        newValue: value ?? null,
+      }))
+      const options = [...configOptions(body.set), ...body.delete.flatMap((it) => ['--delete-config', it])]
+      return {
+        command: commandLine(context, ['topic', 'alter', ...withOperand(topic, options)]),
+        changes,
+        warnings: changes.flatMap((it) => configWarning(it, replicationFactor) ?? []),
+      }
+    },
+    apply: async ({ admin }, { params: { topic }, body }) => {
+      const resource = resourceOf(topic, body)
+      await alterConfigs(admin, [resource])
+      await awaitTopicConfigs(admin, resource)
+      return { name: topic }
+    },
+  }),
+  change({
+    id: 'createPartitions',
+    method: 'POST',
+    path: '/topics/{topic}/partitions',
+    summary: 'Raise the number of partitions of a topic to `count`.',
+    params: topicParams,
+    body: v.object({ count: partitionCount }),
+    audit: ({ body }) => `count=${body.count}`,
+    impact: partitionIncrease,
+    response: v.object({ count: v.number() }),
+    preview: async (context, { params: { topic }, body: { count } }) => {
+      await createPartitions(context.admin, topic, count, { validateOnly: true })
+      const previousCount = (await describeTopic(context.admin, topic)).partitions.length
+      const command = commandLine(context, ['topic', 'alter', ...withOperand(topic, option('--partitions', count))])
+      return { command, previousCount, count, movedKeyShare: movedKeyShare(previousCount, count) }
+    },
+    apply: async ({ admin }, { params, body: { count } }) => {
+      await createPartitions(admin, params.topic, count)
+      return { count }
+    },
+  }),
+  change({
+    id: 'deleteTopic',
+    method: 'DELETE',
+    path: '/topics/{topic}',
+    summary: 'Delete a topic with its records and committed offsets.',
+    params: topicParams,
+    query: v.object({
+      topicId: v.optional(v.pipe(v.string(), v.description("The preview's id. A topic with another id is not deleted."))),
+    }),
+    impact: topicDeletion,
+    response: v.object({ name: v.string(), topicId: v.string() }),
+    preview: async (context, { params: { topic } }) => {
+      const [{ id, partitions }, { groups, total, unavailableBrokers }] = await Promise.all([
+        describeTopicDetails(context.admin, topic),
+        listGroupPage(context.admin, { topic, search: '', sort: 'groupId', order: 'asc', offset: 0, limit: namedGroupsMax }),
+      ])
+      return {
+        command: commandLine(context, ['topic', 'delete', ...withOperand(topic)]),
+        topicId: id,
+        partitions: partitions.length,
+        records: totalOf(partitions.map(({ startOffset: start, endOffset: end }) => (start === null || end === null ? null : end - start))),
+        sizeBytes: totalOf(partitions.map((it) => it.sizeBytes)),
+        groupCount: total,
+        groups: groups.map(({ groupId, state }) => ({ groupId, state })),
+        unavailableBrokers,
+      }
+    },
+    apply: async ({ admin }, { params, query }) => {
+      const { name, id } = await describeTopic(admin, params.topic)
+      if (id !== (query.topicId ?? id))
+        throw new AdminError(
+          'INCONSISTENT_TOPIC_ID',
+          `Cannot delete topic ${name}: it was created again after the preview. Review the deletion again.`,
+        )
+      await deleteTopic(admin, { name, id })
+      return { name, topicId: id }
+    },
+  }),
+]

@@ -1,0 +1,104 @@
+import * as v from 'valibot'
+import { describeConfigs } from '../../configs.ts'
+import { describeTopicDetails } from '../../topic-details.ts'
+import { listTopicPage, topicSortKeys } from '../../topic-page.ts'
+import { pageParams } from './paging.ts'
+import { booleanParam, route, type Shape } from './route.ts'
+
+const topicNameLengthMax = 249
+export const topicName = v.pipe(v.string(), v.minLength(1), v.maxLength(topicNameLengthMax))
+export const topicParams = v.object({ topic: topicName })
+
+const size = v.pipe(
+  v.nullable(v.number()),
+  v.description("Of the leaders' replicas. Null without a leader, or without DESCRIBE on the cluster."),
+)
+const brokerIds = v.array(v.number())
+
+const topicList = v.object({
+  topics: v.array(
+    v.object({
+      name: v.string(),
+      isInternal: v.boolean(),
+      partitions: v.number(),
+      replicationFactor: v.number(),
+      offlinePartitions: v.number(),
+      underReplicatedPartitions: v.number(),
+      sizeBytes: size,
+    }),
+  ),
+  total: v.pipe(v.number(), v.description('The topics that match, on all pages.')),
+  hiddenInternal: v.pipe(v.number(), v.description('Internal topics that match the search and were left out.')),
+})
+export type TopicList = Shape<typeof topicList>
+
+const topic = v.object({
+  name: v.string(),
+  id: v.string(),
+  isInternal: v.boolean(),
+  replicationFactor: v.number(),
+  partitions: v.array(
+    v.object({
+      partition: v.number(),
+      leader: v.nullable(v.number()),
+      leaderEpoch: v.number(),
+      replicas: brokerIds,
+      isr: brokerIds,
+      offlineReplicas: brokerIds,
+      startOffset: v.nullable(v.number()),
+      endOffset: v.nullable(v.number()),
+      sizeBytes: size,
+    }),
+  ),
+})
+export type Topic = Shape<typeof topic>
+
+const topicConfigs = v.object({
+  configs: v.array(
+    v.object({
+      name: v.string(),
+      value: v.nullable(v.string()),
+      source: v.pipe(v.string(), v.description("Kafka's ConfigSource, such as DEFAULT_CONFIG.")),
+      isOverride: v.pipe(v.boolean(), v.description('Whether the property is set on the topic.')),
+      isReadOnly: v.boolean(),
+      isSensitive: v.boolean(),
+    }),
+  ),
+})
+export type TopicConfigs = Shape<typeof topicConfigs>
+
+export const topicRoutes = [
+  route({
+    id: 'listTopics',
+    method: 'GET',
+    path: '/topics',
+    summary: 'List one page of the topics.',
+    query: v.object({ ...pageParams(topicSortKeys), includeInternal: v.optional(booleanParam, 'false') }),
+    response: topicList,
+    handle: ({ admin }, { query }) => listTopicPage(admin, query),
+  }),
+  route({
+    id: 'getTopic',
+    method: 'GET',
+    path: '/topics/{topic}',
+    summary: 'Describe the replicas, offsets and size of each partition of a topic.',
+    params: topicParams,
+    response: topic,
+    handle: async ({ admin }, { params }) => {
+      const { name, id, isInternal, replicationFactor, partitions } = await describeTopicDetails(admin, params.topic)
+      return { name, id, isInternal, replicationFactor, partitions }
+    },
+  }),
+  route({
+    id: 'getTopicConfigs',
+    method: 'GET',
+    path: '/topics/{topic}/configs',
+    summary: "Describe a topic's configuration, including defaults.",
+    params: topicParams,
+    response: topicConfigs,
+    handle: async ({ admin }, { params }) => {
+      const described = await describeConfigs(admin, [{ type: 'topic', name: params.topic }])
+      return { configs: described.flatMap((it) => it.configs).map((it) => ({ ...it, isOverride: it.source === 'DYNAMIC_TOPIC_CONFIG' })) }
+    },
+  }),
+]

@@ -1,0 +1,49 @@
+import type { Context, Hono } from 'hono'
+import { lazyPackage } from '../../base/lazy-package.ts'
+import type { Log } from '../../base/ports.ts'
+import type { ScrapeOptions } from '../../base/metrics/writer.ts'
+import { type HealthCheck, healthChecks, type Reason } from './health.ts'
+
+const hono = lazyPackage<{ readonly Hono: typeof Hono }>('hono')
+
+/** All that the routes may ask of the node. */
+export interface ServedNode {
+  /** The metrics in Prometheus's text format. Rejects with RangeError for an unknown family. */
+  scrape(options: ScrapeOptions): Promise<string>
+  /** The reasons why the check fails; empty if it passes. */
+  check(check: HealthCheck): Promise<readonly Reason[]>
+}
+
+/** The routes of a node. They only read, and need no authentication. */
+export function routes(node: ServedNode, log: Log): Hono {
+  const app = new (hono().Hono)()
+  app.use(async (c, next) => {
+    c.header('Cache-Control', 'no-store')
+    c.header('X-Content-Type-Options', 'nosniff')
+    await next()
+  })
+  const scrape = async (c: Context, options: ScrapeOptions): Promise<Response> => {
+    try {
+      return c.body(await node.scrape(options), 200, { 'Content-Type': 'text/plain; version=0.0.4; charset=utf-8' })
+    } catch (error) {
+      if (!(error instanceof RangeError)) throw error
+      return c.json({ error: error.message }, 400)
+    }
+  }
+  app.get('/metrics', (c) => scrape(c, {}))
+  app.get('/metrics/detailed', (c) => scrape(c, { detailed: true, families: c.req.queries('family') ?? [] }))
+  for (const check of healthChecks) {
+    app.get(`/health/${check}`, async (c) => {
+      const reasons = await node.check(check)
+      return reasons.length === 0 ? c.json({ status: 'ok', reasons }) : c.json({ status: 'failing', reasons }, 503)
+    })
+  }
+  const paths = app.routes.filter((it) => it.method === 'GET').map((it) => it.path)
+  for (const path of paths) app.all(path, (c) => c.json({ error: 'Use GET or HEAD.' }, 405, { Allow: 'GET, HEAD' }))
+  app.notFound((c) => c.json({ error: 'Unknown path.', paths }, 404))
+  app.onError((error, c) => {
+    log.write('error', 'request-failed', `The HTTP request for ${c.req.path} failed: ${error.stack ?? error.message}`)
+    return c.json({ error: 'The node hit an unexpected error. See its log.' }, 500)
+  })
+  return app
+}

@@ -1,0 +1,201 @@
+import type { Log } from '../base/ports.ts'
+import type { Epoch, NodeId } from '../base/units.ts'
+import { hasAuthorizer } from '../config/authorizer-configs.ts'
+import type { ServerConfig } from '../config/server-config.ts'
+import type { ApiReply, ControllerApi, ControllerCommand, ControllerReply, ControllerResponse } from './state/commands.ts'
+import type { ClusterImage } from '../metadata/image.ts'
+import { finalizedFeatures, supportedFeatures } from '../metadata/supported-features.ts'
+import { apiByKey, apis } from '../protocol/apis.ts'
+import { committedOffsetField } from '../protocol/envelope-offset.ts'
+import { ErrorCode } from '../protocol/errors.ts'
+import { frameSizeBytes, readRequestHeader } from '../protocol/frames.ts'
+import { addressText } from '../protocol/inet-address.ts'
+import { within } from '../protocol/schema.ts'
+import { decodePrincipal } from '../network/security/principal.ts'
+import { apiVersionsHandler, type FeatureVersions } from '../network/server/api-versions.ts'
+import { authorizedHandlers, type AuthorizingNode } from '../network/server/authorization/authorized-handlers.ts'
+import { withBrokerLoggers } from '../network/server/broker-loggers.ts'
+import { delegationTokenHandlers } from '../network/server/delegation-tokens.ts'
+import { describeAclsHandler } from '../network/server/describe-acls.ts'
+import { describeUserScramCredentialsHandler } from '../network/server/describe-scram-credentials.ts'
+import { describeConfigsHandler } from '../network/server/describe-configs.ts'
+import { type ConnectionContext, type Handler, type Handlers, type HandlerTable, handlerTable } from '../network/server/handlers.ts'
+import { saslHandlers } from '../network/server/sasl-listener.ts'
+import { describedController } from './controller-config.ts'
+import { describeControllersHandler } from './describe-controllers.ts'
+import type { ControllerQuorum } from '../metadata/quorum/metadata-log-server.ts'
+import { metadataLogHandlers, raftHandlers } from '../metadata/quorum/raft-handlers.ts'
+import { withReleaseUpdates } from './release-updates.ts'
+import { voterHandlers, withKraftVersion } from '../metadata/quorum/voter-handlers.ts'
+
+export interface ControllerHandlerDeps {
+  readonly quorum: ControllerQuorum
+  readonly clusterId: string
+  readonly config: ServerConfig
+  readonly log: Log
+  image(): ClusterImage
+  /** Null while this node is not the active controller. */
+  activeEpoch(): Epoch | null
+  submit(command: ControllerCommand, respond: (reply: ControllerReply) => void): void
+  onHeartbeat(broker: NodeId, connection: ConnectionContext): void
+}
+
+/** APIs that go unchanged to the state machine. Clients send them directly (`bootstrap.controllers`) or through a broker's Envelope. */
+const stateMachineApis: readonly ControllerApi[] = [
+  'createTopics',
+  'deleteTopics',
+  'createPartitions',
+  'alterConfigs',
+  'electLeaders',
+  'alterPartitionReassignments',
+  'listPartitionReassignments',
+  'createAcls',
+  'deleteAcls',
+  'alterClientQuotas',
+  'alterUserScramCredentials',
+  'alterPartition',
+  'brokerRegistration',
+  'unregisterBroker',
+  'allocateProducerIds',
+  'controllerRegistration',
+  'assignReplicasToDirs',
+]
+
+/** APIs that a broker may forward in an Envelope (ApiKeys.forwardable). */
+const forwardable: ReadonlySet<number> = new Set(
+  [
+    apis.createTopics,
+    apis.deleteTopics,
+    apis.createPartitions,
+    apis.alterConfigs,
+    apis.incrementalAlterConfigs,
+    apis.electLeaders,
+    apis.alterPartitionReassignments,
+    apis.listPartitionReassignments,
+    apis.createAcls,
+    apis.deleteAcls,
+    apis.alterClientQuotas,
+    apis.alterUserScramCredentials,
+    apis.updateFeatures,
+    apis.unregisterBroker,
+    apis.describeQuorum,
+    apis.addRaftVoter,
+    apis.removeRaftVoter,
+    apis.createDelegationToken,
+    apis.renewDelegationToken,
+    apis.expireDelegationToken,
+  ].map((api) => api.key),
+)
+
+/** The handlers of a controller listener. */
+export function controllerHandlers(deps: ControllerHandlerDeps, node: AuthorizingNode): HandlerTable {
+  const stateMachineHandlers = Object.fromEntries(stateMachineApis.map((api) => [api, stateMachineHandler(deps, api)])) as Handlers
+  const handlers: Handlers = {
+    ...(deps.quorum.usesVoting ? raftHandlers(deps.quorum) : metadataLogHandlers(deps.quorum)),
+    ...voterHandlers(deps.quorum),
+    ...stateMachineHandlers,
+    ...saslHandlers,
+    updateFeatures: withReleaseUpdates(deps, withKraftVersion(deps.quorum, stateMachineHandler(deps, 'updateFeatures'))),
+    describeCluster: describeControllersHandler(deps),
+    describeConfigs: describeConfigsHandler(describedController(deps.config, deps.image), deps.log),
+    incrementalAlterConfigs: withBrokerLoggers(
+      { nodeId: deps.config.nodeId, log: deps.log },
+      stateMachineHandler(deps, 'incrementalAlterConfigs'),
+    ),
+    describeAcls: describeAclsHandler(deps.image, hasAuthorizer(deps.config)),
+    describeUserScramCredentials: describeUserScramCredentialsHandler(deps.image),
+    ...delegationTokenHandlers,
+    brokerHeartbeat: heartbeatHandler(deps),
+    envelope: envelopeHandler(deps, () => table),
+    apiVersions: apiVersionsHandler(
+      'controller',
+      () => table,
+      () => features(deps),
+    ),
+  }
+  const table = handlerTable(authorizedHandlers(handlers, node))
+  return table
+}
+
+function submitCommand<K extends ControllerApi>(
+  deps: ControllerHandlerDeps,
+  command: Extract<ControllerCommand, { api: K }>,
+): Promise<ControllerResponse<K>> {
+  return new Promise((resolve) => {
+    deps.submit(command, (reply) => resolve((reply as Extract<ApiReply, { api: K }>).response as ControllerResponse<K>))
+  })
+}
+
+function stateMachineHandler<K extends ControllerApi>(
+  deps: ControllerHandlerDeps,
+  api: K,
+): (...args: Parameters<Handler<K>>) => Promise<ControllerResponse<K>> {
+  return (request, context) => {
+    const command = {
+      api,
+      request,
+      context: { version: context.apiVersion, isForwarded: context.isForwarded === true, mutationQuota: context.throttle },
+    }
+    return submitCommand(deps, command as unknown as Extract<ControllerCommand, { api: K }>)
+  }
+}
+
+function heartbeatHandler(deps: ControllerHandlerDeps): Handler<'brokerHeartbeat'> {
+  return (request, context) => {
+    if (deps.activeEpoch() !== null) deps.onHeartbeat(request.brokerId, context.connection)
+    if (deps.quorum.brokerSessions?.mayRenewLeases() === false) return { errorCode: ErrorCode.NOT_CONTROLLER, shouldShutDown: false }
+    // A broker without a ZooKeeper session stays fenced, even if its heartbeats arrive.
+    const lost = deps.quorum.brokerSessions?.isLost(request.brokerId) === true
+    const command = {
+      api: 'brokerHeartbeat',
+      request: lost ? { ...request, wantFence: true } : request,
+      context: { version: context.apiVersion },
+    } as const
+    return submitCommand<'brokerHeartbeat'>(deps, command)
+  }
+}
+
+/**
+ * Handles a client request that a broker forwarded (KIP-590), and returns the encoded response. NOT_CONTROLLER is set on the Envelope
+ * itself, so that the broker retries with the active controller.
+ */
+function envelopeHandler(deps: ControllerHandlerDeps, table: () => HandlerTable): Handler<'envelope'> {
+  return async (request, context) => {
+    const epoch = deps.activeEpoch()
+    if (epoch === null) return { responseData: null, errorCode: ErrorCode.NOT_CONTROLLER }
+    const principal = decodePrincipal(request.requestPrincipal)
+    if (principal === null) return { responseData: null, errorCode: ErrorCode.PRINCIPAL_DESERIALIZATION_FAILURE }
+    const clientHost = addressText(request.clientHostAddress)
+    if (clientHost === null) return { responseData: null, errorCode: ErrorCode.INVALID_REQUEST }
+    const { header, body } = readRequestHeader(request.requestData, (key) => apiByKey.get(key))
+    const served = table().get(header.requestApiKey)
+    if (served === undefined || !forwardable.has(header.requestApiKey)) return { responseData: null, errorCode: ErrorCode.INVALID_REQUEST }
+    if (!within(served.api.request.validVersions, header.requestApiVersion))
+      return { responseData: null, errorCode: ErrorCode.UNSUPPORTED_VERSION }
+    const frame = await served.serve(body, {
+      ...context,
+      principal,
+      clientHost,
+      apiKey: header.requestApiKey,
+      apiVersion: header.requestApiVersion,
+      correlationId: header.correlationId,
+      clientId: header.clientId ?? '',
+      isForwarded: true,
+    })
+    // A leader that removes itself resigns as soon as the removal is committed. A retry would fail with VOTER_NOT_FOUND.
+    const isFinal = header.requestApiKey === apis.removeRaftVoter.key
+    if (deps.activeEpoch() !== epoch && !isFinal) return { responseData: null, errorCode: ErrorCode.NOT_CONTROLLER }
+    const responseFrame = frame === null ? null : Buffer.concat(frame)
+    // The response was held until its records were committed, so the high watermark is past them.
+    const unknownTags = [committedOffsetField(deps.quorum.highWatermark - 1)]
+    return { responseData: responseFrame === null ? null : responseFrame.subarray(frameSizeBytes), errorCode: ErrorCode.NONE, unknownTags }
+  }
+}
+
+function features(deps: ControllerHandlerDeps): FeatureVersions {
+  return {
+    supportedFeatures: supportedFeatures.map((it) => ({ name: it.name, minVersion: it.min, maxVersion: it.max })),
+    finalizedFeatures: finalizedFeatures(deps.image().features.finalized, deps.quorum.kraftVersion),
+    finalizedFeaturesEpoch: deps.quorum.highWatermark - 1,
+  }
+}

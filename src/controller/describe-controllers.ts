@@ -1,0 +1,52 @@
+import { NO_NODE } from '../base/units.ts'
+import type { ClusterImage } from '../metadata/image.ts'
+import { hasControllerRegistration } from '../metadata/metadata-version.ts'
+import { ErrorCode } from '../protocol/errors.ts'
+import { accessOf } from '../network/server/authorization/access.ts'
+import type { Handler, ResponseDraftOf } from '../network/server/handlers.ts'
+import type { MetadataQuorum } from '../metadata/quorum/metadata-quorum.ts'
+
+interface Deps {
+  readonly quorum: Pick<MetadataQuorum, 'leader'>
+  readonly clusterId: string
+  image(): ClusterImage
+}
+
+const endpointTypeBroker = 1
+const endpointTypeController = 2
+
+/**
+ * DescribeCluster (60), versions 0–2, on a controller listener (`bootstrap.controllers`, KIP-919). Every controller responds, because
+ * clients use this request to find the active one. The `brokers` field lists the registered controllers.
+ */
+export function describeControllersHandler(deps: Deps): Handler<'describeCluster'> {
+  return ({ endpointType, includeClusterAuthorizedOperations }, context) => {
+    const { clusterId } = deps
+    const failed = (errorCode: ErrorCode, errorMessage: string): ResponseDraftOf<'describeCluster'> => ({
+      errorCode,
+      errorMessage,
+      endpointType,
+      clusterId,
+      brokers: [],
+    })
+    if (endpointType === endpointTypeBroker) {
+      const message = 'The request was sent to an endpoint of type CONTROLLER, but we wanted an endpoint of type BROKER'
+      return failed(ErrorCode.MISMATCHED_ENDPOINT_TYPE, message)
+    }
+    if (endpointType !== endpointTypeController) return failed(ErrorCode.UNSUPPORTED_ENDPOINT_TYPE, 'Unsupported endpoint type')
+    const image = deps.image()
+    // Before the first records are replayed the version is unknown. The empty list then makes the client retry.
+    if (image.features.finalized.size > 0 && !hasControllerRegistration(image.metadataVersion)) {
+      const message = 'Direct-to-controller communication is not supported with the current MetadataVersion.'
+      return failed(ErrorCode.UNSUPPORTED_VERSION, message)
+    }
+    const brokers = [...image.controllers.all()].flatMap(({ id, endpoints }) => {
+      const endpoint = endpoints.find((it) => it.name === context.connection.listenerName)
+      return endpoint === undefined ? [] : [{ brokerId: id, host: endpoint.host, port: endpoint.port, rack: null, isFenced: false }]
+    })
+    const leaderId = deps.quorum.leader.id
+    const controllerId = brokers.some((it) => it.brokerId === leaderId) ? leaderId : NO_NODE
+    const operations = includeClusterAuthorizedOperations ? { clusterAuthorizedOperations: accessOf(context).operations('Cluster') } : {}
+    return { errorCode: ErrorCode.NONE, errorMessage: null, endpointType, clusterId, controllerId, brokers, ...operations }
+  }
+}

@@ -1,0 +1,148 @@
+import { unreachable } from '../../../base/assert.ts'
+import type { Millis, NodeId, Offset } from '../../../base/units.ts'
+import { type BrokerImage, isActive } from '../../../metadata/brokers-image.ts'
+import { hasCordonedDirectories } from '../../../metadata/metadata-version.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { unreachableBrokersOf } from '../../../protocol/unreachable-brokers.ts'
+import { excludedBrokersField } from '../../../protocol/excluded-brokers.ts'
+import type { ControllerRequest, ControllerResponse } from '../commands.ts'
+import { sameList } from '../partitions/partition-change.ts'
+import type { ControllerState, RecordBatch } from '../state.ts'
+import { beginControlledShutdown, fenceBroker, removeFromDirectories, unfenceBroker } from './fencing.ts'
+
+type Request = ControllerRequest<'brokerHeartbeat'>
+type Response = ControllerResponse<'brokerHeartbeat'>
+
+/**
+ * The states of a registered broker (BrokerHeartbeatManager.calculateNextBrokerState):
+ *
+ *   fenced              -> unfenced             it has caught up
+ *   fenced              -> shut down            it wants to shut down
+ *   unfenced            -> fenced               it wants to be fenced, or its session expires (handled in `wake`)
+ *   unfenced            -> controlled shutdown  it wants to shut down and is in an ISR
+ *   unfenced            -> shut down            it wants to shut down and is in no ISR, or also wants to be fenced
+ *   controlled shutdown -> shut down            it has no leader partitions, and all active brokers have seen that
+ *
+ * A broker that has shut down is fenced.
+ */
+type BrokerPhase = 'fenced' | 'unfenced' | 'controlled shutdown' | 'shut down'
+
+/** BrokerHeartbeat (63) v0–2, ReplicationControlManager.processBrokerHeartbeat. */
+export function brokerHeartbeat(state: ControllerState, now: Millis, request: Request, out: RecordBatch): Response {
+  const broker = state.image.brokers.byId(request.brokerId)
+  if (broker === undefined || broker.epoch !== request.brokerEpoch)
+    return { errorCode: ErrorCode.STALE_BROKER_EPOCH, shouldShutDown: false }
+  state.sessions.touch(now, broker, request.currentMetadataOffset)
+  recordLinks(state, now, request)
+  const from = phaseOf(broker)
+  onDirectories(state, broker, request, out)
+  // One decision must not change a partition twice. Failed directories go first; the state transition waits for the next heartbeat.
+  const to = out.size > 0 ? from : nextPhase(state, broker, from, request)
+  if (to !== from) enter(state, broker, to, out)
+  if (out.size > 0) state.sessions.setHeartbeatRecordsEnd(broker.id, state.nextOffset + out.size)
+  if (to === 'controlled shutdown') recordShutdownOffset(state, broker, out)
+  if (to === 'shut down') state.sessions.forget(broker.id)
+  return {
+    errorCode: ErrorCode.NONE,
+    isCaughtUp: isCaughtUp(state, broker, request),
+    isFenced: to === 'fenced' || to === 'shut down',
+    shouldShutDown: to === 'shut down',
+    ...excludedBrokersField(exclusionsToAnnounce(state)),
+  }
+}
+
+/** A heartbeat without an offset comes from the backup thread or from a broker without a lease. Neither knows the state of the links. */
+function recordLinks(state: ControllerState, now: Millis, request: Request): void {
+  if (request.currentMetadataOffset < 0) return
+  const unreachable = unreachableBrokersOf(request).map((it) => it.id)
+  state.links.onHeartbeat(now, request.brokerId, unreachable, state.nextOffset)
+}
+
+/** While another broker is unreachable, an ISR may be unable to commit without the excluded ones, whatever its size. */
+function exclusionsToAnnounce({ stalls, links }: ControllerState): readonly NodeId[] {
+  const excluded = stalls.excluded()
+  return excluded.length > 0 && links.impaired().every((id) => excluded.includes(id)) ? excluded : []
+}
+
+function phaseOf(broker: BrokerImage): BrokerPhase {
+  if (broker.fenced) return 'fenced'
+  return broker.inControlledShutdown ? 'controlled shutdown' : 'unfenced'
+}
+
+function nextPhase(state: ControllerState, broker: BrokerImage, from: BrokerPhase, request: Request): BrokerPhase {
+  switch (from) {
+    case 'fenced':
+      if (request.wantShutDown) return 'shut down'
+      // A broker that was fenced during controlled shutdown can return only as a new incarnation.
+      return !request.wantFence && !broker.inControlledShutdown && isCaughtUp(state, broker, request) ? 'unfenced' : 'fenced'
+    case 'unfenced':
+      if (request.wantFence) return request.wantShutDown ? 'shut down' : 'fenced'
+      if (!request.wantShutDown) return 'unfenced'
+      return state.index.inIsrCount(broker.id) > 0 ? 'controlled shutdown' : 'shut down'
+    case 'controlled shutdown':
+      return mayStop(state, broker) ? 'shut down' : 'controlled shutdown'
+    case 'shut down':
+      return from
+    default:
+      return unreachable(from)
+  }
+}
+
+/**
+ * A broker is caught up when it has replayed its own registration and the records that last fenced it. Kafka requires only the
+ * registration, so it can unfence a broker that still acts as leader of partitions it has lost.
+ */
+function isCaughtUp(state: ControllerState, broker: BrokerImage, request: Request): boolean {
+  return request.currentMetadataOffset >= (broker.fenced ? Math.max(broker.epoch, state.sessions.fenceOffset(broker.id)) : broker.epoch)
+}
+
+/** True when the broker has no leader partitions and every active broker has replayed the leader changes. */
+function mayStop(state: ControllerState, broker: BrokerImage): boolean {
+  const shutdownOffset = state.sessions.shutdownOffset(broker.id)
+  return state.index.leaderships(broker.id) === 0 && shutdownOffset !== null && shutdownOffset <= lowestActiveOffset(state)
+}
+
+function lowestActiveOffset(state: ControllerState): Offset {
+  let lowest = Infinity
+  for (const broker of state.image.brokers.all()) {
+    if (isActive(broker)) lowest = Math.min(lowest, state.sessions.metadataOffset(broker.id))
+  }
+  return lowest
+}
+
+function enter(state: ControllerState, broker: BrokerImage, phase: BrokerPhase, out: RecordBatch): void {
+  switch (phase) {
+    case 'unfenced':
+      unfenceBroker(state, broker, out)
+      return
+    case 'controlled shutdown':
+      beginControlledShutdown(state, broker, out)
+      return
+    case 'fenced':
+    case 'shut down':
+      if (!broker.fenced) fenceBroker(state, broker, out)
+      return
+    default:
+      unreachable(phase)
+  }
+}
+
+/** Remembers the offset of the last record that moved leadership off the broker. After a failover, the new controller uses its log end. */
+function recordShutdownOffset(state: ControllerState, broker: BrokerImage, out: RecordBatch): void {
+  if (state.sessions.shutdownOffset(broker.id) === null) state.sessions.setShutdownOffset(broker.id, state.nextOffset + out.size - 1)
+}
+
+/** Removes replicas in failed directories from the ISR and ELR, and records cordoned directories. */
+function onDirectories(state: ControllerState, broker: BrokerImage, request: Request, out: RecordBatch): void {
+  const failed = broker.logDirs.filter((directory) => request.offlineLogDirs.includes(directory))
+  if (failed.length > 0) removeFromDirectories(state, broker.id, failed, out)
+  // A broker with no directory left shuts itself down. An empty list in the record would mean "no change".
+  if (failed.length > 0 && failed.length < broker.logDirs.length) {
+    const logDirs = broker.logDirs.filter((directory) => !failed.includes(directory))
+    out.add('brokerRegistrationChange', { brokerId: broker.id, brokerEpoch: broker.epoch, logDirs })
+  }
+  const cordoned = request.cordonedLogDirs === null ? null : [...request.cordonedLogDirs].sort()
+  if (cordoned === null || !hasCordonedDirectories(state.image.metadataVersion)) return
+  if (sameList(cordoned, broker.cordonedLogDirs ?? [])) return
+  out.add('brokerRegistrationChange', { brokerId: broker.id, brokerEpoch: broker.epoch, cordonedLogDirs: cordoned })
+}

@@ -1,0 +1,145 @@
+import { type Millis, NO_OFFSET, type Uuid } from '../../../base/units.ts'
+import type { BrokerImage } from '../../../metadata/brokers-image.ts'
+import { hostOf } from '../../../metadata/hosts.ts'
+import { hasCordonedDirectories, hasDirectories } from '../../../metadata/metadata-version.ts'
+import { isSameLineage } from '../../../metadata/incarnation.ts'
+import { DIRECTORY_LOST, directoryOf, isReservedDirectory } from '../../../metadata/partition-image.ts'
+import { recoveryOffsetOf } from '../../../metadata/quorum-recovery.ts'
+import { isOdradekBroker } from '../../../metadata/session-times.ts'
+import { METADATA_VERSION } from '../../../metadata/supported-features.ts'
+import type { ErrorName } from '../../../protocol/errors.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
+import type { PartitionKey } from '../partitions/partition-index.ts'
+import { type ControllerState, isDurable, type RecordBatch } from '../state.ts'
+import { removeFromIsrs, removeAfterDataLoss, isrOrElrPartitions } from './fencing.ts'
+
+type Request = ControllerRequest<'brokerRegistration'>
+type Response = ControllerResponse<'brokerRegistration'>
+
+/**
+ * BrokerRegistration (62) v0–4, ClusterControlManager.registerBroker.
+ *
+ * A new incarnation starts fenced. Its epoch is the offset of its RegisterBrokerRecord, the first record of the decision. The same batch
+ * removes the previous incarnation from all ISRs and leaderships. A retry by the same incarnation, after a lost response, keeps its epoch.
+ *
+ * A broker that cannot prove that it kept its data (see `keptAllData`) is treated as after an unclean shutdown: it also leaves the ELR.
+ */
+export function registerBroker(state: ControllerState, now: Millis, request: Request, context: RequestContext, out: RecordBatch): Response {
+  const existing = state.image.brokers.byId(request.brokerId)
+  const error = refusal(state, now, request, existing)
+  if (error !== null) return { errorCode: ErrorCode[error] }
+  const same = existing !== undefined && existing.incarnationId === request.incarnationId ? existing : undefined
+  const epoch = same?.epoch ?? state.nextOffset
+  const version = state.image.metadataVersion
+  out.add('registerBroker', {
+    brokerId: request.brokerId,
+    brokerEpoch: epoch,
+    incarnationId: request.incarnationId,
+    endPoints: request.listeners.map(({ name, host, port, securityProtocol }) => ({ name, host, port, securityProtocol })),
+    features: request.features.map(({ name, minSupportedVersion, maxSupportedVersion }) => ({
+      name,
+      minSupportedVersion,
+      maxSupportedVersion,
+    })),
+    rack: request.rack,
+    fenced: same?.fenced ?? true,
+    inControlledShutdown: same?.inControlledShutdown ?? false,
+    logDirs: hasDirectories(version) ? [...request.logDirs].sort() : [],
+    cordonedLogDirs: same !== undefined && hasCordonedDirectories(version) ? same.cordonedLogDirs : null,
+  })
+  if (same === undefined) {
+    const kept = retainedPartitions(state, request, existing, context)
+    removeFromIsrs(state, request.brokerId, [...state.index.inIsrOf(request.brokerId)].filter(kept), out)
+    const lost = isrOrElrPartitions(state, request.brokerId).filter((it) => !kept(it))
+    removeAfterDataLoss(state, request.brokerId, lost, out)
+  }
+  state.sessions.touch(now, { id: request.brokerId, epoch, features: request.features }, NO_OFFSET)
+  return { errorCode: ErrorCode.NONE, brokerEpoch: epoch }
+}
+
+/**
+ * Returns a test for whether the broker still has a partition's data. The replica's directory must be registered again. After a power loss,
+ * only durable topics qualify, because their acknowledged records were flushed. Kafka assumes data loss for all topics in that case, and
+ * so does this controller if Kafka wrote the logs: its replicas expose a record before they have flushed it.
+ */
+function retainedPartitions(
+  state: ControllerState,
+  request: Request,
+  existing: BrokerImage | undefined,
+  context: RequestContext,
+): (partition: PartitionKey) => boolean {
+  if (existing === undefined) return () => false
+  const all = keptAllData(existing, request, context)
+  const flushesFirst = isOdradekBroker(existing.features)
+  return (partition) => hasDirectoryOf(state, request, existing, partition) && (all || (flushesFirst && isDurable(state, partition)))
+}
+
+function hasDirectoryOf(
+  state: ControllerState,
+  { logDirs }: Request,
+  existing: BrokerImage,
+  { topicId, partition }: PartitionKey,
+): boolean {
+  const image = state.image.partition(topicId, partition)
+  const directory = image === undefined ? undefined : directoryOf(image, existing.id)
+  if (directory !== undefined && !isReservedDirectory(directory)) return logDirs.includes(directory)
+  return directory !== DIRECTORY_LOST && existing.logDirs.every((it) => logDirs.includes(it))
+}
+
+/**
+ * From v3, a broker that lost no data sends the epoch of its previous registration. Unlike Kafka, an incarnation of the same lineage also
+ * qualifies: it covers a broker that never learned that epoch.
+ */
+function keptAllData(existing: BrokerImage, request: Request, context: RequestContext): boolean {
+  if (isSameLineage(existing.incarnationId, request.incarnationId)) return true
+  return context.version >= 3 && existing.epoch === request.previousBrokerEpoch
+}
+
+function refusal(state: ControllerState, now: Millis, request: Request, existing: BrokerImage | undefined): ErrorName | null {
+  if (request.clusterId !== state.settings.clusterId) return 'INCONSISTENT_CLUSTER_ID'
+  // The broker got this epoch from a longer metadata log, so this log is stale or the cluster was re-created. Comparing with the existing
+  // registration keeps the check valid after this log grows. After `quorum recover`, the lost records explain such an epoch.
+  const isFromLostRecords = request.previousBrokerEpoch < (recoveryOffsetOf(state.image) ?? 0)
+  if (request.previousBrokerEpoch > (existing?.epoch ?? state.nextOffset - 1) && !isFromLostRecords) return 'INCONSISTENT_CLUSTER_ID'
+  if (request.brokerId < 0) return 'INVALID_REGISTRATION'
+  const isOther = existing !== undefined && existing.incarnationId !== request.incarnationId
+  if (isOther && state.sessions.isAlive(now, existing.id, existing.epoch)) return 'DUPLICATE_BROKER_REGISTRATION'
+  if (existing !== undefined && isFromOtherHost(existing, request)) return 'DUPLICATE_BROKER_REGISTRATION'
+  if (request.isMigratingZkBroker) return 'BROKER_ID_NOT_REGISTERED'
+  if (hasDirectories(state.image.metadataVersion) && !directoriesAreValid(state, request.brokerId, request.logDirs))
+    return 'INVALID_REGISTRATION'
+  if (!request.features.some((feature) => feature.name === METADATA_VERSION)) return 'INVALID_REGISTRATION'
+  return supportsFinalized(state, request) ? null : 'UNSUPPORTED_VERSION'
+}
+
+/**
+ * A derived id can equal the id of a stopped broker elsewhere. The newcomer would inherit that broker's replicas without their data. A broker
+ * that brings one of its directories may change its host.
+ */
+function isFromOtherHost(existing: BrokerImage, { brokerId: id, features, logDirs }: Request): boolean {
+  if (hostOf(existing) === hostOf({ id, features })) return false
+  return existing.logDirs.length > 0 && !existing.logDirs.some((it) => logDirs.includes(it))
+}
+
+/**
+ * The list must be non-empty, with no reserved or duplicate ids. An id that another broker registered indicates a copied data directory.
+ */
+function directoriesAreValid(state: ControllerState, brokerId: number, directories: readonly Uuid[]): boolean {
+  if (directories.length === 0 || new Set(directories).size !== directories.length) return false
+  if (directories.some(isReservedDirectory)) return false
+  for (const other of state.image.brokers.all()) {
+    if (other.id !== brokerId && other.logDirs.some((directory) => directories.includes(directory))) return false
+  }
+  return true
+}
+
+/** A feature that the broker does not list is supported only at level 0. */
+function supportsFinalized(state: ControllerState, request: Request): boolean {
+  const levels = new Map(state.image.features.finalized).set(METADATA_VERSION, state.image.metadataVersion)
+  for (const [name, level] of levels) {
+    const range = request.features.find((feature) => feature.name === name) ?? { minSupportedVersion: 0, maxSupportedVersion: 0 }
+    if (level < range.minSupportedVersion || level > range.maxSupportedVersion) return false
+  }
+  return true
+}

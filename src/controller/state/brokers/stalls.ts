@@ -1,0 +1,116 @@
+import { type Millis, NEVER, type NodeId, type Offset } from '../../../base/units.ts'
+
+/** Stalls that cause no exclusion. One or two pauses happen to sound brokers too. */
+const toleratedStalls = 2
+const firstExclusionMs: Millis = 5_000
+/** Each period of this length without a stall or an exclusion cancels one earlier stall. */
+const decayMs: Millis = 120_000
+/** Removals from ISRs within this time of a stall are part of that stall. */
+const sameStallMs: Millis = 5_000
+/** Time for the leaders to learn of an exclusion from their heartbeat responses. */
+const announcementMs: Millis = 1_000
+
+interface Incarnation {
+  readonly id: NodeId
+  readonly epoch: Offset
+}
+
+interface StallHistory {
+  readonly epoch: Offset
+  readonly count: number
+  readonly stalledAt: Millis
+  /** 0 for a tolerated stall. */
+  readonly exclusionMs: Millis
+  /** When the stall ended; NEVER while the broker is fenced. */
+  resumedAt: Millis
+  hasJoinedIsr: boolean
+}
+
+/**
+ * Counts each broker's stalls, and excludes a broker that keeps stalling from ISRs and leadership (decision 0072). A stall is an expired
+ * session, or a removal from an ISR for lag.
+ *
+ *   admitted --a stall beyond the tolerated ones-->    excluded
+ *   excluded --another stall-->                        excluded, for twice as long
+ *   excluded --runs for the exclusion time, restarts--> admitted
+ *
+ * An exclusion only delays joining an ISR and ranks the valid candidates of an election. It never makes a replica electable or leaves a
+ * partition without a leader, so this state need not be in the log.
+ */
+export class Stalls {
+  private readonly exclusionMaxMs: Millis
+  private readonly onExcluded: (broker: NodeId, forMs: Millis) => void
+  private readonly histories = new Map<NodeId, StallHistory>()
+  private now: Millis = 0
+
+  constructor(exclusionMaxMs: Millis, onExcluded: (broker: NodeId, forMs: Millis) => void) {
+    this.exclusionMaxMs = exclusionMaxMs
+    this.onExcluded = onExcluded
+  }
+
+  /** Sets the time of the current decision. */
+  advanceTo(now: Millis): void {
+    this.now = now
+  }
+
+  onSessionExpired(broker: Incarnation): void {
+    this.record(broker, NEVER)
+  }
+
+  /** One stall removes a broker from many ISRs, each when its partition is written. A further stall needs a recovery in between. */
+  onLagged(broker: Incarnation): void {
+    const last = this.histories.get(broker.id)
+    if (last === undefined || (last.hasJoinedIsr && this.now - last.stalledAt >= sameStallMs)) this.record(broker, this.now)
+  }
+
+  onJoinedIsr(broker: NodeId): void {
+    const history = this.histories.get(broker)
+    if (history !== undefined) history.hasJoinedIsr = true
+  }
+
+  onUnfenced({ id, epoch }: Incarnation): void {
+    const history = this.histories.get(id)
+    if (history?.epoch === epoch) history.resumedAt = Math.min(history.resumedAt, this.now)
+    else this.forget(id)
+  }
+
+  forget(broker: NodeId): void {
+    this.histories.delete(broker)
+  }
+
+  clear(): void {
+    this.histories.clear()
+  }
+
+  isExcluded(broker: NodeId): boolean {
+    const history = this.histories.get(broker)
+    return history !== undefined && history.exclusionMs > 0 && this.now < history.resumedAt + history.exclusionMs
+  }
+
+  /** The broker is excluded, and some leaders may not know that yet. */
+  isNewlyExcluded(broker: NodeId): boolean {
+    return this.isExcluded(broker) && this.now < (this.histories.get(broker)?.stalledAt ?? 0) + announcementMs
+  }
+
+  excluded(): readonly NodeId[] {
+    return [...this.histories.keys()].filter((broker) => this.isExcluded(broker))
+  }
+
+  private record({ id, epoch }: Incarnation, resumedAt: Millis): void {
+    if (this.exclusionMaxMs === 0) return
+    // The count stops where the exclusion time does, which bounds the time that it takes to decay.
+    const doublingsMax = Math.max(0, Math.ceil(Math.log2(this.exclusionMaxMs / firstExclusionMs)))
+    const count = Math.min(this.recentStalls(id), toleratedStalls + doublingsMax) + 1
+    const doublings = count - toleratedStalls - 1
+    const exclusionMs = doublings < 0 ? 0 : Math.min(firstExclusionMs * 2 ** doublings, this.exclusionMaxMs)
+    this.histories.set(id, { epoch, count, stalledAt: this.now, exclusionMs, resumedAt, hasJoinedIsr: false })
+    if (exclusionMs > 0) this.onExcluded(id, exclusionMs)
+  }
+
+  private recentStalls(broker: NodeId): number {
+    const history = this.histories.get(broker)
+    if (history === undefined) return 0
+    const quietMs = Math.max(0, this.now - history.resumedAt - history.exclusionMs)
+    return Math.max(0, history.count - Math.floor(quietMs / decayMs))
+  }
+}

@@ -1,0 +1,30 @@
+import type { MetadataRecord } from '../../../metadata/record-types.ts'
+import { describeLevels, ELR_VERSION, METADATA_VERSION, unsupportedLevels } from '../../../metadata/supported-features.ts'
+import { addClusterMinIsr } from '../configs/min-isr.ts'
+import type { ControllerState, RecordBatch } from '../state.ts'
+
+/**
+ * The first records of a new active controller (ActivationRecordsGenerator). It aborts an open metadata transaction. In an empty log it
+ * writes the bootstrap records and the cluster-level `min.insync.replicas` that ELR needs. The records form one atomic batch, so they need
+ * no transaction.
+ *
+ * Throws, which stops the process, if the cluster has a level that this release does not implement. Kafka adds a voter without checking.
+ */
+export function activate(state: ControllerState, bootstrap: readonly MetadataRecord[] | null, out: RecordBatch): void {
+  const unsupported = unsupportedLevels(state.image.features.finalized)
+  if (unsupported.length > 0) {
+    throw new Error(
+      `The cluster has ${describeLevels(unsupported)}, which Odradek does not support. Run Kafka on this controller, or remove it from the quorum.`,
+    )
+  }
+  if (state.image.inTransaction) out.add('abortTransaction', { reason: 'Controller failover' })
+  if (!state.image.isEmpty) return
+  const records = bootstrap ?? []
+  if (!records.some((record) => record.type === 'featureLevel' && record.message.name === METADATA_VERSION)) {
+    out.add('featureLevel', { name: METADATA_VERSION, featureLevel: state.settings.bootstrapMetadataVersion })
+  }
+  out.records.push(...records)
+  if (records.some(({ type, message }) => type === 'featureLevel' && message.name === ELR_VERSION && message.featureLevel > 0)) {
+    addClusterMinIsr(state, out)
+  }
+}

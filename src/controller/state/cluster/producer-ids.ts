@@ -1,0 +1,20 @@
+import { ErrorCode } from '../../../protocol/errors.ts'
+import type { ControllerRequest, ControllerResponse } from '../commands.ts'
+import { producerIdBlockSize } from '../settings.ts'
+import type { ControllerState, RecordBatch } from '../state.ts'
+
+/** AllocateProducerIds (67) v0 gives a broker a block of producer ids. Blocks are never reused. */
+export function allocateProducerIds(
+  state: ControllerState,
+  request: ControllerRequest<'allocateProducerIds'>,
+  out: RecordBatch,
+): ControllerResponse<'allocateProducerIds'> {
+  const nothing = { producerIdStart: 0, producerIdLen: 0 }
+  const broker = state.image.brokers.byId(request.brokerId)
+  if (broker === undefined || broker.epoch !== request.brokerEpoch) return { ...nothing, errorCode: ErrorCode.STALE_BROKER_EPOCH }
+  const start = state.image.nextProducerId
+  const next = start + producerIdBlockSize
+  if (!Number.isSafeInteger(next)) return { ...nothing, errorCode: ErrorCode.UNKNOWN_SERVER_ERROR }
+  out.add('producerIds', { brokerId: broker.id, brokerEpoch: broker.epoch, nextProducerId: next })
+  return { errorCode: ErrorCode.NONE, producerIdStart: start, producerIdLen: producerIdBlockSize }
+}

@@ -1,0 +1,102 @@
+import type { Millis, NodeId, Offset } from '../../base/units.ts'
+import type { MetadataRecord } from '../../metadata/record-types.ts'
+import type { SilentNode } from './brokers/sessions.ts'
+import type { apis } from '../../protocol/apis.ts'
+import type { Draft, Message } from '../../protocol/schema.ts'
+
+/**
+ * The APIs that the state machine handles, by their name in `apis`. The controller node handles the Raft APIs, ApiVersions, DescribeCluster,
+ * DescribeConfigs and Envelope.
+ */
+export type ControllerApi =
+  | 'createTopics'
+  | 'deleteTopics'
+  | 'createPartitions'
+  | 'alterConfigs'
+  | 'incrementalAlterConfigs'
+  | 'electLeaders'
+  | 'alterPartitionReassignments'
+  | 'listPartitionReassignments'
+  | 'alterPartition'
+  | 'updateFeatures'
+  | 'createAcls'
+  | 'deleteAcls'
+  | 'alterClientQuotas'
+  | 'alterUserScramCredentials'
+  | 'brokerRegistration'
+  | 'brokerHeartbeat'
+  | 'unregisterBroker'
+  | 'allocateProducerIds'
+  | 'controllerRegistration'
+  | 'assignReplicasToDirs'
+
+export interface RequestContext {
+  /** The request's API version. Some rules differ between versions. */
+  readonly version: number
+  /** A broker validated and forwarded the request. */
+  readonly isForwarded?: boolean
+  /** Charges partitions to the client's `controller_mutation_rate`. False means that the change must be rejected. */
+  readonly mutationQuota?: { admitMutations(partitions: number): boolean } | undefined
+}
+
+export type ControllerRequest<K extends ControllerApi> = Message<(typeof apis)[K]['request']>
+export type ControllerResponse<K extends ControllerApi> = Draft<(typeof apis)[K]['response']>
+
+export type ApiCommand = {
+  [K in ControllerApi]: { readonly api: K; readonly request: ControllerRequest<K>; readonly context: RequestContext }
+}[ControllerApi]
+
+/**
+ * The first command after this node becomes the active controller. `bootstrap` holds the formatted directory's records for an empty log.
+ */
+export interface ActivateCommand {
+  readonly api: 'activate'
+  readonly bootstrap: readonly MetadataRecord[] | null
+  /**
+   * The previous controller's node, if it lost leadership by being unresponsive. The broker with the same id is assumed unresponsive too.
+   */
+  readonly silent?: SilentNode | null
+  /** Until this time, the previous controller may still renew the leases of brokers that have not contacted this one. */
+  readonly replacedLeadsUntil?: Millis
+}
+
+/** Fences a broker whose listeners refuse connections, without waiting for its session to expire. Ignored if the broker epoch differs. */
+export interface FenceCommand {
+  readonly api: 'fence'
+  readonly brokerId: NodeId
+  readonly brokerEpoch: Offset
+  readonly why: string
+}
+
+/** A broker's heartbeat connection closed. This does not fence it, but lets a new incarnation register before the old session expires. */
+export interface BrokerConnectionLostCommand {
+  readonly api: 'brokerConnectionLost'
+  readonly brokerId: NodeId
+  readonly brokerEpoch: Offset
+}
+
+export type InternalCommand = ActivateCommand | FenceCommand | BrokerConnectionLostCommand
+export type ControllerCommand = ApiCommand | InternalCommand
+
+export type ApiReply = {
+  [K in ControllerApi]: {
+    readonly api: K
+    readonly response: ControllerResponse<K>
+    /**
+     * The node is not the active controller, or resigned before the outcome was known. An Envelope response reports this in its own error
+     * code.
+     */
+    readonly notController?: true
+  }
+}[ControllerApi]
+
+export interface InternalReply {
+  readonly api: InternalCommand['api']
+  readonly response: {
+    /** Whether the command had an effect. */
+    readonly done: boolean
+  }
+  readonly notController?: true
+}
+
+export type ControllerReply = ApiReply | InternalReply

@@ -1,0 +1,53 @@
+import { ResourceType, type ConfigResource } from '../../../metadata/configs-image.ts'
+import type { PartitionImage } from '../../../metadata/partition-image.ts'
+import type { TopicImage } from '../../../metadata/topics-image.ts'
+import { done, type Outcome, refused } from '../outcome.ts'
+import { type ControllerState, isElrEnabled, type RecordBatch } from '../state.ts'
+
+export const MIN_ISR = 'min.insync.replicas'
+
+/**
+ * `min.insync.replicas` is the ISR size needed to commit, so it determines the ELR (KIP-966, ConfigurationControlManager). The controller
+ * and the leaders must use the same value. With ELR enabled, the cluster-level value therefore cannot be removed, and per-broker values are
+ * not allowed.
+ */
+export function minIsrRefusal(state: ControllerState, { type, name }: ConfigResource, config: string, value: string | null): Outcome {
+  if (config !== MIN_ISR || type !== ResourceType.BROKER || !isElrEnabled(state)) return done
+  if (name !== '') return refused('INVALID_CONFIG', 'Broker-level min.insync.replicas cannot be altered while ELR is enabled.')
+  if (value !== null) return done
+  return refused('INVALID_CONFIG', 'Cluster-level min.insync.replicas cannot be removed while ELR is enabled.')
+}
+
+/**
+ * Clears the ELR after `min.insync.replicas` changes, because an ISR that was too small may now commit records that ELR members lack. A
+ * partition with an empty ISR cannot commit, so it keeps its ELR, which it needs for a clean election. Kafka clears those too.
+ */
+export function clearElr(state: ControllerState, { type, name }: ConfigResource, out: RecordBatch): void {
+  const topicName = type === ResourceType.TOPIC ? name : ''
+  const topics = topicName === '' ? [...state.image.topics.all()] : [state.image.topics.byName(topicName)]
+  const withEligible = topics.flatMap((topic) => (topic === undefined ? [] : withElr(topic)))
+  const clearing = withEligible.filter(({ isr }) => isr.length > 0)
+  if (clearing.length === withEligible.length) {
+    if (clearing.length > 0) out.add('clearElr', { topicName })
+    return
+  }
+  for (const { topicId, partition } of clearing) out.add('partitionChange', { topicId, partitionId: partition, eligibleLeaderReplicas: [] })
+}
+
+function withElr({ partitions }: TopicImage): readonly PartitionImage[] {
+  return partitions.flatMap((it) => (it === undefined || it.eligibleLeaderReplicas.length === 0 ? [] : [it]))
+}
+
+/** Writes the configs that ELR requires (ConfigurationControlManager.maybeGenerateElrSafetyRecords). */
+export function addClusterMinIsr(state: ControllerState, out: RecordBatch): void {
+  const { configs } = state.image
+  const record = { resourceType: ResourceType.BROKER, name: MIN_ISR }
+  if (!configs.clusterDefaults().has(MIN_ISR)) {
+    const value = state.rules.topicValue(MIN_ISR, new Map(), new Map())
+    out.add('config', { ...record, resourceName: '', value })
+  }
+  for (const { type, name } of configs.all()) {
+    if (type !== ResourceType.BROKER || name === '' || !configs.of(type, name).has(MIN_ISR)) continue
+    out.add('config', { ...record, resourceName: name, value: null })
+  }
+}

@@ -1,0 +1,304 @@
+import { assert, unreachable } from '../../base/assert.ts'
+import type { Decision, Ticket } from '../../base/machine.ts'
+import type { Entropy } from '../../base/ports.ts'
+import { type Millis, NEVER, type NodeId, type Offset } from '../../base/units.ts'
+import type { HostedStateMachine } from '../../base/state-machine/state-machine-host.ts'
+import { isActive } from '../../metadata/brokers-image.ts'
+import { ClusterImage } from '../../metadata/image.ts'
+import type { MetadataRecord, RecordType } from '../../metadata/record-types.ts'
+import { BrokenLinks } from './brokers/broken-links.ts'
+import { brokerHeartbeat } from './brokers/broker-heartbeat.ts'
+import { registerBroker } from './brokers/broker-registration.ts'
+import { fenceBroker } from './brokers/fencing.ts'
+import { Sessions, type SilentNode } from './brokers/sessions.ts'
+import { Stalls } from './brokers/stalls.ts'
+import { unregisterBroker } from './brokers/unregister-broker.ts'
+import { activate } from './cluster/activation.ts'
+import { registerController } from './cluster/controllers.ts'
+import { updateFeatures } from './cluster/features.ts'
+import { allocateProducerIds } from './cluster/producer-ids.ts'
+import type { ApiCommand, ApiReply, ControllerCommand, ControllerReply, FenceCommand, InternalCommand } from './commands.ts'
+import { alterConfigs, incrementalAlterConfigs } from './configs/alter-configs.ts'
+import type { ConfigRules } from './configs/config-rules.ts'
+import { assignReplicasToDirs } from './partitions/assign-directories.ts'
+import { alterPartition } from './partitions/alter-partition.ts'
+import { avoidBrokenLinks } from './partitions/avoid-broken-links.ts'
+import { electLeaders, electUncleanLeaders, rebalanceLeaders } from './partitions/elect-leaders.ts'
+import { PartitionIndex } from './partitions/partition-index.ts'
+import { alterPartitionReassignments, listPartitionReassignments } from './partitions/reassignments.ts'
+import { notController } from './replies.ts'
+import { createAcls, deleteAcls } from './security/acls.ts'
+import { alterClientQuotas } from './security/client-quotas.ts'
+import { alterUserScramCredentials } from './security/scram-credentials.ts'
+import type { ControllerSettings } from './settings.ts'
+import { type ControllerState, RecordBatch } from './state.ts'
+import { createPartitions } from './topics/create-partitions.ts'
+import { createTopics } from './topics/create-topics.ts'
+import { deleteTopics } from './topics/delete-topics.ts'
+
+/** The record types that can affect a heartbeat response. */
+const brokerRecords: ReadonlySet<RecordType> = new Set([
+  'registerBroker',
+  'unregisterBroker',
+  'fenceBroker',
+  'unfenceBroker',
+  'brokerRegistrationChange',
+])
+
+/** Receives the events that leave no trace in the records, for metrics and the log. */
+export interface ControllerObserver {
+  onDecide(command: ControllerCommand): void
+  onSessionExpired(): void
+  onBrokerExcluded(broker: NodeId, forMs: Millis): void
+}
+
+/** A wake-up later than this means that the controller itself stalled and could not receive heartbeats. */
+const lateWakeMsMin: Millis = 100
+
+/**
+ * The controller's state machine, like Kafka's QuorumController. Invariants:
+ *
+ *  1. Only `replay` changes the image and the index. `decide` changes only the sessions, stalls and broken links, which are not in the log.
+ *  2. The controller is a standby, with no deadlines, until the `activate` command. There is no command to deactivate it: after a
+ *     resignation the host creates a new instance, or later activates this one again.
+ *  3. A decision never changes a partition twice, because both changes would start from the same state. Brokers are therefore fenced
+ *     one at a time.
+ *  4. A partition's leader is in its ISR and active. ISR members are unfenced, except that without ELR the last member never leaves the
+ *     ISR (see partition-change.ts).
+ *
+ * Kafka's active controller also writes a NoOpRecord every 500 ms so that metrics show the quorum committing. Odradek omits it, because it
+ * would wake every node of an idle cluster twice a second.
+ */
+export class ControllerStateMachine implements HostedStateMachine<ControllerCommand, MetadataRecord, ControllerReply> {
+  readonly image = new ClusterImage()
+  private readonly state: ControllerState & { nextOffset: Offset }
+  private readonly observer: ControllerObserver | undefined
+  private isActive = false
+  private nextRebalance: Millis = NEVER
+  private nextUncleanRound: Millis = NEVER
+
+  /** Builds the response to a command when this node is not the active controller. */
+  static readonly refuse = notController
+
+  constructor(settings: ControllerSettings, rules: ConfigRules, entropy: Entropy, observer?: ControllerObserver) {
+    this.observer = observer
+    const { image } = this
+    const index = new PartitionIndex()
+    const stalls = new Stalls(settings.stallExclusionMaxMs, (broker, forMs) => observer?.onBrokerExcluded(broker, forMs))
+    const links = new BrokenLinks((broker) => image.brokers.isActive(broker))
+    this.state = {
+      settings,
+      rules,
+      entropy,
+      image,
+      index,
+      sessions: new Sessions(settings),
+      links,
+      stalls,
+      topicRules: new Map(),
+      nextOffset: 0,
+    }
+  }
+
+  get index(): PartitionIndex {
+    return this.state.index
+  }
+
+  expectOffset(next: Offset): void {
+    this.state.nextOffset = next
+  }
+
+  replay(record: MetadataRecord): void {
+    const { image, index } = this.state
+    // Partition records come in thousands, and a change log for each would cost more than applying it.
+    if (record.type === 'partitionChange' && !image.inTransaction) return image.topics.changePartition(record.message, index)
+    if (record.type === 'partition' && !image.inTransaction) return image.topics.setPartition(record.message, index)
+    image.apply(record)
+    index.follow(image.takeChanges())
+  }
+
+  decide(now: Millis, ticket: Ticket, command: ControllerCommand): Decision<MetadataRecord, ControllerReply> {
+    this.observer?.onDecide(command)
+    const out = this.newBatch(now)
+    const reply = isInternal(command) ? this.internal(now, command, out) : handle(this.state, now, command, out)
+    return { records: out.records, replies: [{ to: ticket, reply }] }
+  }
+
+  /**
+   * Responds to an active broker's routine heartbeat during a large decision. Otherwise broker and controller would each consider the other
+   * dead.
+   */
+  respondWhileBusy(now: Millis, command: ControllerCommand, pending: readonly MetadataRecord[]): ControllerReply | null {
+    if (command.api !== 'brokerHeartbeat' || pending.some(({ type }) => brokerRecords.has(type))) return null
+    const { brokerId, wantFence, wantShutDown } = command.request
+    const broker = this.image.brokers.byId(brokerId)
+    if (broker === undefined || !isActive(broker) || wantFence || wantShutDown) return null
+    const out = this.newBatch(now)
+    const reply = handle(this.state, now, command, out)
+    return out.size === 0 ? reply : null
+  }
+
+  /**
+   * A broker sends its next heartbeat only after this response. A response that keeps it unfenced must therefore not wait for unrelated
+   * records on a slow disk.
+   */
+  dependsOn(command: ControllerCommand, reply: ControllerReply): Offset | null {
+    if (command.api !== 'brokerHeartbeat' || reply.api !== 'brokerHeartbeat' || reply.response.isFenced !== false) return null
+    return this.state.sessions.heartbeatRecordsEnd(command.request.brokerId)
+  }
+
+  private newBatch(now: Millis): RecordBatch {
+    this.state.stalls.advanceTo(now)
+    if (this.state.topicRules.size > 0) this.state.topicRules.clear()
+    return new RecordBatch(this.image.metadataVersion)
+  }
+
+  private internal(now: Millis, command: InternalCommand, out: RecordBatch): ControllerReply {
+    switch (command.api) {
+      case 'activate':
+        this.activate(now, command.silent ?? null, command.replacedLeadsUntil ?? -Infinity)
+        activate(this.state, command.bootstrap, out)
+        return { api: command.api, response: { done: true } }
+      case 'fence':
+        return { api: command.api, response: { done: this.fence(now, command, out) } }
+      case 'brokerConnectionLost':
+        return { api: command.api, response: { done: this.state.sessions.connectionLost(command.brokerId, command.brokerEpoch) } }
+      default:
+        return unreachable(command)
+    }
+  }
+
+  private activate(now: Millis, silent: SilentNode | null, replacedLeadsUntil: Millis): void {
+    const { settings, sessions } = this.state
+    sessions.begin(now, this.image.brokers.all(), silent, this.state.nextOffset - 1)
+    if (replacedLeadsUntil > now) sessions.postponeAll(replacedLeadsUntil)
+    this.state.links.clear()
+    this.state.stalls.clear()
+    this.isActive = true
+    this.nextRebalance = settings.leaderRebalanceEnable ? now + settings.leaderRebalanceIntervalMs : NEVER
+    this.nextUncleanRound = now + settings.uncleanElectionIntervalMs
+  }
+
+  private fence(now: Millis, { brokerId, brokerEpoch }: FenceCommand, out: RecordBatch): boolean {
+    const broker = this.image.brokers.byId(brokerId)
+    if (broker === undefined || broker.epoch !== brokerEpoch) return false
+    this.state.sessions.connectionLost(brokerId, brokerEpoch)
+    if (broker.fenced || !this.state.sessions.takeFastFence(now, brokerId)) return false
+    fenceBroker(this.state, broker, out)
+    return true
+  }
+
+  wakeAt(): Millis {
+    if (!this.isActive) return NEVER
+    return Math.min(this.nextExpiry()?.at ?? NEVER, this.state.links.nextRoundAt, this.nextRebalance, this.nextUncleanRound)
+  }
+
+  private nextExpiry(): { readonly id: NodeId; readonly at: Millis } | null {
+    let next: { readonly id: NodeId; readonly at: Millis } | null = null
+    for (const { id, epoch, fenced } of this.image.brokers.all()) {
+      const at = fenced ? NEVER : this.state.sessions.expiresAt(id, epoch)
+      if (at < (next?.at ?? NEVER)) next = { id, at }
+    }
+    return next
+  }
+
+  wake(now: Millis): Decision<MetadataRecord, ControllerReply> {
+    const out = this.newBatch(now)
+    const due = this.wakeAt()
+    if (now < due) return { records: [], replies: [] }
+    const { sessions } = this.state
+    const late = now - due
+    const expired = this.nextExpiry()
+    if (expired !== null && expired.at <= now) {
+      // Heartbeats that arrived during the stall are still unread, so allow time to process them.
+      if (late > lateWakeMsMin) sessions.extendAll(late)
+      else this.fenceSilent(expired.id, out)
+    } else if (this.state.links.nextRoundAt <= now) {
+      avoidBrokenLinks(this.state, now, out)
+    } else if (this.nextRebalance <= now) {
+      const more = rebalanceLeaders(this.state, now, out)
+      this.nextRebalance = more ? now : now + this.state.settings.leaderRebalanceIntervalMs
+    } else {
+      const more = electUncleanLeaders(this.state, out)
+      this.nextUncleanRound = more ? now : now + this.state.settings.uncleanElectionIntervalMs
+    }
+    return { records: out.records, replies: [] }
+  }
+
+  private fenceSilent(id: NodeId, out: RecordBatch): void {
+    const broker = this.image.brokers.byId(id)
+    assert(broker !== undefined && !broker.fenced, `the session of broker ${id} expired, but it is fenced or not registered`)
+    this.observer?.onSessionExpired()
+    this.state.stalls.onSessionExpired(broker)
+    fenceBroker(this.state, broker, out)
+  }
+}
+
+function isInternal(command: ControllerCommand): command is InternalCommand {
+  return command.api === 'activate' || command.api === 'fence' || command.api === 'brokerConnectionLost'
+}
+
+function handle(state: ControllerState, now: Millis, command: ApiCommand, out: RecordBatch): ApiReply {
+  const { api } = command
+  switch (api) {
+    case 'brokerRegistration':
+      return { api, response: registerBroker(state, now, command.request, command.context, out) }
+    case 'brokerHeartbeat':
+      return { api, response: brokerHeartbeat(state, now, command.request, out) }
+    case 'unregisterBroker':
+      return { api, response: unregisterBroker(state, command.request, out) }
+    case 'alterPartition':
+      return { api, response: alterPartition(state, command.request, command.context, out) }
+    case 'allocateProducerIds':
+      return { api, response: allocateProducerIds(state, command.request, out) }
+    case 'assignReplicasToDirs':
+      return { api, response: assignReplicasToDirs(state, command.request, out) }
+    case 'controllerRegistration':
+      return { api, response: registerController(state, command.request, out) }
+    default:
+      return handleAdmin(state, command, out)
+  }
+}
+
+type NodeApi =
+  | 'brokerRegistration'
+  | 'brokerHeartbeat'
+  | 'unregisterBroker'
+  | 'alterPartition'
+  | 'allocateProducerIds'
+  | 'controllerRegistration'
+  | 'assignReplicasToDirs'
+
+function handleAdmin(state: ControllerState, command: Exclude<ApiCommand, { readonly api: NodeApi }>, out: RecordBatch): ApiReply {
+  const { api } = command
+  switch (api) {
+    case 'createTopics':
+      return { api, response: createTopics(state, command.request, command.context, out) }
+    case 'deleteTopics':
+      return { api, response: deleteTopics(state, command.request, command.context, out) }
+    case 'createPartitions':
+      return { api, response: createPartitions(state, command.request, command.context, out) }
+    case 'alterConfigs':
+      return { api, response: alterConfigs(state, command.request, command.context, out) }
+    case 'incrementalAlterConfigs':
+      return { api, response: incrementalAlterConfigs(state, command.request, command.context, out) }
+    case 'electLeaders':
+      return { api, response: electLeaders(state, command.request, command.context, out) }
+    case 'alterPartitionReassignments':
+      return { api, response: alterPartitionReassignments(state, command.request, out) }
+    case 'listPartitionReassignments':
+      return { api, response: listPartitionReassignments(state, command.request) }
+    case 'createAcls':
+      return { api, response: createAcls(state, command.request, out) }
+    case 'deleteAcls':
+      return { api, response: deleteAcls(state, command.request, out) }
+    case 'alterClientQuotas':
+      return { api, response: alterClientQuotas(state, command.request, out) }
+    case 'alterUserScramCredentials':
+      return { api, response: alterUserScramCredentials(state, command.request, out) }
+    case 'updateFeatures':
+      return { api, response: updateFeatures(state, command.request, command.context, out) }
+    default:
+      return unreachable(command)
+  }
+}

@@ -1,0 +1,52 @@
+import { type Millis, NO_NODE, type NodeId } from '../../../base/units.ts'
+import type { PartitionImage } from '../../../metadata/partition-image.ts'
+import type { RecordDraft } from '../../../metadata/record-types.ts'
+import type { BrokenLinks } from '../brokers/broken-links.ts'
+import { electionsPerRoundMax } from '../settings.ts'
+import { changeContext, type ControllerState, type RecordBatch } from '../state.ts'
+import { type ChangeContext, partitionChange } from './partition-change.ts'
+
+/**
+ * One round over the leader partitions of the brokers with broken links. If it stops at the limit, the next round is due at once.
+ *
+ *  1. Leadership moves to a better connected ISR member. The old leader stays in the ISR if it reaches the new one.
+ *  2. Followers that cannot reach the leader leave the ISR, unless that would take it below min ISR and so help no write.
+ *  3. If no ISR member could commit but an ELR member could, the ISR is emptied, as if its members were fenced, and that replica is elected.
+ */
+export function avoidBrokenLinks(state: ControllerState, now: Millis, out: RecordBatch): void {
+  for (const broker of state.links.affected()) {
+    for (const key of state.index.inIsrOf(broker)) {
+      if (out.size >= electionsPerRoundMax) return state.links.onRoundInterrupted(now)
+      const topic = state.image.topics.byId(key.topicId)
+      const partition = topic?.partitions[key.partition]
+      if (topic === undefined || partition?.leader !== broker || !state.links.shouldAvoid(broker, topic.name)) continue
+      const draft = changeOf(state.links, partition, changeContext(state, topic, partition))
+      if (draft !== null && draft.leader !== NO_NODE) out.add('partitionChange', draft)
+    }
+  }
+  state.links.onRoundCompleted(now, state.nextOffset)
+}
+
+function changeOf(links: BrokenLinks, partition: PartitionImage, context: ChangeContext): RecordDraft<'partitionChange'> | null {
+  const { replicas, isr } = partition
+  const ableToLead = (members: readonly NodeId[]): readonly NodeId[] =>
+    replicas.filter((id) => members.includes(id) && context.isActive(id) && context.hasReplica(id))
+  const canCommit = (id: NodeId): boolean => links.canCommit(id, replicas, context.minIsr)
+  const elect = (elected: NodeId, members: readonly NodeId[]) =>
+    partitionChange(partition, { isr: members }, { ...context, isActive: (id) => id === elected })
+
+  const leader = context.chooseLeader([partition.leader, ...ableToLead(isr)]) ?? partition.leader
+  const fromElr = canCommit(leader) ? undefined : context.chooseLeader(ableToLead(partition.eligibleLeaderReplicas).filter(canCommit))
+  if (fromElr !== undefined) return elect(fromElr, [])
+  return elect(leader, connectedIsr(links, { leader, isr, replicas }, context.minIsr))
+}
+
+/** The ISR after rule 2. */
+export function connectedIsr(
+  links: BrokenLinks,
+  { leader, isr, replicas }: Pick<PartitionImage, 'leader' | 'isr' | 'replicas'>,
+  minIsr: number,
+): readonly NodeId[] {
+  const connected = isr.filter((id) => !links.isBroken(id, leader))
+  return connected.length >= Math.min(minIsr, replicas.length) ? connected : isr
+}

@@ -1,0 +1,303 @@
+import { AssertionError } from '../../../base/assert.ts'
+import { NO_NODE, type NodeId, type Uuid } from '../../../base/units.ts'
+import { bumpsLeaderEpochOnIsrShrink, hasDirectories } from '../../../metadata/metadata-version.ts'
+import { directoryOf, NO_LEADER_CHANGE, type PartitionImage, RECOVERING } from '../../../metadata/partition-image.ts'
+import type { RecordDraft } from '../../../metadata/record-types.ts'
+
+/**
+ * - `preferred`: elect the preferred replica if it can lead.
+ * - `online`: keep the current leader if it can lead, else elect cleanly.
+ * - `unclean`: like `online`, but elect an out-of-sync replica as a last resort.
+ * - `any`: like `unclean`, but also consider adding replicas, which may have no data yet.
+ */
+export type Election = 'preferred' | 'online' | 'unclean' | 'any'
+
+/** The requested state of a partition. Omitted fields keep their value. */
+export interface PartitionTarget {
+  readonly isr?: readonly NodeId[]
+  readonly replicas?: readonly NodeId[]
+  readonly adding?: readonly NodeId[]
+  readonly removing?: readonly NodeId[]
+  readonly leaderRecoveryState?: number
+  readonly election?: Election
+  /** Replicas that may have lost data, through a power loss or a failed directory. */
+  readonly lossy?: readonly NodeId[]
+  /** Bumps the leader epoch even if the leader stays, to invalidate fetches from the current epoch. */
+  readonly bumpEpoch?: boolean
+  /** The directory that a broker reports for its replica. */
+  readonly directory?: { readonly broker: NodeId; readonly id: Uuid }
+}
+
+/** The cluster state that a partition change depends on. */
+export interface ChangeContext {
+  readonly metadataVersion: number
+  /** Whether a broker is allowed to lead. */
+  readonly isActive: (broker: NodeId) => boolean
+  /** Whether a broker has stalled repeatedly. It is then the last candidate of an election. */
+  readonly isExcluded: (broker: NodeId) => boolean
+  /** Whether the directory of the broker's replica is online. False after the disk was replaced. */
+  readonly hasReplica: (broker: NodeId) => boolean
+  readonly hostOf: (broker: NodeId) => NodeId
+  /** The first candidate, unless broken links between brokers make another one better. */
+  readonly chooseLeader: (candidates: readonly NodeId[]) => NodeId | undefined
+  /** The topic's effective `min.insync.replicas`. */
+  readonly minIsr: number
+  /** `eligible.leader.replicas.version` is 1 or higher. */
+  readonly elrEnabled: boolean
+  /** The directory to record for a new or re-replicated replica on the broker. */
+  readonly directoryFor: (broker: NodeId) => Uuid
+}
+
+interface Elected {
+  readonly leader: NodeId
+  readonly unclean: boolean
+}
+
+interface Goal {
+  readonly replicas: readonly NodeId[]
+  readonly isr: readonly NodeId[]
+  /** The ELR before the election, which may remove a member. */
+  readonly elr: readonly NodeId[]
+  readonly adding: readonly NodeId[]
+  readonly removing: readonly NodeId[]
+}
+
+/**
+ * Computes every change to a partition (org.apache.kafka.controller.PartitionChangeBuilder). Returns null if nothing changes.
+ *
+ *  1. Without ELR (`eligible.leader.replicas.version` 0) the ISR is never empty. Removing the last member leaves it in the ISR and makes
+ *     the partition leaderless.
+ *  2. With ELR (KIP-966) the ISR may be empty. Below `min.insync.replicas` the high watermark does not advance, so a replica that leaves
+ *     the ISR then has all acknowledged records and joins the ELR. ISR and ELR are disjoint, and the ELR is empty once the ISR reaches
+ *     min ISR. A replica that may have lost data (`lossy`) leaves both.
+ *  3. The leader, if any, is in the ISR. A clean election picks an ISR member or, if the ISR is empty, an ELR member, which becomes the
+ *     only ISR member. An unclean election shrinks the ISR to the new leader, clears the ELR and marks the partition RECOVERING.
+ *  4. An unclean election needs an operator's request or the topic's config, and prefers the last known leader. Kafka elects that
+ *     replica automatically (REP-11; PartitionChangeBuilder.canElectLastKnownLeader). The exception is a sole replica: there is no other
+ *     replica to wait for, so it leads again with the data on its disk. Only an operator can elect an adding replica uncleanly, because
+ *     the other replicas would truncate their logs to match it.
+ *  5. The leader epoch is bumped exactly when the record names a leader: when the leader changes, when a replica is removed (to fence its
+ *     fetches) or has lost its data, and, before metadata version 3.6-IV0, when the ISR shrinks.
+ *  6. A replica whose directory is gone has lost its data and cannot be elected cleanly, even if it is in the ISR. Its new directory is
+ *     recorded when it rejoins the ISR or is elected uncleanly.
+ *  7. Any change that satisfies a reassignment also completes it.
+ *  8. A reassignment never brings two brokers of one host into the ISR, so min ISR counts hosts. A move within a host completes by itself
+ *     in the change that would (decision 0064).
+ */
+export function partitionChange(
+  partition: PartitionImage,
+  target: PartitionTarget,
+  context: ChangeContext,
+): RecordDraft<'partitionChange'> | null {
+  const goal = completed(partition, target, context)
+  const elected = elect(partition, goal, target.election ?? 'online', context)
+  const isr = isrAfter(partition, goal, elected, context)
+  const recovery = elected.unclean ? RECOVERING : (target.leaderRecoveryState ?? partition.leaderRecoveryState)
+  const namesLeader = elected.leader !== partition.leader || target.bumpEpoch === true || mustBumpEpoch(partition, goal, isr, context)
+  const eligibles = eligibleChange(partition, goal, isr, elected, context)
+  const replicas = replicaChange(partition, goal, joining(partition, isr, elected), context, target.directory)
+  // A fencing computes thousands of changes, and object spreads here would take most of its time.
+  const change = {
+    topicId: partition.topicId,
+    partitionId: partition.partition,
+    isr: sameList(isr, partition.isr) ? null : isr,
+    leader: namesLeader ? elected.leader : NO_LEADER_CHANGE,
+    leaderRecoveryState: recovery === partition.leaderRecoveryState ? -1 : recovery,
+    eligibleLeaderReplicas: eligibles.eligibleLeaderReplicas,
+    lastKnownElr: eligibles.lastKnownElr,
+    replicas: replicas.replicas,
+    addingReplicas: replicas.addingReplicas,
+    removingReplicas: replicas.removingReplicas,
+    directories: replicas.directories,
+  }
+  if (isr.length === 0 && !context.elrEnabled)
+    throw new AssertionError(`an empty ISR for partition ${partition.partition} of ${partition.topicId}`)
+  if (elected.leader !== NO_NODE && !isr.includes(elected.leader))
+    throw new AssertionError(`leader ${elected.leader} outside the ISR ${isr.join()}`)
+  if (isr.some((replica) => !goal.replicas.includes(replica)))
+    throw new AssertionError(`ISR ${isr.join()} outside the replicas ${goal.replicas.join()}`)
+  const isNoOp = change.isr === null && !namesLeader && change.leaderRecoveryState === -1 && isAllNull(eligibles) && isAllNull(replicas)
+  return isNoOp ? null : change
+}
+
+/** A leader from outside the ISR was elected uncleanly or from the ELR, and becomes the only ISR member. */
+function isrAfter(partition: PartitionImage, goal: Goal, { leader, unclean }: Elected, { elrEnabled }: ChangeContext): readonly NodeId[] {
+  if (unclean || (leader !== NO_NODE && !goal.isr.includes(leader))) return [leader]
+  return goal.isr.length === 0 && !elrEnabled ? partition.isr : goal.isr
+}
+
+function isAllNull(lists: EligibleChange | ReplicaChange): boolean {
+  return Object.values(lists).every((list) => list === null)
+}
+
+/**
+ * Returns the target state, with the reassignment completed if possible. All adding replicas must be in sync, and the remaining ISR must
+ * reach min ISR or the current size of ISR plus ELR. Kafka accepts a single replica, which can leave acknowledged records with one copy.
+ */
+function completed(partition: PartitionImage, target: PartitionTarget, context: ChangeContext): Goal {
+  const wanted = withHostMovesCompleted(partition, target, context)
+  const goal = {
+    replicas: wanted.replicas,
+    isr: wanted.isr,
+    elr: eligible(partition, wanted, target, context),
+    adding: wanted.adding,
+    removing: wanted.removing,
+  }
+  if (goal.adding.length === 0 && goal.removing.length === 0) return goal
+  const isr = goal.isr.filter((replica) => !goal.removing.includes(replica))
+  const replicas = goal.replicas.filter((replica) => !goal.removing.includes(replica))
+  const enough = Math.min(context.minIsr, replicas.length, goal.isr.length + goal.elr.length)
+  if (isr.length === 0 || isr.length < enough) return goal
+  if (!goal.adding.every((replica) => isr.includes(replica))) return goal
+  const after = { replicas, isr, adding: [], removing: [] }
+  return { ...after, elr: eligible(partition, after, target, context) }
+}
+
+/**
+ * Drops each removing replica whose host has another ISR member, if either of the two joins the ISR in this change. The other one is no
+ * longer adding, so a cancellation keeps it. Two that were in the ISR before their host was declared stay until the reassignment completes.
+ */
+function withHostMovesCompleted(partition: PartitionImage, target: PartitionTarget, { hostOf }: ChangeContext): Omit<Goal, 'elr'> {
+  const requested = {
+    replicas: target.replicas ?? partition.replicas,
+    isr: target.isr ?? partition.isr,
+    adding: target.adding ?? partition.addingReplicas,
+    removing: target.removing ?? partition.removingReplicas,
+  }
+  let goal = requested
+  for (const old of requested.removing) {
+    const joins = (replica: NodeId): boolean => requested.isr.includes(replica) && !partition.isr.includes(replica)
+    const successor = goal.isr.find((replica) => replica !== old && (joins(replica) || joins(old)) && hostOf(replica) === hostOf(old))
+    if (successor === undefined) continue
+    goal = {
+      replicas: without(goal.replicas, old),
+      isr: without(goal.isr, old),
+      adding: without(goal.adding, successor),
+      removing: without(goal.removing, old),
+    }
+  }
+  return goal
+}
+
+function without(replicas: readonly NodeId[], dropped: NodeId): readonly NodeId[] {
+  return replicas.filter((replica) => replica !== dropped)
+}
+
+/** The replicas outside the ISR that have all acknowledged records (PartitionChangeBuilder.maybePopulateTargetElr), except removed ones. */
+function eligible(
+  partition: PartitionImage,
+  { isr, replicas }: Pick<Goal, 'isr' | 'replicas'>,
+  { lossy = [] }: PartitionTarget,
+  context: ChangeContext,
+): readonly NodeId[] {
+  if (!context.elrEnabled || canCommit(isr, replicas, context)) return []
+  const candidates = [...new Set([...partition.eligibleLeaderReplicas, ...partition.isr])]
+  return candidates.filter((replica) => replicas.includes(replica) && !isr.includes(replica) && !lossy.includes(replica))
+}
+
+/** Whether the ISR is large enough to commit. If so, replicas outside it may miss acknowledged records. */
+function canCommit(isr: readonly NodeId[], replicas: readonly NodeId[], { minIsr }: ChangeContext): boolean {
+  return isr.length >= Math.min(minIsr, replicas.length)
+}
+
+function elect(partition: PartitionImage, goal: Goal, election: Election, context: ChangeContext): Elected {
+  const clean = (leader: NodeId) => ({ leader, unclean: false })
+  // A replica that joins the ISR in this change has all the data, whatever happened to its old directory.
+  const joins = (broker: NodeId): boolean => goal.isr.includes(broker) && !partition.isr.includes(broker)
+  const canLead = (broker: NodeId): boolean => context.isActive(broker) && (context.hasReplica(broker) || joins(broker))
+  const candidates = goal.isr.length > 0 ? goal.isr : goal.elr
+  const isValid = (broker: NodeId): boolean => candidates.includes(broker) && canLead(broker)
+  const preferred = goal.replicas[0] ?? NO_NODE
+  const excludedLast = (a: NodeId, b: NodeId): number => Number(context.isExcluded(a)) - Number(context.isExcluded(b))
+  const online = context.chooseLeader(goal.replicas.filter(isValid).sort(excludedLast))
+  if (election === 'preferred' && online === preferred) return clean(preferred)
+  if (isValid(partition.leader)) return clean(partition.leader)
+  if (online !== undefined) return clean(online)
+  const mayLose = election === 'unclean' || election === 'any'
+  const lossy = mayLose ? uncleanLeader(partition, goal, election, context) : soleReplica(goal, context)
+  return lossy === undefined ? clean(NO_NODE) : { leader: lossy, unclean: true }
+}
+
+function uncleanLeader(
+  { lastKnownElr }: PartitionImage,
+  { replicas, adding }: Goal,
+  election: 'unclean' | 'any',
+  { isActive, hasReplica }: ChangeContext,
+): NodeId | undefined {
+  const established = replicas.filter((replica) => !adding.includes(replica))
+  const inOrder = [...lastKnownElr, ...established, ...(election === 'any' ? adding : [])]
+  const available = inOrder.filter((replica) => replicas.includes(replica) && isActive(replica))
+  return available.find(hasReplica) ?? available[0]
+}
+
+/** A sole replica is in neither ISR nor ELR after an unclean restart, but no other replica can have more data. */
+function soleReplica({ replicas, isr, elr }: Goal, { isActive, hasReplica }: ChangeContext): NodeId | undefined {
+  const [only, another] = replicas
+  if (only === undefined || another !== undefined || isr.length + elr.length > 0) return undefined
+  return isActive(only) && hasReplica(only) ? only : undefined
+}
+
+function mustBumpEpoch(partition: PartitionImage, goal: Goal, isr: readonly NodeId[], context: ChangeContext): boolean {
+  if (partition.replicas.some((replica) => !goal.replicas.includes(replica))) return true
+  return bumpsLeaderEpochOnIsrShrink(context.metadataVersion) && partition.isr.some((replica) => !isr.includes(replica))
+}
+
+/** The replicas that enter the ISR in this change, by catching up or by an unclean election. */
+function joining(partition: PartitionImage, isr: readonly NodeId[], { leader, unclean }: Elected): readonly NodeId[] {
+  return unclean ? [leader] : isr.filter((replica) => !partition.isr.includes(replica))
+}
+
+interface EligibleChange {
+  readonly eligibleLeaderReplicas: readonly NodeId[] | null
+  readonly lastKnownElr: readonly NodeId[] | null
+}
+
+/** Also records the last known leader when the partition loses its leader, and clears it at the next election. */
+function eligibleChange(
+  partition: PartitionImage,
+  goal: Goal,
+  isr: readonly NodeId[],
+  { leader, unclean }: Elected,
+  context: ChangeContext,
+): EligibleChange {
+  const { eligibleLeaderReplicas: before, lastKnownElr } = partition
+  const elr = unclean || canCommit(isr, goal.replicas, context) ? [] : goal.elr.filter((replica) => replica !== leader)
+  const known = lastKnownElr.length > 0 || partition.leader === NO_NODE ? lastKnownElr : [partition.leader]
+  const last = leader === NO_NODE && context.elrEnabled ? known : []
+  return {
+    eligibleLeaderReplicas: sameList(elr, before) ? null : elr,
+    lastKnownElr: sameList(last, lastKnownElr) ? null : last,
+  }
+}
+
+interface ReplicaChange {
+  readonly replicas: readonly NodeId[] | null
+  readonly addingReplicas: readonly NodeId[] | null
+  readonly removingReplicas: readonly NodeId[] | null
+  readonly directories: readonly Uuid[] | null
+}
+
+function replicaChange(
+  partition: PartitionImage,
+  goal: Goal,
+  joined: readonly NodeId[],
+  context: ChangeContext,
+  reported: PartitionTarget['directory'],
+): ReplicaChange {
+  const stay = sameList(goal.replicas, partition.replicas)
+  const directories = goal.replicas.map((replica) => {
+    if (replica === reported?.broker) return reported.id
+    const known = directoryOf(partition, replica)
+    return known === undefined || (joined.includes(replica) && !context.hasReplica(replica)) ? context.directoryFor(replica) : known
+  })
+  return {
+    replicas: stay ? null : goal.replicas,
+    addingReplicas: sameList(goal.adding, partition.addingReplicas) ? null : goal.adding,
+    removingReplicas: sameList(goal.removing, partition.removingReplicas) ? null : goal.removing,
+    directories: sameList(directories, partition.directories) || !hasDirectories(context.metadataVersion) ? null : directories,
+  }
+}
+
+export function sameList<T>(a: readonly T[], b: readonly T[]): boolean {
+  return a === b || (a.length === b.length && a.every((item, at) => item === b[at]))
+}

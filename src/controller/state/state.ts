@@ -1,0 +1,151 @@
+import type { Entropy } from '../../base/ports.ts'
+import type { NodeId, Offset, Uuid } from '../../base/units.ts'
+import { ResourceType } from '../../metadata/configs-image.ts'
+import { hostOf } from '../../metadata/hosts.ts'
+import type { ClusterImage } from '../../metadata/image.ts'
+import { newRecord } from '../../metadata/new-record.ts'
+import {
+  DIRECTORY_LOST,
+  DIRECTORY_MIGRATING,
+  DIRECTORY_UNASSIGNED,
+  directoryOf,
+  type PartitionImage,
+} from '../../metadata/partition-image.ts'
+import type { MetadataRecord, RecordDraft, RecordType } from '../../metadata/record-types.ts'
+import { ELR_VERSION } from '../../metadata/supported-features.ts'
+import type { TopicImage } from '../../metadata/topics-image.ts'
+import type { BrokenLinks } from './brokers/broken-links.ts'
+import type { Sessions } from './brokers/sessions.ts'
+import type { Stalls } from './brokers/stalls.ts'
+import type { ConfigRules } from './configs/config-rules.ts'
+import type { ChangeContext } from './partitions/partition-change.ts'
+import type { PartitionIndex, PartitionKey } from './partitions/partition-index.ts'
+import type { ControllerSettings } from './settings.ts'
+
+const UNCLEAN_ELECTION = 'unclean.leader.election.enable'
+
+/** The state that all controller handlers read. Only replay changes the image and the index. */
+export interface ControllerState {
+  readonly settings: ControllerSettings
+  readonly rules: ConfigRules
+  readonly entropy: Entropy
+  readonly image: ClusterImage
+  readonly index: PartitionIndex
+  readonly sessions: Sessions
+  readonly links: BrokenLinks
+  readonly stalls: Stalls
+  /** A cache of topic configs by topic name, cleared for each decision. */
+  readonly topicRules: Map<string, TopicRules>
+  /** The offset that the first record of the current decision will get. */
+  readonly nextOffset: Offset
+}
+
+export interface TopicRules {
+  /** The effective `min.insync.replicas`. */
+  readonly minIsr: number
+  /** The effective `unclean.leader.election.enable`. */
+  readonly uncleanElection: boolean
+  /** `flush.messages` is 1, so acknowledged records are on the disks of all in-sync replicas. */
+  readonly durable: boolean
+}
+
+/** The records of one decision, in order. */
+export class RecordBatch {
+  readonly records: MetadataRecord[] = []
+  private readonly metadataVersion: number
+
+  constructor(metadataVersion: number) {
+    this.metadataVersion = metadataVersion
+  }
+
+  get size(): number {
+    return this.records.length
+  }
+
+  add<K extends RecordType>(type: K, draft: RecordDraft<K>): void {
+    this.records.push(newRecord(type, this.metadataVersion, draft))
+  }
+}
+
+/** Builds the context for `partitionChange`. Pass `isActive` to override which brokers may lead. */
+export function changeContext(
+  state: ControllerState,
+  topic: TopicImage,
+  partition: PartitionImage,
+  isActive: (broker: NodeId) => boolean = (broker) => state.image.brokers.isActive(broker),
+): ChangeContext {
+  const { minIsr } = topicRules(state, topic)
+  return {
+    metadataVersion: state.image.metadataVersion,
+    isActive,
+    isExcluded: (broker) => state.stalls.isExcluded(broker),
+    hasReplica: (broker) => hasOnlineDirectory(state, partition, broker),
+    hostOf: (broker) => hostIn(state, broker),
+    chooseLeader: (candidates) => state.links.chooseLeader(topic.name, candidates, partition.replicas, minIsr),
+    minIsr,
+    elrEnabled: isElrEnabled(state),
+    directoryFor: (broker) => directoryFor(state, broker),
+  }
+}
+
+/** An unregistered broker is its own host. */
+export function hostIn(state: ControllerState, broker: NodeId): NodeId {
+  const registered = state.image.brokers.byId(broker)
+  return registered === undefined ? broker : hostOf(registered)
+}
+
+/**
+ * An unknown or unassigned directory counts as online. One missing from the broker's registration does not
+ * (BrokerRegistration.hasOnlineDir).
+ */
+function hasOnlineDirectory(state: ControllerState, partition: PartitionImage, broker: NodeId): boolean {
+  const directory = directoryOf(partition, broker)
+  return directory === undefined || isOnlineDirectory(state, broker, directory)
+}
+
+export function isOnlineDirectory(state: ControllerState, broker: NodeId, directory: Uuid): boolean {
+  const registered = state.image.brokers.byId(broker)?.logDirs ?? []
+  if (directory === DIRECTORY_MIGRATING || directory === DIRECTORY_UNASSIGNED) return true
+  if (directory === DIRECTORY_LOST) return false
+  return registered.length === 0 || registered.includes(directory)
+}
+
+/** The directory of a new replica. It is known if the broker has only one; otherwise the broker assigns it later. */
+export function directoryFor(state: ControllerState, broker: NodeId): Uuid {
+  const registered = state.image.brokers.byId(broker)
+  if (registered === undefined) return DIRECTORY_MIGRATING
+  const [only, another] = registered.logDirs
+  return only !== undefined && another === undefined ? only : DIRECTORY_UNASSIGNED
+}
+
+/** Whether eligible leader replicas (ELR, KIP-966) are enabled. */
+export function isElrEnabled({ image }: ControllerState): boolean {
+  return image.features.level(ELR_VERSION) >= 1
+}
+
+export function uncleanElectionAllowed(state: ControllerState, topic: TopicImage): boolean {
+  return topicRules(state, topic).uncleanElection
+}
+
+/** Whether the partition's acknowledged records survive a power loss (`flush.messages=1`). */
+export function isDurable(state: ControllerState, { topicId }: PartitionKey): boolean {
+  const topic = state.image.topics.byId(topicId)
+  return topic !== undefined && topicRules(state, topic).durable
+}
+
+function topicRules(state: ControllerState, { name }: TopicImage): TopicRules {
+  const known = state.topicRules.get(name)
+  if (known !== undefined) return known
+  const { configs } = state.image
+  const value = (config: string, defaults = configs.clusterDefaults()): string =>
+    state.rules.topicValue(config, configs.ofTopic(name), defaults)
+  // The controller alone decides on unclean elections, so its own dynamic configuration counts. The other rules must match the leaders'.
+  const own = configs.of(ResourceType.BROKER, String(state.settings.nodeId))
+  const found = {
+    minIsr: Number(value('min.insync.replicas')),
+    uncleanElection: value(UNCLEAN_ELECTION, own.has(UNCLEAN_ELECTION) ? own : configs.clusterDefaults()) === 'true',
+    durable: value('flush.messages') === '1',
+  }
+  state.topicRules.set(name, found)
+  return found
+}

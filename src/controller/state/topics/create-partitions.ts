@@ -1,0 +1,72 @@
+import type { TopicImage } from '../../../metadata/topics-image.ts'
+import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
+import { done, type Outcome, refused } from '../outcome.ts'
+import { partitionsPerRequestMax } from '../settings.ts'
+import { MIN_ISR } from '../configs/min-isr.ts'
+import type { ControllerState, RecordBatch } from '../state.ts'
+import { addPartition, newPartition, type NewPartition, placePartitions } from './create-topics.ts'
+import { chargeMutations } from './mutation-quota.ts'
+
+type Request = ControllerRequest<'createPartitions'>
+type Response = ControllerResponse<'createPartitions'>
+type Topic = Request['topics'][number]
+
+/** CreatePartitions (37) v0–3. The partition count can only increase. */
+export function createPartitions(state: ControllerState, request: Request, context: RequestContext, out: RecordBatch): Response {
+  const timesNamed = new Map<string, number>()
+  for (const { name } of request.topics) timesNamed.set(name, (timesNamed.get(name) ?? 0) + 1)
+  let left = partitionsPerRequestMax
+  const results = [...new Map(request.topics.map((topic) => [topic.name, topic])).values()].map((topic) => {
+    if ((timesNamed.get(topic.name) ?? 0) > 1) return { name: topic.name, ...refused('INVALID_REQUEST', 'Duplicate topic name.') }
+    const before = out.size
+    const outcome = grow(state, topic, left, context, request.validateOnly ? null : out)
+    left -= out.size - before
+    return { name: topic.name, ...outcome }
+  })
+  return { results }
+}
+
+/** A null `out` only validates. */
+function grow(state: ControllerState, requested: Topic, partitionsLeft: number, context: RequestContext, out: RecordBatch | null): Outcome {
+  const topic = state.image.topics.byName(requested.name)
+  if (topic === undefined) return refused('UNKNOWN_TOPIC_OR_PARTITION', 'This server does not host this topic-partition.')
+  const has = topic.partitions.length
+  if (requested.count === has) return refused('INVALID_PARTITIONS', `Topic already has ${has} partition(s).`)
+  if (requested.count < has) {
+    const message = `The topic ${requested.name} currently has ${has} partition(s); ${requested.count} would not be an increase.`
+    return refused('INVALID_PARTITIONS', message)
+  }
+  const { partitionsPerTopicMax } = state.settings
+  if (requested.count > partitionsPerTopicMax)
+    return refused('INVALID_PARTITIONS', `A topic has ${partitionsPerTopicMax} partitions at most.`)
+  if (requested.count - has > partitionsLeft) return refused('POLICY_VIOLATION', 'Excessively large number of partitions per request.')
+  const partitions = newPartitions(state, topic, requested)
+  if ('errorCode' in partitions) return partitions
+  const throttled = chargeMutations(context, partitions.length)
+  if (throttled !== null) return throttled
+  if (out === null) return done
+  const { configs } = state.image
+  const minIsr = Number(state.rules.topicValue(MIN_ISR, configs.ofTopic(topic.name), configs.clusterDefaults()))
+  partitions.forEach((partition, at) => addPartition(state, { name: topic.name, topicId: topic.id, minIsr }, has + at, partition, out))
+  return done
+}
+
+function newPartitions(state: ControllerState, topic: TopicImage, requested: Topic): readonly NewPartition[] | Outcome {
+  const has = topic.partitions.length
+  const additional = requested.count - has
+  const replicationFactor = topic.partitions[0]?.replicas.length ?? state.settings.defaultReplicationFactor
+  if (requested.assignments === null) return placePartitions(state, additional, replicationFactor)
+  if (requested.assignments.length !== additional) {
+    return refused(
+      'INVALID_REPLICA_ASSIGNMENT',
+      `Attempted to add ${additional} additional partition(s), but only ${requested.assignments.length} assignment(s) were specified.`,
+    )
+  }
+  const partitions: NewPartition[] = []
+  for (const { brokerIds } of requested.assignments) {
+    const partition = newPartition(state, has + partitions.length, brokerIds, replicationFactor)
+    if ('errorCode' in partition) return partition
+    partitions.push(partition)
+  }
+  return partitions
+}

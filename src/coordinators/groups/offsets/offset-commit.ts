@@ -1,0 +1,147 @@
+import type { Decision } from '../../../base/machine.ts'
+import { NO_UUID, type Timestamp, type Uuid } from '../../../base/units.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { refreshSession } from '../classic/session.ts'
+import type { GroupReply, GroupRequest, GroupResponse } from '../commands.ts'
+import type { Group, OffsetsCaller } from '../group.ts'
+import type { GroupRecordOf, PendingOffsetRecord } from '../records/group-record.ts'
+import type { ResultBuilder, TicketedCommand } from '../result-builder.ts'
+import type { GroupsState } from '../state.ts'
+import { fitInOneBatch } from './record-size.ts'
+
+type Commit = Pick<GroupRequest<'offsetCommit'>, 'groupId' | 'retentionTimeMs' | 'topics'>
+type Topic = Commit['topics'][number]
+type Partition = Topic['partitions'][number]
+type OffsetRecord = GroupRecordOf<'offsetCommit'>
+type ErrorOf = (partition: Partition) => ErrorCode
+
+/** The first version that returns GROUP_ID_NOT_FOUND for an unknown group. */
+const versionThatNamesUnknownGroups = 9
+const noTimestamp: Timestamp = -1
+
+/**
+ * OffsetCommit 2 to 10. The group validates the caller. For an unknown group, a commit without a generation creates a simple group (during
+ * replay), and a commit with a generation is rejected. All records go in one batch, so the commit is atomic.
+ *
+ * OFFSET_METADATA_TOO_LARGE fails a single partition. As in Kafka, any other error fails all partitions and commits nothing. That includes
+ * STALE_MEMBER_EPOCH for just one partition (KIP-1251), and UNKNOWN_SERVER_ERROR for records that do not fit in one batch.
+ */
+export function offsetCommit(state: GroupsState, result: ResultBuilder, command: TicketedCommand<'offsetCommit'>): void {
+  const { request, context } = command
+  const caller: OffsetsCaller = { ...request, version: context.version }
+  const group = state.groups.get(request.groupId)
+  const refusal = group === undefined ? errorWithoutGroup(caller) : group.commitError(caller, null)
+  if (refusal !== ErrorCode.NONE) return respond(result, command, () => refusal)
+  if (group?.type === 'classic') refreshSession(state, result, group, request.memberId)
+
+  const { records, errorOf } = planCommit(state, caller, request)
+  for (const record of records) result.write(record)
+  respond(result, command, errorOf)
+}
+
+/**
+ * TxnOffsetCommit 0 to 5 (OffsetMetadataManager.commitTransactionalOffset). The offsets stay pending until the producer's marker. The rules
+ * are those of OffsetCommit, except that the member's session is not refreshed, and that a stale member epoch or an unknown group is
+ * ILLEGAL_GENERATION. The handler has verified the transaction, and the log checks the producer epoch.
+ */
+export function txnOffsetCommit(
+  state: GroupsState,
+  command: TicketedCommand<'txnOffsetCommit'>,
+): Decision<PendingOffsetRecord, GroupReply> {
+  const { ticket, request, context } = command
+  const { groupId, producerId, producerEpoch, generationId } = request
+  const caller: OffsetsCaller = { ...request, generationIdOrMemberEpoch: generationId, version: context.version, isTransactional: true }
+  const refusal = state.groups.get(groupId)?.commitError(caller, null) ?? errorWithoutGroup(caller)
+  const topics = request.topics.map((topic) => ({ ...topic, topicId: NO_UUID }))
+  const { records, errorOf } =
+    refusal === ErrorCode.NONE ? planCommit(state, caller, { groupId, retentionTimeMs: -1, topics }) : rejected(refusal)
+  const response = txnOffsetCommitResponse(request, (partition) => {
+    const error = errorOf(partition)
+    return error === ErrorCode.STALE_MEMBER_EPOCH ? ErrorCode.ILLEGAL_GENERATION : error
+  })
+  return {
+    records: records.map(({ key, value }) => ({ type: 'pendingOffset', producerId, producerEpoch, key, value })),
+    replies: [{ to: ticket, reply: { api: 'txnOffsetCommit', response } }],
+  }
+}
+
+export function txnOffsetCommitResponse({ topics }: GroupRequest<'txnOffsetCommit'>, errorOf: ErrorOf): GroupResponse<'txnOffsetCommit'> {
+  return { topics: topics.map(({ name, partitions }) => ({ name, partitions: resultsOf(partitions, errorOf) })) }
+}
+
+interface CommitPlan {
+  readonly records: readonly OffsetRecord[]
+  readonly errorOf: ErrorOf
+}
+
+function rejected(error: ErrorCode): CommitPlan {
+  return { records: [], errorOf: () => error }
+}
+
+/** Validates each partition for a caller that the group has accepted. */
+function planCommit(state: GroupsState, caller: OffsetsCaller, request: Commit): CommitPlan {
+  const { offsetMetadataMaxBytes, recordBatchBytesMax } = state.deps.settings
+  const group = state.groups.get(request.groupId)
+  const isTooLarge = (partition: Partition): boolean => (partition.committedMetadata?.length ?? 0) > offsetMetadataMaxBytes
+  const commits = request.topics.map((topic) => ({
+    name: topic.name,
+    topicId: topicIdOf(state, topic),
+    partitions: topic.partitions.filter((partition) => !isTooLarge(partition)),
+  }))
+  const refusal = group?.type === 'consumer' || group?.type === 'streams' ? errorOfTargets(group, caller, commits) : ErrorCode.NONE
+  if (refusal !== ErrorCode.NONE) return rejected(refusal)
+
+  const records = recordsOf(request, commits, state.deps.wallTime())
+  if (!fitInOneBatch(records, recordBatchBytesMax)) return rejected(ErrorCode.UNKNOWN_SERVER_ERROR)
+  return { records, errorOf: (partition) => (isTooLarge(partition) ? ErrorCode.OFFSET_METADATA_TOO_LARGE : ErrorCode.NONE) }
+}
+
+interface TopicCommit {
+  readonly name: string
+  readonly topicId: Uuid
+  readonly partitions: readonly Partition[]
+}
+
+function errorWithoutGroup({ generationIdOrMemberEpoch, version, isTransactional = false }: OffsetsCaller): ErrorCode {
+  if (generationIdOrMemberEpoch < 0) return ErrorCode.NONE
+  return !isTransactional && version >= versionThatNamesUnknownGroups ? ErrorCode.GROUP_ID_NOT_FOUND : ErrorCode.ILLEGAL_GENERATION
+}
+
+/** Requests before version 10 have no topic id. The topic's current id is used, so that the offset does not outlive the topic. */
+function topicIdOf({ deps }: GroupsState, { name, topicId }: Topic): Uuid {
+  return topicId === NO_UUID ? (deps.topics.byName(name)?.id ?? NO_UUID) : topicId
+}
+
+function errorOfTargets(group: Group, caller: OffsetsCaller, topics: readonly TopicCommit[]): ErrorCode {
+  for (const { name: topic, topicId, partitions } of topics) {
+    for (const { partitionIndex: partition } of partitions) {
+      const error = group.commitError(caller, { topic, topicId, partition })
+      if (error !== ErrorCode.NONE) return error
+    }
+  }
+  return ErrorCode.NONE
+}
+
+function recordsOf({ groupId, retentionTimeMs }: Commit, topics: readonly TopicCommit[], commitTimestamp: Timestamp): OffsetRecord[] {
+  const expireTimestamp = retentionTimeMs === -1 ? noTimestamp : commitTimestamp + retentionTimeMs
+  const records: OffsetRecord[] = []
+  for (const { name: topic, topicId, partitions } of topics) {
+    for (const { partitionIndex: partition, committedOffset: offset, committedLeaderEpoch: leaderEpoch, committedMetadata } of partitions) {
+      records.push({
+        type: 'offsetCommit',
+        key: { group: groupId, topic, partition },
+        value: { offset, leaderEpoch, metadata: committedMetadata ?? '', commitTimestamp, expireTimestamp, topicId },
+      })
+    }
+  }
+  return records
+}
+
+function respond(result: ResultBuilder, { ticket, request }: TicketedCommand<'offsetCommit'>, errorOf: ErrorOf): void {
+  const topics = request.topics.map(({ name, topicId, partitions }) => ({ name, topicId, partitions: resultsOf(partitions, errorOf) }))
+  result.respond(ticket, { api: 'offsetCommit', response: { topics } })
+}
+
+function resultsOf(partitions: readonly Partition[], errorOf: ErrorOf) {
+  return partitions.map((partition) => ({ partitionIndex: partition.partitionIndex, errorCode: errorOf(partition) }))
+}

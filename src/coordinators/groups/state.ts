@@ -1,0 +1,67 @@
+import type { Deadlines } from '../../base/deadlines.ts'
+import type { Entropy } from '../../base/ports.ts'
+import type { Timestamp, Uuid } from '../../base/units.ts'
+import type { ClassicDeadline } from './classic/deadlines.ts'
+import type { ConsumerDeadline } from './consumer/deadlines.ts'
+import type { Group } from './group.ts'
+import type { OffsetsDeadline } from './offsets/deadlines.ts'
+import type { OffsetStore } from './offsets/offset-store.ts'
+import type { ConsumerGroupConfig, GroupSettings, ShareGroupConfig, StreamsGroupConfig } from './settings.ts'
+import type { ShareDeadline } from './share/deadlines.ts'
+import type { StreamsDeadline } from './streams/deadlines.ts'
+
+/** The topic metadata that groups need. */
+export interface GroupTopic {
+  readonly name: string
+  readonly id: Uuid
+  readonly partitionCount: number
+  /** The racks of a partition's replicas, sorted and without duplicates. Empty if no broker has a rack. */
+  racks(partition: number): readonly string[]
+}
+
+/** This broker's current view of the cluster's topics. */
+export interface GroupTopics {
+  byName(name: string): GroupTopic | undefined
+  byId(id: Uuid): GroupTopic | undefined
+  names(): Iterable<string>
+}
+
+/** The coordinator's dependencies. Values are read on every use, because configuration and topics change. */
+export interface GroupsDeps {
+  readonly settings: GroupSettings
+  consumerConfig(groupId: string): ConsumerGroupConfig
+  shareConfig(groupId: string): ShareGroupConfig
+  streamsConfig(groupId: string): StreamsGroupConfig
+  readonly topics: GroupTopics
+  readonly entropy: Entropy
+  /** Wall-clock time, for timestamps in records. Sessions use the monotonic `ResultBuilder.now`. */
+  wallTime(): Timestamp
+  /** Reports a decision for the log. It must not change any state. */
+  onEvent?(event: GroupEvent): void
+}
+
+/** The member left, or missed the named deadline. */
+export type RemovalReason = 'left' | 'session' | 'join' | 'sync' | 'revocation'
+
+export type GroupEvent = { readonly groupId: string } & (
+  | { readonly kind: 'preparingRebalance'; readonly state: string; readonly generation: number }
+  | { readonly kind: 'stabilized'; readonly generation: number; readonly members: number }
+  | { readonly kind: 'memberRemoved'; readonly memberId: string; readonly reason: RemovalReason }
+)
+
+export function reportRemoval({ deps }: GroupsState, groupId: string, memberId: string, reason: RemovalReason): void {
+  deps.onEvent?.({ kind: 'memberRemoved', groupId, memberId, reason })
+}
+
+export type GroupDeadline = ClassicDeadline | ConsumerDeadline | ShareDeadline | OffsetsDeadline | StreamsDeadline
+
+/**
+ * The state shared by all group handlers. `groups` and `offsets` are built from the log, and only `replay` changes their persisted parts.
+ * Group objects also hold in-memory state, such as rebalance progress and pending responses. `deadlines` is in memory only.
+ */
+export interface GroupsState {
+  readonly deps: GroupsDeps
+  readonly groups: Map<string, Group>
+  readonly offsets: OffsetStore
+  readonly deadlines: Deadlines<GroupDeadline>
+}

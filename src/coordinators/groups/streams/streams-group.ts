@@ -1,0 +1,199 @@
+import { ErrorCode } from '../../../protocol/errors.ts'
+import type { AnyGroup, ExpiryBasis, OffsetsCaller, OffsetsTarget } from '../group.ts'
+import type { GroupRecord, GroupValue } from '../records/group-record.ts'
+import { commitErrorOf, fetchErrorOf } from './commit-rules.ts'
+import type { Configuration } from './configuration.ts'
+import { groupTombstones } from './records.ts'
+import { isReconciledTo, type StreamsMember } from './streams-member.ts'
+import { noTasks, type Task, taskKey, taskRoles, type Tasks } from './tasks.ts'
+
+export type StreamsGroupStateName = 'Empty' | 'NotReady' | 'Assigning' | 'Reconciling' | 'Stable'
+export type StoredTopology = GroupValue<'streamsGroupTopology'>
+export type GroupMetadata = GroupValue<'streamsGroupMetadata'>
+type AssignmentMetadata = GroupValue<'streamsGroupTargetAssignmentMetadata'>
+
+/** The epochs of a group without records are 1, as in Kafka 4.3. */
+export const initialAssignment: AssignmentMetadata = { assignmentEpoch: 1, assignmentTimestamp: 0 }
+const initialMetadata: GroupMetadata = { epoch: 1, metadataHash: 0, validatedTopologyEpoch: -1, lastAssignmentConfigs: [] }
+
+/** In-memory state, which a new coordinator does not inherit. */
+export interface TransientState {
+  /** Null until it is needed, and after one of the topology's topics has changed. */
+  configuration: Configuration | null
+  /** The first member that asked the whole application to shut down. Cleared when the group becomes empty. */
+  shutdownRequestedBy: string | null
+  /** Increases when the endpoints or their partitions change. */
+  endpointInformationEpoch: number
+}
+
+/**
+ * A Kafka Streams application's group (KIP-1071). Only `replay.ts` changes its persisted state. The state name is derived:
+ *
+ *    Empty         no members
+ *    NotReady      the topology's topics are missing or wrongly partitioned; every target is empty
+ *    Assigning     group epoch > assignment epoch: a new target assignment is needed
+ *    Reconciling   a member has not reached its target
+ *    Stable        all members have reached their targets
+ *
+ * Invariants, counting assigned tasks and those pending revocation:
+ *
+ *  1. An active task belongs to at most one member. It is free only after that member confirmed the revocation or was removed.
+ *  2. A member gets a task only while no other member of its process has that task in any role, because they share one state directory.
+ *  3. Group epoch ≥ assignment epoch ≥ member epoch. None decreases while the group exists.
+ *  4. The topology is that of the first member, until the group is deleted.
+ */
+export class StreamsGroup implements AnyGroup {
+  readonly groupId: string
+  readonly type = 'streams'
+  readonly protocolType = 'streams'
+  readonly transient: TransientState = { configuration: null, shutdownRequestedBy: null, endpointInformationEpoch: 0 }
+  private readonly memberById = new Map<string, StreamsMember>()
+  private readonly targetById = new Map<string, Tasks>()
+  /** Member ids by task key. While a compacted log is replayed, an active task can have two. */
+  private readonly holders = new Map<string, Set<string>>()
+  private readonly subtopologyBySource = new Map<string, string>()
+  private storedTopology: StoredTopology | null = null
+  private storedMetadata = initialMetadata
+  private assignment = initialAssignment
+
+  constructor(groupId: string) {
+    this.groupId = groupId
+  }
+
+  get metadata(): GroupMetadata {
+    return this.storedMetadata
+  }
+
+  get groupEpoch(): number {
+    return this.storedMetadata.epoch
+  }
+
+  get assignmentEpoch(): number {
+    return this.assignment.assignmentEpoch
+  }
+
+  /** When the target was computed or, for an empty group, when its last member left. 0 if unknown. */
+  get assignmentTimestamp(): number {
+    return this.assignment.assignmentTimestamp
+  }
+
+  get topology(): StoredTopology | null {
+    return this.storedTopology
+  }
+
+  get members(): ReadonlyMap<string, StreamsMember> {
+    return this.memberById
+  }
+
+  get targets(): ReadonlyMap<string, Tasks> {
+    return this.targetById
+  }
+
+  target(memberId: string): Tasks {
+    return this.targetById.get(memberId) ?? noTasks
+  }
+
+  /** The subtopology that has the topic as a source or repartition source. */
+  subtopologyReading(topic: string): string | undefined {
+    return this.subtopologyBySource.get(topic)
+  }
+
+  /** Whether giving the task to the member would break invariant 1 or 2. */
+  isHeld({ role, subtopologyId, partition }: Task, memberId: string, processId: string): boolean {
+    return taskRoles.some((heldAs) => {
+      const memberIds = this.holders.get(taskKey(heldAs, subtopologyId, partition))
+      if (memberIds === undefined) return false
+      if (role === 'active' && heldAs === 'active') return true
+      return [...memberIds].some((id) => id !== memberId && this.memberById.get(id)?.metadata.processId === processId)
+    })
+  }
+
+  get stateName(): StreamsGroupStateName {
+    if (this.isEmpty) return 'Empty'
+    if (this.storedTopology?.epoch !== this.storedMetadata.validatedTopologyEpoch) return 'NotReady'
+    if (this.groupEpoch > this.assignmentEpoch) return 'Assigning'
+    for (const { current } of this.memberById.values()) if (!isReconciledTo(current, this.assignmentEpoch)) return 'Reconciling'
+    return 'Stable'
+  }
+
+  get isEmpty(): boolean {
+    return this.memberById.size === 0
+  }
+
+  commitError(caller: OffsetsCaller, target: OffsetsTarget | null): ErrorCode {
+    return commitErrorOf(this, caller, target)
+  }
+
+  fetchError(memberId: string | null, memberEpoch: number): ErrorCode {
+    return fetchErrorOf(this, memberId, memberEpoch)
+  }
+
+  offsetDeleteError(): ErrorCode {
+    return ErrorCode.NONE
+  }
+
+  isSubscribedTo(topic: string): boolean {
+    return !this.isEmpty && this.subtopologyBySource.has(topic)
+  }
+
+  deleteError(): ErrorCode {
+    return this.isEmpty ? ErrorCode.NONE : ErrorCode.NON_EMPTY_GROUP
+  }
+
+  tombstones(): readonly GroupRecord[] {
+    return groupTombstones(this.groupId, new Set([...this.memberById.keys(), ...this.targetById.keys()]))
+  }
+
+  get expiryBasis(): ExpiryBasis {
+    return this.isEmpty ? { kind: 'emptySince', at: this.assignmentTimestamp } : { kind: 'commit' }
+  }
+
+  /** This method and those below mutate the group. Only replay may call them. */
+  putMember(member: StreamsMember): void {
+    const { memberId } = member
+    this.releaseTasks(memberId)
+    this.memberById.set(memberId, member)
+    for (const key of heldKeys(member)) this.holders.set(key, (this.holders.get(key) ?? new Set<string>()).add(memberId))
+  }
+
+  removeMember(memberId: string): void {
+    this.releaseTasks(memberId)
+    this.memberById.delete(memberId)
+    if (this.isEmpty) this.transient.shutdownRequestedBy = null
+  }
+
+  putTarget(memberId: string, target: Tasks | null): void {
+    if (target === null) this.targetById.delete(memberId)
+    else this.targetById.set(memberId, target)
+  }
+
+  setMetadata(metadata: GroupMetadata): void {
+    this.storedMetadata = metadata
+  }
+
+  setAssignment(assignment: AssignmentMetadata): void {
+    this.assignment = assignment
+  }
+
+  setTopology(topology: StoredTopology | null): void {
+    this.storedTopology = topology
+    this.subtopologyBySource.clear()
+    for (const { subtopologyId, sourceTopics, repartitionSourceTopics } of topology?.subtopologies ?? []) {
+      for (const name of sourceTopics) this.subtopologyBySource.set(name, subtopologyId)
+      for (const { name } of repartitionSourceTopics) this.subtopologyBySource.set(name, subtopologyId)
+    }
+  }
+
+  private releaseTasks(memberId: string): void {
+    const member = this.memberById.get(memberId)
+    for (const key of member === undefined ? [] : heldKeys(member)) {
+      const memberIds = this.holders.get(key)
+      memberIds?.delete(memberId)
+      if (memberIds?.size === 0) this.holders.delete(key)
+    }
+  }
+}
+
+function heldKeys({ current }: StreamsMember): string[] {
+  return [...current.assigned.keys(), ...current.pendingRevocation.keys()]
+}

@@ -1,0 +1,115 @@
+import { codec } from '../../../protocol/codec.ts'
+import { MalformedError, Reader } from '../../../protocol/reader.ts'
+import { array, bytes, type Draft, int32, message, type Message, type Schema, string, structs } from '../../../protocol/schema.ts'
+import { Writer } from '../../../protocol/writer.ts'
+
+/**
+ * The embedded protocol of classic consumers, protocol type 'consumer' (org.apache.kafka.clients.consumer.internals.ConsumerProtocol). Each
+ * message starts with an int16 version. Like the clients, this code reads an unknown newer version as the latest known one. Later versions
+ * only append fields, so trailing bytes are not an error.
+ */
+const versionMax = 3
+const versionBytes = 2
+
+const topicPartitions = {
+  topic: string('0+'),
+  partitions: array('0+', 'int32'),
+}
+
+export const consumerProtocolSubscription = message(
+  'ConsumerProtocolSubscription',
+  -1,
+  { versions: '0-3', flexible: 'none' },
+  {
+    topics: array('0+', 'string'),
+    userData: bytes('0+', { nullable: '0+', default: null }),
+    ownedPartitions: structs('1+', topicPartitions, { ignorable: true }),
+    generationId: int32('2+', { default: -1, ignorable: true }),
+    rackId: string('3+', { nullable: '3+', default: null, ignorable: true }),
+  },
+)
+export type ConsumerProtocolSubscription = Message<typeof consumerProtocolSubscription>
+export type ConsumerProtocolSubscriptionDraft = Draft<typeof consumerProtocolSubscription>
+
+export const consumerProtocolAssignment = message(
+  'ConsumerProtocolAssignment',
+  -1,
+  { versions: '0-3', flexible: 'none' },
+  {
+    assignedPartitions: structs('0+', topicPartitions),
+    userData: bytes('0+', { nullable: '0+', default: null }),
+  },
+)
+export type ConsumerProtocolAssignment = Message<typeof consumerProtocolAssignment>
+export type ConsumerProtocolAssignmentDraft = Draft<typeof consumerProtocolAssignment>
+
+/** A message and its version, capped at the latest known version. */
+export interface Versioned<T> {
+  readonly version: number
+  readonly message: T
+}
+
+/** @throws MalformedError */
+export function readSubscription(metadata: Buffer): Versioned<ConsumerProtocolSubscription> {
+  return read(consumerProtocolSubscription, metadata)
+}
+
+/** @throws MalformedError */
+export function readAssignment(assignment: Buffer): Versioned<ConsumerProtocolAssignment> {
+  return read(consumerProtocolAssignment, assignment)
+}
+
+/** @throws UnsayableError if a name is longer than 32767 bytes. */
+export function writeSubscription(version: number, subscription: ConsumerProtocolSubscriptionDraft): Buffer {
+  return write(consumerProtocolSubscription, version, subscription)
+}
+
+/** @throws UnsayableError if a name is longer than 32767 bytes. */
+export function writeAssignment(version: number, assignment: ConsumerProtocolAssignmentDraft): Buffer {
+  return write(consumerProtocolAssignment, version, assignment)
+}
+
+/** Returns null if the bytes are not a subscription. Members of other protocol types may send arbitrary bytes. */
+export function parseSubscription(metadata: Buffer): ConsumerProtocolSubscription | null {
+  return orNull(readSubscription, metadata)?.message ?? null
+}
+
+/** Returns null if the bytes are not an assignment. */
+export function parseAssignment(assignment: Buffer): ConsumerProtocolAssignment | null {
+  return orNull(readAssignment, assignment)?.message ?? null
+}
+
+/** The version in which to encode this member's assignment: that of its subscription, or 0 if the subscription is malformed. */
+export function versionOfSubscription(metadata: Buffer): number {
+  return orNull(readSubscription, metadata)?.version ?? 0
+}
+
+function orNull<T>(read: (from: Buffer) => T, from: Buffer): T | null {
+  try {
+    return read(from)
+  } catch (error) {
+    if (error instanceof MalformedError) return null
+    throw error
+  }
+}
+
+/** The topics that a classic consumer subscribes to; null if the metadata is malformed. */
+export function subscribedTopics(metadata: Buffer): readonly string[] | null {
+  return parseSubscription(metadata)?.topics ?? null
+}
+
+function read<S extends Schema>(schema: S, from: Buffer): Versioned<Message<S>> {
+  if (from.length < versionBytes) throw new MalformedError(`${schema.name} is too short: ${from.length} bytes`)
+  const reader = new Reader(from)
+  const claimed = reader.int16()
+  if (claimed < 0) throw new MalformedError(`${schema.name} has invalid version ${claimed}`)
+  const version = Math.min(claimed, versionMax)
+  return { version, message: codec(schema, version).read(reader) }
+}
+
+function write<S extends Schema>(schema: S, version: number, draft: Draft<S>): Buffer {
+  const writer = new Writer()
+  writer.int16(version)
+  codec(schema, version).write(writer, draft)
+  return writer.toBuffer()
+}

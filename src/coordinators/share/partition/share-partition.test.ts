@@ -1,0 +1,207 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { SharePartition, WRITE_RETRY_BACKOFF_MS } from './share-partition.ts'
+import { AcknowledgeType, RecordState, type AcquireRequest, type LoadedState, type SharePartitionSettings } from './types.ts'
+
+const { ACCEPT, RELEASE, REJECT, RENEW, GAP } = AcknowledgeType
+const defaults = { recordLockDurationMs: 1_000, deliveryCountLimit: 5, maxRecordLocks: 100, renewEnabled: true, deadLetters: false }
+
+function create(settings: Partial<SharePartitionSettings> = {}, loaded: Partial<LoadedState> = {}): SharePartition {
+  return new SharePartition({ startOffset: 0, stateBatches: [], startOffsetStored: true, ...loaded }, { ...defaults, ...settings })
+}
+
+/** `log` lists batches such as '0-9 10-19!', where ! marks an aborted one. The result lists ranges with their delivery counts. */
+function fetch(partition: SharePartition, log: string, request: Partial<AcquireRequest> = {}, now = 0): string {
+  const fetchOffset = partition.nextFetchOffset()
+  if (fetchOffset === null) return 'blocked'
+  const batches = log
+    .split(' ')
+    .map((it) => ({ firstOffset: parseInt(it), lastOffset: parseInt(it.split('-')[1] ?? ''), aborted: it.endsWith('!') }))
+    .filter((it) => it.lastOffset >= fetchOffset)
+  const acquired = partition.acquire(
+    { memberId: 'a', fetchOffset, batches, maxRecords: 500, batchSize: 500, recordLimit: false, ...request },
+    now,
+  )
+  return acquired.map((it) => `${it.firstOffset}-${it.lastOffset}#${it.deliveryCount}`).join(' ')
+}
+
+function acknowledge(partition: SharePartition, firstOffset: number, lastOffset: number, ...acknowledgeTypes: number[]) {
+  return partition.acknowledge('a', [{ firstOffset, lastOffset, acknowledgeTypes }], 0)
+}
+
+function commit(partition: SharePartition) {
+  const write = partition.takeWrite()
+  assert.ok(write !== null)
+  partition.onWritten(ErrorCode.NONE, 0)
+  return write
+}
+
+test('the start offset moves only when the write of an acceptance commits', () => {
+  const partition = create()
+  assert.equal(fetch(partition, '0-9'), '0-9#1')
+  assert.equal(partition.takeWrite(), null)
+  assert.deepEqual(acknowledge(partition, 0, 9, ACCEPT), { kind: 'pending', writeId: 1 })
+  assert.deepEqual(partition.takeWrite(), { id: 1, startOffset: 10, deliveryCompleteCount: 0, stateBatches: [] })
+  assert.equal(partition.startOffset, 0)
+  assert.equal(partition.onWritten(ErrorCode.NONE, 0), ErrorCode.NONE)
+  assert.equal(partition.startOffset, 10)
+  assert.deepEqual(acknowledge(partition, 0, 9, ACCEPT), { kind: 'done' })
+})
+
+test('a batch can have one type for each offset', () => {
+  const partition = create()
+  fetch(partition, '0-5')
+  acknowledge(partition, 0, 5, ACCEPT, RELEASE, RELEASE, REJECT, GAP, ACCEPT)
+  assert.equal(partition.nextFetchOffset(), 6, 'a release is not durable yet')
+  const write = commit(partition)
+  assert.deepEqual([write.startOffset, write.deliveryCompleteCount], [1, 3])
+  assert.deepEqual(
+    write.stateBatches.map((it) => [it.firstOffset, it.lastOffset, it.deliveryState]),
+    [
+      [1, 2, 0],
+      [3, 4, 4],
+      [5, 5, 2],
+    ],
+  )
+  assert.equal(fetch(partition, '0-5 6-7'), '1-2#2 6-7#1')
+})
+
+test('batch_optimized finishes a batch, and record_limit does not', () => {
+  assert.equal(fetch(create(), '0-9 10-19 20-29', { maxRecords: 12 }), '0-19#1')
+  assert.equal(fetch(create(), '0-9 10-19 20-29', { batchSize: 15 }), '0-19#1 20-29#1')
+  const partition = create()
+  assert.equal(fetch(partition, '0-9 10-19', { maxRecords: 12, recordLimit: true }), '0-11#1')
+  assert.equal(fetch(partition, '0-9 10-19', { maxRecords: 3, recordLimit: true }), '12-14#1')
+})
+
+test('at the limit of record locks only released records are delivered', () => {
+  const partition = create()
+  const log = '0-59 60-119 120-179'
+  assert.equal(fetch(partition, log), '0-119#1')
+  assert.equal(fetch(partition, log), 'blocked')
+  acknowledge(partition, 5, 6, RELEASE)
+  commit(partition)
+  assert.equal(fetch(partition, log), '5-6#2')
+})
+
+test('a refused acknowledgement changes nothing', () => {
+  const partition = create({ renewEnabled: false })
+  fetch(partition, '0-9')
+  fetch(partition, '10-19', { memberId: 'b' })
+  const cases: [number, number, number[], number][] = [
+    [5, 10, [ACCEPT], ErrorCode.INVALID_RECORD_STATE],
+    [2, 3, [ACCEPT], ErrorCode.INVALID_RECORD_STATE],
+    [5, 6, [RENEW], ErrorCode.INVALID_RECORD_STATE],
+    [1, 3, [ACCEPT], ErrorCode.INVALID_REQUEST],
+    [5, 2 ** 53, [ACCEPT], ErrorCode.INVALID_REQUEST],
+    [6, 5, [ACCEPT], ErrorCode.INVALID_REQUEST],
+    [5, 7, [ACCEPT, ACCEPT], ErrorCode.INVALID_REQUEST],
+    [5, 5, [], ErrorCode.INVALID_REQUEST],
+    [5, 5, [9], ErrorCode.INVALID_REQUEST],
+  ]
+  for (const [firstOffset, lastOffset, acknowledgeTypes, errorCode] of cases) {
+    const batches = [
+      { firstOffset: 0, lastOffset: 2, acknowledgeTypes: [ACCEPT] },
+      { firstOffset, lastOffset, acknowledgeTypes },
+    ]
+    const result = partition.acknowledge('a', batches, 0)
+    assert.equal(result.kind === 'refused' && result.errorCode, errorCode, `${firstOffset}-${lastOffset}`)
+  }
+  assert.equal(partition.takeWrite(), null)
+})
+
+test('a lock expires unless it is renewed, and a closed session releases it', () => {
+  const partition = create()
+  fetch(partition, '0-9')
+  assert.deepEqual(partition.acknowledge('a', [{ firstOffset: 0, lastOffset: 3, acknowledgeTypes: [RENEW] }], 600), { kind: 'done' })
+  assert.equal(partition.onTime(999), 0)
+  assert.equal(partition.onTime(partition.deadline), 6)
+  assert.equal(partition.deadline, 1_600)
+  commit(partition)
+  assert.equal(fetch(partition, '0-9', { memberId: 'b' }, 1_000), '4-9#2')
+  partition.releaseMember('a')
+  commit(partition)
+  assert.equal(fetch(partition, '0-9'), '0-3#2')
+})
+
+test('redeliveries shrink towards the delivery limit, and then the record is archived', () => {
+  const partition = create()
+  const deliveries = Array.from({ length: 6 }, () => {
+    const acquired = fetch(partition, '0-15')
+    partition.releaseMember('a')
+    commit(partition)
+    return acquired
+  })
+  assert.deepEqual(deliveries, ['0-15#1', '0-15#2', '0-15#3', '0-7#4', '0-0#5', '1-1#5'])
+  assert.equal(partition.startOffset, 2)
+})
+
+test('a failed write is repeated after a pause, together with later transitions', () => {
+  const partition = create()
+  fetch(partition, '0-9')
+  acknowledge(partition, 2, 3, ACCEPT)
+  partition.takeWrite()
+  assert.deepEqual(acknowledge(partition, 4, 5, ACCEPT), { kind: 'pending', writeId: 2 })
+  assert.equal(partition.takeWrite(), null)
+  assert.equal(partition.onWritten(ErrorCode.NOT_COORDINATOR, 0), ErrorCode.COORDINATOR_NOT_AVAILABLE)
+  assert.equal(partition.takeWrite(), null)
+  assert.equal(partition.deadline, WRITE_RETRY_BACKOFF_MS)
+  partition.onTime(partition.deadline)
+  assert.deepEqual(commit(partition).stateBatches, [{ firstOffset: 2, lastOffset: 5, deliveryState: 2, deliveryCount: 1 }])
+})
+
+test('a fenced share-partition serves nothing', () => {
+  const partition = create()
+  fetch(partition, '0-9')
+  acknowledge(partition, 0, 0, ACCEPT)
+  partition.takeWrite()
+  assert.equal(partition.onWritten(ErrorCode.FENCED_STATE_EPOCH, 0), ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  assert.equal(fetch(partition, '10-19'), 'blocked')
+  assert.equal(acknowledge(partition, 1, 1, ACCEPT).kind, 'refused')
+  assert.equal(partition.deadline, Infinity)
+})
+
+test('a start offset from share.auto.offset.reset is stored before the first delivery', () => {
+  const partition = create({}, { startOffset: 5, startOffsetStored: false })
+  assert.equal(fetch(partition, '0-9'), 'blocked')
+  assert.equal(commit(partition).startOffset, 5)
+  assert.equal(fetch(partition, '0-9'), '5-9#1')
+})
+
+test('offsets between stored batches are delivered for the first time', () => {
+  const stateBatches = [
+    { firstOffset: 3, lastOffset: 4, deliveryState: RecordState.ACKNOWLEDGED, deliveryCount: 1 },
+    { firstOffset: 7, lastOffset: 7, deliveryState: RecordState.AVAILABLE, deliveryCount: 2 },
+  ]
+  assert.equal(fetch(create({}, { stateBatches }), '0-9'), '0-2#1 5-6#1 7-7#3 8-9#1')
+})
+
+test('compacted offsets and aborted batches are archived without a delivery', () => {
+  const partition = create()
+  assert.equal(fetch(partition, '5000-5009! 5010-5019 5020-5029! 5030-5039!'), '5010-5019#1')
+  assert.equal(commit(partition).startOffset, 5_010)
+  acknowledge(partition, 5_010, 5_019, ACCEPT)
+  assert.equal(commit(partition).startOffset, 5_040)
+})
+
+test('a dead letter follows its durable state, survives a leader change and holds the start offset despite retention', () => {
+  const partition = create({ deadLetters: true })
+  fetch(partition, '0-9')
+  partition.onLogStartOffset(5_000)
+  acknowledge(partition, 0, 1, REJECT)
+  acknowledge(partition, 2, 9, RELEASE)
+  assert.deepEqual(partition.takeDeadLetters(), [])
+  const write = commit(partition)
+  assert.equal(write.startOffset, 0)
+  const letter = { firstOffset: 0, lastOffset: 1, deliveryCount: 1, cause: 'rejected' }
+  assert.deepEqual(partition.takeDeadLetters(), [letter])
+  assert.deepEqual(partition.takeDeadLetters(), [])
+
+  const next = create({ deadLetters: true }, write)
+  next.onLogStartOffset(5_000)
+  assert.deepEqual(next.takeDeadLetters(), [letter])
+  assert.equal(fetch(next, '5000-5009'), '5000-5009#1')
+  next.onDeadLetterWritten(letter)
+  assert.equal(commit(next).startOffset, 5_000)
+})

@@ -1,0 +1,86 @@
+/** The inputs and effects of a SharePartition. Offset ranges are inclusive, as on the wire. */
+import type { ErrorCode } from '../../../protocol/errors.ts'
+
+/** Kafka's RecordState ids, as stored in __share_group_state. ACQUIRED is never stored. */
+export const RecordState = { AVAILABLE: 0, ACQUIRED: 1, ACKNOWLEDGED: 2, ARCHIVING: 3, ARCHIVED: 4 } as const
+
+/** Kafka's AcknowledgeType ids. A client sends GAP for an acquired offset that holds no record, or a control record. */
+export const AcknowledgeType = { GAP: 0, ACCEPT: 1, RELEASE: 2, REJECT: 3, RENEW: 4 } as const
+
+export interface OffsetRange {
+  readonly firstOffset: number
+  readonly lastOffset: number
+}
+
+export interface AcquiredRecords extends OffsetRange {
+  readonly deliveryCount: number
+}
+
+export interface StateBatch extends AcquiredRecords {
+  readonly deliveryState: number
+}
+
+/** The group's settings. A change applies to later transitions. */
+export interface SharePartitionSettings {
+  readonly recordLockDurationMs: number
+  readonly deliveryCountLimit: number
+  readonly maxRecordLocks: number
+  readonly renewEnabled: boolean
+  /** Whether the group has a dead-letter topic. */
+  readonly deadLetters: boolean
+}
+
+/** The state that the share coordinator returned. */
+export interface LoadedState {
+  readonly startOffset: number
+  readonly stateBatches: readonly StateBatch[]
+  /** False if the coordinator had no start offset and `share.auto.offset.reset` chose this one. It is then stored before the first delivery. */
+  readonly startOffsetStored: boolean
+}
+
+/** A record batch of the log. */
+export interface FetchedBatch extends OffsetRange {
+  /** Part of an aborted transaction, for a group with `read_committed`. It is archived without a delivery. */
+  readonly aborted: boolean
+}
+
+export interface AcquireRequest {
+  readonly memberId: string
+  /** The offset at which the log was read. The offsets between it and the first batch hold no records. */
+  readonly fetchOffset: number
+  /** Consecutive batches of the log. */
+  readonly batches: readonly FetchedBatch[]
+  readonly maxRecords: number
+  /** The preferred size of each acquired range. */
+  readonly batchSize: number
+  /** True in `record_limit` mode. In `batch_optimized` mode an acquisition passes `maxRecords` to finish a batch. */
+  readonly recordLimit: boolean
+}
+
+export interface AcknowledgementBatch extends OffsetRange {
+  /** One type for the whole range, or one for each offset. */
+  readonly acknowledgeTypes: readonly number[]
+}
+
+export type AcknowledgeResult =
+  /** Nothing changed. */
+  | { readonly kind: 'refused'; readonly errorCode: ErrorCode; readonly errorMessage: string }
+  /** Nothing needs to be stored. */
+  | { readonly kind: 'done' }
+  /** The response waits for the outcome of the StateWrite with this id. */
+  | { readonly kind: 'pending'; readonly writeId: number }
+
+/** The fields of WriteShareGroupState, without the epochs. */
+export interface StateWrite {
+  readonly id: number
+  readonly startOffset: number
+  readonly deliveryCompleteCount: number
+  readonly stateBatches: readonly StateBatch[]
+}
+
+export type DeadLetterCause = 'rejected' | 'delivery-limit'
+
+/** The range may include offsets whose records retention or compaction removed, and control records. */
+export interface DeadLetter extends AcquiredRecords {
+  readonly cause: DeadLetterCause
+}

@@ -1,0 +1,41 @@
+import type { Epoch, Offset } from '../../../base/units.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import type { ReadStateResult, SharePartitionKey, StateInitialization, StateSummaryResult, StateWrite } from './share-state.ts'
+
+/** One partition's entry of a request to the share coordinator. */
+export type ShareStateRequest =
+  | { readonly api: 'initialize'; readonly key: SharePartitionKey; readonly state: StateInitialization }
+  | { readonly api: 'read'; readonly key: SharePartitionKey; readonly leaderEpoch: Epoch }
+  | { readonly api: 'write'; readonly key: SharePartitionKey; readonly write: StateWrite }
+  | { readonly api: 'delete'; readonly key: SharePartitionKey }
+  | { readonly api: 'readSummary'; readonly key: SharePartitionKey }
+
+export type ShareStateCommand =
+  | ShareStateRequest
+  /** Deletes the state of topics that no longer exist. */
+  | { readonly api: 'removeDeletedTopics' }
+  /** Writes new snapshots of idle share-partitions, whose old snapshots would prevent pruning. */
+  | { readonly api: 'snapshotColdPartitions' }
+  /** Replies with `pruneOffset`. */
+  | { readonly api: 'findPruneOffset' }
+
+/** Has the fields of every API's result. Those that the API does not set are 0, as in Kafka's responses. */
+export interface ShareStateReply extends ReadStateResult, StateSummaryResult {
+  /** The records of `__share_group_state` below this offset are no longer needed. */
+  readonly pruneOffset: Offset
+}
+
+export const successReply: ShareStateReply = {
+  errorCode: ErrorCode.NONE,
+  errorMessage: null,
+  stateEpoch: 0,
+  leaderEpoch: 0,
+  startOffset: 0,
+  deliveryCompleteCount: -1,
+  stateBatches: [],
+  pruneOffset: 0,
+}
+
+export function failureReply(errorCode: ErrorCode, errorMessage: string | null): ShareStateReply {
+  return { ...successReply, errorCode, errorMessage }
+}

@@ -1,0 +1,333 @@
+import type { Decision, Ticket } from '../../../base/machine.ts'
+import { type Epoch, type Millis, NEVER, NO_EPOCH, NO_OFFSET, type Offset, type Timestamp, type Uuid } from '../../../base/units.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import type { HostedStateMachine } from '../../../base/state-machine/state-machine-host.ts'
+import { failureReply, type ShareStateCommand, type ShareStateReply, type ShareStateRequest, successReply } from './commands.ts'
+import { type ShareSnapshot, type ShareStateChange, type ShareStateRecord, shareStateRecordBytesMax, type ShareUpdate } from './records.ts'
+import { coordinatorKeyOf, type SharePartitionKey, type StateInitialization, type StateWrite } from './share-state.ts'
+import { combineBatches, normalizeBatches } from './state-batches.ts'
+
+export interface ShareStateDeps {
+  /** `share.coordinator.snapshot.update.records.per.snapshot` */
+  readonly updatesPerSnapshot: number
+  /** `share.coordinator.cold.partition.snapshot.interval.ms` */
+  readonly coldSnapshotIntervalMs: Millis
+  /** A snapshot is also cold, at any age, once this many records follow it. */
+  readonly coldSnapshotRecords: number
+  /** `max.message.bytes` of `__share_group_state`. */
+  batchBytesMax(): number
+  wallTime(): Timestamp
+  /** 0 if the topic does not exist. */
+  partitionCount(topicId: Uuid): number
+}
+
+interface Entry {
+  readonly key: SharePartitionKey
+  /** The latest snapshot with all later updates applied. */
+  state: ShareSnapshot
+  /** The base offset of the latest snapshot's batch. */
+  readonly snapshotOffset: Offset
+  updatesSinceSnapshot: number
+}
+
+interface Outcome {
+  readonly reply: ShareStateReply
+  readonly change?: ShareStateChange
+}
+
+/** Room for the batch header, and for the growth of incompressible data under compression. */
+const batchOverheadBytes = 128
+const compressionOverheadRatio = 1 / 64
+/** With many share-partitions, a snapshot turns cold later, so that at most one record in this many is a cold snapshot. */
+const recordsPerColdSnapshotMin = 4
+/** A record key stores the length of the group id as an int16. */
+const groupIdBytesMax = 0x7fff
+
+const unknownPartition = refusal(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, 'This server does not host this topic-partition.')
+const fencedLeader = refusal(ErrorCode.FENCED_LEADER_EPOCH, 'The leader epoch in the request is older than the epoch on the broker.')
+const fencedState = refusal(
+  ErrorCode.FENCED_STATE_EPOCH,
+  'The share coordinator rejected the request because the share-group state epoch did not match.',
+)
+const invalidOffsets = refusal(ErrorCode.INVALID_REQUEST, 'An offset is out of range, or a state batch ends before its first offset.')
+
+/**
+ * The share-partitions of one partition of `__share_group_state` (Kafka's ShareCoordinatorShard).
+ *
+ *   absent      -> initialized  initialize writes a snapshot
+ *   initialized -> initialized  write, or read in a new leader epoch, writes an update; every `updatesPerSnapshot` updates a snapshot
+ *                               initialize, in the same or a higher state epoch, writes a snapshot without state batches
+ *   initialized -> absent       delete, or the deletion of the topic, writes a tombstone
+ *
+ *  1. The leader epoch and the state epoch never decrease, and a request with a lower epoch changes nothing.
+ *  2. Between initializations the start offset never decreases, and neither does an offset's pair of delivery count and state. A delayed or
+ *     repeated write therefore cannot undo an acknowledgement. Kafka 4.3 lets such a write lower the start offset.
+ *  3. Replaying the log from `pruneOffset` gives the same state as replaying all of it.
+ *  4. The snapshot of every share-partition fits in one batch.
+ */
+export class ShareStateMachine implements HostedStateMachine<ShareStateCommand, ShareStateRecord, ShareStateReply> {
+  private readonly deps: ShareStateDeps
+  /** By coordinator key. */
+  private readonly entries = new Map<string, Entry>()
+  /** The number of entries by topic id. */
+  private readonly topics = new Map<Uuid, number>()
+  /** The coordinator keys that `wake` deletes if their topic is gone, or else snapshots if they are cold. */
+  private readonly backlog = new Set<string>()
+  private nextOffset: Offset = 0
+  /** The base offset of the last batch that is not a cold snapshot. */
+  private lastChangeOffset: Offset = NO_OFFSET
+
+  constructor(deps: ShareStateDeps) {
+    this.deps = deps
+  }
+
+  get hasDeletedTopics(): boolean {
+    for (const topicId of this.topics.keys()) if (this.deps.partitionCount(topicId) === 0) return true
+    return false
+  }
+
+  expectOffset(next: Offset): void {
+    this.nextOffset = next
+  }
+
+  decide(_now: Millis, ticket: Ticket, command: ShareStateCommand): Decision<ShareStateRecord, ShareStateReply> {
+    const { reply, change } = this.outcomeOf(command)
+    return { records: change === undefined ? [] : [{ ...change, batchOffset: this.nextOffset }], replies: [{ to: ticket, reply }] }
+  }
+
+  replay(record: ShareStateRecord): void {
+    const { key, batchOffset } = record
+    const id = coordinatorKeyOf(key)
+    const entry = this.entries.get(id)
+    const isColdSnapshot = record.type === 'snapshot' && record.value?.createTimestamp !== record.value?.writeTimestamp
+    if (!isColdSnapshot) this.lastChangeOffset = batchOffset
+    if (record.type === 'update' && entry !== undefined) {
+      entry.state = updated(entry.state, record.value)
+      entry.updatesSinceSnapshot += 1
+    } else if (record.value === null) {
+      if (this.entries.delete(id)) this.countTopic(key.topicId, -1)
+    } else {
+      // An update without an entry follows a pruned snapshot. A later snapshot or tombstone replaces it.
+      const value = { stateEpoch: 0, createTimestamp: 0, writeTimestamp: 0, ...record.value }
+      if (entry === undefined) this.countTopic(key.topicId, 1)
+      this.entries.set(id, { key, state: replaced(entry?.state, value), snapshotOffset: batchOffset, updatesSinceSnapshot: 0 })
+    }
+  }
+
+  wakeAt(): Millis {
+    return this.backlog.size > 0 ? 0 : NEVER
+  }
+
+  /** Writes one batch of the backlog. */
+  wake(): Decision<ShareStateRecord, ShareStateReply> {
+    const records: ShareStateRecord[] = []
+    let bytesLeft = this.recordBytesMax()
+    for (const id of this.backlog) {
+      const change = this.backgroundChange(this.entries.get(id))
+      if (change !== null) {
+        bytesLeft -= shareStateRecordBytesMax(change.key, change.value?.stateBatches.length ?? 0)
+        if (bytesLeft < 0 && records.length > 0) break
+        records.push({ ...change, batchOffset: this.nextOffset })
+      }
+      this.backlog.delete(id)
+    }
+    return { records, replies: [] }
+  }
+
+  private outcomeOf(command: ShareStateCommand): Outcome {
+    switch (command.api) {
+      case 'removeDeletedTopics':
+        return this.addToBacklog((entry) => this.isTopicDeleted(entry))
+      case 'snapshotColdPartitions':
+        return this.addToBacklog((entry) => this.isCold(entry) || this.isTopicDeleted(entry))
+      case 'findPruneOffset': {
+        let pruneOffset = this.nextOffset
+        for (const { snapshotOffset } of this.entries.values()) pruneOffset = Math.min(pruneOffset, snapshotOffset)
+        return { reply: { ...successReply, pruneOffset } }
+      }
+      default:
+        return this.handle(command)
+    }
+  }
+
+  private handle(request: ShareStateRequest): Outcome {
+    const { key } = request
+    if (key.partition < 0) return refusal(ErrorCode.INVALID_REQUEST, 'The partition id cannot be a negative number.')
+    const entry = this.entries.get(coordinatorKeyOf(key))
+    switch (request.api) {
+      case 'initialize':
+        return this.initialize(key, entry?.state, request.state)
+      case 'read':
+        return entry === undefined ? uninitialized('Read') : this.read(entry, request.leaderEpoch)
+      case 'write':
+        return entry === undefined ? uninitialized('Write') : this.write(entry, request.write)
+      case 'delete':
+        if (!this.exists(key)) return unknownPartition
+        return entry === undefined ? { reply: successReply } : { reply: successReply, change: { type: 'snapshot', key, value: null } }
+      case 'readSummary': {
+        if (!this.exists(key)) return unknownPartition
+        if (entry === undefined) return { reply: { ...successReply, startOffset: NO_OFFSET } }
+        const { stateEpoch, leaderEpoch, startOffset, deliveryCompleteCount } = entry.state
+        return { reply: { ...successReply, stateEpoch, leaderEpoch, startOffset, deliveryCompleteCount } }
+      }
+    }
+  }
+
+  private initialize(key: SharePartitionKey, old: ShareSnapshot | undefined, { stateEpoch, startOffset }: StateInitialization): Outcome {
+    if (old !== undefined && isFenced(stateEpoch, old.stateEpoch)) return fencedState
+    if (!this.exists(key)) return unknownPartition
+    if (!isStartOffset(startOffset)) return invalidOffsets
+    if (Buffer.byteLength(key.groupId) > groupIdBytesMax)
+      return refusal(ErrorCode.INVALID_REQUEST, `The group id is longer than ${groupIdBytesMax} bytes.`)
+    // A delayed duplicate of the first initialization must not erase the progress since then.
+    if (old?.stateEpoch === stateEpoch && startOffset === NO_OFFSET) return { reply: successReply }
+    const now = this.deps.wallTime()
+    const value = replaced(old, {
+      snapshotEpoch: old === undefined ? 0 : nextEpoch(old.snapshotEpoch),
+      stateEpoch,
+      leaderEpoch: 0,
+      startOffset,
+      deliveryCompleteCount: startOffset === NO_OFFSET ? -1 : 0,
+      createTimestamp: now,
+      writeTimestamp: now,
+      stateBatches: [],
+    })
+    return { reply: successReply, change: { type: 'snapshot', key, value } }
+  }
+
+  private read(entry: Entry, leaderEpoch: Epoch): Outcome {
+    const { state } = entry
+    if (isFenced(leaderEpoch, state.leaderEpoch)) return fencedLeader
+    if (!this.exists(entry.key)) return unknownPartition
+    const { stateEpoch, startOffset, stateBatches, snapshotEpoch, deliveryCompleteCount } = state
+    const reply = { ...successReply, stateEpoch, startOffset, stateBatches }
+    if (leaderEpoch <= state.leaderEpoch) return { reply }
+    return { reply, change: this.changeOf(entry, { snapshotEpoch, leaderEpoch, startOffset, deliveryCompleteCount, stateBatches: [] }) }
+  }
+
+  private write(entry: Entry, write: StateWrite): Outcome {
+    const { key, state } = entry
+    if (isFenced(write.leaderEpoch, state.leaderEpoch)) return fencedLeader
+    if (isFenced(write.stateEpoch, state.stateEpoch)) return fencedState
+    if (!this.exists(key)) return unknownPartition
+    if (!hasValidOffsets(write)) return invalidOffsets
+    const progress = write.startOffset - state.startOffset || write.deliveryCompleteCount - state.deliveryCompleteCount
+    const isOutdated = write.startOffset !== NO_OFFSET && progress < 0
+    const { startOffset, deliveryCompleteCount } = isOutdated ? state : write
+    const stateBatches = normalizeBatches(write.stateBatches, Math.max(startOffset, state.startOffset))
+    const update = { snapshotEpoch: state.snapshotEpoch, leaderEpoch: state.leaderEpoch, startOffset, deliveryCompleteCount, stateBatches }
+    if (!this.fits(entry, update))
+      return refusal(ErrorCode.UNKNOWN_SERVER_ERROR, 'The state would exceed max.message.bytes of __share_group_state.')
+    return { reply: successReply, change: this.changeOf(entry, update) }
+  }
+
+  private fits({ key, state }: Entry, update: ShareUpdate): boolean {
+    const fits = (batchCount: number): boolean => shareStateRecordBytesMax(key, batchCount) <= this.recordBytesMax()
+    // Each batch adds at most two boundaries. The bound spares ordinary writes a second combination.
+    if (fits(2 * (state.stateBatches.length + update.stateBatches.length))) return true
+    return fits(update.stateBatches.length) && fits(updated(state, update).stateBatches.length)
+  }
+
+  private changeOf({ key, state, updatesSinceSnapshot }: Entry, update: ShareUpdate): ShareStateChange {
+    if (updatesSinceSnapshot < this.deps.updatesPerSnapshot) return { type: 'update', key, value: update }
+    const now = this.deps.wallTime()
+    const snapshotEpoch = nextEpoch(state.snapshotEpoch)
+    return { type: 'snapshot', key, value: { ...updated(state, update), snapshotEpoch, createTimestamp: now, writeTimestamp: now } }
+  }
+
+  private addToBacklog(isDue: (entry: Entry) => boolean): Outcome {
+    for (const [id, entry] of this.entries) if (isDue(entry)) this.backlog.add(id)
+    return { reply: successReply }
+  }
+
+  private backgroundChange(entry: Entry | undefined): ShareStateChange | null {
+    if (entry === undefined) return null
+    const { key, state } = entry
+    if (this.isTopicDeleted(entry)) return { type: 'snapshot', key, value: null }
+    if (!this.isCold(entry)) return null
+    return {
+      type: 'snapshot',
+      key,
+      value: { ...state, snapshotEpoch: nextEpoch(state.snapshotEpoch), writeTimestamp: this.deps.wallTime() },
+    }
+  }
+
+  /** A snapshot that only other cold snapshots follow is not rewritten, so an idle log stops growing. */
+  private isCold({ state, snapshotOffset }: Entry): boolean {
+    if (snapshotOffset > this.lastChangeOffset) return false
+    const { coldSnapshotRecords, coldSnapshotIntervalMs } = this.deps
+    if (this.nextOffset - snapshotOffset >= Math.max(coldSnapshotRecords, recordsPerColdSnapshotMin * this.entries.size)) return true
+    return this.deps.wallTime() - state.writeTimestamp >= coldSnapshotIntervalMs
+  }
+
+  /**
+   * A missing topic is deleted, not new: an earlier coordinator saw the topic before it lost its leadership, and this broker has applied the
+   * metadata log beyond that point.
+   */
+  private isTopicDeleted({ key }: Entry): boolean {
+    return this.deps.partitionCount(key.topicId) === 0
+  }
+
+  private exists({ topicId, partition }: SharePartitionKey): boolean {
+    return partition < this.deps.partitionCount(topicId)
+  }
+
+  private recordBytesMax(): number {
+    return this.deps.batchBytesMax() * (1 - compressionOverheadRatio) - batchOverheadBytes
+  }
+
+  private countTopic(topicId: Uuid, change: number): void {
+    const count = (this.topics.get(topicId) ?? 0) + change
+    if (count === 0) this.topics.delete(topicId)
+    else this.topics.set(topicId, count)
+  }
+}
+
+function updated(state: ShareSnapshot, update: ShareUpdate): ShareSnapshot {
+  const startOffset = update.startOffset === NO_OFFSET ? state.startOffset : update.startOffset
+  return {
+    ...state,
+    leaderEpoch: Math.max(state.leaderEpoch, update.leaderEpoch),
+    startOffset,
+    deliveryCompleteCount: update.deliveryCompleteCount,
+    stateBatches: combineBatches(state.stateBatches, update.stateBatches, startOffset),
+  }
+}
+
+/** The epochs outlive a snapshot, so that earlier leaders stay fenced. */
+function replaced(old: ShareSnapshot | undefined, snapshot: ShareSnapshot): ShareSnapshot {
+  return {
+    ...snapshot,
+    stateEpoch: Math.max(snapshot.stateEpoch, old?.stateEpoch ?? -Infinity),
+    leaderEpoch: Math.max(snapshot.leaderEpoch, old?.leaderEpoch ?? -Infinity),
+    stateBatches: normalizeBatches(snapshot.stateBatches, snapshot.startOffset),
+  }
+}
+
+/** Wraps around like a Java int. Nothing compares snapshot epochs. */
+function nextEpoch(snapshotEpoch: number): number {
+  return (snapshotEpoch + 1) | 0
+}
+
+function isFenced(requested: Epoch, stored: Epoch): boolean {
+  return requested !== NO_EPOCH && requested < stored
+}
+
+function isStartOffset(offset: Offset): boolean {
+  return offset >= NO_OFFSET && Number.isSafeInteger(offset)
+}
+
+function hasValidOffsets({ startOffset, stateBatches }: StateWrite): boolean {
+  return (
+    isStartOffset(startOffset) &&
+    stateBatches.every((it) => it.firstOffset >= 0 && it.lastOffset >= it.firstOffset && Number.isSafeInteger(it.lastOffset))
+  )
+}
+
+function uninitialized(operation: 'Read' | 'Write'): Outcome {
+  return refusal(ErrorCode.INVALID_REQUEST, `${operation} operation on uninitialized share partition not allowed.`)
+}
+
+function refusal(errorCode: ErrorCode, errorMessage: string): Outcome {
+  return { reply: failureReply(errorCode, errorMessage) }
+}

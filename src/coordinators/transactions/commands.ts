@@ -1,0 +1,150 @@
+import type { Millis, Timestamp } from '../../base/units.ts'
+import type { ErrorCode } from '../../protocol/errors.ts'
+
+export interface TopicPartitions {
+  readonly topic: string
+  readonly partitions: readonly number[]
+}
+
+/** The fields that every request of a transactional producer has. */
+export interface ProducerRequest {
+  /** The request's API version. Error codes differ between versions, and EndTxn 5 selects transaction version 2. */
+  readonly version: number
+  readonly transactionalId: string
+  readonly producerId: number
+  readonly producerEpoch: number
+}
+
+/** InitProducerId with a transactional id. The producer id and epoch are -1 unless the producer asks for an epoch bump (KIP-360). */
+export interface InitProducerIdCommand extends ProducerRequest {
+  readonly api: 'initProducerId'
+  readonly transactionTimeoutMs: Millis
+  readonly enable2Pc: boolean
+  readonly keepPreparedTxn: boolean
+}
+
+/** One transaction of an AddPartitionsToTxn request. */
+export interface AddPartitionsCommand extends ProducerRequest {
+  readonly api: 'addPartitionsToTxn'
+  readonly verifyOnly: boolean
+  readonly topics: readonly TopicPartitions[]
+}
+
+export interface AddOffsetsCommand extends ProducerRequest {
+  readonly api: 'addOffsetsToTxn'
+  /** The group's partition of `__consumer_offsets`. */
+  readonly offsetsPartition: number
+}
+
+export interface EndTxnCommand extends ProducerRequest {
+  readonly api: 'endTxn'
+  readonly committed: boolean
+}
+
+export interface DescribeTransactionCommand {
+  readonly api: 'describeTransaction'
+  readonly transactionalId: string
+}
+
+export interface ListTransactionsCommand {
+  readonly api: 'listTransactions'
+  readonly stateFilters: readonly string[]
+  readonly producerIdFilters: readonly number[]
+  /** Negative for no filter. */
+  readonly durationFilter: Millis
+  readonly transactionalIdPattern: string | null
+}
+
+/** A transaction whose PrepareCommit or PrepareAbort record is committed. Each of its partitions needs a marker. */
+export interface PreparedTransaction {
+  readonly transactionalId: string
+  /** The producer id and epoch of the markers. */
+  readonly producerId: number
+  readonly producerEpoch: number
+  readonly committed: boolean
+  /** The `transactionVersion` of WriteTxnMarkers. */
+  readonly transactionVersion: number
+  /** Empty if the producer aborted a transaction without partitions. */
+  readonly topics: readonly TopicPartitions[]
+}
+
+/** Every partition has its marker or is deleted. A duplicate or outdated command does nothing. */
+export interface MarkersWrittenCommand {
+  readonly api: 'markersWritten'
+  /** The object that `takePrepared` returned. */
+  readonly transaction: PreparedTransaction
+}
+
+/** The first command after this node becomes the partition's coordinator. */
+export interface ActivateCommand {
+  readonly api: 'activate'
+}
+
+/** Removes expired transactional ids (`transaction.remove.expired.transaction.cleanup.interval.ms`). */
+export interface ExpireCommand {
+  readonly api: 'expire'
+}
+
+/** Moves all deadlines as if `ms` had passed without a request. Only test clusters submit it. */
+export interface SkipTimeCommand {
+  readonly api: 'skipTime'
+  readonly ms: Millis
+}
+
+export type ProducerCommand = InitProducerIdCommand | AddPartitionsCommand | AddOffsetsCommand | EndTxnCommand
+export type InternalCommand = MarkersWrittenCommand | ActivateCommand | ExpireCommand | SkipTimeCommand
+export type TransactionCommand = ProducerCommand | DescribeTransactionCommand | ListTransactionsCommand | InternalCommand
+
+/** The producer id and epoch are -1 after an error. */
+export interface ProducerResponse {
+  readonly errorCode: ErrorCode
+  readonly producerId: number
+  readonly producerEpoch: number
+}
+
+export interface ErrorResponse {
+  readonly errorCode: ErrorCode
+}
+
+export interface TopicResult {
+  readonly name: string
+  readonly resultsByPartition: readonly { readonly partitionIndex: number; readonly partitionErrorCode: ErrorCode }[]
+}
+
+export interface TransactionDescription {
+  readonly errorCode: ErrorCode
+  readonly transactionalId: string
+  readonly transactionState: string
+  readonly transactionTimeoutMs: Millis
+  readonly transactionStartTimeMs: Timestamp
+  readonly producerId: number
+  readonly producerEpoch: number
+  readonly topics: readonly TopicPartitions[]
+}
+
+export interface TransactionListing {
+  readonly errorCode: ErrorCode
+  readonly unknownStateFilters: readonly string[]
+  readonly transactionStates: readonly {
+    readonly transactionalId: string
+    readonly producerId: number
+    readonly transactionState: string
+  }[]
+}
+
+/** The response to each command. Field names are those of Kafka's response messages. */
+export interface TransactionResponses {
+  readonly initProducerId: ProducerResponse
+  readonly addPartitionsToTxn: { readonly topicResults: readonly TopicResult[] }
+  readonly addOffsetsToTxn: ErrorResponse
+  readonly endTxn: ProducerResponse
+  readonly describeTransaction: TransactionDescription
+  readonly listTransactions: TransactionListing
+  readonly markersWritten: ErrorResponse
+  readonly activate: ErrorResponse
+  readonly expire: ErrorResponse
+  readonly skipTime: ErrorResponse
+}
+
+export type TransactionApi = keyof TransactionResponses
+export type TransactionReply = { [K in TransactionApi]: { readonly api: K; readonly response: TransactionResponses[K] } }[TransactionApi]

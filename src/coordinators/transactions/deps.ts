@@ -1,0 +1,23 @@
+import type { Millis, Timestamp } from '../../base/units.ts'
+
+/** The transaction coordinator's settings, named after Kafka's configuration keys in camel case. */
+export interface TransactionSettings {
+  /** The finalized `transaction.version`. Level 0 writes records without tagged fields. */
+  readonly transactionVersion: number
+  readonly transactionMaxTimeoutMs: Millis
+  readonly transactionalIdExpirationMs: Millis
+  /** `max.message.bytes` of `__transaction_state`: the largest batch that can be written. */
+  readonly recordBatchBytesMax: number
+}
+
+/** The coordinator's dependencies. Values are read on every use, because configuration and topics change. */
+export interface TransactionsDeps {
+  readonly settings: TransactionSettings
+  /** Wall-clock time, for timestamps in records. Deadlines use monotonic time. */
+  wallTime(): Timestamp
+  /** Takes an unused producer id. Returns null while the broker has none. */
+  nextProducerId(): number | null
+  hasPartition(topic: string, partition: number): boolean
+  /** Called when the coordinator decides to abort a transaction that has exceeded its timeout. */
+  onTimeout(transactionalId: string): void
+}

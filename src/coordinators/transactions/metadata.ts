@@ -1,0 +1,67 @@
+import type { Millis, Timestamp } from '../../base/units.ts'
+import type { TopicPartitions } from './commands.ts'
+
+export const NO_PRODUCER_ID = -1
+export const NO_PRODUCER_EPOCH = -1
+export const NO_START_TIMESTAMP: Timestamp = -1
+export const producerEpochMax = 0x7fff
+/** The transaction version from which every commit and abort bumps the producer epoch (KIP-890). */
+export const epochBumpVersion = 2
+
+/** Kafka's state names, indexed by their ids in the log. */
+export const stateNames = [
+  'Empty',
+  'Ongoing',
+  'PrepareCommit',
+  'PrepareAbort',
+  'CompleteCommit',
+  'CompleteAbort',
+  'Dead',
+  'PrepareEpochFence',
+] as const
+
+/** Dead and PrepareEpochFence exist only in Kafka's memory, in the middle of a transition. */
+export type TransactionState = Exclude<(typeof stateNames)[number], 'Dead' | 'PrepareEpochFence'>
+
+/** The state of one transactional id. Each transition creates a new value and writes it to the log. */
+export interface TransactionMetadata {
+  readonly state: TransactionState
+  readonly producerId: number
+  readonly producerEpoch: number
+  /** The producer id before the latest transition. It identifies a retry of the request that rotated the id. */
+  readonly previousProducerId: number
+  /** The id that replaces an exhausted producer id when the prepared transaction completes. */
+  readonly nextProducerId: number
+  /** The epoch with which the producer may retry its epoch bump (KIP-360). Value version 0 does not store it. */
+  readonly lastProducerEpoch: number
+  readonly timeoutMs: Millis
+  readonly topics: readonly TopicPartitions[]
+  readonly startTimestamp: Timestamp
+  readonly lastUpdateTimestamp: Timestamp
+  readonly clientTransactionVersion: number
+}
+
+/** The highest epoch is reserved for markers, so that the coordinator can always fence a producer. */
+export function isEpochExhausted(producerEpoch: number): boolean {
+  return producerEpoch >= producerEpochMax - 1
+}
+
+export function isPrepared({ state }: TransactionMetadata): boolean {
+  return state === 'PrepareCommit' || state === 'PrepareAbort'
+}
+
+export function transition(from: TransactionMetadata, wallTime: Timestamp, changes: Partial<TransactionMetadata>): TransactionMetadata {
+  return { ...from, previousProducerId: from.producerId, lastUpdateTimestamp: wallTime, ...changes }
+}
+
+/** The state after all markers of a prepared transaction are written. */
+export function completed(prepared: TransactionMetadata, wallTime: Timestamp): TransactionMetadata {
+  const rotates = prepared.clientTransactionVersion >= epochBumpVersion && prepared.nextProducerId !== NO_PRODUCER_ID
+  return transition(prepared, wallTime, {
+    state: prepared.state === 'PrepareCommit' ? 'CompleteCommit' : 'CompleteAbort',
+    producerId: rotates ? prepared.nextProducerId : prepared.producerId,
+    producerEpoch: rotates ? 0 : prepared.producerEpoch,
+    nextProducerId: NO_PRODUCER_ID,
+    topics: [],
+  })
+}

@@ -1,0 +1,39 @@
+import type { Millis, NodeId } from '../../base/units.ts'
+import type { RaftTiming } from './roles.ts'
+import type { VoterSet } from './voters.ts'
+
+/** Kafka's defaults in QuorumConfig, and its fixed fetch wait (KafkaRaftClient.MAX_FETCH_WAIT_MS). They allow for JVM pauses. */
+export const kafkaTiming = { fetchTimeoutMs: 2000, electionTimeoutMs: 1000, fetchMaxWaitMs: 500 } as const
+
+/**
+ * The timeouts that apply to each peer (decision 0063). A peer that runs with Kafka's timing gets at least Kafka's default timeouts, and
+ * every other peer gets the configured ones. A peer's latest fetch or fetch response decides, because a node can restart as the other program.
+ */
+export class PeerTimeouts {
+  private readonly timing: RaftTiming
+  private readonly withKafkaTiming = new Set<NodeId>()
+
+  constructor(timing: RaftTiming) {
+    this.timing = timing
+  }
+
+  /** A fetch without a wait is a probe for the leader, which shows nothing about the sender's timing. */
+  onVoterFetch(id: NodeId, maxWaitMs: Millis): void {
+    if (maxWaitMs > 0) this.set(id, maxWaitMs >= kafkaTiming.fetchMaxWaitMs)
+  }
+
+  set(id: NodeId, hasKafkaTiming: boolean): void {
+    if (hasKafkaTiming) this.withKafkaTiming.add(id)
+    else this.withKafkaTiming.delete(id)
+  }
+
+  fetchTimeoutMs(id: NodeId): Millis {
+    return Math.max(this.timing.fetchTimeoutMs, this.withKafkaTiming.has(id) ? kafkaTiming.fetchTimeoutMs : 0)
+  }
+
+  /** An election may need any voter's vote, so a round fits the slowest voter. */
+  electionTimeoutMs({ voters }: VoterSet): Millis {
+    const isMixed = voters.some(({ id }) => this.withKafkaTiming.has(id))
+    return Math.max(this.timing.electionTimeoutMs, isMixed ? kafkaTiming.electionTimeoutMs : 0)
+  }
+}

@@ -1,0 +1,215 @@
+import type { Clock, Log, Timer } from '../../../base/ports.ts'
+import type { Epoch, Millis, NodeId } from '../../../base/units.ts'
+import { ImageInZnodes } from '../znodes/image-in-znodes.ts'
+import { ZnodeError } from '../znodes/json.ts'
+import { paths } from '../znodes/paths.ts'
+import { type ActiveController, activeControllerIn } from '../znodes/registration.ts'
+import { type ZooKeeper, ZooKeeperError } from '../client/zookeeper.ts'
+import type { QuorumEndpoint } from '../../quorum/metadata-quorum.ts'
+import { type Elected, ForeignEnsembleError, isLatestElection, prepareEnsemble, stepDown, tryElection } from './election.ts'
+import type { EnsembleSession } from './ensemble-session.ts'
+import type { LoadedCluster } from './controller-term.ts'
+import type { LeaderLoss } from './leader-watch.ts'
+import { withRetries } from './retry.ts'
+import { getOrNull, loadZnodes, textOf } from './znode-load.ts'
+
+export interface CandidacyOptions {
+  readonly nodeId: NodeId
+  readonly clusterId: string
+  /** The advertised endpoint of this node's controller listener. */
+  readonly endpoint: QuorumEndpoint
+  /** Whether this node has partition logs. If so, the cluster's metadata exists somewhere, and an empty ensemble is the wrong one. */
+  readonly holdsPartitions: () => boolean
+}
+
+export interface CandidacyEvents {
+  /** The epoch in which this node is the active controller; null if it is not. */
+  activeEpoch(): Epoch | null
+  /** ZooKeeper shows that this node is not the active controller, regardless of its local state. */
+  onLost(why: string): void
+  /** Reports the active controller that ZooKeeper names; null if there is none. */
+  onActive(active: ActiveController | null): void
+  /** The reason to take over from the controller of `epoch`; null if there is none. */
+  lossOf(epoch: Epoch): LeaderLoss | null
+  onElected(zk: ZooKeeper, elected: Elected, loaded: LoadedCluster): void
+  /** The ensemble belongs to another cluster. The check is not retried. */
+  onForeign(error: ForeignEnsembleError): void
+}
+
+const retryMs: Millis = 100
+/** A node that resigns waits this long before it stands for election again, so that another node can win. */
+const electionBackoffMs: Millis = 1_000
+/** Each election raises the controller epoch, so a node that keeps failing to load the metadata waits longer each time, up to this limit. */
+const electionBackoffMsMax: Millis = 30_000
+/** The shortest time between two takeovers by one process. A second one means that the process was itself replaced while it was running. */
+const takeoverIntervalMs: Readonly<Record<LeaderLoss, Millis>> = { refused: 30_000, majority: 10_000 }
+
+interface CandidacyPorts {
+  readonly clock: Clock
+  readonly log: Log
+}
+
+/** Reads the active controller from ZooKeeper, and stands for election if there is none or it is gone. Runs one check at a time. */
+export class Candidacy {
+  /** Until this time, a controller that this node took over from may still consider itself the leader. */
+  replacedLeadsUntil: Millis = -Infinity
+  takeovers = 0
+  private readonly ports: CandidacyPorts
+  private readonly session: EnsembleSession
+  private readonly options: CandidacyOptions
+  private readonly events: CandidacyEvents
+  private isRefreshing = false
+  private again = false
+  private backOffUntil: Millis = -Infinity
+  private lastTakeoverAt: Millis = -Infinity
+  private failedLoads = 0
+  private retry: Timer | null = null
+  private isStopped = false
+
+  constructor(ports: CandidacyPorts, session: EnsembleSession, options: CandidacyOptions, events: CandidacyEvents) {
+    this.ports = ports
+    this.session = session
+    this.options = options
+    this.events = events
+  }
+
+  stop(): void {
+    this.isStopped = true
+    this.retry?.cancel()
+  }
+
+  backOff(): void {
+    this.backOffUntil = this.ports.clock.mono() + Math.min(electionBackoffMsMax, electionBackoffMs * 2 ** this.failedLoads)
+  }
+
+  /** Checks the election znodes. Called when they may have changed, or when the controller that they name is gone. */
+  refresh(): void {
+    if (this.isStopped) return
+    if (this.isRefreshing) {
+      this.again = true
+      return
+    }
+    const { zk } = this.session
+    if (zk === null) return
+    this.isRefreshing = true
+    void this.refreshOnce(zk).then((soon) => {
+      this.isRefreshing = false
+      const again = this.again
+      this.again = false
+      if (again) this.refresh()
+      else if (soon) this.refreshLater(retryMs)
+    })
+  }
+
+  private refreshLater(delay: Millis): void {
+    this.retry?.cancel()
+    if (!this.isStopped) this.retry = this.ports.clock.after(delay, () => this.refresh())
+  }
+
+  /** Returns true if the check must be retried. */
+  private async refreshOnce(zk: ZooKeeper): Promise<boolean> {
+    try {
+      const [election, node] = await Promise.all([zk.exists(paths.controller), getOrNull(zk, paths.activeController)])
+      if (!this.isCurrent(zk)) return false
+      const own = (owner: bigint | undefined): boolean => owner === zk.sessionId
+      const active = node === null ? null : activeControllerIn(textOf(node))
+      if (own(election?.ephemeralOwner) || own(node?.stat.ephemeralOwner)) {
+        const activeEpoch = this.events.activeEpoch()
+        if (activeEpoch !== null && activeEpoch === active?.epoch && own(election?.ephemeralOwner)) return false
+        this.events.onLost(`${paths.controller} does not match this node's election`)
+        await stepDown(zk)
+        return true
+      }
+      this.events.onLost('another node was elected')
+      this.events.onActive(active)
+      if (active === null) return election !== null || (await this.campaign(zk, null))
+      return election !== null && this.mayTakeOver(active) && (await this.campaign(zk, active))
+    } catch (error) {
+      return this.onRefreshFailed(error)
+    }
+  }
+
+  private onRefreshFailed(error: unknown): boolean {
+    if (error instanceof ForeignEnsembleError) {
+      this.events.onForeign(error)
+      return false
+    }
+    if (error instanceof ZnodeError) {
+      this.session.logThrottled(
+        'error',
+        'znode-unreadable',
+        `Cannot read the metadata in ZooKeeper: ${error.message}. No controller can become active until this is fixed`,
+      )
+      return true
+    }
+    if (!(error instanceof ZooKeeperError)) throw error
+    this.session.onRequestFailed(error)
+    return true
+  }
+
+  private isCurrent(zk: ZooKeeper): boolean {
+    return !this.isStopped && this.session.zk === zk
+  }
+
+  private mayTakeOver({ epoch, sessionTimeoutMs }: ActiveController): boolean {
+    const loss = this.events.lossOf(epoch)
+    return sessionTimeoutMs !== null && loss !== null && this.ports.clock.mono() >= this.lastTakeoverAt + takeoverIntervalMs[loss]
+  }
+
+  /** Returns true if the election must be retried. `gone` is the controller to take over from. */
+  private async campaign(zk: ZooKeeper, gone: ActiveController | null): Promise<boolean> {
+    const wait = this.backOffUntil - this.ports.clock.mono()
+    if (wait > 0) {
+      this.refreshLater(wait)
+      return false
+    }
+    const { clusterId, nodeId, endpoint, holdsPartitions } = this.options
+    await prepareEnsemble(withRetries(this.ports.clock, zk), clusterId, () => !holdsPartitions())
+    const elected = await (gone === null ? tryElection(zk, nodeId, endpoint, this.ports.clock.wall()) : this.takeOver(zk, gone))
+    if (elected === null || !this.isCurrent(zk)) return true
+    const loaded = await this.load(zk, elected)
+    if (!this.isCurrent(zk)) return false
+    if (loaded === null) return true
+    this.events.onElected(zk, elected, loaded)
+    return false
+  }
+
+  /** An attempt that fails with an error counts as a takeover, because its multi may have been executed, or an ACL may forbid it. */
+  private async takeOver(zk: ZooKeeper, gone: ActiveController): Promise<Elected | null> {
+    if (!this.mayTakeOver(gone)) return null
+    const { clock, log } = this.ports
+    const { nodeId, endpoint } = this.options
+    const hasMajority = this.events.lossOf(gone.epoch) === 'majority'
+    this.lastTakeoverAt = clock.mono()
+    const elected = await tryElection(zk, nodeId, endpoint, clock.wall(), gone.epoch)
+    if (elected === null) {
+      this.lastTakeoverAt = -Infinity
+      return null
+    }
+    this.takeovers += 1
+    if (!hasMajority || !gone.checksQuorum) this.replacedLeadsUntil = clock.mono() + (gone.sessionTimeoutMs ?? 0)
+    const problem = hasMajority ? 'does not serve a majority of the controllers' : 'refuses connections'
+    const text = `Node ${nodeId} took over from controller ${gone.id}, whose listener ${gone.host}:${gone.port} ${problem}`
+    log.write('info', 'controller-takeover', text, { nodeId, epoch: elected.epoch })
+    return elected
+  }
+
+  /**
+   * Loads the metadata. Returns null if another node took over meanwhile, because its writes make the reads inconsistent. On failure this
+   * node backs off, because another node may be able to read the metadata.
+   */
+  private async load(zk: ZooKeeper, { epochVersion }: Elected): Promise<LoadedCluster | null> {
+    try {
+      const requests = withRetries(this.ports.clock, zk)
+      const loaded = await loadZnodes(requests)
+      if (!(await isLatestElection(requests, epochVersion))) return null
+      const image = new ImageInZnodes(loaded.tree)
+      this.failedLoads = 0
+      return { ...loaded, image }
+    } catch (error) {
+      this.backOff()
+      if (!(error instanceof ZooKeeperError) || error.code === 'noAuth') this.failedLoads += 1
+      throw error
+    }
+  }
+}

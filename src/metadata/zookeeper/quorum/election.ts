@@ -1,0 +1,134 @@
+import type { Epoch, NodeId, Timestamp } from '../../../base/units.ts'
+import { ZnodeError } from '../znodes/json.ts'
+import { persistentPaths, paths } from '../znodes/paths.ts'
+import { activeControllerText, clusterIdIn, clusterIdText, controllerEpochIn, controllerText } from '../znodes/registration.ts'
+import { EMPTY_STORED_LOG, storedLogText } from '../znodes/stored-log.ts'
+import { type ZooKeeper, ZooKeeperError, type ZooKeeperOperation } from '../client/zookeeper.ts'
+import type { QuorumEndpoint } from '../../quorum/metadata-quorum.ts'
+import type { SingleRequests } from './retry.ts'
+import { textOf } from './znode-load.ts'
+
+/** The ensemble holds another Odradek cluster or a Kafka cluster. The message names the remedy. */
+export class ForeignEnsembleError extends Error {
+  override readonly name = 'ForeignEnsembleError'
+}
+
+export interface Elected {
+  readonly epoch: Epoch
+  /** The version of `/controller_epoch`. No other node has been elected while it is unchanged. */
+  readonly epochVersion: number
+}
+
+/**
+ * Initializes an empty ensemble or chroot if `mayInitialize` allows it, and returns its cluster id. Several nodes may run this concurrently.
+ * Rejects with ForeignEnsembleError or ZooKeeperError, or with ZnodeError if the ensemble is empty and must not be initialized.
+ */
+export async function initializeEnsemble(zk: SingleRequests, clusterId: string, mayInitialize: () => boolean): Promise<string> {
+  if ((await zk.exists(paths.log)) === null) {
+    await rejectKafkaCluster(zk)
+    if (!mayInitialize()) throw new ZnodeError(paths.log, noMetadata)
+    for (const path of ['/odradek', ...persistentPaths]) await createOnce(zk, path, '')
+    await createOnce(zk, paths.controllerEpoch, '0')
+    await createOnce(zk, paths.clusterId, clusterIdText(clusterId))
+    await createOnce(zk, paths.log, storedLogText(EMPTY_STORED_LOG))
+  }
+  return clusterIdIn(textOf(await zk.get(paths.clusterId)))
+}
+
+/** Like `initializeEnsemble`, but rejects with ForeignEnsembleError if the ensemble has another cluster id. */
+export async function prepareEnsemble(zk: SingleRequests, clusterId: string, mayInitialize: () => boolean): Promise<void> {
+  const found = await initializeEnsemble(zk, clusterId, mayInitialize)
+  if (found === clusterId) return
+  throw new ForeignEnsembleError(
+    `The ZooKeeper ensemble holds cluster ${found}, but this node's directories belong to cluster ${clusterId}. Check zookeeper.connect (including its chroot) and log.dirs`,
+  )
+}
+
+const noMetadata =
+  "is missing, but this node's log.dirs contain partitions, which a new cluster would not know. Check zookeeper.connect (including its chroot). " +
+  'If the ensemble has lost its data, restore it from a backup'
+
+/** Rejects a Kafka cluster. Initialization creates `/odradek` first, so checking it last is safe against a concurrent initialization. */
+async function rejectKafkaCluster(zk: SingleRequests): Promise<void> {
+  const kafka = (await zk.exists(paths.controllerEpoch)) ?? (await zk.exists(paths.clusterId))
+  if (kafka === null || (await zk.exists('/odradek')) !== null) return
+  throw new ForeignEnsembleError(
+    'The ZooKeeper ensemble holds an Apache Kafka cluster. Give zookeeper.connect a separate chroot, such as host:2181/odradek',
+  )
+}
+
+async function createOnce(zk: SingleRequests, path: string, text: string): Promise<void> {
+  try {
+    await zk.create(path, Buffer.from(text), 'persistent')
+  } catch (error) {
+    if (!(error instanceof ZooKeeperError) || error.code !== 'nodeExists') throw error
+  }
+}
+
+const electionPaths = [paths.activeController, paths.controller]
+
+/**
+ * Tries to become the active controller. One multi creates `/controller` and increments `/controller_epoch`
+ * (KafkaZkClient.registerControllerAndIncrementControllerEpoch), so every epoch has one owner (ZK-1). Returns null if another node won.
+ * Rejects with ZooKeeperError. After `connectionLoss`, this session may own the znodes, and must remove them with `stepDown`.
+ *
+ * With `replacedEpoch`, this is a takeover: the multi first deletes the election znodes of that epoch's controller.
+ */
+export async function tryElection(
+  zk: ZooKeeper,
+  id: NodeId,
+  endpoint: QuorumEndpoint,
+  now: Timestamp,
+  replacedEpoch: Epoch | null = null,
+): Promise<Elected | null> {
+  const { data, stat } = await zk.get(paths.controllerEpoch)
+  const epoch = controllerEpochIn(data.toString('utf8')) + 1
+  if (replacedEpoch !== null && epoch !== replacedEpoch + 1) return null
+  const ephemeral = (path: string, text: string) => ({ op: 'create', path, data: Buffer.from(text), mode: 'ephemeral' }) as const
+  try {
+    await zk.multi([
+      ...(replacedEpoch === null ? [] : electionPaths.map(deletion)),
+      ephemeral(paths.controller, controllerText(id, now)),
+      { op: 'set', path: paths.controllerEpoch, data: Buffer.from(String(epoch)), version: stat.version },
+      ephemeral(
+        paths.activeController,
+        activeControllerText({ id, epoch, ...endpoint, sessionTimeoutMs: zk.sessionTimeoutMs, checksQuorum: true }),
+      ),
+    ])
+    return { epoch, epochVersion: stat.version + 1 }
+  } catch (error) {
+    if (isLostRace(error)) return null
+    throw error
+  }
+}
+
+/**
+ * Whether no other node has been elected. If so, this session's earlier reads saw no write of a later epoch, because a session's view
+ * never goes back. Rejects with ZooKeeperError.
+ */
+export async function isLatestElection(zk: Pick<ZooKeeper, 'get'>, epochVersion: number): Promise<boolean> {
+  return (await zk.get(paths.controllerEpoch)).stat.version === epochVersion
+}
+
+/** Deletes the election znodes that this session owns. Rejects with ZooKeeperError. */
+export async function stepDown(zk: ZooKeeper): Promise<void> {
+  const epoch = await zk.exists(paths.controllerEpoch)
+  const check = epoch === null ? [] : [{ op: 'check', path: paths.controllerEpoch, version: epoch.version } as const]
+  for (const path of electionPaths) {
+    if ((await zk.exists(path))?.ephemeralOwner !== zk.sessionId) continue
+    try {
+      await zk.multi([...check, deletion(path)])
+    } catch (error) {
+      if (!isLostRace(error)) throw error
+    }
+  }
+}
+
+/** Every election creates its znodes with version 0, so only the version of `/controller_epoch`, in the same multi, identifies them. */
+function deletion(path: string): ZooKeeperOperation {
+  return { op: 'delete', path, version: -1 }
+}
+
+function isLostRace(error: unknown): boolean {
+  return error instanceof ZooKeeperError && (error.code === 'nodeExists' || error.code === 'noNode' || error.code === 'badVersion')
+}

@@ -1,0 +1,207 @@
+import type { Timer } from '../../../base/ports.ts'
+import { type Epoch, type Millis, NO_NODE, type NodeId } from '../../../base/units.ts'
+import { paths } from '../znodes/paths.ts'
+import { activeControllerIn, type AliveBroker, brokerIdPath, brokerIdText } from '../znodes/registration.ts'
+import { ZnodeError } from '../znodes/json.ts'
+import { type ZooKeeper, ZooKeeperError } from '../client/zookeeper.ts'
+import type { MetadataObserver } from '../../quorum/metadata-observer.ts'
+import type { QuorumLeader, QuorumListener } from '../../quorum/metadata-quorum.ts'
+import { ControllerSearch, type KnownController } from './controller-search.ts'
+import { EnsembleSession, type OpenZooKeeper } from './ensemble-session.ts'
+import { type FollowerPorts, LogFollower } from './log-follower.ts'
+import { getOrNull, textOf } from './znode-load.ts'
+
+export interface ZooKeeperObserverOptions {
+  readonly nodeId: NodeId
+  readonly clusterId: string
+  readonly listenerName: string
+  readonly open: OpenZooKeeper
+  /** Startup fails if there is no connection within this time. */
+  readonly connectionTimeoutMs: Millis
+  /** The registered controllers in the metadata image. */
+  readonly controllers: () => readonly KnownController[]
+}
+
+/** A starting node did not connect to ZooKeeper in time. */
+export class EnsembleUnreachableError extends Error {
+  override readonly name = 'EnsembleUnreachableError'
+}
+
+const retryMs: Millis = 100
+const searchMs: Millis = 500
+/** A leader responds to every fetch within 500 ms, so one that is silent for this long is down or has lost leadership. */
+const silentMsMax: Millis = 1_500
+
+/**
+ * A broker's metadata observer in ZooKeeper mode. It fetches the metadata log from the controller that `/odradek/controller` names, and
+ * keeps the ephemeral znode `/brokers/ids/<id>`.
+ *
+ * 1. The broker keeps working without ZooKeeper: it follows the last known controller, and serves its partitions under the known leader
+ *    epochs. If that controller loses leadership too, the broker asks the other controllers for the new one (ControllerSearch). A broker
+ *    that is partitioned only from ZooKeeper thus learns the new partition leaders and can redirect its clients.
+ * 2. The znode is created after the controller has registered the broker, and again in every new session. It replaces a znode left by an
+ *    earlier process with this id, because the controller's registration admits only one of two processes.
+ * 3. `sessionUntil` is the earliest local time at which the session could expire. The active controller fences the broker on expiry.
+ */
+export class ZooKeeperObserver implements MetadataObserver {
+  readonly kraftVersion = 0
+  private readonly ports: FollowerPorts
+  private readonly session: EnsembleSession
+  private readonly follower: LogFollower
+  private readonly search: ControllerSearch
+  private searching: Timer | null = null
+  private readonly nodeId: NodeId
+  private listener: QuorumListener | null = null
+  private known: QuorumLeader = { id: NO_NODE, epoch: 0, endpoint: null }
+  private alive: AliveBroker | null = null
+  private isRefreshing = false
+  private again = false
+  private registered = false
+  private stopped = false
+  private onConnected: () => void = () => {}
+  private readonly connectionTimeoutMs: Millis
+
+  constructor(ports: FollowerPorts, options: ZooKeeperObserverOptions) {
+    this.ports = ports
+    this.nodeId = options.nodeId
+    this.connectionTimeoutMs = options.connectionTimeoutMs
+    this.session = new EnsembleSession(ports, options.open, [paths.activeController], {
+      onConnected: () => {
+        this.onConnected()
+        this.refresh()
+      },
+      onChange: () => this.refresh(),
+      onEnded: () => {
+        this.registered = false
+      },
+    })
+    const sender = { clusterId: options.clusterId, listenerName: options.listenerName, endpoint: null }
+    this.search = new ControllerSearch(ports, sender, options.controllers)
+    this.follower = new LogFollower(ports, sender, options.nodeId, {
+      onCommitted: (batch) => this.listener?.onCommitted(batch),
+      onSnapshot: (snapshot) => this.listener?.onSnapshot(snapshot),
+    })
+  }
+
+  get leader(): QuorumLeader {
+    return this.known
+  }
+
+  get sessionUntil(): Millis {
+    return this.registered ? this.session.aliveUntil : -Infinity
+  }
+
+  /** Rejects with EnsembleUnreachableError. */
+  start(listener: QuorumListener): Promise<void> {
+    this.listener = listener
+    this.searchLater()
+    return new Promise((resolve, reject) => {
+      const timer = this.ports.clock.after(this.connectionTimeoutMs, () =>
+        reject(
+          new EnsembleUnreachableError(
+            `No ZooKeeper session was established within ${this.connectionTimeoutMs} ms. ${this.session.connectProblem}`,
+          ),
+        ),
+      )
+      this.onConnected = () => {
+        timer.cancel()
+        resolve()
+      }
+      this.session.start()
+    })
+  }
+
+  /** The controller has accepted the registration, so the broker's znode can be created. */
+  onRegistered(broker: AliveBroker): void {
+    this.alive = broker
+    this.registered = false
+    this.refresh()
+  }
+
+  /** Closes the session, which deletes `/brokers/ids/<id>`. */
+  async stop(): Promise<void> {
+    this.stopped = true
+    this.searching?.cancel()
+    this.follower.stop()
+    await this.session.stop()
+  }
+
+  abandon(): void {
+    this.stopped = true
+    this.searching?.cancel()
+    this.follower.stop()
+    this.session.abandon()
+  }
+
+  /** Reads the active controller, and creates this broker's znode if necessary. Runs one refresh at a time. */
+  private refresh(): void {
+    const { zk } = this.session
+    if (zk === null || this.stopped) return
+    if (this.isRefreshing) {
+      this.again = true
+      return
+    }
+    this.isRefreshing = true
+    void this.refreshOnce(zk).then((done) => {
+      this.isRefreshing = false
+      const again = this.again
+      this.again = false
+      if (again) this.refresh()
+      else if (!done) this.ports.clock.after(retryMs, () => this.refresh())
+    })
+  }
+
+  private async refreshOnce(zk: ZooKeeper): Promise<boolean> {
+    try {
+      const node = await getOrNull(zk, paths.activeController)
+      if (zk !== this.session.zk || this.stopped) return true
+      if (node !== null) this.onActive(textOf(node))
+      if (this.alive !== null && !this.registered) await this.createZnode(zk, this.alive)
+      return true
+    } catch (error) {
+      if (error instanceof ZnodeError) {
+        this.session.logThrottled('error', 'znode-unreadable', error.message)
+        return false
+      }
+      if (!(error instanceof ZooKeeperError)) throw error
+      this.session.onRequestFailed(error)
+      return false
+    }
+  }
+
+  /** Rule 1. */
+  private searchLater(): void {
+    this.searching = this.ports.clock.after(searchMs, () => {
+      this.searchLater()
+      if (this.follower.silentForMs < silentMsMax) return
+      void this.search.findAfter(this.known.epoch).then((found) => {
+        if (found !== null && !this.stopped && found.epoch > this.known.epoch) this.followLeader(found)
+      })
+    })
+  }
+
+  private onActive(text: string): void {
+    const { id, epoch, host, port } = activeControllerIn(text)
+    if (epoch <= this.known.epoch) return
+    this.followLeader({ id, epoch, endpoint: { host, port } })
+  }
+
+  /** Callers pass only higher epochs, so the observer never returns to an earlier one (ZK-2). */
+  private followLeader(leader: QuorumLeader & { readonly epoch: Epoch }): void {
+    this.known = leader
+    this.follower.follow(leader)
+    this.listener?.onLeaderChange(leader)
+  }
+
+  private async createZnode(zk: ZooKeeper, broker: AliveBroker): Promise<void> {
+    const path = brokerIdPath(this.nodeId)
+    const data = Buffer.from(brokerIdText(broker))
+    const stat = await zk.exists(path)
+    if (stat?.ephemeralOwner === zk.sessionId) await zk.set(path, data, stat.version)
+    else {
+      const gone = stat === null ? [] : [{ op: 'delete' as const, path, version: stat.version }]
+      await zk.multi([...gone, { op: 'create', path, data, mode: 'ephemeral' }])
+    }
+    if (zk === this.session.zk && broker === this.alive) this.registered = true
+  }
+}

@@ -1,0 +1,406 @@
+import { assert } from '../../../base/assert.ts'
+import type { Timer } from '../../../base/ports.ts'
+import { type Epoch, type Millis, NO_NODE, type NodeId, type Offset } from '../../../base/units.ts'
+import type { RaftRequest, VoterChange, VoterChangeResult } from '../../raft/messages.ts'
+import { paths } from '../znodes/paths.ts'
+import type { ActiveController } from '../znodes/registration.ts'
+import type { ZooKeeper } from '../client/zookeeper.ts'
+import type { QuorumRole } from '../../quorum/controller-status.ts'
+import type { BrokerSessions, ControllerQuorum } from '../../quorum/metadata-log-server.ts'
+import type { CommittedBatch, MetadataSnapshot, QuorumEndpoint, QuorumLeader, QuorumListener } from '../../quorum/metadata-quorum.ts'
+import type { QuorumDescription, OutboundResponse, RaftVoter } from '../../quorum/raft-node-options.ts'
+import { AliveBrokers } from './alive-brokers.ts'
+import { Candidacy } from './candidacy.ts'
+import { type Elected, type ForeignEnsembleError, isLatestElection } from './election.ts'
+import { ControllerSearch, type KnownController, registeredControllers } from './controller-search.ts'
+import { EnsembleSession, type OpenZooKeeper } from './ensemble-session.ts'
+import { FeedServer } from './feed-server.ts'
+import { LeaderLease } from './leader-lease.ts'
+import { LeaderWatch } from './leader-watch.ts'
+import { type FollowerEvents, type FollowerPorts, LogFollower } from './log-follower.ts'
+import type { MetadataFeed } from './metadata-feed.ts'
+import { type LoadedCluster, ControllerTerm } from './controller-term.ts'
+import type { WriteProblem } from './znode-writer.ts'
+
+export interface ZooKeeperQuorumOptions {
+  readonly nodeId: NodeId
+  readonly clusterId: string
+  readonly listenerName: string
+  /** The advertised endpoint of this node's controller listener. */
+  readonly endpoint: QuorumEndpoint
+  /** Whether this node has partition logs. */
+  readonly holdsPartitions: () => boolean
+  /** `controller.quorum.fetch.timeout.ms` */
+  readonly fetchTimeoutMs: Millis
+  /** If false, a standby asks no other standby, and takes over only after refused connections. */
+  readonly checksReachability: boolean
+  readonly open: OpenZooKeeper
+  /** The ensemble belongs to another cluster, so this node must stop. */
+  readonly onForeign: (error: ForeignEnsembleError) => void
+}
+
+/**
+ * A topic's assignment must fit into one znode (`znodeBytesMax`). 30 bytes per partition suffice for three replicas with five-digit ids.
+ */
+const partitionsPerTopicMax = 30_000
+
+/**
+ * The ZooKeeper implementation of `MetadataQuorum`. ZooKeeper elects the leader and stores the metadata in znodes. The leader serves the
+ * metadata log to all other nodes.
+ *
+ *            /controller is free,
+ *   standby ──or its owner is gone──► electing ──one multi──► loading ──all znodes read──► leading ──┐
+ *      ▲                                 │ another node won     │ znodes are unreadable;             │ session ended or may have expired;
+ *      └─────────────────────────────────┴──────────────────────┴─takeover───────────────────────────┘ takeover; resign; stop
+ *
+ * Standbys and brokers fetch the log from the leader that `/odradek/controller` names. When `LeaderWatch` finds that leader gone, a standby
+ * takes over without waiting for the session to expire. A firewall or a pause looks the same as a crash, so no
+ * rule assumes that the replaced leader is dead.
+ *
+ * 1. An epoch has one owner: a single multi creates `/controller` and increments `/controller_epoch` (ZK-1). In a takeover, that multi also
+ *    deletes the previous election znodes. Every deletion of an election znode checks the version of `/controller_epoch`, so it never
+ *    removes a successor's.
+ * 2. Every batch is committed by a multi that checks the version of `/controller_epoch`, either directly or through the journal
+ *    (ZnodeWriter). So batches commit in append order, and never after a later epoch has begun.
+ * 3. A batch is delivered to the listener and served to followers once it is committed, which is when its last multi is acknowledged or
+ *    found to have been executed while its epoch was still the latest.
+ * 4. A new leader reads everything that earlier epochs committed, because it reads after its election, which ends those epochs. It reads
+ *    nothing of a later epoch, because it checks `/controller_epoch` after its last read.
+ * 5. Offsets continue across epochs (`/odradek/log`), so a committed position stays valid in all later epochs.
+ * 6. `leads` is true only until this node sees another election, or its session could have expired. That time is measured on the local
+ *    clock from the sending of the last acknowledged request, minus a margin for delays between the servers. So two nodes lead at once
+ *    only after a takeover, and for less than the replaced leader's session timeout.
+ * 7. `leads` guards only responses that need no record, such as those to heartbeats, which renew a broker's lease. After a takeover, the
+ *    session of a broker that has not contacted the new leader therefore starts when the overlap of rule 6 ends (`replacedLeadsUntil`).
+ *    A takeover that a majority confirmed does not wait, because the replaced leader's `LeaderLease` ends those responses.
+ * 8. A batch that ZooKeeper rejects (size, quota or ACL) does not end the epoch. The listener drops its uncommitted state and continues.
+ * 9. Takeovers do not sustain each other. Each needs a majority that has lost the leader, or a port that stops accepting connections.
+ *    One process takes over at most once in `takeoverIntervalMs`.
+ * 10. Only a leader that states its session timeout in `/odradek/controller` is taken over. Releases that do not state it rely on the
+ *    session for rules 1, 3 and 4.
+ */
+export class ZooKeeperQuorum implements ControllerQuorum {
+  readonly usesVoting = false
+  readonly kraftVersion = 0
+  readonly partitionsPerTopicMax = partitionsPerTopicMax
+  readonly brokerSessions: BrokerSessions
+  private readonly ports: FollowerPorts
+  private readonly options: ZooKeeperQuorumOptions
+  private readonly session: EnsembleSession
+  private readonly follower: LogFollower
+  private readonly server: FeedServer
+  private readonly alive: AliveBrokers
+  private readonly candidacy: Candidacy
+  private readonly leaderWatch: LeaderWatch
+  /** A fetch's wait at the leader, plus the fetch timeout. */
+  private readonly silenceMsMax: Millis
+  private lease: LeaderLease | null = null
+  private controllers: () => readonly KnownController[] = () => []
+  private listener: QuorumListener | null = null
+  private known: QuorumLeader = { id: NO_NODE, epoch: 0, endpoint: null }
+  private term: ControllerTerm | null = null
+  /** The log that this node last served as the leader. `redeliver` reads from it. */
+  private feed: MetadataFeed | null = null
+  private brokerLost: (broker: NodeId) => void = () => {}
+  private deadline: Timer | null = null
+  private status: 'new' | 'running' | 'stopped' = 'new'
+
+  constructor(ports: FollowerPorts, options: ZooKeeperQuorumOptions) {
+    this.ports = ports
+    this.options = options
+    this.session = new EnsembleSession(ports, options.open, [paths.controller, paths.activeController, paths.brokerIds], {
+      onConnected: () => {
+        this.candidacy.refresh()
+        this.alive.refresh()
+      },
+      onChange: (_, path) => {
+        if (path.startsWith(paths.brokerIds)) this.alive.refresh()
+        else this.candidacy.refresh()
+      },
+      onEnded: () => this.endTerm('its ZooKeeper session ended'),
+    })
+    this.candidacy = new Candidacy(ports, this.session, options, {
+      activeEpoch: () => this.term?.epoch ?? null,
+      onLost: (why) => this.endTerm(why),
+      onActive: (active) => this.onActive(active),
+      lossOf: (epoch) => this.leaderWatch.lossOf(epoch),
+      onElected: (zk, elected, loaded) => this.beginTerm(zk, elected, loaded),
+      onForeign: (error) => {
+        this.abandon()
+        options.onForeign(error)
+      },
+    })
+    const sender = { ...options, endpoint: null }
+    const fetchWaitMs = Math.ceil(options.fetchTimeoutMs / 4)
+    this.silenceMsMax = fetchWaitMs + options.fetchTimeoutMs
+    const events: FollowerEvents = {
+      onCommitted: (batch) => this.listener?.onCommitted(batch),
+      onSnapshot: (snapshot) => this.listener?.onSnapshot(snapshot),
+      onLeaderGone: () => this.leaderWatch.check(),
+    }
+    this.follower = new LogFollower(ports, sender, options.nodeId, events, fetchWaitMs)
+    const controllers = () => (options.checksReachability ? this.controllers() : [])
+    this.leaderWatch = new LeaderWatch(ports.clock, this.follower, new ControllerSearch(ports, sender, controllers), {
+      nodeId: options.nodeId,
+      timeoutMs: this.silenceMsMax,
+      controllers,
+      onLost: () => this.candidacy.refresh(),
+    })
+    this.server = new FeedServer(ports.clock, () => ({
+      leader: this.leaderWatch.hasLostLeader ? { id: NO_NODE, epoch: this.known.epoch, endpoint: null } : this.known,
+      feed: this.term === null || !this.leads(this.term.epoch) ? null : this.feed,
+    }))
+    this.alive = new AliveBrokers(ports.clock, (broker) => this.brokerLost(broker))
+    this.brokerSessions = {
+      isLost: (broker) => this.alive.isLost(broker),
+      onLost: (listener) => {
+        this.brokerLost = listener
+      },
+      replacedLeadsUntil: () => this.candidacy.replacedLeadsUntil,
+      mayRenewLeases: () => this.lease?.isHeld === true,
+      takeovers: () => this.candidacy.takeovers,
+      useImage: (image) => {
+        this.controllers = () => registeredControllers(image(), options.listenerName)
+      },
+    }
+  }
+
+  get clusterId(): string {
+    return this.options.clusterId
+  }
+
+  get listenerName(): string {
+    return this.options.listenerName
+  }
+
+  /** Only the leader is listed, because ZooKeeper does the voting. */
+  get voters(): readonly RaftVoter[] {
+    const { id, endpoint } = this.known
+    return endpoint === null ? [] : [{ id, ...endpoint }]
+  }
+
+  get leader(): QuorumLeader {
+    return this.known
+  }
+
+  get epoch(): Epoch {
+    return this.status === 'new' ? -1 : this.known.epoch
+  }
+
+  get role(): QuorumRole {
+    if (this.term !== null && this.leads(this.term.epoch)) return 'leader'
+    return this.known.id === NO_NODE || this.known.id === this.options.nodeId ? 'unattached' : 'follower'
+  }
+
+  get isCaughtUp(): boolean {
+    return this.role === 'leader' || this.follower.isCaughtUp
+  }
+
+  get highWatermark(): Offset {
+    return this.term === null ? this.follower.highWatermark : (this.feed?.endOffset ?? 0)
+  }
+
+  get logEndOffset(): Offset {
+    return this.term?.endOffset ?? this.follower.endOffset
+  }
+
+  get bytesSinceSnapshot(): number {
+    return this.term === null ? 0 : (this.feed?.bytesSinceSnapshot ?? 0)
+  }
+
+  /** Does not wait for the ensemble. */
+  start(listener: QuorumListener): Promise<void> {
+    assert(this.status === 'new', 'a node starts once')
+    this.listener = listener
+    this.status = 'running'
+    this.session.start()
+    return Promise.resolve()
+  }
+
+  async stop(): Promise<void> {
+    if (this.status === 'stopped') return
+    this.abandonTimers()
+    this.endTerm('it is shutting down')
+    this.status = 'stopped'
+    this.follower.stop()
+    await this.session.stop()
+  }
+
+  /** Stops immediately, as if the process had crashed. */
+  abandon(): void {
+    this.abandonTimers()
+    this.status = 'stopped'
+    this.term?.stop()
+    this.term = null
+    this.follower.stop()
+    this.alive.stop()
+    this.session.abandon()
+  }
+
+  private abandonTimers(): void {
+    this.deadline?.cancel()
+    this.candidacy.stop()
+    this.leaderWatch.stop()
+    this.lease?.stop()
+  }
+
+  leads(epoch: Epoch): boolean {
+    return this.term?.epoch === epoch && this.ports.clock.mono() < this.session.aliveUntil
+  }
+
+  // --- leading ---
+
+  append(epoch: Epoch, values: readonly Buffer[]): Offset | null {
+    assert(values.length > 0, 'an append has records')
+    return this.term !== null && this.leads(epoch) ? this.term.append(values) : null
+  }
+
+  private onCommitted(batches: readonly CommittedBatch[]): void {
+    for (const batch of batches) this.listener?.onCommitted(batch)
+    this.server.onChange()
+  }
+
+  resign(epoch: Epoch): void {
+    if (this.term?.epoch !== epoch) return
+    this.candidacy.backOff()
+    this.endTerm('it was asked to resign')
+    this.candidacy.refresh()
+  }
+
+  /** Only followers need the snapshot; the znodes do not. */
+  writeSnapshot(endOffset: Offset, batches: Iterable<readonly Buffer[]>): Promise<void> {
+    if (this.term !== null) this.feed?.putSnapshot(endOffset, batches)
+    return Promise.resolve()
+  }
+
+  redeliver(): void {
+    const { feed, listener } = this
+    if (listener === null) return
+    if (feed === null) {
+      this.follower.seek({ offset: 0, epoch: 0 })
+      listener.onSnapshot(emptySnapshot)
+      return
+    }
+    listener.onSnapshot(feed.latestSnapshot)
+    for (const batch of feed.sinceSnapshot()) listener.onCommitted(batch)
+  }
+
+  handleRequest(request: RaftRequest, maxBytes: number): Promise<OutboundResponse> {
+    if (request.kind === 'fetch' && request.epoch === this.term?.epoch) this.lease?.onFetch(request.replica.id)
+    return this.server.handleRequest(request, maxBytes)
+  }
+
+  changeVoters({ kind }: VoterChange): Promise<VoterChangeResult> {
+    const error = kind === 'upgrade' ? 'INVALID_UPDATE_VERSION' : 'UNSUPPORTED_VERSION'
+    const message = 'This cluster keeps its metadata in ZooKeeper, so it has no voters and no kraft.version.'
+    return Promise.resolve({ error, message, epoch: this.known.epoch, leaderId: this.known.id })
+  }
+
+  endpointOf(id: NodeId): QuorumEndpoint | null {
+    return id === this.known.id ? this.known.endpoint : null
+  }
+
+  describeQuorum(): QuorumDescription | null {
+    if (this.term === null || this.feed === null || !this.leads(this.term.epoch)) return null
+    const [leader, ...observers] = this.server.describe(this.options.nodeId)
+    return { leader: this.known, highWatermark: this.feed.endOffset, voters: leader === undefined ? [] : [leader], observers }
+  }
+
+  // --- leader changes ---
+
+  private onActive(active: ActiveController | null): void {
+    const { known } = this
+    if (active === null) {
+      // The epoch has ended and the next has not begun. The follower keeps fetching from the previous leader.
+      if (known.id !== NO_NODE) this.notifyLeader({ id: NO_NODE, epoch: known.epoch, endpoint: null })
+      return
+    }
+    const { id, epoch, host, port } = active
+    if (epoch < known.epoch || (epoch === known.epoch && known.id === id)) return
+    this.notifyLeader({ id, epoch, endpoint: { host, port } })
+    if (id === this.options.nodeId) return
+    this.follower.follow(this.known)
+    this.leaderWatch.start(active)
+  }
+
+  private notifyLeader(leader: QuorumLeader): void {
+    this.known = leader
+    const text = leader.id === NO_NODE ? 'No controller is elected' : `Node ${leader.id} is the quorum leader in epoch ${leader.epoch}`
+    this.ports.log.write('info', 'quorum-leader', text, { nodeId: this.options.nodeId, leader: leader.id, epoch: leader.epoch })
+    this.listener?.onLeaderChange(leader)
+  }
+
+  private beginTerm(zk: ZooKeeper, elected: Elected, loaded: LoadedCluster): void {
+    const { epoch } = elected
+    this.follower.stop()
+    this.leaderWatch.stop()
+    this.lease = new LeaderLease(this.ports.clock, {
+      timeoutMs: this.silenceMsMax,
+      standbys: () => this.controllers().flatMap(({ id }) => (id === this.options.nodeId ? [] : [id])),
+      isLatest: () => zk.sync(paths.controllerEpoch).then(() => isLatestElection(zk, elected.epochVersion)),
+    })
+    const term = new ControllerTerm(this.ports, zk, elected, loaded, {
+      onCommitted: (batches) => this.onCommitted(batches),
+      onDeposed: (why) => this.onDeposed(epoch, why),
+      onRejected: (endOffset, problem) => this.onRejected(epoch, endOffset, problem),
+      onDelayed: ({ cause, message }) =>
+        this.session.logThrottled('warn', 'zookeeper-write-delayed', `A metadata write is delayed: ${message}`, cause),
+    })
+    this.term = term
+    this.feed = term.feed
+    this.follower.seek(term.feed.snapshotId)
+    this.armDeadline()
+    this.notifyLeader({ id: this.options.nodeId, epoch, endpoint: this.options.endpoint })
+    this.listener?.onSnapshot(term.feed.latestSnapshot)
+    this.alive.start(zk, term.activeBrokerIds, zk.sessionTimeoutMs)
+    if (this.leads(epoch)) this.listener?.onLeader(epoch)
+    else this.endTerm('its ZooKeeper session may have expired')
+  }
+
+  private onRejected(epoch: Epoch, endOffset: Offset, { cause, message }: WriteProblem): void {
+    const reason = `The metadata change was not stored in ZooKeeper: ${message}.`
+    this.ports.log.write('error', cause === 'tooLarge' ? 'znode-too-large' : 'zookeeper-write-rejected', reason)
+    if (this.listener?.onRejected === undefined) this.resign(epoch)
+    else this.listener.onRejected(endOffset, reason)
+  }
+
+  private onDeposed(epoch: Epoch, why: string): void {
+    if (this.term?.epoch !== epoch) return
+    this.ports.log.write('warn', 'controller-deposed', `ZooKeeper rejected a write by the controller of epoch ${epoch}: ${why}`)
+    this.endTerm('ZooKeeper rejected its write')
+    this.candidacy.refresh()
+  }
+
+  /** Steps down. Committed records stay delivered, and the follower continues after them. */
+  private endTerm(why: string): void {
+    const { term, feed } = this
+    if (term === null) return
+    this.deadline?.cancel()
+    term.stop()
+    this.lease?.stop()
+    this.alive.stop()
+    this.term = null
+    if (feed !== null) this.follower.seek({ offset: feed.endOffset, epoch: feed.endEpoch })
+    this.server.onChange()
+    this.ports.log.write(
+      'info',
+      'controller-resigned',
+      `Node ${this.options.nodeId} resigned as the controller of epoch ${term.epoch}: ${why}`,
+    )
+    this.listener?.onResigned(term.epoch)
+    this.notifyLeader({ id: NO_NODE, epoch: term.epoch, endpoint: null })
+  }
+
+  /** Enforces rule 6: steps down when the session could have expired, without waiting for ZooKeeper. */
+  private armDeadline(): void {
+    const wait = this.session.aliveUntil - this.ports.clock.mono()
+    this.deadline = this.ports.clock.after(Math.max(0, wait), () => {
+      if (this.term === null) return
+      if (this.session.aliveUntil > this.ports.clock.mono()) return this.armDeadline()
+      this.endTerm('its ZooKeeper session may have expired')
+      this.candidacy.refresh()
+    })
+  }
+}
+
+const emptySnapshot: MetadataSnapshot = { endOffset: 0, epoch: 0, lastContainedTimestamp: -1, batches: () => [] }

@@ -1,0 +1,102 @@
+import { type Connection, NetworkError, type Ports, tlsFailedCode } from '../../base/ports.ts'
+import { sleep } from '../../base/time-slices.ts'
+import type { Millis } from '../../base/units.ts'
+import type { ClientSecurity } from '../../config/client-security.ts'
+import { plaintext } from '../../config/plaintext.ts'
+import { AuthenticationFailures } from './authentication-failures.ts'
+import { Link, type LinkEvents } from './link.ts'
+import { type SaslCredentials, saslCredentials } from './sasl-credentials.ts'
+import { SaslSession } from './sasl-session.ts'
+
+export type DialerPorts = Pick<Ports, 'clock' | 'entropy' | 'network'> & Partial<Pick<Ports, 'log' | 'http'>>
+
+export interface LinkOptions {
+  readonly host: string
+  readonly port: number
+  readonly clientId: string
+  /** For the TCP connection. The timeout of the first request bounds the SASL login. */
+  readonly timeoutMs: Millis
+  readonly responseBytesMax: number
+}
+
+/** A busy node must get time to finish a TLS handshake, because starting over adds to its load. */
+const handshakeTimeoutMs: Millis = 5_000
+
+/** Adds the dialer that every `Peer` on these ports uses. */
+export function withDialer<P extends DialerPorts>(ports: P, security: ClientSecurity): P & { readonly dialer: Dialer } {
+  return { ...ports, dialer: new Dialer(ports, security) }
+}
+
+/**
+ * Opens every outgoing Kafka-protocol connection, with the TLS and SASL settings of one listener. Its connections share what is slow to
+ * obtain: the TLS context, SCRAM's salted password and the access token.
+ */
+export class Dialer {
+  private readonly ports: DialerPorts
+  private readonly security: ClientSecurity
+  private readonly credentials: SaslCredentials | null
+  private readonly failures: AuthenticationFailures
+
+  constructor(ports: DialerPorts, security: ClientSecurity = plaintext) {
+    this.ports = ports
+    this.security = security
+    this.credentials = security.sasl === null ? null : saslCredentials(ports, security.sasl)
+    this.failures = new AuthenticationFailures(ports, security)
+  }
+
+  /** Rejects with NetworkError. The link holds its requests until it has logged in. */
+  async dial(options: LinkOptions, events: LinkEvents): Promise<Link> {
+    const { host, port, timeoutMs } = options
+    const address = `${host}:${port}`
+    const backoffMs = this.failures.backoffMs(address)
+    if (backoffMs > 0) await sleep(this.ports.clock, backoffMs)
+    try {
+      return this.linkOf(
+        await this.ports.network.dial(host, port, { timeoutMs, handshakeTimeoutMs, tls: this.security.tls }),
+        address,
+        options,
+        events,
+      )
+    } catch (error) {
+      throw error instanceof NetworkError ? this.onDialFailed(address, error) : error
+    }
+  }
+
+  /** Returns the error for the caller. */
+  private onDialFailed(address: string, error: NetworkError): NetworkError {
+    if (error.code === 'ECONNREFUSED') this.failures.onRefused(address)
+    if (error.code !== tlsFailedCode) return error
+    // A node that stops resets its handshakes.
+    if (error.cause === 'ECONNRESET' || error.cause === 'EPIPE') {
+      this.failures.onClosedEarly(address)
+      return new NetworkError(error.cause, error.message)
+    }
+    this.failures.onFailure(address, 'tls', error.message)
+    return error
+  }
+
+  private linkOf(connection: Connection, address: string, { clientId, responseBytesMax }: LinkOptions, events: LinkEvents): Link {
+    const { ports, credentials, failures } = this
+    if (credentials === null && this.security.tls === undefined) return new Link(ports.clock, connection, responseBytesMax, events, null)
+    let hasResponded = false
+    const session =
+      credentials === null
+        ? null
+        : new SaslSession(ports, credentials, clientId, (error) => failures.onFailure(address, error.reason, error.message))
+    const observed: LinkEvents = {
+      onFirstResponse: () => {
+        hasResponded = true
+        failures.onSuccess(address)
+        events.onFirstResponse()
+      },
+      onLost: (code, reason) => {
+        // With TLS 1.3, a server rejects the client's certificate after the client has finished its handshake.
+        if (code === tlsFailedCode || code?.startsWith('ERR_SSL_') === true)
+          failures.onFailure(address, 'tls', `the connection failed with ${code}`)
+        else if (!hasResponded && (reason === 'ECLOSED' || reason === 'EMALFORMED')) failures.onClosedEarly(address)
+        events.onLost(code, reason)
+      },
+    }
+    return new Link(ports.clock, connection, responseBytesMax, observed, session)
+  }
+}

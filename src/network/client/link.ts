@@ -1,0 +1,186 @@
+import type { BorrowedBytes } from '../../base/borrowed.ts'
+import { assert } from '../../base/assert.ts'
+import type { Clock, Connection } from '../../base/ports.ts'
+import type { Millis } from '../../base/units.ts'
+import { FrameAssembler } from '../../protocol/frame-assembler.ts'
+import { MalformedError } from '../../protocol/reader.ts'
+import { PeerError } from './peer-error.ts'
+
+/** An encoded request and its completion callbacks. */
+export interface Outstanding {
+  readonly correlationId: number
+  readonly frame: readonly Buffer[]
+  /** On the monotonic clock. */
+  readonly deadline: Millis
+  /** If false, there is no response, and the request completes when it is written to the connection. */
+  readonly expectsResponse: boolean
+  /** The frame is valid until this returns. @throws MalformedError */
+  readonly onResponse: (frame: BorrowedBytes) => void
+  readonly onError: (error: PeerError) => void
+}
+
+export interface LinkEvents {
+  /** The first response has arrived, which shows that the peer works. */
+  onFirstResponse(): void
+  /** Called once, as the last event. `reason` is ECLOSED unless this side closed the connection. */
+  onLost(code: string | null, reason: PeerError['code']): void
+}
+
+/** Holds a connection's requests while it logs in. */
+export interface Session {
+  /** If false, a login is under way. It ends with `link.onLoggedIn`, with `link.onLoginFailed`, or with the connection. */
+  admitsRequests(link: Link): boolean
+}
+
+const noResponse = Buffer.alloc(0)
+/** The longest allowed pause within a partly received response. */
+const arrivalPauseMsMax: Millis = 1_000
+
+/** One established connection. Requests are sent with one write per event-loop iteration, and responses arrive in request order. */
+export class Link {
+  private readonly clock: Clock
+  private readonly connection: Connection
+  private readonly events: LinkEvents
+  private readonly session: Session | null
+  private readonly assembler: FrameAssembler
+  private readonly inFlight: Outstanding[] = []
+  private outgoing: Outstanding[] = []
+  private flushDue = false
+  private awaitsDrain = false
+  private hasResponded = false
+  /** The latest request of a login. Its response does not show that the peer serves this client. */
+  private loginRequest: Outstanding | null = null
+  private lost = false
+  /** No request times out before this time. It is extended while a response keeps arriving, however slow the link is. */
+  private noTimeoutBefore: Millis = -Infinity
+
+  constructor(clock: Clock, connection: Connection, responseBytesMax: number, events: LinkEvents, session: Session | null) {
+    this.clock = clock
+    this.connection = connection
+    this.events = events
+    this.session = session
+    this.assembler = new FrameAssembler(responseBytesMax)
+    connection.start({
+      onData: (bytes) => this.onData(bytes),
+      nextReadBuffer: () => this.assembler.nextReadBuffer(),
+      onDrain: () => this.onDrain(),
+      onClose: (code) => this.lose(code, 'ECLOSED', 'the connection was closed'),
+    })
+  }
+
+  /** The number of requests that have no response yet. */
+  get waiting(): number {
+    return this.inFlight.length + this.outgoing.length
+  }
+
+  get earliestDeadline(): Millis {
+    const earliest = [...this.inFlight, ...this.outgoing].reduce((least, it) => Math.min(least, it.deadline), Infinity)
+    return Math.max(earliest, this.noTimeoutBefore)
+  }
+
+  send(request: Outstanding): void {
+    assert(!this.lost, 'cannot send on a lost connection')
+    this.outgoing.push(request)
+    if (this.flushDue || this.awaitsDrain) return
+    this.flushDue = true
+    this.clock.endOfIteration(() => this.flush())
+  }
+
+  /** Sends a request at once, ahead of the requests that wait for the login. */
+  sendLoginRequest(request: Outstanding): void {
+    if (this.lost) return request.onError(new PeerError('ECLOSED', 'the connection was closed'))
+    this.loginRequest = request
+    this.inFlight.push(request)
+    this.awaitsDrain = !this.connection.write(request.frame)
+  }
+
+  /** Sends the waiting requests without asking the session, so that even the shortest session makes progress. */
+  onLoggedIn(): void {
+    if (!this.lost && this.outgoing.length > 0) this.writeOutgoing()
+  }
+
+  onLoginFailed(message: string): void {
+    this.connection.destroy()
+    this.lose('EAUTHENTICATION', 'EAUTHENTICATION', message, ...this.outgoing)
+  }
+
+  /** An overdue request blocks all later ones, so the connection is closed. */
+  checkDeadlines(now: Millis): void {
+    if (this.earliestDeadline <= now) this.abort('ETIMEDOUT', 'the request timed out', now)
+  }
+
+  /** Closes the connection immediately, and rejects all pending requests. */
+  close(): void {
+    this.connection.destroy()
+    this.lose(null, 'ESHUTDOWN', 'the peer was closed')
+  }
+
+  private flush(): void {
+    this.flushDue = false
+    if (this.lost || this.awaitsDrain || this.outgoing.length === 0) return
+    if (this.session === null || this.session.admitsRequests(this)) this.writeOutgoing()
+  }
+
+  private writeOutgoing(): void {
+    const sent = this.outgoing
+    this.outgoing = []
+    const buffers: Buffer[] = []
+    for (const request of sent) {
+      for (const part of request.frame) buffers.push(part)
+      if (request.expectsResponse) this.inFlight.push(request)
+    }
+    this.awaitsDrain = !this.connection.write(buffers)
+    for (const request of sent) if (!request.expectsResponse) request.onResponse(noResponse)
+  }
+
+  private onDrain(): void {
+    this.awaitsDrain = false
+    this.flush()
+  }
+
+  private onData(bytes: BorrowedBytes): void {
+    if (this.lost) return
+    try {
+      this.assembler.push(bytes)
+      for (let frame = this.assembler.next(); frame !== null && !this.lost; frame = this.assembler.next()) this.take(frame)
+      this.assembler.copyUnread()
+      this.noTimeoutBefore = this.assembler.incompleteBytes > 0 ? this.clock.mono() + arrivalPauseMsMax : -Infinity
+    } catch (error) {
+      if (!(error instanceof MalformedError)) throw error
+      this.abort('EMALFORMED', error.message, -Infinity)
+    }
+  }
+
+  private take(frame: BorrowedBytes): void {
+    const request = this.inFlight[0]
+    if (request === undefined || frame.length < 4) throw new MalformedError('received a response without a pending request')
+    const correlationId = frame.readInt32BE(0)
+    if (correlationId !== request.correlationId)
+      throw new MalformedError(`received a response with correlation id ${correlationId}, expected ${request.correlationId}`)
+    request.onResponse(frame)
+    this.inFlight.shift()
+    if (!this.hasResponded && request !== this.loginRequest) {
+      this.hasResponded = true
+      this.events.onFirstResponse()
+    }
+  }
+
+  private abort(code: 'ETIMEDOUT' | 'EMALFORMED', message: string, now: Millis): void {
+    this.connection.destroy()
+    const { inFlight } = this
+    if (code === 'EMALFORMED') this.lose(code, code, message, inFlight[0])
+    else this.lose(code, code, message, ...[...inFlight, ...this.outgoing].filter((it) => it.deadline <= now))
+  }
+
+  /** The `blamed` requests fail with `blame`; the others fail because the connection closed. */
+  private lose(code: string | null, blame: PeerError['code'], message: string, ...blamed: readonly (Outstanding | undefined)[]): void {
+    if (this.lost) return
+    this.lost = true
+    const orphans = [...this.inFlight, ...this.outgoing]
+    this.inFlight.length = 0
+    this.outgoing = []
+    this.events.onLost(code, blame)
+    const forAll = blame === 'ESHUTDOWN' ? blame : 'ECLOSED'
+    for (const request of orphans) request.onError(new PeerError(blamed.includes(request) ? blame : forAll, message))
+  }
+}

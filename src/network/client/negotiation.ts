@@ -1,0 +1,52 @@
+import { version as odradekVersion } from '../../base/version.ts'
+import type { Api } from '../../protocol/apis.ts'
+import { apis } from '../../protocol/apis.ts'
+import { errorName, ErrorCode } from '../../protocol/errors.ts'
+import { readResponse } from '../../protocol/frames.ts'
+import { PeerError } from './peer-error.ts'
+import type { Peer, RequestOptions } from './peer.ts'
+
+/** The API versions that a peer supports, according to its ApiVersions response. */
+export class PeerVersions {
+  private readonly ranges: ReadonlyMap<number, { readonly minVersion: number; readonly maxVersion: number }>
+
+  constructor(apiKeys: readonly { readonly apiKey: number; readonly minVersion: number; readonly maxVersion: number }[]) {
+    this.ranges = new Map(apiKeys.map((it) => [it.apiKey, it]))
+  }
+
+  /** The highest version that both sides support, up to `max`; undefined if there is none. */
+  best(api: Api, max = api.versionMax): number | undefined {
+    const theirs = this.ranges.get(api.key)
+    if (theirs === undefined) return undefined
+    const version = Math.min(api.versionMax, theirs.maxVersion, max)
+    return version >= Math.max(api.versionMin, theirs.minVersion) ? version : undefined
+  }
+
+  /** Like `best`, but throws if there is none. @throws PeerError EUNSUPPORTED */
+  require(api: Api, max = api.versionMax): number {
+    const version = this.best(api, max)
+    if (version === undefined)
+      throw new PeerError('EUNSUPPORTED', `the peer does not support ${api.name} in any version from ${api.versionMin} to ${max}`)
+    return version
+  }
+}
+
+/** In every version, the response header is only a correlation id, and the body starts with the error code. */
+const errorCodeAt = 4
+export const software = { clientSoftwareName: 'odradek', clientSoftwareVersion: odradekVersion }
+
+/** Requests the peer's versions with the latest ApiVersions version, and falls back to version 0 (KIP-511). Rejects with PeerError. */
+export async function negotiate(peer: Peer, options: RequestOptions): Promise<PeerVersions> {
+  const newest = await requestLatestVersion(peer, options)
+  const response = newest ?? (await peer.request(apis.apiVersions, 0, {}, options))
+  if (response.errorCode !== ErrorCode.NONE) throw new PeerError('EUNSUPPORTED', `ApiVersions failed with ${errorName(response.errorCode)}`)
+  return new PeerVersions(response.apiKeys)
+}
+
+/** Null if the peer does not support the latest version. It then responds in version 0. */
+async function requestLatestVersion(peer: Peer, options: RequestOptions) {
+  const version = apis.apiVersions.versionMax
+  const frame = await peer.requestFrame(apis.apiVersions, version, software, options)
+  if (frame.length >= errorCodeAt + 2 && frame.readInt16BE(errorCodeAt) === ErrorCode.UNSUPPORTED_VERSION) return null
+  return readResponse(apis.apiVersions, version, frame).body
+}

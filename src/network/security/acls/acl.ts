@@ -1,0 +1,53 @@
+import type { Uuid } from '../../../base/units.ts'
+
+/** The codes of Kafka's AclOperation that an ACL can hold. */
+export const AclOperation = {
+  ALL: 2,
+  READ: 3,
+  WRITE: 4,
+  CREATE: 5,
+  DELETE: 6,
+  ALTER: 7,
+  DESCRIBE: 8,
+  CLUSTER_ACTION: 9,
+  DESCRIBE_CONFIGS: 10,
+  ALTER_CONFIGS: 11,
+  IDEMPOTENT_WRITE: 12,
+} as const
+export type Operation = Exclude<keyof typeof AclOperation, 'ALL'>
+
+/** The codes of Kafka's ResourceType that a request can need, by the names in Kafka's log. */
+export const AclResource = { Topic: 2, Group: 3, Cluster: 4, TransactionalId: 5 } as const
+export type Resource = keyof typeof AclResource
+
+export const PatternType = { LITERAL: 3, PREFIXED: 4 } as const
+export const PermissionType = { DENY: 2, ALLOW: 3 } as const
+
+/** The name of the only Cluster resource. */
+export const CLUSTER_NAME = 'kafka-cluster'
+/** As a literal resource name or a host, it matches all. */
+export const WILDCARD = '*'
+export const WILDCARD_PRINCIPAL = 'User:*'
+
+/** An ACL as the metadata log stores it. */
+export interface Acl {
+  readonly id: Uuid
+  readonly resourceType: number
+  readonly resourceName: string
+  readonly patternType: number
+  readonly principal: string
+  readonly host: string
+  readonly operation: number
+  readonly permissionType: number
+}
+
+/** The operations that "authorized operations" fields report (AclEntry.supportedOperations). */
+export const supportedOperations: Readonly<Record<Resource, readonly Operation[]>> = {
+  Topic: ['READ', 'WRITE', 'CREATE', 'DELETE', 'ALTER', 'DESCRIBE', 'DESCRIBE_CONFIGS', 'ALTER_CONFIGS'],
+  Group: ['READ', 'DELETE', 'DESCRIBE', 'DESCRIBE_CONFIGS', 'ALTER_CONFIGS'],
+  Cluster: ['CREATE', 'ALTER', 'DESCRIBE', 'CLUSTER_ACTION', 'DESCRIBE_CONFIGS', 'ALTER_CONFIGS', 'IDEMPOTENT_WRITE'],
+  TransactionalId: ['WRITE', 'DESCRIBE'],
+}
+
+/** The advice of a broker or controller whose own request was denied. */
+export const superUsersRemedy = "Add this node's principal to super.users on every node; the other node's log names the principal"

@@ -1,0 +1,47 @@
+import { codec } from '../../protocol/codec.ts'
+import { defaultPrincipalData } from '../../protocol/messages/default-principal-data.ts'
+import { MalformedError, Reader } from '../../protocol/reader.ts'
+import { Writer } from '../../protocol/writer.ts'
+
+/** The identity of a client (KafkaPrincipal). */
+export interface Principal {
+  readonly type: string
+  readonly name: string
+  /** `type:name`, as in ACLs and `super.users`. */
+  readonly text: string
+}
+
+export function principalOf(type: string, name: string): Principal {
+  return { type, name, text: `${type}:${name}` }
+}
+
+export function userPrincipal(name: string): Principal {
+  return principalOf('User', name)
+}
+
+/** The principal of a connection that has not authenticated. */
+export const anonymous: Principal = userPrincipal('ANONYMOUS')
+
+const principalVersion = 0
+
+/** Encodes a principal for an Envelope, as DefaultKafkaPrincipalBuilder does. */
+export function encodePrincipal({ type, name }: Principal): Buffer {
+  const writer = new Writer()
+  writer.int16(principalVersion)
+  codec(defaultPrincipalData, principalVersion).write(writer, { type, name, tokenAuthenticated: false })
+  return writer.toBuffer()
+}
+
+/** Null if the bytes are missing, malformed or of an unknown version. */
+export function decodePrincipal(bytes: Buffer | null): Principal | null {
+  if (bytes === null) return null
+  try {
+    const reader = new Reader(bytes)
+    if (reader.int16() !== principalVersion) return null
+    const { type, name } = codec(defaultPrincipalData, principalVersion).read(reader)
+    return principalOf(type, name)
+  } catch (error) {
+    if (error instanceof MalformedError) return null
+    throw error
+  }
+}

@@ -1,0 +1,53 @@
+import { type Api, apis, type ListenerKind } from '../../protocol/apis.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import type { Handler, HandlerTable, ResponseDraftOf } from './handlers.ts'
+
+export interface ApiVersionRange {
+  readonly apiKey: number
+  readonly minVersion: number
+  readonly maxVersion: number
+}
+
+/** The feature fields of ApiVersions. They change with the metadata, so they are read for each request. */
+export type FeatureVersions = Pick<ResponseDraftOf<'apiVersions'>, 'supportedFeatures' | 'finalizedFeatures' | 'finalizedFeaturesEpoch'>
+
+/**
+ * Returns the APIs of this listener kind that have a handler. Produce is advertised from version 0, although only 3 and later are
+ * supported, because old librdkafka would otherwise disable compression (KAFKA-18659, ApiKeys.PRODUCE_API_VERSIONS_RESPONSE_MIN_VERSION).
+ */
+export function apiVersionsFor(kind: ListenerKind, table: HandlerTable): readonly ApiVersionRange[] {
+  return [...table.values()]
+    .filter(({ api }) => api.listeners.includes(kind))
+    .map(({ api }) => ({ apiKey: api.key, minVersion: advertisedMin(api), maxVersion: api.versionMax }))
+    .sort((a, b) => a.apiKey - b.apiKey)
+}
+
+function advertisedMin(api: Api): number {
+  return api.key === apis.produce.key ? 0 : api.versionMin
+}
+
+/** The rule of ApiVersionsRequest.isValid for the names and versions of client software. */
+const softwareText = /^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$/
+
+/**
+ * Handles ApiVersions. `table` is a function, because this handler is itself part of the table. `narrow` may lower the versions of each
+ * response.
+ */
+export function apiVersionsHandler(
+  kind: ListenerKind,
+  table: () => HandlerTable,
+  features: () => FeatureVersions,
+  narrow = (ranges: readonly ApiVersionRange[]) => ranges,
+): Handler<'apiVersions'> {
+  let apiKeys: readonly ApiVersionRange[] | undefined
+  return (request, context) => {
+    const named = softwareText.test(request.clientSoftwareName) && softwareText.test(request.clientSoftwareVersion)
+    if (context.apiVersion >= 3 && !named) return { errorCode: ErrorCode.INVALID_REQUEST, apiKeys: [] }
+    if (context.apiVersion >= 3) context.connection.setClientSoftware(request.clientSoftwareName, request.clientSoftwareVersion)
+    apiKeys ??= apiVersionsFor(kind, table())
+    const known = features()
+    // A feature that starts at 0 breaks clients that know versions up to 3 (KAFKA-17492).
+    const supported = known.supportedFeatures?.filter((it) => context.apiVersion >= 4 || (it.minVersion ?? 0) > 0) ?? []
+    return { errorCode: ErrorCode.NONE, apiKeys: narrow(apiKeys), ...known, supportedFeatures: supported }
+  }
+}

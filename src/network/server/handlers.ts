@@ -1,0 +1,174 @@
+import type { Borrowed } from '../../base/borrowed.ts'
+import { type Api, type ApiName, apis, type ListenerKind } from '../../protocol/apis.ts'
+import { codec } from '../../protocol/codec.ts'
+import { writeResponse } from '../../protocol/frames.ts'
+import type { Reader } from '../../protocol/reader.ts'
+import type { Draft, Message, Schema } from '../../protocol/schema.ts'
+import type { Principal } from '../security/principal.ts'
+import type { Millis } from '../../base/units.ts'
+import type { Access } from './authorization/access.ts'
+import type { NodeQuotas, RequestThrottle } from './throttling/request-throttle.ts'
+
+/** The response memory of all connections in a process. A large response counts from when it is built, and shrinks if little is left. */
+export interface ResponseMemory {
+  readonly responseBytesLeft: number
+  /** A handler that adds bytes must subtract them again when it returns the response. */
+  addResponse(bytes: number): void
+}
+
+/** The handler's view of a request's connection. */
+export interface ConnectionContext {
+  /** Unique within the process. */
+  readonly id: number
+  readonly listenerName: string
+  readonly listenerKind: ListenerKind
+  /** As the socket reports it. */
+  readonly clientHost: string
+  /** `clientHost` in Java's notation; see `canonicalAddress`. */
+  readonly canonicalHost: string
+  /** The peer's principal. For a forwarded request the peer is a broker, so handlers use the request's principal. */
+  readonly principal: Principal
+  readonly clientPort: number
+  readonly localPort: number
+  /** From the connection's ApiVersions request (KIP-511); empty before it. */
+  readonly softwareName: string
+  readonly softwareVersion: string
+  readonly responseMemory: ResponseMemory
+  readonly quotas?: NodeQuotas | undefined
+  /** Whether the peer can still receive a response. */
+  readonly isOpen: boolean
+  /** The peer ended the connection with FIN, as opposed to a reset or a close by this side. */
+  readonly wasClosedByPeer: boolean
+  /** Calls `run` once when the connection closes for any reason, or immediately if it is closed. Returns a function that unregisters it. */
+  onClose(run: () => void): () => void
+  /** Counts a response's errors and throttle time in the metrics. */
+  countResponse?(apiKey: number, response: object): void
+  /** For the ApiVersions handler. */
+  setClientSoftware(name: string, version: string): void
+  /** Blocks the connection's later requests until the returned function is called. For a request that yields and must not be overtaken. */
+  holdRequests(): () => void
+  /** Dispatches no request for this time (KIP-219). Responses are still sent, and the time counts towards no timeout. */
+  muteFor(durationMs: Millis): void
+  /** Reads no more requests, sends the responses that are ready within a moment, and closes the connection. */
+  disconnect(): void
+  /**
+   * Marks the connection as coming from another node, so that the process-wide budgets never pause it. Replication must not wait for memory
+   * that only replication can free.
+   */
+  exemptFromBudget(): void
+}
+
+export interface RequestContext {
+  readonly connection: ConnectionContext
+  /** The client's principal, also when a broker forwarded the request. */
+  readonly principal: Principal
+  /** The client's address in Java's notation, also when a broker forwarded the request. */
+  readonly clientHost: string
+  readonly apiKey: number
+  readonly apiVersion: number
+  readonly correlationId: number
+  /** A null client id becomes '', as in Kafka. */
+  readonly clientId: string
+  /** On the monotonic clock. */
+  readonly receivedAt: Millis
+  /** A broker forwarded the request in an Envelope. */
+  readonly isForwarded?: boolean
+  /** The client's rights, which the authorization stage sets if the node has an authorizer. Read it with `accessOf`. */
+  access?: Access
+  /** Absent unless the cluster has quotas. */
+  readonly throttle?: RequestThrottle
+}
+
+/** A handler returns this for a request that has no response (Produce with acks=0). */
+export const noResponse: unique symbol = Symbol('no response')
+
+export type RequestOf<Name extends ApiName> = Message<(typeof apis)[Name]['request']>
+export type ResponseDraftOf<Name extends ApiName> = Draft<(typeof apis)[Name]['response']>
+/** Only a Produce request may be decoded in place, so only its handler sees borrowed bytes. */
+export type HandlerRequest<Name extends ApiName> = Name extends 'produce' ? Borrowed<RequestOf<Name>> : RequestOf<Name>
+type HandlerResult<Response> = Response | typeof noResponse
+
+/**
+ * Handles one API, synchronously or asynchronously. It may keep the request's Buffers, but not the borrowed bytes of a Produce request.
+ * Buffers in the response must not change until they are sent.
+ *
+ * Throw MalformedError for an invalid request, which closes the connection. Any other exception is a bug: it is logged and closes the
+ * connection. A FatalError ends the process.
+ */
+export type Handler<Name extends ApiName> = (
+  request: HandlerRequest<Name>,
+  context: RequestContext,
+) => HandlerResult<ResponseDraftOf<Name>> | Promise<HandlerResult<ResponseDraftOf<Name>>>
+
+/** Handlers by API name. Combine several sets with `{ ...a, ...b }`. */
+export type Handlers = { readonly [Name in ApiName]?: Handler<Name> }
+
+/** An API and its handler. */
+export interface ServedApi {
+  readonly api: Api
+  /** If false, the handler is done with the request's bytes when it returns, so the request is decoded in place instead of from a copy. */
+  keepsBytes(): boolean
+  /**
+   * Decodes the body and returns the response frame, or null for no response. Like Kafka, it ignores trailing bytes: librdkafka 2.16
+   * requests all topics with a four-byte null array, of which Metadata 9 and later read only one byte. @throws MalformedError
+   */
+  serve(body: Reader, context: RequestContext): Buffer[] | null | Promise<Buffer[] | null>
+}
+
+/** By API key. */
+export type HandlerTable = ReadonlyMap<number, ServedApi>
+
+/** Every handler gets a copy of its request's frame, except that Produce is decoded in place while `copiesProduce` returns false. */
+export function handlerTable(handlers: Handlers, copiesProduce: () => boolean = () => true): HandlerTable {
+  const table = new Map<number, ServedApi>()
+  for (const name of Object.keys(apis) as ApiName[]) {
+    const served = servedApi(name, handlers, name === 'produce' ? copiesProduce : () => true)
+    if (served !== undefined) table.set(served.api.key, served)
+  }
+  return table
+}
+
+function servedApi(name: ApiName, handlers: Handlers, keepsBytes: () => boolean): ServedApi | undefined {
+  // The compiler cannot match a handler to its API here; the Handlers type has already done so.
+  const handler = handlers[name] as AnyHandler<Schema, Schema> | undefined
+  return handler === undefined ? undefined : bind<Schema, Schema>(apis[name], handler, keepsBytes)
+}
+
+type AnyHandler<Request extends Schema, Response extends Schema> = (
+  request: Message<Request>,
+  context: RequestContext,
+) => HandlerResult<Draft<Response>> | Promise<HandlerResult<Draft<Response>>>
+
+function bind<Request extends Schema, Response extends Schema>(
+  api: Api<Request, Response>,
+  handler: AnyHandler<Request, Response>,
+  keepsBytes: () => boolean,
+): ServedApi {
+  const frame = (response: HandlerResult<Draft<Response>>, context: RequestContext): Buffer[] | null => {
+    if (response === noResponse) return null
+    context.connection.countResponse?.(api.key, response)
+    return writeResponse(api, context.apiVersion, context.correlationId, response)
+  }
+  const serveThrottled = (body: Reader, context: RequestContext, throttle: RequestThrottle): ReturnType<ServedApi['serve']> => {
+    const request = codec(api.request, context.apiVersion).read(body)
+    throttle.onDecoded(request, body.position + body.remaining)
+    const response = handler(request, { ...context, throttle })
+    throttle.onPaused()
+    const finish = (result: HandlerResult<Draft<Response>>): Buffer[] | null => {
+      const encoded = result === noResponse ? null : frame(throttle.complete(result), context)
+      if (encoded !== null) throttle.onEncoded(encoded)
+      return encoded
+    }
+    return response instanceof Promise ? response.then(finish) : finish(response)
+  }
+  return {
+    api,
+    keepsBytes,
+    serve(body, context) {
+      const throttle = context.connection.quotas?.begin(context)
+      if (throttle !== undefined) return serveThrottled(body, context, throttle)
+      const response = handler(codec(api.request, context.apiVersion).read(body), context)
+      return response instanceof Promise ? response.then((later) => frame(later, context)) : frame(response, context)
+    },
+  }
+}

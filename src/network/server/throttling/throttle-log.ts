@@ -1,0 +1,33 @@
+import type { Log } from '../../../base/ports.ts'
+import type { Millis } from '../../../base/units.ts'
+
+const intervalMs: Millis = 60_000
+const linesPerIntervalMax = 20
+const nameCharsMax = 200
+
+/** Reports who is throttled: once a minute for each quota group, and for a limited number of groups. */
+export class ThrottleLog {
+  private readonly log: Log
+  private reported = new Set<string>()
+  private intervalEndsAt: Millis = -Infinity
+
+  constructor(log: Log) {
+    this.log = log
+  }
+
+  report(event: 'client-throttled' | 'connection-throttled', group: string, now: Millis, message: () => string): void {
+    if (now >= this.intervalEndsAt) {
+      this.intervalEndsAt = now + intervalMs
+      this.reported = new Set()
+    }
+    if (this.reported.size >= linesPerIntervalMax || this.reported.has(group)) return
+    this.reported.add(group)
+    const isLast = this.reported.size === linesPerIntervalMax
+    this.log.write('info', event, `${message()}${isLast ? ' Further lines about throttling are suppressed for up to a minute.' : ''}`)
+  }
+}
+
+/** Quotes a name that a client chose. */
+export function quotedName(name: string): string {
+  return JSON.stringify(name.length > nameCharsMax ? `${name.slice(0, nameCharsMax)}…` : name)
+}

@@ -1,0 +1,95 @@
+// The Messages tab of a topic, in Chromium.
+import assert from 'node:assert/strict'
+import { after, before, describe, test } from 'node:test'
+import { assertNoSidewaysScroll, startBrowser, withoutChromium } from '../../rig/browser.mjs'
+import { startCluster } from '../../rig/cluster.mjs'
+import { append, createTopic } from '../../rig/records.mjs'
+
+describe('the Messages tab', { skip: withoutChromium }, () => {
+  /** @type {Awaited<ReturnType<typeof startCluster>>} */
+  let cluster
+  /** @type {Awaited<ReturnType<typeof startBrowser>>} */
+  let browser
+  /** @param {number} from @param {number} count */
+  const orders = (from, count) => Array.from({ length: count }, (_, at) => ({ value: Buffer.from(`order ${from + at}.`) }))
+  /** @param {import('node:test').TestContext} t @param {string} topic */
+  const open = (t, topic, query = '', options = {}) =>
+    browser.open(t, `${cluster.node(1).httpUrl}/topics/${topic}/messages${query}`, options)
+
+  before(async () => {
+    ;[cluster, browser] = await Promise.all([
+      startCluster({ nodes: 1, kind: 'odradek', security: 'plaintext', http: true }),
+      startBrowser(),
+    ])
+    await Promise.all(['orders', 'live', 'forms', 'markup'].map((it) => createTopic(cluster, it, 2)))
+    await append(cluster, 'orders', 0, orders(0, 120))
+  })
+  after(() => Promise.all([browser.stop(), cluster.stop()]))
+
+  test('lists the newest records, loads more, seeks and filters', async (t) => {
+    const page = await open(t, 'orders')
+    const values = page.locator('.record-value')
+    await page.getByText('Page full').waitFor()
+    assert.equal(await values.first().textContent(), 'order 119.')
+    await page.getByRole('button', { name: 'Load more' }).click()
+    assert.equal(await values.nth(99).textContent(), 'order 20.')
+
+    await page.getByLabel('Show').selectOption('offset')
+    await page.getByText('order 0.').waitFor()
+    await page.getByLabel('Offset', { exact: true }).fill('100')
+    await page.getByLabel('Filter').fill('9.')
+    await page.keyboard.press('Enter')
+    await page.getByText('20 scanned · 2 matched').waitFor()
+    await page.reload()
+    await page.getByText('Scan complete').waitFor()
+    assert.deepEqual(await values.allTextContents(), ['order 109.', 'order 119.'])
+  })
+
+  test('a live tail pauses, resumes and counts skipped records', async (t) => {
+    const page = await open(t, 'live')
+    await page.getByText('No records', { exact: true }).waitFor()
+    await page.getByLabel('Show').selectOption('live')
+    await page.getByText('Waiting for records').waitFor()
+    await append(cluster, 'live', 1, orders(0, 1))
+    await page.getByText('order 0.').waitFor()
+    await page.getByRole('button', { name: 'Pause' }).click()
+    await append(cluster, 'live', 1, orders(1, 200))
+    assert.equal(await page.locator('.record-value').count(), 1)
+    await page.getByRole('button', { name: 'Resume' }).click()
+    await page.getByText('order 1.').waitFor()
+    await page.getByText(/\d+ skipped by the rate limit/).waitFor()
+  })
+
+  test('produces a record after a preview, and shows its JSON exactly', async (t) => {
+    const page = await open(t, 'forms')
+    await page.getByRole('button', { name: 'Produce a record' }).click()
+    const dialog = page.getByRole('dialog').last()
+    await dialog.getByLabel('Value', { exact: true }).fill('{"id":12345678901234567890,"a":[1.10,{}],"s":"x\\":,"}')
+    await dialog.getByLabel('Partition').selectOption('1')
+    await dialog.getByRole('button', { name: 'Review' }).click()
+    await dialog.getByText(/odradek produce forms -i json -p 1/).waitFor()
+    await dialog.getByRole('button', { name: 'Produce', exact: true }).click()
+    await page.getByRole('link', { name: 'offset 0' }).click()
+    const json = '{\n  "id": 12345678901234567890,\n  "a": [\n    1.10,\n    {}\n  ],\n  "s": "x\\":,"\n}'
+    assert.equal(await dialog.locator('pre').textContent(), json)
+    await dialog.getByText('Hex', { exact: true }).click()
+    await dialog.getByText(/^00000000 +7b 22 69 64/).waitFor()
+  })
+
+  test('shows HTML in a key, a value and headers as text', async (t) => {
+    const html = '<img src=x onerror="document.title=1"><script>document.title=1</script>'
+    const bytes = Buffer.from(html)
+    await append(cluster, 'markup', 0, [
+      { key: bytes, value: bytes, headers: [{ key: bytes, value: bytes }] },
+      { value: null },
+      { value: Buffer.alloc(0) },
+    ])
+    const page = await open(t, 'markup', '?record=0-0', { width: 400 })
+    await page.locator('.record-headers').waitFor()
+    await page.getByText('Scan complete').waitFor()
+    assert.deepEqual(await page.locator('dialog pre, .record-headers > *').allTextContents(), [html, html, html, html])
+    assert.deepEqual(await page.locator('.record-value').allTextContents(), ['empty', 'tombstone', html])
+    assert.equal(await page.locator('img[src=x], main script, dialog script').count(), 0)
+    await assertNoSidewaysScroll(page)
+  })
+})

@@ -1,0 +1,50 @@
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { after, test } from 'node:test'
+import { apiOf } from '../../rig/api.mjs'
+import { assertNoSidewaysScroll, startBrowser, withoutChromium } from '../../rig/browser.mjs'
+import { startCluster } from '../../rig/cluster.mjs'
+
+/** @type {Awaited<ReturnType<typeof startBrowser>> | undefined} */
+let browser
+after(() => browser?.stop())
+
+test('a killed leader appears on the timeline, and its restart ends the incident', { skip: withoutChromium }, async (t) => {
+  browser = await startBrowser()
+  const cluster = await startCluster({ kind: 'odradek', security: 'plaintext', http: true })
+  t.after(() => cluster.stop())
+  await cluster.ask('createTopics', 7, { topics: [{ name: 'orders', numPartitions: 6, replicationFactor: 3 }], timeoutMs: 10_000 })
+  await cluster.waitInSync('orders')
+  const leader = await cluster.leaderOf('orders')
+  const witness = cluster.nodes.find((it) => it !== leader)
+  assert.ok(witness)
+  const page = await browser.open(t, `${witness.httpUrl}/timeline`)
+  await page.getByText('Failovers, elections and ISR changes from the metadata log, since').waitFor()
+
+  const killedAt = performance.now()
+  cluster.signal(leader, 'SIGKILL')
+  // A loaded machine can cause other incidents, which may overlap with this one.
+  const incident = page.getByRole('article', { name: new RegExp(`^Brokers? .*${leader.id}.* lost$`) }).first()
+  await incident.getByText('Ongoing').waitFor()
+  t.diagnostic(`from SIGKILL to the screen: ${Math.round(performance.now() - killedAt)} ms (target: 1,000 ms)`)
+  await incident
+    .getByText(/became leader of \d+ partitions?/)
+    .first()
+    .click()
+  await incident
+    .getByRole('link', { name: /^orders-\d$/ })
+    .first()
+    .waitFor()
+  await assertNoSidewaysScroll(page)
+
+  await leader.waitDown()
+  await leader.restart()
+  await incident.getByText('Recovered').waitFor()
+
+  const [download] = await Promise.all([page.waitForEvent('download'), page.getByRole('link', { name: 'Export JSON' }).click()])
+  const exported = JSON.parse(readFileSync(await download.path(), 'utf8'))
+  const { incidents } = await apiOf(witness.httpUrl).get('/incidents')
+  const isTheKill = (/** @type {{ brokers: number[] }} */ it) => it.brokers.includes(leader.id)
+  assert.equal(exported.incidents.findLast(isTheKill).id, incidents.findLast(isTheKill).id)
+  assert.notEqual(incidents.findLast(isTheKill).endedAt, null)
+})

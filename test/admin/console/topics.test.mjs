@@ -1,0 +1,69 @@
+import assert from 'node:assert/strict'
+import { after, before, describe, test } from 'node:test'
+import { apiOf } from '../../rig/api.mjs'
+import { assertNoSidewaysScroll, startBrowser, withoutChromium } from '../../rig/browser.mjs'
+import { startCluster } from '../../rig/cluster.mjs'
+
+describe('the topic views', { skip: withoutChromium }, () => {
+  let cluster, browser, url, api
+  before(async () => {
+    cluster = await startCluster({ kind: 'odradek', security: 'plaintext', nodes: 1, http: true })
+    browser = await startBrowser()
+    url = cluster.nodes[0].httpUrl
+    api = apiOf(url)
+  })
+  after(() => Promise.all([browser?.stop(), cluster?.stop()]))
+
+  test('a topic is created, altered and deleted, each time after a preview', async (t) => {
+    const page = await browser.open(t, `${url}/topics`)
+    const dialog = page.getByRole('dialog')
+    const press = (name, within = dialog) => within.getByRole('button', { name, exact: true }).click()
+    await page.getByText('No topics', { exact: true }).waitFor()
+    await press('Create topic', page)
+    await dialog.getByLabel('Name').fill('orders.v1')
+    await dialog.getByLabel('Partitions').fill('2')
+    await dialog.getByText('stop when one broker is down').waitFor()
+    await press('Review')
+    await dialog.getByText('odradek topic create orders.v1 --partitions 2').waitFor()
+    await press('Create topic')
+    await page.getByText('2 partitions, replication factor 1').waitFor()
+
+    await press('Add partitions', page)
+    await dialog.getByLabel('New number of partitions').fill('4')
+    await press('Review')
+    await dialog.getByText('about 50% of the keys move').waitFor()
+    await press('Add partitions')
+    await page.getByText('4 partitions, replication factor 1').waitFor()
+    await assertNoSidewaysScroll(page)
+
+    await page.getByRole('link', { name: 'Configuration' }).click()
+    await page.reload()
+    await press('Edit retention.ms', page)
+    await dialog.getByLabel('Value').fill('3600000')
+    await press('Review')
+    await dialog.getByRole('row', { name: /retention.ms 604800000.* 3600000/ }).waitFor()
+    await press('Apply change')
+    await page.getByRole('row', { name: /^retention.ms Override 3600000/ }).waitFor()
+    await assertNoSidewaysScroll(page)
+
+    await press('Delete', page)
+    await dialog.getByLabel('Type orders.v1 to confirm').fill('orders')
+    assert.ok(await dialog.getByRole('button', { name: 'Delete topic' }).isDisabled())
+    await dialog.getByLabel('Type orders.v1 to confirm').fill('orders.v1')
+    await press('Delete topic')
+    await page.getByText('No topics', { exact: true }).waitFor()
+  })
+
+  test('the page and the search are in the URL', async (t) => {
+    for (let at = 10; at <= 60; at += 1) await api.request('POST', '/topics', { name: `topic-${at}`, partitions: 1 })
+    const page = await browser.open(t, `${url}/topics`)
+    await page.getByRole('button', { name: 'Next' }).click()
+    await page.reload()
+    await page.getByRole('link', { name: 'topic-60' }).waitFor()
+    await page.getByText('51–51 of 51').waitFor()
+    await page.getByLabel('Search topics').fill('C-25')
+    await page.getByText('1 topic', { exact: true }).waitFor()
+    assert.equal(new URL(page.url()).search, '?search=C-25')
+    await assertNoSidewaysScroll(page)
+  })
+})

@@ -1,0 +1,233 @@
+// Who may use the console's API on a secured cluster, and as which user. The tables cover every declared route.
+import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
+import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
+import { get } from 'node:https'
+import { text } from 'node:stream/consumers'
+import { after, before, test } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
+import { createAcls } from '../../../dist/admin/acls.js'
+import { deleteCredential, setPassword } from '../../../dist/admin/users.js'
+import { streamsPerUserMax } from '../../../dist/admin/http/api/route.js'
+import { apiRoutes } from '../../../dist/admin/http/api/routes.js'
+import { apiOf } from '../../rig/api.mjs'
+import { startCluster, until } from '../../rig/cluster.mjs'
+import { basic, createData, scramOf, superUserOf } from '../../rig/console-users.mjs'
+import { IdentityProvider } from '../../rig/identity-provider.mjs'
+import { clusterId } from '../../rig/node.mjs'
+
+const json = { 'Content-Type': 'application/json' }
+const guarded = apiRoutes.filter((it) => it.path !== '/session' && !it.path.startsWith('/dev/'))
+const topic = 'hidden-topic'
+const group = 'hidden-group'
+const value = 'hidden-value'
+const pathOf = (route) => route.path.replace(/\{(\w+)\}/g, (_, name) => ({ topic, groupId: group, offset: '0' })[name] ?? '1')
+
+let provider, cluster, admin
+/** Node 1 takes changes, node 2 is read-only, node 3 serves HTTPS without the console. */
+const urlOf = (id) => cluster.node(id).httpUrl
+const logOf = (id) => readFileSync(cluster.node(id).logFile, 'utf8')
+const send = (method, path, headers = {}, body = null, id = 1) =>
+  fetch(`${urlOf(id)}/api/v1${path}`, { method, headers: { ...json, ...headers }, body: body && JSON.stringify(body) })
+const sessionOf = async (headers) => (await send('GET', '/session', headers)).json()
+
+async function addUser(user) {
+  await setPassword(admin, scramOf(user), `${user}-secret`)
+  await until(`${user} can log in`, async () => (await sessionOf(basic(user))).user === user)
+}
+
+async function logIn(username) {
+  const response = await send('POST', '/session', {}, { username, password: `${username}-secret` })
+  assert.equal(response.status, 200)
+  const cookie = response.headers.get('set-cookie')
+  assert.match(cookie, /^odradek_session_\d+=[\w-]{43}; HttpOnly; SameSite=Strict$/)
+  return { Cookie: cookie.split(';')[0] }
+}
+
+before(async () => {
+  provider = await IdentityProvider.start()
+  cluster = await startCluster({
+    kind: 'odradek',
+    security: 'sasl_ssl',
+    http: true,
+    properties: {
+      ...provider.listenerProperties('SASL_SSL'),
+      'sasl.enabled.mechanisms': 'PLAIN,SCRAM-SHA-512,OAUTHBEARER',
+      'offsets.topic.num.partitions': 1,
+    },
+    perNode: async () => [
+      {},
+      { 'odradek.console.read.only': 'true' },
+      { 'odradek.http.ssl.enable': 'true', 'odradek.console.enable': 'false' },
+    ],
+  })
+  admin = superUserOf(cluster)
+  await createData(admin, { topic, group, value })
+  for (const id of [1, 2]) await until('the API serves', async () => (await send('GET', '/openapi.json', basic('admin'), null, id)).ok)
+  await addUser('nobody')
+})
+
+after(async () => {
+  admin?.close()
+  await cluster?.stop()
+  await provider?.stop()
+})
+
+test('every route refuses an anonymous caller, while metrics and health checks stay open', async () => {
+  for (const route of guarded) {
+    const response = await send(route.method, pathOf(route))
+    assert.equal(response.status, 401, route.id)
+    assert.match(response.headers.get('content-security-policy'), /^default-src 'none'; script-src 'self';/)
+  }
+  assert.deepEqual(await sessionOf(), {
+    access: 'login-required',
+    user: null,
+    methods: ['password', 'token'],
+    readOnly: false,
+    reason: null,
+  })
+  for (const path of ['/metrics', '/health/live']) assert.equal((await fetch(urlOf(1) + path)).status, 200)
+})
+
+test('every route refuses another origin, even with credentials', async () => {
+  for (const route of apiRoutes)
+    assert.equal((await send(route.method, pathOf(route), { ...basic('admin'), Origin: urlOf(2) })).status, 403, route.id)
+})
+
+test('a read-only console refuses and logs every change', async () => {
+  for (const route of guarded.filter((it) => it.impact !== undefined)) {
+    const response = await send(route.method, pathOf(route), basic('admin'), {}, 2)
+    assert.equal((await response.json()).code, 'READ_ONLY', route.id)
+    const line = `Console change by user "admin" from 127.0.0.1: ${route.method} /api/v1${pathOf(route)}: READ_ONLY`
+    await until(line, () => logOf(2).includes(line))
+  }
+  const others = guarded.filter((it) => it.impact === undefined)
+  assert.deepEqual(
+    others.filter((it) => it.method !== 'GET' && it.method !== 'POST'),
+    [],
+  )
+})
+
+/** A valid body for each change that takes one. */
+const bodies = {
+  'POST /topics': { name: 'created' },
+  'PATCH /topics/{topic}/configs': { set: [{ name: 'retention.ms', value: '12345678' }] },
+  'POST /topics/{topic}/partitions': { count: 3 },
+  'POST /topics/{topic}/records': { value: 'produced', partition: 1 },
+  'POST /groups/{groupId}/reset': { to: 'start' },
+  'POST /reassignments': { clusterId, moves: [{ topic, partition: 0, from: [1, 2, 3], to: [1, 2] }] },
+  'PUT /reassignments/throttle': { bytesPerSecond: 1_000_000 },
+}
+
+test('a user without ACLs gets an empty list or a refusal from every route', async () => {
+  const api = apiOf(urlOf(1), { ...json, ...basic('nobody') })
+  const lists = ['/topics', '/groups']
+  for (const route of guarded.filter((it) => !['/openapi.json', '/events'].includes(it.path))) {
+    const name = `${route.method} ${route.path}`
+    if (route.events !== undefined) {
+      const first = await (await api.events(pathOf(route))).read()
+      assert.deepEqual([first.name, first.data.code], ['failure', 'TOPIC_AUTHORIZATION_FAILED'], name)
+      continue
+    }
+    assert.equal(name in bodies, route.body !== undefined, `${name} needs an entry in bodies`)
+    for (const query of route.impact === undefined ? [''] : ['?dryRun=true', '']) {
+      const { status, body } = await api.request(route.method, pathOf(route) + query, bodies[name])
+      const response = `${name}${query}: ${JSON.stringify(body)}`
+      // These routes consider only the topics that the user may describe, so they may succeed with nothing to report or remove.
+      if (route.path.endsWith('/leftover-throttle') && status === 200) assert.deepEqual([body.partitions, body.brokers], [[], []], response)
+      else assert.equal(status, route.method === 'GET' && lists.includes(route.path) ? 200 : 403, response)
+      // An error may repeat a name that the request contained.
+      for (const secret of [topic, group, value].filter((it) => !(pathOf(route) + JSON.stringify(bodies[name])).includes(it)))
+        assert.ok(!response.includes(secret), response)
+    }
+  }
+  const line = `Console change by user "nobody" from 127.0.0.1: DELETE /api/v1/topics/${topic}: TOPIC_AUTHORIZATION_FAILED`
+  await until(line, () => logOf(1).includes(line))
+  assert.doesNotMatch(logOf(1), /Console change by user "nobody".*((?<!leftover-throttle): OK|produced)/)
+})
+
+test('DESCRIBE on the cluster shows no topic, and READ on a topic shows its records but allows no change', async () => {
+  await addUser('viewer')
+  const api = apiOf(urlOf(1), { ...json, ...basic('viewer') })
+  const acl = { principal: 'User:viewer', host: '*', permission: 'ALLOW', patternType: 'LITERAL' }
+  await createAcls(admin, [{ ...acl, operation: 'DESCRIBE', resourceType: 'CLUSTER', resourceName: 'kafka-cluster' }])
+  await until('the ACL applies', async () => (await api.request('GET', '/cluster')).status === 200)
+  for (const path of ['/cluster', '/incidents', '/topics', '/brokers'])
+    assert.ok(!JSON.stringify(await api.get(path)).includes(topic), path)
+  await createAcls(admin, [{ ...acl, operation: 'READ', resourceType: 'TOPIC', resourceName: topic }])
+  const read = () => api.request('GET', `/topics/${topic}/partitions/1/records/0`)
+  await until('the record is readable', async () => JSON.stringify((await read()).body).includes(value))
+  assert.equal((await api.request('POST', `/topics/${topic}/records`, { value: 'produced' })).status, 403)
+  assert.equal((await api.request('DELETE', `/topics/${topic}`)).status, 403)
+})
+
+test('a login sets a cookie for this node, and a logout ends the session and its stream', async () => {
+  const cookie = await logIn('nobody')
+  assert.equal((await sessionOf(cookie)).user, 'nobody')
+  assert.equal((await send('GET', '/openapi.json', cookie, null, 2)).status, 401)
+  const events = await apiOf(urlOf(1), cookie).events()
+  assert.match((await send('DELETE', '/session', cookie)).headers.get('set-cookie'), /Max-Age=0/)
+  while ((await events.read()) !== null);
+  assert.equal((await send('GET', '/openapi.json', cookie)).status, 401)
+})
+
+test('one user cannot take all event streams', async () => {
+  await addUser('watcher')
+  const cookie = await logIn('watcher')
+  const streams = await Promise.all(Array.from({ length: streamsPerUserMax }, () => send('GET', '/events', cookie)))
+  assert.deepEqual(new Set(streams.map((it) => it.status)), new Set([200]))
+  assert.equal((await send('GET', '/events', cookie)).status, 429)
+  const other = await send('GET', '/events', basic('nobody'))
+  assert.equal(other.status, 200)
+  await Promise.all([...streams, other].map((it) => it.body.cancel()))
+})
+
+test('a bearer token logs in as its subject', async () => {
+  assert.equal((await sessionOf({ Authorization: `Bearer ${provider.token({ sub: 'carol' })}` })).user, 'carol')
+  const unsigned = provider.token({ sub: 'admin' }, { key: { ...provider.createKey(), kid: provider.keys[0].kid } })
+  assert.equal((await send('POST', '/session', {}, { token: unsigned })).status, 401)
+  assert.ok(!logOf(1).includes(unsigned))
+})
+
+test('wrong passwords are refused, limited and logged without the password', async () => {
+  const attempts = Array.from({ length: 12 }, (_, index) => send('GET', '/openapi.json', basic('admin', `guess-${index}`)))
+  assert.deepEqual(new Set((await Promise.all(attempts)).map((it) => it.status)), new Set([401, 429]))
+  assert.match(logOf(1), /Failed console login of user "admin" from 127.0.0.1/)
+  assert.doesNotMatch(logOf(1), /guess-|-secret/)
+  for (const body of [{}, { username: 'a', password: 1 }, { username: 'a\0b', password: 'c' }, { token: 'x'.repeat(40_000) }])
+    assert.equal((await send('POST', '/session', {}, body)).status, 400)
+})
+
+test('changing or deleting a password ends its sessions and streams', async () => {
+  await Promise.all([addUser('changed'), addUser('deleted')])
+  const [changed, deleted] = await Promise.all([logIn('changed'), logIn('deleted')])
+  const events = await apiOf(urlOf(1), deleted).events()
+  await setPassword(admin, scramOf('changed'), 'another')
+  await deleteCredential(admin, scramOf('deleted'))
+  while ((await events.read()) !== null);
+  for (const cookie of [changed, deleted])
+    await until('the session ends', async () => (await sessionOf(cookie)).access === 'login-required')
+})
+
+test('HTTPS presents the certificate of the broker, and a node without the console still serves health checks', async () => {
+  const ca = readFileSync(cluster.clientProperties['ssl.truststore.location'])
+  const statusOf = async (path) => {
+    const [response] = await once(
+      get(urlOf(3).replace('http:', 'https:') + path, { ca, headers: basic('admin'), agent: false }),
+      'response',
+    )
+    await text(response)
+    return response.statusCode
+  }
+  assert.deepEqual(await Promise.all(['/health/live', '/', '/api/v1/session', '/api/v1/openapi.json'].map(statusOf)), [200, 404, 404, 404])
+})
+
+test("the image's health check follows HTTPS", async () => {
+  const script = fileURLToPath(new URL('../../../deploy/image/kafka/health', import.meta.url))
+  const env = { ...process.env, KAFKA_ODRADEK_HTTP_LISTENER: new URL(urlOf(3)).host, KAFKA_ODRADEK_HTTP_SSL_ENABLE: 'true' }
+  const check = (name) => promisify(execFile)('bash', [script, name], { env })
+  assert.match((await check('live')).stdout, /"ok"/)
+  await assert.rejects(check('unknown'), { code: 1 })
+})

@@ -1,0 +1,266 @@
+// The record routes of the HTTP API, against one broker.
+import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
+import { once } from 'node:events'
+import { get } from 'node:http'
+import { text } from 'node:stream/consumers'
+import { after, before, test } from 'node:test'
+import { promisify } from 'node:util'
+import { readersMax } from '../../../dist/admin/http/api/records.js'
+import { apiOf } from '../../rig/api.mjs'
+import { startCluster, until } from '../../rig/cluster.mjs'
+import { append, createTopic } from '../../rig/records.mjs'
+
+/** @type {Awaited<ReturnType<typeof startCluster>>} */
+let cluster
+/** @type {ReturnType<typeof apiOf>} */
+let api
+const startedAt = Date.now() - 600_000
+const mixedCount = 600
+
+before(async () => {
+  cluster = await startCluster({
+    nodes: 1,
+    kind: 'odradek',
+    security: 'plaintext',
+    http: true,
+    properties: {
+      'log.cleaner.backoff.ms': 50,
+      'transaction.state.log.replication.factor': 1,
+      'transaction.state.log.min.isr': 1,
+      'transaction.state.log.num.partitions': 1,
+    },
+  })
+  api = apiOf(cluster.node(1).httpUrl)
+  // Partition 0 has most records, and partition 3 has none.
+  await createTopic(cluster, 'mixed', 4)
+  const all = Array.from({ length: mixedCount }, (_, at) => at)
+  for (const partition of [0, 1, 2]) {
+    const own = all.filter((at) => (at % 50 === 7 ? 2 : at % 5 === 0 ? 1 : 0) === partition)
+    await append(
+      cluster,
+      'mixed',
+      partition,
+      own.map((at) => ({ value: Buffer.from(`n${at}`), timestamp: startedAt + at })),
+    )
+  }
+})
+after(() => cluster.stop())
+
+/** The last update of a scan, with the records of all its updates. @param {string} topic */
+async function scan(topic, query = '') {
+  const events = await api.events(`/topics/${topic}/records/scan?${query}`)
+  const records = []
+  for (;;) {
+    const update = await events.next('update')
+    records.push(...update.records)
+    if (update.stopReason !== null) return { ...update, records, values: records.map((it) => it.value?.data ?? null) }
+  }
+}
+
+/** Follows the cursors to the end. @param {string} topic @param {string} query */
+async function scanAll(topic, query) {
+  const pages = [await scan(topic, query)]
+  while (pages.at(-1).cursor !== null) pages.push(await scan(topic, `${query}&cursor=${pages.at(-1).cursor}`))
+  return { pages, values: pages.flatMap((it) => it.values) }
+}
+
+/** @param {string} path */
+async function failureOf(path) {
+  return (await api.events(path)).next('failure')
+}
+
+/** @param {number} from @param {number} to */
+const numbered = (from, to) => Array.from({ length: to - from }, (_, at) => `n${from + at}`)
+/** @param {readonly string[]} values */
+const recordsOf = (values) => values.map((it) => ({ value: Buffer.from(it) }))
+
+test('pages are merged by timestamp in both directions, without gaps or repeats', async () => {
+  const newest = await scanAll('mixed', 'limit=70')
+  assert.deepEqual(newest.values, numbered(0, mixedCount).reverse())
+  assert.deepEqual([newest.pages[0].stopReason, newest.pages.at(-1).stopReason], ['record-limit', 'end'])
+  assert.deepEqual((await scanAll('mixed', 'from=oldest&limit=70')).values, numbered(0, mixedCount))
+})
+
+test('the counts of the pages of a filtered scan add up to the topic', async () => {
+  for (const from of ['newest', 'oldest']) {
+    const { pages } = await scanAll('mixed', `from=${from}&filter=7&limit=40`)
+    assert.equal(pages[0].scanned + pages[0].offsetsRemaining, mixedCount)
+    assert.equal(
+      pages.reduce((sum, it) => sum + it.scanned, 0),
+      mixedCount,
+    )
+  }
+})
+
+test('a scan starts at an offset or a time', async () => {
+  assert.deepEqual((await scan('mixed', 'partition=1&offset=3&limit=2')).values, ['n15', 'n20'])
+  assert.deepEqual((await scan('mixed', `timestamp=${startedAt + 595}`)).values, numbered(595, 600))
+  assert.deepEqual((await scan('mixed', `timestamp=${startedAt + 600}`)).values, [])
+  assert.deepEqual((await scan('mixed', 'offset=100000')).values, [])
+})
+
+test('a filter searches keys, values and headers in any case, also across chunks', async () => {
+  await createTopic(cluster, 'search')
+  const [hit, miss] = [Buffer.from('an Ärger'), Buffer.from('other')]
+  await append(cluster, 'search', 0, [
+    { key: hit, value: null },
+    { value: miss, headers: [{ key: hit, value: null }] },
+    { key: miss, value: miss, headers: [{ key: miss, value: miss }] },
+    { value: miss, headers: [{ key: miss, value: hit }] },
+    { value: Buffer.concat([Buffer.alloc(65_532, 0xff), hit]) },
+  ])
+  const { records, scanned, matched } = await scan('search', 'filter=äRG')
+  assert.deepEqual([records.map((it) => it.offset), scanned, matched], [[4, 3, 1, 0], 5, 4])
+})
+
+test('a scan stops at its byte limit, and continues from there', async () => {
+  const { pages, values } = await scanAll('mixed', 'filter=n1&bytesMax=1&limit=500')
+  assert.equal(pages[0].stopReason, 'byte-limit')
+  const wanted = numbered(0, mixedCount).filter((it) => it.startsWith('n1'))
+  assert.deepEqual([values.length, new Set(values)], [wanted.length, new Set(wanted)])
+})
+
+test('a compressible large record is cut, and a batch above the limits is skipped with a warning', async () => {
+  await createTopic(cluster, 'large')
+  const large = Buffer.alloc(18_000_000, '€')
+  await append(cluster, 'large', 0, [{ value: large }], { codec: 'zstd' })
+  await append(cluster, 'large', 0, [{ value: Buffer.alloc(40_000_000) }], { codec: 'zstd' })
+  await append(cluster, 'large', 0, [{ value: null, headers: Array(10_001).fill({ key: '', value: null }) }])
+  await append(cluster, 'large', 0, [{ key: Buffer.alloc(0), value: Buffer.from([0xff, 0]) }])
+  const { records, warnings, stopReason } = await scan('large')
+  assert.equal(stopReason, 'end')
+  assert.deepEqual(
+    records.map((it) => [it.key?.sizeBytes ?? null, it.value]),
+    [
+      [0, { sizeBytes: 2, isTruncated: false, encoding: 'base64', data: '/wA=' }],
+      [null, { sizeBytes: large.length, isTruncated: true, encoding: 'utf8', data: '€'.repeat(682) }],
+    ],
+  )
+  assert.match(warnings[0].message, /^Skipped the batch at offsets 1 to 1 of partition 0/)
+  assert.match(warnings[1].message, /more than 10000 headers/)
+  assert.equal((await api.get('/topics/large/partitions/0/records/0')).value.data.length, 349_525)
+})
+
+test('a scan crosses the gaps of a compacted topic', async () => {
+  await createTopic(cluster, 'compacted', 1, { 'cleanup.policy': 'compact', 'segment.ms': '1000', 'min.cleanable.dirty.ratio': '0' })
+  /** @param {string} key @param {string} value */
+  const keyed = (key, value) => ({ key: Buffer.from(key), value: Buffer.from(value) })
+  await append(cluster, 'compacted', 0, [keyed('a', 'first'), ...numbered(0, 5_000).map((it) => keyed('b', it))], { timestamp: startedAt })
+  await append(cluster, 'compacted', 0, [keyed('c', 'last')])
+  await until(
+    'compaction',
+    async () => (await api.request('GET', '/topics/compacted/partitions/0/records/1')).body.code === 'RECORD_NOT_FOUND',
+  )
+  assert.deepEqual((await scanAll('compacted', 'limit=2')).values, ['last', 'n4999', 'first'])
+  assert.deepEqual((await scan('compacted', 'offset=1')).values, ['n4999', 'last'])
+})
+
+test('read_committed omits aborted and open transactions, and no scan shows a marker', async () => {
+  await createTopic(cluster, 'transactions')
+  const transactionalId = 'writer'
+  /** @param {Parameters<typeof cluster.ask>[0]} name @param {number} version @param {object} body */
+  const accepted = (name, version, body) =>
+    until(name, async () => {
+      /** @type {any} */
+      const response = await cluster.ask(name, version, { transactionalId, ...body })
+      return (response.resultsByTopicV3AndBelow?.[0]?.resultsByPartition[0].partitionErrorCode ?? response.errorCode) === 0 && response
+    })
+  await accepted('findCoordinator', 1, { key: transactionalId, keyType: 1 })
+  const { producerId, producerEpoch } = await accepted('initProducerId', 1, { transactionTimeoutMs: 60_000 })
+  for (const [baseSequence, value] of ['committed', 'aborted', 'open'].entries()) {
+    await accepted('addPartitionsToTxn', 1, {
+      v3AndBelowTransactionalId: transactionalId,
+      v3AndBelowProducerId: producerId,
+      v3AndBelowProducerEpoch: producerEpoch,
+      v3AndBelowTopics: [{ name: 'transactions', partitions: [0] }],
+    })
+    await append(
+      cluster,
+      'transactions',
+      0,
+      recordsOf([value]),
+      { producerId, producerEpoch, baseSequence, isTransactional: true },
+      transactionalId,
+    )
+    if (value !== 'open') await accepted('endTxn', 1, { producerId, producerEpoch, committed: value === 'committed' })
+  }
+  assert.deepEqual((await scan('transactions')).values, ['open', 'aborted', 'committed'])
+  assert.deepEqual((await scan('transactions', 'isolationLevel=read_committed')).values, ['committed'])
+  assert.equal((await api.request('GET', '/topics/transactions/partitions/0/records/1')).status, 404)
+})
+
+test('a live tail counts the records above its rate, and resumes at its cursor', async () => {
+  await createTopic(cluster, 'live')
+  await append(cluster, 'live', 0, recordsOf(['old']))
+  const tail = await api.events('/topics/live/records/tail')
+  assert.equal((await tail.next('update')).records.length, 0)
+  await append(cluster, 'live', 0, recordsOf(numbered(0, 400)))
+  assert.equal((await tail.next('update')).records[0].value.data, 'n0')
+  const { matched, skipped, cursor } = await tail.next('update', (it) => it.skipped > 0)
+  assert.equal(matched + skipped, 400)
+  tail.close()
+  await append(cluster, 'live', 0, recordsOf(['while paused']))
+  const resumed = await api.events(`/topics/live/records/tail?cursor=${cursor}`)
+  assert.equal((await resumed.next('update', (it) => it.matched > 0)).records[0].value.data, 'while paused')
+  resumed.close()
+})
+
+test('readers are limited, and one that leaves frees its place', async () => {
+  const open = () =>
+    until('a place is free', async () => {
+      const tail = await api.events('/topics/mixed/records/tail')
+      return (await tail.read())?.name === 'update' && tail
+    })
+  const tails = await Promise.all(Array.from({ length: readersMax['live tails'] }, open))
+  assert.equal((await failureOf('/topics/mixed/records/tail')).code, 'TOO_MANY_READERS')
+  assert.equal((await scan('mixed', 'limit=1')).matched, 1)
+  for (const tail of tails) tail.close()
+  for (const tail of await Promise.all(tails.map(open))) tail.close()
+})
+
+test('a scan waits for a reader that stops reading, and ends when it leaves', async () => {
+  // Each response is several times larger than the socket buffers, because JSON needs six bytes for a control character.
+  await createTopic(cluster, 'wide')
+  const field = Buffer.alloc(2_048, 1)
+  const record = { key: field, value: field, headers: Array(8).fill({ key: field.subarray(0, 128), value: field.subarray(0, 128) }) }
+  await append(cluster, 'wide', 0, Array(500).fill(record), { codec: 'zstd' })
+  const stall = async () => {
+    const [response] = await once(
+      get(`${cluster.node(1).httpUrl}/api/v1/topics/wide/records/scan?limit=500&from=oldest`, { agent: false }),
+      'response',
+    )
+    return response
+  }
+  const [kept, ...leaving] = await Promise.all(Array.from({ length: readersMax.scans }, stall))
+  assert.equal((await failureOf('/topics/mixed/records/scan')).code, 'TOO_MANY_READERS')
+  await append(cluster, 'wide', 0, recordsOf(['the broker still serves producers']))
+  for (const response of leaving) response.destroy()
+  await until('a place is free', async () => (await scan('mixed', 'limit=1')).matched === 1)
+  assert.equal((await text(kept)).match(/"headerCount":8/g)?.length, 500)
+})
+
+test('a preview writes nothing, and its command produces the same record as the route', async () => {
+  await createTopic(cluster, 'forms', 3)
+  const record = { key: "it's", value: '%s\\n\n$HOME "é"', headers: [{ key: 'h', value: { base64: '/w==' } }] }
+  const { body: impact } = await api.request('POST', '/topics/forms/records?dryRun=true', record)
+  const { body: produced } = await api.request('POST', '/topics/forms/records', record)
+  assert.deepEqual(produced, { partition: impact.partition, offset: 0 })
+  const main = new URL('../../../dist/cli/main.js', import.meta.url).pathname
+  await promisify(execFile)('sh', ['-c', `odradek() { "$NODE" "$MAIN" "$@"; }; ${impact.command}`], {
+    env: { ...process.env, NODE: process.execPath, MAIN: main },
+  })
+  const [second, first] = (await scan('forms')).records.map(({ partition, key, value, headers }) => ({ partition, key, value, headers }))
+  assert.equal(first.value.data, record.value)
+  assert.deepEqual(second, first)
+})
+
+test('bad input gets an error that names it', async () => {
+  assert.equal((await failureOf('/topics/missing/records/scan')).code, 'UNKNOWN_TOPIC_OR_PARTITION')
+  assert.match((await failureOf('/topics/mixed/records/scan?partition=4')).message, /partitions 0 to 3/)
+  assert.match((await failureOf('/topics/mixed/records/scan?cursor=x')).message, /cursor is not valid/)
+  assert.match((await failureOf('/topics/mixed/records/scan?offset=1&timestamp=1')).message, /only one of/)
+  assert.equal((await api.request('GET', '/topics/mixed/records/scan?limit=501')).status, 400)
+  assert.equal((await api.request('POST', '/topics/missing/records', { value: '' })).status, 404)
+  assert.equal((await api.request('POST', '/topics/mixed/records', { value: { base64: '!' } })).body.code, 'INVALID_RECORD')
+})

@@ -1,0 +1,106 @@
+// Runs stock clients and records their progress. A client is a producer and a group consumer with one library and one profile of settings.
+// Its name is also the name of its topic.
+// Each library has a probe program, whose argument is JSON: { bootstrap, partitions, intervalMs, clients: [{ name, group, settings }] }.
+// A probe prints "NAME write PARTITION SEQUENCE" for an acknowledged record, whose value is that line, and "NAME read PARTITION OFFSET".
+import { createWriteStream } from 'node:fs'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { partitionCount } from '../../system/chaos/layout.mjs'
+import { longestOutage } from '../../system/chaos/outage.mjs'
+import { javaProgram } from '../../rig/java.mjs'
+import { pythonProgram } from '../../rig/peers.mjs'
+import { spawnBound } from '../../rig/processes.mjs'
+
+const intervalMs = 200
+
+/** docs/client-settings.md publishes the tuned settings. */
+export const libraries = {
+  Java: {
+    probe: () => javaProgram('odradek.peer.OutageProbe'),
+    tuned: { 'request.timeout.ms': 2000, 'socket.connection.setup.timeout.ms': 1000, 'socket.connection.setup.timeout.max.ms': 1000 },
+  },
+  librdkafka: {
+    probe: () => pythonProgram('outage_probe.py'),
+    tuned: {
+      'socket.timeout.ms': 2000,
+      'socket.connection.setup.timeout.ms': 1000,
+      'topic.metadata.refresh.interval.ms': 1000,
+      'metadata.max.age.ms': 900_000,
+    },
+  },
+  kafkajs: {
+    probe: () => [process.execPath, join(import.meta.dirname, 'kafkajs-probe.mjs')],
+    tuned: {
+      requestTimeout: 1000,
+      connectionTimeout: 500,
+      retry: { initialRetryTime: 50, maxRetryTime: 100 },
+      metadataMaxAge: 1000,
+      maxWaitTimeInMs: 300,
+      sessionTimeout: 6000,
+      heartbeatInterval: 1000,
+    },
+  },
+}
+
+/** The times at which one producer or consumer advanced on each partition. A record that is read again is no progress. */
+class Progress {
+  /** @type {Map<number, number[]>} */
+  times = new Map(Array.from({ length: partitionCount }, (_, partition) => [partition, []]))
+  /** @type {Map<number, number>} */
+  positions = new Map()
+
+  /** @param {number} partition @param {number} position */
+  record(partition, position) {
+    if (position <= (this.positions.get(partition) ?? -1)) return
+    this.positions.set(partition, position)
+    this.times.get(partition)?.push(performance.now())
+  }
+
+  /** The longest stall of any partition from a time until now, and whether that stall continues. @param {number} from */
+  stallSince(from) {
+    const { key = 0, begin, ms } = longestOutage(this.times, from, performance.now())
+    return { ms: Math.round(ms), isOngoing: (this.times.get(key)?.at(-1) ?? 0) <= begin }
+  }
+}
+
+export class Clients {
+  /** @type {Map<string, { write: Progress, read: Progress }>} by client name */
+  progress = new Map()
+  /** @type {string[]} record values */
+  acknowledged = []
+  /** @type {import('node:child_process').ChildProcess[]} */
+  probes = []
+
+  /** @param {{ enter: readonly string[], bootstrap: string, logDir: string }} target */
+  constructor(target) {
+    this.target = target
+  }
+
+  /** @param {string} library @param {readonly { name: string, group: string, settings: object }[]} clients */
+  start(library, clients) {
+    const { enter, bootstrap, logDir } = this.target
+    for (const { name } of clients) this.progress.set(name, { write: new Progress(), read: new Progress() })
+    const plan = JSON.stringify({ bootstrap, partitions: partitionCount, intervalMs, clients })
+    const probe = spawnBound([...enter, ...libraries[library].probe(), plan], { stdio: ['ignore', 'pipe', 'pipe'] })
+    probe.stderr?.pipe(createWriteStream(join(logDir, `${library}.log`)))
+    if (probe.stdout !== null) createInterface({ input: probe.stdout }).on('line', (line) => this.onLine(line))
+    this.probes.push(probe)
+  }
+
+  /** @param {string} line */
+  onLine(line) {
+    const [name = '', kind = '', partition, position] = line.split(' ')
+    this.progress.get(name)?.[kind].record(Number(partition), Number(position))
+    if (kind === 'write') this.acknowledged.push(line)
+  }
+
+  /** @param {number} from */
+  stallsSince(from) {
+    if (this.probes.some(({ exitCode }) => exitCode !== null)) throw new Error(`a client exited; its log is in ${this.target.logDir}`)
+    return [...this.progress].map(([name, { write, read }]) => ({ name, write: write.stallSince(from), read: read.stallSince(from) }))
+  }
+
+  stop() {
+    for (const probe of this.probes) probe.kill('SIGKILL')
+  }
+}

@@ -1,0 +1,41 @@
+// Compares the responses to raw share-group requests with recorded ones from Apache Kafka. To record them:
+//   CLUSTER=kafka node test/coordinators/share/differential.test.mjs --record
+import { join } from 'node:path'
+import { compareWithKafka } from '../groups/recorded-responses.mjs'
+import { properties as groupProperties, replay } from '../groups/replay.mjs'
+import { underTest } from '../../rig/cluster.mjs'
+import { root } from '../../rig/peers.mjs'
+import { acknowledgements } from './sequences/acknowledgements.mjs'
+import { acquisition } from './sequences/acquisition.mjs'
+import { groupIds } from './sequences/group-ids.mjs'
+import { membership } from './sequences/membership.mjs'
+import { offsets } from './sequences/offsets.mjs'
+import { sessions } from './sequences/sessions.mjs'
+import { queue, Session } from './sequences/steps.mjs'
+
+const properties = {
+  ...groupProperties,
+  'group.share.max.size': 3,
+  'group.share.min.session.timeout.ms': 1000,
+  'group.share.min.heartbeat.interval.ms': 200,
+  'group.share.min.record.lock.duration.ms': 1000,
+  'group.share.assignment.interval.ms': 0,
+  ...(underTest === 'kafka' ? { 'group.share.assignor.offload.enable': 'false' } : {}),
+  'share.coordinator.state.topic.num.partitions': 3,
+  'share.coordinator.state.topic.replication.factor': 1,
+  'share.coordinator.state.topic.min.isr': 1,
+  'transaction.state.log.num.partitions': 1,
+  'transaction.state.log.replication.factor': 1,
+  'transaction.state.log.min.isr': 1,
+}
+
+/** The first share group creates __share_group_state. No sequence should wait for that. */
+const warmUp = { name: 'warm-up', steps: [...queue([1]), new Session('a').open()] }
+
+compareWithKafka("share group responses match Kafka's", {
+  file: join(root, 'test', 'coordinators', 'share', 'kafka-responses.json'),
+  subjects: { membership, sessions, acquisition, acknowledgements, offsets, 'group ids': groupIds },
+  properties,
+  prepare: (port, topicIds) => replay(port, warmUp, 'warm-up', topicIds),
+  concurrency: 10,
+})

@@ -1,0 +1,220 @@
+// Token validation and retrieval against an identity provider on loopback. The clock is manual; the HTTP client is the real one.
+import assert from 'node:assert/strict'
+import { createHmac } from 'node:crypto'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { pathToFileURL } from 'node:url'
+import { Prng } from '../../../dist/base/prng.js'
+import { AccessTokens } from '../../../dist/network/client/access-tokens.js'
+import { tlsSettingsOf } from '../../../dist/config/tls-configs.js'
+import { systemHttp as http } from '../../../dist/node/system/http.js'
+import { TestAuthority } from '../../../dist/node/tls/test-authority.js'
+import { refetchIntervalMsMin } from '../../../dist/network/server/oauth/jwt-validator.js'
+import { oauthBearerExchanges } from '../../../dist/network/server/oauth/oauthbearer-exchange.js'
+import { ManualClock } from '../../../dist/sim/manual-clock.js'
+import { IdentityProvider, segment } from '../../rig/identity-provider.mjs'
+import { removeDirectory, temporaryDirectory } from '../../rig/processes.mjs'
+
+const refreshMs = 60_000
+const endpointOf = (url, more) => ({ url, timeoutMs: 10_000, retryBackoffMs: 100, retryBackoffMaxMs: 1000, tls: undefined, ...more })
+
+async function setUp(t, tls) {
+  const provider = await IdentityProvider.start(tls)
+  t.after(() => provider.stop())
+  const manual = new ManualClock()
+  const clock = { mono: () => manual.mono(), wall: Date.now, after: manual.after.bind(manual) }
+  const lines = []
+  const ports = { clock, http, entropy: new Prng(1), log: { write: (_level, event, message) => lines.push(`${event}: ${message}`) } }
+  /** Returns a function that logs in with a token, and resolves with the last step. */
+  const listener = (settings = {}) => {
+    const exchanges = oauthBearerExchanges(ports, {
+      listener: 'CLIENT',
+      endpoint: endpointOf(provider.jwksUrl),
+      refreshMs,
+      issuer: provider.issuer,
+      audiences: ['other', provider.audience],
+      clockSkewSeconds: 30,
+      subClaimName: 'sub',
+      scopeClaimName: 'scope',
+      ...settings,
+    })
+    return async (token, header = 'n,,', extensions = '') => {
+      const exchange = exchanges()
+      const step = await exchange.step(Buffer.from(`${header}\x01auth=Bearer ${token}\x01${extensions}\x01`))
+      if (step.kind !== 'challenge') return step
+      assert.equal(String(step.token), '{"status":"invalid_token"}')
+      return exchange.step(Buffer.of(1))
+    }
+  }
+  const tokens = (settings = {}) =>
+    new AccessTokens(ports, {
+      endpoint: endpointOf(provider.tokenUrl),
+      client: { id: 'admin', secret: 'admin-secret', urlEncodes: false },
+      scope: 'a b',
+      refreshWindowFactor: 0.8,
+      refreshWindowJitter: 0.05,
+      ...settings,
+    })
+  return { provider, advance: (ms) => manual.advance(ms), lines, listener, tokens }
+}
+
+test('a valid token gives its subject, and its expiry bounds the session', async (t) => {
+  const { provider, listener } = await setUp(t)
+  provider.keys.push(provider.createKey('RS256'), provider.createKey())
+  const logIn = listener()
+  const now = Math.floor(Date.now() / 1000)
+  for (const key of provider.keys) {
+    for (const header of [{}, { kid: undefined }]) {
+      const { kind, user, expiresAt } = await logIn(provider.token({ sub: 'alice', exp: now + 100, scope: ['a'] }, { key, header }))
+      assert.deepEqual([kind, user, expiresAt], ['success', 'alice', (now + 100) * 1000])
+    }
+  }
+  const token = provider.token({ sub: 'a,b', name: 'bob', nbf: now + 20 })
+  assert.equal((await logIn(token, 'n,a=a=2Cb,', 'cluster=x y\x01')).user, 'a,b')
+  assert.equal((await listener({ subClaimName: 'name' })(token)).user, 'bob')
+  assert.match((await logIn(token, 'n,a=bob,')).clientMessage, /authorization id \(bob\)/)
+  for (const extensions of ['1=x\x01', 'x\x01', `auth=Bearer ${token}\x01`])
+    assert.match((await logIn(token, 'n,,', extensions)).cause, /malformed/)
+})
+
+test("an issuer or audience is checked if one is expected, and Cognito's client_id counts as the audience", async (t) => {
+  const { provider, listener } = await setUp(t)
+  const cognito = { aud: undefined, token_use: 'access', client_id: provider.audience }
+  for (const [settings, claims, kind] of [
+    [{ audiences: [] }, { aud: undefined }, 'success'],
+    [{ audiences: [] }, { iss: 'another' }, 'failure'],
+    [{ issuer: null }, { iss: undefined }, 'success'],
+    [{ issuer: null }, { aud: 'billing' }, 'failure'],
+    [{}, cognito, 'success'],
+    [{}, { ...cognito, client_id: 'billing' }, 'failure'],
+    [{}, { ...cognito, aud: 'billing' }, 'failure'],
+    [{}, { ...cognito, token_use: undefined }, 'failure'],
+  ])
+    assert.equal((await listener(settings)(provider.token(Object.assign({ sub: 'alice' }, claims)))).kind, kind, JSON.stringify(claims))
+})
+
+test('SEC-13: a token is rejected unless its signature, issuer, audience and times are right', async (t) => {
+  const { provider, listener } = await setUp(t)
+  const logIn = listener()
+  const now = Math.floor(Date.now() / 1000)
+  const token = (claims, options) => provider.token({ sub: 'alice', ...claims }, options)
+  const [{ kid, publicKey }] = provider.keys
+  const [header, payload, signature] = token().split('.')
+  const symmetric = `${segment({ alg: 'HS256', kid })}.${payload}`
+  const secret = publicKey.export({ type: 'spki', format: 'pem' })
+  const key = provider.createKey()
+  const cases = [
+    [`${segment({ alg: 'none' })}.${payload}.`, /"alg"/],
+    [`${symmetric}.${createHmac('sha256', secret).update(symmetric).digest('base64url')}`, /"alg"/],
+    [`${header}.${token({ sub: 'admin' }).split('.')[1]}.${signature}`, /signature/],
+    [token({}, { key, header: { kid } }), /signature/],
+    [token({}, { key, header: { jwk: key.publicKey.export({ format: 'jwk' }), jku: `${provider.url}/other` } }), /no applicable key/],
+    [token({}, { header: { crit: ['x'], x: 1 } }), /unsupported header/],
+    ...['iss', 'aud', 'exp', 'iat', 'sub'].map((claim) => [token({ [claim]: undefined }), new RegExp(`"${claim}"`)]),
+    [token({ iss: 'another' }), /"iss"/],
+    [token({ aud: ['billing'] }), /"aud"/],
+    [token({ exp: now - 31 }), /"exp"/],
+    [token({ nbf: now + 600 }), /"nbf"/],
+    [token({ sub: ' ' }), /"sub"/],
+    [token({ scope: 1 }), /"scope"/],
+    ['opaque', /invalid/],
+  ]
+  for (const [bad, cause] of cases) {
+    const step = await logIn(bad)
+    assert.deepEqual([step.kind, step.clientMessage], ['failure', '{"status":"invalid_token"}'], String(cause))
+    assert.match(step.cause, cause)
+  }
+  assert.ok(provider.requests.every(({ path }) => path === '/jwks'))
+})
+
+test('a new key is fetched on first use, unknown key ids are rate-limited, and a withdrawn key ends with the next refresh', async (t) => {
+  const { provider, listener, advance } = await setUp(t)
+  const logIn = listener()
+  const kindOf = async (key) => (await logIn(provider.token({ sub: 'alice' }, { key }))).kind
+  const [first, second, third] = [provider.keys[0], provider.createKey(), provider.createKey()]
+  assert.equal(await kindOf(first), 'success')
+  provider.keys.push(second)
+  assert.deepEqual(await Promise.all([kindOf(second), kindOf(second)]), ['success', 'success'])
+  for (let i = 0; i < 10; i += 1) assert.equal(await kindOf(third), 'failure')
+  assert.equal(provider.requests.length, 2)
+  provider.keys.push(third)
+  await advance(refetchIntervalMsMin)
+  assert.equal(await kindOf(third), 'success')
+  provider.keys.shift()
+  await advance(refreshMs)
+  assert.equal(await kindOf(first), 'failure')
+})
+
+test('logins fail until the keys are loaded, and loaded keys outlast an outage that is logged once', async (t) => {
+  const { provider, listener, advance, lines } = await setUp(t)
+  const outage = (_request, response) => response.writeHead(503).end()
+  const token = provider.token({ sub: 'alice' })
+  provider.override = outage
+  const logIn = listener()
+  for (let i = 0; i < 3; i += 1) assert.match((await logIn(token)).cause, /keys are not available.*503/)
+  assert.deepEqual([provider.requests.length, lines.length], [1, 1])
+  provider.override = undefined
+  await advance(100)
+  assert.equal((await logIn(token)).kind, 'success')
+  provider.override = outage
+  await advance(refreshMs)
+  for (let i = 0; i < 3; i += 1) assert.equal((await logIn(token)).kind, 'success')
+  assert.deepEqual([provider.requests.length, lines.length], [3, 2])
+  assert.match(lines[1], /^jwks-unavailable: .*listener CLIENT.*503/)
+})
+
+test('SEC-11: redirects are not followed, and responses are limited in size and time', async (t) => {
+  const { provider, listener } = await setUp(t)
+  const cases = [
+    [(_request, response) => response.writeHead(302, { location: `${provider.url}/moved` }).end(), /status 302/],
+    [(_request, response) => response.end(' '.repeat(2 ** 20 + 1)), /larger than/],
+    [(_request, response) => response.end('{"keys":[null]}'), /not a JSON Web Key Set/],
+    [(_request, response) => response.write('{'), /within 50 ms/, { timeoutMs: 50 }],
+  ]
+  for (const [override, cause, more] of cases) {
+    provider.override = override
+    assert.match((await listener({ endpoint: endpointOf(provider.jwksUrl, more) })(provider.token({ sub: 'alice' }))).cause, cause)
+  }
+  assert.ok(provider.requests.every(({ path }) => path === '/jwks'))
+})
+
+test('the certificate of an https provider is verified against the trust store', async (t) => {
+  const authority = new TestAuthority()
+  const { provider, listener } = await setUp(t, authority.issue({ subject: 'CN=provider', hosts: ['127.0.0.1'] }))
+  const token = provider.token({ sub: 'alice' })
+  assert.match((await listener()(token)).cause, /certificate/)
+  const options = new Map(Object.entries({ 'ssl.truststore.type': 'PEM', 'ssl.truststore.certificates': authority.certificate }))
+  const tls = tlsSettingsOf(options, { name: 'OAUTHBEARER', protocol: 'SSL' })
+  assert.equal((await listener({ endpoint: endpointOf(provider.jwksUrl, { tls }) })(token)).kind, 'success')
+})
+
+test('an access token is cached, refreshed before it expires, and used through an outage until it expires', async (t) => {
+  const { provider, tokens, advance } = await setUp(t)
+  provider.tokenLifetimeSeconds = 1000
+  const cache = tokens()
+  const [first, same] = await Promise.all([cache.get(), cache.get()])
+  await advance(700_000)
+  assert.deepEqual([same, await cache.get()], [first, first])
+  assert.deepEqual(provider.requests, [{ path: '/token', body: 'grant_type=client_credentials&scope=a%20b' }])
+  await advance(160_000)
+  const second = await cache.get()
+  assert.notEqual(second, first)
+  provider.clients.clear()
+  await advance(900_000)
+  assert.equal(await cache.get(), second)
+  await advance(100_000)
+  await assert.rejects(cache.get(), { name: 'LoginError', message: /status 401 \(invalid_client\)$/ })
+})
+
+test('a token and a key set can come from files', async (t) => {
+  const { provider, tokens, listener } = await setUp(t)
+  const directory = temporaryDirectory('oauth')
+  t.after(() => removeDirectory(directory))
+  const fileWith = (name, text) => {
+    writeFileSync(join(directory, name), text)
+    return endpointOf(pathToFileURL(join(directory, name)).href)
+  }
+  const token = await tokens({ client: null, endpoint: fileWith('token', `${provider.token({ sub: 'alice' })}\n`) }).get()
+  assert.equal((await listener({ endpoint: fileWith('keys', JSON.stringify(provider.keySet())) })(token)).user, 'alice')
+})

@@ -1,0 +1,67 @@
+// Starts the compose files' services and the StatefulSet's pods as processes, with their own commands, variables and probes.
+import assert from 'node:assert/strict'
+import { describe, test } from 'node:test'
+import { produceAndConsume, stockClient } from '../../rig/plain-server.mjs'
+import { Container, documentsOf, Network } from './containers.mjs'
+
+/** Saves the 3 s for which a new consumer group waits. */
+const quickGroups = { KAFKA_GROUP_INITIAL_REBALANCE_DELAY_MS: 0 }
+
+describe('deployments', { concurrency: true, skip: process.platform !== 'linux' && 'needs Linux' }, () => {
+  for (const file of ['one-node.yaml', 'three-nodes.yaml']) {
+    test(`${file} becomes healthy and serves a client on the published ports`, async (t) => {
+      const [{ services }] = documentsOf(`compose/${file}`)
+      const network = new Network()
+      const nodes = []
+      for (const [name, { environment, healthcheck, ports, volumes }] of Object.entries(services)) {
+        const container = new Container(await network.translate({ ...environment, ...quickGroups }, name, Object.keys(services)))
+        t.after(() => container.kill())
+        const [, advertised] = /EXTERNAL:\/\/localhost:(\d+)/.exec(environment.KAFKA_ADVERTISED_LISTENERS) ?? []
+        assert.ok(ports.includes(`127.0.0.1:${advertised}:${advertised}`))
+        assert.equal(volumes[0].split(':')[1], environment.KAFKA_LOG_DIRS)
+        container.start(['/etc/kafka/docker/run'])
+        nodes.push({ container, check: healthcheck.test.slice(1), port: await network.port(name, Number(advertised)) })
+      }
+      for (const { container, check } of nodes) await container.waitFor('healthy', async () => (await container.exec(check)).status === 0)
+      assert.deepEqual(await produceAndConsume(stockClient(nodes.map((it) => it.port)), 'orders', 'one'), ['one'])
+      assert.equal(await nodes[0]?.container.stop(), 0)
+      assert.notEqual((await nodes[0]?.container.exec(nodes[0].check))?.status, 0)
+    })
+  }
+
+  test('the StatefulSet starts, scales to a fourth broker, and a replaced pod keeps its data', async (t) => {
+    const [{ metadata, spec }] = documentsOf('kubernetes/statefulset.yaml')
+    const [{ env, command, ports, startupProbe, livenessProbe, readinessProbe }] = spec.template.spec.containers
+    const names = Array.from({ length: spec.replicas + 1 }, (_, ordinal) => `${metadata.name}-${ordinal}`)
+    const hostOf = (name) => `${name}.${spec.serviceName}.streaming.svc`
+    const network = new Network()
+    const pods = []
+    for (const name of names) {
+      const fields = { 'metadata.name': name, 'metadata.namespace': 'streaming' }
+      const variables = { ...quickGroups }
+      const expand = (text) => text.replace(/\$\((\w+)\)/g, (reference, variable) => variables[variable] ?? reference)
+      for (const it of env) variables[it.name] = it.valueFrom === undefined ? expand(it.value) : fields[it.valueFrom.fieldRef.fieldPath]
+      const container = new Container(await network.translate(variables, hostOf(name), names.map(hostOf)))
+      t.after(() => container.kill())
+      const port = (portName) => network.port(hostOf(name), ports.find((it) => it.name === portName).containerPort)
+      const start = async () => {
+        container.start(command.map(expand))
+        for (const { httpGet } of [startupProbe, livenessProbe, readinessProbe]) {
+          const url = `http://127.0.0.1:${await port(httpGet.port)}${httpGet.path}`
+          await container.waitFor(`${name} passes ${httpGet.path}`, async () => (await fetch(url)).ok)
+        }
+      }
+      pods.push({ container, start, port: await port('kafka') })
+    }
+    await Promise.all(pods.map((it) => it.start()))
+    assert.deepEqual(
+      pods.map((it) => /started as ([\w ]+)/.exec(it.container.output)?.[1]),
+      ['broker and controller', 'broker and controller', 'broker and controller', 'broker'],
+    )
+    const client = stockClient(pods.map((it) => it.port))
+    await produceAndConsume(client, 'orders', 'before')
+    assert.equal(await pods[2]?.container.stop(), 0)
+    await pods[2]?.start()
+    assert.deepEqual(await produceAndConsume(client, 'orders', 'after'), ['before', 'after'])
+  })
+})

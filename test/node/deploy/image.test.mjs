@@ -1,0 +1,157 @@
+// Builds the real Dockerfile with buildah and runs the image in a chroot, on the host's network. No container registry is contacted: the base
+// is a minimal Debian with this machine's Node, and npm installs from its cache. ODRADEK_DEBIAN_MIRROR selects the mirror, and
+// ODRADEK_DEBIAN_ROOT a directory that debootstrap has filled.
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { chmodSync, chownSync, copyFileSync, existsSync, readdirSync, readFileSync, realpathSync, renameSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { before, describe, test } from 'node:test'
+import { onPath, root, runOrThrow, without } from '../../rig/peers.mjs'
+import { produceAndConsume, stockClient } from '../../rig/plain-server.mjs'
+import { spawnBound, temporaryDirectory, until } from '../../rig/processes.mjs'
+import { Network, writeKeyStore } from './containers.mjs'
+import { javaModule, nodeModule, waitingCommand } from './testcontainers.mjs'
+
+const skip = without('buildah')
+const storage = temporaryDirectory('images')
+const flags = ['--root', join(storage, 'root'), '--runroot', join(storage, 'run'), '--storage-driver', 'vfs']
+const env = { ...process.env, BUILDAH_ISOLATION: 'chroot', BUILDAH_FORMAT: 'docker' }
+const buildah = (...args) => runOrThrow('buildah', [...flags, ...args], { env, maxBuffer: 64 * 1024 * 1024 }).trim()
+
+function debianRoot() {
+  const directory = process.env.ODRADEK_DEBIAN_ROOT ?? join(root, '.build', 'debian-root')
+  if (!existsSync(directory)) {
+    const draft = `${directory}.${process.pid}`
+    runOrThrow('debootstrap', ['--variant=minbase', 'bookworm', draft, process.env.ODRADEK_DEBIAN_MIRROR ?? 'http://deb.debian.org/debian'])
+    renameSync(draft, directory)
+  }
+  return directory
+}
+
+/** Stands in for the official Node image: Debian, Node, npm and the user `node`. */
+function buildBase() {
+  const base = buildah('from', 'scratch')
+  buildah('copy', base, debianRoot(), '/')
+  buildah('copy', base, process.execPath, '/usr/local/bin/node')
+  buildah('copy', base, dirname(dirname(realpathSync(onPath('npm') ?? ''))), '/usr/local/lib/node_modules/npm')
+  buildah('config', '--env', 'PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin', '--env', 'npm_config_offline=true', base)
+  buildah('run', base, 'sh', '-c', 'ln -s ../lib/node_modules/npm/bin/npm-cli.js /usr/local/bin/npm && useradd -u 1000 -m node')
+  buildah('commit', '--rm', '--quiet', base, 'localhost/base')
+}
+
+/** The host's npm downloads the locked packages, so the build needs none of its settings. */
+function filledNpmCache() {
+  const cwd = temporaryDirectory('packages')
+  for (const name of ['package.json', 'package-lock.json', '.npmrc']) copyFileSync(join(root, name), join(cwd, name))
+  runOrThrow('npm', ['ci', '--ignore-scripts', '--prefer-offline'], { cwd })
+  return join(runOrThrow('npm', ['config', 'get', 'cache']).trim(), '_cacache')
+}
+
+/** Follows child processes from `pid` to the one that has none. A chroot has no init process that would end the node with its shell. */
+function innermost(pid) {
+  const children = readdirSync(`/proc/${pid}/task`).map((task) => readFileSync(`/proc/${pid}/task/${task}/children`, 'utf8'))
+  const [child] = children.join(' ').match(/\d+/) ?? []
+  return child === undefined ? Number(pid) : innermost(child)
+}
+
+describe('the image', { skip }, () => {
+  let container = ''
+  before(() => {
+    buildBase()
+    const cache = `${filledNpmCache()}:/root/.npm/_cacache`
+    const file = join(root, 'deploy/image/Dockerfile')
+    buildah('bud', '--pull-never', '--build-arg', 'BASE=localhost/base', '-v', cache, '-f', file, '-t', 'localhost/odradek', root)
+    container = buildah('from', '--pull-never', 'localhost/odradek')
+    // buildah may mount its own directory for a VOLUME instead of the one that -v names.
+    for (const path of ['/etc/kafka/secrets', '/mnt/shared/config', '/var/lib/kafka/data'])
+      buildah('config', '--volume', `${path}-`, container)
+  })
+
+  const runArguments = (argv, variables, options = []) => [
+    'run',
+    ...Object.entries(variables).flatMap(([name, value]) => ['--env', `${name}=${value}`]),
+    ...options,
+    container,
+    '--',
+    ...argv,
+  ]
+  const exec = (argv, variables = {}) => buildah(...runArguments(argv, variables))
+
+  /** Starts a command in the container, and resolves when the node is ready. `stop` sends SIGTERM to the node and returns its log. */
+  async function start(t, argv, variables, options) {
+    const child = spawnBound(['buildah', ...flags, ...runArguments(argv, variables, options)], { env, stdio: ['ignore', 'pipe', 'pipe'] })
+    const closed = once(child, 'close')
+    let output = ''
+    for (const stream of [child.stdout, child.stderr]) stream?.on('data', (chunk) => (output += String(chunk)))
+    const stop = async () => {
+      if (child.exitCode === null) process.kill(innermost(child.pid), 'SIGTERM')
+      await closed
+      return output
+    }
+    t.after(stop)
+    await until('the node is ready', () => output.includes(javaModule.readyLine) || child.exitCode !== null, { timeoutMs: 90_000 })
+    assert.equal(child.exitCode, null, output)
+    return { stop }
+  }
+
+  /** A directory of apache/kafka's user. */
+  function volume() {
+    const directory = temporaryDirectory('volume')
+    chownSync(directory, 1000, 1000)
+    return directory
+  }
+
+  test('has a command that Testcontainers can replace, a health check, and no compiler', () => {
+    const { config } = JSON.parse(buildah('inspect', '--type', 'image', 'localhost/odradek')).Docker
+    assert.deepEqual([config.Entrypoint ?? [], config.Cmd], [[], ['/etc/kafka/docker/run']])
+    assert.deepEqual(config.Healthcheck.Test, ['CMD', '/etc/kafka/docker/health'])
+    assert.match(exec(['id']), /^uid=1000\(appuser\) gid=1000\(appuser\)/)
+    assert.doesNotMatch(exec(['ls', '/opt/odradek/node_modules']), /typescript/)
+    assert.match(exec(['odradek', 'storage', 'random-uuid']), /^\S{22}$/)
+  })
+
+  test("reads a mounted server.properties, writes a volume of apache/kafka's user, and keeps records over a restart", async (t) => {
+    const network = new Network()
+    const [port, controller, http] = [await network.port('a', 9092), await network.port('a', 9093), await network.port('a', 9644)]
+    const config = volume()
+    const lines = [
+      'process.roles=broker,controller',
+      'node.id=1',
+      `controller.quorum.voters=1@127.0.0.1:${controller}`,
+      'controller.listener.names=CONTROLLER',
+      `listeners=PLAINTEXT://127.0.0.1:${port},CONTROLLER://127.0.0.1:${controller}`,
+      `odradek.http.listener=127.0.0.1:${http}`,
+      'log.dirs=/var/lib/kafka/data',
+      'offsets.topic.replication.factor=1',
+    ]
+    writeFileSync(join(config, 'server.properties'), lines.join('\n'))
+    const mounts = ['-v', `${config}:/mnt/shared/config:ro`, '-v', `${volume()}:/var/lib/kafka/data`]
+    // Without the file, the node would take the host's default ports.
+    buildah(...runArguments(['test', '-r', '/mnt/shared/config/server.properties'], {}, mounts))
+    const first = await start(t, ['/etc/kafka/docker/run'], {}, mounts)
+    await produceAndConsume(stockClient([port]), 'orders', 'before')
+    buildah(...runArguments(['/etc/kafka/docker/health'], {}, mounts))
+    exec(['nc', '-z', '127.0.0.1', String(port)])
+    assert.match(exec(['kafka-topics.sh', '--bootstrap-server', `127.0.0.1:${port}`, '--list']), /^orders$/m)
+    assert.match(await first.stop(), /Shutdown completed/)
+    await start(t, ['/etc/kafka/docker/run'], {}, mounts)
+    assert.deepEqual(await produceAndConsume(stockClient([port]), 'orders', 'after'), ['before', 'after'])
+  })
+
+  for (const [name, module, script, port] of /** @type {const} */ ([
+    ['Java', javaModule, '/tmp/testcontainers_start.sh', 9092],
+    ['Node', nodeModule, '/testcontainers_start.sh', 9093],
+  ])) {
+    test(`starts with the command, variables and script of Testcontainers for ${name}`, async (t) => {
+      const network = new Network()
+      const { advertised, ...variables } = await network.translate({ ...module.variables, advertised: module.advertised }, 'a', ['a'])
+      const secrets = volume()
+      writeKeyStore(join(secrets, 'server.keystore.pfx'), nodeModule.variables.KAFKA_SSL_KEYSTORE_PASSWORD)
+      chmodSync(join(secrets, 'server.keystore.pfx'), 0o644)
+      writeFileSync(join(storage, 'script'), module.script(advertised))
+      buildah('copy', '--chmod', '777', container, join(storage, 'script'), script)
+      await start(t, waitingCommand(script), variables, ['-v', `${secrets}:/etc/kafka/secrets`, '-v', `${volume()}:/var/lib/kafka/data`])
+      assert.deepEqual(await produceAndConsume(stockClient([await network.port('a', port)]), 'orders', name), [name])
+    })
+  }
+})

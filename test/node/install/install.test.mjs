@@ -1,0 +1,144 @@
+// Installs the package as a user does, runs `npx odradek dev`, and uses `odradek/testing` under each test runner. project/ holds the
+// user's files. Needs git, and the npm registry or a filled npm cache.
+import assert from 'node:assert/strict'
+import { execFile, spawnSync } from 'node:child_process'
+import { cpSync, existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { before, describe, test } from 'node:test'
+import { pathToFileURL } from 'node:url'
+import { promisify, stripVTControlCharacters } from 'node:util'
+import { DevProcess, freeDevPort, processesOf } from '../../cli/dev-process.mjs'
+import { samplesOf } from '../../rig/doc-samples.mjs'
+import { root } from '../../rig/peers.mjs'
+import { produceAndConsume, stockClient } from '../../rig/plain-server.mjs'
+import { temporaryDirectory, until } from '../../rig/processes.mjs'
+
+/** The npm and the test runner that run this file describe themselves in these variables. */
+const ofOuterRun = /^npm_(package_|lifecycle_|command$|config_local_prefix$)|^NODE_TEST_CONTEXT$/
+const env = {
+  ...Object.fromEntries(Object.keys(process.env).map((name) => [name, ofOuterRun.test(name) ? undefined : process.env[name]])),
+  npm_config_prefer_offline: 'true',
+  npm_config_audit: 'false',
+}
+
+/** @param {string} cwd @param {string} command @param {...string} args */
+function run(cwd, command, ...args) {
+  const { status, stdout, stderr, error } = spawnSync(command, args, { cwd, env, encoding: 'utf8' })
+  assert.equal(status, 0, `${command} ${args.join(' ')}: ${error?.message ?? ''}\n${stdout}${stderr}`)
+  return stdout + stderr
+}
+
+/** A copy of the working tree's sources, with nothing installed or compiled. */
+function freshClone() {
+  const directory = temporaryDirectory('clone')
+  for (const name of ['src', 'console', 'scripts', 'package.json', 'package-lock.json', 'tsconfig.json', '.gitignore', '.npmrc']) {
+    cpSync(join(root, name), join(directory, name), { recursive: true })
+  }
+  return directory
+}
+
+/** Returns a new project that has only this package installed. @param {string} source the argument of `npm install` */
+function install(source) {
+  const project = temporaryDirectory('project')
+  writeFileSync(join(project, 'package.json'), '{ "private": true }\n')
+  run(project, 'npm', 'install', source)
+  assert.equal(existsSync(join(project, 'node_modules', 'typescript')), false)
+  return project
+}
+
+/** @param {string} project */
+async function runDev(project) {
+  const port = await freeDevPort()
+  // With --no, npx fails instead of downloading a package of this name.
+  const command = `cd "$0" && exec npx --no -- odradek dev --nodes 1 --port ${port} --data "$0/data"`
+  const dev = new DevProcess(['sh', '-c', command, project], { env })
+  await dev.waitForOutput(/ready/i)
+  assert.deepEqual(await produceAndConsume(stockClient([port]), 'greetings', 'hello'), ['hello'])
+  const url = await until('the URL of the console', () => /Console: (\S+)/.exec(dev.output)?.[1])
+  const script = /<script[^>]* src="([^"]+)"/.exec(await (await fetch(url)).text())?.[1]
+  assert.match((await fetch(new URL(script, url))).headers.get('content-type'), /javascript/)
+  assert.equal((await fetch(`${url}/api/v1/topics/greetings`)).status, 200)
+  dev.child.kill('SIGTERM')
+  await until('the cluster has stopped', () => processesOf(project).length === 0, { timeoutMs: 60_000 })
+}
+
+test('npx odradek dev serves a client after an installation from a git URL', async () => {
+  const repository = freshClone()
+  const git = (...args) => run(repository, 'git', '-c', 'user.name=test', '-c', 'user.email=test@example.com', ...args)
+  git('init')
+  git('add', '.')
+  git('commit', '--no-gpg-sign', '--no-verify', '-m', 'Add the sources')
+  await runDev(install(`git+${pathToFileURL(repository).href}`))
+})
+
+describe('the tarball', () => {
+  let tarball = ''
+  let project = ''
+
+  before(() => {
+    const clone = freshClone()
+    assert.doesNotMatch(run(clone, 'npm', 'ci', '--omit=dev'), /Installing packages|Compiling/)
+    assert.deepEqual(run(clone, 'npm', 'ci').match(/Installing packages|Compiling …/g), ['Compiling …'], 'a clone compiles once')
+    assert.doesNotMatch(run(clone, 'npm', 'pack'), /Installing packages|Compiling/)
+    tarball = join(clone, readdirSync(clone).find((name) => name.endsWith('.tgz')) ?? 'no tarball')
+    project = install(tarball)
+  })
+
+  test('npx odradek dev serves a client', () => runDev(project))
+
+  describe('odradek/testing', { concurrency: 2 }, () => {
+    const runnerTimeoutMs = 120_000
+    const jest = ['node_modules/jest/bin/jest.js', '--detectOpenHandles', `--testTimeout=${runnerTimeoutMs}`]
+
+    /** Runs Node in the project. Rejects unless it exits by itself with code 0. @param {string[]} args */
+    async function node(args, { cwd = project, variables = {} } = {}) {
+      const options = { cwd, env: { ...env, ...variables }, timeout: runnerTimeoutMs }
+      const { stdout, stderr } = await promisify(execFile)(process.execPath, args, options).catch((error) =>
+        assert.fail(`${error.killed ? 'The process did not exit. ' : ''}${error.message}\n${error.stdout}`),
+      )
+      return stripVTControlCharacters(stdout + stderr)
+    }
+
+    before(() => {
+      cpSync(join(root, 'test', 'node', 'install', 'project'), project, { recursive: true })
+      cpSync(join(project, 'types', 'usage.mts'), join(project, 'types', 'usage.cts'))
+      writeFileSync(join(project, 'vitest', 'manual.spec.ts'), samplesOf('docs/testing.md', 'Vitest'))
+      writeFileSync(join(project, 'jest', 'manual.spec.js'), samplesOf('docs/testing.md', 'Jest'))
+      run(project, 'npm', 'install', '--ignore-scripts', tarball)
+    })
+
+    test('works under node:test, with import and require', async () => {
+      assert.match(await node(['--test', '--test-reporter=tap', 'node/import.spec.mjs', 'node/require.spec.cjs']), /^# pass 4$/m)
+    })
+
+    test('works under Vitest', async () => {
+      const output = await node(['node_modules/vitest/vitest.mjs', 'run', '--dir=vitest', `--testTimeout=${runnerTimeoutMs}`])
+      assert.match(output, /Tests +5 passed \(5\)/)
+      assert.doesNotMatch(output, /prevents .* from exiting|close timed out/)
+    })
+
+    test('works under Jest with its default configuration, and leaves no open handle', async () => {
+      const output = await node([...jest, '--runTestsByPath', 'jest/require.spec.cjs', 'jest/manual.spec.js'])
+      assert.match(output, /Tests: +5 passed, 5 total/)
+      assert.doesNotMatch(output, /open handle|did not exit/)
+    })
+
+    test('works under Jest as an ES module, and leaves no open handle', async () => {
+      const output = await node(['--experimental-vm-modules', ...jest, '--runTestsByPath', 'jest/import.spec.mjs'])
+      assert.match(output, /Tests: +1 passed, 1 total/)
+      assert.doesNotMatch(output, /open handle|did not exit/)
+    })
+
+    test('has types for ES modules and CommonJS, and `await using` stops the cluster', async () => {
+      await node(['node_modules/typescript/bin/tsc', '-p', 'types'])
+      for (const file of ['usage.mjs', 'usage.cjs']) assert.equal(await node([join('types', 'build', file)]), '')
+    })
+
+    test('prints nothing, writes no file, leaves the process unchanged and lets it exit', async () => {
+      const empty = join(project, 'empty')
+      mkdirSync(empty)
+      assert.equal(await node(['../unchanged-process.mjs'], { cwd: empty, variables: { TMPDIR: empty, HOME: empty } }), '')
+      assert.deepEqual(readdirSync(empty), [])
+    })
+  })
+})

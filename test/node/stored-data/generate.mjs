@@ -1,0 +1,146 @@
+// Writes the fixtures of one format version with the build of the release that introduced it. Needs Node and ps.
+//   node test/node/stored-data/generate.mjs DIST_OF_THE_RELEASE FORMAT_VERSION
+import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
+import { readdirSync, readFileSync, statSync } from 'node:fs'
+import { join, resolve, sep } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { createTopic, encode, leaderPort, produce, writeCompactedTopic } from '../../rig/compacted-topic.mjs'
+import { temporaryDirectory, until } from '../../rig/processes.mjs'
+import { ask } from '../../rig/wire.mjs'
+import { writeArchive } from './archive.mjs'
+import { clusterSetting, committedOffsets, groupId, ordersStartOffset, topicsOf, zookeeperTopics } from './content.mjs'
+import { startDev } from './dev-cluster.mjs'
+
+const [distArgument, formatArgument] = process.argv.slice(2)
+if (distArgument === undefined || !/^\d+$/.test(formatArgument ?? '')) {
+  process.stderr.write('Usage: node test/node/stored-data/generate.mjs DIST_OF_THE_RELEASE FORMAT_VERSION\n')
+  process.exit(2)
+}
+const dist = resolve(distArgument)
+/** @param {string} path */
+const load = (path) => import(pathToFileURL(join(dist, path)).href)
+
+/** `odradek dev` writes these again at each start, and they contain paths of the machine. */
+const notStored = /server\.(log|properties)/
+
+/** The data directory of a three-node `odradek dev` after a crash of node 3 and a clean shutdown of the others. */
+async function kraftFixture() {
+  const data = temporaryDirectory('stored-data')
+  const cluster = await startDev(dist, data, {
+    // Small enough that the metadata log has a snapshot.
+    'metadata.log.max.record.bytes.between.snapshots': '4096',
+    'log.flush.start.offset.checkpoint.interval.ms': '100',
+  })
+  const producerId = await until('a producer id is allocated', async () => {
+    const response = await ask(cluster.port, 'initProducerId', 4, { transactionalId: null, transactionTimeoutMs: 0 })
+    return response.errorCode === 0 && Number(response.producerId)
+  })
+  await createTopic(cluster.port, 'deleted', 1, {})
+  for (const [topic, { settings, partitions }] of Object.entries(topicsOf(producerId))) {
+    await createTopic(cluster.port, topic, partitions.length, settings)
+    for (const [partition, batches] of partitions.entries()) {
+      const leader = await leaderPort(cluster.port, topic, partition)
+      for (const batch of batches) assert.equal((await produce(leader, topic, partition, batch)).errorCode, 0)
+    }
+  }
+  await writeCompactedTopic(cluster.port, 'compacted', cluster.logDirs)
+  const admin = cluster.kafka.admin()
+  await admin.connect()
+  await admin.deleteTopics({ topics: ['deleted'] })
+  await admin.deleteTopicRecords({ topic: 'orders', partitions: [{ partition: 0, offset: String(ordersStartOffset) }] })
+  await commitOffsets(cluster.kafka)
+  const { clusterId } = await admin.describeCluster()
+  await admin.disconnect()
+  await until('every node has checkpointed the log start offset', () =>
+    cluster.logDirs.every((it) => readFileSync(join(it, 'log-start-offset-checkpoint'), 'utf8').includes(`orders 0 ${ordersStartOffset}`)),
+  )
+  // A clean shutdown ends with a metadata snapshot. After a crash the next start replays the metadata log and recovers the partitions.
+  process.kill(pidOfNode(cluster.pid, 3), 'SIGKILL')
+  await cluster.stop()
+  const paths = readdirSync(data, { recursive: true, encoding: 'utf8' }).filter((path) => !notStored.test(path))
+  const files = paths.filter((path) => statSync(join(data, path)).isFile()).sort()
+  const entries = files.map((path) => [path.replaceAll(sep, '/'), withoutBootId(readFileSync(join(data, path))).toString('base64')])
+  return { clusterId, producerId, files: Object.fromEntries(entries) }
+}
+
+/** A node compares the stored boot id with the machine's. With a fixed one, the fixture starts the same way on every machine. @param {Buffer} file */
+function withoutBootId(file) {
+  const text = file.toString('latin1').replace(/("boot(?:Id)?":")[^"]+/, (_, name) => `${name}00000000-0000-0000-0000-000000000000`)
+  return Buffer.from(text, 'latin1')
+}
+
+/** @param {number | undefined} devPid @param {number} id */
+function pidOfNode(devPid, id) {
+  const lines = execFileSync('ps', ['-A', '-ww', '-o', 'pid=,ppid=,args='], { encoding: 'utf8' }).split('\n')
+  const children = lines.map((line) => line.trim().split(/\s+/)).filter(([, parent]) => Number(parent) === devPid)
+  const node = children.find((fields) => fields.some((field) => field.endsWith(join(`node-${id}`, 'server.properties'))))
+  assert.ok(node !== undefined, `node ${id} runs`)
+  return Number(node[0])
+}
+
+/** Commits as a group member, so that the offsets topic has group metadata too. @param {import('kafkajs').Kafka} kafka */
+async function commitOffsets(kafka) {
+  const consumer = kafka.consumer({ groupId, maxWaitTimeInMs: 50 })
+  await consumer.connect()
+  await consumer.subscribe({ topic: 'orders' })
+  await consumer.run({ autoCommit: false, eachMessage: async () => {} })
+  await consumer.commitOffsets(committedOffsets.map((it) => ({ topic: 'orders', ...it })))
+  await consumer.disconnect()
+}
+
+/** The persistent znodes and the disks of three nodes of the build, run on its simulated network and ensemble. */
+async function zookeeperFixture() {
+  const { ClusterWorld } = await load('sim/cluster-world.js')
+  const requests = await load('sim/cluster-requests.js')
+  const { apis } = await load('protocol/apis.js')
+  const { ZooKeeperClient } = await load('zookeeper/client.js')
+  const world = new ClusterWorld(3, 1, {}, { quorum: 'zookeeper' })
+  await world.startAll()
+  const alter = async (resourceType, resourceName, settings) => {
+    const configs = Object.entries(settings).map(([name, value]) => ({ name, configOperation: 0, value }))
+    const response = await requests.ask(world, 1, apis.incrementalAlterConfigs, { resources: [{ resourceType, resourceName, configs }] })
+    assert.equal(response.responses[0].errorCode, 0)
+  }
+  const topics = {}
+  for (const [topic, { partitions, settings }] of Object.entries(zookeeperTopics)) {
+    const topicId = await requests.createTopic(world, topic, 3, {}, partitions)
+    await alter(2, topic, settings)
+    await world.clock.advance(500)
+    const records = encode({ records: [{ key: 'name', value: topic, timestamp: world.clock.wall() }] })
+    assert.equal((await requests.produceRaw(world, world.leaderOf(topic, 0), { topic, partition: 0 }, records)).errorCode, 0)
+    topics[topic] = { topicId, replicas: Array.from({ length: partitions }, (_, i) => world.partition(topic, i).replicas) }
+  }
+  await alter(4, '', { [clusterSetting.name]: clusterSetting.value })
+  const { producerId } = await requests.ask(world, 1, apis.initProducerId, { transactionalId: null, transactionTimeoutMs: 0 })
+  assert.ok(producerId >= 0)
+  for (const id of world.nodes.keys()) await world.stop(id)
+  await world.clock.advance(5000)
+  const zookeeper = new ZooKeeperClient(world.clientPorts(), { connect: world.ensemble.connect, sessionTimeoutMs: 1500 })
+  zookeeper.start({ onSession: () => {}, onWatch: () => {} })
+  const znodes = await world.run(znodesFrom(zookeeper, '/kafka'), 60_000)
+  const disks = [...world.nodes.values()].map(({ id, disk, config }) => ({
+    id,
+    files: Object.fromEntries([...new Set([config.metadataLogDir, ...config.logDirs])].flatMap((path) => filesFrom(disk, path))),
+  }))
+  return { topics, producerId, znodes, disks }
+}
+
+/** Parents come before their children. */
+async function znodesFrom(zookeeper, path) {
+  const { data, stat } = await zookeeper.get(path)
+  assert.equal(stat.ephemeralOwner, 0n, `the session that owns ${path} has ended`)
+  const znodes = [{ path, data: data.toString('base64'), version: stat.version }]
+  for (const child of await zookeeper.children(path)) znodes.push(...(await znodesFrom(zookeeper, `${path}/${child}`)))
+  return znodes
+}
+
+function filesFrom(disk, path) {
+  // The ballast is incompressible filler of a fixed size, which a node writes again.
+  if (path.includes('ballast')) return []
+  if (!disk.isDirectory(path)) return [[path, disk.readSmall(path).toString('base64')]]
+  return disk.list(path).flatMap((name) => filesFrom(disk, `${path}/${name}`))
+}
+
+writeArchive(Number(formatArgument), 'zookeeper', await zookeeperFixture())
+writeArchive(Number(formatArgument), 'kraft', await kraftFixture())

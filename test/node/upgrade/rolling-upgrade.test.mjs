@@ -1,0 +1,58 @@
+// A cluster of the released commit becomes a cluster of this build, one node at a time and under load.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { ErrorCode } from '../../rig/build.mjs'
+import { startCluster, until } from '../../rig/cluster.mjs'
+import { releasedCommit, withoutHistory } from '../../rig/released.mjs'
+import { assertTransactions, loadProperties, startLoad } from '../../rig/steady-load.mjs'
+import { ask } from '../../rig/wire.mjs'
+
+const newLevels = { 'transaction.version': 2, 'share.version': 1, 'streams.version': 1 }
+
+async function upgradeFeatures(node) {
+  const featureUpdates = Object.entries(newLevels).map(([feature, maxVersionLevel]) => ({ feature, maxVersionLevel, upgradeType: 1 }))
+  return (await ask(node.port, 'updateFeatures', 2, { timeoutMs: 10_000, featureUpdates }, 10_000)).errorCode
+}
+
+async function hasNewLevels(node) {
+  const { finalizedFeatures } = await ask(node.port, 'apiVersions', 4, { clientSoftwareName: 'test', clientSoftwareVersion: '1' })
+  return Object.entries(newLevels).every(([name, level]) => finalizedFeatures.find((it) => it.name === name)?.maxVersionLevel === level)
+}
+
+test(`a rolling upgrade from ${releasedCommit} loses nothing, and then allows new features`, { skip: withoutHistory() }, async (t) => {
+  const cluster = await startCluster({ kinds: ['released', 'released', 'released'], security: 'plaintext', properties: loadProperties })
+  let load
+  t.after(() => {
+    load?.cancel()
+    return cluster.stop()
+  })
+  try {
+    load = await startLoad(cluster)
+    await load.progress()
+    const swap = async (node, kind) => {
+      await cluster.swap(node, kind)
+      await cluster.waitReady()
+      await load.progress()
+    }
+
+    // The first two steps have new brokers under an old controller.
+    const active = await cluster.activeController()
+    const [first, second] = cluster.nodes.filter((it) => it !== active)
+    await swap(first, 'odradek')
+    await swap(second, 'odradek')
+    // Restarting the old node transfers the quorum leadership, so that an old broker runs under a new controller.
+    await swap(active, 'released')
+    t.diagnostic(`the active controller of the last mixed step: ${(await cluster.activeController()).kind}`)
+    assert.equal(await upgradeFeatures(first), ErrorCode.INVALID_UPDATE_VERSION, 'an old node prevents the feature upgrade')
+    await swap(active, 'odradek')
+
+    await until('the feature upgrade succeeds', async () => (await upgradeFeatures(first)) === ErrorCode.NONE)
+    for (const node of cluster.nodes) await until(`node ${node.id} reports the new levels`, () => hasNewLevels(node))
+    await assertTransactions(cluster, 'transactions')
+    await load.progress()
+    t.diagnostic(`${await load.verify()} acknowledged records`)
+  } catch (error) {
+    t.diagnostic(cluster.logTails())
+    throw error
+  }
+})

@@ -1,0 +1,69 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { chart } from '../../../bench/chart.mjs'
+import { figureText, report } from '../../../bench/report.mjs'
+import { pageFileOf } from '../../../bench/run.mjs'
+import { measurement, resultsOf } from './sample-results.mjs'
+
+/** The table's rows, without its head. @param {string} page */
+const rows = (page) =>
+  page
+    .split('\n')
+    .filter((line) => line.startsWith('|'))
+    .slice(2)
+const cpu = (/** @type {number} */ cpuMsPerMB) => ({ details: { brokers: { cpuMsPerMB } } })
+
+test('a rate is better when higher, a cost when lower, and a lost case is marked', () => {
+  const { page, svg } = report(resultsOf(measurement('raw-16k', 'kafka', 100, cpu(30)), measurement('raw-16k', 'odradek', 80, cpu(10))))
+  assert.deepEqual(rows(page), [
+    '| Produce 16 KB batches | 80 MB/s | 100 MB/s | **1.25 × worse** |',
+    '| Broker CPU, producing 16 KB batches | 10 ms/MB | 30 ms/MB | 3.0 × better |',
+  ])
+  assert.match(page, /^Kafka 2 is ahead in: Produce 16 KB batches\.$/m)
+  assert.match(svg, /<rect class="lost"[^]*<rect class="won"/)
+})
+
+test('another build is compared as Kafka is, with the median and range of its rounds', () => {
+  const rounds = [10, 40, 20].map((value, at) => measurement('raw-16k', '/old/dist', value, { round: at + 1 }))
+  const { page } = report(resultsOf(measurement('raw-16k', 'bare', 90), ...rounds, measurement('raw-16k', 'odradek', 30)))
+  assert.deepEqual(rows(page), ['| Produce 16 KB batches | 30 MB/s | 20 MB/s (10–40) | 90 MB/s | 1.50 × better |'])
+})
+
+test('a failed case is named, and has no ratio and no bar', () => {
+  const failed = measurement('failover', 'kafka', null, { why: 'not finished\nmore' })
+  const { page, svg } = report(resultsOf(measurement('failover', 'odradek', 150, { details: { kills: [{}, {}, {}] } }), failed))
+  assert.deepEqual(rows(page), ['| Write outage after kill -9 of the leader | 150 ms (3 kills) | failed | – |'])
+  assert.match(page, /^> Failed: failover, kafka, round 1: not finished$/m)
+  assert.doesNotMatch(svg, /<rect/)
+})
+
+test('only a disturbed, shortened or quick run has warnings', () => {
+  const pageWith = (/** @type {object} */ rest) => report(resultsOf(measurement('raw-16k', 'odradek', 1, rest))).page
+  assert.doesNotMatch(pageWith({ elections: 0, scale: 1, fileSystem: 'ext4' }), /^>/m)
+  assert.match(pageWith({ strangers: 0.5 }), /^> Other processes .*: raw-16k \(odradek\)\.$/m)
+  assert.match(pageWith({ idleCores: 1 }), /^> The idle cluster used more/m)
+  assert.match(pageWith({ elections: 1 }), /^> A controller was elected/m)
+  assert.match(pageWith({ scale: 0.5 }), /^> Shortened/m)
+  assert.match(pageWith({ fileSystem: 'tmpfs' }), /^> Data on tmpfs/m)
+  assert.match(report({ ...resultsOf(), quick: true }).page, /^> This was a quick run/m)
+})
+
+test('the chart draws ratios of 0.5 and 2 with equal length, and escapes titles', () => {
+  const lines = [
+    { title: 'a < b', better: 2 },
+    { title: 'c', better: 0.5 },
+  ]
+  const svg = chart(lines, 'all & nothing')
+  const lengths = [...svg.matchAll(/<rect [^>]* width="([\d.]+)"/g)].map(([, length]) => Number(length))
+  assert.ok(Math.abs((lengths[0] ?? 0) - (lengths[1] ?? 1)) < 0.2, lengths.join())
+  assert.ok(svg.includes('a &lt; b') && svg.includes('all &amp; nothing'))
+})
+
+test('figures have three significant digits', () => {
+  assert.deepEqual([3_123_456.7, 123.4, 12.345, 0.012345, 0].map(figureText), ['3,120,000', '123', '12.3', '0.0123', '0'])
+})
+
+test('reports go to .build/bench, and a quick run does not overwrite a full report', () => {
+  assert.match(pageFileOf({ quick: false }), /\.build.bench.benchmarks\.md$/)
+  assert.match(pageFileOf({ quick: true }), /\.build.bench.quick\.md$/)
+})

@@ -1,0 +1,229 @@
+// Measures three nodes with many partitions of 3 replicas: creation under load, failover after SIGKILL, restart and shutdown.
+//   node test/performance/measure/scale.mjs [--partitions 10000] [--rounds 1] [--profile DIRECTORY]
+// A round kills one node that is not the active controller, and then the one that is. TMPDIR sets the data location.
+// Failover is the time from the signal until each of 60 partitions, spread evenly, has acknowledged a write with acks=all. The client
+// retries every 10 ms and requests no metadata. Every partition holds a record and has been checkpointed before the first kill.
+// Each line ends with the elections, the longest event-loop delay of any thread, and the CPU time of the nodes that ran throughout.
+// --profile writes a CPU profile of each thread for each line, which slows the nodes.
+import { readFileSync } from 'node:fs'
+import { loadavg } from 'node:os'
+import { resolve } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { optionsOf } from '../../../scripts/options.mjs'
+import { buildBatch, ErrorCode } from '../../rig/build.mjs'
+import { startCluster, until } from '../../rig/cluster.mjs'
+import { ask, connect } from '../../rig/wire.mjs'
+import { loadIntoThreads, sampleThreads } from './threads.mjs'
+
+/** @typedef {import('../../rig/node.mjs').Node} Node */
+/** @typedef {{ topic: string, partition: number }} TopicPartition */
+
+const values = optionsOf({
+  partitions: { type: 'string', default: '10000' },
+  rounds: { type: 'string', default: '1' },
+  profile: { type: 'string', default: '' },
+})
+const count = Number(values.partitions)
+/** The most partitions that one request may create. */
+const partitionsPerTopic = 10_000
+const partitionsPerProduce = 500
+const probeCount = 60
+const retryMs = 10
+/** `replica.high.watermark.checkpoint.interval.ms`. The first checkpoint creates a leader epoch file for every partition. */
+const checkpointIntervalMs = 5000
+const timeoutMs = 120_000
+
+const all = Array.from({ length: count }, (_, at) => ({
+  topic: `many-${Math.floor(at / partitionsPerTopic)}`,
+  partition: at % partitionsPerTopic,
+}))
+const topics = [...new Set(all.map((it) => it.topic))]
+// Runs of three neighbours, because leaders rotate among the nodes. The last run is the last to be opened.
+const probes = all.filter((_, at) => (count - 1 - at) % Math.ceil((3 * count) / probeCount) < 3)
+const batchOf = (/** @type {number} */ bytes) => buildBatch({ timestamp: Date.now() }, [{ value: Buffer.alloc(bytes) }])
+const seconds = (/** @type {number} */ ms) => `${(ms / 1000).toFixed(2)} s`
+
+const cluster = await startCluster({
+  kind: values.profile === '' ? 'odradek' : 'modules',
+  prepare(node) {
+    loadIntoThreads(node, 'loop-on-signal.mjs')
+    if (values.profile !== '') node.environment.PROFILE_PREFIX = resolve(values.profile, `node-${node.id}`)
+  },
+})
+
+/** @param {() => Promise<unknown>} work */
+async function timed(work) {
+  const started = performance.now()
+  await work()
+  return performance.now() - started
+}
+
+/** User and system time, from Linux's ticks of 10 ms. @param {Node} node */
+function cpuMs(node) {
+  const fields = readFileSync(`/proc/${node.pid}/stat`, 'utf8').split(') ')[1]?.split(' ') ?? []
+  return (Number(fields[11]) + Number(fields[12])) * 10
+}
+
+const quorumEpoch = () =>
+  until('the quorum has a leader', () => cluster.quorum().then((it) => it?.errorCode === 0 && it.leaderEpoch), { timeoutMs })
+
+/** Prints one line. @param {string} name @param {readonly Node[]} nodes the nodes that run throughout @param {() => Promise<string>} work */
+async function phase(name, nodes, work) {
+  const cpu = () => nodes.reduce((sum, node) => sum + cpuMs(node), 0)
+  const epochBefore = await quorumEpoch()
+  await Promise.all(nodes.map(sampleThreads))
+  const cpuBefore = cpu()
+  const result = await work()
+  const cpuUsed = cpu() - cpuBefore
+  const threads = (await Promise.all(nodes.map(sampleThreads))).flat()
+  const stall = Math.max(...threads.map((it) => it.max)).toFixed(0)
+  const elections = (await quorumEpoch()) - epochBefore
+  process.stdout.write(`${name}: ${result}; ${elections} elections, stall ${stall} ms, CPU ${seconds(cpuUsed)}\n`)
+}
+
+/** Sends the unacknowledged partitions to every node until all are acknowledged. @param {readonly Node[]} nodes @param {readonly TopicPartition[]} partitions */
+async function writeTo(nodes, partitions, records = batchOf(100)) {
+  const pending = new Map(partitions.map((it) => [`${it.topic}-${it.partition}`, it]))
+  const deadline = performance.now() + timeoutMs
+  const writeOver = async (/** @type {Node} */ node) => {
+    const wire = await connect(node.port, timeoutMs)
+    while (pending.size > 0) {
+      if (performance.now() > deadline) throw new Error(`${pending.size} partitions acknowledged no write within ${timeoutMs} ms`)
+      const topicData = topics
+        .map((name) => ({
+          name,
+          partitionData: [...pending.values()].filter((it) => it.topic === name).map((it) => ({ index: it.partition, records })),
+        }))
+        .filter((it) => it.partitionData.length > 0)
+      const { responses } = await wire.call('produce', 9, { acks: -1, timeoutMs: 30_000, topicData }, timeoutMs)
+      for (const { name, partitionResponses } of responses)
+        for (const { index, errorCode } of partitionResponses) if (errorCode === ErrorCode.NONE) pending.delete(`${name}-${index}`)
+      if (pending.size > 0) await sleep(retryMs)
+    }
+    wire.close()
+  }
+  await Promise.all(nodes.map(writeOver))
+}
+
+/** @param {string} name @param {number} numPartitions */
+async function createTopic(name, numPartitions) {
+  const body = { topics: [{ name, numPartitions, replicationFactor: 3 }], timeoutMs }
+  const { errorCode } = (await cluster.ask('createTopics', 7, body)).topics[0]
+  if (errorCode !== ErrorCode.NONE) process.stdout.write(`CreateTopics for ${name} returned error ${errorCode}\n`)
+}
+
+/** Writes 16 KB batches to three partitions, each as fast as it acknowledges. The returned function stops and gives the longest wait. */
+async function startLoad() {
+  await createTopic('load', 3)
+  await cluster.waitInSync('load')
+  let isRunning = true
+  let longestMs = 0
+  const records = batchOf(16_000)
+  const writers = (await cluster.partitions('load')).map(async ({ partition, leader }) => {
+    const wire = await connect(cluster.node(leader).port)
+    const body = { acks: -1, timeoutMs: 30_000, topicData: [{ name: 'load', partitionData: [{ index: partition, records }] }] }
+    while (isRunning) {
+      const waitedMs = await timed(() => wire.call('produce', 9, body, timeoutMs))
+      longestMs = Math.max(longestMs, waitedMs)
+    }
+    wire.close()
+  })
+  return async () => {
+    isRunning = false
+    await Promise.all(writers)
+    return longestMs
+  }
+}
+
+/** @param {(partition: { leaderId: number, replicaNodes: number[], isrNodes: number[] }) => boolean} holds */
+function untilEveryPartition(holds) {
+  const body = { topics: topics.map((name) => ({ name })), allowAutoTopicCreation: false }
+  const check = async () =>
+    (await ask(cluster.node(1).port, 'metadata', 12, body, timeoutMs)).topics.every(
+      (it) => it.errorCode === 0 && it.partitions.every(holds),
+    )
+  return until('every partition has the expected state', check, { timeoutMs, everyMs: 250 })
+}
+
+async function measureCreation() {
+  const stopLoad = await startLoad()
+  await phase('creation under load', cluster.nodes, async () => {
+    const createdMs = await timed(async () => {
+      for (const topic of topics) await createTopic(topic, all.filter((it) => it.topic === topic).length)
+    })
+    const openedMs = await timed(() => writeTo(cluster.nodes, probes))
+    return `committed after ${seconds(createdMs)}, writable after ${seconds(createdMs + openedMs)}, longest produce ${seconds(await stopLoad())}`
+  })
+  await phase('first record in every partition', cluster.nodes, async () => {
+    const writtenMs = await timed(async () => {
+      for (let at = 0; at < count; at += partitionsPerProduce) await writeTo(cluster.nodes, all.slice(at, at + partitionsPerProduce))
+    })
+    return `${seconds(writtenMs)}, ${cluster.rssMiB().toFixed(0)} MiB resident in all`
+  })
+}
+
+/** Waits until the ISRs are full and the preferred replicas lead, and then until the nodes have finished the resulting work. */
+async function settle() {
+  await untilEveryPartition((it) => it.isrNodes.length === 3)
+  // One request elects at most 10,000 leaders.
+  for (let elected = 0; elected < count; elected += partitionsPerTopic)
+    await cluster.ask('electLeaders', 2, { electionType: 0, topicPartitions: null, timeoutMs })
+  await untilEveryPartition((it) => it.isrNodes.length === 3 && it.leaderId === it.replicaNodes[0])
+  await writeTo(cluster.nodes, probes)
+  await sleep(2000)
+}
+
+/** @param {string} name @param {Node} node */
+async function measureKill(name, node) {
+  const others = cluster.nodes.filter((it) => it !== node)
+  await phase(`SIGKILL of ${name}`, others, async () => {
+    node.kill('SIGKILL')
+    const failoverMs = await timed(() => writeTo(others, probes))
+    // The stall and the CPU time include the work that follows the first acknowledgements.
+    await sleep(1000)
+    return `failover ${seconds(failoverMs)}`
+  })
+  await node.waitDown()
+  await phase('  restart', others, async () => {
+    const inSyncMs = await timed(() => node.restart().then(() => untilEveryPartition((it) => it.isrNodes.length === 3)))
+    return `in every ISR after ${seconds(inSyncMs)}`
+  })
+}
+
+async function standby() {
+  const active = await cluster.activeController()
+  return cluster.node((active.id % 3) + 1)
+}
+
+async function measureShutdown() {
+  const node = await standby()
+  const others = cluster.nodes.filter((it) => it !== node)
+  await sampleThreads(node)
+  await phase('SIGTERM', others, async () => {
+    node.kill('SIGTERM')
+    const stoppedMs = await timed(() => node.waitDown(timeoutMs))
+    return `exit code ${node.ended?.code} after ${seconds(stoppedMs)}`
+  })
+}
+
+try {
+  process.stdout.write(`${count} partitions of 3 replicas on three nodes\n`)
+  await measureCreation()
+  await sleep(checkpointIntervalMs)
+  for (let round = 0; round < Number(values.rounds); round += 1) {
+    await settle()
+    await measureKill('a node with a standby controller', await standby())
+    await settle()
+    await measureKill('the node with the active controller', await cluster.activeController())
+  }
+  await settle()
+  await measureShutdown()
+  process.stdout.write(`load average ${loadavg()[0]?.toFixed(1)}\n`)
+} catch (error) {
+  process.stderr.write(`${cluster.logTails()}\n`)
+  throw error
+} finally {
+  for (const node of cluster.nodes) node.kill('SIGKILL')
+  await cluster.stop()
+}
+process.exit(0)

@@ -1,0 +1,56 @@
+// Runs the example and the manual's samples of `odradek/testing`. test/node/install runs the samples for Vitest and Jest.
+import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
+import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { before, describe, test } from 'node:test'
+import { promisify } from 'node:util'
+import { samplesOf } from '../../rig/doc-samples.mjs'
+import { root } from '../../rig/peers.mjs'
+import { temporaryDirectory } from '../../rig/processes.mjs'
+
+describe('odradek/testing', { concurrency: 2 }, () => {
+  const project = temporaryDirectory('example')
+
+  before(() => {
+    cpSync(join(root, 'examples', 'testing'), project, { recursive: true, filter: (path) => !path.endsWith('node_modules') })
+    mkdirSync(join(project, 'node_modules'))
+    symlinkSync(root, join(project, 'node_modules', 'odradek'), 'junction')
+    symlinkSync(join(root, 'node_modules', 'kafkajs'), join(project, 'node_modules', 'kafkajs'), 'junction')
+  })
+
+  /** Returns the standard output. @param {string} file */
+  async function run(file) {
+    const options = { cwd: project, env: { ...process.env, NODE_TEST_CONTEXT: undefined }, timeout: 120_000 }
+    const { stdout } = await promisify(execFile)(process.execPath, ['--test-reporter=tap', file], options).catch((error) =>
+      assert.fail(`${error.message}\n${error.stdout}`),
+    )
+    return stdout
+  }
+
+  test('the example passes its tests', async () => {
+    assert.match(await run('billing.test.js'), /^# pass 2$/m)
+  })
+
+  test('the recipes of the guide pass', async () => {
+    writeFileSync(join(project, 'recipes.js'), samplesOf('docs/testing.md', 'Recipes'))
+    assert.match(await run('recipes.js'), /^# pass 6$/m)
+  })
+
+  test('the sample of the README prints its record', async () => {
+    writeFileSync(join(project, 'readme.js'), samplesOf('README.md', 'A cluster inside a test'))
+    assert.match(await run('readme.js'), /^sent to the new leader$/m)
+  })
+
+  test('the guide names every option, method, event type and error code of the type declarations', () => {
+    const kafkaNames = /^export type Kafka\w+Name =(\n {2}\|.*)+/gm
+    const declarations = readFileSync(join(root, 'src', 'testing', 'index.ts'), 'utf8').replace(kafkaNames, '')
+    const names = [...declarations.matchAll(/^ {2}(?:readonly |\| )?'?([\w-]+)'?(?:\??[:(<]|$)/gm)].map(([, name]) => name)
+    assert.ok(names.includes('waitForIsr') && names.includes('isr-changed') && names.includes('TIMEOUT'))
+    const documented = new Set(readFileSync(join(root, 'docs', 'testing.md'), 'utf8').match(/[\w-]+/g))
+    assert.deepEqual(
+      names.filter((name) => !documented.has(name)),
+      [],
+    )
+  })
+})

@@ -1,0 +1,167 @@
+// Bugs in whole brokers: the code between the state machines and the wire, which the smaller simulations do not run.
+const cluster = (seeds, overrides) => ({ simulation: 'cluster', seeds, ...(overrides === undefined ? {} : { overrides }) })
+
+/** Frequent leader changes under constant produce load, and nothing else. */
+const failovers = {
+  faults: ['kill', 'freeze', 'isolate', 'isolateFromController', 'partitionPair'],
+  nodes: 3,
+  classicMembers: 0,
+  consumerMembers: 0,
+  hasAdmin: false,
+  diskDelayMs: 0,
+  healsInTwoSteps: false,
+  faultsMs: 10_000,
+  pauseMsMax: 900,
+}
+const groupFailovers = { ...failovers, classicMembers: 2, consumerMembers: 2, faults: ['kill', 'stop', 'freeze'] }
+/** A follower needs many fetches to catch up. */
+const smallResponses = { ...failovers, partitions: 3, replicaFetchBytes: 800 }
+
+const hosted = 'broker/replicas/hosted-partition.ts'
+const coordinated = 'broker/coordinators/coordinated-partition.ts'
+
+/** @type {readonly import('../mutants.mjs').Mutant[]} */
+export const clusterMutants = [
+  {
+    name: 'a follower truncates to its high watermark on a leader change',
+    history: 'KIP-101: the follower has acknowledged records above its high watermark, and is elected before it fetches them again',
+    rule: 'REP-9',
+    edits: [
+      {
+        file: hosted,
+        find: 'return this.deps.follow(this, effect.leader, effect.epoch)',
+        replace:
+          'this.truncateTo(Math.min(this.replica.highWatermark, this.log.logEndOffset))\nreturn this.deps.follow(this, effect.leader, effect.epoch)',
+      },
+    ],
+    detectors: [cluster(40, failovers)],
+  },
+  {
+    name: 'every epoch ends at the log end offset',
+    history: 'KIP-101: the leader does not report where an earlier epoch ended, so followers keep diverged records',
+    rule: 'REP-3',
+    edits: [{ file: 'log/leader-epoch-cache.ts', find: 'endOffset: next.startOffset }', replace: 'endOffset: logEndOffset }' }],
+    detectors: [cluster(60, failovers)],
+  },
+  {
+    name: 'a follower never truncates',
+    history: 'The previous leader’s uncommitted records stay, and new records are appended after them',
+    rule: 'REP-4',
+    edits: [{ file: 'broker/replicas/fetch-loop.ts', find: '    partition.truncateTo(offset)\n', replace: '' }],
+    detectors: [cluster(60, failovers)],
+  },
+  {
+    name: 'consumers read uncommitted records',
+    history: 'A consumed record disappears after a failover (REP-14)',
+    rule: 'REP-14',
+    edits: [
+      {
+        file: 'broker/api/fetch/fetch-read.ts',
+        find: 'if (isFollower(fetcher)) return hosted.log.logEndOffset',
+        replace: 'if (fetcher.replicaId > -9) return hosted.log.logEndOffset',
+      },
+    ],
+    detectors: [cluster(60, failovers)],
+  },
+  {
+    name: 'a consumer that fetches from a follower reads beyond the high watermark',
+    history: 'KIP-392: a follower has uncommitted records, which a new leader may truncate',
+    rule: 'REP-14',
+    edits: [
+      {
+        file: 'broker/api/fetch/fetch-read.ts',
+        find: 'if (isFollower(fetcher)) return hosted.log.logEndOffset',
+        replace: 'if (isFollower(fetcher) || !hosted.isLeader) return hosted.log.logEndOffset',
+      },
+    ],
+    detectors: [{ test: 'broker/cluster-tests/fetch-from-follower.test.ts' }],
+  },
+  {
+    name: 'a fetch session forgets partitions that did not fit into a response',
+    history: 'Found by power-loss tests on real nodes: a replica stays out of the ISR, or a consumer stalls until new records arrive',
+    rule: 'REP-15',
+    edits: [
+      {
+        file: 'broker/replication/fetch-sessions.ts',
+        find: 'results.filter(({ isLeftOut }) => isLeftOut !== true).map(',
+        replace: 'results.map(',
+      },
+    ],
+    detectors: [cluster(200, smallResponses), { test: 'broker/api/fetch/fetch-read.test.ts' }],
+  },
+  {
+    name: 'an idle follower outside the ISR does not repeat its fetch offset',
+    history:
+      'Found by simulation: a leader learns late that a replica left the ISR and forgets that it caught up, and no later fetch corrects this',
+    rule: 'REP-15',
+    edits: [{ file: 'broker/replicas/fetch-loop.ts', find: '    this.repeatOutOfSync(now)\n', replace: '' }],
+    detectors: [{ test: 'broker/log-dirs/full-disks.test.ts' }],
+  },
+  {
+    name: 'a coordinator serves requests before it has loaded its log',
+    history: 'Bufstream, Jepsen 2024: spurious zero offsets; OffsetFetch reports no committed offset',
+    rule: 'G-3',
+    edits: [
+      {
+        file: 'broker/coordinators/log-loading.ts',
+        find: '  while (next < endOffset) {',
+        replace: '  while (next < endOffset && next < log.logStartOffset) {',
+      },
+    ],
+    detectors: [cluster(40, groupFailovers)],
+  },
+  {
+    name: 'a coordinator serves reads without a lease',
+    history:
+      'A paused broker returns offsets that its successor has replaced (like the stale NATS leader whose lease outlived an election)',
+    rule: 'G-2',
+    edits: [
+      {
+        file: coordinated,
+        find: 'if (this.kind.needsLease(command) && this.options.clock.mono() >= this.options.leaseUntil())',
+        replace: 'if (this.kind.needsLease(command) && this.options.clock.mono() < 0)',
+      },
+    ],
+    detectors: [{ test: 'broker/coordinators/coordinated-partition.test.ts' }],
+  },
+  {
+    name: 'responses are sent in completion order',
+    history: 'The protocol requires request order, so clients match responses to the wrong requests',
+    rule: 'P-4',
+    edits: [
+      {
+        file: 'network/server/connection.ts',
+        find: 'for (let slot = this.slots[0]; slot?.response !== undefined; slot = this.slots[0]) {\n      this.slots.shift()',
+        replace:
+          'for (let slot = this.slots.find((it) => it.response !== undefined); slot !== undefined; slot = this.slots.find((it) => it.response !== undefined)) {\n      this.slots.splice(this.slots.indexOf(slot), 1)',
+      },
+    ],
+    detectors: [{ test: 'network/server/serve.test.ts' }, cluster(10)],
+  },
+  {
+    name: 'a request’s buffer is reused for the next request',
+    history: 'CVE-2026-35554: a pooled buffer is reused while in flight, and records end up in the wrong place',
+    rule: 'H-3',
+    edits: [
+      {
+        file: 'protocol/frame-assembler.ts',
+        find: 'Buffer.from((this.pieces[this.ownPieces] ?? empty).subarray(from))',
+        replace: '(this.pieces[this.ownPieces] ?? empty).subarray(from)',
+      },
+    ],
+    detectors: [{ test: 'protocol/frame-assembler.test.ts' }],
+  },
+  {
+    name: 'the controller’s state depends on a clock',
+    history: 'Replicas of a state machine derive different states from the same log',
+    rule: 'RAFT-9',
+    edits: [
+      {
+        file: 'metadata/partition-image.ts',
+        find: 'partitionEpoch: before.partitionEpoch + 1',
+        replace: 'partitionEpoch: before.partitionEpoch + 1 + (Math.floor(performance.now() * 1000) % 2)',
+      },
+    ],
+    detectors: [{ test: 'controller/state/simulation.test.ts' }, cluster(10)],
+  },
+]

@@ -1,0 +1,117 @@
+// Bugs in durable topics (`flush.messages`), corruption handling and full disks.
+const durable = [
+  { test: 'broker/replicas/durability.test.ts' },
+  { test: 'broker/replicas/group-commit.test.ts' },
+  { test: 'broker/replication/partition-replica.test.ts' },
+]
+const controller = [{ test: 'controller/state/partitions/eligible-leaders.test.ts' }, { test: 'controller/state/brokers/brokers.test.ts' }]
+const full = [{ test: 'broker/log-dirs/full-disks.test.ts' }, { test: 'broker/log-dirs/disk-space-monitor.test.ts' }]
+const corruption = [{ test: 'broker/log-dirs/corruption.test.ts' }]
+
+/** @type {readonly import('../mutants.mjs').Mutant[]} */
+export const durableMutants = [
+  {
+    name: 'the leader acknowledges before its fsync',
+    history: 'NATS, Jepsen 2025: a power loss drops acknowledged records; here in topics with `flush.messages`',
+    rule: 'REP-1',
+    edits: [{ file: 'broker/replication/leadership.ts', find: 'let least = this.durableOffset', replace: 'let least = this.logEndOffset' }],
+    detectors: durable,
+  },
+  {
+    name: 'a follower acknowledges before its fsync',
+    history: 'A fetch offset is an acknowledgement, so the follower claims records that a power loss can drop',
+    rule: 'REP-1',
+    edits: [
+      {
+        file: 'broker/replicas/fetch-loop.ts',
+        find: 'if (!this.fetcher.flushing(this.deps.ports.clock.mono(), topicId, index, leaderEpoch)) return',
+        replace: 'this.fetcher.updatePosition(topicId, index, leaderEpoch, positionOf(partition))\n    return',
+      },
+    ],
+    detectors: durable,
+  },
+  {
+    name: 'corrupt batches are served',
+    history: 'NATS, Jepsen 2025: single bit flips on one of five nodes lost half of all messages, because reads were not verified',
+    rule: 'S-4',
+    edits: [
+      {
+        file: 'log/log-reader.ts',
+        find: "sums.upTo(end) ? epochMismatch(header, start) : 'CRC-32C does not match'",
+        replace: 'epochMismatch(header, start)',
+      },
+    ],
+    detectors: corruption,
+  },
+  {
+    name: 'the last electable replica is dropped because it is corrupt',
+    history: 'Protocol-aware recovery (FAST ’18): one bad sector in the last replica must not cost its intact records',
+    rule: 'REP-1',
+    edits: [
+      {
+        file: 'controller/state/partitions/assign-directories.ts',
+        find: 'const isLast = directory === DIRECTORY_LOST && ![...partition.isr',
+        replace: 'const isLast = broker < 0 && ![...partition.isr',
+      },
+    ],
+    detectors: controller,
+  },
+  {
+    name: 'a corrupt replica stays electable although others are complete',
+    history: 'Its lost records are missing when it is next elected',
+    rule: 'REP-1',
+    edits: [
+      {
+        file: 'controller/state/partitions/assign-directories.ts',
+        find: 'const isLast = directory === DIRECTORY_LOST && ![...partition.isr, ...partition.eligibleLeaderReplicas].some((id) => id !== broker)',
+        replace: 'const isLast = directory === DIRECTORY_LOST',
+      },
+    ],
+    detectors: controller,
+  },
+  {
+    name: 'a replica of a durable topic stays electable after its directory was replaced',
+    history: 'An fsync protected the data on the old disk, and proves nothing about the replacement',
+    rule: 'REP-11',
+    edits: [
+      {
+        file: 'controller/state/brokers/broker-registration.ts',
+        find: 'hasDirectoryOf(state, request, existing, partition) && (all || (flushesFirst && isDurable(state, partition)))',
+        replace: '(hasDirectoryOf(state, request, existing, partition) && all) || (flushesFirst && isDurable(state, partition))',
+      },
+    ],
+    detectors: controller,
+  },
+  {
+    name: 'a follower on a full disk keeps fetching',
+    history: 'It stays in the ISR while the partition is idle, and then blocks the next produce',
+    rule: 'REP-15',
+    edits: [
+      {
+        file: 'broker/replicas/hosted-partition.ts',
+        find: '    if (this.isPaused) this.deps.unfollow(this)\n',
+        replace: '    if (this.isPaused) return\n',
+      },
+      {
+        file: 'broker/replicas/hosted-partition.ts',
+        find: 'if (effect.leader < 0 || this.isPaused || this.isCorrupt)',
+        replace: 'if (effect.leader < 0 || this.isCorrupt)',
+      },
+    ],
+    detectors: full,
+  },
+  {
+    name: 'a follower acknowledges records that its full disk rejected',
+    history: 'A fetch offset is an acknowledgement, so the leader counts records that were never written',
+    rule: 'REP-2',
+    edits: [
+      {
+        file: 'broker/replicas/fetch-loop.ts',
+        find: '    if (error instanceof DiskError) this.deps.onDiskError(partition, error)\n',
+        replace:
+          "    const { log } = partition\n    if (error instanceof DiskError && error.code === 'ENOSPC' && action.type === 'append')\n      return this.fetcher.updatePosition(action.topicId, action.partition, action.leaderEpoch, { ...positionOf(partition), logEndOffset: log.logEndOffset + 1 })\n    if (error instanceof DiskError) this.deps.onDiskError(partition, error)\n",
+      },
+    ],
+    detectors: [...full, { test: 'broker/cluster-tests/produce-and-fetch.test.ts' }],
+  },
+]

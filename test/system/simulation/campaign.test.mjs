@@ -1,0 +1,50 @@
+// Runs `npm run sim -- --kind cluster` over the first ODRADEK_CLUSTERS seeds on all CPUs, and a fifth as many in ZooKeeper mode.
+import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
+import { constants, setPriority } from 'node:os'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { root } from '../../../scripts/prepare.mjs'
+
+const dist = process.env.ODRADEK_DIST ?? join(root, 'dist')
+const seeds = Number(process.env.ODRADEK_CLUSTERS ?? '200')
+
+// Timing-sensitive tests run at the same time, so the simulation processes inherit a low priority.
+setPriority(constants.priority.PRIORITY_LOW)
+
+/** @returns {Promise<{ status: number | null, out: string }>} */
+function simulate(...args) {
+  const child = spawn(process.execPath, [join(root, 'scripts', 'sim.mjs'), '--kind', 'cluster', ...args], {
+    env: { ...process.env, ODRADEK_DIST: dist },
+  })
+  let out = ''
+  child.stdout.on('data', (bytes) => (out += bytes))
+  child.stderr.on('data', (bytes) => (out += bytes))
+  return new Promise((resolve) => child.on('close', (status) => resolve({ status, out })))
+}
+
+test(`${seeds} clusters survive their faults, lose no acknowledged record and recover`, async (t) => {
+  const { status, out } = await simulate('--seeds', String(seeds))
+  t.diagnostic(out.trimEnd().split('\n').at(-1) ?? '')
+  assert.equal(status, 0, out)
+})
+
+test(`${Math.ceil(seeds / 5)} ZooKeeper-mode clusters survive node and ensemble faults`, async (t) => {
+  const { status, out } = await simulate('--quorum', 'zookeeper', '--seeds', String(Math.ceil(seeds / 5)))
+  t.diagnostic(out.trimEnd().split('\n').at(-1) ?? '')
+  assert.equal(status, 0, out)
+})
+
+test('--explain prints a description of the run, a legend and the timeline', async () => {
+  const { status, out } = await simulate('--seed', '1', '--explain')
+  assert.equal(status, 0, out)
+  for (const part of [
+    /^The cluster: \d nodes/m,
+    /^The faults: for /m,
+    /^How to read it/m,
+    / s {2}fault /,
+    /recovered after/,
+    /seed 1 passed/,
+  ])
+    assert.match(out, part)
+})
