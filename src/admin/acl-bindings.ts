@@ -1,5 +1,5 @@
 // ACLs by Kafka's names, and their expansion from a selection such as "producer on these topics".
-import { AdminError } from './admin-error.ts'
+import { AdminError } from '../network/client/admin-error.ts'
 
 /** In each list, the first name has protocol code 2, after UNKNOWN and ANY. */
 export const aclNames = {

@@ -3,8 +3,8 @@ import { ErrorCode } from '../protocol/errors.ts'
 import type { DescribeAclsResponse } from '../protocol/messages/describe-acls.ts'
 import { ANY } from '../network/security/acls/acl-filter.ts'
 import { type AclBinding, type AclFilter, type AclName, aclNames } from './acl-bindings.ts'
-import type { AdminClient } from './admin-client.ts'
-import { AdminError, check } from './admin-error.ts'
+import type { AdminClient } from '../network/client/admin-client.ts'
+import { AdminError, check } from '../network/client/admin-error.ts'
 import { awaitPropagation } from './propagation.ts'
 
 const firstCode = 2

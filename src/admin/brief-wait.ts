@@ -1,6 +1,6 @@
 import type { Millis } from '../base/units.ts'
-import type { AdminClient } from './admin-client.ts'
-import { hasCode } from './admin-error.ts'
+import type { AdminClient } from '../network/client/admin-client.ts'
+import { hasCode } from '../network/client/admin-error.ts'
 
 /** An operator describes topics and groups during an outage too, so a dead broker must not delay the rest for long. */
 const brokerMsMax: Millis = 3_000

@@ -1,7 +1,7 @@
 import type { NodeId } from '../base/units.ts'
 import { apis } from '../protocol/apis.ts'
-import type { AdminClient } from './admin-client.ts'
-import { check } from './admin-error.ts'
+import type { AdminClient } from '../network/client/admin-client.ts'
+import { check } from '../network/client/admin-error.ts'
 
 export interface BrokerDescription {
   readonly id: NodeId

@@ -3,8 +3,8 @@ import { type NodeId, partitionName, type TopicPartition } from '../base/units.t
 import { apis } from '../protocol/apis.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import { type UnreachableBroker, unreachableBrokersOf } from '../protocol/unreachable-brokers.ts'
-import type { AdminClient, RetryOptions } from './admin-client.ts'
-import { check, hasCode } from './admin-error.ts'
+import type { AdminClient, RetryOptions } from '../network/client/admin-client.ts'
+import { check, hasCode } from '../network/client/admin-error.ts'
 import type { LogDirectoryState } from './health/cluster-state.ts'
 
 export interface BrokerLogs {

@@ -1,8 +1,8 @@
 // Maintenance of one broker: moving its leadership away, waiting for it after a restart, and unregistering it.
 import type { NodeId } from '../base/units.ts'
 import { apis } from '../protocol/apis.ts'
-import type { AdminClient } from './admin-client.ts'
-import { AdminError, check, hasCode } from './admin-error.ts'
+import type { AdminClient } from '../network/client/admin-client.ts'
+import { AdminError, check, hasCode } from '../network/client/admin-error.ts'
 import { type BrokerState, type ClusterState, type HealthState, isReassigning, isUp } from './health/cluster-state.ts'
 import { evaluateStop, partitionList, type StopCheck } from './health/evaluate.ts'
 import { probeTimeoutMs, readClusterState } from './health/read-state.ts'

@@ -1,6 +1,6 @@
 import type { Millis, NodeId } from '../base/units.ts'
-import type { AdminClient, RetryOptions } from './admin-client.ts'
-import { AdminError } from './admin-error.ts'
+import type { AdminClient, RetryOptions } from '../network/client/admin-client.ts'
+import { AdminError } from '../network/client/admin-error.ts'
 
 const propagationMsMax: Millis = 2_000
 

@@ -3,9 +3,9 @@ import { type Millis, NO_UUID, type NodeId, type Uuid } from '../base/units.ts'
 import { KRAFT_VERSION } from '../metadata/supported-features.ts'
 import { apis } from '../protocol/apis.ts'
 import type { DescribeQuorumResponse } from '../protocol/messages/describe-quorum.ts'
-import type { AdminClient, RetryOptions } from './admin-client.ts'
-import { AdminError, check, hasCode, onlyResult } from './admin-error.ts'
-import { describeConfigs } from './configs.ts'
+import type { AdminClient, RetryOptions } from '../network/client/admin-client.ts'
+import { AdminError, check, hasCode, onlyResult } from '../network/client/admin-error.ts'
+import { describeConfigs } from '../network/client/configs.ts'
 
 export interface QuorumEndpoint {
   /** The listener name. */

@@ -2,9 +2,9 @@ import { NO_UUID, type NodeId } from '../base/units.ts'
 import { apis } from '../protocol/apis.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import type { MetadataResponse } from '../protocol/messages/metadata.ts'
-import type { AdminClient } from './admin-client.ts'
-import { check, onlyResult } from './admin-error.ts'
-import type { ResourceChanges } from './configs.ts'
+import type { AdminClient } from '../network/client/admin-client.ts'
+import { check, onlyResult } from '../network/client/admin-error.ts'
+import type { ResourceChanges } from '../network/client/configs.ts'
 import { awaitPropagation } from './propagation.ts'
 
 export interface NewTopic {

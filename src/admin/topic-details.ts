@@ -1,11 +1,11 @@
 import { grouped } from '../base/grouped.ts'
 import { type Offset, partitionName } from '../base/units.ts'
-import type { AdminClient } from './admin-client.ts'
-import { hasCode, onlyResult } from './admin-error.ts'
+import type { AdminClient } from '../network/client/admin-client.ts'
+import { hasCode, onlyResult } from '../network/client/admin-error.ts'
 import { briefWait } from './brief-wait.ts'
-import { type ConfigEntry, describeConfigs } from './configs.ts'
+import { type ConfigEntry, describeConfigs } from '../network/client/configs.ts'
 import { describeLogs } from './log-dirs.ts'
-import { earliestTimestamp, latestTimestamp, listOffsets } from './offsets.ts'
+import { earliestTimestamp, latestTimestamp, listOffsets } from '../network/client/offsets.ts'
 import { describeTopics, type PartitionDescription, type TopicDescription } from './topics.ts'
 
 export interface TopicSummary {

@@ -1,5 +1,5 @@
 import { partitionName } from '../base/units.ts'
-import type { AdminClient } from './admin-client.ts'
+import type { AdminClient } from '../network/client/admin-client.ts'
 import { matching, pageOf, type PageQuery, totalOf } from './paging.ts'
 import { leaderSizes, summarizeTopic, type TopicSummary } from './topic-details.ts'
 import { describeTopics, type TopicDescription } from './topics.ts'

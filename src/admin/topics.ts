@@ -1,6 +1,6 @@
 import type { NodeId } from '../base/units.ts'
-import type { AdminClient } from './admin-client.ts'
-import { check } from './admin-error.ts'
+import type { AdminClient } from '../network/client/admin-client.ts'
+import { check } from '../network/client/admin-error.ts'
 
 export interface PartitionDescription {
   readonly partition: number

@@ -3,8 +3,8 @@ import { ErrorCode } from '../protocol/errors.ts'
 import type { AlterUserScramCredentialsRequestDraft } from '../protocol/messages/alter-user-scram-credentials.ts'
 import { scramMechanismOfType, scramMechanismTypes } from '../network/security/sasl/scram-credential.ts'
 import { iterationsMax, iterationsMin, saltPassword, type ScramMechanism } from '../network/security/sasl/scram-keys.ts'
-import type { AdminClient } from './admin-client.ts'
-import { AdminError, check, onlyResult } from './admin-error.ts'
+import type { AdminClient } from '../network/client/admin-client.ts'
+import { AdminError, check, onlyResult } from '../network/client/admin-error.ts'
 import { awaitPropagation } from './propagation.ts'
 
 export interface UserCredential {

@@ -1,8 +1,8 @@
 import type { Millis, NodeId, Uuid } from '../base/units.ts'
 import { apis } from '../protocol/apis.ts'
 import { ErrorCode } from '../protocol/errors.ts'
-import type { AdminClient, Endpoint } from './admin-client.ts'
-import { AdminError, check } from './admin-error.ts'
+import type { AdminClient, Endpoint } from '../network/client/admin-client.ts'
+import { AdminError, check } from '../network/client/admin-error.ts'
 import { describeQuorum, type QuorumDescription, type QuorumEndpoint, quorumType, spareVoters } from './quorum.ts'
 
 /** A checked change of one voter (KIP-853). */

@@ -3,10 +3,10 @@ import { grouped } from '../base/grouped.ts'
 import { type Millis, type NodeId, partitionName, type TopicPartition } from '../base/units.ts'
 import { apis } from '../protocol/apis.ts'
 import { ErrorCode } from '../protocol/errors.ts'
-import type { AdminClient } from './admin-client.ts'
-import { hasCode } from './admin-error.ts'
+import type { AdminClient } from '../network/client/admin-client.ts'
+import { hasCode } from '../network/client/admin-error.ts'
 import { describeLogs } from './log-dirs.ts'
-import { latestTimestamp } from './offsets.ts'
+import { latestTimestamp } from '../network/client/offsets.ts'
 
 /** End offsets and log sizes, by partition name. */
 export interface LogSample {

@@ -1,7 +1,7 @@
 // Users and data for tests of the console on a secured cluster.
 import assert from 'node:assert/strict'
-import { AdminClient } from '../../dist/admin/admin-client.js'
-import { Producer } from '../../dist/admin/records/producer.js'
+import { AdminClient } from '../../dist/network/client/admin-client.js'
+import { Producer } from '../../dist/network/client/records/producer.js'
 import { parseClientProperties } from '../../dist/config/client-security.js'
 import { systemPorts } from '../../dist/node/system/ports.js'
 import { apis } from '../../dist/protocol/apis.js'

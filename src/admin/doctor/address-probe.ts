@@ -10,7 +10,7 @@ import { ResourceType } from '../../metadata/configs-image.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MalformedError } from '../../protocol/reader.ts'
-import { AdminError } from '../admin-error.ts'
+import { AdminError } from '../../network/client/admin-error.ts'
 
 export interface ProbeContext {
   readonly ports: DialerPorts

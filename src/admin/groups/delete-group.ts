@@ -1,7 +1,7 @@
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import type { AdminClient } from '../admin-client.ts'
-import { brokerError, check, onlyResult } from '../admin-error.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { brokerError, check, onlyResult } from '../../network/client/admin-error.ts'
 import { findGroup } from './describe-group.ts'
 
 const activeReason = 'it has active members; stop its consumers first'

@@ -2,8 +2,8 @@ import { grouped } from '../../base/grouped.ts'
 import { parseAssignment } from '../../coordinators/groups/subscriptions/consumer-protocol.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import type { AdminClient } from '../admin-client.ts'
-import { brokerError, check, onlyResult } from '../admin-error.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { brokerError, check, onlyResult } from '../../network/client/admin-error.ts'
 
 export interface GroupMember {
   readonly memberId: string

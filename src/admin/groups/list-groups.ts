@@ -1,7 +1,7 @@
 import type { NodeId } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
-import type { AdminClient, RetryOptions } from '../admin-client.ts'
-import { check } from '../admin-error.ts'
+import type { AdminClient, RetryOptions } from '../../network/client/admin-client.ts'
+import { check } from '../../network/client/admin-error.ts'
 import { briefWait, isUnavailable } from '../brief-wait.ts'
 
 export interface GroupListing {

@@ -4,8 +4,8 @@ import { type Offset, partitionName, type TopicPartition } from '../../base/unit
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { DescribeShareGroupOffsetsResponse } from '../../protocol/messages/describe-share-group-offsets.ts'
-import type { AdminClient } from '../admin-client.ts'
-import { check, onlyResult } from '../admin-error.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { check, onlyResult } from '../../network/client/admin-error.ts'
 import { groupErrorCodes } from './describe-group.ts'
 
 export interface ShareOffset extends TopicPartition {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { batchOf, createTopic, produceRaw } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
-import { AdminClient } from '../admin-client.ts'
+import { AdminClient } from '../../network/client/admin-client.ts'
 import { checkMigration } from './check.ts'
 
 async function checked(world: ClusterWorld) {

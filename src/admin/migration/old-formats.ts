@@ -3,9 +3,9 @@ import { type NodeId, type Offset, partitionName, type TopicPartition } from '..
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { MAGIC, magicAtByte } from '../../protocol/records/batch-header.ts'
-import type { AdminClient } from '../admin-client.ts'
-import { AdminError } from '../admin-error.ts'
-import { earliestTimestamp, listOffsets } from '../offsets.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { AdminError } from '../../network/client/admin-error.ts'
+import { earliestTimestamp, listOffsets } from '../../network/client/offsets.ts'
 import type { MigrationFinding } from './findings.ts'
 import { listing } from './topic-findings.ts'
 

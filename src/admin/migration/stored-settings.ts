@@ -3,8 +3,8 @@ import { ResourceType } from '../../config/alter.ts'
 import { ConfigSource } from '../../config/effective.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import type { AdminClient, Endpoint } from '../admin-client.ts'
-import { check, onlyResult } from '../admin-error.ts'
+import type { AdminClient, Endpoint } from '../../network/client/admin-client.ts'
+import { check, onlyResult } from '../../network/client/admin-error.ts'
 
 /** A null value is hidden. Kafka hides passwords, and every key that it does not define itself, such as `super.users`. */
 export type Settings = ReadonlyMap<string, string | null>

@@ -3,7 +3,7 @@
 import { jsonSyntaxProblem } from '../../base/json.ts'
 import { type NodeId, partitionName, type TopicPartition } from '../../base/units.ts'
 import { sharedHost } from '../../metadata/hosts.ts'
-import { AdminError } from '../admin-error.ts'
+import { AdminError } from '../../network/client/admin-error.ts'
 import { type ClusterState, isReassigning, isUp, type PartitionState } from '../health/cluster-state.ts'
 import { added, hostLookup, type Move, type Plan, type PlannedBroker, summarize } from './planner.ts'
 

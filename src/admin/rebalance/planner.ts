@@ -9,7 +9,7 @@
 // A fenced or cordoned broker gets no replica, and keeps its own unless it is excluded. A partition without a leader cannot be copied.
 import { grouped } from '../../base/grouped.ts'
 import { type NodeId, partitionName, type TopicPartition } from '../../base/units.ts'
-import { AdminError } from '../admin-error.ts'
+import { AdminError } from '../../network/client/admin-error.ts'
 import { balance, type Item } from './balancer.ts'
 
 export interface PlannedBroker {

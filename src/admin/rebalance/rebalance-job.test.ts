@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate as settle } from 'node:timers/promises'
-import type { AdminClient } from '../admin-client.ts'
-import { AdminError } from '../admin-error.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { AdminError } from '../../network/client/admin-error.ts'
 import { jobMsMax, outageMsMax, RebalanceJob } from './rebalance-job.ts'
 import type { Finished, followMoves } from './rebalance.ts'
 

@@ -4,8 +4,8 @@
 // running → finished | cancelled | failed. At most one job runs, and a new one replaces it. Only a running job has a client or a timer.
 import type { Log } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
-import type { AdminClient } from '../admin-client.ts'
-import { hasCode } from '../admin-error.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { hasCode } from '../../network/client/admin-error.ts'
 import { followMoves, type Started } from './rebalance.ts'
 
 export interface JobStatus {

@@ -1,7 +1,7 @@
 // Plans, starts, follows and cancels a rebalance. The cluster holds all state, so each step may be run by another process.
 import { type Millis, type NodeId, partitionName, type TopicPartition } from '../../base/units.ts'
-import type { AdminClient } from '../admin-client.ts'
-import { AdminError } from '../admin-error.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { AdminError } from '../../network/client/admin-error.ts'
 import { type ClusterState, isReassigning, isUp } from '../health/cluster-state.ts'
 import { describeLogs } from '../log-dirs.ts'
 import { describeTopics } from '../topics.ts'

@@ -7,8 +7,8 @@
 import { grouped } from '../../base/grouped.ts'
 import type { NodeId, TopicPartition } from '../../base/units.ts'
 import { configValueBytesMax } from '../../config/alter.ts'
-import { AdminError } from '../admin-error.ts'
-import type { ResourceChanges } from '../configs.ts'
+import { AdminError } from '../../network/client/admin-error.ts'
+import type { ResourceChanges } from '../../network/client/configs.ts'
 import { added } from './planner.ts'
 
 export const sides = ['leader', 'follower'] as const

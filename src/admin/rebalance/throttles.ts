@@ -1,9 +1,9 @@
 // Reads and writes the replication throttles of a rebalance. throttle-changes.ts describes how they differ from the operator's.
 import type { NodeId, TopicPartition } from '../../base/units.ts'
-import type { AdminClient } from '../admin-client.ts'
-import { hasCode } from '../admin-error.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { hasCode } from '../../network/client/admin-error.ts'
 import { describeCluster } from '../cluster.ts'
-import { alterConfigs, describeConfigs } from '../configs.ts'
+import { alterConfigs, describeConfigs } from '../../network/client/configs.ts'
 import { describeTopics } from '../topics.ts'
 import { electPreferredLeaders, listReassignments, nameOf } from './reassignments.ts'
 import {

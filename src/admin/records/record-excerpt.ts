@@ -1,5 +1,5 @@
 import { utf8TextOf } from './record-json.ts'
-import type { ConsumedRecord } from './topic-record.ts'
+import type { ConsumedRecord } from '../../network/client/records/topic-record.ts'
 
 /** The start of a key or value. */
 export interface BytesExcerpt {

@@ -1,6 +1,6 @@
 import { jsonObjectOf, jsonSyntaxProblem } from '../../base/json.ts'
 import { jsonChildren } from '../../base/json-source.ts'
-import { type ConsumedRecord, InvalidRecordError, type RawHeader, type RecordToProduce } from './topic-record.ts'
+import { type ConsumedRecord, InvalidRecordError, type RawHeader, type RecordToProduce } from '../../network/client/records/topic-record.ts'
 
 /** A string for valid UTF-8, and base64 for any other bytes. */
 export type JsonBytes = string | { readonly base64: string }

@@ -4,8 +4,8 @@ import fc from 'fast-check'
 import { DecompressedTooLargeError } from '../../protocol/compression/outcomes.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { readBatchHeader } from '../../protocol/records/batch-header.ts'
-import { batchRecords } from './batch-records.ts'
-import { murmur2 } from './partitioner.ts'
+import { batchRecords } from '../../network/client/records/batch-records.ts'
+import { murmur2 } from '../../network/client/records/partitioner.ts'
 import { parseJsonRecord, recordToJson } from './record-json.ts'
 
 const stepsOf = (bytes: Buffer, bytesMax = 2 ** 30) => [

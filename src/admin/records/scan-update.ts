@@ -1,5 +1,5 @@
 import type { Offset } from '../../base/units.ts'
-import { AdminError } from '../admin-error.ts'
+import { AdminError } from '../../network/client/admin-error.ts'
 import type { RecordExcerpt } from './record-excerpt.ts'
 import type { ReadWarning } from './topic-reader.ts'
 

@@ -1,5 +1,5 @@
 import type { Pause } from '../../protocol/compression/work-budget.ts'
-import type { ConsumedRecord } from './topic-record.ts'
+import type { ConsumedRecord } from '../../network/client/records/topic-record.ts'
 
 const chunkBytes = 65_536
 /** The longest UTF-8 form of one UTF-16 code unit. */

@@ -1,12 +1,12 @@
 import { TimeSlices } from '../../base/time-slices.ts'
 import type { Offset, TopicPartition } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import type { AdminClient } from '../admin-client.ts'
-import { type AdminError, brokerError } from '../admin-error.ts'
-import { listOffsets } from '../offsets.ts'
-import { Fetcher, type OffsetRange } from './fetcher.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { type AdminError, brokerError } from '../../network/client/admin-error.ts'
+import { listOffsets } from '../../network/client/offsets.ts'
+import { Fetcher, type OffsetRange } from '../../network/client/records/fetcher.ts'
 import { containsText } from './text-filter.ts'
-import { type ConsumedRecord, contentBytes } from './topic-record.ts'
+import { type ConsumedRecord, contentBytes } from '../../network/client/records/topic-record.ts'
 
 export interface TopicReaderOptions {
   readonly topic: string

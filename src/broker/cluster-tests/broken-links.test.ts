@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { AdminClient } from '../../admin/admin-client.ts'
+import { AdminClient } from '../../network/client/admin-client.ts'
 import { evaluateHealth } from '../../admin/health/evaluate.ts'
 import { readHealthState } from '../../admin/health/read-state.ts'
 import { IncidentFold } from '../../admin/history/fold.ts'

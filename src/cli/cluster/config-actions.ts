@@ -6,7 +6,7 @@ import {
   type ConfigSource,
   describeConfigs,
   resourceLabel,
-} from '../../admin/configs.ts'
+} from '../../network/client/configs.ts'
 import { closestName } from '../../base/spelling.ts'
 import { changeLines, deletionsOf, settingsOf } from './config-changes.ts'
 import { CommandError, type Context, usageError } from './context.ts'

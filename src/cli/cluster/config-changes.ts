@@ -1,5 +1,5 @@
 // Configuration changes as the `topic` and `config` commands take and report them.
-import { type ConfigChange, type ResourceChanges, resourceLabel } from '../../admin/configs.ts'
+import { type ConfigChange, type ResourceChanges, resourceLabel } from '../../network/client/configs.ts'
 import { usageError } from './context.ts'
 
 /** Parses `name=value` arguments. The value may contain `=` and `,`; brackets around it, which kafka-configs.sh needs, are removed. */

@@ -1,10 +1,10 @@
-import { AdminError } from '../../admin/admin-error.ts'
+import { AdminError } from '../../network/client/admin-error.ts'
 import { deleteGroup } from '../../admin/groups/delete-group.ts'
 import { describeGroup, type GroupMember } from '../../admin/groups/describe-group.ts'
 import { groupLag, type PartitionLag } from '../../admin/groups/group-lag.ts'
 import { listGroups } from '../../admin/groups/list-groups.ts'
 import { applyReset, planReset, type ResetTarget, type TopicSelection } from '../../admin/groups/reset-offsets.ts'
-import type { Position } from '../../admin/records/positions.ts'
+import type { Position } from '../../network/client/records/positions.ts'
 import { type Context, usageError } from './context.ts'
 import { counted, table } from './output.ts'
 

@@ -1,4 +1,4 @@
-import { hasCode } from '../../admin/admin-error.ts'
+import { hasCode } from '../../network/client/admin-error.ts'
 import type { HealthState } from '../../admin/health/cluster-state.ts'
 import { evaluateStop, partitionList } from '../../admin/health/evaluate.ts'
 import { readClusterState, readHealthState, readQuorum, waitForVoterFetches } from '../../admin/health/read-state.ts'

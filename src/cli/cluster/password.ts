@@ -1,6 +1,6 @@
 import { createReadStream } from 'node:fs'
 import { addAbortSignal, type Readable } from 'node:stream'
-import { AdminError } from '../../admin/admin-error.ts'
+import { AdminError } from '../../network/client/admin-error.ts'
 import { decodeText } from '../../node/text-encoding.ts'
 import { type Context, usageError } from './context.ts'
 import { escapeText } from './output.ts'

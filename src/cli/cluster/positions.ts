@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from 'commander'
-import type { Position } from '../../admin/records/positions.ts'
+import type { Position } from '../../network/client/records/positions.ts'
 import type { Millis, Timestamp } from '../../base/units.ts'
 
 const unitMs: Readonly<Record<string, Millis>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 }

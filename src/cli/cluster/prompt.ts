@@ -1,5 +1,5 @@
 import { createInterface } from 'node:readline'
-import { AdminError } from '../../admin/admin-error.ts'
+import { AdminError } from '../../network/client/admin-error.ts'
 import type { Terminal } from './terminal.ts'
 
 /** Reads one line from the terminal. Rejects with CANCELLED on Ctrl-C or the end of input. */

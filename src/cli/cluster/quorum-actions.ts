@@ -1,5 +1,5 @@
 import { addressOf } from '../../base/address.ts'
-import type { Endpoint } from '../../admin/admin-client.ts'
+import type { Endpoint } from '../../network/client/admin-client.ts'
 import { describeQuorum, type QuorumReplica, quorumType } from '../../admin/quorum.ts'
 import { addVoter, type NewVoter, planAddVoter, planRemoveVoter, removeVoter, type VoterChange } from '../../admin/voters.ts'
 import type { Millis, NodeId } from '../../base/units.ts'

@@ -1,5 +1,5 @@
 import { readFile, writeFile } from 'node:fs/promises'
-import { hasCode } from '../../admin/admin-error.ts'
+import { hasCode } from '../../network/client/admin-error.ts'
 import type { ClusterState } from '../../admin/health/cluster-state.ts'
 import { partitionList } from '../../admin/health/evaluate.ts'
 import { readClusterState } from '../../admin/health/read-state.ts'

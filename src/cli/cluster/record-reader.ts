@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer'
 import { parseJsonRecord } from '../../admin/records/record-json.ts'
-import { InvalidRecordError, type RawHeader, type RecordToProduce } from '../../admin/records/topic-record.ts'
+import { InvalidRecordError, type RawHeader, type RecordToProduce } from '../../network/client/records/topic-record.ts'
 import { withoutByteOrderMark } from '../../node/text-encoding.ts'
 import { usageError } from './context.ts'
 import { JsonSplitter } from './json-splitter.ts'

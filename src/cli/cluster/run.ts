@@ -1,4 +1,4 @@
-import { AdminError, hasCode } from '../../admin/admin-error.ts'
+import { AdminError, hasCode } from '../../network/client/admin-error.ts'
 import { plaintext } from '../../config/plaintext.ts'
 import { exitCodes, StartProblem } from '../../node/exit-codes.ts'
 import { type ClusterFlags, defaultBootstrap } from './command.ts'

@@ -1,5 +1,5 @@
-import { hasCode } from '../../admin/admin-error.ts'
-import { alterConfigs } from '../../admin/configs.ts'
+import { hasCode } from '../../network/client/admin-error.ts'
+import { alterConfigs } from '../../network/client/configs.ts'
 import { createPartitions, createTopic, deleteTopic } from '../../admin/topic-changes.ts'
 import { describeTopicDetails, summarizeTopic } from '../../admin/topic-details.ts'
 import { describeTopics, type TopicDescription } from '../../admin/topics.ts'

@@ -1,4 +1,4 @@
-import { hasCode } from '../../admin/admin-error.ts'
+import { hasCode } from '../../network/client/admin-error.ts'
 import type { Millis } from '../../base/units.ts'
 import type { Context } from './context.ts'
 

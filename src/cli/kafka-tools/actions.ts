@@ -1,6 +1,6 @@
 // Runs the translated tools. Their output has the format of Kafka's tools, because scripts search it.
-import type { AdminClient } from '../../admin/admin-client.ts'
-import { check, hasCode } from '../../admin/admin-error.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { check, hasCode } from '../../network/client/admin-error.ts'
 import { describeCluster } from '../../admin/cluster.ts'
 import type { Millis } from '../../base/units.ts'
 import { apiByKey, apis } from '../../protocol/apis.ts'

@@ -1,7 +1,7 @@
 // kafka-topics.
-import type { AdminClient } from '../../admin/admin-client.ts'
-import { hasCode } from '../../admin/admin-error.ts'
-import { describeConfigs } from '../../admin/configs.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { hasCode } from '../../network/client/admin-error.ts'
+import { describeConfigs } from '../../network/client/configs.ts'
 import { createPartitions, createTopic, deleteTopic } from '../../admin/topic-changes.ts'
 import { describeTopics, type TopicDescription } from '../../admin/topics.ts'
 import { CommandError, usageError } from '../cluster/context.ts'

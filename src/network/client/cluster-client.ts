@@ -16,7 +16,7 @@ import { iterationsMin, saltPassword, type ScramMechanism } from '../security/sa
 import { Connections, type Endpoint } from './connections.ts'
 import { withDialer } from './dialer.ts'
 import { PeerError, type PeerPorts, type RequestOptions } from './peer.ts'
-import { VisibleBatches } from './visible-batches.ts'
+import { VisibleBatches } from './records/visible-batches.ts'
 
 /** A broker returned an error that is not retriable, or that persisted until the timeout. */
 export class ApiError extends Error {

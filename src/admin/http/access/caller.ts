@@ -1,4 +1,4 @@
-import type { AdminClient } from '../../admin-client.ts'
+import type { AdminClient } from '../../../network/client/admin-client.ts'
 import type { Millis } from '../../../base/units.ts'
 import type { Operation, Resource } from '../../../network/security/acls/acl.ts'
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { AdminError } from '../../admin-error.ts'
+import { AdminError } from '../../../network/client/admin-error.ts'
 import { consoleListenerOf } from '../../../config/console-configs.ts'
 import { parseServerConfig } from '../../../config/parse-server-config.ts'
 import type { ServerConfig } from '../../../config/server-config.ts'

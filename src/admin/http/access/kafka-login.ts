@@ -1,4 +1,4 @@
-import { AdminClient, type Endpoint } from '../../admin-client.ts'
+import { AdminClient, type Endpoint } from '../../../network/client/admin-client.ts'
 import { jsonObjectOf } from '../../../base/json.ts'
 import type { Ports } from '../../../base/ports.ts'
 import type { Millis } from '../../../base/units.ts'

@@ -1,4 +1,4 @@
-import { AdminError } from '../../admin-error.ts'
+import { AdminError } from '../../../network/client/admin-error.ts'
 import type { Clock, Log } from '../../../base/ports.ts'
 import { sleep } from '../../../base/time-slices.ts'
 import type { Millis } from '../../../base/units.ts'

@@ -1,5 +1,5 @@
-import type { AdminClient } from '../../admin-client.ts'
-import { AdminError, hasCode } from '../../admin-error.ts'
+import type { AdminClient } from '../../../network/client/admin-client.ts'
+import { AdminError, hasCode } from '../../../network/client/admin-error.ts'
 import { type BrokerLogs, describeLogs } from '../../log-dirs.ts'
 import { describeQuorum, type QuorumDescription, spareVoters } from '../../quorum.ts'
 import { assert } from '../../../base/assert.ts'

@@ -1,7 +1,7 @@
 // The interfaces between the routes and the node that serves them.
 import type { HttpBindings } from '@hono/node-server'
 import type { Context } from 'hono'
-import type { AdminClient } from '../../admin-client.ts'
+import type { AdminClient } from '../../../network/client/admin-client.ts'
 import type { Ports } from '../../../base/ports.ts'
 import type { BrokerNode } from '../../../broker/broker-node.ts'
 import type { ServerConfig } from '../../../config/server-config.ts'

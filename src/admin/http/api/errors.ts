@@ -1,5 +1,5 @@
 import * as v from 'valibot'
-import { AdminError, type AdminErrorCode } from '../../admin-error.ts'
+import { AdminError, type AdminErrorCode } from '../../../network/client/admin-error.ts'
 import type { Log } from '../../../base/ports.ts'
 import { AccessError } from '../access/access-error.ts'
 

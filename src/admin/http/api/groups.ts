@@ -1,6 +1,6 @@
 import * as v from 'valibot'
-import type { AdminClient } from '../../admin-client.ts'
-import { AdminError } from '../../admin-error.ts'
+import type { AdminClient } from '../../../network/client/admin-client.ts'
+import { AdminError } from '../../../network/client/admin-error.ts'
 import { deleteGroup } from '../../groups/delete-group.ts'
 import { describeGroup } from '../../groups/describe-group.ts'
 import { committedOffsets, groupLag } from '../../groups/group-lag.ts'

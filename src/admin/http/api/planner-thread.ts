@@ -1,6 +1,6 @@
 // The entry point of the thread that computes one rebalance plan.
 import { parentPort, workerData } from 'node:worker_threads'
-import { AdminError, type AdminErrorCode } from '../../admin-error.ts'
+import { AdminError, type AdminErrorCode } from '../../../network/client/admin-error.ts'
 import type { ClusterState } from '../../health/cluster-state.ts'
 import type { Plan } from '../../rebalance/planner.ts'
 import { planFor, type RebalanceScope } from '../../rebalance/rebalance.ts'

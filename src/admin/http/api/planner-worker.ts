@@ -1,7 +1,7 @@
 // Computes rebalance plans in a worker thread, because a plan for 10,000 partitions would block the broker's event loop for too long.
 import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
-import { AdminError } from '../../admin-error.ts'
+import { AdminError } from '../../../network/client/admin-error.ts'
 import type { Plan } from '../../rebalance/planner.ts'
 import type { PlannerInput, PlannerOutput } from './planner-thread.ts'
 

@@ -1,6 +1,6 @@
 // Plans a rebalance, and starts, reports, throttles and cancels reassignments.
 import * as v from 'valibot'
-import { hasCode } from '../../admin-error.ts'
+import { hasCode } from '../../../network/client/admin-error.ts'
 import { type ClusterState, isUp } from '../../health/cluster-state.ts'
 import { readClusterState } from '../../health/read-state.ts'
 import { formatPlanFile, remainingPlan } from '../../rebalance/plan-file.ts'

@@ -1,6 +1,6 @@
 // Live throughput: the writes of the whole cluster, and the exact client traffic of this broker.
 import * as v from 'valibot'
-import { AdminError } from '../../admin-error.ts'
+import { AdminError } from '../../../network/client/admin-error.ts'
 import { type LogSample, sampleLogs, writeRates } from '../../write-rates.ts'
 import { grouped } from '../../../base/grouped.ts'
 import type { Millis, NodeId } from '../../../base/units.ts'

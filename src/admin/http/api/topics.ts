@@ -1,5 +1,5 @@
 import * as v from 'valibot'
-import { describeConfigs } from '../../configs.ts'
+import { describeConfigs } from '../../../network/client/configs.ts'
 import { describeTopicDetails } from '../../topic-details.ts'
 import { listTopicPage, topicSortKeys } from '../../topic-page.ts'
 import { pageParams } from './paging.ts'

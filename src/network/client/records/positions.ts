@@ -1,5 +1,5 @@
-import { type Offset, partitionName, type Timestamp, type TopicPartition } from '../../base/units.ts'
-import { ErrorCode } from '../../protocol/errors.ts'
+import { type Offset, partitionName, type Timestamp, type TopicPartition } from '../../../base/units.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
 import type { AdminClient } from '../admin-client.ts'
 import { AdminError, brokerError, check, onlyResult } from '../admin-error.ts'
 import { earliestTimestamp, latestTimestamp, listOffsets } from '../offsets.ts'

@@ -1,4 +1,4 @@
-import { ErrorCode, errorName, type ErrorName } from '../protocol/errors.ts'
+import { ErrorCode, errorName, type ErrorName } from '../../protocol/errors.ts'
 
 /** Kafka's error name if a broker returned the error; otherwise a cause on the client's side. */
 export type AdminErrorCode =

@@ -1,7 +1,7 @@
-import { addressOf } from '../base/address.ts'
-import type { Endpoint } from '../network/client/connections.ts'
-import type { PeerError } from '../network/client/peer-error.ts'
-import type { SecurityProtocol } from '../config/listeners.ts'
+import { addressOf } from '../../base/address.ts'
+import type { Endpoint } from './connections.ts'
+import type { PeerError } from './peer-error.ts'
+import type { SecurityProtocol } from '../../config/listeners.ts'
 import { AdminError } from './admin-error.ts'
 
 /** A PeerError's message, without the address and the API name that precede the cause. */

@@ -1,7 +1,7 @@
-import { grouped } from '../base/grouped.ts'
-import type { NodeId } from '../base/units.ts'
-import { apis } from '../protocol/apis.ts'
-import { ErrorCode } from '../protocol/errors.ts'
+import { grouped } from '../../base/grouped.ts'
+import type { NodeId } from '../../base/units.ts'
+import { apis } from '../../protocol/apis.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
 import type { AdminClient } from './admin-client.ts'
 import { AdminError, check } from './admin-error.ts'
 

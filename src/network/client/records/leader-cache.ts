@@ -1,7 +1,7 @@
-import { type Millis, NO_NODE, type TopicPartition } from '../../base/units.ts'
-import { ErrorCode } from '../../protocol/errors.ts'
-import { isFromIsolatedBroker } from '../../protocol/isolated-broker.ts'
-import type { MetadataResponse } from '../../protocol/messages/metadata.ts'
+import { type Millis, NO_NODE, type TopicPartition } from '../../../base/units.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { isFromIsolatedBroker } from '../../../protocol/isolated-broker.ts'
+import type { MetadataResponse } from '../../../protocol/messages/metadata.ts'
 import type { AdminClient, RetryOptions } from '../admin-client.ts'
 import { hasCode } from '../admin-error.ts'
 

@@ -1,7 +1,7 @@
-import { grouped } from '../base/grouped.ts'
-import type { Offset, TopicPartition } from '../base/units.ts'
-import { apis } from '../protocol/apis.ts'
-import { ErrorCode, errorName, type ErrorName } from '../protocol/errors.ts'
+import { grouped } from '../../base/grouped.ts'
+import type { Offset, TopicPartition } from '../../base/units.ts'
+import { apis } from '../../protocol/apis.ts'
+import { ErrorCode, errorName, type ErrorName } from '../../protocol/errors.ts'
 import type { AdminClient, RetryOptions } from './admin-client.ts'
 
 export const earliestTimestamp = -2
