@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '../../base/prng.ts'
 import { remainingPlan } from './plan-file.ts'
-import { type PlannedBroker, type PlannedPartition, planRebalance } from './planner.ts'
+import { type PlannedBroker, type PlannedPartition, planRebalance } from '../../controller/state/balancer/planner.ts'
 import { planReplicationFactor } from './replication-factor.ts'
 
 const hostOf = (id: number): number => id % 1000

@@ -5,7 +5,7 @@ import { type NodeId, partitionName, type TopicPartition } from '../../base/unit
 import { sharedHost } from '../../metadata/hosts.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { type ClusterState, isReassigning, isUp, type PartitionState } from '../health/cluster-state.ts'
-import { added, hostLookup, type Move, type Plan, type PlannedBroker, summarize } from './planner.ts'
+import { added, hostLookup, type Move, type Plan, type PlannedBroker, summarize } from '../../controller/state/balancer/planner.ts'
 
 export interface SavedMove extends TopicPartition {
   /** Null in a file of Kafka's tool. */

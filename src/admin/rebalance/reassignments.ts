@@ -6,7 +6,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import type { AdminClient, RetryOptions } from '../../network/client/admin-client.ts'
 import { type AdminError, brokerError, check } from '../../network/client/admin-error.ts'
 import { partitionsByTopic } from '../log-dirs.ts'
-import { byPartition } from './planner.ts'
+import { byPartition } from '../../controller/state/balancer/planner.ts'
 
 export interface Reassignment extends TopicPartition {
   /** The target replicas, and those that are being removed. */

@@ -6,7 +6,7 @@ import { type ClusterState, isReassigning, isUp } from '../health/cluster-state.
 import { describeLogs } from '../log-dirs.ts'
 import { describeTopics } from '../topics.ts'
 import { plannedBrokers, targetOf } from './plan-file.ts'
-import { added, type Plan, type PlanOptions, planRebalance } from './planner.ts'
+import { added, type Plan, PlanError, type PlanOptions, planRebalance } from '../../controller/state/balancer/planner.ts'
 import { electPreferredLeaders, listReassignments, nameOf, reassign, type Reassignment } from './reassignments.ts'
 import type { Copy, ThrottleEntry } from './throttle-changes.ts'
 import { applySteps, maybeReleaseThrottles, prepareThrottle, type Released } from './throttles.ts'
@@ -60,7 +60,11 @@ export function planFor(state: ClusterState, scope: RebalanceScope): Plan {
     throw new AdminError('REASSIGNMENT_IN_PROGRESS', `Cannot plan while reassignments are in progress (${moving} left). ${remedy}`)
   }
   const partitions = state.partitions.filter((it) => topics?.includes(it.topic) ?? true)
-  return planRebalance(plannedBrokers(state), partitions, scope)
+  try {
+    return planRebalance(plannedBrokers(state), partitions, scope)
+  } catch (error) {
+    throw error instanceof PlanError ? new AdminError(error.code, error.message) : error
+  }
 }
 
 export function requireBroker({ brokers }: ClusterState, id: NodeId): void {

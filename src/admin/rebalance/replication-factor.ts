@@ -1,7 +1,15 @@
 import type { NodeId } from '../../base/units.ts'
 import { sharedHost } from '../../metadata/hosts.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
-import { added, hostLookup, type Move, type Plan, type PlannedBroker, type PlannedPartition, summarize } from './planner.ts'
+import {
+  added,
+  hostLookup,
+  type Move,
+  type Plan,
+  type PlannedBroker,
+  type PlannedPartition,
+  summarize,
+} from '../../controller/state/balancer/planner.ts'
 
 type Partition = PlannedPartition & { readonly isr: readonly NodeId[] }
 

@@ -9,7 +9,7 @@ import type { NodeId, TopicPartition } from '../../base/units.ts'
 import { configValueBytesMax } from '../../config/alter.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import type { ResourceChanges } from '../../network/client/configs.ts'
-import { added } from './planner.ts'
+import { added } from '../../controller/state/balancer/planner.ts'
 
 export const sides = ['leader', 'follower'] as const
 export type Side = (typeof sides)[number]

@@ -4,7 +4,7 @@ import type { ClusterState } from '../../admin/health/cluster-state.ts'
 import { partitionList } from '../../admin/health/evaluate.ts'
 import { readClusterState } from '../../admin/health/read-state.ts'
 import { formatPlanFile, parsePlanFile, remainingPlan } from '../../admin/rebalance/plan-file.ts'
-import { added, type Plan } from '../../admin/rebalance/planner.ts'
+import { added, type Plan } from '../../controller/state/balancer/planner.ts'
 import { electPreferredLeaders, listReassignments, nameOf } from '../../admin/rebalance/reassignments.ts'
 import {
   cancelMoves,

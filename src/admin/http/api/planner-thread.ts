@@ -2,7 +2,7 @@
 import { parentPort, workerData } from 'node:worker_threads'
 import { AdminError, type AdminErrorCode } from '../../../network/client/admin-error.ts'
 import type { ClusterState } from '../../health/cluster-state.ts'
-import type { Plan } from '../../rebalance/planner.ts'
+import type { Plan } from '../../../controller/state/balancer/planner.ts'
 import { planFor, type RebalanceScope } from '../../rebalance/rebalance.ts'
 
 export interface PlannerInput {

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 import { AdminError } from '../../../network/client/admin-error.ts'
-import type { Plan } from '../../rebalance/planner.ts'
+import type { Plan } from '../../../controller/state/balancer/planner.ts'
 import type { PlannerInput, PlannerOutput } from './planner-thread.ts'
 
 /** Plans that run or wait in one process. Each holds a copy of the cluster's state. */

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Prng } from '../../base/prng.ts'
+import { Prng } from '../../../base/prng.ts'
 import { added, type Plan, type PlannedBroker, type PlannedPartition, planRebalance } from './planner.ts'
 
 const broker = (id: number, rack: string | null = null): PlannedBroker => ({ id, rack, isUp: true, isCordoned: false })

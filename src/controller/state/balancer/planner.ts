@@ -7,9 +7,9 @@
 // 5. Brokers are the preferred leader of equally many partitions, with as few changes as possible. This copies nothing.
 //
 // A fenced or cordoned broker gets no replica, and keeps its own unless it is excluded. A partition without a leader cannot be copied.
-import { grouped } from '../../base/grouped.ts'
-import { type NodeId, partitionName, type TopicPartition } from '../../base/units.ts'
-import { AdminError } from '../../network/client/admin-error.ts'
+import { grouped } from '../../../base/grouped.ts'
+import { type NodeId, partitionName, type TopicPartition } from '../../../base/units.ts'
+import type { ErrorName } from '../../../protocol/errors.ts'
 import { balance, type Item } from './balancer.ts'
 
 export interface PlannedBroker {
@@ -55,6 +55,16 @@ export interface Plan {
   readonly replicasToCopy: number
   readonly bytesToCopy: number
   readonly brokers: readonly (PlannedBroker & { readonly before: BrokerLoad; readonly after: BrokerLoad })[]
+}
+
+/** No plan meets the first goal. The message says what the operator can do. */
+export class PlanError extends Error {
+  override readonly name = 'PlanError'
+  readonly code: ErrorName
+  constructor(code: ErrorName, message: string) {
+    super(message)
+    this.code = code
+  }
 }
 
 interface Placement extends Item {
@@ -133,7 +143,7 @@ function loads(partitions: readonly PlannedPartition[], replicasOf: (it: Planned
 function requireRacks(targets: readonly PlannedBroker[]): void {
   const without = targets.filter((it) => it.rack === null).map((it) => it.id)
   if (without.length === 0 || without.length === targets.length) return
-  throw new AdminError(
+  throw new PlanError(
     'INVALID_REPLICA_ASSIGNMENT',
     `Only some brokers have a rack. Set broker.rack on broker ${without.join(', ')}, or pass --disable-rack-aware.`,
   )
@@ -227,11 +237,11 @@ function cannotLeave(
   broker: NodeId,
   hasTarget: boolean,
   sharesHosts: boolean,
-): AdminError {
+): PlanError {
   const start = `Cannot move ${partitionName(topic, partition)} off broker ${broker}`
   if (hasTarget)
-    return new AdminError('LEADER_NOT_AVAILABLE', `${start}: the partition has no leader to copy from. Start one of its replicas.`)
-  return new AdminError(
+    return new PlanError('LEADER_NOT_AVAILABLE', `${start}: the partition has no leader to copy from. Start one of its replicas.`)
+  return new PlanError(
     'INVALID_REPLICATION_FACTOR',
     `${start}: its replication factor is ${replicas.length}, and too few other brokers are running and not cordoned. ` +
       `${sharesHosts ? 'Two replicas never share a host. Add a host' : 'Add a broker'}, or lower the replication factor.`,

@@ -7,8 +7,8 @@
 // Invariant: no assignment with the same loads has fewer moves, so the graph has no negative cycle. The caller starts every item at its own
 // minimum, and a shift along a shortest path keeps the invariant. The result is final when no path lowers the load difference of its ends,
 // and no path saves a move while it exchanges their loads.
-import { assert } from '../../base/assert.ts'
-import type { NodeId } from '../../base/units.ts'
+import { assert } from '../../../base/assert.ts'
+import type { NodeId } from '../../../base/units.ts'
 
 export interface Item {
   readonly topic: string
