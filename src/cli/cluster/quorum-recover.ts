@@ -15,7 +15,8 @@ export interface RecoverFlags {
   readonly excludeBroker: readonly NodeId[]
 }
 
-const comparison = 'The most complete controller has the highest last epoch and, among those, the highest log end offset.'
+const comparison =
+  'The most complete controller has the highest last epoch and, among those, the highest log end offset. Do not choose by time.'
 
 export async function recover(context: Context, { config: file, fromEnv, inspect, excludeBroker }: RecoverFlags): Promise<void> {
   if (file === undefined && !fromEnv) throw usageError("Pass the controller's configuration with --config FILE or --from-env.")

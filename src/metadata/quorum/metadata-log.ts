@@ -129,6 +129,12 @@ export class MetadataLog {
     this.snapshots = snapshots.filter((snapshot) => snapshot.offset >= start.offset)
     this.end = disk.logEndOffset
     const epochs = await this.readAll(disk, start, latest?.offset ?? 0)
+    // After the same crash, a diverged log can be longer than the snapshot.
+    if (latest !== null && start.offset < latest.offset && epochs.every(({ epoch }) => epoch < latest.epoch)) {
+      disk.truncateFullyAndStartAt(latest.offset)
+      this.batches = []
+      return this.load(disk, snapshots)
+    }
     this.flushNow()
     return { start, endOffset: this.end, epochs, latestSnapshot: latest }
   }

@@ -7,10 +7,13 @@ import { newRecord } from '../../new-record.ts'
 import { recoveryGaps, recoveryOffsetKey, recoveryOffsetOf } from '../../quorum-recovery.ts'
 import { ELR_VERSION } from '../../supported-features.ts'
 import { apis } from '../../../protocol/apis.ts'
-import { createTopic, requestMs, textsOf } from '../../../sim/cluster-requests.ts'
+import { ask, createTopic, requestMs, textsOf } from '../../../sim/cluster-requests.ts'
 import { ClusterWorld, type LogLine } from '../../../sim/cluster-world.ts'
 import { MemoryDisk } from '../../../sim/memory-disk.ts'
+import { durablePointFileName } from '../durable-point.ts'
 import { QuorumStorage } from '../quorum-storage.ts'
+import { encodeSnapshot, snapshotFileName } from '../snapshot-file.ts'
+import { latestSnapshotId } from '../stored-batches.ts'
 import { recoverQuorum } from './recover.ts'
 import { recoveredImage } from './recovered-records.ts'
 import { readStoredMetadata } from './stored-metadata.ts'
@@ -37,6 +40,13 @@ function recover(world: ClusterWorld, disk: MemoryDisk, excludedBrokers: readonl
   const { directoryId } = parseMetaProperties(world.node(1).disk.readSmall('/metadata/meta.properties').toString())
   const voter = { id: 1, directoryId, endpoints: [{ name: 'CONTROLLER', ...world.controllerEndpoint(1) }] }
   return recoverQuorum({ clock: world.clock, disk }, readStoredMetadata(disk, directory), { directory, voter, excludedBrokers })
+}
+
+function openLog(world: ClusterWorld, disk: MemoryDisk) {
+  const options = { nodeId: 1, clusterId: 'c', directoryId: 'd', voters: [], directory: '/metadata', listenerName: 'CONTROLLER' }
+  const events = { onPersisted: () => {}, onError: () => assert.fail() }
+  const storage = new QuorumStorage({ clock: world.clock, disk, log: { write: () => {} } }, options, events)
+  return world.run(storage.open())
 }
 
 function filesOf(disk: MemoryDisk, path: string): Map<string, Buffer> {
@@ -169,10 +179,7 @@ test('after a power loss at any step, the log opens as the old quorum or the new
         backups.map((name) => filesOf(disk, `/metadata/${name}`)),
         [files],
       )
-    const options = { nodeId: 1, clusterId: 'c', directoryId: 'd', voters: [], directory: '/metadata', listenerName: 'CONTROLLER' }
-    const events = { onPersisted: () => {}, onError: () => assert.fail() }
-    const storage = new QuorumStorage({ clock: world.clock, disk, log: { write: () => {} } }, options, events)
-    assert.equal((await world.run(storage.open())).endOffset, after.endOffset)
+    assert.equal((await openLog(world, disk)).endOffset, after.endOffset)
     disk.kill()
     await world.clock.advance(1)
     await recover(world, disk)
@@ -192,4 +199,51 @@ test('a torn tail is ignored, and corruption below the durable point is refused'
   bytes.writeUInt8(bytes.readUInt8(70) ^ 1, 70)
   disk.replaceSmallSync(segment, bytes)
   assert.throws(() => readStoredMetadata(disk, directory), /is corrupt at offset 0: CRC-32C mismatch/)
+})
+
+test('corruption in a log from Kafka, which has no durable point, is reported as lost records', async () => {
+  const world = await startWorld()
+  const disk = diskWith(filesOf(world.node(1).disk, directory))
+  disk.remove(`${directory}/${durablePointFileName}`)
+  assert.equal(readStoredMetadata(disk, directory).hasLostRecords, false)
+  const bytes = Buffer.from(disk.readSmall(segment))
+  disk.replaceSmallSync(segment, bytes.fill(0xff, bytes.length >> 1, (bytes.length >> 1) + 100))
+  assert.equal(readStoredMetadata(disk, directory).hasLostRecords, true)
+})
+
+test('neither a clean shutdown nor a recovery makes the last record look newer', async () => {
+  const world = await startWorld()
+  for (const id of [2, 3]) world.kill(id)
+  await world.clock.advance(3000)
+  const { disk } = world.node(1)
+  const { lastWrittenAt, endOffset } = readStoredMetadata(disk, directory)
+  await world.stop(1, 60_000)
+  assert.equal(latestSnapshotId(disk, directory)?.offset, endOffset)
+  assert.equal(readStoredMetadata(disk, directory).lastWrittenAt, lastWrittenAt)
+  await world.run(recover(world, disk))
+  assert.equal(readStoredMetadata(disk, directory).lastWrittenAt, lastWrittenAt)
+})
+
+test('after a power loss on all brokers, an unclean election passes over the excluded former leader', async () => {
+  const world = await startWorld()
+  const stale = world.leaderOf('t', 0)
+  for (const id of [1, 2, 3]) world.kill(id, true)
+  await world.run(recover(world, world.node(1).disk, [stale]))
+  await world.startAll(30_000)
+  assert.equal(world.leaderOf('t', 0), -1)
+  await ask(world, 1, apis.electLeaders, { electionType: 1, topicPartitions: null, timeoutMs: requestMs })
+  assert.ok(![-1, stale].includes(world.leaderOf('t', 0)))
+})
+
+test('after a crash while installing a snapshot, the longer log that it replaces is never replayed on top of it', async () => {
+  const world = await startWorld()
+  const early = readStoredMetadata(world.node(1).disk, directory)
+  await createTopic(world, 'diverged', 1)
+  const disk = diskWith(filesOf(world.node(1).disk, directory))
+  const id = { offset: early.endOffset, epoch: early.lastEpoch + 1 }
+  const snapshot = encodeSnapshot({ id, lastContainedTimestamp: 0, writtenAt: 0, batches: [] })
+  disk.replaceSmallSync(`${directory}/${snapshotFileName(id)}`, Buffer.concat([...snapshot]))
+  assert.throws(() => readStoredMetadata(disk, directory), /epoch \d+ follows epoch/)
+  assert.deepEqual(await openLog(world, disk), { start: id, endOffset: id.offset, epochs: [], latestSnapshot: id })
+  assert.equal(readStoredMetadata(disk, directory).endOffset, id.offset)
 })

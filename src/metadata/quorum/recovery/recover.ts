@@ -62,7 +62,7 @@ export async function recoverQuorum(
   const backup = backUp(disk, directory, now)
   writeState(dynamicVoters ?? [])
   const voters = new VoterSet([{ ...voter, kraftVersions: supportedKraftVersions }])
-  const content = { id, lastContainedTimestamp: now, writtenAt: now, voters, batches }
+  const content = { id, lastContainedTimestamp: stored.lastWrittenAt, writtenAt: now, voters, batches }
   await writeSnapshotFile(disk, directory, content, { yieldSlice: () => Promise.resolve(), onSyncFailed: () => {} })
   writeState([voter.id])
   const { point } = DurablePoint.open(disk, directory)

@@ -46,7 +46,10 @@ export function remainingCandidates({ isr, eligibleLeaderReplicas }: PartitionIm
 function recoveredPartition(before: PartitionImage, excluded: readonly NodeId[], hasElr: boolean): PartitionImage {
   const remaining = remainingCandidates(before, excluded)
   const candidates = remaining.length > 0 ? remaining : remainingCandidates(before, [])
-  const lastKnownElr = before.leader === NO_NODE || excluded.includes(before.leader) ? before.lastKnownElr : [before.leader]
+  // An unclean election tries this broker first, and then the replicas in their order, excluded or not.
+  const lastKnownElr = [before.leader, ...before.lastKnownElr, ...remaining]
+    .filter((id) => id !== NO_NODE && !excluded.includes(id))
+    .slice(0, 1)
   return {
     ...before,
     ...(hasElr ? { isr: [], eligibleLeaderReplicas: candidates, lastKnownElr } : { isr: candidates }),

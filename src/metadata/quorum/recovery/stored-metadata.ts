@@ -3,6 +3,8 @@ import type { Epoch, Offset, Timestamp } from '../../../base/units.ts'
 import { ClusterImage } from '../../image.ts'
 import { newRecord } from '../../new-record.ts'
 import { decodeRecord } from '../../record-frame.ts'
+import { decode } from '../../../protocol/codec.ts'
+import { snapshotHeaderRecord } from '../../../protocol/messages/control-records.ts'
 import { MalformedError } from '../../../protocol/reader.ts'
 import type { VoterSet } from '../../raft/voters.ts'
 import { readDurablePoint } from '../durable-point.ts'
@@ -18,12 +20,14 @@ export interface StoredMetadata {
   readonly image: ClusterImage
   readonly lastEpoch: Epoch
   readonly endOffset: Offset
-  /** The time of the last record, or of the snapshot if no record follows it. */
+  /** The epoch of the last record that is not a control record, or of the snapshot if no such record follows it. */
+  readonly lastDataEpoch: Epoch
+  /** When the leader appended the last record. A snapshot's own time says nothing, because every clean shutdown writes one. */
   readonly lastWrittenAt: Timestamp
   /** Null for a static quorum. */
   readonly voters: VoterSet | null
   readonly quorumState: StoredQuorumState
-  /** The controller discarded a corrupt log, and has not fetched all of it again. */
+  /** The log is or was corrupt, and may lack records that this controller acknowledged. */
   readonly hasLostRecords: boolean
 }
 
@@ -31,7 +35,7 @@ export interface StoredMetadata {
 export function readStoredMetadata(disk: Disk, directory: string): StoredMetadata {
   const replay = new Replay(disk, directory)
   const point = readDurablePoint(disk, directory)
-  let problem = 'the log ends early'
+  let problem: string | null = null
   try {
     readStoredBatches(disk, directory, (bytes) => {
       for (const batch of batchesIn(bytes)) replay.onBatch(batch)
@@ -40,19 +44,22 @@ export function readStoredMetadata(disk: Disk, directory: string): StoredMetadat
     if (!(error instanceof MalformedError)) throw error
     problem = error.message
   }
-  const { image, lastEpoch, endOffset, lastWrittenAt, voters } = replay
-  if (replay.isInSnapshot) throw new MetadataLogError(`The latest snapshot in ${directory} is corrupt: ${problem}`)
+  const { image, lastEpoch, lastDataEpoch, endOffset, lastWrittenAt, voters } = replay
+  if (replay.isInSnapshot) throw new MetadataLogError(`The latest snapshot in ${directory} is corrupt: ${problem ?? 'it has no footer'}`)
   // Bad bytes above the durable point are a torn write, which was never acknowledged.
   if (endOffset < (point?.offset ?? 0) || replay.isInBatch)
-    throw new MetadataLogError(`The metadata log in ${directory} is corrupt at offset ${endOffset}: ${problem}`)
+    throw new MetadataLogError(`The metadata log in ${directory} is corrupt at offset ${endOffset}: ${problem ?? 'the log ends early'}`)
   if (image.inTransaction) image.apply(newRecord('abortTransaction', image.metadataVersion, { reason: 'Quorum recovery' }))
   const quorumState = readQuorumState(disk, directory)
-  return { image, lastEpoch, endOffset, lastWrittenAt, voters, quorumState, hasLostRecords: point === null || point.loss !== null }
+  // A log from Kafka has no durable point, so bad bytes anywhere in it may hide acknowledged records.
+  const hasLostRecords = point === null || point.loss !== null || (point.offset === 0 && problem !== null)
+  return { image, lastEpoch, lastDataEpoch, endOffset, lastWrittenAt, voters, quorumState, hasLostRecords }
 }
 
 class Replay {
   readonly image = new ClusterImage()
   lastEpoch: Epoch
+  lastDataEpoch: Epoch = 0
   endOffset: Offset
   lastWrittenAt: Timestamp = -1
   voters: VoterSet | null = null
@@ -73,14 +80,20 @@ class Replay {
     this.isInBatch = true
     if (!this.isInSnapshot && header.baseOffset !== this.endOffset)
       throw new MalformedError(`the next batch starts at offset ${header.baseOffset}`)
+    if (!this.isInSnapshot && header.leaderEpoch < this.lastEpoch)
+      throw new MalformedError(`epoch ${header.leaderEpoch} follows epoch ${this.lastEpoch}`)
     // The first leader copies the records of a bootstrap checkpoint into the log.
     const isBootstrap = this.isInSnapshot && this.endOffset === 0
     if (!isBootstrap) for (const value of eachValueOf(batch)) this.image.apply(decodeRecord(value))
     this.image.takeChanges()
     this.voters = votersRecordsOf(batch).at(-1)?.voters ?? this.voters
-    this.lastWrittenAt = header.maxTimestamp
-    if (this.isInSnapshot) this.isInSnapshot = !controlRecordsOf(batch).some(({ type }) => type === controlType.snapshotFooter)
+    const [control] = controlRecordsOf(batch)
+    if (control === undefined) this.lastDataEpoch = header.leaderEpoch
+    if (control?.type === controlType.snapshotHeader)
+      this.lastWrittenAt = decode(snapshotHeaderRecord, 0, control.value).lastContainedLogTimestamp
+    if (this.isInSnapshot) this.isInSnapshot = control?.type !== controlType.snapshotFooter
     else {
+      this.lastWrittenAt = header.maxTimestamp
       this.lastEpoch = header.leaderEpoch
       this.endOffset = header.lastOffset + 1
     }
