@@ -16,6 +16,7 @@ const selfExplanatoryErrors: ReadonlySet<string> = new Set([
   'ZooKeeperSettingError',
   'NoStoppedClusterError',
   'MigrationTargetError',
+  'MetadataLogError',
   'ZnodeError',
 ])
 

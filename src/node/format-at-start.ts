@@ -1,12 +1,10 @@
-import { dirname } from 'node:path'
 import type { Disk, Ports } from '../base/ports.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { DirectoryIdentity } from '../log/checkpoints.ts'
 import { parsePartitionName } from '../log/directory-names.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
 import { hasDynamicQuorum } from './initial-controllers.ts'
-import { directoriesOf, isOnDeadDisk, readIdentity } from './log-directories.ts'
-import { lockExistingDirectories } from './migration/node-directories.ts'
+import { createDurably, directoriesOf, isOnDeadDisk, lockExistingDirectories, readIdentity } from './log-directories.ts'
 import { formatStorage } from './storage-format.ts'
 
 export interface ClusterIdSource {
@@ -100,12 +98,4 @@ function checkEmpty(disk: Disk, directory: string): void {
     `${directory} is not formatted, but holds the log ${found}. Restore its meta.properties, or correct log.dirs. ` +
       "If the logs belong to this node, run 'odradek storage format --ignore-formatted' with its cluster id.",
   )
-}
-
-function createDurably(disk: Disk, directory: string): void {
-  const parent = dirname(directory)
-  if (disk.exists(directory) || parent === directory) return
-  createDurably(disk, parent)
-  disk.makeDirectory(directory)
-  disk.syncDirectoryNow(parent)
 }

@@ -1,4 +1,4 @@
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { type Disk, DiskError, isDeadDisk } from '../base/ports.ts'
 import { burstPartitionsMin } from '../broker/replicas/open-queue.ts'
 import { shellQuoted } from '../base/shell-quoted.ts'
@@ -136,4 +136,28 @@ export function isLargeCleanStart(disk: Disk, { logDirs }: ServerConfig): boolea
     if (error instanceof DiskError) return false
     throw error
   }
+}
+
+/** Locks the existing directories, and returns the function that unlocks them. @throws StartProblem if one is in use */
+export function lockExistingDirectories(disk: Disk, config: ServerConfig): () => void {
+  const held: { release(): void }[] = []
+  const release = (): void => {
+    for (const lock of held) lock.release()
+  }
+  try {
+    lockDirectories((path) => disk.exists(dirname(path)) && void held.push(disk.lock(path)), config)
+  } catch (error) {
+    release()
+    throw error
+  }
+  return release
+}
+
+/** Creates a directory and its missing parents, so that they survive a power loss. Throws DiskError. */
+export function createDurably(disk: Disk, directory: string): void {
+  const parent = dirname(directory)
+  if (disk.exists(directory) || parent === directory) return
+  createDurably(disk, parent)
+  disk.makeDirectory(directory)
+  disk.syncDirectoryNow(parent)
 }

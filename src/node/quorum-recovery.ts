@@ -15,8 +15,7 @@ import { partitionsOf, remainingCandidates } from '../metadata/quorum/recovery/r
 import { readStoredMetadata, type StoredMetadata } from '../metadata/quorum/recovery/stored-metadata.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
 import { checkFeatureLevels } from './feature-check.ts'
-import { checkDirectories, type Identities } from './log-directories.ts'
-import { lockExistingDirectories } from './migration/node-directories.ts'
+import { checkDirectories, type Identities, lockExistingDirectories } from './log-directories.ts'
 import { environmentName, loadServerConfig } from './server-properties.ts'
 import { type ServerArguments, sourcesOf } from './server-sources.ts'
 

@@ -1,26 +1,25 @@
-import { dirname, join } from 'node:path'
-import type { Ports } from '../../base/ports.ts'
+import { join } from 'node:path'
+import type { Disk, Ports } from '../../base/ports.ts'
 import { hasAuthorizer } from '../../config/authorizer-configs.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { cleanShutdownName } from '../../log/checkpoints.ts'
 import { yieldToEventLoop } from '../../base/time-slices.ts'
 import { encodeRecord } from '../../metadata/record-frame.ts'
-import { metadataTopic } from '../../metadata/quorum/metadata-log.ts'
 import { snapshotFileName, writeSnapshotFile } from '../../metadata/quorum/snapshot-file.ts'
 import { readStoppedCluster, type StoppedCluster } from '../../metadata/zookeeper/quorum/stopped-cluster.ts'
 import { exitCodes, StartProblem } from '../exit-codes.ts'
+import { createDurably, lockExistingDirectories } from '../log-directories.ts'
 import { type EnsembleAddress, hasChroot, withEnsemble } from './ensemble.ts'
 import {
   readNodeDirectories,
   foreignDirectoryProblems,
-  lockExistingDirectories,
   isKraftNode,
   switchMode,
   type NodeDirectory,
   markCleanShutdown,
+  metadataLogOf,
 } from './node-directories.ts'
 import { partitionProblems } from './partitions.ts'
-import { unenforcedIn } from './unenforced.ts'
 
 export interface MigrationOptions {
   /** The node's KRaft configuration. */
@@ -51,15 +50,20 @@ export async function fromZooKeeper(ports: Ports, options: FromZooKeeperOptions,
   const release = lockExistingDirectories(ports.disk, config)
   try {
     const directories = readNodeDirectories(ports.disk, config)
-    if (isKraftNode(directories)) return print(`Node ${config.nodeId} already belongs to a KRaft cluster. There is nothing to do.`)
+    const needsSnapshot = config.processRoles.includes('controller') && !hasOpenedMetadataLog(ports.disk, metadataLogOf(config))
+    if (isKraftNode(directories) && !needsSnapshot)
+      return print(`Node ${config.nodeId} already belongs to a KRaft cluster. There is nothing to do.`)
     if (!(await hasChroot(ports, ensemble)))
       throw new StartProblem(exitCodes.failed, `The chroot of ${ensemble.connect} does not exist. Check --zookeeper.`)
     const cluster = await withEnsemble(ports, ensemble, readStoppedCluster)
     describe(cluster, print)
     const obstacles = [...cluster.obstacles, ...localObstacles(ports, config, directories, cluster)]
-    const unenforced = unenforcedIn(cluster.records, hasAuthorizer(config))
-    printUnenforced(unenforced, print)
-    if (unenforced.length > 0 && cluster.kind === 'Apache Kafka' && !acceptUnenforced)
+    const unenforcedAcls = hasAuthorizer(config) ? 0 : cluster.records.filter((it) => it.type === 'accessControlEntry').length
+    if (unenforcedAcls > 0) {
+      print('Migrated, but not enforced:')
+      print(`  ${unenforcedAcls} access control entries: all clients may perform all operations, because authorizer.class.name is not set`)
+    }
+    if (unenforcedAcls > 0 && cluster.kind === 'Apache Kafka' && !acceptUnenforced)
       obstacles.push(
         'The protections listed above will not be enforced. Set authorizer.class.name, or pass --accept-unenforced to migrate anyway.',
       )
@@ -80,10 +84,9 @@ function describe({ kind, clusterId, records, position, leftOut }: StoppedCluste
   for (const it of leftOut) print(`  ${it}`)
 }
 
-function printUnenforced(unenforced: readonly string[], print: (line: string) => void): void {
-  if (unenforced.length === 0) return
-  print('Migrated, but not enforced:')
-  for (const it of unenforced) print(`  ${it}`)
+/** A controller that has run has segments beside its snapshots. Until then, its snapshot may be missing or from a cancelled migration. */
+function hasOpenedMetadataLog(disk: Disk, directory: string): boolean {
+  return disk.exists(directory) && disk.list(directory).some((name) => !name.includes('.checkpoint'))
 }
 
 function localObstacles(
@@ -114,10 +117,10 @@ export async function writeKraftState(
   print: (line: string) => void,
 ): Promise<void> {
   const { disk } = ports
-  for (const { path, mode } of directories) if (mode === 'new') createDurably(ports, path)
+  for (const { path, mode } of directories) if (mode === 'new') createDurably(disk, path)
   if (config.processRoles.includes('controller')) {
     print('Writing the metadata.')
-    await writeMetadata(ports, join(config.metadataLogDir, `${metadataTopic}-0`), cluster)
+    await writeMetadata(ports, metadataLogOf(config), cluster)
   }
   if (cluster.kind === 'Apache Kafka') markCleanShutdown(disk, directories)
   print('Updating meta.properties.')
@@ -131,18 +134,12 @@ export async function writeKraftState(
   )
 }
 
-function createDurably({ disk }: Pick<Ports, 'disk'>, path: string): void {
-  if (disk.exists(path)) return
-  createDurably({ disk }, dirname(path))
-  disk.makeDirectory(path)
-  disk.syncDirectoryNow(dirname(path))
-}
-
 /** Replaces the directory. Any content is left over from an earlier KRaft cluster or an earlier attempt. */
 async function writeMetadata({ disk, clock }: Pick<Ports, 'disk' | 'clock'>, directory: string, cluster: StoppedCluster): Promise<void> {
   const { position, timestamp, records } = cluster
-  disk.removeTree(directory)
-  createDurably({ disk }, directory)
+  createDurably(disk, directory)
+  // An interrupted second run must not leave a migrated controller without its snapshot.
+  for (const name of disk.list(directory)) if (name !== snapshotFileName(position)) disk.removeTree(join(directory, name))
   disk.restrictAccess(directory)
   const content = { id: position, lastContainedTimestamp: timestamp, writtenAt: timestamp, batches: [records.map(encodeRecord)] }
   await writeSnapshotFile(disk, directory, content, { yieldSlice: () => yieldToEventLoop(clock), onSyncFailed: () => {} })

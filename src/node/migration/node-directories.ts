@@ -1,4 +1,4 @@
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import type { Disk, Entropy } from '../../base/ports.ts'
 import type { NodeId, Offset, Uuid } from '../../base/units.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
@@ -10,9 +10,10 @@ import {
   parseCleanShutdown,
   parseMetaPropertiesV0,
 } from '../../log/checkpoints.ts'
+import { metadataTopic } from '../../metadata/quorum/metadata-log.ts'
 import { MIGRATED_BROKER_EPOCH } from '../../metadata/zookeeper/znodes/kafka/cluster.ts'
 import { exitCodes, StartProblem } from '../exit-codes.ts'
-import { directoriesOf, lockDirectories, metaPropertiesName, readIdentity } from '../log-directories.ts'
+import { directoriesOf, metaPropertiesName, readIdentity } from '../log-directories.ts'
 
 const runningName = '.odradek_running'
 
@@ -35,6 +36,10 @@ export function readNodeDirectories(disk: Disk, config: ServerConfig): readonly 
   })
 }
 
+export function metadataLogOf(config: ServerConfig): string {
+  return join(config.metadataLogDir, `${metadataTopic}-0`)
+}
+
 function earlierIdentity(disk: Disk, path: string) {
   try {
     return disk.exists(path) ? parseMetaPropertiesV0(disk.readSmall(path).toString()) : null
@@ -52,21 +57,6 @@ export function foreignDirectoryProblems(directories: readonly NodeDirectory[], 
       `${it.path} belongs to node ${it.nodeId} of cluster ${it.clusterId}, not to node ${nodeId} of cluster ${clusterId}. Check log.dirs.`,
     ]
   })
-}
-
-/** Locks the existing directories, and returns the function that unlocks them. @throws StartProblem if one is in use */
-export function lockExistingDirectories(disk: Disk, config: ServerConfig): () => void {
-  const held: { release(): void }[] = []
-  const release = (): void => {
-    for (const lock of held) lock.release()
-  }
-  try {
-    lockDirectories((path) => disk.exists(dirname(path)) && void held.push(disk.lock(path)), config)
-  } catch (error) {
-    release()
-    throw error
-  }
-  return release
 }
 
 /** Whether all formatted directories are in KRaft mode. A node whose migration was interrupted has not run since. */

@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { abbreviated } from '../../admin/abbreviated.ts'
 import type { Disk } from '../../base/ports.ts'
 import { type NodeId, partitionName, type Uuid } from '../../base/units.ts'
 import { CheckpointError, parsePartitionMetadata } from '../../log/checkpoints.ts'
@@ -6,13 +7,10 @@ import { parsePartitionName } from '../../log/directory-names.ts'
 import type { MetadataRecord } from '../../metadata/record-types.ts'
 import { MAGIC, magicAtByte } from '../../protocol/records/batch-header.ts'
 
-/** A message lists this many partitions by name, and counts the rest. */
-const listedMax = 5
-
 /**
  * Compares the partitions in a broker's log directories with the metadata, and returns one message per kind of problem:
  *
- * - An ISR member's replica is missing, or belongs to another topic of the same name.
+ * - A replica in the ISR or ELR is missing, or belongs to another topic of the same name. With ELR, a stopped cluster has empty ISRs.
  * - Batches are older than magic 2 (Kafka 0.11), which is not supported. Checking each segment's first batch is enough, because the format
  *   version never decreases.
  */
@@ -25,7 +23,7 @@ export function partitionProblems(
   const topics = new Map(records.flatMap((it) => (it.type === 'topic' ? [[it.message.topicId, it.message.name] as const] : [])))
   const wanted = new Map<string, Uuid>()
   for (const { type, message } of records)
-    if (type === 'partition' && message.isr.includes(broker))
+    if (type === 'partition' && [...message.isr, ...(message.eligibleLeaderReplicas ?? [])].includes(broker))
       wanted.set(partitionName(topics.get(message.topicId) ?? '', message.partitionId), message.topicId)
   const others: string[] = []
   const old: string[] = []
@@ -42,7 +40,7 @@ export function partitionProblems(
     }
   }
   return [
-    ...problem(wanted.keys(), 'have this broker in their ISR, but are missing from log.dirs. Check that log.dirs is complete.'),
+    ...problem(wanted.keys(), 'have this broker in their ISR or ELR, but are missing from log.dirs. Check that log.dirs is complete.'),
     ...problem(others, 'have a topic id that differs from the metadata.'),
     ...problem(
       old,
@@ -53,9 +51,7 @@ export function partitionProblems(
 
 function problem(partitions: Iterable<string>, what: string): readonly string[] {
   const names = [...partitions]
-  if (names.length === 0) return []
-  const more = names.length > listedMax ? `, and ${names.length - listedMax} more` : ''
-  return [`Some partitions ${what} Affected: ${names.slice(0, listedMax).join(', ')}${more}.`]
+  return names.length === 0 ? [] : [`Some partitions ${what} Affected: ${abbreviated(names)}.`]
 }
 
 function topicIdOf(disk: Disk, path: string): Uuid | null {

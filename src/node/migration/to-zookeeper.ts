@@ -1,9 +1,9 @@
-import type { Ports } from '../../base/ports.ts'
+import type { Disk, Ports } from '../../base/ports.ts'
 import { sleep } from '../../base/time-slices.ts'
 import type { Millis } from '../../base/units.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { DirectoryIdentity } from '../../log/checkpoints.ts'
-import { hasKRaftAdvanced } from '../../metadata/zookeeper/quorum/kraft-progress.ts'
+import { readStoredMetadata } from '../../metadata/quorum/recovery/stored-metadata.ts'
 import { MigrationQuorum } from '../../metadata/zookeeper/quorum/migration-quorum.ts'
 import {
   type ClusterToWrite,
@@ -14,12 +14,13 @@ import {
 } from '../../metadata/zookeeper/quorum/write-cluster.ts'
 import { type ZooKeeper, ZooKeeperError } from '../../metadata/zookeeper/client/zookeeper.ts'
 import { exitCodes, StartProblem } from '../exit-codes.ts'
-import { type EnsembleAddress, hasChroot, withEnsemble } from './ensemble.ts'
+import { lockExistingDirectories } from '../log-directories.ts'
+import { hasChroot, withEnsemble } from './ensemble.ts'
 import type { MigrationOptions } from './from-zookeeper.ts'
 import {
   readNodeDirectories,
   foreignDirectoryProblems,
-  lockExistingDirectories,
+  metadataLogOf,
   lastBrokerEpoch,
   switchMode,
   type NodeDirectory,
@@ -31,7 +32,7 @@ const pollIntervalMs: Millis = 250
  * Migrates one node of a stopped KRaft cluster to ZooKeeper mode. It runs on all nodes at the same time: the controllers elect a leader,
  * the leader writes the committed metadata to the ensemble in one commit, and then each node rewrites its `meta.properties`. A crash before
  * that leaves the node unmigrated, and the command can be run again.
- * Rejects with StartProblem, MigrationTargetError, ForeignEnsembleError, ZnodeError, NetworkError, DiskError.
+ * Rejects with StartProblem, MigrationTargetError, ForeignEnsembleError, ZnodeError, MetadataLogError, NetworkError, DiskError.
  */
 export async function toZooKeeper(ports: Ports, options: MigrationOptions, print: (line: string) => void): Promise<void> {
   const { config, ensemble, check } = options
@@ -45,14 +46,20 @@ export async function toZooKeeper(ports: Ports, options: MigrationOptions, print
     if (own?.mode !== 'KRaft')
       throw new StartProblem(exitCodes.directory, `${own?.path ?? ''} does not belong to a KRaft cluster. Nothing was changed.`)
     const owner = { clusterId: own.clusterId, nodeId: own.nodeId, directoryId: own.directoryId }
-    const obstacles = foreignDirectoryProblems(directories, own.clusterId, config.nodeId)
+    const obstacles = [
+      ...foreignDirectoryProblems(directories, own.clusterId, config.nodeId),
+      ...directories.filter((it) => it.mode === 'new').map((it) => `${it.path} is not formatted. Check its mount and log.dirs.`),
+    ]
     if (obstacles.length > 0) throw new StartProblem(exitCodes.directory, ['Nothing was changed:', ...obstacles].join('\n  '))
-    if (check) return await dryRun(ports, ensemble, owner, print)
-    await withEnsemble(ports, ensemble, async (zk) => {
-      const before = await readMigrationMarker(zk, own.clusterId)
-      if (before === null) await exportMetadata(ports, config, owner, zk, print)
-      else await rejectStaleEnsemble(ports, config, owner, directories, before)
-    })
+    // Connecting creates a missing chroot, which a dry run must not do.
+    if (!check || (await hasChroot(ports, ensemble))) {
+      await withEnsemble(ports, ensemble, async (zk) => {
+        const marker = await readMigrationMarker(zk, own.clusterId)
+        if (marker !== null) rejectStaleEnsemble(ports.disk, config, directories, marker)
+        else if (!check) await exportMetadata(ports, config, owner, zk, print)
+      })
+    }
+    if (check) return print('The migration is possible. Nothing was changed.')
     print('Updating meta.properties.')
     switchMode('ZooKeeper', ports, directories, owner)
     print(
@@ -63,27 +70,13 @@ export async function toZooKeeper(ports: Ports, options: MigrationOptions, print
   }
 }
 
-async function dryRun(
-  ports: Ports,
-  ensemble: EnsembleAddress,
-  { clusterId }: DirectoryIdentity,
-  print: (line: string) => void,
-): Promise<void> {
-  // A missing chroot is fine: the migration creates it.
-  if (await hasChroot(ports, ensemble)) await withEnsemble(ports, ensemble, (zk) => readMigrationMarker(zk, clusterId))
-  print('The migration is possible. Nothing was changed.')
-}
-
-/** Throws if the cluster ran in KRaft mode after an earlier migration. A voter detects that from its log, a broker from its last epoch. */
-async function rejectStaleEnsemble(
-  ports: Ports,
-  config: ServerConfig,
-  owner: DirectoryIdentity,
-  directories: readonly NodeDirectory[],
-  handedOver: MigrationMarker,
-): Promise<void> {
-  const asVoter = config.processRoles.includes('controller') && (await hasKRaftAdvanced(ports, config, owner, handedOver.epoch))
-  if (!asVoter && lastBrokerEpoch(ports.disk, directories) < handedOver.endOffset) return
+/**
+ * Throws if the cluster ran in KRaft mode after an earlier migration. A voter detects that from its log, a broker from its last epoch. A
+ * later election alone proves nothing, because the migration holds elections too.
+ */
+function rejectStaleEnsemble(disk: Disk, config: ServerConfig, directories: readonly NodeDirectory[], marker: MigrationMarker): void {
+  const lastDataEpoch = config.processRoles.includes('controller') ? readStoredMetadata(disk, metadataLogOf(config)).lastDataEpoch : 0
+  if (lastDataEpoch <= marker.epoch && lastBrokerEpoch(disk, directories) < marker.endOffset) return
   throw new MigrationTargetError(
     'The ensemble holds stale metadata: the cluster has run in KRaft mode since it was migrated there. Remove the znodes, or use another chroot.',
   )
