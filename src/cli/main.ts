@@ -4,9 +4,8 @@ import { Command, InvalidArgumentError, Option } from 'commander'
 import { version } from '../base/version.ts'
 import { serverBrokersMax } from '../config/server-config.ts'
 import { exitCodes } from '../node/exit-codes.ts'
-import { withSharedOptionsLast } from './cluster/command.ts'
+import { clusterCommand, withSharedOptionsLast } from './cluster/command.ts'
 import { addClusterCommands, runOn } from './cluster/commands.ts'
-import { addMigrateCheckCommand } from './cluster/migrate-check.ts'
 import { processTerminal } from './cluster/terminal.ts'
 import type { FromZooKeeperFlags, MigrateFlags } from './migrate-command.ts'
 import { integerParser, listOption } from './option-parsers.ts'
@@ -193,7 +192,13 @@ const migrate = program
   .command('migrate')
   .description('check a Kafka cluster before a migration, or migrate a stopped cluster between ZooKeeper and KRaft')
 
-addMigrateCheckCommand(migrate, runOn(processTerminal))
+clusterCommand(migrate, 'check', 'list what would block or change if Odradek replaced the nodes of a running Kafka cluster (read-only)')
+  .option('--controller-config <file>', 'client properties file for dedicated controllers (default: that of --command-config)')
+  .action((flags: { readonly controllerConfig?: string }, command: Command) =>
+    runOn(processTerminal)(command, async (context) =>
+      (await import('./cluster/migrate-check-action.ts')).migrateCheck(context, flags.controllerConfig),
+    ),
+  )
 
 function migration(name: string, description: string): Command {
   return migrate

@@ -64,11 +64,9 @@ export class NodeRun {
   async maybeServeHttp(mayFallBack: boolean): Promise<void> {
     const { httpListener } = this.config
     if (httpListener === null) return
-    const [{ serveHttp }, { HealthSource }] = await Promise.all([import('./serve-http.ts'), import('./health-source.ts')])
+    const [{ httpsCertificate, serveHttp }, { HealthSource }] = await Promise.all([import('./serve-http.ts'), import('./health-source.ts')])
     const health = new HealthSource(this.ports, this.config, this)
-    const certificate = this.config.httpSslEnable
-      ? await import('./https.ts').then((it) => it.httpsCertificate(this.ports, this.config))
-      : {}
+    const certificate = this.config.httpSslEnable ? await httpsCertificate(this.ports, this.config) : {}
     const startedBroker = (): BrokerNode | null => (this.hasStarted ? this.broker : null)
     const node: ServedNode & ConsoleNode = {
       config: this.config,

@@ -1,10 +1,13 @@
+import { httpsSettingsOf } from '../config/console-configs.ts'
 import type { HostPort } from '../config/listeners.ts'
+import type { ServerConfig } from '../config/server-config.ts'
 import type { ConsoleNode } from '../admin/http/api/context.ts'
 import { isConsoleRequest } from '../admin/http/console-paths.ts'
 import { HttpListener, type HttpListenerDeps, type Respond } from '../admin/http/listener.ts'
 import { routes, type ServedNode } from '../admin/http/routes.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
 import { bindAddressOf } from './names/system-lookup.ts'
+import type { NodePorts } from './system/ports.ts'
 
 /**
  * Serves HTTP until the process exits, so that the health endpoints also respond during a shutdown. With `mayFallBack`, any free port
@@ -52,4 +55,13 @@ function bindAdvice(error: NodeJS.ErrnoException, { host, port }: HostPort): str
     default:
       return `Cannot listen on the address in 'odradek.http.listener': ${error.message}.`
   }
+}
+
+/** The HTTP listener shares its certificate with a Kafka listener, and so follows its reloads. Rejects with StartProblem, TlsSettingError. */
+export async function httpsCertificate(ports: NodePorts, config: ServerConfig): Promise<Pick<HttpListenerDeps, 'certificate'>> {
+  const settings = httpsSettingsOf(config)
+  if (settings === undefined)
+    throw new StartProblem(exitCodes.usage, "'odradek.http.ssl.enable' needs a certificate. Set 'ssl.keystore.location'.")
+  const credentials = await ports.tlsStores.credentialsOf(settings)
+  return { certificate: () => credentials.current.serverOptions }
 }

@@ -1,12 +1,13 @@
+import { performance } from 'node:perf_hooks'
 import { collectDefaultMetrics, Registry } from 'prom-client'
 import { ContainedErrors } from '../../base/containment.ts'
 import type { Log } from '../../base/ports.ts'
+import type { Millis } from '../../base/units.ts'
 import { isFamilyName } from '../../base/metrics/catalogue.ts'
 import { requestFamilies } from '../../base/metrics/families/requests.ts'
 import { scrapeFamilies } from '../../base/metrics/families/scrape.ts'
 import { MetricWriter, type ScrapeOptions } from '../../base/metrics/writer.ts'
 import type { MetricCollector } from '../parts.ts'
-import { LoopIdle } from './loop-idle.ts'
 
 /** Serves the scrapes of one node. It is created by the first scrape, so a node that is never scraped does not sample its event loop. */
 export class Scraper {
@@ -35,5 +36,25 @@ export class Scraper {
     writer.add(requestFamilies.networkIdle, idle)
     writer.add(scrapeFamilies.failedCollectors, failures.length)
     return writer.finish() + (detailed || families.length > 0 ? '' : await this.processMetrics.metrics())
+  }
+}
+
+const windowMsMin: Millis = 10_000
+
+/** Measures the idle share of this thread's event loop since an earlier reading. Frequent readings do not shorten the window. */
+class LoopIdle {
+  private older = { idle: 0, active: 0, utilization: 0 }
+  private newer = this.older
+
+  /** From 0 to 1. The first reading covers the life of the process. */
+  read(): number {
+    const now = performance.eventLoopUtilization()
+    if (now.idle + now.active - (this.newer.idle + this.newer.active) >= windowMsMin) {
+      this.older = this.newer
+      this.newer = now
+    }
+    const idle = now.idle - this.older.idle
+    const elapsed = idle + now.active - this.older.active
+    return elapsed > 0 ? Math.min(1, idle / elapsed) : 0
   }
 }

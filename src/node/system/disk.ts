@@ -7,6 +7,7 @@ import {
   openSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   statSync,
   unlinkSync,
@@ -15,6 +16,7 @@ import {
 import { open } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import { type Disk, DiskError, type File, type Log } from '../../base/ports.ts'
+import type { Millis } from '../../base/units.ts'
 import type { DescriptorShortage } from '../../log/descriptors/descriptor-shortage.ts'
 import { estimateBootId, readBootId } from './boot-id.ts'
 import { systemDescriptors } from './descriptors.ts'
@@ -25,7 +27,6 @@ import { DiskSpace } from './disk-space.ts'
 import { SystemFile } from './file.ts'
 import { removeTreeInPool, unlinkDeferringFree } from './deferred-deletion.ts'
 import { processWarnings } from './process-warnings.ts'
-import { renameWithRetries } from './rename.ts'
 import { SendBuffers } from './send-buffers.ts'
 import { openSlots, syncSlots } from './slots.ts'
 
@@ -248,4 +249,25 @@ export class SystemDisk implements Disk {
 
 function writeAll(fd: number, content: Buffer): void {
   for (let at = 0; at < content.length;) at += writeSync(fd, content, at)
+}
+
+const inUseCodes: ReadonlySet<string | undefined> = new Set(['EPERM', 'EACCES', 'EBUSY'])
+/** Short, because the thread is blocked meanwhile. */
+const retryDelaysMs: readonly Millis[] = [1, 4, 15, 30, 50, 100]
+
+/**
+ * Renames a file or directory. Windows refuses that while the target, or a file in the directory, is open, and virus scanners open every
+ * new file for a moment. There the call is retried, and then fails with EBUSY.
+ */
+function renameWithRetries(from: string, to: string): void {
+  for (let attempt = 0; ; attempt++) {
+    try {
+      return unlinkDeferringFree(to, () => renameSync(from, to))
+    } catch (error) {
+      if (process.platform !== 'win32' || !inUseCodes.has((error as NodeJS.ErrnoException).code)) throw error
+      const delayMs = retryDelaysMs[attempt]
+      if (delayMs === undefined) throw new DiskError('EBUSY', from, 'rename')
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, delayMs)
+    }
+  }
 }
