@@ -6,7 +6,7 @@ import { pathToFileURL } from 'node:url'
 import { dist } from './build.mjs'
 import { classArchiveFlags, jarsDirectory, kafka39ClassPath, kafka44Jars, log4j } from './peers.mjs'
 import { escapePath, spawnBound, until } from './processes.mjs'
-import { releasedMain } from './released.mjs'
+import { releasedMain, releases } from './released.mjs'
 import { connect } from './wire.mjs'
 
 export const clusterId = 'b2RyYWRlazEyMzQ1Njc4OQ'
@@ -22,7 +22,7 @@ export const programs = {
   odradek: odradek(() => mainOf(dist)),
   // The unbundled build, so that profiles and stack traces name the source files.
   modules: odradek(() => join(dist, 'cli', 'main.js')),
-  released: odradek(releasedMain),
+  ...Object.fromEntries(Object.entries(releases).map(([version, commit]) => [version, odradek(() => releasedMain(commit))])),
   kafka: kafka(() => join(jarsDirectory(), '*')),
   kafka39: kafka(kafka39ClassPath, 'log4j2-server.properties', 'log4j2-server.properties'),
   kafka44: kafka(() => join(kafka44Jars(), '*')),

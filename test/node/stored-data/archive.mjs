@@ -5,9 +5,6 @@ import { gunzipSync, gzipSync } from 'node:zlib'
 /** @param {number} format version of the stored data @param {'kraft' | 'zookeeper'} kind */
 const urlOf = (format, kind) => new URL(`format-${format}-${kind}.json.gz`, import.meta.url)
 
-/** Every format version that a release has written. */
-export const formatVersions = [1]
-
 /** @param {number} format @param {'kraft' | 'zookeeper'} kind */
 export function readArchive(format, kind) {
   return JSON.parse(gunzipSync(readFileSync(urlOf(format, kind))).toString())

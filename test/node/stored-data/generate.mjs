@@ -11,15 +11,21 @@ import { ask } from '../../rig/wire.mjs'
 import { writeArchive } from './archive.mjs'
 import { clusterSetting, committedOffsets, groupId, ordersStartOffset, topicsOf, zookeeperTopics } from './content.mjs'
 import { startDev } from './dev-cluster.mjs'
+import { FeatureClient, featureSettings, writeFeatures } from './features.mjs'
+import { capture } from './simulated-storage.mjs'
 
 const [distArgument, formatArgument] = process.argv.slice(2)
-if (distArgument === undefined || !/^\d+$/.test(formatArgument ?? '')) {
+if (distArgument === undefined || !/^[12]$/.test(formatArgument ?? '')) {
   process.stderr.write('Usage: node test/node/stored-data/generate.mjs DIST_OF_THE_RELEASE FORMAT_VERSION\n')
   process.exit(2)
 }
 const dist = resolve(distArgument)
 /** @param {string} path */
 const load = (path) => import(pathToFileURL(join(dist, path)).href)
+const { ClusterWorld } = await load('sim/cluster-world.js')
+const requests = await load('sim/cluster-requests.js')
+const { apis } = await load('protocol/apis.js')
+const { ZooKeeperClient } = await load('zookeeper/client.js')
 
 /** `odradek dev` writes these again at each start, and they contain paths of the machine. */
 const notStored = /server\.(log|properties)/
@@ -91,10 +97,6 @@ async function commitOffsets(kafka) {
 
 /** The persistent znodes and the disks of three nodes of the build, run on its simulated network and ensemble. */
 async function zookeeperFixture() {
-  const { ClusterWorld } = await load('sim/cluster-world.js')
-  const requests = await load('sim/cluster-requests.js')
-  const { apis } = await load('protocol/apis.js')
-  const { ZooKeeperClient } = await load('zookeeper/client.js')
   const world = new ClusterWorld(3, 1, {}, { quorum: 'zookeeper' })
   await world.startAll()
   const alter = async (resourceType, resourceName, settings) => {
@@ -116,31 +118,20 @@ async function zookeeperFixture() {
   assert.ok(producerId >= 0)
   for (const id of world.nodes.keys()) await world.stop(id)
   await world.clock.advance(5000)
-  const zookeeper = new ZooKeeperClient(world.clientPorts(), { connect: world.ensemble.connect, sessionTimeoutMs: 1500 })
-  zookeeper.start({ onSession: () => {}, onWatch: () => {} })
-  const znodes = await world.run(znodesFrom(zookeeper, '/kafka'), 60_000)
-  const disks = [...world.nodes.values()].map(({ id, disk, config }) => ({
-    id,
-    files: Object.fromEntries([...new Set([config.metadataLogDir, ...config.logDirs])].flatMap((path) => filesFrom(disk, path))),
-  }))
-  return { topics, producerId, znodes, disks }
+  return { topics, producerId, ...(await capture(world, ZooKeeperClient)) }
 }
 
-/** Parents come before their children. */
-async function znodesFrom(zookeeper, path) {
-  const { data, stat } = await zookeeper.get(path)
-  assert.equal(stat.ephemeralOwner, 0n, `the session that owns ${path} has ended`)
-  const znodes = [{ path, data: data.toString('base64'), version: stat.version }]
-  for (const child of await zookeeper.children(path)) znodes.push(...(await znodesFrom(zookeeper, `${path}/${child}`)))
-  return znodes
+/** Node 3 is killed, so the next start replays its logs. @param {'kraft' | 'zookeeper'} quorum */
+async function featuresFixture(quorum) {
+  const world = new ClusterWorld(3, 1, featureSettings, { quorum })
+  await world.startAll()
+  const written = await writeFeatures(new FeatureClient(world, requests, apis))
+  world.kill(3)
+  for (const id of [1, 2]) await world.stop(id, 60_000)
+  await world.clock.advance(5000)
+  return { ...written, stoppedAt: world.clock.wall(), ...(await capture(world, ZooKeeperClient)) }
 }
 
-function filesFrom(disk, path) {
-  // The ballast is incompressible filler of a fixed size, which a node writes again.
-  if (path.includes('ballast')) return []
-  if (!disk.isDirectory(path)) return [[path, disk.readSmall(path).toString('base64')]]
-  return disk.list(path).flatMap((name) => filesFrom(disk, `${path}/${name}`))
-}
-
-writeArchive(Number(formatArgument), 'zookeeper', await zookeeperFixture())
-writeArchive(Number(formatArgument), 'kraft', await kraftFixture())
+const format = Number(formatArgument)
+writeArchive(format, 'zookeeper', await (format === 1 ? zookeeperFixture() : featuresFixture('zookeeper')))
+writeArchive(format, 'kraft', await (format === 1 ? kraftFixture() : featuresFixture('kraft')))

@@ -1,12 +1,13 @@
 // This build starts on the znodes and disks that a release has written, loaded into the simulated ensemble and cluster. Needs no ZooKeeper.
 import assert from 'node:assert/strict'
-import { join, posix } from 'node:path'
+import { join } from 'node:path'
 import { test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { apis, dist, ErrorCode } from '../../rig/build.mjs'
 import { joinStreamsGroup } from '../../rig/raw-streams-groups.mjs'
-import { formatVersions, readArchive } from './archive.mjs'
+import { readArchive } from './archive.mjs'
 import { clusterSetting, zookeeperTopics } from './content.mjs'
+import { restore } from './simulated-storage.mjs'
 
 /** @param {string} path */
 const load = (path) => import(pathToFileURL(join(dist, path)).href)
@@ -16,25 +17,6 @@ const { ZooKeeperClient } = await load('metadata/zookeeper/client/client.js')
 
 const resourceTypes = { topic: 2, broker: 4 }
 const configSources = { topic: 1, clusterDefault: 3 }
-
-async function restoreZnodes(world, znodes) {
-  const zookeeper = new ZooKeeperClient(world.clientPorts(), { connect: world.ensemble.connect, sessionTimeoutMs: 1500 })
-  zookeeper.start({ onSession: () => {}, onWatch: () => {} })
-  for (const { path, data, version } of znodes) {
-    const bytes = Buffer.from(data, 'base64')
-    await zookeeper.create(path, bytes, 'persistent')
-    // Conditional writes depend on the version, which only writes can raise.
-    for (let i = 0; i < version; i++) await zookeeper.set(path, bytes, i)
-  }
-  await zookeeper.close()
-}
-
-function restoreDisk(disk, files) {
-  for (const [path, content] of Object.entries(files)) {
-    disk.makeDirectory(posix.dirname(path))
-    disk.replaceSmallSync(path, Buffer.from(content, 'base64'))
-  }
-}
 
 async function settingsOf(world, resourceType, resourceName, source) {
   const { results } = await ask(world, 1, apis.describeConfigs, { resources: [{ resourceType, resourceName, configurationKeys: null }] })
@@ -78,57 +60,54 @@ async function joinGroups(world) {
   return results
 }
 
-for (const format of formatVersions) {
-  test(`a cluster starts on znodes of format version ${format}, has their metadata, and continues to write`, async () => {
-    const { topics, producerId, znodes, disks } = readArchive(format, 'zookeeper')
-    const properties = {
-      'offsets.topic.num.partitions': '1',
-      'transaction.state.log.num.partitions': '1',
-      'share.coordinator.state.topic.num.partitions': '1',
-      'group.streams.initial.rebalance.delay.ms': '0',
-    }
-    const world = new ClusterWorld(3, 2, properties, { quorum: 'zookeeper' })
-    await world.run(restoreZnodes(world, znodes), 60_000)
-    for (const { id, files } of disks) restoreDisk(world.node(id).disk, files)
-    await world.startAll()
-    await world.clock.advance(3000)
+test('a cluster starts on znodes of format version 1, has their metadata, and continues to write', async () => {
+  const { topics, producerId, znodes, disks } = readArchive(1, 'zookeeper')
+  const properties = {
+    'offsets.topic.num.partitions': '1',
+    'transaction.state.log.num.partitions': '1',
+    'share.coordinator.state.topic.num.partitions': '1',
+    'group.streams.initial.rebalance.delay.ms': '0',
+  }
+  const world = new ClusterWorld(3, 2, properties, { quorum: 'zookeeper' })
+  await restore(world, ZooKeeperClient, { znodes, disks })
+  await world.startAll()
+  await world.clock.advance(3000)
 
-    const metadata = await ask(world, 1, apis.metadata, { topics: null })
-    const found = metadata.topics.map(({ name, topicId, partitions }) => [
-      name,
-      { topicId, replicas: partitions.map((it) => it.replicaNodes) },
-    ])
-    assert.deepEqual(Object.fromEntries(found), topics)
-    const clusterSettings = await settingsOf(world, resourceTypes.broker, '', configSources.clusterDefault)
-    assert.equal(clusterSettings[clusterSetting.name], clusterSetting.value)
-    const next = await ask(world, 1, apis.initProducerId, { transactionalId: null, transactionTimeoutMs: 0 })
-    assert.ok(next.producerId > producerId, 'a producer id is not allocated twice')
+  const metadata = await ask(world, 1, apis.metadata, { topics: null })
+  const found = metadata.topics.map(({ name, topicId, partitions }) => [
+    name,
+    { topicId, replicas: partitions.map((it) => it.replicaNodes) },
+  ])
+  assert.deepEqual(Object.fromEntries(found), topics)
+  const clusterSettings = await settingsOf(world, resourceTypes.broker, '', configSources.clusterDefault)
+  assert.equal(clusterSettings[clusterSetting.name], clusterSetting.value)
+  const next = await ask(world, 1, apis.initProducerId, { transactionalId: null, transactionTimeoutMs: 0 })
+  assert.ok(next.producerId > producerId, 'a producer id is not allocated twice')
 
-    for (const [topic, { settings }] of Object.entries(zookeeperTopics)) {
-      assert.deepEqual(await settingsOf(world, resourceTypes.topic, topic, configSources.topic), settings)
-      const { errorCode, baseOffset } = await produceRaw(world, world.leaderOf(topic, 0), { topic, partition: 0 }, batchOf('added'))
-      assert.deepEqual([errorCode, baseOffset], [ErrorCode.NONE, 1])
-      for (const id of world.nodes.keys()) assert.deepEqual(textsOf(world.recordsOf(id, topic, 0)), [topic, 'added'])
-    }
-    await createTopic(world, 'added', 3)
+  for (const [topic, { settings }] of Object.entries(zookeeperTopics)) {
+    assert.deepEqual(await settingsOf(world, resourceTypes.topic, topic, configSources.topic), settings)
+    const { errorCode, baseOffset } = await produceRaw(world, world.leaderOf(topic, 0), { topic, partition: 0 }, batchOf('added'))
+    assert.deepEqual([errorCode, baseOffset], [ErrorCode.NONE, 1])
+    for (const id of world.nodes.keys()) assert.deepEqual(textsOf(world.recordsOf(id, topic, 0)), [topic, 'added'])
+  }
+  await createTopic(world, 'added', 3)
 
-    assert.equal(world.image().features.level('transaction.version'), 0)
-    assert.equal(await commitEmptyTransaction(world, 4), ErrorCode.NONE)
-    const featureUpdates = [{ feature: 'transaction.version', maxVersionLevel: 2, upgradeType: 1 }]
-    assert.equal((await ask(world, 1, apis.updateFeatures, { featureUpdates })).errorCode, ErrorCode.NONE)
-    await world.clock.advance(500)
-    assert.equal(await commitEmptyTransaction(world, 5), ErrorCode.NONE)
-    assert.equal(world.recordsOf(world.leaderOf('added', 0), 'added', 0).length, 2, 'both commit markers are written')
+  assert.equal(world.image().features.level('transaction.version'), 0)
+  assert.equal(await commitEmptyTransaction(world, 4), ErrorCode.NONE)
+  const featureUpdates = [{ feature: 'transaction.version', maxVersionLevel: 2, upgradeType: 1 }]
+  assert.equal((await ask(world, 1, apis.updateFeatures, { featureUpdates })).errorCode, ErrorCode.NONE)
+  await world.clock.advance(500)
+  assert.equal(await commitEmptyTransaction(world, 5), ErrorCode.NONE)
+  assert.equal(world.recordsOf(world.leaderOf('added', 0), 'added', 0).length, 2, 'both commit markers are written')
 
-    assert.deepEqual(await joinGroups(world), Array(2).fill([ErrorCode.UNSUPPORTED_VERSION, false]))
-    const groupFeatures = ['share.version', 'streams.version'].map((feature) => ({ feature, maxVersionLevel: 1, upgradeType: 1 }))
-    assert.equal((await ask(world, 1, apis.updateFeatures, { featureUpdates: groupFeatures })).errorCode, ErrorCode.NONE)
-    // The first join starts to create the share state and the changelog topic.
-    await joinGroups(world)
-    assert.deepEqual(await joinGroups(world), Array(2).fill([ErrorCode.NONE, true]))
-    assert.deepEqual(
-      world.lines.filter((line) => /^\d+ node \d+ error /.test(line)),
-      [],
-    )
-  })
-}
+  assert.deepEqual(await joinGroups(world), Array(2).fill([ErrorCode.UNSUPPORTED_VERSION, false]))
+  const groupFeatures = ['share.version', 'streams.version'].map((feature) => ({ feature, maxVersionLevel: 1, upgradeType: 1 }))
+  assert.equal((await ask(world, 1, apis.updateFeatures, { featureUpdates: groupFeatures })).errorCode, ErrorCode.NONE)
+  // The first join starts to create the share state and the changelog topic.
+  await joinGroups(world)
+  assert.deepEqual(await joinGroups(world), Array(2).fill([ErrorCode.NONE, true]))
+  assert.deepEqual(
+    world.lines.filter((line) => /^\d+ node \d+ error /.test(line)),
+    [],
+  )
+})

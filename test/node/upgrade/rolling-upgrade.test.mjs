@@ -1,9 +1,9 @@
-// A cluster of the released commit becomes a cluster of this build, one node at a time and under load.
+// A cluster of each release becomes a cluster of this build, one node at a time and under load.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ErrorCode } from '../../rig/build.mjs'
 import { startCluster, until } from '../../rig/cluster.mjs'
-import { releasedCommit, withoutHistory } from '../../rig/released.mjs'
+import { releases, withoutHistory } from '../../rig/released.mjs'
 import { assertTransactions, loadProperties, startLoad } from '../../rig/steady-load.mjs'
 import { ask } from '../../rig/wire.mjs'
 
@@ -19,8 +19,8 @@ async function hasNewLevels(node) {
   return Object.entries(newLevels).every(([name, level]) => finalizedFeatures.find((it) => it.name === name)?.maxVersionLevel === level)
 }
 
-test(`a rolling upgrade from ${releasedCommit} loses nothing, and then allows new features`, { skip: withoutHistory() }, async (t) => {
-  const cluster = await startCluster({ kinds: ['released', 'released', 'released'], security: 'plaintext', properties: loadProperties })
+async function upgradeFrom(release, t) {
+  const cluster = await startCluster({ kinds: [release, release, release], security: 'plaintext', properties: loadProperties })
   let load
   t.after(() => {
     load?.cancel()
@@ -41,9 +41,11 @@ test(`a rolling upgrade from ${releasedCommit} loses nothing, and then allows ne
     await swap(first, 'odradek')
     await swap(second, 'odradek')
     // Restarting the old node transfers the quorum leadership, so that an old broker runs under a new controller.
-    await swap(active, 'released')
+    await swap(active, release)
     t.diagnostic(`the active controller of the last mixed step: ${(await cluster.activeController()).kind}`)
-    assert.equal(await upgradeFeatures(first), ErrorCode.INVALID_UPDATE_VERSION, 'an old node prevents the feature upgrade')
+    if (release === '0.1.0')
+      assert.equal(await upgradeFeatures(first), ErrorCode.INVALID_UPDATE_VERSION, 'an old node prevents the feature upgrade')
+    else await assertTransactions(cluster, 'mixed-transactions')
     await swap(active, 'odradek')
 
     await until('the feature upgrade succeeds', async () => (await upgradeFeatures(first)) === ErrorCode.NONE)
@@ -55,4 +57,9 @@ test(`a rolling upgrade from ${releasedCommit} loses nothing, and then allows ne
     t.diagnostic(cluster.logTails())
     throw error
   }
-})
+}
+
+for (const [release, commit] of Object.entries(releases))
+  test(`a rolling upgrade from ${release} loses nothing, and then has all features`, { skip: withoutHistory(commit) }, (t) =>
+    upgradeFrom(release, t),
+  )
