@@ -1,5 +1,4 @@
 import { DiskError, type Log } from './ports.ts'
-import type { Millis } from './units.ts'
 
 /**
  * Replicas run the same code on the same bytes, so a bug that a record or a setting triggers would stop every replica at once, and again after each
@@ -56,11 +55,4 @@ export class ContainedErrors {
     const message = `${outcome}. This is a bug in Odradek (${scope} error ${count} since startup); please report it: ${stackOf(error)}`
     this.log.write('error', eventOfScope[scope], message, { count })
   }
-}
-
-const backoffInitialMs: Millis = 1_000
-
-/** The delay before a retry after `failures` consecutive failures: 1 s, doubling up to `backoffMaxMs`. */
-export function retryBackoffMs(failures: number, backoffMaxMs: Millis): Millis {
-  return Math.min(backoffMaxMs, backoffInitialMs * 2 ** (failures - 1))
 }

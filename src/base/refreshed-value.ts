@@ -1,3 +1,4 @@
+import { backoffMs } from './backoff.ts'
 import type { Clock } from './ports.ts'
 import type { Millis } from './units.ts'
 
@@ -68,7 +69,7 @@ export class RefreshedValue<T> {
       this.failure = null
     } catch (error) {
       const count = this.failure?.count ?? 0
-      const delay = Math.min(this.backoff.retryBackoffMaxMs, this.backoff.retryBackoffMs * 2 ** Math.min(count, 30))
+      const delay = backoffMs({ firstMs: this.backoff.retryBackoffMs, maxMs: this.backoff.retryBackoffMaxMs }, count)
       this.failure = { error, count: count + 1, retryAt: this.clock.mono() + delay }
     }
   }

@@ -1,4 +1,5 @@
 // Plans, starts, follows and cancels a rebalance. The cluster holds all state, so each step may be run by another process.
+import { type Backoff, backoffMs } from '../../base/backoff.ts'
 import { type Millis, type NodeId, partitionName, type TopicPartition } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
@@ -42,8 +43,7 @@ export interface Finished extends Progress {
   readonly notMoved: readonly string[]
 }
 
-const pollFirstMs: Millis = 50
-const pollMaxMs: Millis = 1000
+const pollBackoff: Backoff = { firstMs: 50, maxMs: 1000 }
 const sizesTimeoutMs: Millis = 2000
 /** How long a broker's metadata may trail the controller's. */
 export const metadataDelayMs: Millis = 2000
@@ -117,7 +117,7 @@ export async function followMoves(client: AdminClient, started: Started, onProgr
   let entries = started.throttleEntries
   let leadersElected = 0
   let left = moves.length
-  for (let pollMs = pollFirstMs; ; pollMs = Math.min(pollMaxMs, 2 * pollMs)) {
+  for (let polls = 0; ; polls += 1) {
     const ongoing = (await listReassignments(client)).filter((it) => names.has(nameOf(it)))
     const measured = await measureMoves(client, ongoing)
     for (const it of measured) totals.set(nameOf(it), it.bytesTotal)
@@ -136,7 +136,7 @@ export async function followMoves(client: AdminClient, started: Started, onProgr
       leadersElected += released.leadersElected
     }
     left = ongoing.length
-    await client.sleep(pollMs)
+    await client.sleep(backoffMs(pollBackoff, polls))
   }
 }
 

@@ -1,3 +1,4 @@
+import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
 import type { Millis } from '../../base/units.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { apis } from '../../protocol/apis.ts'
@@ -40,7 +41,7 @@ export class AutoTopicCreator {
   /** The bounded wait for each topic that is being created. */
   private readonly inFlight = new Map<string, Promise<void>>()
   /** The latest failure to create each coordinator's topic. */
-  private readonly failures = new Map<string, { readonly retryAt: Millis; readonly warning: string; readonly warnedAt: Millis }>()
+  private readonly failures = new Map<string, { readonly retryAt: Millis; readonly warning: string; readonly limiter: LogRateLimiter }>()
 
   constructor(broker: CreatorContext) {
     this.broker = broker
@@ -123,9 +124,9 @@ export class AutoTopicCreator {
   private throttleWarning(name: string, warning: string): boolean {
     const now = this.broker.clock.mono()
     const last = this.failures.get(name)
-    const isRepeat = last?.warning === warning && now < last.warnedAt + coordinatorTopicWarningIntervalMs
-    this.failures.set(name, { retryAt: now + coordinatorTopicRetryMs, warning, warnedAt: isRepeat ? last.warnedAt : now })
-    return isRepeat
+    const limiter = last?.warning === warning ? last.limiter : new LogRateLimiter(coordinatorTopicWarningIntervalMs)
+    this.failures.set(name, { retryAt: now + coordinatorTopicRetryMs, warning, limiter })
+    return !limiter.admit(now)
   }
 }
 

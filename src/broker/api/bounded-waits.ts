@@ -1,14 +1,14 @@
+import { type Backoff, backoffMs } from '../../base/backoff.ts'
 import type { Clock } from '../../base/ports.ts'
 import { sleep } from '../../base/time-slices.ts'
 import type { Millis } from '../../base/units.ts'
 
-const pollIntervalMsMax: Millis = 16
+const pollBackoff: Backoff = { firstMs: 1, maxMs: 16 }
 
 /** Resolves when `condition` holds, or after `timeoutMs`. It polls, so it suits only short and rare waits. */
 export async function waitUntil(clock: Clock, timeoutMs: Millis, condition: () => boolean): Promise<void> {
   const deadline = clock.mono() + timeoutMs
-  for (let intervalMs = 1; !condition() && clock.mono() < deadline; intervalMs = Math.min(2 * intervalMs, pollIntervalMsMax))
-    await sleep(clock, intervalMs)
+  for (let polls = 0; !condition() && clock.mono() < deadline; polls += 1) await sleep(clock, backoffMs(pollBackoff, polls))
 }
 
 /** Settles like `work`, or resolves after `timeoutMs`. The work continues. */

@@ -1,6 +1,7 @@
+import { type Backoff, backoffMs } from '../../base/backoff.ts'
 import type { LogEvent } from '../../base/log-events.ts'
 import { assert, AssertionError } from '../../base/assert.ts'
-import { type ContainedErrors, retryBackoffMs } from '../../base/containment.ts'
+import type { ContainedErrors } from '../../base/containment.ts'
 import { type Clock, DiskError, type Log } from '../../base/ports.ts'
 import { yieldToEventLoop } from '../../base/time-slices.ts'
 import { type Epoch, type Millis, NEVER, NO_EPOCH, type Offset, type Timestamp } from '../../base/units.ts'
@@ -79,8 +80,8 @@ const reloadAfterWriteFailureMs: Millis = 500
  * the controller is restarting. There is no other coordinator then, and some clients stop retrying once they are sent to find one.
  */
 const isolatedAfterMs: Millis = 30_000
-/** The longest wait before a reload after an error. A partition that stays active for this long starts again with the shortest wait. */
-const reloadBackoffMaxMs: Millis = 30_000
+/** The wait before a reload after an error. A partition that stays active for `maxMs` starts again with the shortest wait. */
+const reloadBackoff: Backoff = { firstMs: 1_000, maxMs: 30_000 }
 /** Slower loads are logged at info level instead of debug. */
 const slowLoadMs: Millis = 1_000
 
@@ -259,20 +260,20 @@ export class CoordinatedPartition<Command, Rec, Reply> implements Sleeper {
   }
 
   private onUnexpectedError(error: unknown): void {
-    const backoffMs = this.nextBackoffMs()
+    const delayMs = this.nextBackoffMs()
     this.options.containedErrors.report(
       'coordinator',
-      `Unloaded the coordinator of ${this.hosted.name}; loading it again in ${backoffMs} ms`,
+      `Unloaded the coordinator of ${this.hosted.name}; loading it again in ${delayMs} ms`,
       error,
     )
-    this.reloadAfter(backoffMs)
+    this.reloadAfter(delayMs)
   }
 
   private nextBackoffMs(): Millis {
     const { state } = this
-    const wasStable = state.kind === 'active' && this.options.clock.mono() - state.since >= reloadBackoffMaxMs
+    const wasStable = state.kind === 'active' && this.options.clock.mono() - state.since >= reloadBackoff.maxMs
     this.consecutiveFailures = wasStable ? 1 : this.consecutiveFailures + 1
-    return retryBackoffMs(this.consecutiveFailures, reloadBackoffMaxMs)
+    return backoffMs(reloadBackoff, this.consecutiveFailures - 1)
   }
 
   private logEvent(level: 'debug' | 'info' | 'error', event: LogEvent, text: string): void {

@@ -1,6 +1,7 @@
 import type { LogEvent } from '../../base/log-events.ts'
+import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
 import { quoted } from '../../base/log-text.ts'
-import type { Clock, Log } from '../../base/ports.ts'
+import type { Clock, Log, Timer } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import type { GroupLogRecord } from '../../coordinators/groups/records/group-record.ts'
 import type { GroupEvent, RemovalReason } from '../../coordinators/groups/state.ts'
@@ -21,9 +22,8 @@ const removalTexts: Readonly<Record<RemovalReason, string>> = {
 export class GroupEventLog {
   private readonly clock: Clock
   private readonly log: Log
-  private windowEndsAt: Millis = -Infinity
-  private linesInWindow = 0
-  private suppressed = 0
+  private readonly limiter = new LogRateLimiter(groupLineWindowMs, groupLinesPerWindowMax)
+  private summaryTimer: Timer | null = null
 
   constructor(ports: { readonly clock: Clock; readonly log: Log }) {
     this.clock = ports.clock
@@ -77,17 +77,10 @@ export class GroupEventLog {
   private write(event: LogEvent, groupId: string, message: (group: string) => string): void {
     if (this.log.levels?.isEnabled('info', event) === false) return
     const now = this.clock.mono()
-    if (now >= this.windowEndsAt) {
-      this.windowEndsAt = now + groupLineWindowMs
-      this.linesInWindow = 0
-    }
-    this.linesInWindow += 1
-    if (this.linesInWindow <= groupLinesPerWindowMax) return this.log.write('info', event, message(quoted(groupId)), { groupId })
-    this.suppressed += 1
-    if (this.suppressed > 1) return
-    this.clock.after(this.windowEndsAt - now, () => {
-      this.log.write('info', 'group-lines-suppressed', `Suppressed ${this.suppressed} more lines about groups`)
-      this.suppressed = 0
+    if (this.limiter.admit(now)) return this.log.write('info', event, message(quoted(groupId)), { groupId })
+    this.summaryTimer ??= this.clock.after(this.limiter.intervalEndsAt - now, () => {
+      this.log.write('info', 'group-lines-suppressed', `Suppressed ${this.limiter.takeSuppressed()} more lines about groups`)
+      this.summaryTimer = null
     })
   }
 }

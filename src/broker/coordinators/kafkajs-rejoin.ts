@@ -1,3 +1,4 @@
+import { type Backoff, backoffMs } from '../../base/backoff.ts'
 import type { ContainedErrors } from '../../base/containment.ts'
 import type { Clock, Log } from '../../base/ports.ts'
 import { sleep } from '../../base/time-slices.ts'
@@ -29,8 +30,7 @@ interface RecentMove extends CoordinatorMove {
 /** Longer than a fetch from a vanished host blocks kafkajs (30 s). After that the consumer has restarted by itself. */
 const moveRetentionMs: Millis = 45_000
 const fetchDelayMaxMs: Millis = 250
-const lookupBackoffMs: Millis = 25
-const lookupBackoffMaxMs: Millis = 2_000
+const lookupBackoff: Backoff = { firstMs: 25, maxMs: 2_000 }
 const kafkajsFetchVersion = 11
 
 /**
@@ -99,7 +99,7 @@ export class KafkajsRejoin {
   }
 
   private async lookUp(move: RecentMove): Promise<void> {
-    for (let backoffMs = lookupBackoffMs; this.moves.has(move); backoffMs = Math.min(2 * backoffMs, lookupBackoffMaxMs)) {
+    for (let retries = 0; this.moves.has(move); retries += 1) {
       const partitions = move.partitions.filter((it) => this.coordinators.get(it) === move.coordinator)
       if (partitions.length === 0) return
       const members = await this.deps.findMembers({ ...move, partitions })
@@ -107,7 +107,7 @@ export class KafkajsRejoin {
         move.memberKeys = new Set(members.map(keyOf))
         return
       }
-      await sleep(this.deps.clock, backoffMs)
+      await sleep(this.deps.clock, backoffMs(lookupBackoff, retries))
       this.expireMoves()
     }
   }

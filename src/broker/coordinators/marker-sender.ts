@@ -1,4 +1,6 @@
+import { type Backoff, backoffMs } from '../../base/backoff.ts'
 import type { ContainedErrors } from '../../base/containment.ts'
+import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
 import type { Clock, Log } from '../../base/ports.ts'
 import { type Epoch, type Millis, NEVER, NO_NODE, type NodeId, partitionName } from '../../base/units.ts'
 import { PeerError } from '../../network/client/peer.ts'
@@ -71,8 +73,7 @@ interface Destination {
 const requestsPerBrokerMax = 8
 /** A request without a response for this long is slow. */
 const slowRequestMs: Millis = 250
-const retryBackoffMs: Millis = 5
-const retryBackoffMaxMs: Millis = 500
+const retryBackoff: Backoff = { firstMs: 5, maxMs: 500 }
 /** A transaction that has waited this long for its markers is logged. The warning repeats at the same interval. */
 const stuckWarningMs: Millis = 30_000
 
@@ -102,7 +103,7 @@ export class MarkerSender implements Sleeper {
   private isFlushScheduled = false
   private hasNewMetadata = false
   private nextCheck: Millis = NEVER
-  private nextWarning: Millis = 0
+  private readonly logLimiter = new LogRateLimiter(stuckWarningMs)
 
   constructor(deps: MarkerSenderDeps) {
     this.deps = deps
@@ -307,7 +308,7 @@ export class MarkerSender implements Sleeper {
   private backOff(marker: Marker, error: string): void {
     marker.lastError = error
     if (this.leadershipOf(marker)?.leaderEpoch !== marker.leadership?.leaderEpoch) return this.requeue(marker)
-    marker.retryAt = this.deps.clock.mono() + Math.min(retryBackoffMaxMs, retryBackoffMs * 2 ** marker.failures)
+    marker.retryAt = this.deps.clock.mono() + backoffMs(retryBackoff, marker.failures)
     marker.failures += 1
     this.waiting.add(marker)
     this.checkBy(marker.retryAt)
@@ -335,8 +336,7 @@ export class MarkerSender implements Sleeper {
   private warnIfStuck(now: Millis): void {
     const [oldest] = this.jobs
     const [marker] = oldest?.markers ?? []
-    if (oldest === undefined || marker === undefined || now - oldest.startedAt < stuckWarningMs || now < this.nextWarning) return
-    this.nextWarning = now + stuckWarningMs
+    if (oldest === undefined || marker === undefined || now - oldest.startedAt < stuckWarningMs || !this.logLimiter.admit(now)) return
     const count = [...this.jobs].filter((it) => now - it.startedAt >= stuckWarningMs).length
     this.deps.log.write(
       'warn',

@@ -1,3 +1,4 @@
+import { type Backoff, backoffMs } from '../../base/backoff.ts'
 import { grouped } from '../../base/grouped.ts'
 import type { Clock, Log, Timer } from '../../base/ports.ts'
 import type { Millis, NodeId, Uuid } from '../../base/units.ts'
@@ -22,8 +23,7 @@ export interface DirectoryAssignment {
 /** The same limit as in Kafka's AssignmentsManager. */
 const assignmentsPerRequestMax = 2_250
 const requestTimeoutMs: Millis = 5_000
-const retryBackoffMs: Millis = 100
-const retryBackoffMsMax: Millis = 10_000
+const retryBackoff: Backoff = { firstMs: 100, maxMs: 10_000 }
 
 /** These errors mean that the replica is not assigned to this broker, so a retry is pointless. */
 const obsoleteErrors: ReadonlySet<number> = new Set([
@@ -131,7 +131,7 @@ export class DirectoryAssignments {
 
   private retryLater(): void {
     if (this.stopped) return
-    const pause = Math.min(retryBackoffMsMax, retryBackoffMs * 2 ** Math.min(this.failures, 20))
+    const pause = backoffMs(retryBackoff, this.failures)
     this.failures += 1
     this.timer = this.clock.after(pause, () => {
       this.timer = null

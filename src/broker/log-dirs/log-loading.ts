@@ -1,3 +1,4 @@
+import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
 import { DiskError, isOutOfSpace, type Log, type Ports } from '../../base/ports.ts'
 import { type Millis, type Offset, partitionName } from '../../base/units.ts'
 import type { LogConfig } from '../../log/log-config.ts'
@@ -19,12 +20,11 @@ export async function openAllLogs(
   onProgress: (path: string, remaining: number) => void,
 ): Promise<Offset> {
   const started = clock.mono()
-  let loggedAt = started
+  const limiter = new LogRateLimiter(progressEveryMs)
   const onOpened = (path: string) => (done: number, all: number) => {
     onProgress(path, all - done)
     const now = clock.mono()
-    if (done === all || now - loggedAt < progressEveryMs) return
-    loggedAt = now
+    if (done === all || now - started < progressEveryMs || !limiter.admit(now)) return
     log.write('info', 'logs-loading', `Loading logs in ${path}: ${done} of ${all} loaded after ${Math.round(now - started)} ms`, {
       done,
       all,

@@ -1,8 +1,9 @@
-import { type ContainedErrors, retryBackoffMs } from '../../base/containment.ts'
+import { type Backoff, backoffMs } from '../../base/backoff.ts'
+import type { ContainedErrors } from '../../base/containment.ts'
 import type { Clock } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 
-const backoffMaxMs: Millis = 5 * 60_000
+const retryBackoff: Backoff = { firstMs: 1_000, maxMs: 5 * 60_000 }
 
 export interface TaskFailureDeps {
   readonly clock: Clock
@@ -36,10 +37,10 @@ export class TaskFailures {
   /** Returns the backoff. @throws the error itself if it is a FatalError */
   onError(target: TaskTarget, error: unknown): Millis {
     const failures = (this.failing.get(target)?.failures ?? 0) + 1
-    const backoffMs = retryBackoffMs(failures, backoffMaxMs)
+    const delayMs = backoffMs(retryBackoff, failures - 1)
     const name = 'name' in target ? target.name : target.path
-    this.deps.containedErrors.report('task', `${this.task} failed for ${name}; retrying in ${backoffMs} ms at the earliest`, error)
-    this.failing.set(target, { failures, retryAt: this.deps.clock.mono() + backoffMs })
-    return backoffMs
+    this.deps.containedErrors.report('task', `${this.task} failed for ${name}; retrying in ${delayMs} ms at the earliest`, error)
+    this.failing.set(target, { failures, retryAt: this.deps.clock.mono() + delayMs })
+    return delayMs
   }
 }

@@ -1,4 +1,5 @@
 import { transientFailureMsMax } from '../../base/lasting-failure.ts'
+import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
 import type { Ports, Timer } from '../../base/ports.ts'
 import { sleep } from '../../base/time-slices.ts'
 import { type Millis, NO_OFFSET, type NodeId, type Offset, type Uuid } from '../../base/units.ts'
@@ -91,10 +92,9 @@ export class BrokerLifecycle {
   private timer: Timer | null = null
   /** The send time of the last heartbeat whose response showed the broker as unfenced. */
   private leaseStartedAt: Millis = -Infinity
-  /** When heartbeats began to fail, and when that was last logged. */
-  private outage: { readonly since: Millis; loggedAt: Millis } | null = null
-  /** When a rejected re-registration was last logged. */
-  private rejectionLoggedAt: Millis = -Infinity
+  /** When heartbeats began to fail. */
+  private outage: { readonly since: Millis; readonly logLimiter: LogRateLimiter } | null = null
+  private readonly rejectionLogLimiter = new LogRateLimiter(failureLogIntervalMs)
   private inFlight = false
   private isHeartbeatQueued = false
   private shutdownTimeouts = 0
@@ -290,9 +290,9 @@ export class BrokerLifecycle {
 
   private onHeartbeatFailed(sentAt: Millis, error: NoControllerError): void {
     const now = this.ports.clock.mono()
-    if (this.outage !== null && now - this.outage.loggedAt < failureLogIntervalMs) return
     const span = this.outage === null ? '' : ` for ${Math.round((now - this.outage.since) / 1000)} s`
-    this.outage = { since: this.outage?.since ?? sentAt, loggedAt: now }
+    this.outage ??= { since: sentAt, logLimiter: new LogRateLimiter(failureLogIntervalMs) }
+    if (!this.outage.logLimiter.admit(now)) return
     this.ports.log.write(
       'warn',
       'heartbeat-unanswered',
@@ -338,17 +338,14 @@ export class BrokerLifecycle {
   }
 
   private logDenial(request: 'registration' | 'heartbeat'): void {
-    const now = this.ports.clock.mono()
-    if (now - this.rejectionLoggedAt < failureLogIntervalMs) return
-    this.rejectionLoggedAt = now
+    if (!this.rejectionLogLimiter.admit(this.ports.clock.mono())) return
     const message = `The controller rejected this broker's ${request} with CLUSTER_AUTHORIZATION_FAILED. ${superUsersRemedy}`
     this.ports.log.write('warn', request === 'heartbeat' ? 'heartbeat-refused' : 'registration-waits', message)
   }
 
   private logReregistration(error: number | null): void {
-    const now = this.ports.clock.mono()
-    if (error !== null && now - this.rejectionLoggedAt < failureLogIntervalMs) return
-    this.rejectionLoggedAt = error === null ? -Infinity : now
+    if (error === null) this.rejectionLogLimiter.endInterval()
+    else if (!this.rejectionLogLimiter.admit(this.ports.clock.mono())) return
     const outcome =
       error === null
         ? 'registered again'

@@ -1,3 +1,4 @@
+import { limiterPerKind } from '../../base/log-rate-limiter.ts'
 import type { Ports } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 
@@ -15,8 +16,7 @@ interface Named {
 export class FetchLogger {
   private readonly ports: Pick<Ports, 'clock' | 'log'>
   private readonly last = new WeakMap<Named, { readonly text: string; readonly quietUntil: Millis }>()
-  /** By persistent message: the partitions that have logged it in the current interval. */
-  private readonly counts = new Map<string, { count: number; readonly until: Millis }>()
+  private readonly limiterOf = limiterPerKind(repeatIntervalMs, partitionsPerMessageMax)
 
   constructor(ports: Pick<Ports, 'clock' | 'log'>) {
     this.ports = ports
@@ -36,11 +36,8 @@ export class FetchLogger {
 
   private logForFewPartitions(now: Millis, partition: Named, text: string): void {
     if (!this.beginInterval(partition, text)) return
-    let logged = this.counts.get(text)
-    if (logged === undefined || now >= logged.until) this.counts.set(text, (logged = { count: 0, until: now + repeatIntervalMs }))
-    logged.count += 1
-    if (logged.count < partitionsPerMessageMax) this.write(partition, text)
-    else if (logged.count === partitionsPerMessageMax) this.write(partition, `${text}. Further partitions with this error are not logged.`)
+    const limiter = this.limiterOf(text)
+    if (limiter.admit(now)) this.write(partition, limiter.isFull ? `${text}. Further partitions with this error are not logged.` : text)
   }
 
   /** Returns false if the partition has logged this message within the interval. */

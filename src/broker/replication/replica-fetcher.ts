@@ -1,3 +1,4 @@
+import { backoffMs } from '../../base/backoff.ts'
 import type { Borrowed, BorrowedBytes } from '../../base/borrowed.ts'
 import { assert } from '../../base/assert.ts'
 import { NEVER, type Epoch, type Millis, type NodeId, type Offset, type Uuid } from '../../base/units.ts'
@@ -375,7 +376,8 @@ export class ReplicaFetcher {
    */
   private backoffMs(earlierFailures: number): Millis {
     const factorMax = Math.min(backoffFactorMax, Math.ceil(this.count / partitionsPerBackoff))
-    return this.options.retryBackoffMs * Math.max(1, Math.min(2 ** earlierFailures, factorMax))
+    const firstMs = this.options.retryBackoffMs
+    return backoffMs({ firstMs, maxMs: firstMs * Math.max(1, factorMax) }, earlierFailures)
   }
 
   private delay(now: Millis, partition: FetchedPartition): void {

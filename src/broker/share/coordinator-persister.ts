@@ -1,3 +1,4 @@
+import { type Backoff, backoffMs } from '../../base/backoff.ts'
 import { addTo } from '../../base/grouped.ts'
 import type { ContainedErrors } from '../../base/containment.ts'
 import type { Clock, Timer } from '../../base/ports.ts'
@@ -32,8 +33,7 @@ export interface PersisterDeps {
 /** A call is not retried after this long. */
 export const persisterTimeoutMs: Millis = 30_000
 /** The backoff starts low because a new coordinator usually loads its partition within milliseconds. */
-const backoffMinMs: Millis = 5
-const backoffMaxMs: Millis = 250
+const retryBackoff: Backoff = { firstMs: 5, maxMs: 250 }
 /** Queued writes are merged up to this many state batches. */
 const mergedBatchesMax = 4096
 
@@ -58,7 +58,7 @@ interface Call {
 interface Queue {
   readonly id: string
   readonly calls: Call[]
-  backoffMs: Millis
+  failures: number
   /** The leader epoch of the state partition at the last attempt. */
   coordinatorEpoch: Epoch
 }
@@ -141,7 +141,7 @@ export class CoordinatorPersister implements Persister {
   private queueOf(id: string): Queue {
     const known = this.queues.get(id)
     if (known !== undefined) return known
-    const queue: Queue = { id, calls: [], backoffMs: backoffMinMs, coordinatorEpoch: NO_EPOCH }
+    const queue: Queue = { id, calls: [], failures: 0, coordinatorEpoch: NO_EPOCH }
     this.queues.set(id, queue)
     this.markReady(queue)
     return queue
@@ -159,7 +159,7 @@ export class CoordinatorPersister implements Persister {
       const [call] = queue.calls
       if (call === undefined) continue
       const { leader, leaderEpoch } = this.coordinatorOf(queue)
-      if (leaderEpoch !== queue.coordinatorEpoch) queue.backoffMs = backoffMinMs
+      if (leaderEpoch !== queue.coordinatorEpoch) queue.failures = 0
       queue.coordinatorEpoch = leaderEpoch
       call.wasSent = true
       if (leaderEpoch === NO_EPOCH) this.deps.createStateTopic()
@@ -184,7 +184,7 @@ export class CoordinatorPersister implements Persister {
 
   private async send(brokerId: NodeId, oldest: Call, attempts: readonly Attempt[]): Promise<void> {
     const { api, key } = oldest.request
-    const timeoutMs = Math.max(backoffMaxMs, oldest.deadline - this.deps.clock.mono())
+    const timeoutMs = Math.max(retryBackoff.maxMs, oldest.deadline - this.deps.clock.mono())
     let replies: readonly ShareStateReply[] = []
     let failure = noCoordinator
     try {
@@ -219,9 +219,9 @@ export class CoordinatorPersister implements Persister {
 
   private scheduleRetry(queue: Queue): void {
     if (this.hasNewCoordinator(queue)) return this.markReady(queue)
-    const timer = this.deps.clock.after(queue.backoffMs, () => this.retryNow(queue))
+    const timer = this.deps.clock.after(backoffMs(retryBackoff, queue.failures), () => this.retryNow(queue))
     this.retries.set(queue, timer)
-    queue.backoffMs = Math.min(2 * queue.backoffMs, backoffMaxMs)
+    queue.failures += 1
   }
 
   private retryNow(queue: Queue): void {

@@ -1,3 +1,4 @@
+import { type Backoff, backoffMs } from '../../base/backoff.ts'
 import { hasCode } from '../../network/client/admin-error.ts'
 import type { Millis } from '../../base/units.ts'
 import type { Context } from './context.ts'
@@ -7,8 +8,7 @@ export interface WaitFlags {
   readonly wait?: Millis | true
 }
 
-const pollFirstMs: Millis = 100
-const pollMaxMs: Millis = 1000
+const pollBackoff: Backoff = { firstMs: 100, maxMs: 1000 }
 
 /**
  * Repeats `read` while `obstacleOf` its result is not null, and shows the obstacle as progress. An unreachable cluster is waited for too,
@@ -23,7 +23,7 @@ export async function waitFor<T>(
   const { client } = context
   const { clock } = client.ports
   const deadline = wait === true ? Infinity : clock.mono() + (wait ?? 0)
-  for (let pollMs = pollFirstMs; ; pollMs = Math.min(pollMaxMs, 2 * pollMs)) {
+  for (let polls = 0; ; polls += 1) {
     try {
       const result = await read()
       const obstacle = obstacleOf(result)
@@ -33,6 +33,6 @@ export async function waitFor<T>(
       if (!hasCode(error, 'UNREACHABLE', 'REQUEST_TIMED_OUT', 'NOT_CONTROLLER') || clock.mono() >= deadline) throw error
       context.progress(`Waiting: ${error.message}`)
     }
-    await client.sleep(Math.max(0, Math.min(pollMs, deadline - clock.mono())))
+    await client.sleep(Math.max(0, Math.min(backoffMs(pollBackoff, polls), deadline - clock.mono())))
   }
 }

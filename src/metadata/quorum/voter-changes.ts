@@ -1,3 +1,4 @@
+import { type Backoff, backoffMs } from '../../base/backoff.ts'
 import type { Ticket } from '../../base/machine.ts'
 import { sleep } from '../../base/time-slices.ts'
 import { type Epoch, type Millis, NO_NODE, type NodeId } from '../../base/units.ts'
@@ -21,8 +22,7 @@ const software = { clientSoftwareName: 'odradek-raft', clientSoftwareVersion: '1
 const apiVersionsVersion = 4
 const addressProbeTimeoutMs: Millis = 1_000
 /** The backoff of the leader's update of its own address. */
-const ownUpdateBackoffMs: Millis = 50
-const ownUpdateBackoffMaxMs: Millis = 5_000
+const ownUpdateBackoff: Backoff = { firstMs: 50, maxMs: 5_000 }
 
 export const notRunning: VoterChangeResult = {
   error: 'NOT_LEADER_OR_FOLLOWER',
@@ -91,8 +91,8 @@ export class VoterChanges {
 
   /** The leader's counterpart of a follower's UpdateRaftVoter. */
   private async updateOwnAddress(epoch: Epoch): Promise<void> {
-    for (let backoffMs = ownUpdateBackoffMs; ; backoffMs = Math.min(2 * backoffMs, ownUpdateBackoffMaxMs)) {
-      await sleep(this.ports.clock, backoffMs)
+    for (let retries = 0; ; retries += 1) {
+      await sleep(this.ports.clock, backoffMs(ownUpdateBackoff, retries))
       if (this.leaderEpoch !== epoch || !this.addresses.isDynamic) return
       const { error } = await this.submit({ kind: 'updateVoter', epoch, voter: this.localVoter })
       if (error !== 'REQUEST_TIMED_OUT') return

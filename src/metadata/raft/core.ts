@@ -1,4 +1,5 @@
 import { assert } from '../../base/assert.ts'
+import { backoffMs } from '../../base/backoff.ts'
 import type { Ticket } from '../../base/machine.ts'
 import { TurnoverMap } from '../../base/turnover-map.ts'
 import { type Epoch, type Millis, NEVER, NO_NODE, NO_UUID, type NodeId, type Offset } from '../../base/units.ts'
@@ -224,7 +225,8 @@ export class RaftCore {
 
   /** A random backoff that grows with the number of lost elections. */
   electionPause(): Millis {
-    const longest = Math.min(this.timing.electionBackoffMaxMs, this.timing.firstElectionMs * 2 ** Math.min(this.lostElections, 10))
+    const { firstElectionMs: firstMs, electionBackoffMaxMs: maxMs } = this.timing
+    const longest = backoffMs({ firstMs, maxMs }, Math.min(this.lostElections, 10))
     return this.between(Math.floor(longest / 4), longest)
   }
 

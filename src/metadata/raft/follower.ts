@@ -1,4 +1,5 @@
 import { assert } from '../../base/assert.ts'
+import { backoffMs } from '../../base/backoff.ts'
 import { type Millis, NEVER, NO_NODE, type NodeId, type Offset } from '../../base/units.ts'
 import type { RaftCore } from './core.ts'
 import { onLeaderContact, learn, onLeaderEnded, onLeaderRefused } from './election.ts'
@@ -171,7 +172,7 @@ export function onFetchFailed(core: RaftCore, now: Millis, call: Call, refused: 
   if (role.kind !== 'follower') return
   // The first retries are almost immediate: a closed connection proves little, but a refused one shows that the leader is down.
   role.failures += 1
-  role.fetchAt = now + Math.min(core.timing.retryBackoffMs, 2 ** Math.min(role.failures, 10))
+  role.fetchAt = now + backoffMs({ firstMs: 1, maxMs: core.timing.retryBackoffMs }, role.failures)
   if (!refused) return
   if (!core.probesForLeader) onLeaderRefused(core, now)
   else core.becomeUnattached(now, now + core.timing.retryBackoffMs * 2)

@@ -1,3 +1,4 @@
+import { type Backoff, backoffMs } from '../../base/backoff.ts'
 import { addTo } from '../../base/grouped.ts'
 import { type Millis, type NodeId, partitionName, type TopicPartition } from '../../base/units.ts'
 import { Connections, type Endpoint, type RequestBody } from './connections.ts'
@@ -52,8 +53,7 @@ const bootstrapMsMax: Millis = 8_000
 /** The wait for a connected broker, before the client uses an isolated one. */
 const searchWaitMsMax: Millis = 1_000
 const dialTimeoutMs: Millis = 4_000
-const backoffFirstMs: Millis = 25
-const backoffMaxMs: Millis = 500
+const retryBackoff: Backoff = { firstMs: 25, maxMs: 500 }
 /** A broker gets this share of a timeout, so that its own timeout error arrives before the client gives up. */
 const brokerTimeoutShare = 0.9
 const controllerEndpointType = 2
@@ -271,16 +271,16 @@ export class AdminClient {
     const { clock } = this.ports
     const deadline = clock.mono() + (options.timeoutMs ?? this.options.timeoutMs)
     for (let count = 0; ; count += 1) {
-      const backoffMs = Math.min(backoffMaxMs, backoffFirstMs * 2 ** count)
+      const delayMs = backoffMs(retryBackoff, count)
       // The next attempt needs time too, or its timeout would hide the real error.
-      const isLast = (): boolean => options.retry === false || clock.mono() + 2 * backoffMs >= deadline
+      const isLast = (): boolean => options.retry === false || clock.mono() + 2 * delayMs >= deadline
       try {
         const result = await attempt(deadline - clock.mono(), count > 0)
         if (!isPending(result) || isLast()) return result
       } catch (error) {
         if (!hasCode(error, 'UNREACHABLE', 'NOT_CONTROLLER', 'REQUEST_TIMED_OUT') || this.preferred === null || isLast()) throw error
       }
-      await this.sleep(backoffMs)
+      await this.sleep(delayMs)
     }
   }
 

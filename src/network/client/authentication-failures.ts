@@ -1,3 +1,4 @@
+import { type Backoff, backoffMs } from '../../base/backoff.ts'
 import { transientFailureMsMax } from '../../base/lasting-failure.ts'
 import type { Ports } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
@@ -6,8 +7,7 @@ import type { LoginCause } from './login-error.ts'
 
 type Cause = LoginCause | 'tls'
 
-const backoffFirstMs: Millis = 50
-const backoffMaxMs: Millis = 1_000
+const retryBackoff: Backoff = { firstMs: 50, maxMs: 1_000 }
 /** Limits the lines about one address, in case the peer varies its messages. */
 const causesPerAddressMax = 8
 const detailLengthMax = 500
@@ -48,7 +48,7 @@ export class AuthenticationFailures {
 
   onFailure(address: string, cause: Cause, detail: string): void {
     const failing = this.stateOf(address)
-    failing.retryAt = this.ports.clock.mono() + Math.min(backoffMaxMs, backoffFirstMs * 2 ** Math.min(failing.count, 20))
+    failing.retryAt = this.ports.clock.mono() + backoffMs(retryBackoff, failing.count)
     failing.count += 1
     if (failing.logged.has(detail) || failing.logged.size >= causesPerAddressMax) return
     failing.logged.add(detail)

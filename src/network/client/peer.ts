@@ -1,3 +1,4 @@
+import { backoffMs } from '../../base/backoff.ts'
 import { type Borrowed, type BorrowedBytes, copyBytes } from '../../base/borrowed.ts'
 import { NetworkError, type Timer, tlsFailedCode } from '../../base/ports.ts'
 import { NEVER, type Millis } from '../../base/units.ts'
@@ -292,8 +293,8 @@ export class Peer {
   }
 
   private backOff(): void {
-    const { reconnectBackoffMs: first = reconnectBackoffMs, reconnectBackoffMaxMs: most = reconnectBackoffMaxMs } = this.options
-    const plain = Math.min(most, first * 2 ** Math.min(this.failures, 20))
+    const { reconnectBackoffMs: firstMs = reconnectBackoffMs, reconnectBackoffMaxMs: maxMs = reconnectBackoffMaxMs } = this.options
+    const plain = backoffMs({ firstMs, maxMs }, this.failures)
     const jitter = 0.8 + (0.4 * this.ports.entropy.uint32()) / 2 ** 32
     this.failures += 1
     this.dialNotBefore = this.ports.clock.mono() + plain * jitter

@@ -1,4 +1,5 @@
 import type { BorrowedBytes } from '../../base/borrowed.ts'
+import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
 import type { ConnectionBudget, ConnectionKind, Ports, Timer } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import type { ConnectionLimits } from './limits.ts'
@@ -63,8 +64,7 @@ export class Admission {
   private readonly unauthenticated = new Map<AdmittedConnection, Millis>()
   private readonly perIp = new Map<string, number>()
   private clients = 0
-  private reportedAt: Millis = -Infinity
-  private unreported = 0
+  private readonly logLimiter = new LogRateLimiter(reportIntervalMs)
 
   constructor(ports: Pick<Ports, 'clock' | 'log' | 'connectionBudget'>, options: AdmissionOptions) {
     this.ports = ports
@@ -174,17 +174,12 @@ export class Admission {
   private refuse(remoteHost: string, reason: string): false {
     const { listenerName: listener, onRefused } = this.options
     onRefused()
-    const now = this.ports.clock.mono()
-    if (now - this.reportedAt < reportIntervalMs) {
-      this.unreported += 1
-      return false
-    }
-    const others = this.unreported === 0 ? '' : ` ${this.unreported} more were refused since the last such line.`
+    if (!this.logLimiter.admit(this.ports.clock.mono())) return false
+    const suppressed = this.logLimiter.takeSuppressed()
+    const others = suppressed === 0 ? '' : ` ${suppressed} more were refused since the last such line.`
     this.ports.log.write('warn', 'connection-refused', `Closed a new connection from ${remoteHost} on ${listener}: ${reason}.${others}`, {
       listener,
     })
-    this.reportedAt = now
-    this.unreported = 0
     return false
   }
 }

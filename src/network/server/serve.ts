@@ -1,5 +1,6 @@
 import type { LogEvent } from '../../base/log-events.ts'
 import { ContainedErrors } from '../../base/containment.ts'
+import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
 import type { Connection, Listener, LogLevel, Ports, Timer } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import type { ListenerKind } from '../../protocol/apis.ts'
@@ -84,7 +85,7 @@ class ListeningServer implements Server, ConnectionHost {
   private nextId = 1
   private due: ServerConnection[] = []
   private checkTimer: Timer | null = null
-  private reports = 0
+  private readonly logLimiter = new LogRateLimiter(Infinity, reportsPerCheckMax)
   private closing: Promise<void> | null = null
   private onEmpty: (() => void) | null = null
 
@@ -170,9 +171,7 @@ class ListeningServer implements Server, ConnectionHost {
   }
 
   report(level: LogLevel, event: LogEvent, message: string): void {
-    this.reports += 1
-    if (this.reports > reportsPerCheckMax) return
-    this.ports.log.write(level, event, message, { listener: this.listenerName })
+    if (this.logLimiter.admit(this.now())) this.ports.log.write(level, event, message, { listener: this.listenerName })
   }
 
   private checkLater(): void {
@@ -189,11 +188,10 @@ class ListeningServer implements Server, ConnectionHost {
   private check(): void {
     const now = this.now()
     for (const connection of this.connections) connection.check(now)
-    if (this.reports > reportsPerCheckMax) {
-      const suppressed = this.reports - reportsPerCheckMax
+    const suppressed = this.logLimiter.takeSuppressed()
+    if (suppressed > 0)
       this.ports.log.write('warn', 'reports-suppressed', `Suppressed ${suppressed} more lines about connections on ${this.listenerName}.`)
-    }
-    this.reports = 0
+    this.logLimiter.endInterval()
   }
 
   close(options: { readonly graceMs: Millis }): Promise<void> {

@@ -5,6 +5,7 @@
 // - A broker that exits later is started again, after a delay that doubles while it keeps exiting. The others keep running.
 // - A stop reaches the first broker last, so that its controller can move the leaderships of the others. Nothing starts after a stop.
 // - `onDone` is called once, when no process is left.
+import { backoffMs } from '../../base/backoff.ts'
 import type { Clock, Log, Timer } from '../../base/ports.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
 import { exitCodes } from '../exit-codes.ts'
@@ -38,7 +39,7 @@ interface Slot {
   process: BrokerProcess | null
   hasEverStarted: boolean
   restart: Timer | null
-  restartDelayMs: Millis
+  restarts: number
 }
 
 export class Supervisor {
@@ -50,7 +51,7 @@ export class Supervisor {
   constructor(deps: SupervisorDeps, ids: readonly NodeId[]) {
     this.deps = deps
     this.slots = ids.map((id, index) => {
-      return { index, id, process: null, hasEverStarted: false, restart: null, restartDelayMs: restartDelayFirstMs }
+      return { index, id, process: null, hasEverStarted: false, restart: null, restarts: 0 }
     })
   }
 
@@ -103,8 +104,9 @@ export class Supervisor {
       this.exitCode = typeof status === 'number' && status !== exitCodes.ok ? status : exitCodes.failed
       return this.stop(`broker ${slot.id} cannot start`)
     }
-    const delayMs = ranMs >= restartDelayMaxMs ? restartDelayFirstMs : slot.restartDelayMs
-    slot.restartDelayMs = Math.min(restartDelayMaxMs, 2 * delayMs)
+    if (ranMs >= restartDelayMaxMs) slot.restarts = 0
+    const delayMs = backoffMs({ firstMs: restartDelayFirstMs, maxMs: restartDelayMaxMs }, slot.restarts)
+    slot.restarts += 1
     log.write(status === exitCodes.ok ? 'info' : 'error', 'broker-exited', `${exited}. Restarting it in ${delayMs} ms.`, fields)
     slot.restart = clock.after(delayMs, () => this.spawn(slot))
   }

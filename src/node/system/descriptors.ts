@@ -1,6 +1,7 @@
 import { closeSync, openSync } from 'node:fs'
 import { devNull } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
 import { DiskError, isOutOfFiles, type Log } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import { DescriptorShortage, type ShortageDeps } from '../../log/descriptors/descriptor-shortage.ts'
@@ -20,7 +21,7 @@ class SystemShortageDeps implements ShortageDeps {
   private readonly node: { readonly log: Log; readonly budget: DescriptorBudget } | undefined
   private readonly neverNotified = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT))
   private spares: number[] = []
-  private reportedAt: Millis = -Infinity
+  private readonly logLimiter = new LogRateLimiter(reportIntervalMs)
 
   constructor(node: SystemShortageDeps['node']) {
     this.node = node
@@ -61,9 +62,7 @@ class SystemShortageDeps implements ShortageDeps {
   }
 
   report(error: Error): void {
-    const now = performance.now()
-    if (this.node === undefined || now - this.reportedAt < reportIntervalMs) return
-    this.reportedAt = now
+    if (this.node === undefined || !this.logLimiter.admit(performance.now())) return
     const remedy =
       'code' in error && error.code === 'ENFILE'
         ? 'Raise the limit of the whole system (sysctl fs.file-max), or stop the process that uses it up.'

@@ -1,3 +1,4 @@
+import { LogRateLimiter } from '../../../base/log-rate-limiter.ts'
 import { type Millis, NO_NODE, type NodeId } from '../../../base/units.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { accessTable } from '../../../network/security/acls/access-table.ts'
@@ -17,7 +18,7 @@ const CoordinatorType = { GROUP: 0, TRANSACTION: 1, SHARE: 2 } as const
 
 interface Deps {
   readonly broker: GroupHandlersContext
-  nextUpgradeWarning: Millis
+  readonly upgradeWarnings: LogRateLimiter
 }
 
 interface Found {
@@ -40,7 +41,7 @@ const upgradeWarningIntervalMs: Millis = 60_000
  * waits for. Until that leader is reachable on the request's listener, the response is the retriable COORDINATOR_NOT_AVAILABLE.
  */
 export function findCoordinatorHandler(broker: GroupHandlersContext, topicCreator: AutoTopicCreator): Handler<'findCoordinator'> {
-  const deps: Deps = { broker, nextUpgradeWarning: -Infinity }
+  const deps: Deps = { broker, upgradeWarnings: new LogRateLimiter(upgradeWarningIntervalMs) }
   return (request, context) => {
     const missingTopics = new Set<string>()
     const find = (key: string): Found => {
@@ -91,10 +92,7 @@ function refusalDuringUpgrade(deps: Deps): Found | null {
   const outdated = brokerWithoutTransactions(image)
   if (outdated === undefined) return null
   const message = `Transactions are unavailable because the release of broker ${outdated} does not support them. Upgrade that broker, or unregister it.`
-  if (clock.mono() >= deps.nextUpgradeWarning) {
-    deps.nextUpgradeWarning = clock.mono() + upgradeWarningIntervalMs
-    log.write('warn', 'transactions-unavailable', message)
-  }
+  if (deps.upgradeWarnings.admit(clock.mono())) log.write('warn', 'transactions-unavailable', message)
   return failed(ErrorCode.COORDINATOR_NOT_AVAILABLE, message)
 }
 

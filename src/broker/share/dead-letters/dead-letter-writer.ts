@@ -1,4 +1,6 @@
+import { type Backoff, backoffMs } from '../../../base/backoff.ts'
 import { FatalError } from '../../../base/containment.ts'
+import { limiterPerKind, type LogRateLimiter } from '../../../base/log-rate-limiter.ts'
 import { type Millis, NEVER, type Offset, partitionName } from '../../../base/units.ts'
 import { deadLetterKeys as keys, deadLetterTopicOf } from '../../../config/dead-letter-configs.ts'
 import { printable } from '../../../config/look-alikes.ts'
@@ -38,14 +40,13 @@ interface GroupStats {
   records: number
   produceRequests: number
   failedProduceRequests: number
-  readonly warnedAt: Map<string, Millis>
+  readonly logLimiterOf: (kind: string) => LogRateLimiter
 }
 
 /** Each attempt holds one batch in memory. One group gets only some of them, so that its slow topic does not stop other groups. */
 const attemptsMax = 32
 const attemptsPerGroupMax = 8
-const retryBackoffMs: Millis = 50
-const retryBackoffMaxMs: Millis = 5_000
+const retryBackoff: Backoff = { firstMs: 50, maxMs: 5_000 }
 /** A problem that may pass is logged from this many failures in a row, which take at least 1.5 s. */
 const failuresBeforeWarning = 6
 const warningIntervalMs: Millis = 60_000
@@ -215,7 +216,7 @@ export class DeadLetterWriter implements DeadLetters, Sleeper {
     }
     if (this.hasNewDestination(queue) || (problem === null && writableJobs(queue).length > 0)) this.becomeReady(queue)
     else if (problem === null) this.becomeWaiting(queue, warningIntervalMs)
-    else this.becomeWaiting(queue, Math.min(retryBackoffMaxMs, retryBackoffMs * 2 ** (queue.failures - 1)))
+    else this.becomeWaiting(queue, backoffMs(retryBackoff, queue.failures - 1))
   }
 
   private async attempt(queue: Queue): Promise<Problem | null> {
@@ -297,17 +298,19 @@ export class DeadLetterWriter implements DeadLetters, Sleeper {
   }
 
   private statsOf({ origin: { groupId } }: Queue): GroupStats {
-    const stats = this.stats.get(groupId) ?? { records: 0, produceRequests: 0, failedProduceRequests: 0, warnedAt: new Map() }
+    const stats = this.stats.get(groupId) ?? {
+      records: 0,
+      produceRequests: 0,
+      failedProduceRequests: 0,
+      logLimiterOf: limiterPerKind(warningIntervalMs),
+    }
     this.stats.set(groupId, stats)
     return stats
   }
 
   private warn(queue: Queue, event: 'dead-letters-held' | 'dead-letters-without-copy', kind: string, text: string): void {
     const { clock, log } = this.context.ports
-    const { warnedAt } = this.statsOf(queue)
-    if (clock.mono() < (warnedAt.get(kind) ?? -Infinity) + warningIntervalMs) return
-    warnedAt.set(kind, clock.mono())
-    log.write('warn', event, text)
+    if (this.statsOf(queue).logLimiterOf(kind).admit(clock.mono())) log.write('warn', event, text)
   }
 }
 

@@ -1,10 +1,10 @@
+import { type Backoff, backoffMs } from '../../../base/backoff.ts'
 import type { Entropy } from '../../../base/ports.ts'
 import type { Millis } from '../../../base/units.ts'
 import type { ServerAddress } from './connect-string.ts'
 
 const attemptMsMin: Millis = 100
-const pauseMsFirst: Millis = 20
-const pauseMsMax: Millis = 500
+const reconnectBackoff: Backoff = { firstMs: 20, maxMs: 500 }
 /** A connection that ends sooner may have been closed because of a request that the client sends on every connection. */
 const stableConnectionMs: Millis = 1_000
 /** Consecutive short connections that are replaced without a pause. */
@@ -51,7 +51,7 @@ export class ServerList {
   }
 
   private backoffMs(failures: number): Millis {
-    const most = Math.min(pauseMsMax, pauseMsFirst * 2 ** Math.min(failures, 10))
+    const most = backoffMs(reconnectBackoff, failures)
     return most * (0.5 + this.entropy.uint32() / 2 ** 33)
   }
 

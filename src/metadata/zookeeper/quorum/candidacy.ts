@@ -1,3 +1,4 @@
+import { type Backoff, backoffMs } from '../../../base/backoff.ts'
 import type { Clock, Log, Timer } from '../../../base/ports.ts'
 import type { Epoch, Millis, NodeId } from '../../../base/units.ts'
 import { ImageInZnodes } from '../znodes/image-in-znodes.ts'
@@ -37,10 +38,11 @@ export interface CandidacyEvents {
 }
 
 const retryMs: Millis = 100
-/** A node that resigns waits this long before it stands for election again, so that another node can win. */
-const electionBackoffMs: Millis = 1_000
-/** Each election raises the controller epoch, so a node that keeps failing to load the metadata waits longer each time, up to this limit. */
-const electionBackoffMsMax: Millis = 30_000
+/**
+ * A node that resigns waits before it stands for election again, so that another node can win. Each election raises the controller epoch,
+ * so a node that keeps failing to load the metadata waits longer each time.
+ */
+const electionBackoff: Backoff = { firstMs: 1_000, maxMs: 30_000 }
 /** The shortest time between two takeovers by one process. A second one means that the process was itself replaced while it was running. */
 const takeoverIntervalMs: Readonly<Record<LeaderLoss, Millis>> = { refused: 30_000, majority: 10_000 }
 
@@ -79,7 +81,7 @@ export class Candidacy {
   }
 
   backOff(): void {
-    this.backOffUntil = this.ports.clock.mono() + Math.min(electionBackoffMsMax, electionBackoffMs * 2 ** this.failedLoads)
+    this.backOffUntil = this.ports.clock.mono() + backoffMs(electionBackoff, this.failedLoads)
   }
 
   /** Checks the election znodes. Called when they may have changed, or when the controller that they name is gone. */

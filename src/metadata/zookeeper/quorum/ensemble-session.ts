@@ -1,4 +1,5 @@
 import type { LogEvent } from '../../../base/log-events.ts'
+import { limiterPerKind } from '../../../base/log-rate-limiter.ts'
 import type { Clock, Log, LogLevel, Timer } from '../../../base/ports.ts'
 import type { Millis } from '../../../base/units.ts'
 import { explain } from '../client/advice.ts'
@@ -38,7 +39,7 @@ export class EnsembleSession {
   private timer: Timer | null = null
   /** Runs while no server has accepted the session. */
   private disconnectedTimer: Timer | null = null
-  private readonly loggedAt = new Map<string, Millis>()
+  private readonly logLimiterOf = limiterPerKind(logIntervalMs)
   /** False once a server has rejected a persistent watch. Standard watches work on every server, so it never changes back. */
   private usesPersistentWatches = true
   /** Why the previous session was rejected; null once a later one is connected. */
@@ -110,11 +111,7 @@ export class EnsembleSession {
 
   /** Logs a recurring problem, at most once per interval for each event and cause. */
   logThrottled(level: LogLevel, event: LogEvent, text: string, cause = ''): void {
-    const now = this.clock.mono()
-    const key = `${event} ${cause}`
-    if (now - (this.loggedAt.get(key) ?? -Infinity) < logIntervalMs) return
-    this.loggedAt.set(key, now)
-    this.log.write(level, event, text)
+    if (this.logLimiterOf(`${event} ${cause}`).admit(this.clock.mono())) this.log.write(level, event, text)
   }
 
   /** Logs a failed request that will be retried. Connection and session errors are routine, and are not logged here. */

@@ -1,27 +1,21 @@
+import { type Backoff, backoffMs } from '../../../base/backoff.ts'
 import type { Clock } from '../../../base/ports.ts'
 import { sleep } from '../../../base/time-slices.ts'
-import type { Millis } from '../../../base/units.ts'
 import { isTransient, type ZooKeeper, ZooKeeperError } from '../client/zookeeper.ts'
 
 export type SingleRequests = Pick<ZooKeeper, 'get' | 'exists' | 'children' | 'sync' | 'create'>
 
-const backoffMsFirst: Millis = 20
-const backoffMsMax: Millis = 1_000
-
-/** The pause after `failures` consecutive failures, counted from 1. */
-export function backoffMs(failures: number): Millis {
-  return Math.min(backoffMsMax, backoffMsFirst * 2 ** (failures - 1))
-}
+export const requestBackoff: Backoff = { firstMs: 20, maxMs: 1_000 }
 
 /** Repeats a request while the server is too busy for it. The end of the session ends the retries, because the request then fails with another error. */
 export async function retryTransient<T>(clock: Clock, request: () => Promise<T>): Promise<T> {
-  for (let failures = 1; ; failures += 1) {
+  for (let retries = 0; ; retries += 1) {
     try {
       return await request()
     } catch (error) {
       if (!(error instanceof ZooKeeperError) || !isTransient(error.code)) throw error
     }
-    await sleep(clock, backoffMs(failures))
+    await sleep(clock, backoffMs(requestBackoff, retries))
   }
 }
 

@@ -1,3 +1,4 @@
+import { backoffMs } from '../../../base/backoff.ts'
 import type { Clock } from '../../../base/ports.ts'
 import { paths } from '../znodes/paths.ts'
 import { bytesOf, type StoredLog, storedLogText } from '../znodes/stored-log.ts'
@@ -5,7 +6,7 @@ import type { ZnodeChange } from '../znodes/znode-tree.ts'
 import { explain } from '../client/advice.ts'
 import { isTransient, type ZooKeeper, ZooKeeperError, type ZooKeeperErrorCode, type ZooKeeperOperation } from '../client/zookeeper.ts'
 import { isLatestElection } from './election.ts'
-import { backoffMs } from './retry.ts'
+import { requestBackoff } from './retry.ts'
 import { afterRejection, planMulti, type PlannedMulti, requestBytesOf, type Step, type ZnodeBatch } from './write-plan.ts'
 
 /** The initial limit for the operations of one multi: half of the default `jute.maxbuffer`. */
@@ -235,7 +236,7 @@ export class ZnodeWriter {
       if (this.isStopped()) return
       if (isTransient(error.code)) this.events.onDelayed({ cause: error.code, message: explain(error) })
       else if (error.code !== 'connectionLoss') return this.depose(explain(error))
-      this.clock.after(backoffMs(attempt), () => this.isStopped() || void this.readVersion(attempt + 1))
+      this.clock.after(backoffMs(requestBackoff, attempt - 1), () => this.isStopped() || void this.readVersion(attempt + 1))
     }
   }
 
@@ -254,7 +255,7 @@ export class ZnodeWriter {
     const step = problem.cause !== 'tooLarge' && isTransient(problem.cause) ? null : afterRejection(failed.batch, failed.from)
     if (step !== null) return this.abandon(failed.batch, step, problem)
     this.events.onDelayed(problem)
-    this.clock.after(backoffMs(this.failures.all), () => this.resume())
+    this.clock.after(backoffMs(requestBackoff, this.failures.all - 1), () => this.resume())
   }
 
   /** Returns the multis that were not executed to the queue. */
@@ -306,7 +307,7 @@ export class ZnodeWriter {
   /** The pause paces a controller that keeps proposing a change which ZooKeeper keeps rejecting. Nothing is sent while `abandoned` is set. */
   private reportRejection(): void {
     this.rejections += 1
-    this.clock.after(backoffMs(this.rejections), () => {
+    this.clock.after(backoffMs(requestBackoff, this.rejections - 1), () => {
       const { abandoned } = this
       if (this.isStopped() || abandoned === null) return
       this.abandoned = null

@@ -1,3 +1,4 @@
+import { LogRateLimiter } from '../../../base/log-rate-limiter.ts'
 import type { Ports } from '../../../base/ports.ts'
 import type { Millis } from '../../../base/units.ts'
 import type { Right } from '../../security/acls/access-table.ts'
@@ -15,39 +16,22 @@ const nameCharsMax = 256
  */
 export class DenialLog {
   private readonly ports: Pick<Ports, 'clock' | 'log'>
-  private readonly logged = new Set<string>()
-  private intervalEnd: Millis = -Infinity
-  private unreported = 0
+  private readonly limiter = new LogRateLimiter(intervalMs, linesPerIntervalMax)
 
   constructor(ports: Pick<Ports, 'clock' | 'log'>) {
     this.ports = ports
   }
 
   report({ principal, clientHost }: Requester, apiName: string, { operation, resource }: Right, name: string, rule: MatchingRule): void {
-    if (!this.hasCapacity()) return this.skip()
     const denial =
       `Principal = ${shortened(principal.text)} is Denied operation = ${operation} from host = ${clientHost} ` +
       `on resource = ${resource}:LITERAL:${shortened(name)} for request = ${apiName}`
-    if (this.logged.has(denial)) return this.skip()
-    this.logged.add(denial)
+    if (!this.limiter.admit(this.ports.clock.mono(), denial)) return
+    const suppressed = this.limiter.takeSuppressed()
     const remedy = operation === 'CLUSTER_ACTION' ? ' If the client is a broker or controller, add its principal to super.users.' : ''
-    const others = this.unreported === 0 ? '' : ` ${this.unreported} more denials were not logged since the last such line.`
-    this.unreported = 0
+    const others = suppressed === 0 ? '' : ` ${suppressed} more denials were not logged since the last such line.`
     const fields = { principal: shortened(principal.text), host: clientHost, operation, resource, name: shortened(name) }
     this.ports.log.write('info', 'authorization-denied', `${denial} ${reason(rule)}.${remedy}${others}`, fields)
-  }
-
-  private hasCapacity(): boolean {
-    const now = this.ports.clock.mono()
-    if (now >= this.intervalEnd) {
-      this.intervalEnd = now + intervalMs
-      this.logged.clear()
-    }
-    return this.logged.size < linesPerIntervalMax
-  }
-
-  private skip(): void {
-    this.unreported += 1
   }
 }
 

@@ -1,3 +1,4 @@
+import { LogRateLimiter } from '../../../base/log-rate-limiter.ts'
 import type { Log } from '../../../base/ports.ts'
 import type { Millis } from '../../../base/units.ts'
 
@@ -8,21 +9,15 @@ const nameCharsMax = 200
 /** Reports who is throttled: once a minute for each quota group, and for a limited number of groups. */
 export class ThrottleLog {
   private readonly log: Log
-  private reported = new Set<string>()
-  private intervalEndsAt: Millis = -Infinity
+  private readonly limiter = new LogRateLimiter(intervalMs, linesPerIntervalMax)
 
   constructor(log: Log) {
     this.log = log
   }
 
   report(event: 'client-throttled' | 'connection-throttled', group: string, now: Millis, message: () => string): void {
-    if (now >= this.intervalEndsAt) {
-      this.intervalEndsAt = now + intervalMs
-      this.reported = new Set()
-    }
-    if (this.reported.size >= linesPerIntervalMax || this.reported.has(group)) return
-    this.reported.add(group)
-    const isLast = this.reported.size === linesPerIntervalMax
+    if (!this.limiter.admit(now, group)) return
+    const isLast = this.limiter.isFull
     this.log.write('info', event, `${message()}${isLast ? ' Further lines about throttling are suppressed for up to a minute.' : ''}`)
   }
 }

@@ -1,3 +1,4 @@
+import { type Backoff, backoffMs } from '../../../base/backoff.ts'
 import type { Prng } from '../../../base/prng.ts'
 import type { Epoch, Millis, NodeId } from '../../../base/units.ts'
 import { ApiError, isRetriableError } from '../../../network/client/cluster-client.ts'
@@ -9,8 +10,7 @@ import { type ClientContext, prngFor, reasonOf, sleep } from '../clients/client.
 /** The Java client's `request.timeout.ms`. */
 export const defaultTimeout = { timeoutMs: 30_000 }
 const connectionDefaults = { dialTimeoutMs: 10_000, reconnectBackoffMs: 50, reconnectBackoffMaxMs: 1_000 }
-const retryBackoffMs: Millis = 100
-const retryBackoffMaxMs: Millis = 1_000
+const retryBackoff: Backoff = { firstMs: 100, maxMs: 1_000 }
 
 /**
  * Routes the requests for one partition as Kafka's Java client does with its default settings. It refreshes its metadata only after an
@@ -52,7 +52,7 @@ export class DefaultClient {
         if (!isRetriableError(error)) throw error
         this.state = reasonOf(error)
         this.context.eventLog.record('client', `${this.name}: ${this.state}`, true)
-        await sleep(this.context.world, Math.min(retryBackoffMs * 2 ** failures, retryBackoffMaxMs))
+        await sleep(this.context.world, backoffMs(retryBackoff, failures))
       }
     }
   }

@@ -1,3 +1,4 @@
+import { type Backoff, backoffMs } from '../../../base/backoff.ts'
 import type { Millis, NodeId } from '../../../base/units.ts'
 import { Peer, PeerError } from '../../../network/client/peer.ts'
 import { type Api, apis } from '../../../protocol/apis.ts'
@@ -11,8 +12,7 @@ import { transactionalTopic } from './context.ts'
 const lookupTimeoutMs: Millis = 1_000
 export const attemptTimeoutMs: Millis = 1_500
 const retryForMs: Millis = 4_000
-const backoffMs: Millis = 40
-const backoffMsMax: Millis = 320
+const retryBackoff: Backoff = { firstMs: 40, maxMs: 320 }
 
 /** The broker that serves a request. A number names the leader of that partition of the transactional topic. */
 export type Target = number | 'any' | { readonly keyType: number; readonly key: string }
@@ -51,11 +51,11 @@ export class Router {
   /** Retries after retriable errors, for a limited time. */
   async call<Req extends Schema, Res extends Schema>(call: Call<Req, Res>): Promise<Reply<Res>> {
     const deadline = this.world.clock.mono() + retryForMs
-    for (let pauseMs = backoffMs; ; pauseMs = Math.min(2 * pauseMs, backoffMsMax)) {
+    for (let retries = 0; ; retries += 1) {
       const reply = await this.attempt(call)
       const mayRetry = isRetriable(reply.error) || reply.error === ErrorCode.CONCURRENT_TRANSACTIONS
       if (!mayRetry || this.world.clock.mono() >= deadline) return reply
-      await sleep(this.world, pauseMs)
+      await sleep(this.world, backoffMs(retryBackoff, retries))
     }
   }
 
