@@ -81,7 +81,7 @@ class Simulation {
     this.converge()
     return {
       options,
-      events: this.world.events,
+      events: this.world.queue.eventsRun,
       elections: this.world.oracle.elections,
       lateElections: this.world.oracle.elections - early,
       committed: this.world.oracle.committed.length,

@@ -1,5 +1,4 @@
 import { assert } from '../base/assert.ts'
-import { Heap } from '../base/heap.ts'
 import { Prng } from '../base/prng.ts'
 import { NO_UUID, type NodeId } from '../base/units.ts'
 import type {
@@ -16,15 +15,10 @@ import { kafkaTiming } from '../metadata/raft/peer-timeouts.ts'
 import { Raft } from '../metadata/raft/raft.ts'
 import { defaultTiming } from '../metadata/raft/roles.ts'
 import { bootstrapServerId, type ReplicaKey, supportedKraftVersions, VoterSet } from '../metadata/raft/voters.ts'
+import { EventQueue } from './event-queue.ts'
 import { Oracle, votersOf } from './raft-oracle.ts'
 import { type Entry, SimulatedNode, type Snapshot, type StoreChange, votersRecordsOf } from './raft-simulated-node.ts'
 import type { SimulationOptions } from './raft-simulation-options.ts'
-
-interface Event {
-  readonly at: number
-  readonly order: number
-  readonly run: () => void
-}
 
 const chunksPerSnapshot = 3
 const traceLines = 80
@@ -32,11 +26,8 @@ const traceLines = 80
 /** The nodes, the network between them and their disks, on one scheduler. */
 export class RaftWorld {
   readonly options: SimulationOptions
-  now = 0
   readonly random: Prng
-  private readonly queue = new Heap<Event>((a, b) => a.at - b.at || a.order - b.order)
-  private order = 0
-  events = 0
+  readonly queue = new EventQueue()
   digest = 1
   readonly nodes: SimulatedNode[] = []
   readonly controllers: SimulatedNode[] = []
@@ -84,9 +75,12 @@ export class RaftWorld {
 
   // --- scheduler ---
 
+  get now(): number {
+    return this.queue.now
+  }
+
   after(delay: number, run: () => void): void {
-    this.order += 1
-    this.queue.push({ at: this.now + delay, order: this.order, run })
+    this.queue.after(delay, run)
   }
 
   every(period: number, run: () => void): void {
@@ -101,15 +95,11 @@ export class RaftWorld {
 
   runUntil(until: number, done: () => boolean): boolean {
     while (!done()) {
-      const event = this.queue.peek()
-      if (event === undefined || event.at > until) {
-        this.now = until
+      if (!this.queue.hasEventBy(until)) {
+        this.queue.now = until
         return false
       }
-      this.queue.pop()
-      this.now = event.at
-      this.events += 1
-      event.run()
+      this.queue.runNext()
     }
     return true
   }

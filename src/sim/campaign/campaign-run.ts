@@ -6,6 +6,7 @@ import { ClusterWorld } from '../cluster-world.ts'
 import { examine } from '../history/checker.ts'
 import { HistoryRecorder } from '../history/recorder.ts'
 import { defaultLink } from '../network-links.ts'
+import { checkRule, Violation } from '../violation.ts'
 import { drawBrokerSettings, drawLosslessTopicSettings } from './boundary-settings.ts'
 import type { ClientContext } from './clients/client.ts'
 import { CorruptionTracker } from './corruption-tracker.ts'
@@ -27,7 +28,6 @@ import { shareProperties } from './share/options.ts'
 import { sharePlacesOf, ShareWorkload } from './share/workload.ts'
 import { transactionPlacesOf, TransactionWorkload } from './transactions/workload.ts'
 import { EventLog } from './event-log.ts'
-import { checkInvariant, Violation } from './violation.ts'
 import { NetworkFaults } from './network-faults.ts'
 
 const topic = 'campaign'
@@ -302,7 +302,7 @@ export class CampaignRun {
     const { clock } = this.world
     const begin = clock.mono()
     for (let stuck = check(); stuck.length > 0; stuck = check()) {
-      checkInvariant(
+      checkRule(
         clock.mono() - begin < limitMs,
         'REP-15',
         () => `not recovered after ${limitMs / 1000} s without faults:\n  ${stuck.join('\n  ')}`,

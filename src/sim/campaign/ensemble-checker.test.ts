@@ -6,8 +6,8 @@ import { ZooKeeperClient } from '../../metadata/zookeeper/client/client.ts'
 import type { ZooKeeper } from '../../metadata/zookeeper/client/zookeeper.ts'
 import { createTopic } from '../cluster-requests.ts'
 import { ClusterWorld } from '../cluster-world.ts'
+import { Violation } from '../violation.ts'
 import { EnsembleChecker } from './ensemble-checker.ts'
-import { Violation } from './violation.ts'
 
 /** External changes to a cluster's znodes, and the rule that each violates. */
 const intrusions: readonly { readonly rule: string; readonly what: string; readonly run: (zk: ZooKeeper) => Promise<unknown> }[] = [

@@ -6,9 +6,9 @@ import { imageRoots, paths, persistentPaths } from '../../metadata/zookeeper/zno
 import { journalledIn, journalPath, type StoredLog, storedLogIn } from '../../metadata/zookeeper/znodes/stored-log.ts'
 import { ZnodeTree } from '../../metadata/zookeeper/znodes/znode-tree.ts'
 import type { ClusterWorld, NodeIncarnation } from '../cluster-world.ts'
+import { checkRule } from '../violation.ts'
 import type { ModelEnsemble } from '../zookeeper/model-ensemble.ts'
 import type { Transaction } from '../zookeeper/transaction.ts'
-import { checkInvariant } from './violation.ts'
 
 /** The chroot in `zookeeper.connect` of simulated clusters. */
 const chroot = '/kafka'
@@ -76,7 +76,7 @@ export class EnsembleChecker {
     const state = this.states.get(this.stored.endOffset - 1)
     const image = new ClusterImage()
     for (const record of recordsIn(this.znodes())) image.apply(record)
-    checkInvariant(stateOf(image) === state, 'RAFT-9', () => "the znodes differ from the brokers' metadata")
+    checkRule(stateOf(image) === state, 'RAFT-9', () => "the znodes differ from the brokers' metadata")
   }
 
   // --- ZooKeeper transactions ---
@@ -85,25 +85,25 @@ export class EnsembleChecker {
     const texts = new Map(effects.map((it) => [it.path.slice(chroot.length), it.type === 'delete' ? null : it.data.toString()]))
     const epoch = texts.get(paths.controllerEpoch)
     if (epoch !== undefined && epoch !== '0') {
-      checkInvariant(Number(epoch) === this.epoch + 1, 'ZK-1', () => `the controller epoch changed from ${this.epoch} to ${epoch}`)
-      checkInvariant(texts.has(paths.controller), 'ZK-1', () => `controller epoch ${epoch} was written without a controller`)
+      checkRule(Number(epoch) === this.epoch + 1, 'ZK-1', () => `the controller epoch changed from ${this.epoch} to ${epoch}`)
+      checkRule(texts.has(paths.controller), 'ZK-1', () => `controller epoch ${epoch} was written without a controller`)
       this.epoch = Number(epoch)
       this.owner = session
     }
     const log = texts.get(paths.log)
     const changed = [...texts.keys()].find(isMetadata)
-    if (changed !== undefined) checkInvariant(typeof log === 'string', 'ZK-3', () => `${changed} was written without advancing the log`)
+    if (changed !== undefined) checkRule(typeof log === 'string', 'ZK-3', () => `${changed} was written without advancing the log`)
     if (typeof log === 'string' && this.epoch > 0) this.checkAppend(session, storedLogIn(log))
   }
 
   private checkAppend(session: bigint, stored: StoredLog): void {
-    checkInvariant(
+    checkRule(
       session === this.owner,
       'ZK-3',
       () => `epoch ${stored.epoch} was written by a session other than the one elected in controller epoch ${this.epoch}`,
     )
     const before = this.stored
-    checkInvariant(
+    checkRule(
       stored.endOffset >= before.endOffset && stored.epoch >= before.epoch,
       'ZK-3',
       () => `the log end moved back from ${before.endOffset} in epoch ${before.epoch} to ${stored.endOffset} in epoch ${stored.epoch}`,
@@ -127,8 +127,8 @@ export class EnsembleChecker {
     const { offset, image } = life.broker.metadata
     const before = this.observed.get(id)
     if (before?.life === life) {
-      checkInvariant(epoch >= before.epoch, 'ZK-2', () => `the controller epoch of node ${id} fell from ${before.epoch} to ${epoch}`)
-      checkInvariant(offset >= before.offset, 'ZK-2', () => `the metadata offset of node ${id} fell from ${before.offset} to ${offset}`)
+      checkRule(epoch >= before.epoch, 'ZK-2', () => `the controller epoch of node ${id} fell from ${before.epoch} to ${epoch}`)
+      checkRule(offset >= before.offset, 'ZK-2', () => `the metadata offset of node ${id} fell from ${before.offset} to ${offset}`)
     }
     if (life.controller.isActive) this.checkActive(id, epoch, logEndOffset)
     if (before?.life !== life || before.offset !== offset) this.checkState(id, offset, image)
@@ -137,9 +137,9 @@ export class EnsembleChecker {
 
   private checkActive(id: NodeId, epoch: Epoch, logEndOffset: Offset): void {
     const known = this.leaders.get(epoch) ?? id
-    checkInvariant(known === id, 'RAFT-1', () => `controllers ${known} and ${id} are active in epoch ${epoch}`)
+    checkRule(known === id, 'RAFT-1', () => `controllers ${known} and ${id} are active in epoch ${epoch}`)
     this.leaders.set(epoch, id)
-    checkInvariant(
+    checkRule(
       epoch < this.epoch || logEndOffset >= this.stored.endOffset,
       'RAFT-6',
       () => `controller ${id}, active in epoch ${epoch}, has end offset ${logEndOffset}, but ZooKeeper has ${this.stored.endOffset}`,
@@ -151,7 +151,7 @@ export class EnsembleChecker {
     const state = stateOf(image)
     const known = this.states.get(offset)
     if (known === undefined) this.states.set(offset, state)
-    else checkInvariant(known === state, 'RAFT-9', () => `the metadata of node ${id} at offset ${offset} differs from another node's`)
+    else checkRule(known === state, 'RAFT-9', () => `the metadata of node ${id} at offset ${offset} differs from another node's`)
   }
 }
 

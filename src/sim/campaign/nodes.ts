@@ -1,8 +1,8 @@
 import type { Millis, NodeId } from '../../base/units.ts'
 import { type ClusterWorld, type NodeIncarnation, placeOf } from '../cluster-world.ts'
 import type { Place } from '../network-links.ts'
+import { checkRule } from '../violation.ts'
 import type { CorruptionTracker } from './corruption-tracker.ts'
-import { checkInvariant } from './violation.ts'
 import type { EventLog } from './event-log.ts'
 import { between, type NetworkFaults } from './network-faults.ts'
 
@@ -180,7 +180,7 @@ export class Nodes {
     const isDiskError = /DiskError|log director|EIO/.test(reason) && !/ENOSPC/.test(reason)
     // As in Kafka, a starting node exits if it cannot reach ZooKeeper.
     const isUnreached = this.world.ensemble !== null && reason.startsWith('EnsembleUnreachableError')
-    checkInvariant(isUnreached || (isDiskError && this.mayExit(id)), 'P-1', () => `node ${id} exited unexpectedly: ${reason}`)
+    checkRule(isUnreached || (isDiskError && this.mayExit(id)), 'P-1', () => `node ${id} exited unexpectedly: ${reason}`)
     this.eventLog.record('cluster', `node ${id} exits: ${first ?? ''}`)
     this.kill(id)
     this.restartAt.set(id, this.world.clock.mono() + restartMs)

@@ -1,7 +1,7 @@
 import type { Epoch, NodeId, Offset } from '../../base/units.ts'
 import { batchHeaders } from '../../protocol/records/batch-header.ts'
 import type { ClusterWorld, NodeIncarnation } from '../cluster-world.ts'
-import { checkInvariant } from './violation.ts'
+import { checkRule } from '../violation.ts'
 
 interface Committed {
   readonly epoch: Epoch
@@ -37,15 +37,15 @@ export class QuorumChecker {
   private checkNode(id: NodeId, life: NodeIncarnation, isDurable: boolean): void {
     const { epoch: current, highWatermark, logEndOffset } = life.controller.quorumStatus
     const before = this.epochs.get(id) ?? -1
-    checkInvariant(current >= before, 'RAFT-2', () => `the epoch of controller ${id} fell from ${before} to ${current}`)
+    checkRule(current >= before, 'RAFT-2', () => `the epoch of controller ${id} fell from ${before} to ${current}`)
     if (isDurable) this.epochs.set(id, current)
     this.checkCommitted(id, highWatermark)
     if (life.controller.isActive) {
       const known = this.leaders.get(current) ?? id
-      checkInvariant(known === id, 'RAFT-1', () => `controllers ${known} and ${id} are active in epoch ${current}`)
+      checkRule(known === id, 'RAFT-1', () => `controllers ${known} and ${id} are active in epoch ${current}`)
       this.leaders.set(current, id)
       const { offset, epoch } = this.highest
-      checkInvariant(
+      checkRule(
         current <= epoch || logEndOffset >= offset,
         'RAFT-6',
         () =>
@@ -61,7 +61,7 @@ export class QuorumChecker {
       const known = this.committed.get(header.baseOffset)
       if (known === undefined) this.committed.set(header.baseOffset, { epoch: header.leaderEpoch, crc: header.crc })
       else
-        checkInvariant(
+        checkRule(
           known.crc === header.crc && known.epoch === header.leaderEpoch,
           'RAFT-5',
           () =>

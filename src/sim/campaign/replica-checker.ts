@@ -4,10 +4,10 @@ import type { HostedPartition } from '../../broker/replicas/hosted-partition.ts'
 import { type PartitionImage, RECOVERED } from '../../metadata/partition-image.ts'
 import { batchCrcIsValid, batchHeaders } from '../../protocol/records/batch-header.ts'
 import type { ClusterWorld } from '../cluster-world.ts'
+import { checkRule } from '../violation.ts'
 import { type CorruptionTracker, directoryOf } from './corruption-tracker.ts'
 import { before, difference, wasCleaned } from './compare-logs.ts'
 import { shareStateTopic } from './share/options.ts'
-import { checkInvariant } from './violation.ts'
 
 /** The current state of one replica on a live node. */
 interface ReplicaState {
@@ -77,7 +77,7 @@ export class ReplicaChecker {
       const sizes = replicas.map(({ node, bytes }) => `node ${node} has ${bytes.length} bytes`).join(', ')
       for (const other of others) {
         const found = differenceOf(first, other, Infinity)
-        checkInvariant(found === null, 'REP-15', () => `the replicas of ${key} differ at ${found}: ${sizes}`)
+        checkRule(found === null, 'REP-15', () => `the replicas of ${key} differ at ${found}: ${sizes}`)
       }
     }
   }
@@ -116,9 +116,9 @@ export class ReplicaChecker {
     let { epoch, next } = isGrown ? known : { epoch: -1, next: -1 }
     for (const { header, at: position } of batchHeaders(bytes, from)) {
       const at = `${place} at ${header.baseOffset}`
-      checkInvariant(batchCrcIsValid(bytes, position, header.sizeBytes), 'S-4', () => `${at}: the batch has an invalid CRC`)
-      checkInvariant(header.baseOffset >= next, 'REP-5', () => `${at} follows offset ${next - 1}`)
-      checkInvariant(header.leaderEpoch >= epoch, 'REP-5', () => `${at} has epoch ${header.leaderEpoch}, after epoch ${epoch}`)
+      checkRule(batchCrcIsValid(bytes, position, header.sizeBytes), 'S-4', () => `${at}: the batch has an invalid CRC`)
+      checkRule(header.baseOffset >= next, 'REP-5', () => `${at} follows offset ${next - 1}`)
+      checkRule(header.leaderEpoch >= epoch, 'REP-5', () => `${at} has epoch ${header.leaderEpoch}, after epoch ${epoch}`)
       epoch = header.leaderEpoch
       next = header.lastOffset + 1
       if (!wasCleaned(header)) this.checkBatch(`${key}/${epoch}/${header.baseOffset}`, header.crc, at)
@@ -129,7 +129,7 @@ export class ReplicaChecker {
   private checkBatch(name: string, crc: number, at: string): void {
     const known = this.written.get(name)
     if (known === undefined) this.written.set(name, crc)
-    else checkInvariant(known === crc, 'REP-4', () => `${at}: two different batches have this offset and epoch`)
+    else checkRule(known === crc, 'REP-4', () => `${at}: two different batches have this offset and epoch`)
   }
 
   /** The newest ISR and ELR that any live node knows. A leader learns of its own ISR changes before they appear in its metadata. */
@@ -154,8 +154,8 @@ export class ReplicaChecker {
     name: string,
     { isr, eligibleLeaderReplicas: elr, leader, leaderEpoch, leaderRecoveryState }: PartitionImage,
   ): void {
-    checkInvariant(!elr.some((id) => isr.includes(id)), 'REP-11', () => `${name}: ISR ${isr.join(', ')} overlaps ELR ${elr.join(', ')}`)
-    checkInvariant(leaderRecoveryState === RECOVERED, 'REP-11', () => `${name}: ${leader} was elected uncleanly in epoch ${leaderEpoch}`)
+    checkRule(!elr.some((id) => isr.includes(id)), 'REP-11', () => `${name}: ISR ${isr.join(', ')} overlaps ELR ${elr.join(', ')}`)
+    checkRule(leaderRecoveryState === RECOVERED, 'REP-11', () => `${name}: ${leader} was elected uncleanly in epoch ${leaderEpoch}`)
   }
 
   private checkElectable(key: string, leader: ReplicaState, replicas: readonly ReplicaState[], electable: Electable): void {
@@ -166,7 +166,7 @@ export class ReplicaChecker {
       // The common case, and much cheaper than a comparison by batch.
       if (member.bytes.subarray(0, whole.length).equals(whole)) continue
       const found = member.hosted.log.logEndOffset < end ? 'its end' : differenceOf(leader, member, end)
-      checkInvariant(
+      checkRule(
         found === null,
         'REP-2',
         () =>
@@ -180,7 +180,7 @@ export class ReplicaChecker {
     const { leaderEpoch, highWatermark } = hosted.replica
     const known = this.exposed.get(key)
     if (known !== undefined) {
-      checkInvariant(
+      checkRule(
         leaderEpoch < known.epoch || hosted.log.logEndOffset >= known.highWatermark,
         'REP-6',
         () =>

@@ -1,9 +1,9 @@
+import { Violation } from '../violation.ts'
 import { CampaignRun, type RunReport } from './campaign-run.ts'
 import { explainOptions } from './explain.ts'
 import { describeOptions, drawOptions, type OptionOverrides } from './options.ts'
 import { drawPlan } from './plan.ts'
 import type { PlannedFault } from './fault-kinds.ts'
-import { Violation } from './violation.ts'
 
 export interface SeedFailure {
   readonly seed: number

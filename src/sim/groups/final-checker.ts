@@ -1,5 +1,6 @@
 import type { GroupReply } from '../../coordinators/groups/commands.ts'
 import { GroupStateMachine } from '../../coordinators/groups/group-state-machine.ts'
+import { checkRule, Violation } from '../violation.ts'
 import type { Request, Response } from './clients/link.ts'
 import type { Member } from './clients/member.ts'
 import type { SimulatedCoordinator } from './coordinator.ts'
@@ -8,7 +9,6 @@ import { compacted, decodeBatch, type ReplicatedLog, type StoredBatch } from './
 import { type PartitionKey, partitionKey } from './shadow.ts'
 import { checkDisjoint, classicView, commandOf, consumerView, type Described, type GroupView, responseOf } from './views.ts'
 import { checkKafkaCanLoad } from './kafka-loading.ts'
-import { checkRule, Violation } from './violation.ts'
 import type { World } from './world.ts'
 
 /** A coordinator responds within this time when there are no faults. */

@@ -1,6 +1,6 @@
 import type { GroupLogRecord, GroupRecord, GroupValue } from '../../coordinators/groups/records/group-record.ts'
 import { encodeGroupRecord } from '../../coordinators/groups/records/record-bytes.ts'
-import { checkRule } from './violation.ts'
+import { checkRule } from '../violation.ts'
 
 type GroupType = 'simple' | 'classic' | 'consumer' | 'share' | 'streams'
 type MemberGroupRecord = Exclude<GroupRecord, { readonly type: 'offsetCommit' | 'groupMetadata' }>

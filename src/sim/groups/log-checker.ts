@@ -1,13 +1,13 @@
 import type { Millis } from '../../base/units.ts'
 import type { ApiCommand, GroupCommand } from '../../coordinators/groups/commands.ts'
 import type { GroupLogRecord, GroupRecordOf } from '../../coordinators/groups/records/group-record.ts'
+import { checkRule } from '../violation.ts'
 import type { MemberIdentity } from './clients/member.ts'
 import type { GroupsOptions } from './options.ts'
 import type { Ownership } from './ownership.ts'
 import { type Append, checkConsumerCommit, checkDeletion, checkGeneration } from './record-rules.ts'
 import type { LogCopy } from './replicated-log.ts'
 import { type PartitionKey, partitionKey, type Shadow, type ShadowMember } from './shadow.ts'
-import { checkRule } from './violation.ts'
 
 /** Tolerance for floating-point times. */
 const slackMs: Millis = 1

@@ -1,7 +1,7 @@
 import type { Millis, Offset } from '../../base/units.ts'
+import { checkRule } from '../violation.ts'
 import { type RegisterOp, type RegisterValue, whyNotLinearizable } from './register.ts'
 import type { PartitionKey } from './shadow.ts'
-import { checkRule } from './violation.ts'
 
 interface Op {
   readonly kind: 'read' | 'write'

@@ -1,10 +1,10 @@
 import type { Millis, Timestamp } from '../../base/units.ts'
 import type { GroupCommand } from '../../coordinators/groups/commands.ts'
 import type { GroupLogRecord, GroupRecordOf } from '../../coordinators/groups/records/group-record.ts'
+import { checkRule } from '../violation.ts'
 import type { SimulatedBroker } from './broker.ts'
 import type { LogCopy } from './replicated-log.ts'
 import { type PartitionKey, partitionKey, type Shadow, type ShadowConsumer } from './shadow.ts'
-import { checkRule } from './violation.ts'
 
 /** One append: its records, its cause and the broker that wrote it. */
 export interface Append {

@@ -1,14 +1,6 @@
-import { Heap } from '../../base/heap.ts'
 import { Prng } from '../../base/prng.ts'
 import type { Millis } from '../../base/units.ts'
-
-interface Event {
-  readonly at: Millis
-  readonly order: number
-  readonly actor: Actor | null
-  readonly incarnation: number
-  readonly run: () => void
-}
+import { EventQueue } from '../event-queue.ts'
 
 /** A process that can crash or pause. A crash drops its scheduled events, and a pause delays them. */
 export class Actor {
@@ -39,49 +31,37 @@ const hashStart = 0x811c9dc5
 
 /** One event queue and one random generator, so the seed determines all events and their order. */
 export class Scheduler {
-  now: Millis = 0
   readonly random: Prng
   /** A hash of all events recorded so far. */
   digest = hashStart
-  events = 0
-  private readonly queue = new Heap<Event>((a, b) => a.at - b.at || a.order - b.order)
-  private order = 0
+  private readonly queue = new EventQueue()
   private lines: string[] = []
 
   constructor(seed: number) {
     this.random = new Prng(seed)
   }
 
+  get now(): Millis {
+    return this.queue.now
+  }
+
+  get events(): number {
+    return this.queue.eventsRun
+  }
+
   after(delay: Millis, run: () => void): void {
-    this.enqueue(this.now + Math.max(0, delay), null, run)
+    this.queue.after(delay, run)
   }
 
   /** Schedules an event that is dropped if the actor crashes, and delayed while it is paused. */
   afterFor(actor: Actor, delay: Millis, run: () => void): void {
-    this.enqueue(this.now + Math.max(0, delay), actor, run)
-  }
-
-  private enqueue(at: Millis, actor: Actor | null, run: () => void): void {
-    this.order += 1
-    this.queue.push({ at, order: this.order, actor, incarnation: actor?.incarnation ?? 0, run })
+    this.queue.after(delay, run, actor)
   }
 
   /** Runs all events up to `until`, and calls `check` after each. */
   runUntil(until: Millis, check: () => void): void {
-    for (let event = this.queue.peek(); event !== undefined && event.at <= until; event = this.queue.peek()) {
-      this.queue.pop()
-      this.now = event.at
-      const { actor } = event
-      if (actor !== null && (actor.incarnation !== event.incarnation || !actor.isUp)) continue
-      if (actor !== null && actor.pausedUntil > this.now) {
-        this.enqueue(actor.pausedUntil, actor, event.run)
-        continue
-      }
-      this.events += 1
-      event.run()
-      check()
-    }
-    this.now = until
+    while (this.queue.hasEventBy(until)) if (this.queue.runNext()) check()
+    this.queue.now = until
   }
 
   /** A random floating-point value between `low` and `high`. */

@@ -1,10 +1,10 @@
 import type { Millis } from '../../base/units.ts'
+import { Violation } from '../violation.ts'
 import { type BugSwitches, noBugs } from './bug-switches.ts'
 import type { Member } from './clients/member.ts'
 import { Faults, recoverAfterMs } from './faults.ts'
 import { FinalChecker } from './final-checker.ts'
 import { drawOptions, type GroupsOptions } from './options.ts'
-import { Violation } from './violation.ts'
 import { World } from './world.ts'
 
 /** The time that G-6 allows beyond the rebalance and session timeouts. */

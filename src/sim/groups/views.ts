@@ -3,9 +3,9 @@ import { apis } from '../../protocol/apis.ts'
 import { decode, encode } from '../../protocol/codec.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Draft, Schema } from '../../protocol/schema.ts'
+import { checkRule } from '../violation.ts'
 import type { Request, Response } from './clients/link.ts'
 import { assignedIn, type PartitionKey, partitionKey } from './shadow.ts'
-import { checkRule } from './violation.ts'
 
 /** A group of either type, as its coordinator describes it. */
 export interface GroupView {

@@ -4,6 +4,7 @@ import type { GroupCommand, GroupReply } from '../../coordinators/groups/command
 import { GroupStateMachine } from '../../coordinators/groups/group-state-machine.ts'
 import type { GroupLogRecord } from '../../coordinators/groups/records/group-record.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { checkRule } from '../violation.ts'
 import { SimulatedBroker } from './broker.ts'
 import type { BugSwitches, HostedGroups } from './bug-switches.ts'
 import { Channel } from './channel.ts'
@@ -22,7 +23,6 @@ import { Actor, Scheduler } from './scheduler.ts'
 import { type PartitionKey, partitionKey } from './shadow.ts'
 import { SimulatedTopics } from './topics.ts'
 import { checkDisjoint, classicView, commandOf, consumerView, responseOf } from './views.ts'
-import { checkRule } from './violation.ts'
 
 const stallMinMs: Millis = 500
 const stallMaxMs: Millis = 6_000

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
-import { Heap } from '../../base/heap.ts'
 import { Prng } from '../../base/prng.ts'
 import type { Millis, NodeId, Offset } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { FetchRequest, FetchResponse } from '../../protocol/messages/fetch.ts'
 import type { IsrResponse, PartitionEffect } from '../../broker/replication/partition-replica.ts'
+import { EventQueue } from '../event-queue.ts'
 import { type BrokerOptions, type BrokerWorld, SimulatedBroker } from './simulated-broker.ts'
 import { PartitionController, type Proposal } from './partition-controller.ts'
 import { ReplicationChecker } from './replication-checker.ts'
@@ -56,25 +56,15 @@ function drawOptions(prng: Prng): ReplicationOptions {
   }
 }
 
-interface Event {
-  readonly at: Millis
-  readonly number: number
-  readonly broker: SimulatedBroker | null
-  readonly incarnation: number
-  readonly run: () => void
-}
-
 class Simulation implements BrokerWorld {
-  now: Millis = 0
   readonly prng: Prng
   readonly options: ReplicationOptions
   readonly controller: PartitionController
   readonly checker: ReplicationChecker
   private readonly brokers: readonly SimulatedBroker[]
-  private readonly events = new Heap<Event>((a, b) => a.at - b.at || a.number - b.number)
+  private readonly queue = new EventQueue()
   private readonly blockedLinks = new Set<string>()
   private readonly produces = new Map<number, { readonly broker: SimulatedBroker; readonly incarnation: number; readonly offset: Offset }>()
-  private scheduled = 0
   private published: number
   private values = 0
   private isHealed = false
@@ -89,16 +79,20 @@ class Simulation implements BrokerWorld {
     this.checker = new ReplicationChecker(this.brokers, this.controller, this.options.minIsr)
   }
 
+  get now(): Millis {
+    return this.queue.now
+  }
+
   run(): void {
     for (const broker of this.brokers) this.after(broker, 0, () => broker.applyImage(this.controller.image, 0))
-    this.at(0, () => this.produceSometimes())
-    this.at(0, () => this.runBackgroundTasks())
-    this.at(20, () => this.faultSometimes())
-    this.at(faultsUntil, () => this.heal())
-    while (this.now < end) {
-      const event = this.events.pop()
-      if (event === undefined) break
-      this.runEvent(event)
+    this.queue.after(0, () => this.produceSometimes())
+    this.queue.after(0, () => this.runBackgroundTasks())
+    this.queue.after(20, () => this.faultSometimes())
+    this.queue.after(faultsUntil, () => this.heal())
+    while (this.now < end && this.queue.hasEventBy(Infinity)) {
+      if (!this.queue.runNext()) continue
+      this.publish()
+      this.checker.check(this.now)
     }
     this.checker.checkAtEnd(this.values)
     for (const [value, { broker, incarnation }] of this.produces)
@@ -106,7 +100,7 @@ class Simulation implements BrokerWorld {
   }
 
   after(broker: SimulatedBroker, delay: Millis, run: () => void): void {
-    this.schedule(this.now + Math.max(0, delay), broker, run)
+    this.queue.after(delay, run, broker)
   }
 
   sendFetch(from: SimulatedBroker, to: NodeId, request: FetchRequest, onResponse: (response: FetchResponse | null) => void): void {
@@ -136,7 +130,7 @@ class Simulation implements BrokerWorld {
     }
     this.after(from, proposalTimeout, () => onResult({ error: ErrorCode.REQUEST_TIMED_OUT }))
     this.deliver(from.id, 0, () =>
-      this.at(this.now + this.proposalDelay(), () => {
+      this.queue.after(this.proposalDelay(), () => {
         const outcome = this.controller.alterPartition(from.id, brokerEpoch, proposal)
         this.checker.note('alter-partition', from.id, outcome.error, proposal.isr.length)
         if (outcome.error === ErrorCode.NONE) this.checker.isrChanged(from, proposal)
@@ -160,28 +154,6 @@ class Simulation implements BrokerWorld {
 
   onTruncate(broker: SimulatedBroker, before: Offset, highWatermark: Offset): void {
     this.checker.onTruncate(broker, before, highWatermark)
-  }
-
-  private at(at: Millis, run: () => void): void {
-    this.schedule(at, null, run)
-  }
-
-  private schedule(at: Millis, broker: SimulatedBroker | null, run: () => void): void {
-    this.scheduled += 1
-    this.events.push({ at, number: this.scheduled, broker, incarnation: broker?.incarnation ?? 0, run })
-  }
-
-  private runEvent(event: Event): void {
-    this.now = event.at
-    const { broker } = event
-    if (broker !== null && (!broker.isUp || broker.incarnation !== event.incarnation)) return
-    if (broker !== null && broker.pausedUntil > this.now) {
-      this.schedule(broker.pausedUntil, broker, event.run)
-      return
-    }
-    event.run()
-    this.publish()
-    this.checker.check(this.now)
   }
 
   private broker(id: NodeId): SimulatedBroker {
@@ -209,7 +181,7 @@ class Simulation implements BrokerWorld {
   /** Fetch requests and responses may also be duplicated. */
   private transmit(from: NodeId, to: NodeId, deliver: () => void): void {
     this.deliver(from, to, deliver)
-    if (!this.isHealed && this.prng.chance(this.options.duplicates)) this.at(this.now + this.prng.fraction() * 1500, deliver)
+    if (!this.isHealed && this.prng.chance(this.options.duplicates)) this.queue.after(this.prng.fraction() * 1500, deliver)
   }
 
   /** Each metadata change reaches each broker after a random delay, so a later change may overtake it. */
@@ -230,7 +202,7 @@ class Simulation implements BrokerWorld {
   }
 
   private produceSometimes(): void {
-    if (this.now < quietFrom) this.at(this.now + this.prng.fraction() * 2 * this.options.produceEveryMs, () => this.produceSometimes())
+    if (this.now < quietFrom) this.queue.after(this.prng.fraction() * 2 * this.options.produceEveryMs, () => this.produceSometimes())
     const target = this.prng.chance(0.8) ? this.controller.image.leader : this.prng.between(1, this.options.brokers)
     if (target < 1 || this.now >= quietFrom) return
     const broker = this.broker(target)
@@ -252,7 +224,7 @@ class Simulation implements BrokerWorld {
 
   /** Background tasks of the brokers and the controller: heartbeats, session expiry and flushes. */
   private runBackgroundTasks(): void {
-    this.at(this.now + 20 + this.prng.fraction() * 80, () => this.runBackgroundTasks())
+    this.queue.after(20 + this.prng.fraction() * 80, () => this.runBackgroundTasks())
     for (const broker of this.brokers) {
       if (!broker.isUp) this.controller.fence(broker.id)
       else if (broker.pausedUntil <= this.now && broker.isRegistered) this.controller.unfence(broker.id, broker.brokerEpoch)
@@ -262,7 +234,7 @@ class Simulation implements BrokerWorld {
 
   private faultSometimes(): void {
     if (this.isHealed) return
-    this.at(this.now + this.prng.fraction() * 100, () => this.faultSometimes())
+    this.queue.after(this.prng.fraction() * 100, () => this.faultSometimes())
     const { crashes, pauses, fences, moves, linkFaults } = this.options
     const broker = this.prng.pick(this.brokers)
     if (this.prng.chance(crashes)) this.crash(broker)
@@ -278,7 +250,7 @@ class Simulation implements BrokerWorld {
     const keep = this.options.isLossy && this.checker.mayLose(broker) ? this.prng.between(log.syncedEnd, log.end) : log.end
     this.checker.note('crash', broker.id, keep, log.end)
     broker.crash(keep)
-    this.at(this.now + this.prng.fraction() * 1000, () => this.restart(broker))
+    this.queue.after(this.prng.fraction() * 1000, () => this.restart(broker))
   }
 
   private restart(broker: SimulatedBroker): void {
@@ -300,7 +272,7 @@ class Simulation implements BrokerWorld {
     const links = this.prng.chance(0.5) ? [`${a}>${b}`, `${b}>${a}`] : [`${a}>${b}`]
     for (const link of links) this.blockedLinks.add(link)
     this.checker.note('cut', a, b, links.length)
-    this.at(this.now + this.prng.fraction() * 1000, () => {
+    this.queue.after(this.prng.fraction() * 1000, () => {
       for (const link of links) this.blockedLinks.delete(link)
     })
   }

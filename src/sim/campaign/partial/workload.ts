@@ -1,7 +1,7 @@
 import type { Millis, NodeId } from '../../../base/units.ts'
+import { checkRule } from '../../violation.ts'
 import { type ClientContext, prngFor } from '../clients/client.ts'
 import { committedImage, partitionsOf } from '../progress.ts'
-import { checkInvariant } from '../violation.ts'
 import { describeRule, type PartialFault, partialFaultAt } from './fault.ts'
 import type { PartialFaultOptions } from './options.ts'
 import { PartitionClients } from './partition-clients.ts'
@@ -44,7 +44,7 @@ export class PartialFaultWorkload {
     this.running = Promise.all(this.clients.map((it) => it.run()))
     await this.pass(prng.between(1_000, 2_000))
     const controller = world.activeController()
-    checkInvariant(controller !== null, 'LIVE-2', () => 'there is no active controller before the fault')
+    checkRule(controller !== null, 'LIVE-2', () => 'there is no active controller before the fault')
     const fault = partialFaultAt(world, this.options.target === 'controller' ? controller : world.leaderOf(topic, 0), this.options, prng)
     eventLog.record('campaign', this.leadership())
     for (const rule of fault.rules) eventLog.record('fault', describeRule(rule))
@@ -71,10 +71,10 @@ export class PartialFaultWorkload {
     while (clock.mono() < end || !hasProgressSince(end)) {
       const since = clock.mono() - outageMsMax
       const current = this.leadership()
-      checkInvariant(hasProgressSince(since), 'LIVE-1', () =>
+      checkRule(hasProgressSince(since), 'LIVE-1', () =>
         [`no progress for ${outageMsMax / 1000} s; ${current}`, ...this.stalledSince(since)].join('\n  '),
       )
-      checkInvariant(current === settled, 'LIVE-2', () => `leadership still moves\n  from ${settled}\n  to ${current}`)
+      checkRule(current === settled, 'LIVE-2', () => `leadership still moves\n  from ${settled}\n  to ${current}`)
       await this.pass(checkIntervalMs)
     }
   }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Violation } from '../violation.ts'
+import { Violation } from '../../violation.ts'
 import { checkShareHistory, type DeadLetterRecord, type Delivery } from './checker.ts'
 
 const record = { partition: 0, offset: 0, value: 'v' }

@@ -4,7 +4,7 @@
  * Locks live in the leader's memory, as in Kafka. A leader change ends them, so Q-2 compares only deliveries of one leader epoch.
  */
 import type { Epoch, Millis, Offset } from '../../../base/units.ts'
-import { checkInvariant } from '../violation.ts'
+import { checkRule } from '../../violation.ts'
 
 /** One request. The broker served it in one of the leader epochs from `firstEpoch` to `lastEpoch`. */
 export interface Exchange {
@@ -52,7 +52,7 @@ export function checkShareHistory({ records, deliveries, deadLetters, deliveryCo
   )
   const sourceOf = (copy: SourceRecord, what: string) => {
     const source = byRecord.get(keyOf(copy))
-    checkInvariant(
+    checkRule(
       source?.value === copy.value,
       'Q-5',
       () => `${what} of ${keyOf(copy)} has value ${copy.value}, but the log has ${source?.value}`,
@@ -64,7 +64,7 @@ export function checkShareHistory({ records, deliveries, deadLetters, deliveryCo
 
   for (const [key, { deliveries: all, letters }] of byRecord) {
     const check = (holds: boolean, rule: string, problem: string): void =>
-      checkInvariant(holds, rule, () => [`${key} ${problem}`, ...all.map(describe)].join('\n  '))
+      checkRule(holds, rule, () => [`${key} ${problem}`, ...all.map(describe)].join('\n  '))
     for (const one of all) {
       check(one.deliveryCount <= deliveryCountLimit, 'Q-5', 'passed the delivery limit')
       for (const other of all) {

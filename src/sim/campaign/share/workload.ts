@@ -3,9 +3,9 @@ import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { DecodedRecord } from '../../../protocol/records/records.ts'
 import { ask, createTopic } from '../../cluster-requests.ts'
+import { checkRule } from '../../violation.ts'
 import type { ClientContext } from '../clients/client.ts'
 import { GroupLink } from '../clients/group-link.ts'
-import { checkInvariant } from '../violation.ts'
 import { checkShareHistory, type DeadLetterRecord } from './checker.ts'
 import { deadLetterTopic, shareGroup, type ShareOptions } from './options.ts'
 import { ShareConsumer } from './share-consumer.ts'
@@ -67,7 +67,7 @@ export class ShareWorkload {
       if (!seen.has(starts.join())) movedAt = world.clock.mono()
       seen.add(starts.join())
       const problem = (): string => `the start offsets stay at ${starts.join(', ')}; the logs end at ${ends.join(', ')}`
-      checkInvariant(world.clock.mono() - movedAt < stallMsMax, 'Q-6', problem)
+      checkRule(world.clock.mono() - movedAt < stallMsMax, 'Q-6', problem)
     }
     link.close()
     for (const consumer of this.consumers) consumer.stop()

@@ -4,9 +4,9 @@ import { type BatchAt, type BatchHeader, batchHeaders } from '../../../protocol/
 import { decodeRecords } from '../../../protocol/records/records.ts'
 import { decodeTransactionRecord } from '../../../coordinators/transactions/records.ts'
 import type { ClusterWorld } from '../../cluster-world.ts'
+import { checkRule } from '../../violation.ts'
 import { wasCleaned } from '../compare-logs.ts'
 import { type CorruptionTracker, directoryOf } from '../corruption-tracker.ts'
-import { checkInvariant } from '../violation.ts'
 import { allPartitions, keyOf, offsetsTopic, stateTopic, transactionalTopic } from './context.ts'
 import { describeTransaction, type TransactionJournal } from './journal.ts'
 import { entryOf, type LogEntry, type StateEntry } from './log-entries.ts'
@@ -177,7 +177,7 @@ export class TransactionChecker {
     const lastStableOffset = stableOffsetOf(hosted)
     const { leaderEpoch, highWatermark } = hosted.replica
     const before = this.lastSamples.get(hosted)
-    checkInvariant(
+    checkRule(
       before?.leaderEpoch !== leaderEpoch || lastStableOffset >= before.lastStableOffset,
       'T-4',
       () => `the last stable offset of ${name} fell from ${before?.lastStableOffset} to ${lastStableOffset} in leader epoch ${leaderEpoch}`,

@@ -1,6 +1,6 @@
 import type { Millis, Offset } from '../../../base/units.ts'
+import { checkRule } from '../../violation.ts'
 import { type CampaignClient, prngFor, sleep } from '../clients/client.ts'
-import { checkInvariant } from '../violation.ts'
 import { allPartitions, keyOf, type TransactionContext } from './context.ts'
 import { fetchCommitted } from './read-committed.ts'
 import { Router } from './router.ts'
@@ -55,7 +55,7 @@ export class CommittedReader implements CampaignClient {
     const positions = allPartitions.map((partition) => ({ key: keyOf(partition), offset: endOf(partition) }))
     for (const partition of allPartitions) {
       while ((this.positions.get(partition) ?? 0) < endOf(partition))
-        checkInvariant(await this.poll(partition, 1_000_000, waitMs), 'REP-15', () => `the final read of ${keyOf(partition)} failed`)
+        checkRule(await this.poll(partition, 1_000_000, waitMs), 'REP-15', () => `the final read of ${keyOf(partition)} failed`)
     }
     recorder.ok(id, world.clock.mono(), { positions })
     this.router.close()

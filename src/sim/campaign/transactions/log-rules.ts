@@ -1,6 +1,6 @@
 // The rules that relate the committed logs to each other and to the clients' journal. Each throws a Violation.
 import type { Offset } from '../../../base/units.ts'
-import { checkInvariant } from '../violation.ts'
+import { checkRule } from '../../violation.ts'
 import { describeTransaction, type TransactionJournal } from './journal.ts'
 import { type LogEntry, stableOffsetAt, type StateEntry, transactionsOf } from './log-entries.ts'
 
@@ -40,7 +40,7 @@ export function checkTransitions(states: readonly StateEntry[]): void {
         : previousStates[next.state]?.includes(before.state) === true &&
           (next.producerId !== before.producerId || next.producerEpoch >= before.producerEpoch) &&
           (before.state !== 'Ongoing' || before.partitions.every((it) => next.partitions.includes(it)))
-    checkInvariant(isLegal, 'T-8', () => `illegal transition from ${JSON.stringify(before)} to ${JSON.stringify(next)}`)
+    checkRule(isLegal, 'T-8', () => `illegal transition from ${JSON.stringify(before)} to ${JSON.stringify(next)}`)
   }
 }
 
@@ -51,11 +51,11 @@ export function checkEpochs(name: string, entries: readonly LogEntry[]): void {
   for (const entry of entries) {
     const { producerId, producerEpoch } = entry
     const known = producerEpochs.get(producerId) ?? -1
-    checkInvariant(producerEpoch >= known, 'T-5', () => `${describe(name, entry)} follows epoch ${known}`)
+    checkRule(producerEpoch >= known, 'T-5', () => `${describe(name, entry)} follows epoch ${known}`)
     producerEpochs.set(producerId, producerEpoch)
     if (entry.type === 'data') continue
     const before = coordinatorEpochs.get(producerId) ?? -1
-    checkInvariant(entry.coordinatorEpoch >= before, 'T-8', () => `${describe(name, entry)} follows coordinator epoch ${before}`)
+    checkRule(entry.coordinatorEpoch >= before, 'T-8', () => `${describe(name, entry)} follows coordinator epoch ${before}`)
     coordinatorEpochs.set(producerId, entry.coordinatorEpoch)
   }
 }
@@ -72,7 +72,7 @@ export function checkMarkersArePrepared(name: string, entries: readonly LogEntry
         it.leaderEpoch <= marker.coordinatorEpoch &&
         it.partitions.includes(name),
     )
-    checkInvariant(isPrepared, 'T-8', () => `${describe(name, marker)} has no ${preparedStates[marker.type]} record`)
+    checkRule(isPrepared, 'T-8', () => `${describe(name, marker)} has no ${preparedStates[marker.type]} record`)
   }
 }
 
@@ -82,10 +82,10 @@ export function checkPartitionsWereAdded(name: string, entries: readonly LogEntr
   for (const { batches } of transactionsOf(entries)) {
     const [first] = batches
     const found = [...unused].find((it) => it.producerId === first.producerId && it.producerEpoch === first.producerEpoch)
-    checkInvariant(found !== undefined, 'T-7', () => `${describe(name, first)} belongs to no transaction of the coordinator`)
+    checkRule(found !== undefined, 'T-7', () => `${describe(name, first)} belongs to no transaction of the coordinator`)
     unused.delete(found)
     for (const batch of batches)
-      checkInvariant(batch.producerEpoch === first.producerEpoch, 'T-7', () => `${describe(name, first)} has no marker in its epoch`)
+      checkRule(batch.producerEpoch === first.producerEpoch, 'T-7', () => `${describe(name, first)} has no marker in its epoch`)
   }
 }
 
@@ -112,15 +112,15 @@ export function checkOutcomes(logs: ReadonlyMap<string, readonly LogEntry[]>, jo
   for (const [name, entries] of logs) {
     for (const { batches, marker } of transactionsOf(entries)) {
       const [sender, ...others] = batches.map((it) => journal.senderOf(it, name, it.baseSequence))
-      checkInvariant(sender !== undefined, 'T-6', () => `no client sent ${describe(name, batches[0])}`)
+      checkRule(sender !== undefined, 'T-6', () => `no client sent ${describe(name, batches[0])}`)
       if (marker === null) continue
       const ends = (): string => `${describe(name, marker)} ends ${describeTransaction(sender)}`
       const isAlone = others.every((it) => it === sender)
-      checkInvariant(isAlone, 'T-6', () => `${ends()} and another transaction`)
-      checkInvariant(marker.type === 'ABORT' || sender.state !== 'open', 'T-6', () => `${ends()}, whose client never asked to commit`)
-      checkInvariant(!sender.isVersion2 || marker.producerEpoch === sender.producerEpoch + 1, 'T-6', () => `${ends()} in the wrong epoch`)
-      checkInvariant(marker.type === 'COMMIT' || sender.state !== 'committed', 'T-3', () => `${ends()}, whose commit was acknowledged`)
-      checkInvariant((outcomes.get(sender.name) ?? marker.type) === marker.type, 'T-1', () => `${ends()}, unlike its other marker`)
+      checkRule(isAlone, 'T-6', () => `${ends()} and another transaction`)
+      checkRule(marker.type === 'ABORT' || sender.state !== 'open', 'T-6', () => `${ends()}, whose client never asked to commit`)
+      checkRule(!sender.isVersion2 || marker.producerEpoch === sender.producerEpoch + 1, 'T-6', () => `${ends()} in the wrong epoch`)
+      checkRule(marker.type === 'COMMIT' || sender.state !== 'committed', 'T-3', () => `${ends()}, whose commit was acknowledged`)
+      checkRule((outcomes.get(sender.name) ?? marker.type) === marker.type, 'T-1', () => `${ends()}, unlike its other marker`)
       outcomes.set(sender.name, marker.type)
     }
   }
@@ -134,7 +134,7 @@ export function checkStableOffset(name: string, entries: readonly LogEntry[], hi
   const transactions = transactionsOf(entries)
   const lowest = stableOffsetAt(transactions, highWatermark)
   const highest = Math.min(highWatermark, stableOffsetAt(transactions, Infinity))
-  checkInvariant(
+  checkRule(
     lowest <= lastStableOffset && lastStableOffset <= highest,
     'T-4',
     () =>
@@ -163,7 +163,7 @@ export function checkIndex(replica: string, entries: readonly LogEntry[], index:
     it === undefined ? 'nothing' : `producer ${it.producerId}, ${it.firstOffset} to ${it.lastOffset}, stable below ${it.lastStableOffset}`
   for (let at = 0; at < Math.max(expected.length, index.length); at += 1) {
     const [stored, derived] = [text(index[at]), text(expected[at])]
-    checkInvariant(stored === derived, 'T-10', () => `${replica}: entry ${at} of the index has ${stored}, but the log has ${derived}`)
+    checkRule(stored === derived, 'T-10', () => `${replica}: entry ${at} of the index has ${stored}, but the log has ${derived}`)
   }
 }
 
@@ -173,7 +173,7 @@ export function checkMarkersRemain(replica: string, written: readonly LogEntry[]
   for (const { batches, marker } of transactionsOf(written)) {
     if (marker === null || marker.offset >= end || remaining.has(marker.offset)) continue
     const isEmpty = !batches.some((it) => remaining.has(it.offset))
-    checkInvariant(isEmpty, 'T-10', () => `${describe(replica, marker)} was removed before its data`)
+    checkRule(isEmpty, 'T-10', () => `${describe(replica, marker)} was removed before its data`)
   }
 }
 

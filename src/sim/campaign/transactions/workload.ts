@@ -3,9 +3,9 @@ import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import { createTopic } from '../../cluster-requests.ts'
 import type { Copy } from '../../history/checker-options.ts'
+import { checkRule } from '../../violation.ts'
 import { type CampaignClient, type ClientContext, sleep } from '../clients/client.ts'
 import type { CorruptionTracker } from '../corruption-tracker.ts'
-import { checkInvariant } from '../violation.ts'
 import { Application } from './application.ts'
 import { TransactionChecker } from './checker.ts'
 import { CommittedReader } from './committed-reader.ts'
@@ -147,8 +147,8 @@ export class TransactionWorkload {
 /** T-3: acknowledged commits become visible in time. T-7: all other transactions end after their timeout. @throws Violation */
 export function checkOverdue(waitedMs: Millis, timeoutMs: Millis, invisible: readonly string[], open: readonly string[]): void {
   const list = (lines: readonly string[]): string => `${(waitedMs / 1000).toFixed(1)} s after recovery:\n  ${lines.join('\n  ')}`
-  checkInvariant(invisible.length === 0 || waitedMs <= markersMsMax, 'T-3', () => list([...open, ...invisible.slice(0, 3)]))
-  checkInvariant(open.length === 0 || waitedMs <= timeoutMs + markersMsMax, 'T-7', () => list(open))
+  checkRule(invisible.length === 0 || waitedMs <= markersMsMax, 'T-3', () => list([...open, ...invisible.slice(0, 3)]))
+  checkRule(open.length === 0 || waitedMs <= timeoutMs + markersMsMax, 'T-7', () => list(open))
 }
 
 function producerNames({ producers }: TransactionOptions): readonly string[] {

@@ -10,6 +10,6 @@ export class Violation extends Error {
 }
 
 /** @throws Violation */
-export function checkInvariant(condition: boolean, rule: string, message: () => string): asserts condition {
+export function checkRule(condition: boolean, rule: string, message: () => string): asserts condition {
   if (!condition) throw new Violation(rule, message())
 }
