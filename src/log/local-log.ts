@@ -1,5 +1,6 @@
 import { assert } from '../base/assert.ts'
 import { asFatal } from '../base/containment.ts'
+import { parentOf } from '../base/parent-path.ts'
 import { DiskError, isOutOfFiles, isOutOfSpace } from '../base/ports.ts'
 import { sleep } from '../base/time-slices.ts'
 import type { Millis, Offset, Timestamp, Uuid } from '../base/units.ts'
@@ -945,9 +946,4 @@ export class LocalLog {
     this.hasWarnedOfOldFormat = true
     this.ports.log.write('warn', 'message-format-unsupported', error.message)
   }
-}
-
-function parentOf(path: string): string {
-  const slash = path.lastIndexOf('/')
-  return slash <= 0 ? '/' : path.slice(0, slash)
 }

@@ -1,3 +1,4 @@
+import { parentOf } from '../../base/parent-path.ts'
 import type { Timestamp } from '../../base/units.ts'
 import { pathProblem } from '../../metadata/zookeeper/client/connect-string.ts'
 import type { Response } from '../../metadata/zookeeper/client/wire/responses.ts'
@@ -5,7 +6,7 @@ import { numberOf, RUNTIME_INCONSISTENCY } from '../../metadata/zookeeper/client
 import type { MultiResult, Operation, OperationResult } from '../../metadata/zookeeper/client/wire/operations.ts'
 import type { ZooKeeperErrorCode } from '../../metadata/zookeeper/client/zookeeper.ts'
 import { type Identity, may, resolveAcl } from './acls.ts'
-import { type Effect, type DataNode, parentOf, type Tree } from './tree.ts'
+import type { Effect, DataNode, Tree } from './tree.ts'
 
 /** The session, credentials and time of a request. */
 export interface Requester {

@@ -1,4 +1,5 @@
 import { assert } from '../../base/assert.ts'
+import { parentOf } from '../../base/parent-path.ts'
 import type { Timestamp } from '../../base/units.ts'
 import type { WatchEvent } from '../../metadata/zookeeper/client/wire/responses.ts'
 import type { Acl, Stat } from '../../metadata/zookeeper/client/wire/records.ts'
@@ -33,10 +34,6 @@ export interface WatchNotification {
 interface Change {
   readonly path: string
   readonly before: DataNode | undefined
-}
-
-export function parentOf(path: string): string {
-  return path.slice(0, path.lastIndexOf('/')) || '/'
 }
 
 const nameOf = (path: string): string => path.slice(path.lastIndexOf('/') + 1)

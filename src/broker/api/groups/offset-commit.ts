@@ -33,7 +33,7 @@ export function offsetCommitHandler(broker: GroupHandlersContext): Handler<'offs
     )
     if (topics.length === 0) return { topics: refused }
     const response = await broker.groups.submit(request.groupId, groupCommand('offsetCommit', { ...request, topics }, context))
-    return { topics: merged([...refused, ...withIds(response.topics, topics)], byId) }
+    return { topics: mergedByTopic([...refused, ...withIds(response.topics, topics)], (it) => (byId ? it.topicId : it.name) ?? '') }
   }
 }
 
@@ -53,13 +53,16 @@ function withIds(results: readonly ResponseTopic[], topics: readonly RequestTopi
   return results.map((topic) => ({ ...topic, topicId: ids.get(topic.name ?? '') ?? NO_UUID }))
 }
 
-/** Merges the results into one entry per topic, with rejected partitions first. */
-function merged(topics: readonly ResponseTopic[], byId: boolean): readonly ResponseTopic[] {
-  const byKey = new Map<string, ResponseTopic>()
+/** Merges results into one entry per topic, keeping the order of topics and partitions. */
+export function mergedByTopic<T extends { readonly partitions: readonly unknown[] }>(
+  topics: readonly T[],
+  keyOf: (topic: T) => string,
+): T[] {
+  const byKey = new Map<string, T & { partitions: unknown[] }>()
   for (const topic of topics) {
-    const key = (byId ? topic.topicId : topic.name) ?? ''
-    const before = byKey.get(key)
-    byKey.set(key, before === undefined ? topic : { ...topic, partitions: [...before.partitions, ...topic.partitions] })
+    const partitions: unknown[] = byKey.get(keyOf(topic))?.partitions ?? []
+    for (const partition of topic.partitions) partitions.push(partition)
+    byKey.set(keyOf(topic), { ...topic, partitions })
   }
   return [...byKey.values()]
 }

@@ -3,6 +3,7 @@ import type { Handler, RequestOf, ResponseDraftOf } from '../../../network/serve
 import type { BrokerContext } from '../context.ts'
 import { groupCommand, isGroupId } from './group-command.ts'
 import type { GroupHandlersContext } from './context.ts'
+import { mergedByTopic } from './offset-commit.ts'
 
 type RequestTopic = RequestOf<'offsetDelete'>['topics'][number]
 type ResponseTopic = NonNullable<ResponseDraftOf<'offsetDelete'>['topics']>[number]
@@ -19,7 +20,7 @@ export function offsetDeleteHandler(broker: GroupHandlersContext): Handler<'offs
     if (!isGroupId(request.groupId)) return { errorCode: ErrorCode.INVALID_GROUP_ID, topics: [] }
     const response = await broker.groups.submit(request.groupId, groupCommand('offsetDelete', { ...request, topics }, context))
     if (response.errorCode !== ErrorCode.NONE) return { ...response, topics: [] }
-    return { errorCode: ErrorCode.NONE, topics: merged([...refused, ...response.topics]) }
+    return { errorCode: ErrorCode.NONE, topics: mergedByTopic([...refused, ...response.topics], (it) => it.name) }
   }
 }
 
@@ -36,13 +37,4 @@ function picked(topics: readonly RequestTopic[], wants: (name: string, index: nu
 function refusal({ name, partitions }: RequestTopic): ResponseTopic {
   const errorCode = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
   return { name, partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode })) }
-}
-
-function merged(topics: readonly ResponseTopic[]): readonly ResponseTopic[] {
-  const byName = new Map<string, ResponseTopic>()
-  for (const topic of topics) {
-    const before = byName.get(topic.name)
-    byName.set(topic.name, before === undefined ? topic : { ...topic, partitions: [...before.partitions, ...topic.partitions] })
-  }
-  return [...byName.values()]
 }

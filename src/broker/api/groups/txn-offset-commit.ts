@@ -5,6 +5,7 @@ import { OFFSETS_TOPIC } from '../../../protocol/internal-topics.ts'
 import type { VerificationOperation } from '../../transactions/partition-verifier.ts'
 import type { GroupHandlersContext } from './context.ts'
 import { groupCommand, isGroupId } from './group-command.ts'
+import { mergedByTopic } from './offset-commit.ts'
 
 type Request = RequestOf<'txnOffsetCommit'>
 type Response = ResponseDraftOf<'txnOffsetCommit'>
@@ -44,7 +45,8 @@ export function txnOffsetCommitHandler(broker: GroupHandlersContext): Handler<'t
     const known = withPartitions(request, true)
     if (known.topics.length === 0) return refused
     const { topics } = await commit(broker, known, context)
-    return { topics: merged([...refused.topics, ...topics], context.apiVersion) }
+    const results = context.apiVersion < firstVersionWithLoadInProgress ? topics.map(withoutLoadInProgress) : topics
+    return { topics: mergedByTopic([...refused.topics, ...results], (it) => it.name) }
   }
 }
 
@@ -68,16 +70,7 @@ function operationOf(version: number): VerificationOperation {
   return version >= firstVersionWithAbortableError ? 'verify-abortable' : 'verify'
 }
 
-/** Merges the results into one entry per topic, with the errors that the version allows. */
-function merged(topics: readonly TopicResult[], version: number): TopicResult[] {
-  const byName = new Map<string, TopicResult['partitions'][number][]>()
-  for (const { name, partitions } of topics) {
-    const results = byName.get(name) ?? []
-    byName.set(name, results)
-    for (const { partitionIndex, errorCode } of partitions) {
-      const isUnexpected = errorCode === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS && version < firstVersionWithLoadInProgress
-      results.push({ partitionIndex, errorCode: isUnexpected ? ErrorCode.COORDINATOR_NOT_AVAILABLE : errorCode })
-    }
-  }
-  return [...byName].map(([name, partitions]) => ({ name, partitions }))
+function withoutLoadInProgress({ name, partitions }: TopicResult): TopicResult {
+  const { COORDINATOR_LOAD_IN_PROGRESS: loading, COORDINATOR_NOT_AVAILABLE: errorCode } = ErrorCode
+  return { name, partitions: partitions.map((it) => (it.errorCode === loading ? { ...it, errorCode } : it)) }
 }

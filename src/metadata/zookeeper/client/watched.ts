@@ -1,3 +1,4 @@
+import { parentOf } from '../../../base/parent-path.ts'
 import type { Response, WatchEvent } from './wire/responses.ts'
 import type { Request, WatchesToSet } from './wire/requests.ts'
 
@@ -86,10 +87,6 @@ export class Watched {
       ...splitBySize(this.roots).map((persistentRecursive) => ({ ...none, persistentRecursive })),
     ]
   }
-}
-
-function parentOf(path: string): string {
-  return path.slice(0, path.lastIndexOf('/')) || '/'
 }
 
 function isAtOrBelow(path: string, root: string): boolean {

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { parentOf } from '../../../base/parent-path.ts'
 import type { Epoch } from '../../../base/units.ts'
 import { ClusterImage } from '../../image.ts'
 import { METADATA_VERSION_LATEST } from '../../metadata-version.ts'
@@ -7,7 +8,7 @@ import { encodeRecord } from '../../record-frame.ts'
 import type { MetadataRecord } from '../../record-types.ts'
 import { ImageInZnodes } from './image-in-znodes.ts'
 import { persistentPaths } from './paths.ts'
-import { parentOf, type ZnodeChange, ZnodeTree } from './znode-tree.ts'
+import { type ZnodeChange, ZnodeTree } from './znode-tree.ts'
 
 /** Applies changes under ZooKeeper's rules, and throws on a change that ZooKeeper would reject. */
 export class StrictZnodes {

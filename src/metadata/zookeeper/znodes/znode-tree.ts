@@ -1,3 +1,5 @@
+import { parentOf } from '../../../base/parent-path.ts'
+
 /** A znode's path and content. The content is '' for a znode that is only a parent. */
 export type Znode = readonly [path: string, text: string]
 
@@ -13,11 +15,6 @@ export interface ZnodeChange {
 export function inverseOf(changes: readonly ZnodeChange[]): readonly ZnodeChange[] {
   const inverse = changes.map(({ path, text, previous }) => ({ path, text: previous, previous: text })).reverse()
   return [...inverse.filter((it) => it.text === null), ...inverse.filter((it) => it.text !== null)]
-}
-
-export function parentOf(path: string): string {
-  const at = path.lastIndexOf('/')
-  return at <= 0 ? '/' : path.slice(0, at)
 }
 
 export function lastPartOf(path: string): string {

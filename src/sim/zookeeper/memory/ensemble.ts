@@ -1,3 +1,4 @@
+import { parentOf } from '../../../base/parent-path.ts'
 import type { Clock } from '../../../base/ports.ts'
 import type { Prng } from '../../../base/prng.ts'
 import type { Millis } from '../../../base/units.ts'
@@ -34,11 +35,6 @@ export interface MemoryEnsembleOptions {
   readonly sessionTimeoutMs: Millis
   /** The maximum one-way latency. */
   readonly latencyMs: Millis
-}
-
-function parentOf(path: string): string {
-  const at = path.lastIndexOf('/')
-  return at <= 0 ? '/' : path.slice(0, at)
 }
 
 /** The znodes and sessions of an ensemble as a single in-memory store. The store never loses data; only the connections to it fail. */
