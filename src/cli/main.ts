@@ -2,7 +2,7 @@
 import { fileURLToPath } from 'node:url'
 import { Command, InvalidArgumentError, Option } from 'commander'
 import { version } from '../base/version.ts'
-import { serverBrokersMax } from '../config/server-config.ts'
+import { serverBrokersMax } from '../config/primitives.ts'
 import { exitCodes } from '../node/exit-codes.ts'
 import { clusterCommand, withSharedOptionsLast } from './cluster/command.ts'
 import { addClusterCommands, runOn } from './cluster/commands.ts'

@@ -1,7 +1,6 @@
-import type { ReportProblem } from './addresses.ts'
 import { intMax } from './config-key.ts'
 import { parseConnectionOverrides } from './listeners.ts'
-import type { ConfigLayer } from './server-config.ts'
+import type { ConfigLayer, ReportProblem } from './primitives.ts'
 import { ServerValues } from './server-values.ts'
 
 /** Kafka's defaults have this ratio: 9000 ms to 2000 ms. */

@@ -1,6 +1,7 @@
 import type { NodeId } from '../base/units.ts'
 import { withDerivedControllerListener } from './derived-controller-listener.ts'
 import {
+  type Addresses,
   type HostPort,
   isNonRoutable,
   type ListenerAddress,
@@ -12,21 +13,8 @@ import {
   sharedPort,
   type VoterAddress,
 } from './listeners.ts'
-import type { Role } from './server-config.ts'
+import type { ReportProblem, Role } from './primitives.ts'
 import type { ServerValues } from './server-values.ts'
-
-export interface Addresses {
-  readonly voters: readonly VoterAddress[]
-  readonly bootstrapServers: readonly HostPort[]
-  readonly listeners: readonly ListenerAddress[]
-  readonly advertised: readonly ListenerAddress[]
-  readonly controllerAdvertised: readonly ListenerAddress[]
-  readonly interBrokerListenerName: string
-  readonly controllerListenerNames: readonly string[]
-}
-
-/** Reports a problem with the property `name`. */
-export type ReportProblem = (name: string, message: string) => void
 
 /**
  * Reads and validates the listeners and voters of a node. The rules follow KafkaConfig.validateValues: a node that broke one would start

@@ -1,5 +1,4 @@
-import type { ReportProblem } from './addresses.ts'
-import type { ConfigLayer } from './server-config.ts'
+import type { ConfigLayer, ReportProblem } from './primitives.ts'
 
 export interface AuthorizerConfig {
   /** `super.users`, each as `type:name`. */

@@ -10,7 +10,7 @@ import {
 import { describeTopic } from './effective.ts'
 import { validateGroupConfigs } from './group-rules.ts'
 import { mergeLayers, noLayer, topicValue } from './layers.ts'
-import type { ConfigLayer } from './server-config.ts'
+import type { ConfigLayer } from './primitives.ts'
 import { keyOf, topicConfigs } from './topic-configs.ts'
 import { canonical } from './values.ts'
 

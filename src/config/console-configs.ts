@@ -1,26 +1,10 @@
 import type { TlsSettings } from '../base/tls-settings.ts'
-import type { Millis } from '../base/units.ts'
 import { hasAuthorizer } from './authorizer-configs.ts'
 import type { ListenerAddress, Outcome } from './listeners.ts'
 import { usesSasl } from './sasl-settings.ts'
-import type { ServerConfig } from './server-config.ts'
+import type { ConsoleConfig, ServerConfig } from './server-config.ts'
 import type { ServerValues } from './server-values.ts'
 import { tlsSettingsOf } from './tls-configs.ts'
-
-/** The `odradek.console.*` settings. */
-export interface ConsoleConfig {
-  readonly isEnabled: boolean
-  readonly isReadOnly: boolean
-  readonly allowsRemoteAnonymous: boolean
-  readonly allowsPlaintextLogin: boolean
-  readonly allowedHosts: readonly string[]
-  /** In upper case. Null selects a listener by its protocol. */
-  readonly listenerName: string | null
-  /** Empty, or a path without a final slash. */
-  readonly pathPrefix: string
-  readonly sessionIdleMs: Millis
-  readonly sessionMaxMs: Millis
-}
 
 export function consoleConfigOf(values: ServerValues): ConsoleConfig {
   return {

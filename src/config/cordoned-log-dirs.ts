@@ -1,4 +1,4 @@
-import type { ConfigLayer } from './server-config.ts'
+import type { ConfigLayer } from './primitives.ts'
 
 export const CORDONED_LOG_DIRS = 'cordoned.log.dirs'
 const allDirectories = '*'

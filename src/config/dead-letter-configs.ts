@@ -1,6 +1,6 @@
 import { brokerConfigs } from './broker-configs.ts'
 import type { ConfigKey } from './config-key.ts'
-import type { ConfigLayer } from './server-config.ts'
+import type { ConfigLayer } from './primitives.ts'
 import { groupConfigs, keyOf, topicConfigs } from './topic-configs.ts'
 import { type ConfigValue, parseValue } from './values.ts'
 

@@ -1,5 +1,4 @@
-import type { Addresses } from './addresses.ts'
-import type { ListenerAddress } from './listeners.ts'
+import type { Addresses, ListenerAddress } from './listeners.ts'
 import type { ServerConfig } from './server-config.ts'
 
 /** The distance from the inter-broker port. It is large, so that nodes with consecutive ports on one host do not collide. */

@@ -1,6 +1,7 @@
 import { assert } from '../base/assert.ts'
 import { topicValue } from './layers.ts'
-import type { CleanupPolicy, CompressionType, ConfigLayer, TopicConfig } from './server-config.ts'
+import type { ConfigLayer } from './primitives.ts'
+import type { CleanupPolicy, CompressionType, TopicConfig } from './server-config.ts'
 import { asList, asNumber, type ConfigValue } from './values.ts'
 
 /**

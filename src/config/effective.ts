@@ -1,7 +1,7 @@
 import { brokerConfigs, brokerSynonyms, dynamicOnlyBrokerConfigs } from './broker-configs.ts'
 import { type ConfigKey, type ConfigType, isSensitive } from './config-key.ts'
 import { brokerKey, type BrokerLayers, brokerText, mergeLayers, noLayer, topicValue } from './layers.ts'
-import type { ConfigLayer } from './server-config.ts'
+import type { ConfigLayer } from './primitives.ts'
 import { clientMetricsConfigs, groupConfigs, isPublic, serverSynonym, topicConfigs } from './topic-configs.ts'
 import { canonical, parseValue } from './values.ts'
 

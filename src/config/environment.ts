@@ -1,6 +1,6 @@
 import type { LogLevel } from '../base/ports.ts'
 import { brokerKey } from './layers.ts'
-import type { PropertyEntry } from './server-config.ts'
+import type { PropertyEntry } from './primitives.ts'
 
 /** The environment variables of the `apache/kafka` container image (KafkaDockerWrapper and its start scripts). */
 

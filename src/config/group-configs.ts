@@ -1,5 +1,5 @@
 import type { Millis } from '../base/units.ts'
-import type { ReportProblem } from './addresses.ts'
+import type { ReportProblem } from './primitives.ts'
 import type { ServerValues } from './server-values.ts'
 
 export type GroupMigrationPolicy = 'disabled' | 'downgrade' | 'upgrade' | 'bidirectional'

@@ -1,7 +1,7 @@
 import { brokerConfigs } from './broker-configs.ts'
 import { deadLetterTopicProblem } from './dead-letter-configs.ts'
 import { brokerText } from './layers.ts'
-import type { ConfigLayer } from './server-config.ts'
+import type { ConfigLayer } from './primitives.ts'
 import { groupConfigs } from './topic-configs.ts'
 import { asNumber, parseValue, validateValue } from './values.ts'
 

@@ -1,8 +1,7 @@
-import type { ReportProblem } from './addresses.ts'
 import { type JaasEntry, JaasError, type JaasSections, parseJaasEntries } from './jaas.ts'
 import { listenerPrefix } from './listener-values.ts'
 import type { Outcome } from './listeners.ts'
-import type { ConfigLayer } from './server-config.ts'
+import type { ConfigLayer, ReportProblem } from './primitives.ts'
 
 /** Reads the static JAAS file. It is called only if a listener or client needs the file. A problem is a clause that follows "and". */
 export interface JaasFileSource {

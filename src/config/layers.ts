@@ -1,6 +1,6 @@
 import { brokerConfigs, brokerSynonyms, dynamicOnlyBrokerConfigs, listenerOverride } from './broker-configs.ts'
 import type { ConfigKey } from './config-key.ts'
-import type { ConfigLayer } from './server-config.ts'
+import type { ConfigLayer } from './primitives.ts'
 import { fromSynonym, keyOf, topicConfigs, topicSynonyms } from './topic-configs.ts'
 import { canonical, type ConfigValue, parseValue } from './values.ts'
 

@@ -1,6 +1,6 @@
 // Translates the configuration files of librdkafka, which kcat and the Python, Go and .NET clients use, to the Java client's keys.
 import { loginModules } from './jaas-lookup.ts'
-import type { ConfigProblem, PropertyEntry } from './server-config.ts'
+import type { ConfigProblem, PropertyEntry } from './primitives.ts'
 
 const javaNames: ReadonlyMap<string, string> = new Map([
   ['metadata.broker.list', 'bootstrap.servers'],

@@ -1,5 +1,5 @@
 import { brokerConfigs } from './broker-configs.ts'
-import type { ConfigLayer } from './server-config.ts'
+import type { ConfigLayer } from './primitives.ts'
 import { ServerValues } from './server-values.ts'
 import { validateValue } from './values.ts'
 

@@ -29,6 +29,16 @@ export interface VoterAddress extends HostPort {
   readonly id: NodeId
 }
 
+export interface Addresses {
+  readonly voters: readonly VoterAddress[]
+  readonly bootstrapServers: readonly HostPort[]
+  readonly listeners: readonly ListenerAddress[]
+  readonly advertised: readonly ListenerAddress[]
+  readonly controllerAdvertised: readonly ListenerAddress[]
+  readonly interBrokerListenerName: string
+  readonly controllerListenerNames: readonly string[]
+}
+
 /** A parsed value, or a message that explains why it is invalid. */
 export type Outcome<T> = { readonly value: T } | { readonly problem: string }
 

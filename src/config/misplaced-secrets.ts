@@ -1,6 +1,6 @@
 import { isSensitive } from './config-key.ts'
 import { brokerKey } from './layers.ts'
-import type { ConfigProblem, PropertyEntry } from './server-config.ts'
+import type { ConfigProblem, PropertyEntry } from './primitives.ts'
 
 const secretSetting = /(?:password|passphrase|secret|secret\.key|keystore\.key|jaas\.config|certificates|certificate\.chain)\s*=/i
 const joinedLines = 'has a value that includes the setting of a secret; put each setting on its own line, without a backslash at its end'

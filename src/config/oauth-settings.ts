@@ -1,9 +1,9 @@
 import type { RetryBackoff } from '../base/refreshed-value.ts'
 import type { TlsSettings } from '../base/tls-settings.ts'
 import type { Millis } from '../base/units.ts'
-import type { ReportProblem } from './addresses.ts'
 import type { JaasEntry } from './jaas.ts'
 import type { ListenerValues } from './listener-values.ts'
+import type { ReportProblem } from './primitives.ts'
 import { tlsSettingsOf } from './tls-configs.ts'
 
 /** A URL of the identity provider. */

@@ -2,7 +2,8 @@ import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import type { TlsSettings } from '../base/tls-settings.ts'
 import { parseServerConfig, reconfigured } from './parse-server-config.ts'
-import type { ConfigProblem, ParsedServerConfig, PropertyEntry, ServerConfig } from './server-config.ts'
+import type { ConfigProblem, PropertyEntry } from './primitives.ts'
+import type { ParsedServerConfig, ServerConfig } from './server-config.ts'
 
 const combined = {
   'process.roles': 'broker,controller',

@@ -1,6 +1,7 @@
 import { isSensitive } from './config-key.ts'
 import { brokerKey } from './layers.ts'
-import type { ConfigProblem, ParsedServerConfig, PropertyEntry, ServerConfig } from './server-config.ts'
+import type { ConfigProblem, PropertyEntry } from './primitives.ts'
+import type { ParsedServerConfig, ServerConfig } from './server-config.ts'
 import { usesTls } from './tls-configs.ts'
 import { directoryKeys } from './typing-mistakes.ts'
 

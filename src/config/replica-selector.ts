@@ -1,4 +1,4 @@
-import type { ConfigLayer } from './server-config.ts'
+import type { ConfigLayer } from './primitives.ts'
 
 /** The built-in values of `replica.selector.class` (KIP-392). */
 export type ReplicaSelector = 'leader' | 'rack-aware'

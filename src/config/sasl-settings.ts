@@ -1,11 +1,10 @@
 /** The SASL settings of a node, as plain data. The rules follow Kafka's ChannelBuilders and JaasContext. */
 import type { Millis } from '../base/units.ts'
-import type { Addresses, ReportProblem } from './addresses.ts'
 import { listenerOverride } from './broker-configs.ts'
 import type { JaasEntry } from './jaas.ts'
 import { type JaasFileSource, JaasLookup, loginModules, parseJaasSetting } from './jaas-lookup.ts'
 import { listenerPrefix, ListenerValues } from './listener-values.ts'
-import { parseProtocolMap, type SecurityProtocol } from './listeners.ts'
+import { type Addresses, parseProtocolMap, type SecurityProtocol } from './listeners.ts'
 import {
   type OAuthLoginSettings,
   oauthLoginSettings,
@@ -13,7 +12,7 @@ import {
   oauthValidatorSettings,
   type OAuthValidatorSettings,
 } from './oauth-settings.ts'
-import type { ConfigLayer, Role } from './server-config.ts'
+import type { ConfigLayer, ReportProblem, Role } from './primitives.ts'
 import type { ServerValues } from './server-values.ts'
 
 export const saslMechanisms = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAUTHBEARER'] as const

@@ -1,7 +1,7 @@
 import type { TlsSettings } from '../base/tls-settings.ts'
 import type { Millis, NodeId } from '../base/units.ts'
-import type { ConsoleConfig } from './console-configs.ts'
 import type { GroupConfigs } from './group-configs.ts'
+import type { Role, ConfigLayer, ConfigProblem } from './primitives.ts'
 import type { ShareCoordinatorConfigs } from './share-coordinator-configs.ts'
 import type { TransactionConfigs } from './transaction-configs.ts'
 import type { HostPort, ListenerAddress, VoterAddress } from './listeners.ts'
@@ -9,30 +9,6 @@ import type { QuotaConfigs } from './quota-configs.ts'
 import type { SharePartitionConfigs } from './share-partition-configs.ts'
 import type { SaslSettings } from './sasl-settings.ts'
 import type { StreamsGroupConfigs } from './streams-group-configs.ts'
-
-/** The most broker processes that one `odradek server` runs. */
-export const serverBrokersMax = 64
-
-export type Role = 'broker' | 'controller'
-
-/** One entry of `server.properties`. */
-export interface PropertyEntry {
-  readonly name: string
-  readonly value: string
-  /** 1-based. 0 if the entry is not from a file (a command-line option, or the caller's default). */
-  readonly line: number
-}
-
-export interface ConfigProblem {
-  /** 0 if the problem has no specific line. */
-  readonly line: number
-  readonly name: string
-  /** One sentence for the operator, with a remedy. It does not repeat the line or the key. */
-  readonly message: string
-}
-
-/** The unparsed values of one configuration source, by key. */
-export type ConfigLayer = ReadonlyMap<string, string>
 
 /** `zookeeper.connect` and related keys. */
 export interface ZooKeeperConfig {
@@ -43,6 +19,21 @@ export interface ZooKeeperConfig {
   readonly digest: string | null
   /** Null: plain TCP. */
   readonly tls: TlsSettings | null
+}
+
+/** The `odradek.console.*` settings. */
+export interface ConsoleConfig {
+  readonly isEnabled: boolean
+  readonly isReadOnly: boolean
+  readonly allowsRemoteAnonymous: boolean
+  readonly allowsPlaintextLogin: boolean
+  readonly allowedHosts: readonly string[]
+  /** In upper case. Null selects a listener by its protocol. */
+  readonly listenerName: string | null
+  /** Empty, or a path without a final slash. */
+  readonly pathPrefix: string
+  readonly sessionIdleMs: Millis
+  readonly sessionMaxMs: Millis
 }
 
 /**

@@ -1,7 +1,7 @@
 import { assert } from '../base/assert.ts'
 import { brokerConfigs } from './broker-configs.ts'
 import { brokerText } from './layers.ts'
-import type { ConfigLayer } from './server-config.ts'
+import type { ConfigLayer } from './primitives.ts'
 import { keyOf } from './topic-configs.ts'
 import { asList, asNumber, type ConfigValue, parseValue } from './values.ts'
 

@@ -1,4 +1,4 @@
-import type { ReportProblem } from './addresses.ts'
+import type { ReportProblem } from './primitives.ts'
 import type { ServerValues } from './server-values.ts'
 
 /** A broker's default for a group config, and the bounds of a group's own value. */

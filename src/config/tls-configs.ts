@@ -1,11 +1,10 @@
 import type { ClientAuth, InlineStore, Setting, StoreFile, StoreType, TlsProtocol, TlsSettings } from '../base/tls-settings.ts'
-import type { ReportProblem } from './addresses.ts'
 import { listenerOverride } from './broker-configs.ts'
 import { brokerText } from './layers.ts'
 import { ListenerValues } from './listener-values.ts'
 import { parseProtocolMap, type SecurityProtocol } from './listeners.ts'
+import type { ConfigLayer, ReportProblem } from './primitives.ts'
 import { parsePrincipalMapping } from './principal-mapping.ts'
-import type { ConfigLayer } from './server-config.ts'
 
 export interface NamedListener {
   readonly name: string

@@ -1,7 +1,8 @@
 import { type ConfigKey, isSensitive } from './config-key.ts'
 import { brokerKey } from './layers.ts'
 import { describeCharacter, firstLookAlike, withoutLookAlikes } from './look-alikes.ts'
-import type { ConfigProblem, ParsedServerConfig, PropertyEntry } from './server-config.ts'
+import type { ConfigProblem, PropertyEntry } from './primitives.ts'
+import type { ParsedServerConfig } from './server-config.ts'
 
 /** Text that is valid in a properties file, but probably does not mean what its author intended. */
 interface Mistake {

@@ -1,5 +1,5 @@
 import type { StoreFile, TlsSettings } from '../base/tls-settings.ts'
-import type { ReportProblem } from './addresses.ts'
+import type { ReportProblem } from './primitives.ts'
 import type { ZooKeeperConfig } from './server-config.ts'
 import type { ServerValues } from './server-values.ts'
 import { zookeeperRows } from './tables/zookeeper.ts'

@@ -1,6 +1,7 @@
 import { noLayer } from '../config/layers.ts'
 import { reconfigured } from '../config/parse-server-config.ts'
-import type { ConfigLayer, ServerConfig } from '../config/server-config.ts'
+import type { ConfigLayer } from '../config/primitives.ts'
+import type { ServerConfig } from '../config/server-config.ts'
 import { ResourceType } from '../metadata/configs-image.ts'
 import type { ClusterImage } from '../metadata/image.ts'
 import type { DescribedNode } from '../network/server/describe-configs.ts'

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { Properties, type PropertyNode } from 'properties-file/parser'
 import { isSensitive } from '../config/config-key.ts'
 import { brokerKey } from '../config/layers.ts'
-import type { ConfigProblem, PropertyEntry } from '../config/server-config.ts'
+import type { ConfigProblem, PropertyEntry } from '../config/primitives.ts'
 import { directoryKeys } from '../config/typing-mistakes.ts'
 import { decodeLines, readUserFile, toByteEncoding } from './text-encoding.ts'
 

@@ -1,7 +1,8 @@
 import type { GroupConfigs } from '../../config/group-configs.ts'
 import { groupOverride } from '../../config/group-rules.ts'
 import { noLayer } from '../../config/layers.ts'
-import type { ConfigLayer, ServerConfig } from '../../config/server-config.ts'
+import type { ConfigLayer } from '../../config/primitives.ts'
+import type { ServerConfig } from '../../config/server-config.ts'
 import type { StreamsGroupConfigs } from '../../config/streams-group-configs.ts'
 import type { ConsumerGroupConfig, GroupSettings, ShareGroupConfig, StreamsGroupConfig } from '../../coordinators/groups/settings.ts'
 

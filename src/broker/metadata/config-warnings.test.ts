@@ -10,7 +10,7 @@ import { logSettings, topicConfigOf } from '../../config/effective-topic-config.
 import { takesEffect } from '../../config/ineffective-configs.ts'
 import { noLayer } from '../../config/layers.ts'
 import { reconfigured } from '../../config/parse-server-config.ts'
-import type { ConfigLayer } from '../../config/server-config.ts'
+import type { ConfigLayer } from '../../config/primitives.ts'
 import { groupConfigs, topicConfigs } from '../../config/topic-configs.ts'
 import { validateValue } from '../../config/values.ts'
 import { apis } from '../../protocol/apis.ts'

@@ -1,5 +1,6 @@
 import { type BrokerLayers, mergeLayers } from '../../config/layers.ts'
-import type { ConfigLayer, ServerConfig, TopicConfig } from '../../config/server-config.ts'
+import type { ConfigLayer } from '../../config/primitives.ts'
+import type { ServerConfig, TopicConfig } from '../../config/server-config.ts'
 import { logSettings, topicConfigOf } from '../../config/effective-topic-config.ts'
 import type { LogConfig } from '../../log/log-config.ts'
 import type { ClusterImage } from '../../metadata/image.ts'

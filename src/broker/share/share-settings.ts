@@ -1,7 +1,7 @@
 import { groupOverride } from '../../config/group-rules.ts'
 import { noLayer } from '../../config/layers.ts'
 import { type OffsetReset, parseOffsetReset } from '../../config/offset-reset.ts'
-import type { ConfigLayer } from '../../config/server-config.ts'
+import type { ConfigLayer } from '../../config/primitives.ts'
 import type { BoundedDefault, SharePartitionConfigs } from '../../config/share-partition-configs.ts'
 import type { SharePartitionSettings } from '../../coordinators/share/partition/types.ts'
 import { clamped } from '../coordinators/group-settings.ts'

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Log } from '../../base/ports.ts'
-import type { ConfigLayer } from '../../config/server-config.ts'
+import type { ConfigLayer } from '../../config/primitives.ts'
 import { intendedKey } from '../../config/unknown-names.ts'
 import { exitCodes, StartProblem } from '../../node/exit-codes.ts'
 import { systemPorts } from '../../node/system/ports.ts'

@@ -1,7 +1,7 @@
+import { serverBrokersMax } from '../primitives.ts'
 import { stallExclusionMaxMsDefault } from '../stall-exclusion.ts'
 import { atLeast, between, boolean, int, list, long, string } from '../config-key.ts'
 import type { ConfigKey } from '../config-key.ts'
-import { serverBrokersMax } from '../server-config.ts'
 
 /** Keys that Kafka does not have. All start with `odradek.`. */
 export const odradekRows: readonly ConfigKey[] = [

@@ -3,7 +3,7 @@ import type { apis } from '../../protocol/apis.ts'
 import type { ErrorCode } from '../../protocol/errors.ts'
 import type { Draft, Message } from '../../protocol/schema.ts'
 import type { EndTransactionRecord } from './records/group-record.ts'
-import type { CompleteShareStateChangeCommand, ShareStateChange } from './share/state-change.ts'
+import type { ShareStateChange, StateFailures } from './share/state-partitions.ts'
 
 /**
  * The APIs that a group coordinator serves, by their names in `apis`. A request for several groups is split by `__consumer_offsets`
@@ -93,6 +93,13 @@ export type TransactionMarker = Omit<EndTransactionRecord, 'type'>
 export interface CompleteTransactionCommand {
   readonly api: 'completeTransaction'
   readonly marker: TransactionMarker
+}
+
+export interface CompleteShareStateChangeCommand {
+  readonly api: 'completeShareStateChange'
+  /** The object from the reply. It is compared by identity, so a state machine that was loaded later ignores it. */
+  readonly change: ShareStateChange
+  readonly failures: StateFailures
 }
 
 export type InternalCommand = PostponeCommand | SkipTimeCommand | ActivateCommand | TopicsChangedCommand | ExpireCommand

@@ -1,10 +1,6 @@
 import type { Timestamp } from '../../base/units.ts'
 import type { ErrorCode } from '../../protocol/errors.ts'
-import type { ClassicGroup } from './classic/classic-group.ts'
-import type { ConsumerGroup } from './consumer/consumer-group.ts'
 import type { GroupRecord } from './records/group-record.ts'
-import type { ShareGroup } from './share/share-group.ts'
-import type { StreamsGroup } from './streams/streams-group.ts'
 
 /** The sender of an offset commit or fetch, as given in the request. */
 export interface OffsetsCaller {
@@ -56,5 +52,3 @@ export interface AnyGroup {
  * became empty ('emptySince'). With 'never', offsets do not expire.
  */
 export type ExpiryBasis = { readonly kind: 'commit' } | { readonly kind: 'emptySince'; readonly at: Timestamp } | { readonly kind: 'never' }
-
-export type Group = ClassicGroup | ConsumerGroup | ShareGroup | StreamsGroup

@@ -1,14 +1,13 @@
 import type { Deadlines } from '../../base/deadlines.ts'
 import type { Entropy } from '../../base/ports.ts'
 import type { Timestamp, Uuid } from '../../base/units.ts'
-import type { ClassicDeadline } from './classic/deadlines.ts'
-import type { ConsumerDeadline } from './consumer/deadlines.ts'
-import type { Group } from './group.ts'
-import type { OffsetsDeadline } from './offsets/deadlines.ts'
+import type { ClassicGroup } from './classic/classic-group.ts'
+import type { ConsumerGroup } from './consumer/consumer-group.ts'
+import type { GroupDeadline } from './group-deadline.ts'
 import type { OffsetStore } from './offsets/offset-store.ts'
 import type { ConsumerGroupConfig, GroupSettings, ShareGroupConfig, StreamsGroupConfig } from './settings.ts'
-import type { ShareDeadline } from './share/deadlines.ts'
-import type { StreamsDeadline } from './streams/deadlines.ts'
+import type { ShareGroup } from './share/share-group.ts'
+import type { StreamsGroup } from './streams/streams-group.ts'
 
 /** The topic metadata that groups need. */
 export interface GroupTopic {
@@ -53,7 +52,7 @@ export function reportRemoval({ deps }: GroupsState, groupId: string, memberId: 
   deps.onEvent?.({ kind: 'memberRemoved', groupId, memberId, reason })
 }
 
-export type GroupDeadline = ClassicDeadline | ConsumerDeadline | ShareDeadline | OffsetsDeadline | StreamsDeadline
+export type Group = ClassicGroup | ConsumerGroup | ShareGroup | StreamsGroup
 
 /**
  * The state shared by all group handlers. `groups` and `offsets` are built from the log, and only `replay` changes their persisted parts.

@@ -1,7 +1,7 @@
 import { setImmediate as nextIteration, setTimeout as sleep } from 'node:timers/promises'
 import { NetworkError } from '../../base/ports.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
-import type { Role } from '../../config/server-config.ts'
+import type { Role } from '../../config/primitives.ts'
 import { Incarnation, type NodeDeps } from './incarnation.ts'
 import type { NodeNetwork } from './node-network.ts'
 import { UsageError } from './usage-error.ts'

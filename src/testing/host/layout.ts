@@ -1,5 +1,5 @@
 import type { NodeId } from '../../base/units.ts'
-import type { Role } from '../../config/server-config.ts'
+import type { Role } from '../../config/primitives.ts'
 
 export interface NodeLayout {
   readonly id: NodeId

@@ -10,7 +10,7 @@ import {
 } from '../../base/ports.ts'
 import { sleep } from '../../base/time-slices.ts'
 import type { Millis } from '../../base/units.ts'
-import type { Role } from '../../config/server-config.ts'
+import type { Role } from '../../config/primitives.ts'
 import type { SystemListener, SystemNetwork } from '../../node/system/network.ts'
 import type { SystemTlsStores } from '../../node/tls/tls-stores.ts'
 import { type ConnectionFaults, FaultyConnection } from './faulty-connection.ts'

@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events'
 import type { Clock } from '../../../base/ports.ts'
 import type { Millis } from '../../../base/units.ts'
-import type { ConsoleConfig } from '../../../config/console-configs.ts'
+import type { ConsoleConfig } from '../../../config/server-config.ts'
 
 export const sessionsMax = 1_000
 export const sessionsPerUserMax = 32

@@ -2,7 +2,8 @@ import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { Prng } from '../../../base/prng.ts'
 import type { AssignorName } from '../settings.ts'
-import { assign, type AssignmentInput, type AssignmentMember, type GroupAssignment, type MemberAssignment } from './assign.ts'
+import { assign } from './assign.ts'
+import type { AssignmentInput, AssignmentMember, GroupAssignment, MemberAssignment } from './assignment.ts'
 
 interface Member {
   readonly topics: readonly string[]

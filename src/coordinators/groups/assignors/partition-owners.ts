@@ -1,7 +1,7 @@
 import { assert } from '../../../base/assert.ts'
 import { addTo } from '../../../base/grouped.ts'
 import type { Uuid } from '../../../base/units.ts'
-import type { AssignmentInput, AssignmentMember, GroupAssignment, MemberAssignment } from './assign.ts'
+import type { AssignmentInput, AssignmentMember, GroupAssignment, MemberAssignment } from './assignment.ts'
 
 /** Owners are indexes into the sorted member list; this value marks an unassigned partition. */
 export const noOwner = -1

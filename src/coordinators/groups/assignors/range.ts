@@ -1,5 +1,5 @@
 import type { Uuid } from '../../../base/units.ts'
-import type { AssignmentInput, AssignmentMember, GroupAssignment, MemberAssignment } from './assign.ts'
+import type { AssignmentInput, AssignmentMember, GroupAssignment, MemberAssignment } from './assignment.ts'
 import { reuseIfUnchanged } from './partition-owners.ts'
 
 /** Progress of dividing one topic into ranges. */

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '../../../base/prng.ts'
-import type { GroupAssignment, MemberAssignment } from './assign.ts'
+import type { GroupAssignment, MemberAssignment } from './assignment.ts'
 import { assignSimply } from './simple.ts'
 
 const range = (count: number): number[] => Array.from({ length: count }, (_, at) => at)

@@ -1,6 +1,6 @@
 import { assert } from '../../../base/assert.ts'
 import type { Uuid } from '../../../base/units.ts'
-import type { GroupAssignment, MemberAssignment } from './assign.ts'
+import type { GroupAssignment, MemberAssignment } from './assignment.ts'
 
 export interface SimpleMember {
   readonly topicIds: ReadonlySet<Uuid>

@@ -1,5 +1,5 @@
 import type { Uuid } from '../../../base/units.ts'
-import type { AssignmentInput, GroupAssignment } from './assign.ts'
+import type { AssignmentInput, GroupAssignment } from './assignment.ts'
 import { balanceHeterogeneous } from './heterogeneous.ts'
 import { balanceHomogeneous } from './homogeneous.ts'
 import { PartitionOwners } from './partition-owners.ts'

@@ -1,15 +1,8 @@
+import type { ClassicDeadline } from '../group-deadline.ts'
 import type { ResultBuilder } from '../result-builder.ts'
 import { type GroupsState, reportRemoval } from '../state.ts'
 import type { ClassicGroup } from './classic-group.ts'
 import { completeJoin, endInitialDelay, prepareRebalance, rebalanceOrCompleteJoin, removeMember } from './rebalance.ts'
-
-/** The deadlines of a classic group. */
-export type ClassicDeadline =
-  | { readonly kind: 'classicSession'; readonly groupId: string; readonly memberId: string }
-  | { readonly kind: 'classicPendingJoin'; readonly groupId: string; readonly memberId: string }
-  | { readonly kind: 'classicInitialJoin'; readonly groupId: string }
-  | { readonly kind: 'classicRebalance'; readonly groupId: string }
-  | { readonly kind: 'classicPendingSync'; readonly groupId: string }
 
 /** Handles an expired deadline. The group may have changed since the deadline was set, so an obsolete deadline is ignored. */
 export function onClassicDeadline(state: GroupsState, result: ResultBuilder, deadline: ClassicDeadline): void {

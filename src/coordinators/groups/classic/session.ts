@@ -1,13 +1,9 @@
 import type { Millis } from '../../../base/units.ts'
+import { deadlineKey } from '../group-deadline.ts'
 import type { ResultBuilder } from '../result-builder.ts'
 import type { GroupsState } from '../state.ts'
 import type { ClassicGroup } from './classic-group.ts'
 import type { ClassicMember } from './classic-member.ts'
-
-/** Ids can contain any character. The length prefix keeps the keys of different pairs distinct. */
-function sessionKey(groupId: string, memberId: string): string {
-  return `classic-session:${groupId.length}:${groupId}:${memberId}`
-}
 
 /** Key of the deadline for the join phase. */
 export function joinKey(groupId: string): string {
@@ -35,16 +31,17 @@ export function renewSession(
 }
 
 export function renewSessionFor(state: GroupsState, now: Millis, groupId: string, memberId: string, timeoutMs: Millis): void {
-  state.deadlines.set(sessionKey(groupId, memberId), now + Math.max(timeoutMs, 0), { kind: 'classicSession', groupId, memberId })
+  const key = deadlineKey('classicSession', groupId, memberId)
+  state.deadlines.set(key, now + Math.max(timeoutMs, 0), { kind: 'classicSession', groupId, memberId })
 }
 
 /** A pending member id expires after the session timeout of the request that obtained it. */
 export function awaitPendingMember(state: GroupsState, now: Millis, groupId: string, memberId: string, timeoutMs: Millis): void {
-  state.deadlines.set(sessionKey(groupId, memberId), now + timeoutMs, { kind: 'classicPendingJoin', groupId, memberId })
+  state.deadlines.set(deadlineKey('classicSession', groupId, memberId), now + timeoutMs, { kind: 'classicPendingJoin', groupId, memberId })
 }
 
 export function endSession(state: GroupsState, groupId: string, memberId: string): void {
-  state.deadlines.cancel(sessionKey(groupId, memberId))
+  state.deadlines.cancel(deadlineKey('classicSession', groupId, memberId))
 }
 
 /**

@@ -1,23 +1,15 @@
 import type { Millis, Timestamp } from '../../../base/units.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import type { MemberAssignment } from '../assignors/assign.ts'
+import type { MemberAssignment } from '../assignors/assignment.ts'
 import type { AnyGroup, ExpiryBasis, OffsetsCaller, OffsetsTarget } from '../group.ts'
 import type { GroupRecord } from '../records/group-record.ts'
 import { commitErrorOf, fetchErrorOf } from './commit-rules.ts'
 import { type ConsumerMember, hasRegex, isReconciledTo, usesClassicProtocol } from './consumer-member.ts'
 import { count, type Counts } from './counts.ts'
 import { PartitionOwners } from './partition-owners.ts'
-import { groupTombstones, partitionMetadataTombstone } from './records.ts'
+import { groupTombstones, partitionMetadataTombstone, type ResolvedRegex } from './records.ts'
 
 export type ConsumerGroupStateName = 'Empty' | 'Assigning' | 'Reconciling' | 'Stable' | 'Dead'
-
-/** The topics that a regular expression matched when it was last resolved. */
-export interface ResolvedRegex {
-  readonly topics: ReadonlySet<string>
-  /** Kafka's metadata version at that time. Unused here. */
-  readonly version: number
-  readonly timestamp: Timestamp
-}
 
 export const noTarget: MemberAssignment = new Map()
 

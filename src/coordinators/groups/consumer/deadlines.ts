@@ -1,13 +1,7 @@
+import type { ConsumerDeadline } from '../group-deadline.ts'
 import type { ResultBuilder } from '../result-builder.ts'
 import { type GroupsState, reportRemoval } from '../state.ts'
 import { fenceMembers } from './membership.ts'
-
-/** The deadlines of a consumer group. */
-export type ConsumerDeadline =
-  | { readonly kind: 'consumerSession'; readonly groupId: string; readonly memberId: string }
-  | { readonly kind: 'consumerRebalance'; readonly groupId: string; readonly memberId: string; readonly memberEpoch: number }
-  | { readonly kind: 'consumerClassicJoin'; readonly groupId: string; readonly memberId: string }
-  | { readonly kind: 'consumerClassicSync'; readonly groupId: string; readonly memberId: string }
 
 const removalReasons = {
   consumerSession: 'session',

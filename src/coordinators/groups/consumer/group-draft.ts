@@ -1,9 +1,9 @@
 import { assert } from '../../../base/assert.ts'
 import type { Uuid } from '../../../base/units.ts'
-import type { MemberAssignment } from '../assignors/assign.ts'
+import type { MemberAssignment } from '../assignors/assignment.ts'
 import type { ResultBuilder } from '../result-builder.ts'
 import type { GroupsState } from '../state.ts'
-import { type ConsumerGroup, noTarget, type ResolvedRegex } from './consumer-group.ts'
+import { type ConsumerGroup, noTarget } from './consumer-group.ts'
 import { type ConsumerMember, usesClassicProtocol } from './consumer-member.ts'
 import { count, type Counts } from './counts.ts'
 import { PartitionOwners } from './partition-owners.ts'
@@ -15,6 +15,7 @@ import {
   memberMetadataTombstone,
   regexRecord,
   regexTombstone,
+  type ResolvedRegex,
   targetMemberRecord,
   targetMemberTombstone,
   targetMetadataRecord,

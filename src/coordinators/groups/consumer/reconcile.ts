@@ -1,5 +1,5 @@
 import type { Uuid } from '../../../base/units.ts'
-import type { MemberAssignment } from '../assignors/assign.ts'
+import type { MemberAssignment } from '../assignors/assignment.ts'
 import {
   type ConsumerMember,
   isReconciledTo,

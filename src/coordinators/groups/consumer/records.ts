@@ -1,6 +1,6 @@
-import type { MemberAssignment } from '../assignors/assign.ts'
+import type { Timestamp } from '../../../base/units.ts'
+import type { MemberAssignment } from '../assignors/assignment.ts'
 import type { GroupRecord } from '../records/group-record.ts'
-import type { ResolvedRegex } from './consumer-group.ts'
 import { type ConsumerMember, type OwnedPartitions, stateNumber } from './consumer-member.ts'
 
 /** The builders in this file follow GroupCoordinatorRecordHelpers in Kafka 4.3. */
@@ -68,6 +68,14 @@ function topicPartitions(owned: OwnedPartitions) {
 
 export function currentAssignmentTombstone(groupId: string, memberId: string): GroupRecord {
   return { type: 'consumerGroupCurrentMemberAssignment', key: { groupId, memberId }, value: null }
+}
+
+/** The topics that a regular expression matched when it was last resolved. */
+export interface ResolvedRegex {
+  readonly topics: ReadonlySet<string>
+  /** Kafka's metadata version at that time. Unused here. */
+  readonly version: number
+  readonly timestamp: Timestamp
 }
 
 export function regexRecord(groupId: string, regularExpression: string, resolved: ResolvedRegex): GroupRecord {

@@ -2,9 +2,9 @@ import type { TopicRights } from '../commands.ts'
 import type { GroupsState } from '../state.ts'
 import { compileRegex } from '../../../base/regex.ts'
 import { matchingTopics } from '../subscriptions/regex.ts'
-import type { ResolvedRegex } from './consumer-group.ts'
 import type { ConsumerMember } from './consumer-member.ts'
 import type { GroupDraft } from './group-draft.ts'
+import type { ResolvedRegex } from './records.ts'
 
 /**
  * Regex subscriptions. The log has one record per regex and group, with the matching topics. A regex is resolved when the first member

@@ -1,8 +1,9 @@
-import type { MemberAssignment } from '../assignors/assign.ts'
+import type { MemberAssignment } from '../assignors/assignment.ts'
 import type { GroupRecord, GroupRecordOf } from '../records/group-record.ts'
 import type { GroupsState } from '../state.ts'
-import { ConsumerGroup, initialEpoch, type ResolvedRegex } from './consumer-group.ts'
+import { ConsumerGroup, initialEpoch } from './consumer-group.ts'
 import { leaveEpoch, newMember, noPartitions, withCurrentAssignment, withMetadata } from './consumer-member.ts'
+import type { ResolvedRegex } from './records.ts'
 
 type ConsumerRecord = Extract<GroupRecord, { readonly type: `consumerGroup${string}` }>
 

@@ -1,5 +1,6 @@
 import type { Timestamp, Uuid } from '../../../base/units.ts'
-import { assign, type AssignmentInput, type AssignmentMember } from '../assignors/assign.ts'
+import { assign } from '../assignors/assign.ts'
+import type { AssignmentInput, AssignmentMember } from '../assignors/assignment.ts'
 import type { AssignorName, GroupSettings } from '../settings.ts'
 import type { ConsumerMember } from './consumer-member.ts'
 import type { GroupDraft } from './group-draft.ts'

@@ -1,7 +1,7 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { ResultBuilder, TicketedCommand } from '../result-builder.ts'
 import { startGroupDeletion } from '../share/admin.ts'
-import type { ShareStateChange } from '../share/state-change.ts'
+import type { ShareStateChange } from '../share/state-partitions.ts'
 import type { GroupsState } from '../state.ts'
 import { BatchSpace } from './record-size.ts'
 import { offsetTombstonesOf } from './tombstones.ts'

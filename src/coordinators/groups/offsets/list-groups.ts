@@ -1,7 +1,6 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
-import type { Group } from '../group.ts'
 import type { ResultBuilder, TicketedCommand } from '../result-builder.ts'
-import type { GroupsState } from '../state.ts'
+import type { Group, GroupsState } from '../state.ts'
 
 /**
  * ListGroups 0 to 5, including simple groups. An empty filter matches everything, and filters ignore case. Unknown states and types match

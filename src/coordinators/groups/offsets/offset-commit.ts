@@ -3,10 +3,10 @@ import { NO_UUID, type Timestamp, type Uuid } from '../../../base/units.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { refreshSession } from '../classic/session.ts'
 import type { GroupReply, GroupRequest, GroupResponse } from '../commands.ts'
-import type { Group, OffsetsCaller } from '../group.ts'
+import type { OffsetsCaller } from '../group.ts'
 import type { GroupRecordOf, PendingOffsetRecord } from '../records/group-record.ts'
 import type { ResultBuilder, TicketedCommand } from '../result-builder.ts'
-import type { GroupsState } from '../state.ts'
+import type { Group, GroupsState } from '../state.ts'
 import { fitInOneBatch } from './record-size.ts'
 
 type Commit = Pick<GroupRequest<'offsetCommit'>, 'groupId' | 'retentionTimeMs' | 'topics'>

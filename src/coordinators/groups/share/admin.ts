@@ -9,8 +9,16 @@ import { findShareGroup } from './describe.ts'
 import { partitionsOf } from './rebalance.ts'
 import { epochRecord, statePartitionsRecord } from './records.ts'
 import { ShareGroup } from './share-group.ts'
-import { type ShareStateChange, startChange, type StateFailures, writeAndStart } from './state-change.ts'
-import { type NamedPartitions, type PartitionsByTopic, topicIdsOf, withDeleting, withInitializing } from './state-partitions.ts'
+import { startChange, writeAndStart } from './state-change.ts'
+import {
+  type NamedPartitions,
+  type PartitionsByTopic,
+  type ShareStateChange,
+  type StateFailures,
+  topicIdsOf,
+  withDeleting,
+  withInitializing,
+} from './state-partitions.ts'
 
 const noError = { errorCode: ErrorCode.NONE, errorMessage: null }
 const unknownPartition = {

@@ -1,4 +1,5 @@
 import type { Uuid } from '../../../base/units.ts'
+import type { ShareDeadline } from '../group-deadline.ts'
 import type { ResultBuilder } from '../result-builder.ts'
 import type { GroupsState } from '../state.ts'
 import { statePartitionsRecord } from './records.ts'
@@ -6,10 +7,6 @@ import { removeMember, renewShareSession } from './sessions.ts'
 import type { ShareGroup } from './share-group.ts'
 import { writeAndStart } from './state-change.ts'
 import { topicIdsOf, withoutTopics } from './state-partitions.ts'
-
-export type ShareDeadline =
-  | { readonly kind: 'shareSession'; readonly groupId: string; readonly memberId: string }
-  | { readonly kind: 'shareDeletedTopics'; readonly groupId: string }
 
 /** Gives every member a full session, and catches up with the topics that were deleted while the groups had no coordinator. */
 export function activateShareGroups(state: GroupsState, result: ResultBuilder): void {

@@ -14,7 +14,7 @@ import { decodeGroupRecord, encodeGroupRecord } from '../records/record-bytes.ts
 import { defaultShareGroupConfig } from '../settings.ts'
 import type { GroupsDeps, GroupTopic } from '../state.ts'
 import type { ShareGroup } from './share-group.ts'
-import type { ShareStateChange, StateFailures } from './state-change.ts'
+import type { ShareStateChange, StateFailures } from './state-partitions.ts'
 
 export const groupId = 'workers'
 

@@ -10,7 +10,8 @@ import { findShareGroup } from './describe.ts'
 import { isSameAssignment, noRebalance, type Rebalance, rebalance } from './rebalance.ts'
 import { currentAssignmentRecord, memberRecord, topicPartitionsOf } from './records.ts'
 import { removeMember, renewShareSession } from './sessions.ts'
-import { newShareMember, noAssignment, ShareGroup, type ShareMember } from './share-group.ts'
+import { ShareGroup } from './share-group.ts'
+import { newShareMember, noAssignment, type ShareMember } from './share-member.ts'
 import { writeAndStart } from './state-change.ts'
 
 type Heartbeat = TicketedCommand<'shareGroupHeartbeat'>

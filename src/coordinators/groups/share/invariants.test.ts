@@ -6,8 +6,7 @@ import type { Uuid } from '../../../base/units.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { topic } from '../consumer/fixture.test.ts'
 import { groupId, ShareHarness } from './fixture.test.ts'
-import type { ShareStateChange } from './state-change.ts'
-import { hasPartition } from './state-partitions.ts'
+import { hasPartition, type ShareStateChange } from './state-partitions.ts'
 
 const memberIds = ['a', 'b', 'c']
 const topicNames = ['orders', 'clicks']

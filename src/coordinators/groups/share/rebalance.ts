@@ -1,5 +1,5 @@
 import type { Millis, Offset, Uuid } from '../../../base/units.ts'
-import type { GroupAssignment, MemberAssignment } from '../assignors/assign.ts'
+import type { GroupAssignment, MemberAssignment } from '../assignors/assignment.ts'
 import { assignSimply } from '../assignors/simple.ts'
 import { isTimeToAssign } from '../consumer/target-assignment.ts'
 import type { GroupRecord } from '../records/group-record.ts'
@@ -7,9 +7,9 @@ import type { GroupsDeps, GroupTopic } from '../state.ts'
 import { topicsHash } from '../subscriptions/topic-hash.ts'
 import { assignmentEpochRecord, epochRecord, statePartitionsRecord, targetRecord } from './records.ts'
 import { subscribedTopics } from './sessions.ts'
-import { noAssignment, type ShareGroup, type ShareMember } from './share-group.ts'
-import type { ShareStateChange } from './state-change.ts'
-import { hasPartition, type NamedPartitions, type PartitionsByTopic, withInitializing } from './state-partitions.ts'
+import type { ShareGroup } from './share-group.ts'
+import { noAssignment, type ShareMember } from './share-member.ts'
+import { hasPartition, type NamedPartitions, type PartitionsByTopic, type ShareStateChange, withInitializing } from './state-partitions.ts'
 
 /** The changes that one heartbeat makes to its group. */
 export interface Rebalance {

@@ -1,7 +1,7 @@
 import type { Timestamp, Uuid } from '../../../base/units.ts'
-import type { MemberAssignment } from '../assignors/assign.ts'
+import type { MemberAssignment } from '../assignors/assignment.ts'
 import type { GroupRecord } from '../records/group-record.ts'
-import type { ShareMember } from './share-group.ts'
+import type { ShareMember } from './share-member.ts'
 import { type StatePartitions, statePartitionsValue } from './state-partitions.ts'
 
 /** MemberState.STABLE, the only state of a share group's member. */

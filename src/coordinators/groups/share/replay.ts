@@ -3,7 +3,8 @@ import { leaveEpoch } from '../consumer/consumer-member.ts'
 import { targetOf } from '../consumer/replay.ts'
 import type { GroupLogRecord, GroupRecord, GroupRecordOf } from '../records/group-record.ts'
 import type { GroupsState } from '../state.ts'
-import { newShareMember, noAssignment, ShareGroup } from './share-group.ts'
+import { ShareGroup } from './share-group.ts'
+import { newShareMember, noAssignment } from './share-member.ts'
 import { noStatePartitions, statePartitionsOf } from './state-partitions.ts'
 
 type ShareRecord = Extract<GroupRecord, { readonly type: `shareGroup${string}` }>

@@ -1,28 +1,12 @@
 import type { Millis, Timestamp } from '../../../base/units.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import type { MemberAssignment } from '../assignors/assign.ts'
+import type { MemberAssignment } from '../assignors/assignment.ts'
 import { initialEpoch } from '../consumer/consumer-group.ts'
 import type { AnyGroup, ExpiryBasis } from '../group.ts'
-import type { GroupRecord, GroupValue } from '../records/group-record.ts'
+import type { GroupRecord } from '../records/group-record.ts'
 import { groupTombstones } from './records.ts'
-import type { ShareStateChange } from './state-change.ts'
-import { noStatePartitions, type StatePartitions } from './state-partitions.ts'
-
-export const noAssignment: MemberAssignment = new Map()
-
-/** An immutable member of a share group. `subscribedTopicNames` is sorted and has no duplicates. */
-export interface ShareMember extends GroupValue<'shareGroupMemberMetadata'> {
-  readonly memberId: string
-  /** 0 before the first assignment. */
-  readonly memberEpoch: number
-  readonly previousMemberEpoch: number
-  readonly assigned: MemberAssignment
-}
-
-export function newShareMember(memberId: string): ShareMember {
-  const metadata = { rackId: null, clientId: '', clientHost: '', subscribedTopicNames: [] }
-  return { memberId, ...metadata, memberEpoch: 0, previousMemberEpoch: -1, assigned: noAssignment }
-}
+import type { ShareMember } from './share-member.ts'
+import { noStatePartitions, type ShareStateChange, type StatePartitions } from './state-partitions.ts'
 
 /**
  * A share group (KIP-932). Members share partitions, so nothing is revoked: a member moves to its target with its next heartbeat, and

@@ -1,5 +1,6 @@
-import type { Offset, Uuid } from '../../../base/units.ts'
+import type { Uuid } from '../../../base/units.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import type { CompleteShareStateChangeCommand } from '../commands.ts'
 import type { Refusal } from '../consumer/refusal.ts'
 import { refusal } from '../consumer/refusal.ts'
 import { fitInOneBatch } from '../offsets/record-size.ts'
@@ -8,36 +9,14 @@ import type { ResultBuilder } from '../result-builder.ts'
 import type { GroupsState } from '../state.ts'
 import { statePartitionsRecord } from './records.ts'
 import type { ShareGroup } from './share-group.ts'
-import { type NamedPartitions, type PartitionsByTopic, withInitialized, withoutTopics } from './state-partitions.ts'
-
-/**
- * Work for the persister. A change travels with the reply of the command that started it, so it runs only after that command's records are
- * committed. The host then submits `completeShareStateChange`.
- *
- *  1. A group runs one change at a time. After a coordinator change none is running: the next heartbeat repeats an initialization, and the
- *     admin client repeats its request.
- *  2. An initialization that may replace state has a higher state epoch than all earlier ones of the group. The share coordinator therefore
- *     rejects a late request of an earlier attempt, and the writes of a partition leader that still has the old state.
- */
-export type ShareStateChange = { readonly groupId: string; readonly topics: PartitionsByTopic } & (
-  | {
-      readonly kind: 'initialize'
-      readonly stateEpoch: number
-      /** By topic id and partition. Without an entry, `share.auto.offset.reset` applies. */
-      readonly startOffsets: ReadonlyMap<Uuid, ReadonlyMap<number, Offset>>
-    }
-  | { readonly kind: 'deleteOffsets' | 'deleteGroup' }
-)
-
-/** The persister's errors by topic id and partition. Topics without errors are omitted. */
-export type StateFailures = ReadonlyMap<Uuid, ReadonlyMap<number, ErrorCode>>
-
-export interface CompleteShareStateChangeCommand {
-  readonly api: 'completeShareStateChange'
-  /** The object from the reply. It is compared by identity, so a state machine that was loaded later ignores it. */
-  readonly change: ShareStateChange
-  readonly failures: StateFailures
-}
+import {
+  type NamedPartitions,
+  type PartitionsByTopic,
+  type ShareStateChange,
+  type StateFailures,
+  withInitialized,
+  withoutTopics,
+} from './state-partitions.ts'
 
 /** Writes the records and registers their state change, if any. Changes nothing if the records do not fit in one batch. */
 export function writeAndStart(

@@ -1,4 +1,5 @@
-import type { Uuid } from '../../../base/units.ts'
+import type { Offset, Uuid } from '../../../base/units.ts'
+import type { ErrorCode } from '../../../protocol/errors.ts'
 import type { GroupValue } from '../records/group-record.ts'
 
 export interface NamedPartitions {
@@ -105,3 +106,25 @@ export function statePartitionsValue({ initializing, initialized, deleting }: St
     deletingTopics: [...deleting].map(([topicId, topicName]) => ({ topicId, topicName })),
   }
 }
+
+/**
+ * Work for the persister. A change travels with the reply of the command that started it, so it runs only after that command's records are
+ * committed. The host then submits `completeShareStateChange`.
+ *
+ *  1. A group runs one change at a time. After a coordinator change none is running: the next heartbeat repeats an initialization, and the
+ *     admin client repeats its request.
+ *  2. An initialization that may replace state has a higher state epoch than all earlier ones of the group. The share coordinator therefore
+ *     rejects a late request of an earlier attempt, and the writes of a partition leader that still has the old state.
+ */
+export type ShareStateChange = { readonly groupId: string; readonly topics: PartitionsByTopic } & (
+  | {
+      readonly kind: 'initialize'
+      readonly stateEpoch: number
+      /** By topic id and partition. Without an entry, `share.auto.offset.reset` applies. */
+      readonly startOffsets: ReadonlyMap<Uuid, ReadonlyMap<number, Offset>>
+    }
+  | { readonly kind: 'deleteOffsets' | 'deleteGroup' }
+)
+
+/** The persister's errors by topic id and partition. Topics without errors are omitted. */
+export type StateFailures = ReadonlyMap<Uuid, ReadonlyMap<number, ErrorCode>>

@@ -1,16 +1,8 @@
 import type { GroupsState } from '../state.ts'
 import { topicsHash } from '../subscriptions/topic-hash.ts'
-import type { StoredTopology, StreamsGroup } from './streams-group.ts'
-import { type ConfiguredTopology, configureTopology } from './topology/configure.ts'
+import type { Configuration, StoredTopology, StreamsGroup } from './streams-group.ts'
+import { configureTopology } from './topology/configure.ts'
 import { requiredTopics } from './topology/topology.ts'
-
-/** A topology matched against the cluster's topics at one time. */
-export interface Configuration extends ConfiguredTopology {
-  readonly topology: StoredTopology
-  readonly requiredTopics: ReadonlySet<string>
-  /** The hash of the required topics that exist. If it differs from the stored one, the group needs a new epoch. */
-  readonly metadataHash: number
-}
 
 /** The configuration for the current topics. It is cached in the group until one of the required topics changes. */
 export function configurationOf({ deps: { topics } }: GroupsState, { transient }: StreamsGroup, topology: StoredTopology): Configuration {

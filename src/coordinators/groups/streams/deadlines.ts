@@ -1,3 +1,4 @@
+import { deadlineKey, type StreamsDeadline } from '../group-deadline.ts'
 import { fitInOneBatch } from '../offsets/record-size.ts'
 import type { ResultBuilder } from '../result-builder.ts'
 import { type GroupsState, type RemovalReason, reportRemoval } from '../state.ts'
@@ -7,36 +8,26 @@ import type { StreamsGroup } from './streams-group.ts'
 import type { StreamsMember } from './streams-member.ts'
 import { computeTargets } from './target-assignment.ts'
 
-/** The deadlines of a streams group. They are not persisted: a new coordinator restarts those of the members. */
-export type StreamsDeadline =
-  | { readonly kind: 'streamsSession'; readonly groupId: string; readonly memberId: string }
-  | { readonly kind: 'streamsRevocation'; readonly groupId: string; readonly memberId: string }
-  | { readonly kind: 'streamsInitialRebalance'; readonly groupId: string }
-
 /** Leaves half of the int32 range for increments. */
 const firstEndpointEpochMax = 2 ** 30
 
-/** Ids can contain any character. The length prefix keeps the keys of different pairs distinct. */
-function keyOf(kind: StreamsDeadline['kind'], groupId: string, memberId = ''): string {
-  return `${kind}:${groupId.length}:${groupId}:${memberId}`
-}
-
 export function renewSession({ deps, deadlines }: GroupsState, result: ResultBuilder, groupId: string, memberId: string): void {
   const kind = 'streamsSession'
-  deadlines.set(keyOf(kind, groupId, memberId), result.now + deps.streamsConfig(groupId).sessionTimeoutMs, { kind, groupId, memberId })
+  const key = deadlineKey(kind, groupId, memberId)
+  deadlines.set(key, result.now + deps.streamsConfig(groupId).sessionTimeoutMs, { kind, groupId, memberId })
 }
 
 /** Starts the rebalance timeout of a member that must revoke tasks, and cancels that of any other member. */
 export function resetRevocationDeadline({ deadlines }: GroupsState, result: ResultBuilder, groupId: string, member: StreamsMember): void {
   const { memberId, metadata, current } = member
   const kind = 'streamsRevocation'
-  const key = keyOf(kind, groupId, memberId)
+  const key = deadlineKey(kind, groupId, memberId)
   if (current.state === 'unrevoked') deadlines.set(key, result.now + Math.max(metadata.rebalanceTimeoutMs, 0), { kind, groupId, memberId })
   else deadlines.cancel(key)
 }
 
 export function isInitialRebalanceDelayed({ deadlines }: GroupsState, groupId: string): boolean {
-  return deadlines.at(keyOf('streamsInitialRebalance', groupId)) !== null
+  return deadlines.at(deadlineKey('streamsInitialRebalance', groupId)) !== null
 }
 
 /** Starts `streams.initial.rebalance.delay.ms` for an empty group. A running delay is shortened if the setting has been lowered. */
@@ -47,9 +38,9 @@ export function maybeDelayInitialRebalance(
 ): void {
   const delayMs = deps.streamsConfig(groupId).initialRebalanceDelayMs
   const kind = 'streamsInitialRebalance'
-  const endsAt = deadlines.at(keyOf(kind, groupId))
+  const endsAt = deadlines.at(deadlineKey(kind, groupId))
   if (endsAt === null ? isEmpty && delayMs > 0 : now + delayMs < endsAt)
-    deadlines.set(keyOf(kind, groupId), now + delayMs, { kind, groupId })
+    deadlines.set(deadlineKey(kind, groupId), now + delayMs, { kind, groupId })
 }
 
 /** Called when this broker becomes the coordinator. Every member gets a full session and, if it must revoke tasks, a full rebalance timeout. */
@@ -93,6 +84,6 @@ export function fenceMember(state: GroupsState, result: ResultBuilder, group: St
   result.write({ type: 'streamsGroupMetadata', key: { groupId }, value: { ...metadata, epoch: metadata.epoch + 1 } })
   // The retention of the group's offsets starts at this timestamp
   if (group.members.size === 1) result.write(assignmentEpochRecord(groupId, metadata.epoch + 1, state.deps.wallTime()))
-  state.deadlines.cancel(keyOf('streamsSession', groupId, memberId))
-  state.deadlines.cancel(keyOf('streamsRevocation', groupId, memberId))
+  state.deadlines.cancel(deadlineKey('streamsSession', groupId, memberId))
+  state.deadlines.cancel(deadlineKey('streamsRevocation', groupId, memberId))
 }

@@ -1,6 +1,6 @@
 import type { GroupResponse } from '../commands.ts'
 import type { GroupTopics } from '../state.ts'
-import type { Configuration } from './configuration.ts'
+import type { Configuration } from './streams-group.ts'
 import type { StreamsMember } from './streams-member.ts'
 import { taskIdsOf, type Task, type TaskRole, type Tasks } from './tasks.ts'
 import { inputTopics } from './topology/topology.ts'

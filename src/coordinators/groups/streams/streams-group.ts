@@ -2,15 +2,23 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import type { AnyGroup, ExpiryBasis, OffsetsCaller, OffsetsTarget } from '../group.ts'
 import type { GroupRecord, GroupValue } from '../records/group-record.ts'
 import { commitErrorOf, fetchErrorOf } from './commit-rules.ts'
-import type { Configuration } from './configuration.ts'
 import { groupTombstones } from './records.ts'
 import { isReconciledTo, type StreamsMember } from './streams-member.ts'
 import { noTasks, type Task, taskKey, taskRoles, type Tasks } from './tasks.ts'
+import type { ConfiguredTopology } from './topology/configure.ts'
 
 export type StreamsGroupStateName = 'Empty' | 'NotReady' | 'Assigning' | 'Reconciling' | 'Stable'
 export type StoredTopology = GroupValue<'streamsGroupTopology'>
 export type GroupMetadata = GroupValue<'streamsGroupMetadata'>
 type AssignmentMetadata = GroupValue<'streamsGroupTargetAssignmentMetadata'>
+
+/** A topology matched against the cluster's topics at one time. */
+export interface Configuration extends ConfiguredTopology {
+  readonly topology: StoredTopology
+  readonly requiredTopics: ReadonlySet<string>
+  /** The hash of the required topics that exist. If it differs from the stored one, the group needs a new epoch. */
+  readonly metadataHash: number
+}
 
 /** The epochs of a group without records are 1, as in Kafka 4.3. */
 export const initialAssignment: AssignmentMetadata = { assignmentEpoch: 1, assignmentTimestamp: 0 }

@@ -1,6 +1,6 @@
 import { assert } from '../../../../base/assert.ts'
 import type { Uuid } from '../../../../base/units.ts'
-import type { MemberAssignment } from '../../assignors/assign.ts'
+import type { MemberAssignment } from '../../assignors/assignment.ts'
 import type { GroupTopics } from '../../state.ts'
 import { type ConsumerProtocolAssignment, versionOfSubscription, writeAssignment } from '../../subscriptions/consumer-protocol.ts'
 import type { ClassicMemberMetadata, ConsumerMember, OwnedPartitions } from '../consumer-member.ts'

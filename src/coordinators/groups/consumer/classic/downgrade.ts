@@ -1,4 +1,4 @@
-import type { MemberAssignment } from '../../assignors/assign.ts'
+import type { MemberAssignment } from '../../assignors/assignment.ts'
 import { consumerProtocolType } from '../../classic/commit-rules.ts'
 import { type GroupMetadata, groupMetadataRecord } from '../../classic/group-metadata.ts'
 import { ProtocolVotes } from '../../classic/protocol-votes.ts'

@@ -1,15 +1,7 @@
+import { deadlineKey } from '../../group-deadline.ts'
 import type { ResultBuilder } from '../../result-builder.ts'
 import type { GroupsState } from '../../state.ts'
 import type { ConsumerMember } from '../consumer-member.ts'
-
-/** Ids can contain any character. The length prefix keeps the keys of different pairs distinct. */
-function joinKey(groupId: string, memberId: string): string {
-  return `consumer-classic-join:${groupId.length}:${groupId}:${memberId}`
-}
-
-function syncKey(groupId: string, memberId: string): string {
-  return `consumer-classic-sync:${groupId.length}:${groupId}:${memberId}`
-}
 
 /** Gives the member its rebalance timeout to rejoin, counted from the first REBALANCE_IN_PROGRESS. */
 export function awaitJoin(
@@ -18,7 +10,7 @@ export function awaitJoin(
   groupId: string,
   { memberId, rebalanceTimeoutMs }: ConsumerMember,
 ): void {
-  const key = joinKey(groupId, memberId)
+  const key = deadlineKey('consumerClassicJoin', groupId, memberId)
   if (deadlines.at(key) !== null) return
   deadlines.set(key, result.now + Math.max(rebalanceTimeoutMs, 0), { kind: 'consumerClassicJoin', groupId, memberId })
 }
@@ -31,15 +23,15 @@ export function awaitSync(
   { memberId, rebalanceTimeoutMs }: ConsumerMember,
 ): void {
   const at = result.now + Math.max(rebalanceTimeoutMs, 0)
-  deadlines.set(syncKey(groupId, memberId), at, { kind: 'consumerClassicSync', groupId, memberId })
+  deadlines.set(deadlineKey('consumerClassicSync', groupId, memberId), at, { kind: 'consumerClassicSync', groupId, memberId })
 }
 
 export function cancelJoinDeadline({ deadlines }: GroupsState, groupId: string, memberId: string): void {
-  deadlines.cancel(joinKey(groupId, memberId))
+  deadlines.cancel(deadlineKey('consumerClassicJoin', groupId, memberId))
 }
 
 export function cancelSyncDeadline({ deadlines }: GroupsState, groupId: string, memberId: string): void {
-  deadlines.cancel(syncKey(groupId, memberId))
+  deadlines.cancel(deadlineKey('consumerClassicSync', groupId, memberId))
 }
 
 /** Cancels the join and sync deadlines of a member that was removed or switched to the consumer protocol. */

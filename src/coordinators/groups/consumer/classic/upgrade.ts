@@ -1,6 +1,6 @@
 import { assert } from '../../../../base/assert.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
-import type { MemberAssignment } from '../../assignors/assign.ts'
+import type { MemberAssignment } from '../../assignors/assignment.ts'
 import type { ClassicGroup } from '../../classic/classic-group.ts'
 import type { ClassicMember } from '../../classic/classic-member.ts'
 import { failAllPendingRequests } from '../../classic/responses.ts'
