@@ -5,8 +5,7 @@ import type { AnyGroup, ExpiryBasis, OffsetsCaller, OffsetsTarget } from '../gro
 import type { GroupRecord } from '../records/group-record.ts'
 import { ClassicMember, type MemberProtocol } from './classic-member.ts'
 import { ClassicMembers } from './classic-members.ts'
-import { commitError, consumerProtocolType, expiryBasis, topicsOfGeneration } from './commit-rules.ts'
-import { type GroupMetadata, groupMetadataRecord, noMetadata } from './group-metadata.ts'
+import { consumerProtocolType, type GroupMetadata, groupMetadataRecord, noMetadata, topicsOfGeneration } from './group-metadata.ts'
 
 /** Kafka's ClassicGroupState. */
 export type ClassicState = 'Empty' | 'PreparingRebalance' | 'CompletingRebalance' | 'Stable' | 'Dead'
@@ -228,8 +227,22 @@ export class ClassicGroup implements AnyGroup {
     this.applyMetadata(this.last, false)
   }
 
+  /**
+   * Validates an offset commit (ClassicGroup.validateOffsetCommit). Members of the current generation may commit, except in
+   * CompletingRebalance. Any client may commit without a generation while the group is empty.
+   *
+   * A transactional commit is also accepted in CompletingRebalance, and from a producer that names no member (before KIP-447).
+   */
   commitError(caller: OffsetsCaller, _target: OffsetsTarget | null): ErrorCode {
-    return commitError(this, caller)
+    const { memberId, groupInstanceId, generationIdOrMemberEpoch: generation, isTransactional = false } = caller
+    if (this.state === 'Dead') return ErrorCode.COORDINATOR_NOT_AVAILABLE
+    if (generation < 0 && this.isEmpty) return ErrorCode.NONE
+    if (generation < 0 && memberId === '' && groupInstanceId === null) return isTransactional ? ErrorCode.NONE : ErrorCode.UNKNOWN_MEMBER_ID
+    const unknown = this.members.validate(memberId, groupInstanceId)
+    if (unknown !== ErrorCode.NONE) return unknown
+    if (generation !== this.generationId) return ErrorCode.ILLEGAL_GENERATION
+    // In CompletingRebalance the member knows the generation, but not yet its assignment
+    return this.state === 'CompletingRebalance' && !isTransactional ? ErrorCode.REBALANCE_IN_PROGRESS : ErrorCode.NONE
   }
 
   fetchError(_memberId: string | null, _memberEpoch: number): ErrorCode {
@@ -255,8 +268,14 @@ export class ClassicGroup implements AnyGroup {
     return [groupMetadataRecord(this.groupId, null)]
   }
 
+  /** KIP-211 (ClassicGroup.offsetExpirationCondition). */
   get expiryBasis(): ExpiryBasis {
-    return expiryBasis(this)
+    if (this.protocolType === '') return { kind: 'commit' }
+    if (this.isEmpty) {
+      const at = this.metadata.currentStateTimestamp
+      return at === -1 ? { kind: 'commit' } : { kind: 'emptySince', at }
+    }
+    return this.state === 'Stable' && this.subscribedTopics !== null ? { kind: 'commit' } : { kind: 'never' }
   }
 }
 

@@ -1,6 +1,7 @@
 import type { Timestamp } from '../../../base/units.ts'
 import type { GroupRecordOf, GroupValue } from '../records/group-record.ts'
 import { encodeGroupRecord } from '../records/record-bytes.ts'
+import { subscribedTopics as topicsOf } from '../subscriptions/consumer-protocol.ts'
 import type { ClassicGroup } from './classic-group.ts'
 import { type ClassicMember, noBytes } from './classic-member.ts'
 
@@ -13,6 +14,8 @@ import { type ClassicMember, noBytes } from './classic-member.ts'
 export type GroupMetadata = GroupValue<'groupMetadata'>
 export type GroupMetadataRecord = GroupRecordOf<'groupMetadata'>
 type MemberMetadata = GroupMetadata['members'][number]
+
+export const consumerProtocolType = 'consumer'
 
 /** The state of a group without a record. */
 export const noMetadata: GroupMetadata = {
@@ -108,4 +111,20 @@ function sizeAtMost({ key, value }: GroupMetadataRecord): number {
     size += memberOverheadBytes + ids * utf8BytesPerUnitMax + member.subscription.length + member.assignment.length
   }
   return size
+}
+
+/**
+ * The topics that the generation's members subscribe to. Null if the protocol type is not 'consumer' or a member's metadata cannot be
+ * parsed.
+ */
+export function topicsOfGeneration({ protocolType, protocol, members }: GroupMetadata): ReadonlySet<string> | null {
+  if (protocolType !== consumerProtocolType) return null
+  const topics = new Set<string>()
+  if (members.length > 0 && protocol === null) return null
+  for (const { subscription } of members) {
+    const own = topicsOf(subscription)
+    if (own === null) return null
+    for (const topic of own) topics.add(topic)
+  }
+  return topics
 }

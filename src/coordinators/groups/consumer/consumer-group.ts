@@ -3,7 +3,6 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import type { MemberAssignment } from '../assignors/assignment.ts'
 import type { AnyGroup, ExpiryBasis, OffsetsCaller, OffsetsTarget } from '../group.ts'
 import type { GroupRecord } from '../records/group-record.ts'
-import { commitErrorOf, fetchErrorOf } from './commit-rules.ts'
 import { type ConsumerMember, hasRegex, isReconciledTo, usesClassicProtocol } from './consumer-member.ts'
 import { count, type Counts } from './counts.ts'
 import { PartitionOwners } from './partition-owners.ts'
@@ -12,6 +11,9 @@ import { groupTombstones, partitionMetadataTombstone, type ResolvedRegex } from 
 export type ConsumerGroupStateName = 'Empty' | 'Assigning' | 'Reconciling' | 'Stable' | 'Dead'
 
 export const noTarget: MemberAssignment = new Map()
+
+/** The first OffsetCommit version with member epochs, which consumer-protocol members must use (KIP-848). */
+const commitVersionMin = 9
 
 /** The group and assignment epoch of a group without records, as in Kafka 4.3. */
 export const initialEpoch = 1
@@ -159,12 +161,30 @@ export class ConsumerGroup implements AnyGroup {
     return this.memberById.size === 0
   }
 
+  /**
+   * Validates an offset commit (ConsumerGroup.validateOffsetCommit). A member may commit any partition with its current epoch. With an older
+   * epoch, it may commit only partitions that it has owned since that epoch (KIP-1251), so it cannot overwrite another member's commit.
+   * A transactional commit is also accepted from a producer that names no member (before KIP-447).
+   */
   commitError(caller: OffsetsCaller, target: OffsetsTarget | null): ErrorCode {
-    return commitErrorOf(this, caller, target)
+    const epoch = caller.generationIdOrMemberEpoch
+    if (epoch < 0 && this.isEmpty) return ErrorCode.NONE
+    const { isTransactional = false } = caller
+    if (isTransactional && epoch === -1 && caller.memberId === '' && caller.groupInstanceId === null) return ErrorCode.NONE
+    const member = this.members.get(caller.memberId)
+    if (member === undefined) return ErrorCode.UNKNOWN_MEMBER_ID
+    if (!isTransactional && !usesClassicProtocol(member) && caller.version < commitVersionMin) return ErrorCode.UNSUPPORTED_VERSION
+    if (epoch === member.memberEpoch) return ErrorCode.NONE
+    if (epoch > member.memberEpoch) return staleError(member)
+    return target === null || isAssignedSince(member, epoch, target) ? ErrorCode.NONE : staleError(member)
   }
 
+  /** ConsumerGroup.validateOffsetFetch. `memberId` is null in request versions that lack the field. */
   fetchError(memberId: string | null, memberEpoch: number): ErrorCode {
-    return fetchErrorOf(this, memberId, memberEpoch)
+    if (memberId === null && memberEpoch < 0) return ErrorCode.NONE
+    const member = memberId === null ? undefined : this.members.get(memberId)
+    if (member === undefined) return ErrorCode.UNKNOWN_MEMBER_ID
+    return memberEpoch === member.memberEpoch ? ErrorCode.NONE : staleError(member)
   }
 
   offsetDeleteError(): ErrorCode {
@@ -247,4 +267,13 @@ export class ConsumerGroup implements AnyGroup {
     this.classicMembers += by
     for (const { name } of member.classicMemberMetadata?.supportedProtocols ?? []) count(this.protocolCounts, name, by)
   }
+}
+
+function isAssignedSince(member: ConsumerMember, epoch: number, { topicId, partition }: OffsetsTarget): boolean {
+  const since = member.assigned.get(topicId)?.get(partition) ?? member.pendingRevocation.get(topicId)?.get(partition)
+  return since !== undefined && epoch >= since
+}
+
+function staleError(member: ConsumerMember): ErrorCode {
+  return usesClassicProtocol(member) ? ErrorCode.ILLEGAL_GENERATION : ErrorCode.STALE_MEMBER_EPOCH
 }

@@ -1,7 +1,6 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { AnyGroup, ExpiryBasis, OffsetsCaller, OffsetsTarget } from '../group.ts'
 import type { GroupRecord, GroupValue } from '../records/group-record.ts'
-import { commitErrorOf, fetchErrorOf } from './commit-rules.ts'
 import { groupTombstones } from './records.ts'
 import { isReconciledTo, type StreamsMember } from './streams-member.ts'
 import { noTasks, type Task, taskKey, taskRoles, type Tasks } from './tasks.ts'
@@ -19,6 +18,9 @@ export interface Configuration extends ConfiguredTopology {
   /** The hash of the required topics that exist. If it differs from the stored one, the group needs a new epoch. */
   readonly metadataHash: number
 }
+
+/** The first OffsetCommit version with member epochs. */
+const commitVersionMin = 9
 
 /** The epochs of a group without records are 1, as in Kafka 4.3. */
 export const initialAssignment: AssignmentMetadata = { assignmentEpoch: 1, assignmentTimestamp: 0 }
@@ -128,12 +130,33 @@ export class StreamsGroup implements AnyGroup {
     return this.memberById.size === 0
   }
 
+  /**
+   * Validates an offset commit (StreamsGroup.validateOffsetCommit). A member may commit any partition with its current epoch. With an older
+   * epoch, it may commit only the inputs of active tasks that it has had since that epoch, so a rebalance does not abort the transactions of
+   * the tasks that stay. A transactional commit is also accepted from a producer that names no member.
+   */
   commitError(caller: OffsetsCaller, target: OffsetsTarget | null): ErrorCode {
-    return commitErrorOf(this, caller, target)
+    const { generationIdOrMemberEpoch: epoch, isTransactional = false } = caller
+    if (epoch < 0 && this.isEmpty) return ErrorCode.NONE
+    if (isTransactional && epoch === -1 && caller.memberId === '' && caller.groupInstanceId === null) return ErrorCode.NONE
+    const current = this.members.get(caller.memberId)?.current
+    if (current === undefined) return ErrorCode.UNKNOWN_MEMBER_ID
+    if (!isTransactional && caller.version < commitVersionMin) return ErrorCode.UNSUPPORTED_VERSION
+    if (epoch > current.memberEpoch) return ErrorCode.STALE_MEMBER_EPOCH
+    if (epoch === current.memberEpoch || target === null) return ErrorCode.NONE
+    const subtopologyId = this.subtopologyReading(target.topic)
+    if (subtopologyId === undefined) return ErrorCode.STALE_MEMBER_EPOCH
+    const key = taskKey('active', subtopologyId, target.partition)
+    const task = current.assigned.get(key) ?? current.pendingRevocation.get(key)
+    return task !== undefined && epoch >= task.epoch ? ErrorCode.NONE : ErrorCode.STALE_MEMBER_EPOCH
   }
 
+  /** StreamsGroup.validateOffsetFetch. `memberId` is null in request versions that lack the field. */
   fetchError(memberId: string | null, memberEpoch: number): ErrorCode {
-    return fetchErrorOf(this, memberId, memberEpoch)
+    if (memberId === null && memberEpoch < 0) return ErrorCode.NONE
+    const member = memberId === null ? undefined : this.members.get(memberId)
+    if (member === undefined) return ErrorCode.UNKNOWN_MEMBER_ID
+    return memberEpoch === member.current.memberEpoch ? ErrorCode.NONE : ErrorCode.STALE_MEMBER_EPOCH
   }
 
   offsetDeleteError(): ErrorCode {

@@ -20,8 +20,8 @@ export const groupsMutants = [
     rule: 'G-1',
     edits: [
       {
-        file: 'coordinators/groups/classic/commit-rules.ts',
-        find: 'if (generation !== group.generationId) return ErrorCode.ILLEGAL_GENERATION',
+        file: 'coordinators/groups/classic/classic-group.ts',
+        find: 'if (generation !== this.generationId) return ErrorCode.ILLEGAL_GENERATION',
         replace: '',
       },
     ],
@@ -33,8 +33,8 @@ export const groupsMutants = [
     rule: 'G-1',
     edits: [
       {
-        file: 'coordinators/groups/classic/commit-rules.ts',
-        find: 'if (generation < 0 && group.isEmpty) return ErrorCode.NONE',
+        file: 'coordinators/groups/classic/classic-group.ts',
+        find: 'if (generation < 0 && this.isEmpty) return ErrorCode.NONE',
         replace: 'if (generation < 0) return ErrorCode.NONE',
       },
     ],
@@ -46,7 +46,7 @@ export const groupsMutants = [
     rule: 'G-1',
     edits: [
       {
-        file: 'coordinators/groups/consumer/commit-rules.ts',
+        file: 'coordinators/groups/consumer/consumer-group.ts',
         find: 'return target === null || isAssignedSince(member, epoch, target) ? ErrorCode.NONE',
         replace: 'return epoch >= 0 || isAssignedSince(member, epoch, target) ? ErrorCode.NONE',
       },

@@ -1,6 +1,5 @@
 import type { MemberAssignment } from '../../assignors/assignment.ts'
-import { consumerProtocolType } from '../../classic/commit-rules.ts'
-import { type GroupMetadata, groupMetadataRecord } from '../../classic/group-metadata.ts'
+import { consumerProtocolType, type GroupMetadata, groupMetadataRecord } from '../../classic/group-metadata.ts'
 import { ProtocolVotes } from '../../classic/protocol-votes.ts'
 import { scheduleRebalance } from '../../classic/rebalance.ts'
 import { renewSessionFor } from '../../classic/session.ts'

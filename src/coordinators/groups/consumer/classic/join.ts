@@ -1,5 +1,5 @@
 import { ErrorCode } from '../../../../protocol/errors.ts'
-import { consumerProtocolType } from '../../classic/commit-rules.ts'
+import { consumerProtocolType } from '../../classic/group-metadata.ts'
 import { joinError, joinSettings, versionOfRequiredMemberId } from '../../classic/join.ts'
 import { noMemberId, pendingResponse, refuseJoin } from '../../classic/responses.ts'
 import type { GroupRequest } from '../../commands.ts'

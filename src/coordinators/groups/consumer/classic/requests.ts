@@ -1,6 +1,6 @@
 import { assert } from '../../../../base/assert.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
-import { consumerProtocolType } from '../../classic/commit-rules.ts'
+import { consumerProtocolType } from '../../classic/group-metadata.ts'
 import { type LeavingMember, leavingMembers, respondToLeave } from '../../classic/leave.ts'
 import { pendingResponse, refuseSync } from '../../classic/responses.ts'
 import type { GroupRequest } from '../../commands.ts'
