@@ -1,0 +1,247 @@
+import { Command, InvalidArgumentError, Option } from 'commander'
+import { version } from '../base/version.ts'
+import { serverBrokersMax } from '../config/primitives.ts'
+import { exitCodes } from '../node/exit-codes.ts'
+import { clusterCommand } from './cluster/command.ts'
+import { addClusterCommands, runOn } from './cluster/commands.ts'
+import { processTerminal } from './cluster/terminal.ts'
+import type { FromZooKeeperFlags, MigrateFlags } from './migrate-command.ts'
+import { integerParser, listOption } from './option-parsers.ts'
+import type { FormatFlags } from './storage-command.ts'
+
+/**
+ * Declares every command. Actions import their code lazily, so `odradek --help` does not load the broker.
+ * `mainPath` is the script with which `odradek dev` starts its nodes.
+ */
+export function createProgram(mainPath: string): Command {
+  const program = new Command('odradek')
+    .description('A highly available message broker that implements the Apache Kafka protocol.')
+    .version(version)
+    .showHelpAfterError()
+    .exitOverride((error) => process.exit(error.exitCode === 0 ? 0 : exitCodes.usage))
+  addDevCommand(program, mainPath)
+  addServerCommand(program)
+  addClusterCommands(program, processTerminal)
+  addStorageCommands(program)
+  addMigrateCommands(program)
+  return program
+}
+
+function oneOrThree(text: string): number {
+  if (text !== '1' && text !== '3') throw new InvalidArgumentError('Expected 1 or 3.')
+  return Number(text)
+}
+
+function collect(text: string, before: readonly string[]): readonly string[] {
+  if (!/^[\w.]+=/.test(text)) throw new InvalidArgumentError('Expected name=value.')
+  return [...before, text]
+}
+
+function repeated(flags: string, description: string): Option {
+  return new Option(flags, description).argParser(collect).default([], 'none')
+}
+
+function addDevCommand(program: Command, mainPath: string): void {
+  program
+    .command('dev')
+    .description('run a local cluster for development, one process per node')
+    .option('--nodes <n>', 'number of nodes; each is both broker and controller', integerParser(1, 9), 3)
+    .option('--port <port>', 'port of the first node; the other nodes use the following ports', integerParser(1, 64_000), 9092)
+    .option(
+      '--http-port <port>',
+      'HTTP port of the first node, for metrics and health checks; 0 for free ports (default: 9644, or free ports if it is taken)',
+      integerParser(0, 65_000),
+    )
+    .option('--data <directory>', 'data directory', './data')
+    .option('--memory', 'keep the data in a temporary directory (in /dev/shm, if it exists) and delete it on exit', false)
+    .option('--fresh', 'delete the data of an earlier run before starting', false)
+    .option('--secure', 'use SASL_SSL and an authorizer, with generated certificates and a SCRAM user, and write client settings', false)
+    .addOption(
+      new Option(
+        '--with-zookeeper [servers]',
+        'start a ZooKeeper ensemble of 1 or 3 servers (default: 3) and use it instead of KRaft',
+      ).argParser(oneOrThree),
+    )
+    .option(
+      '--zookeeper-home <directory>',
+      'ZooKeeper installation for --with-zookeeper (default: ZOOKEEPER_HOME, then the usual package locations)',
+    )
+    .option('--zookeeper <host:port,…/chroot>', 'use an existing ZooKeeper ensemble instead of KRaft')
+    .addOption(repeated('--set <name=value>', 'set a Kafka configuration property on every node (repeatable)'))
+    .action(async (options: DevFlags) => {
+      const { runDev } = await import('./dev/dev-command.ts')
+      const { withZookeeper, ...others } = options
+      const servers = withZookeeper === true ? 3 : withZookeeper
+      await runDev({ ...others, ...(servers === undefined ? {} : { withZookeeper: servers }) }, mainPath)
+    })
+}
+
+interface DevFlags {
+  readonly nodes: number
+  readonly port: number
+  readonly httpPort?: number
+  readonly data: string
+  readonly memory: boolean
+  readonly fresh: boolean
+  readonly secure: boolean
+  readonly withZookeeper?: number | true
+  readonly zookeeperHome?: string
+  readonly zookeeper?: string
+  readonly set: readonly string[]
+}
+
+function addServerCommand(program: Command): void {
+  program
+    .command('server')
+    .description('run one node from a server.properties file or KAFKA_* environment variables')
+    .argument('[server.properties]', "configuration file, with Kafka's property names")
+    .option(
+      '--from-env',
+      'apply KAFKA_* variables over the file, and format empty directories with CLUSTER_ID (implied without a file)',
+      false,
+    )
+    .addOption(repeated('--override <name=value>', 'override a property of the file or the environment (repeatable)'))
+    .option(
+      '--brokers <n>',
+      'run this many broker processes, to use more cores (default: odradek.server.brokers, or 1)',
+      integerParser(1, serverBrokersMax),
+    )
+    .action(
+      async (
+        file: string | undefined,
+        options: { readonly fromEnv: boolean; readonly override: readonly string[]; readonly brokers?: number },
+      ) => {
+        const { runServer } = await import('./server-command.ts')
+        await runServer({ file, fromEnv: options.fromEnv, overrides: options.override }, options.brokers)
+      },
+    )
+}
+
+function addStorageCommands(program: Command): void {
+  const storage = program.command('storage').description('format and inspect log directories')
+
+  storage
+    .command('random-uuid')
+    .description('print a new cluster id')
+    .action(async () => {
+      const { randomUuid } = await import('./storage-command.ts')
+      randomUuid()
+    })
+
+  addFormatCommand(storage)
+
+  storage
+    .command('version-mapping')
+    .description("show Kafka's default feature levels for a release")
+    .option('-r, --release-version <version>', 'a release, such as 4.3 (default: the latest)')
+    .action(async (options: { readonly releaseVersion?: string }) => {
+      const { printVersionMapping } = await import('./storage-command.ts')
+      printVersionMapping(options.releaseVersion)
+    })
+
+  storage
+    .command('feature-dependencies')
+    .description('show the feature levels that a feature level requires')
+    .addOption(listOption('-f, --feature <name=level>', 'the feature level to look up (repeatable)').makeOptionMandatory())
+    .action(async (options: { readonly feature: readonly string[] }) => {
+      const { printFeatureDependencies } = await import('./storage-command.ts')
+      printFeatureDependencies(options.feature)
+    })
+
+  storage
+    .command('downgrade')
+    .description('lower the initial feature levels of a node that is formatted but has never run')
+    .requiredOption('-c, --config <server.properties>', "the node's configuration file")
+    .addOption(listOption('-f, --feature <name=level>', 'the new level of a feature (repeatable)').makeOptionMandatory())
+    .action(async (options: { readonly config: string; readonly feature: readonly string[] }) => {
+      const { downgrade } = await import('./storage-command.ts')
+      downgrade(options.config, options.feature)
+    })
+
+  storage
+    .command('info')
+    .description("show the cluster, node and directory ids of a node's log directories")
+    .requiredOption('-c, --config <server.properties>', "the node's configuration file")
+    .action(async (options: { readonly config: string }) => {
+      const { info } = await import('./storage-command.ts')
+      info(options.config)
+    })
+}
+
+function addFormatCommand(storage: Command): void {
+  const formatCommand = storage
+    .command('format')
+    .description("format a node's log directories before its first start")
+    .requiredOption('-t, --cluster-id <id>', 'cluster id; must be the same on all nodes')
+    .requiredOption('-c, --config <server.properties>', "the node's configuration file")
+    .option('-g, --ignore-formatted', 'skip directories that are already formatted', false)
+    .option('-r, --release-version <version>', 'release that sets the initial metadata.version, such as 4.3 (default: the latest)')
+    .addOption(
+      listOption('-f, --feature <name=level>', "initial level of a feature, instead of the release's default (repeatable)").default(
+        [],
+        'none',
+      ),
+    )
+    .option('-s, --standalone', 'make this controller the only voter of a new dynamic quorum', false)
+    .option(
+      '-I, --initial-controllers <id@host:port:directory-id,…>',
+      'the voters of a new dynamic quorum; must be the same on all of them',
+    )
+    .option('-N, --no-initial-controllers', 'format a node that joins an existing dynamic quorum')
+    .addOption(
+      listOption(
+        '-S, --add-scram <credential>',
+        "initial SCRAM credential, as 'SCRAM-SHA-256=[name=alice,password=secret]'; other keys: iterations, salt, saltedpassword (repeatable)",
+      ).default([], 'none'),
+    )
+    .action(async (options: FormatFlags) => {
+      const { format } = await import('./storage-command.ts')
+      format(options)
+    })
+
+  // Commander stores --initial-controllers and --no-initial-controllers in one value, so its own conflict check cannot distinguish them.
+  const quorumFlags = new Set<string>()
+  for (const flag of ['standalone', 'initial-controllers', 'no-initial-controllers']) {
+    formatCommand.on(`option:${flag}`, () => {
+      if (quorumFlags.add(`--${flag}`).size > 1) formatCommand.error(`error: ${[...quorumFlags].join(' cannot be used with ')}`)
+    })
+  }
+}
+
+function addMigrateCommands(program: Command): void {
+  const migrate = program
+    .command('migrate')
+    .description('check a Kafka cluster before a migration, or migrate a stopped cluster between ZooKeeper and KRaft')
+
+  clusterCommand(migrate, 'check', 'list what would block or change if Odradek replaced the nodes of a running Kafka cluster (read-only)')
+    .option('--controller-config <file>', 'client properties file for dedicated controllers (default: that of --command-config)')
+    .action((flags: { readonly controllerConfig?: string }, command: Command) =>
+      runOn(processTerminal)(command, async (context) =>
+        (await import('./cluster/migrate-check-action.ts')).migrateCheck(context, flags.controllerConfig),
+      ),
+    )
+
+  function migration(name: string, description: string): Command {
+    return migrate
+      .command(name)
+      .description(description)
+      .requiredOption('-c, --config <server.properties>', "the node's KRaft configuration file")
+      .requiredOption('-z, --zookeeper <host:port,…/chroot>', 'the ZooKeeper ensemble, in the format of zookeeper.connect')
+      .option('--digest-file <file>', 'file containing user:password, for znodes with digest ACLs')
+      .option('--check', 'dry run: report the planned migration and any obstacles without changing anything', false)
+  }
+
+  migration('from-zookeeper', 'migrate this node from ZooKeeper mode (Odradek or Apache Kafka 3.x) to KRaft')
+    .option('--accept-unenforced', 'proceed even though the cluster has ACLs and the new configuration has no authorizer', false)
+    .action(async (options: FromZooKeeperFlags) => {
+      const { migrateFromZooKeeper } = await import('./migrate-command.ts')
+      await migrateFromZooKeeper(options)
+    })
+
+  migration('to-zookeeper', 'migrate this node from KRaft to ZooKeeper mode; run it on all nodes at the same time').action(
+    async (options: MigrateFlags) => {
+      const { migrateToZooKeeper } = await import('./migrate-command.ts')
+      await migrateToZooKeeper(options)
+    },
+  )
+}
