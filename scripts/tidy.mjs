@@ -179,6 +179,17 @@ for (const [, id] of readFileSync(catalogueFile, 'utf8').matchAll(/^ {4}('[a-z-]
   if (!productCode.includes(id)) report(catalogueFile, 0, `event ${id} is never logged`)
 }
 
+/** The anchors that GitHub derives from the headings of a Markdown file. @param {string} file */
+function anchorsOf(file) {
+  const headings = readFileSync(file, 'utf8').match(/(?<=^#+ ).+/gm) ?? []
+  return headings.map((it) =>
+    it
+      .toLowerCase()
+      .replaceAll(/[^\p{L}\p{N} _-]/gu, '')
+      .replaceAll(' ', '-'),
+  )
+}
+
 // Broken links in Markdown files.
 const documents = execFileSync('git', ['ls-files', '--cached', '--others', '--exclude-standard', '*.md'], { cwd: root, encoding: 'utf8' })
   .split('\n')
@@ -187,10 +198,11 @@ for (const name of documents) {
   const file = join(root, name)
   const text = readFileSync(file, 'utf8').replace(/```[\s\S]*?```/g, '')
   for (const match of text.matchAll(/\]\(([^)\s]+)\)/g)) {
-    const target = match[1].split('#')[0]
-    if (target === '' || /^[a-z]+:/.test(target)) continue
-    if (!existsSync(resolve(dirname(file), target)))
-      report(file, text.slice(0, match.index).split('\n').length, `link to ${target}, which does not exist`)
+    const [path, anchor] = match[1].split('#')
+    if (/^[a-z]+:/.test(path)) continue
+    const target = path === '' ? file : resolve(dirname(file), path)
+    if (!existsSync(target) || (anchor !== undefined && target.endsWith('.md') && !anchorsOf(target).includes(anchor)))
+      report(file, text.slice(0, match.index).split('\n').length, `link to ${match[1]}, which does not exist`)
   }
 }
 
