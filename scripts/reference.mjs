@@ -1,10 +1,8 @@
 // npm run reference: generates the pages of docs/reference from the code. With --check it writes nothing, lists the stale pages, and exits
 // with status 1 if there are any.
-import { execFileSync } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { Command } from 'commander'
 import { prepare, root } from './prepare.mjs'
 
 const check = process.argv.includes('--check')
@@ -21,8 +19,7 @@ const { logEvents } = await load('base/log-events.js')
 const { catalogue } = await load('base/metrics/catalogue.js')
 const { seriesPerFamilyMax } = await load('base/metrics/writer.js')
 const { softwareSeriesMax } = await load('network/server/collect-metrics.js')
-const { addClusterCommands } = await load('cli/cluster/commands.js')
-const { processTerminal } = await load('cli/cluster/terminal.js')
+const { createProgram } = await load('cli/program.js')
 
 const generatedNote = '_Generated from the code by `npm run reference`. Do not edit._'
 
@@ -48,7 +45,6 @@ As in Kafka, Produce is advertised from version 0 for the sake of older librdkaf
 
 Not supported:
 
-- Share groups and streams groups.
 - Delegation tokens. Their APIs respond as in a Kafka that has no secret key for them.
 - Client metrics.
 `
@@ -117,7 +113,7 @@ function configurationPage() {
 ${generatedNote}
 
 Keys, types and valid values are Kafka's, except for the keys that start with \`odradek.\`. A few
-[defaults differ](../compatibility.md#different-defaults).
+[defaults differ](kafka-differences.md#defaults).
 
 - An invalid value in \`server.properties\` prevents start-up, and an unknown key produces a warning. Both give the line number.
 - A Kafka key that [has no effect](#accepted-but-ignored) produces one warning.
@@ -130,6 +126,7 @@ Set these keys in \`server.properties\`. The update mode says whether \`kafka-co
 
 - \`read-only\`: a change requires a restart.
 - \`cluster-wide\`: the key can be updated dynamically, as a cluster-wide default or for one broker.
+- \`per-broker\`: the key can be updated dynamically for one broker.
 
 ${configTable(brokerConfigs, true)}
 
@@ -142,8 +139,8 @@ ${configTable(topicConfigs, false)}
 
 ## Groups
 
-Set these keys for one consumer group with \`kafka-configs --entity-type groups\`; the group does not have to exist. Each defaults to the broker's
-\`group.…\` key, and must lie between the broker's \`group.consumer.min.…\` and \`group.consumer.max.…\`.
+Set these keys for one group with \`odradek config set --group\` or \`kafka-configs\`; the group does not have to exist. The broker's keys that start
+with \`group.consumer.\`, \`group.share.\` and \`group.streams.\` give the defaults and bounds.
 
 ${configTable(groupConfigs, false)}
 
@@ -153,36 +150,25 @@ Brokers and controllers: ${withoutEffect(brokerConfigs)}.
 
 Topics: ${withoutEffect(topicConfigs)}.
 
-Groups: ${withoutEffect(groupConfigs)}.
+Groups: ${withoutEffect(groupConfigs) || 'none'}.
 `
 }
 
-/** Loading main.js runs the program, so its own commands need a process each. The many cluster commands do not. @param {string[]} words */
-function helpOf(words) {
-  let text = ''
-  const program = new Command('odradek').configureOutput({ writeOut: (it) => void (text += it), getOutHelpWidth: () => 80 })
-  addClusterCommands(program, processTerminal)
-  /** @type {Command | undefined} */
-  let command = program
-  for (const word of words) command = command?.commands.find((it) => it.name() === word)
-  if (command === undefined || command === program)
-    return execFileSync(process.execPath, [join(dist, 'cli', 'main.js'), ...words, '--help'], { encoding: 'utf8' })
-  command.outputHelp()
-  return text
-}
-
-/** The help of a command, followed by that of every subcommand that it lists. @param {string[]} words @returns {string[]} */
-function helpSections(words) {
-  const help = helpOf(words)
-  const listed = /^Commands:\n((?: .*\n)+)/m.exec(help)?.[1] ?? ''
-  const names = listed.match(/(?<=^ {2})[\w-]+/gm)?.filter((name) => name !== 'help') ?? []
-  const nested = names.flatMap((name) => helpSections([...words, name]))
+/**
+ * The help of a command, followed by that of every subcommand that it lists.
+ * @param {import('commander').Command} command @param {string[]} words @returns {string[]}
+ */
+function helpSections(command, words) {
+  let help = ''
+  command.configureOutput({ writeOut: (it) => void (help += it), getOutHelpWidth: () => 80 }).outputHelp()
+  const listed = command.createHelp().visibleCommands(command)
+  const nested = listed.filter((it) => it.name() !== 'help').flatMap((it) => helpSections(it, [...words, it.name()]))
   const heading = `${words.length > 1 ? '###' : '##'} ${['odradek', ...words].join(' ')}`
   return [`${heading}\n\n\`\`\`\n${help.trimEnd()}\n\`\`\`\n`, ...nested]
 }
 
 function cliPage() {
-  const parts = helpSections([])
+  const parts = helpSections(createProgram(join(dist, 'cli', 'main.js')), [])
   return `# Command line
 
 ${generatedNote}

@@ -1,6 +1,6 @@
 import type { NodeId } from '../base/units.ts'
 
-/** Kafka's security protocols. Only PLAINTEXT is supported. */
+/** Kafka's security protocols. */
 export type SecurityProtocol = 'PLAINTEXT' | 'SSL' | 'SASL_PLAINTEXT' | 'SASL_SSL'
 
 /** In the order of Kafka's SecurityProtocol ids. */

@@ -17,7 +17,7 @@ export const networkRows: readonly ConfigKey[] = [
   string('inter.broker.listener.name', null, 'medium', { does: 'Name of the listener used for communication between brokers.' }),
   string('listener.security.protocol.map', 'SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT', 'low', {
     mode: 'per-broker',
-    does: 'Security protocol of each listener, as a comma-separated list of `NAME:PROTOCOL`. Only PLAINTEXT is supported.',
+    does: 'Security protocol of each listener, as a comma-separated list of `NAME:PROTOCOL`.',
   }),
   list('listeners', 'PLAINTEXT://:9092', 'high', {
     valid: anyList({ empty: false }),

@@ -18,7 +18,7 @@ export const nodeRows: readonly ConfigKey[] = [
     does: 'Rack of this broker. Used for rack-aware replica assignment, and reported to clients.',
   }),
   int('broker.session.timeout.ms', 9000, 'medium', {
-    does: "Time without a heartbeat after which the controller fences a broker. A broker whose process has exited is fenced sooner. If all brokers stop sending heartbeats, fencing is delayed for up to 9 s. A Kafka broker gets at least 9 s. If this and the heartbeat interval both have Kafka's defaults, Odradek brokers use their own defaults.",
+    does: 'Time without a heartbeat after which the controller fences a broker. A broker whose process has exited is fenced sooner. If all brokers stop sending heartbeats, fencing is delayed for up to 9 s. A Kafka broker gets at least 9 s.',
     ours: 1300,
     because:
       'An unresponsive leader is replaced before a client with a 1.5 s timeout gives up. A healthy broker sends six heartbeats per session timeout.',

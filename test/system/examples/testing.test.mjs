@@ -42,12 +42,12 @@ describe('odradek/testing', { concurrency: 2 }, () => {
     assert.match(await run('readme.js'), /^sent to the new leader$/m)
   })
 
-  test('the guide names every option, method, event type and error code of the type declarations', () => {
+  test('the reference names every option, method, event type and error code of the type declarations', () => {
     const kafkaNames = /^export type Kafka\w+Name =(\n {2}\|.*)+/gm
     const declarations = readFileSync(join(root, 'src', 'testing', 'index.ts'), 'utf8').replace(kafkaNames, '')
     const names = [...declarations.matchAll(/^ {2}(?:readonly |\| )?'?([\w-]+)'?(?:\??[:(<]|$)/gm)].map(([, name]) => name)
     assert.ok(names.includes('waitForIsr') && names.includes('isr-changed') && names.includes('TIMEOUT'))
-    const documented = new Set(readFileSync(join(root, 'docs', 'testing.md'), 'utf8').match(/[\w-]+/g))
+    const documented = new Set(readFileSync(join(root, 'docs', 'reference', 'testing-api.md'), 'utf8').match(/[\w-]+/g))
     assert.deepEqual(
       names.filter((name) => !documented.has(name)),
       [],
