@@ -14,7 +14,7 @@ const { apis } = await load('protocol/apis.js')
 const { boundAtStart } = await load('config/alter.js')
 const { brokerConfigs } = await load('config/broker-configs.js')
 const { groupConfigs, topicConfigs } = await load('config/topic-configs.js')
-const { accessTable } = await load('network/security/acls/access-table.js')
+const { clientApis } = await load('testing/injection/rule-spec.js')
 const { logEvents } = await load('base/log-events.js')
 const { catalogue } = await load('base/metrics/catalogue.js')
 const { seriesPerFamilyMax } = await load('base/metrics/writer.js')
@@ -57,8 +57,7 @@ function usageOf({ scope, resource, usage }) {
 }
 
 function authorizationPage() {
-  const rows = Object.entries(apis).flatMap(([id, { name }]) => {
-    const { rules, open } = accessTable[id]
+  const rows = Object.values(apis).flatMap(({ name, rules, open }) => {
     if (open !== undefined) return [`| ${name} | none | | ${open} |`]
     return Object.values(rules).map((rule, at) => `| ${at === 0 ? name : ''} | ${rule.operation} | ${rule.resource} | ${usageOf(rule)} |`)
   })
@@ -252,21 +251,28 @@ has a client's id, address or user name.
 ${sections.join('\n')}`
 }
 
-const pages = {
-  'apis.md': apisPage,
-  'authorization.md': authorizationPage,
-  'configuration.md': configurationPage,
-  'cli.md': cliPage,
-  'log-events.md': logEventsPage,
-  'metrics.md': metricsPage,
+/** The declarations of `odradek/testing` are published alone, so they spell out the names of the API table. */
+function testingEntry() {
+  const members = [...clientApis.keys()].map((name) => `  | '${name}'\n`).join('')
+  return readFileSync(join(root, 'src/testing/index.ts'), 'utf8').replace(/(?<=type KafkaApiName =\n)(?: {2}\| .*\n)+/, members)
+}
+
+const files = {
+  'docs/reference/apis.md': apisPage,
+  'docs/reference/authorization.md': authorizationPage,
+  'docs/reference/configuration.md': configurationPage,
+  'docs/reference/cli.md': cliPage,
+  'docs/reference/log-events.md': logEventsPage,
+  'docs/reference/metrics.md': metricsPage,
+  'src/testing/index.ts': testingEntry,
 }
 let stale = 0
-for (const [name, generate] of Object.entries(pages)) {
-  const file = join(root, 'docs', 'reference', name)
+for (const [name, generate] of Object.entries(files)) {
+  const file = join(root, name)
   const text = generate()
   if (existsSync(file) && readFileSync(file, 'utf8') === text) continue
   stale += 1
   if (!check) writeFileSync(file, text)
-  process.stdout.write(check ? `docs/reference/${name} is stale: run npm run reference\n` : `wrote docs/reference/${name}\n`)
+  process.stdout.write(check ? `${name} is stale: run npm run reference\n` : `wrote ${name}\n`)
 }
 process.exit(check && stale > 0 ? 1 : 0)

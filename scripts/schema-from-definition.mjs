@@ -88,7 +88,8 @@ function draft(definition) {
   }
   const name = camel(definition.name)
   const body = fieldsText(definition.fields, '  ')
-  const text = `${shared.join('\n')}${shared.length > 0 ? '\n' : ''}export const ${name} = message('${definition.name}', ${definition.apiKey ?? -1}, { versions: '${definition.validVersions}', flexible: '${definition.flexibleVersions}' }, {${body === '' ? '' : `\n${body}\n`}})
+  const unstable = definition.latestVersionUnstable === true ? ', latestVersionUnstable: true' : ''
+  const text = `${shared.join('\n')}${shared.length > 0 ? '\n' : ''}export const ${name} = message('${definition.name}', ${definition.apiKey ?? -1}, { versions: '${definition.validVersions}', flexible: '${definition.flexibleVersions}'${unstable} }, {${body === '' ? '' : `\n${body}\n`}})
 export type ${definition.name} = Message<typeof ${name}>
 export type ${definition.name}Draft = Draft<typeof ${name}>
 `

@@ -2,10 +2,17 @@ import type { Log } from '../base/ports.ts'
 import type { Epoch, NodeId } from '../base/units.ts'
 import { hasAuthorizer } from '../config/authorizer-configs.ts'
 import type { ServerConfig } from '../config/server-config.ts'
-import type { ApiReply, ControllerApi, ControllerCommand, ControllerReply, ControllerResponse } from './state/commands.ts'
+import {
+  type ApiReply,
+  type ControllerApi,
+  type ControllerCommand,
+  type ControllerReply,
+  type ControllerResponse,
+  isControllerApi,
+} from './state/commands.ts'
 import type { ClusterImage } from '../metadata/image.ts'
 import { finalizedFeatures, supportedFeatures } from '../metadata/supported-features.ts'
-import { apiByKey, apis } from '../protocol/apis.ts'
+import { apiByKey, apiNames, apis, type ApiServedBy } from '../protocol/apis.ts'
 import { committedOffsetField } from '../protocol/envelope-offset.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import { frameSizeBytes, readRequestHeader } from '../protocol/frames.ts'
@@ -19,7 +26,7 @@ import { delegationTokenHandlers } from '../network/server/delegation-tokens.ts'
 import { describeAclsHandler } from '../network/server/describe-acls.ts'
 import { describeUserScramCredentialsHandler } from '../network/server/describe-scram-credentials.ts'
 import { describeConfigsHandler } from '../network/server/describe-configs.ts'
-import { type ConnectionContext, type Handler, type Handlers, type HandlerTable, handlerTable } from '../network/server/handlers.ts'
+import { type ConnectionContext, type Handler, type HandlersOf, handlerTable, type HandlerTable } from '../network/server/handlers.ts'
 import { saslHandlers } from '../network/server/sasl-listener.ts'
 import { describedController } from './controller-config.ts'
 import { describeControllersHandler } from './describe-controllers.ts'
@@ -40,60 +47,16 @@ export interface ControllerHandlerDeps {
   onHeartbeat(broker: NodeId, connection: ConnectionContext): void
 }
 
-/** APIs that go unchanged to the state machine. Clients send them directly (`bootstrap.controllers`) or through a broker's Envelope. */
-const stateMachineApis: readonly ControllerApi[] = [
-  'createTopics',
-  'deleteTopics',
-  'createPartitions',
-  'alterConfigs',
-  'electLeaders',
-  'alterPartitionReassignments',
-  'listPartitionReassignments',
-  'createAcls',
-  'deleteAcls',
-  'alterClientQuotas',
-  'alterUserScramCredentials',
-  'alterPartition',
-  'brokerRegistration',
-  'unregisterBroker',
-  'allocateProducerIds',
-  'controllerRegistration',
-  'assignReplicasToDirs',
-]
-
-/** APIs that a broker may forward in an Envelope (ApiKeys.forwardable). */
-const forwardable: ReadonlySet<number> = new Set(
-  [
-    apis.createTopics,
-    apis.deleteTopics,
-    apis.createPartitions,
-    apis.alterConfigs,
-    apis.incrementalAlterConfigs,
-    apis.electLeaders,
-    apis.alterPartitionReassignments,
-    apis.listPartitionReassignments,
-    apis.createAcls,
-    apis.deleteAcls,
-    apis.alterClientQuotas,
-    apis.alterUserScramCredentials,
-    apis.updateFeatures,
-    apis.unregisterBroker,
-    apis.describeQuorum,
-    apis.addRaftVoter,
-    apis.removeRaftVoter,
-    apis.createDelegationToken,
-    apis.renewDelegationToken,
-    apis.expireDelegationToken,
-  ].map((api) => api.key),
-)
+/** ZooKeeper mode does not serve these APIs. */
+type ElectionApi = 'vote' | 'beginQuorumEpoch' | 'endQuorumEpoch'
 
 /** The handlers of a controller listener. */
 export function controllerHandlers(deps: ControllerHandlerDeps, node: AuthorizingNode): HandlerTable {
-  const stateMachineHandlers = Object.fromEntries(stateMachineApis.map((api) => [api, stateMachineHandler(deps, api)])) as Handlers
-  const handlers: Handlers = {
+  const stateMachineHandlers = apiNames.filter(isControllerApi).map((api) => [api, stateMachineHandler(deps, api)])
+  const handlers: HandlersOf<Exclude<ApiServedBy<'controller'>, ElectionApi>> = {
     ...(deps.quorum.usesVoting ? raftHandlers(deps.quorum) : metadataLogHandlers(deps.quorum)),
     ...voterHandlers(deps.quorum),
-    ...stateMachineHandlers,
+    ...(Object.fromEntries(stateMachineHandlers) as HandlersOf<ControllerApi>),
     ...saslHandlers,
     updateFeatures: withReleaseUpdates(deps, withKraftVersion(deps.quorum, stateMachineHandler(deps, 'updateFeatures'))),
     describeCluster: describeControllersHandler(deps),
@@ -169,7 +132,7 @@ function envelopeHandler(deps: ControllerHandlerDeps, table: () => HandlerTable)
     if (clientHost === null) return { responseData: null, errorCode: ErrorCode.INVALID_REQUEST }
     const { header, body } = readRequestHeader(request.requestData, (key) => apiByKey.get(key))
     const served = table().get(header.requestApiKey)
-    if (served === undefined || !forwardable.has(header.requestApiKey)) return { responseData: null, errorCode: ErrorCode.INVALID_REQUEST }
+    if (served?.api.route !== 'forwarded') return { responseData: null, errorCode: ErrorCode.INVALID_REQUEST }
     if (!within(served.api.request.validVersions, header.requestApiVersion))
       return { responseData: null, errorCode: ErrorCode.UNSUPPORTED_VERSION }
     const frame = await served.serve(body, {

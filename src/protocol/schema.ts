@@ -173,6 +173,8 @@ export interface Schema<F extends Fields = Fields> {
   /** The API key of a request or response, or the type of a record; -1 for headers and control record values. */
   readonly apiKey: number
   readonly validVersions: Versions
+  /** Kafka defines the request's highest version, but does not serve it. */
+  readonly latestVersionUnstable?: boolean
   readonly flexibleVersions: Versions | undefined
   readonly fields: F
 }
@@ -180,13 +182,14 @@ export interface Schema<F extends Fields = Fields> {
 export function message<F extends Fields>(
   name: string,
   apiKey: number,
-  at: { readonly versions: VersionText; readonly flexible: VersionText | 'none' },
+  at: { readonly versions: VersionText; readonly flexible: VersionText | 'none'; readonly latestVersionUnstable?: true },
   fields: F,
 ): Schema<F> {
   return {
     name,
     apiKey,
     validVersions: versions(at.versions),
+    latestVersionUnstable: at.latestVersionUnstable === true,
     flexibleVersions: at.flexible === 'none' ? undefined : versions(at.flexible),
     fields,
   }

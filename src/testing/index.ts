@@ -297,6 +297,7 @@ export interface ClusterError extends Error {
   readonly cause?: unknown
 }
 
+// `npm run reference` generates the members.
 /** The APIs that brokers serve to clients. */
 export type KafkaApiName =
   | 'Produce'
@@ -356,12 +357,12 @@ export type KafkaApiName =
   | 'ConsumerGroupDescribe'
   | 'ListConfigResources'
   | 'DescribeTopicPartitions'
-  | 'AddRaftVoter'
-  | 'RemoveRaftVoter'
   | 'ShareGroupHeartbeat'
   | 'ShareGroupDescribe'
   | 'ShareFetch'
   | 'ShareAcknowledge'
+  | 'AddRaftVoter'
+  | 'RemoveRaftVoter'
   | 'InitializeShareGroupState'
   | 'ReadShareGroupState'
   | 'WriteShareGroupState'

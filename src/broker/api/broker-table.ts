@@ -1,6 +1,7 @@
 import type { DiskError, Ports } from '../../base/ports.ts'
 import { hasAuthorizer } from '../../config/authorizer-configs.ts'
 import type { DirectoryIdentity } from '../../log/log-directory.ts'
+import type { ApiServedBy } from '../../protocol/apis.ts'
 import type { FetchSessions } from '../replication/fetch-sessions.ts'
 import type { PeerVersions } from '../../network/client/negotiation.ts'
 import { apiVersionsHandler } from '../../network/server/api-versions.ts'
@@ -9,7 +10,7 @@ import { delegationTokenHandlers } from '../../network/server/delegation-tokens.
 import { describeAclsHandler } from '../../network/server/describe-acls.ts'
 import { describeUserScramCredentialsHandler } from '../../network/server/describe-scram-credentials.ts'
 import { describeConfigsHandler } from '../../network/server/describe-configs.ts'
-import { type Handlers, type HandlerTable, handlerTable } from '../../network/server/handlers.ts'
+import { type Handlers, type HandlersOf, handlerTable, type HandlerTable } from '../../network/server/handlers.ts'
 import { saslHandlers } from '../../network/server/sasl-listener.ts'
 import type { BrokerNodeOptions } from '../broker-options.ts'
 import type { GroupCoordinator } from '../coordinators/group-coordinator.ts'
@@ -126,7 +127,7 @@ export function brokerTable(parts: BrokerParts): HandlerTable {
     () => table,
     () => parts.kraftVersion(),
   )
-  const handlers = readyHandlers(context, readinessRules(parts), {
+  const all: HandlersOf<ApiServedBy<'broker'>> = {
     ...others,
     ...transactionHandlers(context, parts.transactions),
     ...shareStateHandlers(parts.shareCoordinator),
@@ -136,7 +137,8 @@ export function brokerTable(parts: BrokerParts): HandlerTable {
     shareFetch: shareFetchHandler(shareDeps),
     shareAcknowledge: shareAcknowledgeHandler(shareDeps),
     writeTxnMarkers: (request) => parts.markerWriter.write(request),
-  })
+  }
+  const handlers = readyHandlers(context, readinessRules(parts), all)
   // Produce is decoded in place, except while it has to wait at the gate or if a wrapper may keep it.
   const copiesProduce = (): boolean => !gate.isOpen || wrapHandlers !== undefined
   const node = { kind: 'broker', ports, authorizer: view.acls?.authorizer ?? null, image: () => view.image } as const
@@ -196,7 +198,7 @@ function contextOf({
 }
 
 /** All broker handlers except Produce, Fetch, WriteTxnMarkers and those of the transaction coordinator. `table` lazily returns the complete handler table, which ApiVersions advertises. */
-export function brokerHandlers(broker: GroupHandlersContext, table: () => HandlerTable, kraftVersion: () => number): Handlers {
+export function brokerHandlers(broker: GroupHandlersContext, table: () => HandlerTable, kraftVersion: () => number) {
   const topicCreator = new AutoTopicCreator(broker)
   const forwarded = controllerRequests(broker)
   return {
@@ -226,5 +228,5 @@ export function brokerHandlers(broker: GroupHandlersContext, table: () => Handle
     deleteRecords: deleteRecordsHandler(broker),
     listOffsets: listOffsetsHandler(broker),
     offsetForLeaderEpoch: offsetForLeaderEpochHandler(broker),
-  }
+  } satisfies Handlers
 }

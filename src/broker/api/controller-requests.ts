@@ -1,51 +1,43 @@
-import { createAclsFailed, deleteAclsFailed } from '../../controller/state/security/acls.ts'
-import { alterClientQuotasFailed } from '../../controller/state/security/client-quotas.ts'
-import { alterUserScramCredentialsFailed } from '../../controller/state/security/scram-credentials.ts'
-import { type Api, apis } from '../../protocol/apis.ts'
+import { deniedResponse } from '../../network/server/authorization/denials.ts'
+import type { HandlersOf, RequestContext } from '../../network/server/handlers.ts'
+import { type Api, type ApiName, apiNames, apis, type ApiWithRoute } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import type { Draft, Message, Schema } from '../../protocol/schema.ts'
-import type { Handlers, RequestContext, RequestOf, ResponseDraftOf } from '../../network/server/handlers.ts'
+import type { Struct } from '../../protocol/response-layout.ts'
 import type { BrokerContext } from './context.ts'
 import { forward } from './forwarding.ts'
 
 /** Limits the wait for a new voter to catch up. This broker's other requests to the controller queue behind it. */
 const addVoterWaitMsMax = 5_000
 
+/** A broker validates or refuses these requests itself, in handlers of their own. */
+const preprocessedApis = [
+  'alterConfigs',
+  'incrementalAlterConfigs',
+  'createDelegationToken',
+  'renewDelegationToken',
+  'expireDelegationToken',
+] as const
+
+type ForwardingHandlers = HandlersOf<Exclude<ApiWithRoute<'forwarded'>, (typeof preprocessedApis)[number]>>
+
 /** The APIs that the broker forwards unchanged to the controller. If forwarding fails, each item gets the error, as in Kafka's getErrorResponse. */
-export function controllerRequests(broker: BrokerContext): Handlers {
-  const addRaftVoter = forwardingHandler(broker, apis.addRaftVoter, (_, errorCode) => topLevelError(errorCode))
+export function controllerRequests(broker: BrokerContext): ForwardingHandlers {
+  const names = apiNames.filter((name) => apis[name].route === 'forwarded' && !preprocessedApis.some((it) => it === name))
+  // Each handler works from its API's schema, which the compiler cannot follow.
+  const handlers = Object.fromEntries(names.map((name) => [name, forwardingHandler(broker, name)])) as unknown as ForwardingHandlers
   return {
-    createTopics: forwardingHandler(broker, apis.createTopics, createTopicsFailed),
-    deleteTopics: forwardingHandler(broker, apis.deleteTopics, deleteTopicsFailed),
-    createPartitions: forwardingHandler(broker, apis.createPartitions, createPartitionsFailed),
-    electLeaders: forwardingHandler(broker, apis.electLeaders, electLeadersFailed),
-    alterPartitionReassignments: forwardingHandler(broker, apis.alterPartitionReassignments, alterReassignmentsFailed),
-    listPartitionReassignments: forwardingHandler(broker, apis.listPartitionReassignments, (_, errorCode) => topLevelError(errorCode)),
-    createAcls: forwardingHandler(broker, apis.createAcls, (request, errorCode) => createAclsFailed(request, failure(errorCode))),
-    deleteAcls: forwardingHandler(broker, apis.deleteAcls, (request, errorCode) => deleteAclsFailed(request, failure(errorCode))),
-    alterClientQuotas: forwardingHandler(broker, apis.alterClientQuotas, (request, errorCode) =>
-      alterClientQuotasFailed(request, failure(errorCode)),
-    ),
-    alterUserScramCredentials: forwardingHandler(broker, apis.alterUserScramCredentials, (request, errorCode) =>
-      alterUserScramCredentialsFailed(request, failure(errorCode)),
-    ),
-    describeQuorum: forwardingHandler(broker, apis.describeQuorum, (_, errorCode) => topLevelError(errorCode)),
-    updateFeatures: forwardingHandler(broker, apis.updateFeatures, (_, errorCode) => topLevelError(errorCode)),
-    unregisterBroker: forwardingHandler(broker, apis.unregisterBroker, (_, errorCode) => topLevelError(errorCode)),
-    addRaftVoter: (request, context) => addRaftVoter({ ...request, timeoutMs: Math.min(request.timeoutMs, addVoterWaitMsMax) }, context),
-    removeRaftVoter: forwardingHandler(broker, apis.removeRaftVoter, (_, errorCode) => topLevelError(errorCode)),
+    ...handlers,
+    addRaftVoter: (request, context) =>
+      handlers.addRaftVoter({ ...request, timeoutMs: Math.min(request.timeoutMs, addVoterWaitMsMax) }, context),
   }
 }
 
-function forwardingHandler<Req extends Schema, Res extends Schema>(
-  broker: BrokerContext,
-  api: Api<Req, Res>,
-  failed: (request: Message<Req>, error: ErrorCode, version: number) => Draft<Res>,
-): (request: Message<Req>, context: RequestContext) => Promise<Draft<Res>> {
+function forwardingHandler(broker: BrokerContext, name: ApiName): (request: Struct, context: RequestContext) => Promise<Struct> {
+  const api: Api = apis[name]
   return async (request, context) => {
     const outcome = await forward(broker, api, request, context)
-    // A response decoded in this version can be encoded in it.
-    return 'response' in outcome ? (outcome.response as Draft<Res>) : failed(request, outcome.error, context.apiVersion)
+    if ('response' in outcome) return outcome.response
+    return deniedResponse(name, context.apiVersion, request, { errorCode: outcome.error, errorMessage: failureMessage(outcome.error) })
   }
 }
 
@@ -53,50 +45,4 @@ export function failureMessage(error: ErrorCode): string {
   return error === ErrorCode.REQUEST_TIMED_OUT
     ? 'Timed out waiting for the active controller.'
     : 'The controller rejected the forwarded request.'
-}
-
-function failure(errorCode: ErrorCode) {
-  return { errorCode, errorMessage: failureMessage(errorCode) }
-}
-
-function topLevelError(errorCode: ErrorCode) {
-  return { ...failure(errorCode), topics: [] }
-}
-
-function createTopicsFailed(request: RequestOf<'createTopics'>, errorCode: ErrorCode): ResponseDraftOf<'createTopics'> {
-  return { topics: request.topics.map(({ name }) => ({ name, errorCode, errorMessage: failureMessage(errorCode) })) }
-}
-
-/** Versions up to 5 list topics in `topicNames`. */
-function deleteTopicsFailed(request: RequestOf<'deleteTopics'>, errorCode: ErrorCode): ResponseDraftOf<'deleteTopics'> {
-  const errorMessage = failureMessage(errorCode)
-  const byName = request.topicNames.map((name) => ({ name, errorCode, errorMessage }))
-  return { responses: [...byName, ...request.topics.map(({ name, topicId }) => ({ name, topicId, errorCode, errorMessage }))] }
-}
-
-function createPartitionsFailed(request: RequestOf<'createPartitions'>, errorCode: ErrorCode): ResponseDraftOf<'createPartitions'> {
-  const results = request.topics.map(({ name }) => ({ name, errorCode, errorMessage: failureMessage(errorCode) }))
-  return { results }
-}
-
-/** Version 0 has no top-level error code. */
-function electLeadersFailed(request: RequestOf<'electLeaders'>, errorCode: ErrorCode, version: number): ResponseDraftOf<'electLeaders'> {
-  const errorMessage = failureMessage(errorCode)
-  const replicaElectionResults = (request.topicPartitions ?? []).map(({ topic, partitions }) => ({
-    topic,
-    partitionResult: partitions.map((partitionId) => ({ partitionId, errorCode, errorMessage })),
-  }))
-  return { ...(version >= 1 ? { errorCode } : {}), replicaElectionResults }
-}
-
-function alterReassignmentsFailed(
-  request: RequestOf<'alterPartitionReassignments'>,
-  errorCode: ErrorCode,
-): ResponseDraftOf<'alterPartitionReassignments'> {
-  const errorMessage = failureMessage(errorCode)
-  const responses = request.topics.map(({ name, partitions }) => ({
-    name,
-    partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode, errorMessage })),
-  }))
-  return { errorCode, errorMessage, responses }
 }

@@ -1,7 +1,7 @@
 import { NO_UUID } from '../../base/units.ts'
 import type { PartitionImage } from '../../metadata/partition-image.ts'
+import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { accessTable } from '../../network/security/acls/access-table.ts'
 import { accessOf } from '../../network/server/authorization/access.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../network/server/handlers.ts'
 import type { BrokerContext } from './context.ts'
@@ -22,7 +22,7 @@ export function describeTopicPartitionsHandler(broker: BrokerContext): Handler<'
     }
     const all = request.topics.length === 0
     const access = accessOf(context)
-    const { topic: rule } = accessTable.describeTopicPartitions.rules
+    const { topic: rule } = apis.describeTopicPartitions.rules
     const wanted = wantedNames(broker, request)
     const denied = new Set(all ? [] : wanted.filter((name) => !access.authorize(rule, name)))
     const names = wanted.filter((name) => (all ? access.has(rule, name) : !denied.has(name)))

@@ -1,7 +1,7 @@
 import { NO_UUID } from '../../base/units.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
+import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { accessTable } from '../../network/security/acls/access-table.ts'
 import { type Access, accessOf } from '../../network/server/authorization/access.ts'
 import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../network/server/handlers.ts'
 import type { AutoTopicCreator } from './auto-topics.ts'
@@ -60,7 +60,7 @@ function responseOf(
   }
 }
 
-const { rules } = accessTable.metadata
+const { rules } = apis.metadata
 
 function clusterOperations(access: Access): number {
   return access.authorize(rules.cluster) ? access.operations('Cluster') : 0

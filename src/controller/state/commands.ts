@@ -1,34 +1,40 @@
 import type { Millis, NodeId, Offset } from '../../base/units.ts'
 import type { MetadataRecord } from '../../metadata/record-types.ts'
 import type { SilentNode } from './brokers/sessions.ts'
-import type { apis } from '../../protocol/apis.ts'
+import { type ApiName, apis, type ApiServedBy } from '../../protocol/apis.ts'
 import type { Draft, Message } from '../../protocol/schema.ts'
 
-/**
- * The APIs that the state machine handles, by their name in `apis`. The controller node handles the Raft APIs, ApiVersions, DescribeCluster,
- * DescribeConfigs and Envelope.
- */
-export type ControllerApi =
-  | 'createTopics'
-  | 'deleteTopics'
-  | 'createPartitions'
-  | 'alterConfigs'
-  | 'incrementalAlterConfigs'
-  | 'electLeaders'
-  | 'alterPartitionReassignments'
-  | 'listPartitionReassignments'
-  | 'alterPartition'
-  | 'updateFeatures'
-  | 'createAcls'
-  | 'deleteAcls'
-  | 'alterClientQuotas'
-  | 'alterUserScramCredentials'
-  | 'brokerRegistration'
-  | 'brokerHeartbeat'
-  | 'unregisterBroker'
-  | 'allocateProducerIds'
-  | 'controllerRegistration'
-  | 'assignReplicasToDirs'
+/** The APIs that the controller node handles without the state machine. */
+const nodeApis = [
+  'apiVersions',
+  'saslHandshake',
+  'saslAuthenticate',
+  'envelope',
+  'vote',
+  'beginQuorumEpoch',
+  'endQuorumEpoch',
+  'fetch',
+  'fetchSnapshot',
+  'describeQuorum',
+  'addRaftVoter',
+  'removeRaftVoter',
+  'updateRaftVoter',
+  'describeCluster',
+  'describeConfigs',
+  'describeAcls',
+  'describeUserScramCredentials',
+  'createDelegationToken',
+  'renewDelegationToken',
+  'expireDelegationToken',
+  'describeDelegationToken',
+] as const
+
+/** The state machine handles all other APIs of a controller listener. */
+export type ControllerApi = Exclude<ApiServedBy<'controller'>, (typeof nodeApis)[number]>
+
+export function isControllerApi(name: ApiName): name is ControllerApi {
+  return apis[name].listeners.includes('controller') && !nodeApis.some((it) => it === name)
+}
 
 export interface RequestContext {
   /** The request's API version. Some rules differ between versions. */

@@ -1,7 +1,7 @@
 import { METADATA_TOPIC_ID, NO_NODE, NO_UUID } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { RaftReply, RaftRequest } from '../raft/messages.ts'
-import type { Handlers, RequestOf, ResponseDraftOf } from '../../network/server/handlers.ts'
+import type { HandlersOf, RequestOf, ResponseDraftOf } from '../../network/server/handlers.ts'
 import { metadataTopic } from './metadata-log.ts'
 import type { MetadataLogServer } from './metadata-log-server.ts'
 import type { QuorumEndpoint } from './metadata-quorum.ts'
@@ -15,7 +15,7 @@ import type { DescribedReplica } from './raft-node-options.ts'
  * As in KafkaRaftClient, two errors are top-level: INCONSISTENT_CLUSTER_ID for another cluster id, and INVALID_REQUEST for anything but
  * partition 0 of `__cluster_metadata`. All other errors are set on the partition.
  */
-export function raftHandlers(node: MetadataLogServer): Pick<Handlers, RaftApi> {
+export function raftHandlers(node: MetadataLogServer): HandlersOf<RaftApi> {
   return {
     ...metadataLogHandlers(node),
     vote: (request) => vote(node, request),
@@ -25,7 +25,7 @@ export function raftHandlers(node: MetadataLogServer): Pick<Handlers, RaftApi> {
 }
 
 /** The handlers that read the metadata log. They serve both KRaft and ZooKeeper mode. */
-export function metadataLogHandlers(node: MetadataLogServer): Pick<Handlers, MetadataLogApi> {
+export function metadataLogHandlers(node: MetadataLogServer): HandlersOf<MetadataLogApi> {
   return {
     fetch: (request, context) => fetch(node, request, context.apiVersion),
     fetchSnapshot: (request) => fetchSnapshot(node, request),

@@ -3,7 +3,7 @@ import { KRAFT_VERSION } from '../supported-features.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { VoterChange } from '../raft/messages.ts'
 import type { VoterEndpoint } from '../raft/voters.ts'
-import type { Handler, Handlers, RequestOf } from '../../network/server/handlers.ts'
+import type { Handler, HandlersOf, RequestOf } from '../../network/server/handlers.ts'
 import type { VoterAdmin } from './metadata-log-server.ts'
 
 interface Outcome {
@@ -14,7 +14,7 @@ interface Outcome {
 type VoterRequest = Pick<RequestOf<'removeRaftVoter'>, 'clusterId' | 'voterId' | 'voterDirectoryId'>
 
 /** AddRaftVoter (80) v0–1, RemoveRaftVoter (81) v0 and UpdateRaftVoter (82) v0. The Raft machine decides; these check the request's form. */
-export function voterHandlers(quorum: VoterAdmin): Pick<Handlers, 'addRaftVoter' | 'removeRaftVoter' | 'updateRaftVoter'> {
+export function voterHandlers(quorum: VoterAdmin): HandlersOf<'addRaftVoter' | 'removeRaftVoter' | 'updateRaftVoter'> {
   return {
     addRaftVoter: async (request) => {
       const { timeoutMs, ackWhenCommitted } = request

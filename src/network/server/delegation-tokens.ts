@@ -1,12 +1,12 @@
 import { ErrorCode } from '../../protocol/errors.ts'
 import { anonymous } from '../security/principal.ts'
-import type { Handlers, RequestContext } from './handlers.ts'
+import type { HandlersOf, RequestContext } from './handlers.ts'
 
 /** DelegationTokenManager.ERROR_TIMESTAMP */
 const noTimestamp = -1
 
 /** Delegation tokens are not supported. The four APIs (38–41) respond as Kafka does without `delegation.token.secret.key`. */
-export const delegationTokenHandlers: Handlers = {
+export const delegationTokenHandlers: HandlersOf<`${'create' | 'renew' | 'expire' | 'describe'}DelegationToken`> = {
   createDelegationToken: (request, context) => {
     const { type, name } = context.principal
     const hasOwner = request.ownerPrincipalName !== null && request.ownerPrincipalName !== ''

@@ -1,5 +1,5 @@
 import type { Borrowed } from '../../base/borrowed.ts'
-import { type Api, type ApiName, apis, type ListenerKind } from '../../protocol/apis.ts'
+import { type Api, type ApiName, apiNames, apis, type ListenerKind } from '../../protocol/apis.ts'
 import { codec } from '../../protocol/codec.ts'
 import { writeResponse } from '../../protocol/frames.ts'
 import type { Reader } from '../../protocol/reader.ts'
@@ -100,8 +100,10 @@ export type Handler<Name extends ApiName> = (
   context: RequestContext,
 ) => HandlerResult<ResponseDraftOf<Name>> | Promise<HandlerResult<ResponseDraftOf<Name>>>
 
-/** Handlers by API name. Combine several sets with `{ ...a, ...b }`. */
-export type Handlers = { readonly [Name in ApiName]?: Handler<Name> }
+/** A handler for each of these APIs. */
+export type HandlersOf<Names extends ApiName> = { readonly [Name in Names]: Handler<Name> }
+/** Any set of handlers. Declare a part of a node's table with `satisfies Handlers`, so that the compiler knows which APIs it covers. */
+export type Handlers = Partial<HandlersOf<ApiName>>
 
 /** An API and its handler. */
 export interface ServedApi {
@@ -121,7 +123,7 @@ export type HandlerTable = ReadonlyMap<number, ServedApi>
 /** Every handler gets a copy of its request's frame, except that Produce is decoded in place while `copiesProduce` returns false. */
 export function handlerTable(handlers: Handlers, copiesProduce: () => boolean = () => true): HandlerTable {
   const table = new Map<number, ServedApi>()
-  for (const name of Object.keys(apis) as ApiName[]) {
+  for (const name of apiNames) {
     const served = servedApi(name, handlers, name === 'produce' ? copiesProduce : () => true)
     if (served !== undefined) table.set(served.api.key, served)
   }

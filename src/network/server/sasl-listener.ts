@@ -6,7 +6,7 @@ import { printable } from '../../config/look-alikes.ts'
 import { type SaslListenerSettings, type SaslSettings, usesSasl } from '../../config/sasl-settings.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { EnabledMechanism } from '../security/sasl/authenticator.ts'
-import type { Handlers } from './handlers.ts'
+import type { HandlersOf } from './handlers.ts'
 import type { ListenerSecurity } from './listener-security.ts'
 import { type AnyServerExchange, type MechanismDeps, serverExchanges } from './sasl-mechanisms.ts'
 
@@ -61,7 +61,7 @@ export function saslSecurity({ name, protocol }: ListenerAddress, deps: SaslList
 }
 
 /** For SASL requests that are not part of a login: after one, or on a listener without SASL. The responses are those of KafkaApis. */
-export const saslHandlers: Handlers = {
+export const saslHandlers: HandlersOf<'saslHandshake' | 'saslAuthenticate'> = {
   saslHandshake: () => ({ errorCode: ErrorCode.ILLEGAL_SASL_STATE, mechanisms: [] }),
   saslAuthenticate: () => ({
     errorCode: ErrorCode.ILLEGAL_SASL_STATE,

@@ -3,7 +3,7 @@ import { bool, type Draft, int16, int32, int64, message, type Message, string } 
 export const initProducerIdRequest = message(
   'InitProducerIdRequest',
   22,
-  { versions: '0-6', flexible: '2+' },
+  { versions: '0-6', flexible: '2+', latestVersionUnstable: true },
   {
     transactionalId: string('0+', { nullable: '0+' }),
     transactionTimeoutMs: int32('0+'),

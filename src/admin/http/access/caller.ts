@@ -1,6 +1,6 @@
 import type { AdminClient } from '../../../network/client/admin-client.ts'
 import type { Millis } from '../../../base/units.ts'
-import type { Operation, Resource } from '../../../network/security/acls/acl.ts'
+import type { Operation, Resource } from '../../../protocol/access-rules.ts'
 
 /** The sender of one admitted request. */
 export interface Caller {

@@ -3,9 +3,9 @@ import { type Millis, NEVER, NO_NODE, NO_OFFSET, type Offset } from '../../../ba
 import { type ReplicaSelector, replicaSelectorOf } from '../../../config/replica-selector.ts'
 import { CorruptLogError, type Read, type ReadOutcome } from '../../../log/outcomes.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
+import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { FetchContext, FetchSessions, FetchWaiter, PartitionResult, SessionPartition } from '../../replication/fetch-sessions.ts'
-import { accessTable } from '../../../network/security/acls/access-table.ts'
 import { type Access, accessOf } from '../../../network/server/authorization/access.ts'
 import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
 import { readCommitted } from './committed-read.ts'
@@ -342,7 +342,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
   private denial({ topic }: SessionPartition): ErrorCode | null {
     if (isFollower(this.fetcher)) return null
     if (topic === '' && this.apiVersion >= firstVersionWithTopicIds) return ErrorCode.UNKNOWN_TOPIC_ID
-    return this.access.authorize(accessTable.fetch.rules.topic, topic) ? null : ErrorCode.TOPIC_AUTHORIZATION_FAILED
+    return this.access.authorize(apis.fetch.rules.topic, topic) ? null : ErrorCode.TOPIC_AUTHORIZATION_FAILED
   }
 
   private readOne(requested: SessionPartition, budget: ResponseBudget, isTooLittle = false): Found | Promise<Found> {

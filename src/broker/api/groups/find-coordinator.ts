@@ -1,7 +1,7 @@
 import { LogRateLimiter } from '../../../base/log-rate-limiter.ts'
 import { type Millis, NO_NODE, type NodeId } from '../../../base/units.ts'
+import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { accessTable } from '../../../network/security/acls/access-table.ts'
 import { accessOf } from '../../../network/server/authorization/access.ts'
 import { denialOf } from '../../../network/server/authorization/denials.ts'
 import type { Handler, RequestContext, ResponseDraftOf } from '../../../network/server/handlers.ts'
@@ -59,7 +59,7 @@ export function findCoordinatorHandler(broker: GroupHandlersContext, topicCreato
 }
 
 function findByType(deps: Deps, keyType: number, key: string, context: RequestContext): Found {
-  const { group, transactionalId } = accessTable.findCoordinator.rules
+  const { group, transactionalId } = apis.findCoordinator.rules
   const rule = keyType === CoordinatorType.GROUP ? group : keyType === CoordinatorType.TRANSACTION ? transactionalId : null
   if (rule !== null && !accessOf(context).authorize(rule, key)) {
     const { errorCode, errorMessage } = denialOf[rule.resource]
@@ -80,7 +80,7 @@ function findByType(deps: Deps, keyType: number, key: string, context: RequestCo
 function findShareCoordinator(deps: Deps, key: string, context: RequestContext): Found {
   if (context.apiVersion < firstVersionWithShare)
     return failed(ErrorCode.INVALID_REQUEST, `Share coordinators need version ${firstVersionWithShare} of FindCoordinator.`)
-  if (!accessOf(context).authorize(accessTable.findCoordinator.rules.share))
+  if (!accessOf(context).authorize(apis.findCoordinator.rules.share))
     return failed(denialOf.Cluster.errorCode, denialOf.Cluster.errorMessage ?? '')
   const parsed = parseCoordinatorKey(key)
   if (parsed === null) return failed(ErrorCode.INVALID_REQUEST, 'The key of a share coordinator must be groupId:topicId:partition.')

@@ -1,6 +1,6 @@
 import type { ApiCommandOf, GroupApi, GroupRequest, TopicRights } from '../../../coordinators/groups/commands.ts'
+import { apis } from '../../../protocol/apis.ts'
 import { canonicalAddress } from '../../../protocol/inet-address.ts'
-import { accessTable } from '../../../network/security/acls/access-table.ts'
 import type { Access } from '../../../network/server/authorization/access.ts'
 import type { RequestContext } from '../../../network/server/handlers.ts'
 
@@ -12,7 +12,7 @@ export function groupCommand<K extends GroupApi>(api: K, request: GroupRequest<K
 }
 
 function topicRightsOf(access: Access): TopicRights {
-  return { aclVersion: access.aclVersion, mayDescribe: (topic) => access.has(accessTable.consumerGroupHeartbeat.rules.topic, topic) }
+  return { aclVersion: access.aclVersion, mayDescribe: (topic) => access.has(apis.consumerGroupHeartbeat.rules.topic, topic) }
 }
 
 /** Formats an address like Java's InetAddress without a host name: `/10.0.0.1`, or `/` and all eight hexadecimal groups. */

@@ -25,7 +25,7 @@ import { syncGroupHandler } from './sync-group.ts'
 import { txnOffsetCommitHandler } from './txn-offset-commit.ts'
 
 /** The handlers for groups and committed offsets. They share the topic creator with Metadata, so that a topic is not requested twice. */
-export function groupHandlers(context: GroupHandlersContext, topicCreator: AutoTopicCreator): Handlers {
+export function groupHandlers(context: GroupHandlersContext, topicCreator: AutoTopicCreator) {
   return {
     findCoordinator: findCoordinatorHandler(context, topicCreator),
     joinGroup: joinGroupHandler(context),
@@ -47,5 +47,5 @@ export function groupHandlers(context: GroupHandlersContext, topicCreator: AutoT
     txnOffsetCommit: txnOffsetCommitHandler(context),
     offsetFetch: offsetFetchHandler(context),
     offsetDelete: offsetDeleteHandler(context),
-  }
+  } satisfies Handlers
 }

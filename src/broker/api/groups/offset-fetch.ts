@@ -1,7 +1,7 @@
 import { NO_EPOCH, NO_OFFSET, NO_UUID, type Uuid } from '../../../base/units.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
+import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { accessTable } from '../../../network/security/acls/access-table.ts'
 import { accessOf } from '../../../network/server/authorization/access.ts'
 import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
 import { groupCommand } from './group-command.ts'
@@ -58,7 +58,7 @@ async function fetchGroup(
   context: RequestContext,
 ): Promise<ResponseGroup> {
   const access = accessOf(context)
-  const { rules } = accessTable.offsetFetch
+  const { rules } = apis.offsetFetch
   if (!access.authorize(rules.group, group.groupId))
     return { groupId: group.groupId, topics: [], errorCode: ErrorCode.GROUP_AUTHORIZATION_FAILED }
   const byId = context.apiVersion >= firstVersionWithTopicIds

@@ -1,6 +1,6 @@
 import { type DescribedGroup, undescribedGroup } from '../../../coordinators/groups/streams/responses.ts'
+import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { accessTable } from '../../../network/security/acls/access-table.ts'
 import { type Access, accessOf } from '../../../network/server/authorization/access.ts'
 import type { Handler } from '../../../network/server/handlers.ts'
 import { byPartition } from './by-partition.ts'
@@ -25,7 +25,7 @@ export function streamsGroupDescribeHandler(broker: GroupHandlersContext): Handl
 function visible(group: DescribedGroup, access: Access, includesOperations: boolean): DescribedGroup {
   if (group.errorCode !== ErrorCode.NONE) return group
   const topics = topologyTopics({ subtopologies: group.topology?.subtopologies ?? [] })
-  if (!topics.every((name) => access.authorize(accessTable.streamsGroupDescribe.rules.topic, name))) {
+  if (!topics.every((name) => access.authorize(apis.streamsGroupDescribe.rules.topic, name))) {
     const message = 'The described group uses topics that the client is not authorized to describe.'
     return undescribedGroup(group.groupId, ErrorCode.TOPIC_AUTHORIZATION_FAILED, message)
   }

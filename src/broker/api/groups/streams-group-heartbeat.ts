@@ -1,6 +1,6 @@
 import { failedHeartbeat, type HeartbeatResponse } from '../../../coordinators/groups/streams/responses.ts'
+import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { accessTable } from '../../../network/security/acls/access-table.ts'
 import { accessOf } from '../../../network/server/authorization/access.ts'
 import type { Handler } from '../../../network/server/handlers.ts'
 import type { GroupHandlersContext } from './context.ts'
@@ -20,7 +20,7 @@ export function streamsGroupHeartbeatHandler(broker: GroupHandlersContext): Hand
     const problem = topicNamesProblem(topics)
     if (problem !== null) return failedHeartbeat(ErrorCode.STREAMS_INVALID_TOPOLOGY, problem)
     const access = accessOf(context)
-    if (!topics.every((name) => access.authorize(accessTable.streamsGroupHeartbeat.rules.topic, name)))
+    if (!topics.every((name) => access.authorize(apis.streamsGroupHeartbeat.rules.topic, name)))
       return failedHeartbeat(ErrorCode.TOPIC_AUTHORIZATION_FAILED)
 
     const command = groupCommand('streamsGroupHeartbeat', request, context)

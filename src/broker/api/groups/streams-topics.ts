@@ -4,7 +4,6 @@ import type { InternalTopic } from '../../../coordinators/groups/streams/topolog
 import { StatusCode, type StreamsStatus, type Subtopology } from '../../../coordinators/groups/streams/topology/topology.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
-import { accessTable } from '../../../network/security/acls/access-table.ts'
 import { accessOf } from '../../../network/server/authorization/access.ts'
 import type { RequestContext } from '../../../network/server/handlers.ts'
 import type { BrokerContext } from '../context.ts'
@@ -21,7 +20,7 @@ const namesInMessageMax = 20
 const nameLengthInMessageMax = 300
 const reasonLengthMax = 1000
 const controllerDefault = -1
-const { rules } = accessTable.streamsGroupHeartbeat
+const { rules } = apis.streamsGroupHeartbeat
 
 /** Every topic that a topology reads or writes. */
 export function topologyTopics({

@@ -5,12 +5,12 @@ import { yieldToEventLoop } from '../../../base/time-slices.ts'
 import { runInSlices } from '../../../log/run-in-slices.ts'
 import { type Millis, NO_UUID, type Timestamp } from '../../../base/units.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
+import { apis } from '../../../protocol/apis.ts'
 import { abandon, WorkBudget } from '../../../protocol/compression/work-budget.ts'
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import { largeFrames, retainBytes } from '../../../protocol/frame-memory.ts'
 import { MalformedError } from '../../../protocol/reader.ts'
 import { type BatchAccepted, type BatchRefused, checkInPieces, type ProduceRules } from '../../../protocol/records/leader-checks.ts'
-import { accessTable } from '../../../network/security/acls/access-table.ts'
 import { accessOf } from '../../../network/server/authorization/access.ts'
 import { type Handler, noResponse, type RequestContext, type RequestOf, type ResponseDraftOf } from '../../../network/server/handlers.ts'
 import type { DeletedTopics } from '../../metadata/deleted-topics.ts'
@@ -426,7 +426,7 @@ class ProduceOperation implements BatchSource {
     const { acks } = this.request
     if (this.requestRefusal !== null) return this.requestRefusal
     if (topic.topicId !== NO_UUID && name === '') return { error: ErrorCode.UNKNOWN_TOPIC_ID, message: null }
-    if (!accessOf(this.context).authorize(accessTable.produce.rules.topic, name))
+    if (!accessOf(this.context).authorize(apis.produce.rules.topic, name))
       return { error: ErrorCode.TOPIC_AUTHORIZATION_FAILED, message: null }
     if (acks !== acksAll && acks !== 0 && acks !== 1) return { error: ErrorCode.INVALID_REQUIRED_ACKS, message: null }
     if (internalTopics.has(name) && this.context.clientId !== adminClientId)

@@ -1,8 +1,8 @@
 import { type Borrowed, viewBytes } from '../../../base/borrowed.ts'
+import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { attributesAtByte, batchHeaderBytes, type BatchHeader, transactionalBit } from '../../../protocol/records/batch-header.ts'
 import { headerOrProblem } from '../../../log/segments/batch.ts'
-import { accessTable } from '../../../network/security/acls/access-table.ts'
 import type { Access } from '../../../network/server/authorization/access.ts'
 import type { RequestOf } from '../../../network/server/handlers.ts'
 
@@ -25,7 +25,7 @@ export function transactionalRefusal(
     for (const { records } of partitionData) {
       const header = records === null ? null : transactionalHeader(viewBytes(records))
       if (header === null) continue
-      if (transactionalId === null || !access.authorize(accessTable.produce.rules.transactionalId, transactionalId))
+      if (transactionalId === null || !access.authorize(apis.produce.rules.transactionalId, transactionalId))
         return { error: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, message: null }
       if (header.producerId < 0) continue
       first ??= header

@@ -2,8 +2,8 @@
 import type { Clock } from '../../../base/ports.ts'
 import { grouped } from '../../../base/grouped.ts'
 import type { Uuid } from '../../../base/units.ts'
+import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { accessTable } from '../../../network/security/acls/access-table.ts'
 import { accessOf } from '../../../network/server/authorization/access.ts'
 import type { RequestContext } from '../../../network/server/handlers.ts'
 import { AcknowledgeType, type AcknowledgementBatch } from '../../../coordinators/share/partition/types.ts'
@@ -66,7 +66,7 @@ export function readablePartition(
 ): HostedPartition | ErrorCode {
   const topic = view.image.topics.byId(topicId)
   if (topic === undefined) return ErrorCode.UNKNOWN_TOPIC_ID
-  if (!accessOf(context).authorize(accessTable.shareFetch.rules.topic, topic.name)) return ErrorCode.TOPIC_AUTHORIZATION_FAILED
+  if (!accessOf(context).authorize(apis.shareFetch.rules.topic, topic.name)) return ErrorCode.TOPIC_AUTHORIZATION_FAILED
   if (topic.partitions[partition] === undefined) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
   const replica = hosted.get(topicId, partition)
   return replica?.isLeader === true ? replica : ErrorCode.NOT_LEADER_OR_FOLLOWER

@@ -19,7 +19,7 @@ interface StateRequest<Partition> {
  * different partition of `__share_group_state`. As in Kafka, they are served at every level of `share.version`, and a request without a
  * group id, or with a topic without partitions, gets no results.
  */
-export function shareStateHandlers(coordinator: ShareCoordinatorPort): Handlers {
+export function shareStateHandlers(coordinator: ShareCoordinatorPort) {
   async function serve<Partition extends { readonly partition: number }>(
     { groupId, topics }: StateRequest<Partition>,
     requestOf: (key: SharePartitionKey, entry: Partition) => ShareStateRequest,
@@ -40,5 +40,5 @@ export function shareStateHandlers(coordinator: ShareCoordinatorPort): Handlers 
     writeShareGroupState: (request) => serve(request, (key, write) => ({ api: 'write', key, write })),
     deleteShareGroupState: (request) => serve(request, (key) => ({ api: 'delete', key })),
     readShareGroupStateSummary: (request) => serve(request, (key) => ({ api: 'readSummary', key })),
-  }
+  } satisfies Handlers
 }

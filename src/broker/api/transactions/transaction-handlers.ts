@@ -9,7 +9,7 @@ import { initProducerIdHandler } from './init-producer-id.ts'
 import { listTransactionsHandler } from './list-transactions.ts'
 
 /** The handlers of the transaction coordinator. */
-export function transactionHandlers(broker: GroupHandlersContext, coordinator: TransactionCoordinatorPort): Handlers {
+export function transactionHandlers(broker: GroupHandlersContext, coordinator: TransactionCoordinatorPort) {
   return {
     initProducerId: initProducerIdHandler(broker, coordinator),
     addPartitionsToTxn: addPartitionsToTxnHandler(coordinator),
@@ -17,5 +17,5 @@ export function transactionHandlers(broker: GroupHandlersContext, coordinator: T
     endTxn: endTxnHandler(coordinator),
     describeTransactions: describeTransactionsHandler(coordinator),
     listTransactions: listTransactionsHandler(coordinator),
-  }
+  } satisfies Handlers
 }

@@ -9,7 +9,8 @@ import {
   MATCH,
   matchesFilter,
 } from '../../../network/security/acls/acl-filter.ts'
-import { AclResource, CLUSTER_NAME } from '../../../network/security/acls/acl.ts'
+import { CLUSTER_NAME } from '../../../network/security/acls/acl.ts'
+import { AclResource } from '../../../protocol/access-rules.ts'
 import type { ControllerRequest, ControllerResponse } from '../commands.ts'
 import { done, type Outcome, refused } from '../outcome.ts'
 import { aclComparisonsPerRequestMax, aclMatchesPerRequestMax, recordsPerRequestMax } from '../settings.ts'

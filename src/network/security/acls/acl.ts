@@ -1,24 +1,5 @@
 import type { Uuid } from '../../../base/units.ts'
-
-/** The codes of Kafka's AclOperation that an ACL can hold. */
-export const AclOperation = {
-  ALL: 2,
-  READ: 3,
-  WRITE: 4,
-  CREATE: 5,
-  DELETE: 6,
-  ALTER: 7,
-  DESCRIBE: 8,
-  CLUSTER_ACTION: 9,
-  DESCRIBE_CONFIGS: 10,
-  ALTER_CONFIGS: 11,
-  IDEMPOTENT_WRITE: 12,
-} as const
-export type Operation = Exclude<keyof typeof AclOperation, 'ALL'>
-
-/** The codes of Kafka's ResourceType that a request can need, by the names in Kafka's log. */
-export const AclResource = { Topic: 2, Group: 3, Cluster: 4, TransactionalId: 5 } as const
-export type Resource = keyof typeof AclResource
+import type { Operation, Resource } from '../../../protocol/access-rules.ts'
 
 export const PatternType = { LITERAL: 3, PREFIXED: 4 } as const
 export const PermissionType = { DENY: 2, ALLOW: 3 } as const

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '../../../base/prng.ts'
-import { type Acl, AclOperation, PatternType, PermissionType, supportedOperations } from './acl.ts'
+import { AclOperation } from '../../../protocol/access-rules.ts'
+import { type Acl, PatternType, PermissionType, supportedOperations } from './acl.ts'
 import { admin, alice, allow, authorizerWith, deny } from './fixture.test.ts'
 
 function operationsOn(name: string, acls: readonly Acl[], allowsIfNoAcl = false): string {

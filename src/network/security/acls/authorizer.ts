@@ -1,17 +1,8 @@
 import type { Uuid } from '../../../base/units.ts'
 import type { AuthorizerConfig } from '../../../config/authorizer-configs.ts'
+import { AclOperation, AclResource, type Operation, type Resource } from '../../../protocol/access-rules.ts'
 import type { Principal } from '../principal.ts'
-import {
-  type Acl,
-  AclOperation,
-  AclResource,
-  CLUSTER_NAME,
-  type Operation,
-  PermissionType,
-  type Resource,
-  WILDCARD,
-  WILDCARD_PRINCIPAL,
-} from './acl.ts'
+import { type Acl, CLUSTER_NAME, PermissionType, WILDCARD, WILDCARD_PRINCIPAL } from './acl.ts'
 import { AclIndex, isPrefixed } from './acl-index.ts'
 
 /** The sender of a request. */

@@ -1,5 +1,6 @@
+import { AclOperation, AclResource, type Resource } from '../../../protocol/access-rules.ts'
 import { userPrincipal } from '../principal.ts'
-import { type Acl, AclOperation, AclResource, PatternType, PermissionType, type Resource } from './acl.ts'
+import { type Acl, PatternType, PermissionType } from './acl.ts'
 import { Authorizer, type Requester } from './authorizer.ts'
 
 export const alice: Requester = { principal: userPrincipal('alice'), clientHost: '10.0.0.1' }

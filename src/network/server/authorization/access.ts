@@ -1,5 +1,5 @@
-import type { Right } from '../../security/acls/access-table.ts'
-import { AclOperation, CLUSTER_NAME, type Operation, type Resource, supportedOperations } from '../../security/acls/acl.ts'
+import { AclOperation, type Operation, type Resource, type Right } from '../../../protocol/access-rules.ts'
+import { CLUSTER_NAME, supportedOperations } from '../../security/acls/acl.ts'
 import { type Authorizer, isAllowing, type Requester } from '../../security/acls/authorizer.ts'
 import type { DenialLog } from './denial-log.ts'
 

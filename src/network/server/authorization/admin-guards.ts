@@ -1,7 +1,7 @@
 import { NO_UUID, type Uuid } from '../../../base/units.ts'
 import { ResourceType } from '../../../config/alter.ts'
+import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { accessTable } from '../../security/acls/access-table.ts'
 import type { Access } from './access.ts'
 import { type Denial, denialOf } from './denials.ts'
 import { type EntryCheck, type Guard, type Guards, mapOutcome } from './guard.ts'
@@ -15,7 +15,7 @@ interface ConfigResource {
   readonly resourceName: string
 }
 
-type ConfigRules = typeof accessTable.describeConfigs.rules
+type ConfigRules = typeof apis.describeConfigs.rules
 
 const metadataTopic = '__cluster_metadata'
 const firstCreateTopicsWithConfigs = 5
@@ -23,7 +23,7 @@ const firstCreateTopicsWithConfigs = 5
 /** Kafka reports an invalid name in the request before a missing right. The controller refuses such entries without looking at its topics. */
 const createTopics: Guard<'createTopics'> = (request, call) => {
   const { access, context } = call
-  const { cluster, topic, configs } = accessTable.createTopics.rules
+  const { cluster, topic, configs } = apis.createTopics.rules
   const mayCreateAny = access.has(cluster)
   const repeated = repeatedNames(request.topics)
   const outcome = call.filterEntries<Named>(request, ({ name }) =>
@@ -40,7 +40,7 @@ const createTopics: Guard<'createTopics'> = (request, call) => {
 }
 
 const createPartitions: Guard<'createPartitions'> = (request, call) => {
-  const { topic } = accessTable.createPartitions.rules
+  const { topic } = apis.createPartitions.rules
   const denial = { ...denialOf.Topic, errorMessage: null }
   const repeated = repeatedNames(request.topics)
   return call.filterEntries<Named>(request, ({ name }) => (repeated.has(name) || call.access.authorize(topic, name) ? null : denial))
@@ -49,7 +49,7 @@ const createPartitions: Guard<'createPartitions'> = (request, call) => {
 /** Only a principal that may describe a topic learns whether its name exists, or which name its id has. */
 const deleteTopics: Guard<'deleteTopics'> = (request, call) => {
   const { access } = call
-  const { cluster, topic, describe } = accessTable.deleteTopics.rules
+  const { cluster, topic, describe } = apis.deleteTopics.rules
   if (access.has(cluster)) return call.next(request)
   const { topics } = call.node.image()
   const byName = (name: string): Denial | null => {
@@ -95,7 +95,7 @@ function isLogger({ resourceType }: ConfigResource): boolean {
 }
 
 const incrementalAlterConfigs: Guard<'incrementalAlterConfigs'> = (request, call) => {
-  const { rules } = accessTable.incrementalAlterConfigs
+  const { rules } = apis.incrementalAlterConfigs
   const check = configCheck(call.access, rules)
   const checkLogger = (): Denial | null => (call.access.authorize(rules.controllerLoggers) ? null : denialOf.Cluster)
   return call.filterEntries<ConfigResource>(request, (resource) => (isLogger(resource) ? checkLogger() : check(resource)), 'first')
@@ -106,11 +106,11 @@ export const adminGuards: Guards = {
   createTopics,
   createPartitions,
   deleteTopics,
-  describeConfigs: (request, call) => call.filterEntries(request, configCheck(call.access, accessTable.describeConfigs.rules)),
-  alterConfigs: (request, call) => call.filterEntries(request, configCheck(call.access, accessTable.alterConfigs.rules), 'first'),
+  describeConfigs: (request, call) => call.filterEntries(request, configCheck(call.access, apis.describeConfigs.rules)),
+  alterConfigs: (request, call) => call.filterEntries(request, configCheck(call.access, apis.alterConfigs.rules), 'first'),
   incrementalAlterConfigs,
   describeCluster: (request, call) => {
-    const { operations, controller } = accessTable.describeCluster.rules
+    const { operations, controller } = apis.describeCluster.rules
     const { access, node } = call
     if (node.kind === 'controller' && !access.authorize(controller)) return call.deny(request, denialOf.Cluster)
     if (!request.includeClusterAuthorizedOperations || access.authorize(operations)) return call.next(request)
@@ -125,7 +125,7 @@ export const adminGuards: Guards = {
  * right first, although the controller checks it again. A broker's loggers never reach the controller.
  */
 export const brokerConfigGuards: Guards = {
-  alterConfigs: (request, call) => call.filterEntries(request, brokerConfigCheck(call.access, accessTable.alterConfigs.rules)),
+  alterConfigs: (request, call) => call.filterEntries(request, brokerConfigCheck(call.access, apis.alterConfigs.rules)),
   incrementalAlterConfigs: (request, call) =>
-    call.filterEntries(request, brokerConfigCheck(call.access, accessTable.incrementalAlterConfigs.rules)),
+    call.filterEntries(request, brokerConfigCheck(call.access, apis.incrementalAlterConfigs.rules)),
 }

@@ -11,7 +11,6 @@ import { emptyEntry } from '../../../protocol/error-response.ts'
 import { errorName } from '../../../protocol/errors.ts'
 import { entriesOf, layoutOf, type Struct } from '../../../protocol/response-layout.ts'
 import { type Fields, versions, within } from '../../../protocol/schema.ts'
-import { accessTable, type ApiAccess } from '../../security/acls/access-table.ts'
 import { type Acl, CLUSTER_NAME } from '../../security/acls/acl.ts'
 import type { Authorizer, Requester } from '../../security/acls/authorizer.ts'
 import { admin, alice, allow, authorizerWith, deny } from '../../security/acls/fixture.test.ts'
@@ -58,9 +57,8 @@ interface Call {
 /** Sends a sample request to a handler that only records it. The response is encoded and decoded. */
 async function send(name: ApiName, authorizer: Authorizer, call: Call = {}) {
   const api: Api = apis[name]
-  const access: ApiAccess = accessTable[name]
   const { version = api.versionMax, requester = alice } = call
-  const kind = call.kind ?? (access.isForwarded === true || !api.listeners.includes('broker') ? 'controller' : 'broker')
+  const kind = call.kind ?? (api.route === 'forwarded' || !api.listeners.includes('broker') ? 'controller' : 'broker')
   const request = { ...sample(api.request.fields, version), ...call.changes }
   let handled: Struct | null = null
   const handler = (it: Struct): Struct => {
@@ -79,9 +77,8 @@ function* everyVersion(): Iterable<readonly [ApiName, number]> {
 }
 
 test('SEC-15: every API declares its rights, or the reason why it needs none', () => {
-  assert.deepEqual(Object.keys(accessTable).sort(), [...names].sort())
   for (const name of names) {
-    const { rules, open }: ApiAccess = accessTable[name]
+    const { rules, open }: Api = apis[name]
     assert.notEqual(Object.keys(rules).length > 0, open !== undefined, name)
   }
 })
@@ -92,7 +89,7 @@ const filteredOnly = new Set(['listGroups', 'listTransactions', 'describeCluster
 
 test('SEC-15: without an ACL, no version of any API reaches its handler with a resource', async () => {
   for (const [name, version] of everyVersion()) {
-    if ('open' in accessTable[name] || checkedByHandler.has(name) || filteredOnly.has(name)) continue
+    if (apis[name].open !== undefined || checkedByHandler.has(name) || filteredOnly.has(name)) continue
     const changes = name === 'deleteTopics' && version >= 6 ? { topics: [{ name: 't', topicId: NO_UUID }] } : {}
     const { handled, errors } = await send(name, authorizerWith([]), { version, changes })
     // These versions have no field for the error.
@@ -104,7 +101,7 @@ test('SEC-15: without an ACL, no version of any API reaches its handler with a r
 
 test("SEC-15: the table's rights let a request pass unchanged, and each unconditional one is necessary", async () => {
   for (const [name, version] of everyVersion()) {
-    const rules = Object.values((accessTable[name] as ApiAccess).rules)
+    const rules = Object.values((apis[name] as Api).rules)
     const aclsOf = (create: typeof allow, some = rules): Acl[] =>
       some.map(({ operation, resource }) => create(operation, resource, resource === 'Cluster' ? CLUSTER_NAME : 't'))
     const { request, handled, errors } = await send(name, authorizerWith(aclsOf(allow)), { version })
@@ -199,7 +196,7 @@ test("denials are logged in Kafka's words, once per interval, and at most 20 in 
   const clock = new ManualClock()
   const lines: string[] = []
   const denials = new DenialLog({ clock, log: { write: (_level, _event, message) => void lines.push(message) } })
-  const report = (name: string): void => denials.report(alice, 'Fetch', accessTable.fetch.rules.topic, name, 'DefaultDeny')
+  const report = (name: string): void => denials.report(alice, 'Fetch', apis.fetch.rules.topic, name, 'DefaultDeny')
   for (let count = 0; count < 100; count += 1) report('t')
   assert.deepEqual(lines, [
     'Principal = User:alice is Denied operation = READ from host = 10.0.0.1 on resource = Topic:LITERAL:t for request = Fetch based on rule DefaultDeny.',

@@ -1,9 +1,9 @@
 import type { Ports } from '../../../base/ports.ts'
 import { NO_UUID, type Uuid } from '../../../base/units.ts'
-import { type ApiName, apis } from '../../../protocol/apis.ts'
+import type { EntryRule, RequestRule } from '../../../protocol/access-rules.ts'
+import { type Api, type ApiName, apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Struct } from '../../../protocol/response-layout.ts'
-import { accessTable, type ApiAccess, type EntryRule, type RequestRule } from '../../security/acls/access-table.ts'
 import { CLUSTER_NAME } from '../../security/acls/acl.ts'
 import type { Authorizer } from '../../security/acls/authorizer.ts'
 import type { Handlers, RequestContext } from '../handlers.ts'
@@ -33,7 +33,7 @@ const hasEntryMessages: ReadonlySet<ApiName> = new Set(['describeProducers'])
 const notLoaded: Denial = { errorCode: ErrorCode.NOT_CONTROLLER, errorMessage: 'This controller has not loaded the ACLs.' }
 
 /**
- * Enforces the access table. A request passes its API's request rules, its entry rule and its guard, in this order, so a handler never sees
+ * Enforces the rules in `apis`. A request passes its API's request rules, its entry rule and its guard, in this order, so a handler never sees
  * a part that was denied. Handlers with conditional rules of their own find the sender's rights in `context.access`. Without an authorizer,
  * the handlers are returned unchanged.
  */
@@ -43,12 +43,12 @@ export function authorizedHandlers(handlers: Handlers, node: AuthorizingNode): H
   const denials = new DenialLog(node.ports)
   const authorized = (api: ApiName, handler: AnyHandler): AnyHandler => {
     const checks = checksOf(api, node)
-    const [firstRule] = Object.values<ApiAccess['rules'][string]>(accessTable[api].rules)
+    const [firstRule] = Object.values<Api['rules'][string]>(apis[api].rules)
     return (request, context) => {
       const access = new RequestAccess(authorizer, denials, context, apis[api].name)
       context.access = access
       if (node.kind === 'controller' && !authorizer.isLoaded && firstRule !== undefined && !authorizer.isSuperUser(context)) {
-        access.authorize(api === 'fetch' ? accessTable.fetch.rules.replica : firstRule)
+        access.authorize(api === 'fetch' ? apis.fetch.rules.replica : firstRule)
         return deniedResponse(api, context.apiVersion, request, notLoaded)
       }
       if (checks.length === 0) return handler(request, context)
@@ -66,9 +66,9 @@ export function authorizedHandlers(handlers: Handlers, node: AuthorizingNode): H
 }
 
 function checksOf(api: ApiName, node: GuardedNode): readonly AnyGuard[] {
-  const { rules, isForwarded }: ApiAccess = accessTable[api]
+  const { rules, route }: Api = apis[api]
   const guardIn = (set: Guards): AnyGuard[] => (set[api] === undefined ? [] : [set[api] as unknown as AnyGuard])
-  if (isForwarded === true && node.kind === 'broker') return guardIn(brokerConfigGuards)
+  if (route === 'forwarded' && node.kind === 'broker') return guardIn(brokerConfigGuards)
   const checks = Object.values(rules).flatMap((rule) =>
     rule.scope === 'request' ? [requestCheck(rule)] : rule.scope === 'entry' ? [entryCheck(rule)] : [],
   )

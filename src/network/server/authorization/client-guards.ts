@@ -1,6 +1,6 @@
+import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { internalTopics } from '../../../protocol/internal-topics.ts'
-import { accessTable } from '../../security/acls/access-table.ts'
 import type { ResponseDraftOf } from '../handlers.ts'
 import { denialOf } from './denials.ts'
 import { type Guard, type Guards, mapOutcome } from './guard.ts'
@@ -15,13 +15,13 @@ const firstAddPartitionsFromBrokers = 4
 const fetch: Guard<'fetch'> = (request, call) => {
   const isBroker = call.node.kind === 'broker'
   const replicaId = call.context.apiVersion >= firstFetchWithReplicaState ? request.replicaState.replicaId : request.replicaId
-  if ((isBroker && replicaId < 0) || call.access.authorize(accessTable.fetch.rules.replica)) return call.next(request)
+  if ((isBroker && replicaId < 0) || call.access.authorize(apis.fetch.rules.replica)) return call.next(request)
   return call.deny(request, isBroker ? denialOf.Topic : denialOf.Cluster)
 }
 
 /** A replica id reveals offsets beyond the high watermark. */
 const listOffsets: Guard<'listOffsets'> = (request, call) => {
-  const { topic, replica } = accessTable.listOffsets.rules
+  const { topic, replica } = apis.listOffsets.rules
   const isFalseClaim = request.replicaId >= 0 && !call.access.has(replica)
   return call.filterEntries<{ readonly name: string }>(isFalseClaim ? { ...request, replicaId: consumerReplicaId } : request, ({ name }) =>
     call.access.authorize(topic, name) ? null : denialOf.Topic,
@@ -29,25 +29,25 @@ const listOffsets: Guard<'listOffsets'> = (request, call) => {
 }
 
 const offsetForLeaderEpoch: Guard<'offsetForLeaderEpoch'> = (request, call) => {
-  const { cluster, topic } = accessTable.offsetForLeaderEpoch.rules
+  const { cluster, topic } = apis.offsetForLeaderEpoch.rules
   if (call.access.has(cluster)) return call.next(request)
   return call.filterEntries<{ readonly topic: string }>(request, (it) => (call.access.authorize(topic, it.topic) ? null : denialOf.Topic))
 }
 
 const listGroups: Guard<'listGroups'> = (request, { access, next }) => {
-  const { cluster, group } = accessTable.listGroups.rules
+  const { cluster, group } = apis.listGroups.rules
   if (access.has(cluster)) return next(request)
   return mapOutcome(next(request), (response) => ({ ...response, groups: response.groups.filter((it) => access.has(group, it.groupId)) }))
 }
 
 const consumerGroupHeartbeat: Guard<'consumerGroupHeartbeat'> = (request, call) => {
-  const { topic } = accessTable.consumerGroupHeartbeat.rules
+  const { topic } = apis.consumerGroupHeartbeat.rules
   const mayDescribeAll = (request.subscribedTopicNames ?? []).every((name) => call.access.authorize(topic, name))
   return mayDescribeAll ? call.next(request) : call.deny(request, { ...denialOf.Topic, errorMessage: null })
 }
 
 const consumerGroupDescribe: Guard<'consumerGroupDescribe'> = (request, { access, next }) => {
-  const { topic } = accessTable.consumerGroupDescribe.rules
+  const { topic } = apis.consumerGroupDescribe.rules
   const visible = (group: DescribedGroup): DescribedGroup => {
     const assigned = group.members.flatMap((it) => [...it.assignment.topicPartitions, ...it.targetAssignment.topicPartitions])
     if ([...new Set(assigned.map((it) => it.topicName))].every((name) => access.authorize(topic, name))) return group
@@ -72,7 +72,7 @@ export function hiddenGroup(groupId: string) {
 
 const initProducerId: Guard<'initProducerId'> = (request, call) => {
   const { access } = call
-  const { transactionalId, cluster, anyTopic } = accessTable.initProducerId.rules
+  const { transactionalId, cluster, anyTopic } = apis.initProducerId.rules
   if (request.transactionalId !== null)
     return access.authorize(transactionalId, request.transactionalId) ? call.next(request) : call.deny(request, denialOf.TransactionalId)
   return access.hasOnAny(anyTopic) || access.authorize(cluster) ? call.next(request) : call.deny(request, denialOf.Cluster)
@@ -80,7 +80,7 @@ const initProducerId: Guard<'initProducerId'> = (request, call) => {
 
 const addPartitionsToTxn: Guard<'addPartitionsToTxn'> = (request, call) => {
   const { access } = call
-  const { transactionalId, topic, cluster } = accessTable.addPartitionsToTxn.rules
+  const { transactionalId, topic, cluster } = apis.addPartitionsToTxn.rules
   if (call.context.apiVersion >= firstAddPartitionsFromBrokers)
     return access.authorize(cluster) ? call.next(request) : call.deny(request, denialOf.Cluster)
   if (!access.authorize(transactionalId, request.v3AndBelowTransactionalId)) return call.deny(request, denialOf.TransactionalId)
@@ -101,12 +101,12 @@ const addPartitionsToTxn: Guard<'addPartitionsToTxn'> = (request, call) => {
 }
 
 const writeTxnMarkers: Guard<'writeTxnMarkers'> = (request, call) => {
-  const { admin, cluster } = accessTable.writeTxnMarkers.rules
+  const { admin, cluster } = apis.writeTxnMarkers.rules
   return call.access.has(admin) || call.access.authorize(cluster) ? call.next(request) : call.deny(request, denialOf.Cluster)
 }
 
 const describeTransactions: Guard<'describeTransactions'> = (request, { access, next }) => {
-  const { topic } = accessTable.describeTransactions.rules
+  const { topic } = apis.describeTransactions.rules
   return mapOutcome(next(request), (response) => ({
     ...response,
     transactionStates: response.transactionStates.map((it) => ({
@@ -117,7 +117,7 @@ const describeTransactions: Guard<'describeTransactions'> = (request, { access, 
 }
 
 const listTransactions: Guard<'listTransactions'> = (request, { access, next }) => {
-  const { transactionalId } = accessTable.listTransactions.rules
+  const { transactionalId } = apis.listTransactions.rules
   return mapOutcome(next(request), (response) => ({
     ...response,
     transactionStates: response.transactionStates.filter((it) => access.has(transactionalId, it.transactionalId)),

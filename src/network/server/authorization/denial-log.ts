@@ -1,7 +1,7 @@
 import { LogRateLimiter } from '../../../base/log-rate-limiter.ts'
 import type { Ports } from '../../../base/ports.ts'
 import type { Millis } from '../../../base/units.ts'
-import type { Right } from '../../security/acls/access-table.ts'
+import type { Right } from '../../../protocol/access-rules.ts'
 import { isPrefixed } from '../../security/acls/acl-index.ts'
 import type { MatchingRule, Requester } from '../../security/acls/authorizer.ts'
 

@@ -1,8 +1,8 @@
+import type { Resource } from '../../../protocol/access-rules.ts'
 import { type ApiName, apis } from '../../../protocol/apis.ts'
 import { emptyEntry, type Failure, mergeResponses, splitRequest } from '../../../protocol/error-response.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { entriesOf, type Layout, layoutOf, type Struct } from '../../../protocol/response-layout.ts'
-import type { Resource } from '../../security/acls/acl.ts'
 
 export interface Denial {
   readonly errorCode: ErrorCode

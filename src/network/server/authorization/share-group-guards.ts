@@ -1,6 +1,6 @@
 import { NO_OFFSET, NO_UUID } from '../../../base/units.ts'
+import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { accessTable } from '../../security/acls/access-table.ts'
 import { hiddenGroup } from './client-guards.ts'
 import { denialOf } from './denials.ts'
 import { type Guard, type Guards, mapOutcome } from './guard.ts'
@@ -10,13 +10,13 @@ interface TopicEntry {
 }
 
 const shareGroupHeartbeat: Guard<'shareGroupHeartbeat'> = (request, call) => {
-  const { topic } = accessTable.shareGroupHeartbeat.rules
+  const { topic } = apis.shareGroupHeartbeat.rules
   const mayDescribeAll = (request.subscribedTopicNames ?? []).every((name) => call.access.authorize(topic, name))
   return mayDescribeAll ? call.next(request) : call.deny(request, { ...denialOf.Topic, errorMessage: null })
 }
 
 const shareGroupDescribe: Guard<'shareGroupDescribe'> = (request, { access, next }) => {
-  const { topic } = accessTable.shareGroupDescribe.rules
+  const { topic } = apis.shareGroupDescribe.rules
   return mapOutcome(next(request), (response) => ({
     ...response,
     groups: response.groups.map((group) => {
@@ -28,7 +28,7 @@ const shareGroupDescribe: Guard<'shareGroupDescribe'> = (request, { access, next
 
 /** The handler returns one result for each group of the request, in the same order. */
 const describeShareGroupOffsets: Guard<'describeShareGroupOffsets'> = (request, { access, next }) => {
-  const { topic } = accessTable.describeShareGroupOffsets.rules
+  const { topic } = apis.describeShareGroupOffsets.rules
   const denied = request.groups.map(({ topics }) => new Set(topics?.filter((it) => !access.authorize(topic, it.topicName))))
   const groups = request.groups.map((group, at) => ({
     ...group,
@@ -49,12 +49,12 @@ const describeShareGroupOffsets: Guard<'describeShareGroupOffsets'> = (request, 
 }
 
 const alterShareGroupOffsets: Guard<'alterShareGroupOffsets'> = (request, call) => {
-  const { topic } = accessTable.alterShareGroupOffsets.rules
+  const { topic } = apis.alterShareGroupOffsets.rules
   return call.filterEntries<TopicEntry>(request, (it) => (call.access.authorize(topic, it.topicName) ? null : denialOf.Topic), 'first')
 }
 
 const deleteShareGroupOffsets: Guard<'deleteShareGroupOffsets'> = (request, call) => {
-  const { topic } = accessTable.deleteShareGroupOffsets.rules
+  const { topic } = apis.deleteShareGroupOffsets.rules
   return call.filterEntries<TopicEntry>(request, (it) => (call.access.authorize(topic, it.topicName) ? null : denialOf.Topic), 'first')
 }
 
