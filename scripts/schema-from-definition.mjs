@@ -48,7 +48,7 @@ function literal(type, text) {
 }
 
 function draft(definition) {
-  const used = new Set(['message', 'type Draft', 'type Message'])
+  const used = new Set(['message'])
   const common = new Map((definition.commonStructs ?? []).map((it) => [it.name, it]))
   const shared = []
   const emitted = new Set()
@@ -90,8 +90,6 @@ function draft(definition) {
   const body = fieldsText(definition.fields, '  ')
   const unstable = definition.latestVersionUnstable === true ? ', latestVersionUnstable: true' : ''
   const text = `${shared.join('\n')}${shared.length > 0 ? '\n' : ''}export const ${name} = message('${definition.name}', ${definition.apiKey ?? -1}, { versions: '${definition.validVersions}', flexible: '${definition.flexibleVersions}'${unstable} }, {${body === '' ? '' : `\n${body}\n`}})
-export type ${definition.name} = Message<typeof ${name}>
-export type ${definition.name}Draft = Draft<typeof ${name}>
 `
   return { text, used, needsMax }
 }
@@ -113,5 +111,5 @@ const used = new Set(drafts.flatMap((it) => [...it.used]))
 const root = process.env.SCHEMA_IMPORT ?? '../schema.ts'
 const max = drafts.some((it) => it.needsMax) ? `import { INT64_MAX } from '${root.replace('schema.ts', 'reader.ts')}'\n` : ''
 console.log(
-  `${max}import { ${[...used].sort((a, b) => a.replace('type ', '').localeCompare(b.replace('type ', ''))).join(', ')} } from '${root}'\n\n${drafts.map((it) => it.text).join('\n')}`,
+  `${max}import { ${[...used].sort((a, b) => a.localeCompare(b)).join(', ')} } from '${root}'\n\n${drafts.map((it) => it.text).join('\n')}`,
 )

@@ -31,7 +31,7 @@ for (const [subject, events] of Object.entries(logEvents)) {
 }
 
 /** The logger of a subject of the event catalogue. The names are a released interface, like the event ids. */
-export function loggerOfSubject(subject: string): string {
+function loggerOfSubject(subject: string): string {
   return `odradek.${subject.toLowerCase().replaceAll(' ', '-')}`
 }
 

@@ -1,4 +1,4 @@
-import type { OnBurst } from '../base/burst.ts'
+import type { OnBurst } from '../base/ports.ts'
 import type { MetadataObserver, ObservedCluster } from '../metadata/quorum/metadata-observer.ts'
 import type { QuorumEndpoint } from '../metadata/quorum/metadata-quorum.ts'
 import type { Handlers } from '../network/server/handlers.ts'

@@ -1,6 +1,6 @@
 import type { Millis } from '../base/units.ts'
 
-/** The topic configuration of a log. `logConfigNames` gives Kafka's key for each field. It can be replaced while the log is open. */
+/** The topic configuration of a log. It can be replaced while the log is open. */
 export interface LogConfig {
   readonly segmentBytes: number
   readonly segmentMs: Millis
@@ -32,30 +32,6 @@ export interface LogConfig {
 }
 
 export type CompressionSetting = 'producer' | 'uncompressed' | 'gzip' | 'snappy' | 'lz4' | 'zstd'
-
-/** Kafka's name of each setting (org.apache.kafka.common.config.TopicConfig). `cleanup.policy` is a list that sets two fields. */
-export const logConfigNames: Readonly<Record<keyof LogConfig, string>> = {
-  segmentBytes: 'segment.bytes',
-  segmentMs: 'segment.ms',
-  segmentJitterMs: 'segment.jitter.ms',
-  segmentIndexBytes: 'segment.index.bytes',
-  indexIntervalBytes: 'index.interval.bytes',
-  maxMessageBytes: 'max.message.bytes',
-  retentionMs: 'retention.ms',
-  retentionBytes: 'retention.bytes',
-  cleanupDelete: 'cleanup.policy',
-  cleanupCompact: 'cleanup.policy',
-  minCleanableDirtyRatio: 'min.cleanable.dirty.ratio',
-  minCompactionLagMs: 'min.compaction.lag.ms',
-  maxCompactionLagMs: 'max.compaction.lag.ms',
-  deleteRetentionMs: 'delete.retention.ms',
-  timestampType: 'message.timestamp.type',
-  timestampBeforeMaxMs: 'message.timestamp.before.max.ms',
-  timestampAfterMaxMs: 'message.timestamp.after.max.ms',
-  compressionType: 'compression.type',
-  flushMessages: 'flush.messages',
-  flushMs: 'flush.ms',
-}
 
 const hourMs = 3_600_000
 

@@ -6,7 +6,7 @@ import { failedAt, IncidentState, type LeaderLoss, type Outage, type TimedEvent 
 import { brokersText, capitalized, controllerText, partitionsText, summaryOf, titleOf } from './wording.ts'
 
 export const incidentsMax = 100
-export const partitionsPerEventMax = 10
+const partitionsPerEventMax = 10
 /** A broker that never returns keeps its incident open. After this long without an event, new failures get their own incidents. */
 export const overlapMs: Millis = 300_000
 /** An election belongs to a failure or another election that follows within this time. */

@@ -1,11 +1,11 @@
 import { TimeSlices } from '../../base/time-slices.ts'
 import type { Offset, TopicPartition } from '../../base/units.ts'
+import type { Pause } from '../../protocol/compression/work-budget.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { type AdminError, brokerError } from '../../network/client/admin-error.ts'
 import { listOffsets } from '../../network/client/offsets.ts'
 import { Fetcher, type OffsetRange } from '../../network/client/records/fetcher.ts'
-import { containsText } from './text-filter.ts'
 import { type ConsumedRecord, contentBytes } from '../../network/client/records/topic-record.ts'
 
 export interface TopicReaderOptions {
@@ -116,4 +116,28 @@ export class TopicReader {
     if (this.warnings.length < warningsMax && !this.warnings.some((it) => it.message === message))
       this.warnings.push({ partition, message })
   }
+}
+
+const chunkBytes = 65_536
+/** The longest UTF-8 form of one UTF-16 code unit. */
+const codeUnitBytesMax = 3
+
+/** Whether the key, the value or a header contains the text, ignoring case. It pauses after each chunk of a field. */
+function* containsText({ key, value, headers }: ConsumedRecord, text: string): Generator<Pause, boolean, undefined> {
+  // Unlike lower case, upper case does not depend on the neighbouring letters.
+  const wanted = text.toUpperCase()
+  const overlapBytes = wanted.length * codeUnitBytesMax
+  for (const field of [key, value, ...headers.flatMap((it) => [it.key, it.value])]) {
+    for (let at = 0; field !== null && at < field.length; at += chunkBytes) {
+      if (
+        field
+          .toString('utf8', at, at + chunkBytes + overlapBytes)
+          .toUpperCase()
+          .includes(wanted)
+      )
+        return true
+      yield
+    }
+  }
+  return false
 }

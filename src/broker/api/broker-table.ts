@@ -1,10 +1,11 @@
 import type { DiskError, Ports } from '../../base/ports.ts'
 import { hasAuthorizer } from '../../config/authorizer-configs.ts'
 import type { DirectoryIdentity } from '../../log/log-directory.ts'
+import { finalizedFeatures, supportedFeatures } from '../../metadata/supported-features.ts'
 import type { ApiServedBy } from '../../protocol/apis.ts'
 import type { FetchSessions } from '../replication/fetch-sessions.ts'
 import type { PeerVersions } from '../../network/client/negotiation.ts'
-import { apiVersionsHandler } from '../../network/server/api-versions.ts'
+import { apiVersionsHandler, type FeatureVersions } from '../../network/server/api-versions.ts'
 import { authorizedHandlers } from '../../network/server/authorization/authorized-handlers.ts'
 import { delegationTokenHandlers } from '../../network/server/delegation-tokens.ts'
 import { describeAclsHandler } from '../../network/server/describe-acls.ts'
@@ -34,7 +35,7 @@ import type { PartitionVerifier } from '../transactions/partition-verifier.ts'
 import { alterConfigsHandler, incrementalAlterConfigsHandler } from './alter-configs.ts'
 import { alterReplicaLogDirsHandler } from './alter-replica-log-dirs.ts'
 import { AutoTopicCreator } from './auto-topics.ts'
-import type { ServedDirectory } from './context.ts'
+import type { BrokerContext, ServedDirectory } from './context.ts'
 import { controllerRequests } from './controller-requests.ts'
 import { deleteRecordsHandler } from './delete-records.ts'
 import { describeClientQuotasHandler } from './describe-client-quotas.ts'
@@ -42,7 +43,6 @@ import { describeClusterHandler } from './describe-cluster.ts'
 import { describeLogDirsHandler } from './describe-log-dirs.ts'
 import { describeProducersHandler } from './describe-producers.ts'
 import { describeTopicPartitionsHandler } from './describe-topic-partitions.ts'
-import { featureVersions } from './features.ts'
 import { forwardableVersions } from './forwarding.ts'
 import type { PeerContacts } from '../metadata/peer-contacts.ts'
 import { fetchHandler } from './fetch/fetch.ts'
@@ -229,4 +229,13 @@ export function brokerHandlers(broker: GroupHandlersContext, table: () => Handle
     listOffsets: listOffsetsHandler(broker),
     offsetForLeaderEpoch: offsetForLeaderEpochHandler(broker),
   } satisfies Handlers
+}
+
+/** Features that support only level 0 are omitted (QuorumFeatures.defaultSupportedFeatureMap). */
+const supported = supportedFeatures.filter((it) => it.max > 0).map((it) => ({ name: it.name, minVersion: it.min, maxVersion: it.max }))
+
+/** The supported and finalized features for ApiVersions (18), as of this broker's metadata. */
+function featureVersions(broker: Pick<BrokerContext, 'image' | 'metadataOffset'>, kraftVersion: number): FeatureVersions {
+  const finalized = finalizedFeatures(broker.image.features.finalized, kraftVersion)
+  return { supportedFeatures: supported, finalizedFeatures: finalized, finalizedFeaturesEpoch: broker.metadataOffset }
 }

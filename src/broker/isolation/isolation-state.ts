@@ -1,11 +1,11 @@
 import type { Millis, NodeId, Offset } from '../../base/units.ts'
 
 /** A broker counts as unreachable after this long without a response or a connection. */
-export const unreachableAfterMs: Millis = 900
+const unreachableAfterMs: Millis = 900
 /** The same for a broker that accepts connections. It is probably busy, but a proxy also accepts connections that lead nowhere. */
 export const unresponsiveAfterMs: Millis = 5_000
 /** A broker that resumes from a pause gets this long to receive the metadata that fences it. */
-export const catchUpMs: Millis = 400
+const catchUpMs: Millis = 400
 /** Without a session, isolation outlasts its cause by this long. That limits how often clients are disconnected. */
 export const recoveryMs: Millis = 2_000
 

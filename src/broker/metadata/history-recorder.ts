@@ -15,7 +15,7 @@ import type { CommittedBatch, MetadataSnapshot, QuorumLeader } from '../../metad
 import { PeerContacts } from './peer-contacts.ts'
 
 /** The history holds this many changes, of about 100 bytes each. An entry itself counts as `entryWeight` changes. */
-export const historyChangesMax = 100_000
+const historyChangesMax = 100_000
 const entryWeight = 5
 /** A batch that arrives later than this is being replayed, and the current state of the connections says nothing about it. */
 const liveBatchAgeMsMax: Millis = 2_000

@@ -1,5 +1,4 @@
-import type { OnBurst } from '../../base/burst.ts'
-import type { Clock, Timer } from '../../base/ports.ts'
+import type { Clock, OnBurst, Timer } from '../../base/ports.ts'
 import { TimeSlices } from '../../base/time-slices.ts'
 import { decodeRecord } from '../../metadata/record-frame.ts'
 import type { MetadataRecord } from '../../metadata/record-types.ts'

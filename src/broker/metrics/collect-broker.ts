@@ -1,13 +1,16 @@
+import { logFamilies } from '../../base/metrics/families/logs.ts'
+import { trafficFamilies } from '../../base/metrics/families/traffic.ts'
+import { distributionOf } from '../../base/metrics/histogram.ts'
+import { type Clock, DiskError } from '../../base/ports.ts'
 import { TimeSlices } from '../../base/time-slices.ts'
-import { brokerFamilies as families } from '../../base/metrics/families/broker.ts'
+import { brokerFamilies } from '../../base/metrics/families/broker.ts'
 import { labels, type MetricWriter } from '../../base/metrics/writer.ts'
 import type { BrokerContext } from '../broker-context.ts'
 import type { LogDirManager } from '../log-dirs/log-dir-manager.ts'
 import type { LifecycleState } from '../metadata/lifecycle.ts'
 import type { ReplicaManager } from '../replicas/replica-manager.ts'
-import { collectDirectories } from './collect-directories.ts'
 import { collectOfflineReplicas, collectReplicas } from './collect-replicas.ts'
-import { collectTraffic } from './collect-traffic.ts'
+import { type BrokerTraffic, trafficCounters } from './traffic.ts'
 
 /** The values of Kafka's BrokerState. */
 const brokerStates = { starting: 1, recovery: 2, running: 3, pendingControlledShutdown: 6, shuttingDown: 7 } as const
@@ -26,11 +29,11 @@ export async function collectBroker(writer: MetricWriter, broker: MeasuredBroker
   const { clock, containedErrors } = context.ports
   const slices = new TimeSlices(clock)
   const state = stateOf(broker)
-  writer.add(families.state, state)
-  writer.add(families.isFenced, Number(broker.lifecycle === 'starting' || broker.lifecycle === 'fenced'))
-  writer.add(families.unreachableBrokers, context.links.unreachable.length)
+  writer.add(brokerFamilies.state, state)
+  writer.add(brokerFamilies.isFenced, Number(broker.lifecycle === 'starting' || broker.lifecycle === 'fenced'))
+  writer.add(brokerFamilies.unreachableBrokers, context.links.unreachable.length)
   for (const scope of ['request', 'task', 'coordinator'] as const)
-    writer.add(families.containedErrors, containedErrors.count(scope), labels({ scope }))
+    writer.add(brokerFamilies.containedErrors, containedErrors.count(scope), labels({ scope }))
   collectDirectories(writer, context, broker.logDirs)
   await collectReplicas(writer, context, replicas, slices)
   if (state === brokerStates.running) await collectOfflineReplicas(writer, context, replicas, slices)
@@ -43,4 +46,45 @@ function stateOf({ lifecycle, hasStarted }: MeasuredBroker): number {
   if (lifecycle === 'stopped') return brokerStates.shuttingDown
   if (hasStarted) return brokerStates.running
   return lifecycle === 'starting' ? brokerStates.starting : brokerStates.recovery
+}
+
+function collectDirectories(writer: MetricWriter, context: BrokerContext, manager: LogDirManager): void {
+  const { ports, config, directories, flushTimes } = context
+  const online = directories.filter(({ failure }) => failure === null)
+  writer.add(logFamilies.offlineDirectories, config.logDirs.length - online.length)
+  writer.addDistribution(logFamilies.flushTime, distributionOf(flushTimes, ports.clock.mono()))
+  for (const directory of online) {
+    const pairs = labels({ dir: directory.path })
+    const logsToLoad = directory.isOpened ? 0 : manager.logsToLoad.get(directory.path)
+    if (logsToLoad !== undefined) writer.add(logFamilies.logsToRecover, logsToLoad, pairs)
+    writer.add(logFamilies.isFull, Number(directory.isFull), pairs)
+    writer.add(logFamilies.isSlow, Number(manager.isSlow(directory)), pairs)
+    try {
+      const { free, total } = ports.disk.space(directory.path)
+      writer.add(logFamilies.freeBytes, free, pairs)
+      writer.add(logFamilies.totalBytes, total, pairs)
+    } catch (error) {
+      // The space monitor logs a directory that cannot be measured.
+      if (!(error instanceof DiskError)) throw error
+    }
+  }
+}
+
+const rates = [
+  ['BytesInPerSec', 'bytesIn'],
+  ['BytesOutPerSec', 'bytesOut'],
+] as const
+
+async function collectTraffic(writer: MetricWriter, broker: BrokerTraffic, clock: Clock, slices: TimeSlices): Promise<void> {
+  const { total } = broker
+  for (const counter of trafficCounters) writer.addTotal(trafficFamilies[counter], total.count(counter))
+  for (const [name, counter] of rates)
+    writer.addTotal(trafficFamilies.fifteenMinuteRate, total.rate(counter, clock.mono()), labels({ name }))
+  for (const [topic, traffic] of broker.topics()) {
+    const pairs = labels({ topic })
+    const now = clock.mono()
+    for (const counter of trafficCounters) writer.add(trafficFamilies[counter], traffic.count(counter), pairs)
+    for (const [name, counter] of rates) writer.add(trafficFamilies.fifteenMinuteRate, traffic.rate(counter, now), labels({ name, topic }))
+    if (slices.isOver) await slices.next()
+  }
 }

@@ -1,6 +1,5 @@
 import { assert } from '../../base/assert.ts'
-import type { OnBurst } from '../../base/burst.ts'
-import { DiskError, isOutOfSpace, type Log, type Timer } from '../../base/ports.ts'
+import { DiskError, isOutOfSpace, type Log, type OnBurst, type Timer } from '../../base/ports.ts'
 import { type Millis, type NodeId, partitionName, type TopicPartition, type Uuid } from '../../base/units.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import { CorruptLogError } from '../../log/outcomes.ts'

@@ -1,5 +1,4 @@
-import type { OnBurst } from '../../base/burst.ts'
-import type { Clock } from '../../base/ports.ts'
+import type { Clock, OnBurst } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import { yieldToEventLoop } from '../../base/time-slices.ts'
 

@@ -114,7 +114,7 @@ export function corruptionFields(error: CorruptLogError): Readonly<Record<string
 }
 
 /** `reportedInEpoch` is the leader epoch in which the replica was reported as LOST, or null. */
-export function stepFor(state: PartitionImage, broker: NodeId, reportedInEpoch: Epoch | null): QuarantineStep {
+function stepFor(state: PartitionImage, broker: NodeId, reportedInEpoch: Epoch | null): QuarantineStep {
   if (state.isr.includes(broker)) return state.isr.length > 1 ? 'report-lost' : 'wait'
   if (state.leader < 0 || state.leader === broker) return 'wait'
   return isLost(state, broker) && reportedInEpoch !== null && state.leaderEpoch > reportedInEpoch ? 'quarantine' : 'report-lost'

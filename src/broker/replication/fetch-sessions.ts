@@ -469,7 +469,7 @@ function hasRecords({ records }: PartitionData): boolean {
 }
 
 /** The partitions that a client fetches, in a single request or in a session. */
-export class FetchSession {
+class FetchSession {
   readonly usesTopicIds: boolean
   /** When the cache is full, a follower's session has priority over a consumer's. */
   readonly isFollower: boolean
@@ -622,7 +622,7 @@ export class FetchSession {
 }
 
 /** An index from a partition to the fetch sessions and open fetches that include it. */
-export class FetchInterest {
+class FetchInterest {
   private readonly topics = new Map<Uuid, Map<number, Set<SessionPartition>>>()
 
   add(partition: SessionPartition): void {

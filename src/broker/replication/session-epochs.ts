@@ -3,7 +3,7 @@ export const initialSessionEpoch = 0
 /** The request closes its session and does not open a new one. */
 export const finalSessionEpoch = -1
 export const noSessionId = 0
-export const maxSessionEpoch = 2 ** 31 - 1
+const maxSessionEpoch = 2 ** 31 - 1
 
 export function nextSessionEpoch(epoch: number): number {
   if (epoch < 0) return finalSessionEpoch

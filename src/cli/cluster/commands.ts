@@ -1,9 +1,7 @@
-import type { Command } from 'commander'
+import { Argument, type Command } from 'commander'
 import { addAclCommands } from './acl.ts'
-import type { Run } from './command.ts'
-import { addCompletionCommands } from './completion.ts'
+import { clusterCommand, type Run } from './command.ts'
 import { addConfigCommands } from './config.ts'
-import { addDoctorCommand } from './doctor.ts'
 import { addHealthCommand } from './health.ts'
 import { addNodeCommands } from './node.ts'
 import { addQuorumCommands } from './quorum.ts'
@@ -36,4 +34,36 @@ export function addClusterCommands(program: Command, terminal: Terminal): void {
   addQuorumCommands(program, run)
   addDoctorCommand(program, run)
   addCompletionCommands(program, terminal)
+}
+
+function addDoctorCommand(program: Command, run: Run): void {
+  clusterCommand(program, 'doctor', 'dial every advertised address from this machine, and check for risky settings').action(
+    (_flags: unknown, command: Command) => run(command, async (context) => (await import('./doctor-action.ts')).doctor(context)),
+  )
+}
+
+function addCompletionCommands(program: Command, terminal: Terminal): void {
+  const actions = () => import('./completion-actions.ts')
+  program
+    .command('completion')
+    .description('print the completion script for a shell')
+    .addArgument(new Argument('<shell>', 'the shell').choices(['bash', 'zsh', 'fish']))
+    .action(async (shell: string) => (await actions()).printScript(shell, terminal))
+
+  // The scripts call `odradek complete -- WORD...`.
+  program
+    .command('complete', { hidden: true })
+    .argument('[word...]')
+    .action(async (words: string[]) => {
+      await (await actions()).printCandidates(program, words, terminal)
+      terminal.exit(0)
+    })
+}
+
+export function addMigrateCheckCommand(migrate: Command, run: Run): void {
+  clusterCommand(migrate, 'check', 'list what would block or change if Odradek replaced the nodes of a running Kafka cluster (read-only)')
+    .option('--controller-config <file>', 'client properties file for dedicated controllers (default: that of --command-config)')
+    .action((flags: { readonly controllerConfig?: string }, command: Command) =>
+      run(command, async (context) => (await import('./migrate-check-action.ts')).migrateCheck(context, flags.controllerConfig)),
+    )
 }

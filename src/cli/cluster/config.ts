@@ -2,7 +2,7 @@ import { type Command, Option } from 'commander'
 import { integerParser } from '../option-parsers.ts'
 import { clusterCommand, dryRunOption, type Run } from './command.ts'
 import type { ChangeFlags, DescribeFlags } from './config-actions.ts'
-import { addConfigCheckCommand } from './config-check.ts'
+import type { CheckFlags } from './config-check-action.ts'
 
 const actions = () => import('./config-actions.ts')
 const nodeId = integerParser(0, 2 ** 31 - 1)
@@ -42,5 +42,14 @@ export function addConfigCommands(program: Command, run: Run): void {
       run(command, async (it) => (await actions()).remove(it, names, flags)),
     )
 
-  addConfigCheckCommand(config, run)
+  config
+    .command('check')
+    .description("check a node's configuration as a start would, without starting it (offline)")
+    .argument('[server.properties]', 'configuration file')
+    .option('--from-env', 'apply KAFKA_* variables over the file', false)
+    .option('--strict', 'fail on warnings too', false)
+    .addOption(new Option('-o, --output <format>', 'output format').choices(['table', 'json']).default('table'))
+    .action((file: string | undefined, flags: CheckFlags, command: Command) =>
+      run(command, async (context) => (await import('./config-check-action.ts')).check(context, file, flags)),
+    )
 }

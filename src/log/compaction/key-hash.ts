@@ -1,6 +1,3 @@
-/** The length of the secret SipHash key. */
-export const hashSecretBytes = 16
-
 const compressionRounds = 2
 const finalRounds = 4
 

@@ -4,7 +4,7 @@ import { KeyHash } from './key-hash.ts'
 
 const wordsPerKey = 4
 /** 16 bytes of hash and 8 of offset, as in Kafka. */
-export const offsetMapEntryBytes = 24
+const offsetMapEntryBytes = 24
 
 export interface OffsetMapSize {
   /** One pass's share of `log.cleaner.dedupe.buffer.size`. */

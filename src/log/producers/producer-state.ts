@@ -52,11 +52,11 @@ export function addToSequence(sequence: number, by: number): number {
   return (((sequence + by) % ring) + ring) % ring
 }
 
-export function firstSequence(batch: ProducerBatch): number {
+function firstSequence(batch: ProducerBatch): number {
   return addToSequence(batch.lastSequence, -batch.offsetDelta)
 }
 
-export function lastEntrySequence(entry: ProducerEntry): number {
+function lastEntrySequence(entry: ProducerEntry): number {
   return entry.batches.at(-1)?.lastSequence ?? noSequence
 }
 

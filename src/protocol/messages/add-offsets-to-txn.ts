@@ -1,4 +1,4 @@
-import { type Draft, int16, int32, int64, message, type Message, string } from '../schema.ts'
+import { int16, int32, int64, message, string } from '../schema.ts'
 
 export const addOffsetsToTxnRequest = message(
   'AddOffsetsToTxnRequest',
@@ -11,8 +11,6 @@ export const addOffsetsToTxnRequest = message(
     groupId: string('0+'),
   },
 )
-export type AddOffsetsToTxnRequest = Message<typeof addOffsetsToTxnRequest>
-export type AddOffsetsToTxnRequestDraft = Draft<typeof addOffsetsToTxnRequest>
 
 export const addOffsetsToTxnResponse = message(
   'AddOffsetsToTxnResponse',
@@ -23,5 +21,3 @@ export const addOffsetsToTxnResponse = message(
     errorCode: int16('0+'),
   },
 )
-export type AddOffsetsToTxnResponse = Message<typeof addOffsetsToTxnResponse>
-export type AddOffsetsToTxnResponseDraft = Draft<typeof addOffsetsToTxnResponse>

@@ -24,7 +24,6 @@ export const addPartitionsToTxnRequest = message(
   },
 )
 export type AddPartitionsToTxnRequest = Message<typeof addPartitionsToTxnRequest>
-export type AddPartitionsToTxnRequestDraft = Draft<typeof addPartitionsToTxnRequest>
 
 const addPartitionsToTxnPartitionResult = {
   partitionIndex: int32('0+'),
@@ -50,5 +49,4 @@ export const addPartitionsToTxnResponse = message(
     resultsByTopicV3AndBelow: structs('0-3', addPartitionsToTxnTopicResult),
   },
 )
-export type AddPartitionsToTxnResponse = Message<typeof addPartitionsToTxnResponse>
 export type AddPartitionsToTxnResponseDraft = Draft<typeof addPartitionsToTxnResponse>

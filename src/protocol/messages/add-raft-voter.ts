@@ -1,4 +1,4 @@
-import { bool, type Draft, int16, int32, message, type Message, string, structs, uint16, uuid } from '../schema.ts'
+import { bool, int16, int32, message, string, structs, uint16, uuid } from '../schema.ts'
 
 export const addRaftVoterRequest = message(
   'AddRaftVoterRequest',
@@ -17,8 +17,6 @@ export const addRaftVoterRequest = message(
     ackWhenCommitted: bool('1+', { default: true }),
   },
 )
-export type AddRaftVoterRequest = Message<typeof addRaftVoterRequest>
-export type AddRaftVoterRequestDraft = Draft<typeof addRaftVoterRequest>
 
 export const addRaftVoterResponse = message(
   'AddRaftVoterResponse',
@@ -30,5 +28,3 @@ export const addRaftVoterResponse = message(
     errorMessage: string('0+', { nullable: '0+', ignorable: true }),
   },
 )
-export type AddRaftVoterResponse = Message<typeof addRaftVoterResponse>
-export type AddRaftVoterResponseDraft = Draft<typeof addRaftVoterResponse>

@@ -1,4 +1,4 @@
-import { type Draft, int16, int32, int64, message, type Message } from '../schema.ts'
+import { int16, int32, int64, message } from '../schema.ts'
 
 export const allocateProducerIdsRequest = message(
   'AllocateProducerIdsRequest',
@@ -9,8 +9,6 @@ export const allocateProducerIdsRequest = message(
     brokerEpoch: int64('0+', { default: -1 }),
   },
 )
-export type AllocateProducerIdsRequest = Message<typeof allocateProducerIdsRequest>
-export type AllocateProducerIdsRequestDraft = Draft<typeof allocateProducerIdsRequest>
 
 export const allocateProducerIdsResponse = message(
   'AllocateProducerIdsResponse',
@@ -23,5 +21,3 @@ export const allocateProducerIdsResponse = message(
     producerIdLen: int32('0+'),
   },
 )
-export type AllocateProducerIdsResponse = Message<typeof allocateProducerIdsResponse>
-export type AllocateProducerIdsResponseDraft = Draft<typeof allocateProducerIdsResponse>

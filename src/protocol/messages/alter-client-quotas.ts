@@ -1,4 +1,4 @@
-import { bool, type Draft, float64, int16, int32, type Message, message, string, structs } from '../schema.ts'
+import { bool, float64, int16, int32, message, string, structs } from '../schema.ts'
 
 export const alterClientQuotasRequest = message(
   'AlterClientQuotasRequest',
@@ -19,8 +19,6 @@ export const alterClientQuotasRequest = message(
     validateOnly: bool('0+'),
   },
 )
-export type AlterClientQuotasRequest = Message<typeof alterClientQuotasRequest>
-export type AlterClientQuotasRequestDraft = Draft<typeof alterClientQuotasRequest>
 
 export const alterClientQuotasResponse = message(
   'AlterClientQuotasResponse',
@@ -38,5 +36,3 @@ export const alterClientQuotasResponse = message(
     }),
   },
 )
-export type AlterClientQuotasResponse = Message<typeof alterClientQuotasResponse>
-export type AlterClientQuotasResponseDraft = Draft<typeof alterClientQuotasResponse>

@@ -1,4 +1,4 @@
-import { bool, type Draft, int16, int32, int8, message, type Message, string, structs } from '../schema.ts'
+import { bool, int16, int32, int8, message, string, structs } from '../schema.ts'
 
 export const alterConfigsRequest = message(
   'AlterConfigsRequest',
@@ -16,8 +16,6 @@ export const alterConfigsRequest = message(
     validateOnly: bool('0+'),
   },
 )
-export type AlterConfigsRequest = Message<typeof alterConfigsRequest>
-export type AlterConfigsRequestDraft = Draft<typeof alterConfigsRequest>
 
 export const alterConfigsResponse = message(
   'AlterConfigsResponse',
@@ -33,5 +31,3 @@ export const alterConfigsResponse = message(
     }),
   },
 )
-export type AlterConfigsResponse = Message<typeof alterConfigsResponse>
-export type AlterConfigsResponseDraft = Draft<typeof alterConfigsResponse>

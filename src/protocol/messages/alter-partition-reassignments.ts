@@ -1,4 +1,4 @@
-import { array, bool, type Draft, int16, int32, message, type Message, string, structs } from '../schema.ts'
+import { array, bool, int16, int32, message, string, structs } from '../schema.ts'
 
 export const alterPartitionReassignmentsRequest = message(
   'AlterPartitionReassignmentsRequest',
@@ -16,8 +16,6 @@ export const alterPartitionReassignmentsRequest = message(
     }),
   },
 )
-export type AlterPartitionReassignmentsRequest = Message<typeof alterPartitionReassignmentsRequest>
-export type AlterPartitionReassignmentsRequestDraft = Draft<typeof alterPartitionReassignmentsRequest>
 
 export const alterPartitionReassignmentsResponse = message(
   'AlterPartitionReassignmentsResponse',
@@ -38,5 +36,3 @@ export const alterPartitionReassignmentsResponse = message(
     }),
   },
 )
-export type AlterPartitionReassignmentsResponse = Message<typeof alterPartitionReassignmentsResponse>
-export type AlterPartitionReassignmentsResponseDraft = Draft<typeof alterPartitionReassignmentsResponse>

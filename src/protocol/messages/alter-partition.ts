@@ -1,4 +1,4 @@
-import { array, type Draft, int16, int32, int64, int8, message, type Message, structs, uuid } from '../schema.ts'
+import { array, int16, int32, int64, int8, message, type Message, structs, uuid } from '../schema.ts'
 
 export const alterPartitionRequest = message(
   'AlterPartitionRequest',
@@ -23,8 +23,6 @@ export const alterPartitionRequest = message(
     }),
   },
 )
-export type AlterPartitionRequest = Message<typeof alterPartitionRequest>
-export type AlterPartitionRequestDraft = Draft<typeof alterPartitionRequest>
 
 export const alterPartitionResponse = message(
   'AlterPartitionResponse',
@@ -48,4 +46,3 @@ export const alterPartitionResponse = message(
   },
 )
 export type AlterPartitionResponse = Message<typeof alterPartitionResponse>
-export type AlterPartitionResponseDraft = Draft<typeof alterPartitionResponse>

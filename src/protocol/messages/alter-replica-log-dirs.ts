@@ -1,4 +1,4 @@
-import { array, type Draft, int16, int32, message, type Message, string, structs } from '../schema.ts'
+import { array, int16, int32, message, string, structs } from '../schema.ts'
 
 export const alterReplicaLogDirsRequest = message(
   'AlterReplicaLogDirsRequest',
@@ -14,8 +14,6 @@ export const alterReplicaLogDirsRequest = message(
     }),
   },
 )
-export type AlterReplicaLogDirsRequest = Message<typeof alterReplicaLogDirsRequest>
-export type AlterReplicaLogDirsRequestDraft = Draft<typeof alterReplicaLogDirsRequest>
 
 export const alterReplicaLogDirsResponse = message(
   'AlterReplicaLogDirsResponse',
@@ -32,5 +30,3 @@ export const alterReplicaLogDirsResponse = message(
     }),
   },
 )
-export type AlterReplicaLogDirsResponse = Message<typeof alterReplicaLogDirsResponse>
-export type AlterReplicaLogDirsResponseDraft = Draft<typeof alterReplicaLogDirsResponse>

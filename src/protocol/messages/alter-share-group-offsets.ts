@@ -1,4 +1,4 @@
-import { type Draft, int16, int32, int64, message, type Message, string, structs, uuid } from '../schema.ts'
+import { int16, int32, int64, message, string, structs, uuid } from '../schema.ts'
 
 export const alterShareGroupOffsetsRequest = message(
   'AlterShareGroupOffsetsRequest',
@@ -15,8 +15,6 @@ export const alterShareGroupOffsetsRequest = message(
     }),
   },
 )
-export type AlterShareGroupOffsetsRequest = Message<typeof alterShareGroupOffsetsRequest>
-export type AlterShareGroupOffsetsRequestDraft = Draft<typeof alterShareGroupOffsetsRequest>
 
 export const alterShareGroupOffsetsResponse = message(
   'AlterShareGroupOffsetsResponse',
@@ -37,5 +35,3 @@ export const alterShareGroupOffsetsResponse = message(
     }),
   },
 )
-export type AlterShareGroupOffsetsResponse = Message<typeof alterShareGroupOffsetsResponse>
-export type AlterShareGroupOffsetsResponseDraft = Draft<typeof alterShareGroupOffsetsResponse>

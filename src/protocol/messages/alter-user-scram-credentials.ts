@@ -1,4 +1,4 @@
-import { bytes, type Draft, int16, int32, int8, type Message, message, string, structs } from '../schema.ts'
+import { bytes, type Draft, int16, int32, int8, message, string, structs } from '../schema.ts'
 
 export const alterUserScramCredentialsRequest = message(
   'AlterUserScramCredentialsRequest',
@@ -18,7 +18,6 @@ export const alterUserScramCredentialsRequest = message(
     }),
   },
 )
-export type AlterUserScramCredentialsRequest = Message<typeof alterUserScramCredentialsRequest>
 export type AlterUserScramCredentialsRequestDraft = Draft<typeof alterUserScramCredentialsRequest>
 
 export const alterUserScramCredentialsResponse = message(
@@ -34,5 +33,3 @@ export const alterUserScramCredentialsResponse = message(
     }),
   },
 )
-export type AlterUserScramCredentialsResponse = Message<typeof alterUserScramCredentialsResponse>
-export type AlterUserScramCredentialsResponseDraft = Draft<typeof alterUserScramCredentialsResponse>

@@ -1,4 +1,4 @@
-import { bool, type Draft, int16, int32, int64, message, type Message, string, structs } from '../schema.ts'
+import { bool, int16, int32, int64, message, string, structs } from '../schema.ts'
 
 export const apiVersionsRequest = message(
   'ApiVersionsRequest',
@@ -9,8 +9,6 @@ export const apiVersionsRequest = message(
     clientSoftwareVersion: string('3+', { ignorable: true }),
   },
 )
-export type ApiVersionsRequest = Message<typeof apiVersionsRequest>
-export type ApiVersionsRequestDraft = Draft<typeof apiVersionsRequest>
 
 export const apiVersionsResponse = message(
   'ApiVersionsResponse',
@@ -46,5 +44,3 @@ export const apiVersionsResponse = message(
     zkMigrationReady: bool('3+', { default: false, tag: 3, ignorable: true }),
   },
 )
-export type ApiVersionsResponse = Message<typeof apiVersionsResponse>
-export type ApiVersionsResponseDraft = Draft<typeof apiVersionsResponse>

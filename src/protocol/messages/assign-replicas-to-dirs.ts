@@ -17,7 +17,6 @@ export const assignReplicasToDirsRequest = message(
     }),
   },
 )
-export type AssignReplicasToDirsRequest = Message<typeof assignReplicasToDirsRequest>
 export type AssignReplicasToDirsRequestDraft = Draft<typeof assignReplicasToDirsRequest>
 
 export const assignReplicasToDirsResponse = message(
@@ -40,4 +39,3 @@ export const assignReplicasToDirsResponse = message(
   },
 )
 export type AssignReplicasToDirsResponse = Message<typeof assignReplicasToDirsResponse>
-export type AssignReplicasToDirsResponseDraft = Draft<typeof assignReplicasToDirsResponse>

@@ -1,4 +1,4 @@
-import { type Draft, int16, int32, message, type Message, string, structs, uint16, uuid } from '../schema.ts'
+import { int16, int32, message, string, structs, uint16, uuid } from '../schema.ts'
 
 export const beginQuorumEpochRequest = message(
   'BeginQuorumEpochRequest',
@@ -27,8 +27,6 @@ export const beginQuorumEpochRequest = message(
     ),
   },
 )
-export type BeginQuorumEpochRequest = Message<typeof beginQuorumEpochRequest>
-export type BeginQuorumEpochRequestDraft = Draft<typeof beginQuorumEpochRequest>
 
 export const beginQuorumEpochResponse = message(
   'BeginQuorumEpochResponse',
@@ -56,5 +54,3 @@ export const beginQuorumEpochResponse = message(
     ),
   },
 )
-export type BeginQuorumEpochResponse = Message<typeof beginQuorumEpochResponse>
-export type BeginQuorumEpochResponseDraft = Draft<typeof beginQuorumEpochResponse>

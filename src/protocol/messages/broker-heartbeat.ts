@@ -1,4 +1,4 @@
-import { array, bool, type Draft, int16, int32, int64, message, type Message } from '../schema.ts'
+import { array, bool, int16, int32, int64, message, type Message } from '../schema.ts'
 
 export const brokerHeartbeatRequest = message(
   'BrokerHeartbeatRequest',
@@ -14,8 +14,6 @@ export const brokerHeartbeatRequest = message(
     cordonedLogDirs: array('2+', 'uuid', { nullable: '2+', default: null, tag: 1 }),
   },
 )
-export type BrokerHeartbeatRequest = Message<typeof brokerHeartbeatRequest>
-export type BrokerHeartbeatRequestDraft = Draft<typeof brokerHeartbeatRequest>
 
 export const brokerHeartbeatResponse = message(
   'BrokerHeartbeatResponse',
@@ -30,4 +28,3 @@ export const brokerHeartbeatResponse = message(
   },
 )
 export type BrokerHeartbeatResponse = Message<typeof brokerHeartbeatResponse>
-export type BrokerHeartbeatResponseDraft = Draft<typeof brokerHeartbeatResponse>

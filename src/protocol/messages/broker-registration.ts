@@ -1,4 +1,4 @@
-import { array, bool, type Draft, int16, int32, int64, message, type Message, string, structs, uint16, uuid } from '../schema.ts'
+import { array, bool, type Draft, int16, int32, int64, message, string, structs, uint16, uuid } from '../schema.ts'
 
 export const brokerRegistrationRequest = message(
   'BrokerRegistrationRequest',
@@ -25,7 +25,6 @@ export const brokerRegistrationRequest = message(
     previousBrokerEpoch: int64('3+', { default: -1, ignorable: true }),
   },
 )
-export type BrokerRegistrationRequest = Message<typeof brokerRegistrationRequest>
 export type BrokerRegistrationRequestDraft = Draft<typeof brokerRegistrationRequest>
 
 export const brokerRegistrationResponse = message(
@@ -38,5 +37,3 @@ export const brokerRegistrationResponse = message(
     brokerEpoch: int64('0+', { default: -1 }),
   },
 )
-export type BrokerRegistrationResponse = Message<typeof brokerRegistrationResponse>
-export type BrokerRegistrationResponseDraft = Draft<typeof brokerRegistrationResponse>

@@ -1,4 +1,4 @@
-import { array, bool, type Draft, int16, int32, int8, message, type Message, string, struct, structs, uuid } from '../schema.ts'
+import { array, bool, int16, int32, int8, message, string, struct, structs, uuid } from '../schema.ts'
 
 export const consumerGroupDescribeRequest = message(
   'ConsumerGroupDescribeRequest',
@@ -9,8 +9,6 @@ export const consumerGroupDescribeRequest = message(
     includeAuthorizedOperations: bool('0+'),
   },
 )
-export type ConsumerGroupDescribeRequest = Message<typeof consumerGroupDescribeRequest>
-export type ConsumerGroupDescribeRequestDraft = Draft<typeof consumerGroupDescribeRequest>
 
 const topicPartitions = {
   topicId: uuid('0+'),
@@ -53,5 +51,3 @@ export const consumerGroupDescribeResponse = message(
     }),
   },
 )
-export type ConsumerGroupDescribeResponse = Message<typeof consumerGroupDescribeResponse>
-export type ConsumerGroupDescribeResponseDraft = Draft<typeof consumerGroupDescribeResponse>

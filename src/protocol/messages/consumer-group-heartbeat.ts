@@ -1,4 +1,4 @@
-import { array, type Draft, int16, int32, message, type Message, string, struct, structs, uuid } from '../schema.ts'
+import { array, int16, int32, message, type Message, string, struct, structs, uuid } from '../schema.ts'
 
 export const consumerGroupHeartbeatRequest = message(
   'ConsumerGroupHeartbeatRequest',
@@ -24,8 +24,6 @@ export const consumerGroupHeartbeatRequest = message(
     ),
   },
 )
-export type ConsumerGroupHeartbeatRequest = Message<typeof consumerGroupHeartbeatRequest>
-export type ConsumerGroupHeartbeatRequestDraft = Draft<typeof consumerGroupHeartbeatRequest>
 
 const topicPartitions = {
   topicId: uuid('0+'),
@@ -53,4 +51,3 @@ export const consumerGroupHeartbeatResponse = message(
   },
 )
 export type ConsumerGroupHeartbeatResponse = Message<typeof consumerGroupHeartbeatResponse>
-export type ConsumerGroupHeartbeatResponseDraft = Draft<typeof consumerGroupHeartbeatResponse>

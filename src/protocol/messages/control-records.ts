@@ -28,8 +28,6 @@ export const snapshotHeaderRecord = message(
     lastContainedLogTimestamp: int64('0+'),
   },
 )
-export type SnapshotHeaderRecord = Message<typeof snapshotHeaderRecord>
-export type SnapshotHeaderRecordDraft = Draft<typeof snapshotHeaderRecord>
 
 export const snapshotFooterRecord = message(
   'SnapshotFooterRecord',
@@ -39,8 +37,6 @@ export const snapshotFooterRecord = message(
     version: int16('0+'),
   },
 )
-export type SnapshotFooterRecord = Message<typeof snapshotFooterRecord>
-export type SnapshotFooterRecordDraft = Draft<typeof snapshotFooterRecord>
 
 export const kRaftVersionRecord = message(
   'KRaftVersionRecord',
@@ -52,7 +48,6 @@ export const kRaftVersionRecord = message(
   },
 )
 export type KRaftVersionRecord = Message<typeof kRaftVersionRecord>
-export type KRaftVersionRecordDraft = Draft<typeof kRaftVersionRecord>
 
 export const votersRecord = message(
   'VotersRecord',

@@ -1,4 +1,4 @@
-import { bool, type Draft, int16, int32, message, type Message, string, structs, uint16, uuid } from '../schema.ts'
+import { bool, int16, int32, message, string, structs, uint16, uuid } from '../schema.ts'
 
 export const controllerRegistrationRequest = message(
   'ControllerRegistrationRequest',
@@ -21,8 +21,6 @@ export const controllerRegistrationRequest = message(
     }),
   },
 )
-export type ControllerRegistrationRequest = Message<typeof controllerRegistrationRequest>
-export type ControllerRegistrationRequestDraft = Draft<typeof controllerRegistrationRequest>
 
 export const controllerRegistrationResponse = message(
   'ControllerRegistrationResponse',
@@ -34,5 +32,3 @@ export const controllerRegistrationResponse = message(
     errorMessage: string('0+', { nullable: '0+' }),
   },
 )
-export type ControllerRegistrationResponse = Message<typeof controllerRegistrationResponse>
-export type ControllerRegistrationResponseDraft = Draft<typeof controllerRegistrationResponse>

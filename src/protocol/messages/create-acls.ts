@@ -1,4 +1,4 @@
-import { type Draft, int16, int32, int8, type Message, message, string, structs } from '../schema.ts'
+import { int16, int32, int8, message, string, structs } from '../schema.ts'
 
 export const createAclsRequest = message(
   'CreateAclsRequest',
@@ -16,8 +16,6 @@ export const createAclsRequest = message(
     }),
   },
 )
-export type CreateAclsRequest = Message<typeof createAclsRequest>
-export type CreateAclsRequestDraft = Draft<typeof createAclsRequest>
 
 export const createAclsResponse = message(
   'CreateAclsResponse',
@@ -31,5 +29,3 @@ export const createAclsResponse = message(
     }),
   },
 )
-export type CreateAclsResponse = Message<typeof createAclsResponse>
-export type CreateAclsResponseDraft = Draft<typeof createAclsResponse>

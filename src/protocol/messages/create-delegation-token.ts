@@ -1,4 +1,4 @@
-import { bytes, type Draft, int16, int32, int64, type Message, message, string, structs } from '../schema.ts'
+import { bytes, int16, int32, int64, message, string, structs } from '../schema.ts'
 
 export const createDelegationTokenRequest = message(
   'CreateDelegationTokenRequest',
@@ -14,8 +14,6 @@ export const createDelegationTokenRequest = message(
     maxLifetimeMs: int64('0+'),
   },
 )
-export type CreateDelegationTokenRequest = Message<typeof createDelegationTokenRequest>
-export type CreateDelegationTokenRequestDraft = Draft<typeof createDelegationTokenRequest>
 
 export const createDelegationTokenResponse = message(
   'CreateDelegationTokenResponse',
@@ -35,5 +33,3 @@ export const createDelegationTokenResponse = message(
     throttleTimeMs: int32('0+'),
   },
 )
-export type CreateDelegationTokenResponse = Message<typeof createDelegationTokenResponse>
-export type CreateDelegationTokenResponseDraft = Draft<typeof createDelegationTokenResponse>

@@ -1,4 +1,4 @@
-import { array, bool, type Draft, int16, int32, message, type Message, string, structs } from '../schema.ts'
+import { array, bool, int16, int32, message, string, structs } from '../schema.ts'
 
 export const createPartitionsRequest = message(
   'CreatePartitionsRequest',
@@ -20,8 +20,6 @@ export const createPartitionsRequest = message(
     validateOnly: bool('0+'),
   },
 )
-export type CreatePartitionsRequest = Message<typeof createPartitionsRequest>
-export type CreatePartitionsRequestDraft = Draft<typeof createPartitionsRequest>
 
 export const createPartitionsResponse = message(
   'CreatePartitionsResponse',
@@ -36,5 +34,3 @@ export const createPartitionsResponse = message(
     }),
   },
 )
-export type CreatePartitionsResponse = Message<typeof createPartitionsResponse>
-export type CreatePartitionsResponseDraft = Draft<typeof createPartitionsResponse>

@@ -1,4 +1,4 @@
-import { array, bool, type Draft, int16, int32, int8, message, type Message, string, structs, uuid } from '../schema.ts'
+import { array, bool, int16, int32, int8, message, string, structs, uuid } from '../schema.ts'
 
 export const createTopicsRequest = message(
   'CreateTopicsRequest',
@@ -22,8 +22,6 @@ export const createTopicsRequest = message(
     validateOnly: bool('1+', { default: false }),
   },
 )
-export type CreateTopicsRequest = Message<typeof createTopicsRequest>
-export type CreateTopicsRequestDraft = Draft<typeof createTopicsRequest>
 
 export const createTopicsResponse = message(
   'CreateTopicsResponse',
@@ -53,5 +51,3 @@ export const createTopicsResponse = message(
     }),
   },
 )
-export type CreateTopicsResponse = Message<typeof createTopicsResponse>
-export type CreateTopicsResponseDraft = Draft<typeof createTopicsResponse>

@@ -1,4 +1,4 @@
-import { bool, type Draft, message, type Message, string } from '../schema.ts'
+import { bool, message, string } from '../schema.ts'
 
 export const defaultPrincipalData = message(
   'DefaultPrincipalData',
@@ -10,5 +10,3 @@ export const defaultPrincipalData = message(
     tokenAuthenticated: bool('0+'),
   },
 )
-export type DefaultPrincipalData = Message<typeof defaultPrincipalData>
-export type DefaultPrincipalDataDraft = Draft<typeof defaultPrincipalData>

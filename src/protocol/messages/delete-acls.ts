@@ -1,4 +1,4 @@
-import { type Draft, int16, int32, int8, type Message, message, string, structs } from '../schema.ts'
+import { int16, int32, int8, message, type Message, string, structs } from '../schema.ts'
 
 export const deleteAclsRequest = message(
   'DeleteAclsRequest',
@@ -17,7 +17,6 @@ export const deleteAclsRequest = message(
   },
 )
 export type DeleteAclsRequest = Message<typeof deleteAclsRequest>
-export type DeleteAclsRequestDraft = Draft<typeof deleteAclsRequest>
 
 export const deleteAclsResponse = message(
   'DeleteAclsResponse',
@@ -42,5 +41,3 @@ export const deleteAclsResponse = message(
     }),
   },
 )
-export type DeleteAclsResponse = Message<typeof deleteAclsResponse>
-export type DeleteAclsResponseDraft = Draft<typeof deleteAclsResponse>

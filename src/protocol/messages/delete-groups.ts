@@ -1,4 +1,4 @@
-import { array, type Draft, int16, int32, message, type Message, string, structs } from '../schema.ts'
+import { array, int16, int32, message, string, structs } from '../schema.ts'
 
 export const deleteGroupsRequest = message(
   'DeleteGroupsRequest',
@@ -8,8 +8,6 @@ export const deleteGroupsRequest = message(
     groupsNames: array('0+', 'string'),
   },
 )
-export type DeleteGroupsRequest = Message<typeof deleteGroupsRequest>
-export type DeleteGroupsRequestDraft = Draft<typeof deleteGroupsRequest>
 
 export const deleteGroupsResponse = message(
   'DeleteGroupsResponse',
@@ -23,5 +21,3 @@ export const deleteGroupsResponse = message(
     }),
   },
 )
-export type DeleteGroupsResponse = Message<typeof deleteGroupsResponse>
-export type DeleteGroupsResponseDraft = Draft<typeof deleteGroupsResponse>

@@ -1,4 +1,4 @@
-import { type Draft, int16, int32, int64, message, type Message, string, structs } from '../schema.ts'
+import { int16, int32, int64, message, string, structs } from '../schema.ts'
 
 export const deleteRecordsRequest = message(
   'DeleteRecordsRequest',
@@ -15,8 +15,6 @@ export const deleteRecordsRequest = message(
     timeoutMs: int32('0+'),
   },
 )
-export type DeleteRecordsRequest = Message<typeof deleteRecordsRequest>
-export type DeleteRecordsRequestDraft = Draft<typeof deleteRecordsRequest>
 
 export const deleteRecordsResponse = message(
   'DeleteRecordsResponse',
@@ -34,5 +32,3 @@ export const deleteRecordsResponse = message(
     }),
   },
 )
-export type DeleteRecordsResponse = Message<typeof deleteRecordsResponse>
-export type DeleteRecordsResponseDraft = Draft<typeof deleteRecordsResponse>

@@ -1,4 +1,4 @@
-import { type Draft, int16, int32, message, type Message, string, structs, uuid } from '../schema.ts'
+import { int16, int32, message, string, structs, uuid } from '../schema.ts'
 
 export const deleteShareGroupOffsetsRequest = message(
   'DeleteShareGroupOffsetsRequest',
@@ -11,8 +11,6 @@ export const deleteShareGroupOffsetsRequest = message(
     }),
   },
 )
-export type DeleteShareGroupOffsetsRequest = Message<typeof deleteShareGroupOffsetsRequest>
-export type DeleteShareGroupOffsetsRequestDraft = Draft<typeof deleteShareGroupOffsetsRequest>
 
 export const deleteShareGroupOffsetsResponse = message(
   'DeleteShareGroupOffsetsResponse',
@@ -30,5 +28,3 @@ export const deleteShareGroupOffsetsResponse = message(
     }),
   },
 )
-export type DeleteShareGroupOffsetsResponse = Message<typeof deleteShareGroupOffsetsResponse>
-export type DeleteShareGroupOffsetsResponseDraft = Draft<typeof deleteShareGroupOffsetsResponse>

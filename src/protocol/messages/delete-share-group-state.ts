@@ -1,4 +1,4 @@
-import { type Draft, int16, int32, message, type Message, string, structs, uuid } from '../schema.ts'
+import { int16, int32, message, string, structs, uuid } from '../schema.ts'
 
 export const deleteShareGroupStateRequest = message(
   'DeleteShareGroupStateRequest',
@@ -14,8 +14,6 @@ export const deleteShareGroupStateRequest = message(
     }),
   },
 )
-export type DeleteShareGroupStateRequest = Message<typeof deleteShareGroupStateRequest>
-export type DeleteShareGroupStateRequestDraft = Draft<typeof deleteShareGroupStateRequest>
 
 export const deleteShareGroupStateResponse = message(
   'DeleteShareGroupStateResponse',
@@ -32,5 +30,3 @@ export const deleteShareGroupStateResponse = message(
     }),
   },
 )
-export type DeleteShareGroupStateResponse = Message<typeof deleteShareGroupStateResponse>
-export type DeleteShareGroupStateResponseDraft = Draft<typeof deleteShareGroupStateResponse>

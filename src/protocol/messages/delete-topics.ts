@@ -1,4 +1,4 @@
-import { array, type Draft, int16, int32, message, type Message, string, structs, uuid } from '../schema.ts'
+import { array, int16, int32, message, string, structs, uuid } from '../schema.ts'
 
 export const deleteTopicsRequest = message(
   'DeleteTopicsRequest',
@@ -13,8 +13,6 @@ export const deleteTopicsRequest = message(
     timeoutMs: int32('0+'),
   },
 )
-export type DeleteTopicsRequest = Message<typeof deleteTopicsRequest>
-export type DeleteTopicsRequestDraft = Draft<typeof deleteTopicsRequest>
 
 export const deleteTopicsResponse = message(
   'DeleteTopicsResponse',
@@ -30,5 +28,3 @@ export const deleteTopicsResponse = message(
     }),
   },
 )
-export type DeleteTopicsResponse = Message<typeof deleteTopicsResponse>
-export type DeleteTopicsResponseDraft = Draft<typeof deleteTopicsResponse>

@@ -1,4 +1,4 @@
-import { type Draft, int16, int32, int8, type Message, message, string, structs } from '../schema.ts'
+import { int16, int32, int8, message, type Message, string, structs } from '../schema.ts'
 
 export const describeAclsRequest = message(
   'DescribeAclsRequest',
@@ -14,8 +14,6 @@ export const describeAclsRequest = message(
     permissionType: int8('0+'),
   },
 )
-export type DescribeAclsRequest = Message<typeof describeAclsRequest>
-export type DescribeAclsRequestDraft = Draft<typeof describeAclsRequest>
 
 export const describeAclsResponse = message(
   'DescribeAclsResponse',
@@ -39,4 +37,3 @@ export const describeAclsResponse = message(
   },
 )
 export type DescribeAclsResponse = Message<typeof describeAclsResponse>
-export type DescribeAclsResponseDraft = Draft<typeof describeAclsResponse>

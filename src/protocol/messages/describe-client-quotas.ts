@@ -1,4 +1,4 @@
-import { bool, type Draft, float64, int16, int32, int8, type Message, message, string, structs } from '../schema.ts'
+import { bool, float64, int16, int32, int8, message, string, structs } from '../schema.ts'
 
 export const describeClientQuotasRequest = message(
   'DescribeClientQuotasRequest',
@@ -13,8 +13,6 @@ export const describeClientQuotasRequest = message(
     strict: bool('0+'),
   },
 )
-export type DescribeClientQuotasRequest = Message<typeof describeClientQuotasRequest>
-export type DescribeClientQuotasRequestDraft = Draft<typeof describeClientQuotasRequest>
 
 export const describeClientQuotasResponse = message(
   'DescribeClientQuotasResponse',
@@ -40,5 +38,3 @@ export const describeClientQuotasResponse = message(
     ),
   },
 )
-export type DescribeClientQuotasResponse = Message<typeof describeClientQuotasResponse>
-export type DescribeClientQuotasResponseDraft = Draft<typeof describeClientQuotasResponse>

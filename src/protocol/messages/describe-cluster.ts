@@ -1,4 +1,4 @@
-import { bool, type Draft, int16, int32, int8, message, type Message, string, structs } from '../schema.ts'
+import { bool, int16, int32, int8, message, string, structs } from '../schema.ts'
 
 export const describeClusterRequest = message(
   'DescribeClusterRequest',
@@ -10,8 +10,6 @@ export const describeClusterRequest = message(
     includeFencedBrokers: bool('2+'),
   },
 )
-export type DescribeClusterRequest = Message<typeof describeClusterRequest>
-export type DescribeClusterRequestDraft = Draft<typeof describeClusterRequest>
 
 export const describeClusterResponse = message(
   'DescribeClusterResponse',
@@ -34,5 +32,3 @@ export const describeClusterResponse = message(
     clusterAuthorizedOperations: int32('0+', { default: -2147483648 }),
   },
 )
-export type DescribeClusterResponse = Message<typeof describeClusterResponse>
-export type DescribeClusterResponseDraft = Draft<typeof describeClusterResponse>

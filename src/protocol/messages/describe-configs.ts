@@ -1,4 +1,4 @@
-import { array, bool, type Draft, int16, int32, int8, message, type Message, string, structs } from '../schema.ts'
+import { array, bool, int16, int32, int8, message, string, structs } from '../schema.ts'
 
 export const describeConfigsRequest = message(
   'DescribeConfigsRequest',
@@ -14,8 +14,6 @@ export const describeConfigsRequest = message(
     includeDocumentation: bool('3+', { default: false }),
   },
 )
-export type DescribeConfigsRequest = Message<typeof describeConfigsRequest>
-export type DescribeConfigsRequestDraft = Draft<typeof describeConfigsRequest>
 
 export const describeConfigsResponse = message(
   'DescribeConfigsResponse',
@@ -49,5 +47,3 @@ export const describeConfigsResponse = message(
     }),
   },
 )
-export type DescribeConfigsResponse = Message<typeof describeConfigsResponse>
-export type DescribeConfigsResponseDraft = Draft<typeof describeConfigsResponse>

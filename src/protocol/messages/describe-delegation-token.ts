@@ -1,4 +1,4 @@
-import { bytes, type Draft, int16, int32, int64, type Message, message, string, structs } from '../schema.ts'
+import { bytes, int16, int32, int64, message, string, structs } from '../schema.ts'
 
 export const describeDelegationTokenRequest = message(
   'DescribeDelegationTokenRequest',
@@ -15,8 +15,6 @@ export const describeDelegationTokenRequest = message(
     ),
   },
 )
-export type DescribeDelegationTokenRequest = Message<typeof describeDelegationTokenRequest>
-export type DescribeDelegationTokenRequestDraft = Draft<typeof describeDelegationTokenRequest>
 
 export const describeDelegationTokenResponse = message(
   'DescribeDelegationTokenResponse',
@@ -42,5 +40,3 @@ export const describeDelegationTokenResponse = message(
     throttleTimeMs: int32('0+'),
   },
 )
-export type DescribeDelegationTokenResponse = Message<typeof describeDelegationTokenResponse>
-export type DescribeDelegationTokenResponseDraft = Draft<typeof describeDelegationTokenResponse>

@@ -1,4 +1,4 @@
-import { array, bool, bytes, type Draft, int16, int32, message, type Message, string, structs } from '../schema.ts'
+import { array, bool, bytes, int16, int32, message, string, structs } from '../schema.ts'
 
 export const describeGroupsRequest = message(
   'DescribeGroupsRequest',
@@ -9,8 +9,6 @@ export const describeGroupsRequest = message(
     includeAuthorizedOperations: bool('3+'),
   },
 )
-export type DescribeGroupsRequest = Message<typeof describeGroupsRequest>
-export type DescribeGroupsRequestDraft = Draft<typeof describeGroupsRequest>
 
 export const describeGroupsResponse = message(
   'DescribeGroupsResponse',
@@ -37,5 +35,3 @@ export const describeGroupsResponse = message(
     }),
   },
 )
-export type DescribeGroupsResponse = Message<typeof describeGroupsResponse>
-export type DescribeGroupsResponseDraft = Draft<typeof describeGroupsResponse>

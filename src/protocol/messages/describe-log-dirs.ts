@@ -1,4 +1,4 @@
-import { array, bool, type Draft, int16, int32, int64, message, type Message, string, structs } from '../schema.ts'
+import { array, bool, int16, int32, int64, message, string, structs } from '../schema.ts'
 
 export const describeLogDirsRequest = message(
   'DescribeLogDirsRequest',
@@ -15,8 +15,6 @@ export const describeLogDirsRequest = message(
     ),
   },
 )
-export type DescribeLogDirsRequest = Message<typeof describeLogDirsRequest>
-export type DescribeLogDirsRequestDraft = Draft<typeof describeLogDirsRequest>
 
 export const describeLogDirsResponse = message(
   'DescribeLogDirsResponse',
@@ -43,5 +41,3 @@ export const describeLogDirsResponse = message(
     }),
   },
 )
-export type DescribeLogDirsResponse = Message<typeof describeLogDirsResponse>
-export type DescribeLogDirsResponseDraft = Draft<typeof describeLogDirsResponse>

@@ -1,4 +1,4 @@
-import { array, type Draft, exactInt64, int16, int32, int64, message, type Message, string, structs } from '../schema.ts'
+import { array, exactInt64, int16, int32, int64, message, string, structs } from '../schema.ts'
 
 export const describeProducersRequest = message(
   'DescribeProducersRequest',
@@ -11,8 +11,6 @@ export const describeProducersRequest = message(
     }),
   },
 )
-export type DescribeProducersRequest = Message<typeof describeProducersRequest>
-export type DescribeProducersRequestDraft = Draft<typeof describeProducersRequest>
 
 export const describeProducersResponse = message(
   'DescribeProducersResponse',
@@ -38,5 +36,3 @@ export const describeProducersResponse = message(
     }),
   },
 )
-export type DescribeProducersResponse = Message<typeof describeProducersResponse>
-export type DescribeProducersResponseDraft = Draft<typeof describeProducersResponse>

@@ -1,4 +1,4 @@
-import { type Draft, int16, int32, int64, message, type Message, string, structs, uint16, uuid } from '../schema.ts'
+import { int16, int32, int64, message, type Message, string, structs, uint16, uuid } from '../schema.ts'
 
 export const describeQuorumRequest = message(
   'DescribeQuorumRequest',
@@ -13,8 +13,6 @@ export const describeQuorumRequest = message(
     }),
   },
 )
-export type DescribeQuorumRequest = Message<typeof describeQuorumRequest>
-export type DescribeQuorumRequestDraft = Draft<typeof describeQuorumRequest>
 
 const replicaState = {
   replicaId: int32('0+'),
@@ -55,4 +53,3 @@ export const describeQuorumResponse = message(
   },
 )
 export type DescribeQuorumResponse = Message<typeof describeQuorumResponse>
-export type DescribeQuorumResponseDraft = Draft<typeof describeQuorumResponse>

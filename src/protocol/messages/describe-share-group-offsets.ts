@@ -1,4 +1,4 @@
-import { array, type Draft, int16, int32, int64, message, type Message, string, structs, uuid } from '../schema.ts'
+import { array, int16, int32, int64, message, type Message, string, structs, uuid } from '../schema.ts'
 
 export const describeShareGroupOffsetsRequest = message(
   'DescribeShareGroupOffsetsRequest',
@@ -18,8 +18,6 @@ export const describeShareGroupOffsetsRequest = message(
     }),
   },
 )
-export type DescribeShareGroupOffsetsRequest = Message<typeof describeShareGroupOffsetsRequest>
-export type DescribeShareGroupOffsetsRequestDraft = Draft<typeof describeShareGroupOffsetsRequest>
 
 export const describeShareGroupOffsetsResponse = message(
   'DescribeShareGroupOffsetsResponse',
@@ -47,4 +45,3 @@ export const describeShareGroupOffsetsResponse = message(
   },
 )
 export type DescribeShareGroupOffsetsResponse = Message<typeof describeShareGroupOffsetsResponse>
-export type DescribeShareGroupOffsetsResponseDraft = Draft<typeof describeShareGroupOffsetsResponse>

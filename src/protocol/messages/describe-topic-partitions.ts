@@ -1,4 +1,4 @@
-import { array, bool, type Draft, int16, int32, message, type Message, string, struct, structs, uuid } from '../schema.ts'
+import { array, bool, int16, int32, message, string, struct, structs, uuid } from '../schema.ts'
 
 export const describeTopicPartitionsRequest = message(
   'DescribeTopicPartitionsRequest',
@@ -19,8 +19,6 @@ export const describeTopicPartitionsRequest = message(
     ),
   },
 )
-export type DescribeTopicPartitionsRequest = Message<typeof describeTopicPartitionsRequest>
-export type DescribeTopicPartitionsRequestDraft = Draft<typeof describeTopicPartitionsRequest>
 
 export const describeTopicPartitionsResponse = message(
   'DescribeTopicPartitionsResponse',
@@ -56,5 +54,3 @@ export const describeTopicPartitionsResponse = message(
     ),
   },
 )
-export type DescribeTopicPartitionsResponse = Message<typeof describeTopicPartitionsResponse>
-export type DescribeTopicPartitionsResponseDraft = Draft<typeof describeTopicPartitionsResponse>

@@ -1,4 +1,4 @@
-import { array, type Draft, int16, int32, int64, message, type Message, string, structs } from '../schema.ts'
+import { array, int16, int32, int64, message, string, structs } from '../schema.ts'
 
 export const describeTransactionsRequest = message(
   'DescribeTransactionsRequest',
@@ -8,8 +8,6 @@ export const describeTransactionsRequest = message(
     transactionalIds: array('0+', 'string'),
   },
 )
-export type DescribeTransactionsRequest = Message<typeof describeTransactionsRequest>
-export type DescribeTransactionsRequestDraft = Draft<typeof describeTransactionsRequest>
 
 export const describeTransactionsResponse = message(
   'DescribeTransactionsResponse',
@@ -32,5 +30,3 @@ export const describeTransactionsResponse = message(
     }),
   },
 )
-export type DescribeTransactionsResponse = Message<typeof describeTransactionsResponse>
-export type DescribeTransactionsResponseDraft = Draft<typeof describeTransactionsResponse>

@@ -1,4 +1,4 @@
-import { type Draft, int16, int32, int8, type Message, message, string, structs } from '../schema.ts'
+import { int16, int32, int8, message, string, structs } from '../schema.ts'
 
 export const describeUserScramCredentialsRequest = message(
   'DescribeUserScramCredentialsRequest',
@@ -14,8 +14,6 @@ export const describeUserScramCredentialsRequest = message(
     ),
   },
 )
-export type DescribeUserScramCredentialsRequest = Message<typeof describeUserScramCredentialsRequest>
-export type DescribeUserScramCredentialsRequestDraft = Draft<typeof describeUserScramCredentialsRequest>
 
 export const describeUserScramCredentialsResponse = message(
   'DescribeUserScramCredentialsResponse',
@@ -36,5 +34,3 @@ export const describeUserScramCredentialsResponse = message(
     }),
   },
 )
-export type DescribeUserScramCredentialsResponse = Message<typeof describeUserScramCredentialsResponse>
-export type DescribeUserScramCredentialsResponseDraft = Draft<typeof describeUserScramCredentialsResponse>

@@ -1,4 +1,4 @@
-import { array, type Draft, int16, int32, int8, message, type Message, string, structs } from '../schema.ts'
+import { array, int16, int32, int8, message, string, structs } from '../schema.ts'
 
 export const electLeadersRequest = message(
   'ElectLeadersRequest',
@@ -17,8 +17,6 @@ export const electLeadersRequest = message(
     timeoutMs: int32('0+', { default: 60000 }),
   },
 )
-export type ElectLeadersRequest = Message<typeof electLeadersRequest>
-export type ElectLeadersRequestDraft = Draft<typeof electLeadersRequest>
 
 export const electLeadersResponse = message(
   'ElectLeadersResponse',
@@ -37,5 +35,3 @@ export const electLeadersResponse = message(
     }),
   },
 )
-export type ElectLeadersResponse = Message<typeof electLeadersResponse>
-export type ElectLeadersResponseDraft = Draft<typeof electLeadersResponse>

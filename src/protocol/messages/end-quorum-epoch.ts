@@ -1,4 +1,4 @@
-import { array, type Draft, int16, int32, message, type Message, string, structs, uint16, uuid } from '../schema.ts'
+import { array, int16, int32, message, string, structs, uint16, uuid } from '../schema.ts'
 
 export const endQuorumEpochRequest = message(
   'EndQuorumEpochRequest',
@@ -34,8 +34,6 @@ export const endQuorumEpochRequest = message(
     ),
   },
 )
-export type EndQuorumEpochRequest = Message<typeof endQuorumEpochRequest>
-export type EndQuorumEpochRequestDraft = Draft<typeof endQuorumEpochRequest>
 
 export const endQuorumEpochResponse = message(
   'EndQuorumEpochResponse',
@@ -63,5 +61,3 @@ export const endQuorumEpochResponse = message(
     ),
   },
 )
-export type EndQuorumEpochResponse = Message<typeof endQuorumEpochResponse>
-export type EndQuorumEpochResponseDraft = Draft<typeof endQuorumEpochResponse>

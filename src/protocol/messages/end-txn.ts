@@ -1,4 +1,4 @@
-import { bool, type Draft, int16, int32, int64, message, type Message, string } from '../schema.ts'
+import { bool, int16, int32, int64, message, string } from '../schema.ts'
 
 export const endTxnRequest = message(
   'EndTxnRequest',
@@ -11,8 +11,6 @@ export const endTxnRequest = message(
     committed: bool('0+'),
   },
 )
-export type EndTxnRequest = Message<typeof endTxnRequest>
-export type EndTxnRequestDraft = Draft<typeof endTxnRequest>
 
 export const endTxnResponse = message(
   'EndTxnResponse',
@@ -25,5 +23,3 @@ export const endTxnResponse = message(
     producerEpoch: int16('5+', { default: -1, ignorable: true }),
   },
 )
-export type EndTxnResponse = Message<typeof endTxnResponse>
-export type EndTxnResponseDraft = Draft<typeof endTxnResponse>

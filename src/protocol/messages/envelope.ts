@@ -1,4 +1,4 @@
-import { bytes, type Draft, int16, message, type Message } from '../schema.ts'
+import { bytes, int16, message, type Message } from '../schema.ts'
 
 export const envelopeRequest = message(
   'EnvelopeRequest',
@@ -10,8 +10,6 @@ export const envelopeRequest = message(
     clientHostAddress: bytes('0+'),
   },
 )
-export type EnvelopeRequest = Message<typeof envelopeRequest>
-export type EnvelopeRequestDraft = Draft<typeof envelopeRequest>
 
 export const envelopeResponse = message(
   'EnvelopeResponse',
@@ -23,4 +21,3 @@ export const envelopeResponse = message(
   },
 )
 export type EnvelopeResponse = Message<typeof envelopeResponse>
-export type EnvelopeResponseDraft = Draft<typeof envelopeResponse>

@@ -1,4 +1,4 @@
-import { bytes, type Draft, int16, int32, int64, type Message, message } from '../schema.ts'
+import { bytes, int16, int32, int64, message } from '../schema.ts'
 
 export const expireDelegationTokenRequest = message(
   'ExpireDelegationTokenRequest',
@@ -9,8 +9,6 @@ export const expireDelegationTokenRequest = message(
     expiryTimePeriodMs: int64('0+'),
   },
 )
-export type ExpireDelegationTokenRequest = Message<typeof expireDelegationTokenRequest>
-export type ExpireDelegationTokenRequestDraft = Draft<typeof expireDelegationTokenRequest>
 
 export const expireDelegationTokenResponse = message(
   'ExpireDelegationTokenResponse',
@@ -22,5 +20,3 @@ export const expireDelegationTokenResponse = message(
     throttleTimeMs: int32('0+'),
   },
 )
-export type ExpireDelegationTokenResponse = Message<typeof expireDelegationTokenResponse>
-export type ExpireDelegationTokenResponseDraft = Draft<typeof expireDelegationTokenResponse>

@@ -1,4 +1,4 @@
-import { type Draft, int16, int32, int64, message, type Message, records, string, struct, structs, uint16, uuid } from '../schema.ts'
+import { int16, int32, int64, message, type Message, records, string, struct, structs, uint16, uuid } from '../schema.ts'
 
 export const fetchSnapshotRequest = message(
   'FetchSnapshotRequest',
@@ -23,8 +23,6 @@ export const fetchSnapshotRequest = message(
     }),
   },
 )
-export type FetchSnapshotRequest = Message<typeof fetchSnapshotRequest>
-export type FetchSnapshotRequestDraft = Draft<typeof fetchSnapshotRequest>
 
 export const fetchSnapshotResponse = message(
   'FetchSnapshotResponse',
@@ -67,4 +65,3 @@ export const fetchSnapshotResponse = message(
   },
 )
 export type FetchSnapshotResponse = Message<typeof fetchSnapshotResponse>
-export type FetchSnapshotResponseDraft = Draft<typeof fetchSnapshotResponse>

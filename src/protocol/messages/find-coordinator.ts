@@ -1,4 +1,4 @@
-import { array, type Draft, int16, int32, int8, message, type Message, string, structs } from '../schema.ts'
+import { array, int16, int32, int8, message, string, structs } from '../schema.ts'
 
 export const findCoordinatorRequest = message(
   'FindCoordinatorRequest',
@@ -10,8 +10,6 @@ export const findCoordinatorRequest = message(
     coordinatorKeys: array('4+', 'string'),
   },
 )
-export type FindCoordinatorRequest = Message<typeof findCoordinatorRequest>
-export type FindCoordinatorRequestDraft = Draft<typeof findCoordinatorRequest>
 
 export const findCoordinatorResponse = message(
   'FindCoordinatorResponse',
@@ -34,5 +32,3 @@ export const findCoordinatorResponse = message(
     }),
   },
 )
-export type FindCoordinatorResponse = Message<typeof findCoordinatorResponse>
-export type FindCoordinatorResponseDraft = Draft<typeof findCoordinatorResponse>

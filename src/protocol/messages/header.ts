@@ -1,4 +1,4 @@
-import { type Draft, int16, int32, message, type Message, string } from '../schema.ts'
+import { int16, int32, message, type Message, string } from '../schema.ts'
 
 export const requestHeader = message(
   'RequestHeader',
@@ -12,7 +12,6 @@ export const requestHeader = message(
   },
 )
 export type RequestHeader = Message<typeof requestHeader>
-export type RequestHeaderDraft = Draft<typeof requestHeader>
 
 export const responseHeader = message(
   'ResponseHeader',
@@ -22,5 +21,3 @@ export const responseHeader = message(
     correlationId: int32('0+'),
   },
 )
-export type ResponseHeader = Message<typeof responseHeader>
-export type ResponseHeaderDraft = Draft<typeof responseHeader>

@@ -1,4 +1,4 @@
-import { type Draft, int16, int32, message, type Message, string } from '../schema.ts'
+import { int16, int32, message, string } from '../schema.ts'
 
 export const heartbeatRequest = message(
   'HeartbeatRequest',
@@ -11,8 +11,6 @@ export const heartbeatRequest = message(
     groupInstanceId: string('3+', { nullable: '3+', default: null }),
   },
 )
-export type HeartbeatRequest = Message<typeof heartbeatRequest>
-export type HeartbeatRequestDraft = Draft<typeof heartbeatRequest>
 
 export const heartbeatResponse = message(
   'HeartbeatResponse',
@@ -23,5 +21,3 @@ export const heartbeatResponse = message(
     errorCode: int16('0+'),
   },
 )
-export type HeartbeatResponse = Message<typeof heartbeatResponse>
-export type HeartbeatResponseDraft = Draft<typeof heartbeatResponse>

@@ -1,4 +1,4 @@
-import { bool, type Draft, int16, int32, int8, message, type Message, string, structs } from '../schema.ts'
+import { bool, int16, int32, int8, message, string, structs } from '../schema.ts'
 
 export const incrementalAlterConfigsRequest = message(
   'IncrementalAlterConfigsRequest',
@@ -17,8 +17,6 @@ export const incrementalAlterConfigsRequest = message(
     validateOnly: bool('0+'),
   },
 )
-export type IncrementalAlterConfigsRequest = Message<typeof incrementalAlterConfigsRequest>
-export type IncrementalAlterConfigsRequestDraft = Draft<typeof incrementalAlterConfigsRequest>
 
 export const incrementalAlterConfigsResponse = message(
   'IncrementalAlterConfigsResponse',
@@ -34,5 +32,3 @@ export const incrementalAlterConfigsResponse = message(
     }),
   },
 )
-export type IncrementalAlterConfigsResponse = Message<typeof incrementalAlterConfigsResponse>
-export type IncrementalAlterConfigsResponseDraft = Draft<typeof incrementalAlterConfigsResponse>

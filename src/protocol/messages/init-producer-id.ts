@@ -1,4 +1,4 @@
-import { bool, type Draft, int16, int32, int64, message, type Message, string } from '../schema.ts'
+import { bool, int16, int32, int64, message, string } from '../schema.ts'
 
 export const initProducerIdRequest = message(
   'InitProducerIdRequest',
@@ -13,8 +13,6 @@ export const initProducerIdRequest = message(
     keepPreparedTxn: bool('6+', { default: false }),
   },
 )
-export type InitProducerIdRequest = Message<typeof initProducerIdRequest>
-export type InitProducerIdRequestDraft = Draft<typeof initProducerIdRequest>
 
 export const initProducerIdResponse = message(
   'InitProducerIdResponse',
@@ -29,5 +27,3 @@ export const initProducerIdResponse = message(
     ongoingTxnProducerEpoch: int16('6+', { default: -1 }),
   },
 )
-export type InitProducerIdResponse = Message<typeof initProducerIdResponse>
-export type InitProducerIdResponseDraft = Draft<typeof initProducerIdResponse>

@@ -1,4 +1,4 @@
-import { type Draft, int16, int32, int64, message, type Message, string, structs, uuid } from '../schema.ts'
+import { int16, int32, int64, message, string, structs, uuid } from '../schema.ts'
 
 export const initializeShareGroupStateRequest = message(
   'InitializeShareGroupStateRequest',
@@ -16,8 +16,6 @@ export const initializeShareGroupStateRequest = message(
     }),
   },
 )
-export type InitializeShareGroupStateRequest = Message<typeof initializeShareGroupStateRequest>
-export type InitializeShareGroupStateRequestDraft = Draft<typeof initializeShareGroupStateRequest>
 
 export const initializeShareGroupStateResponse = message(
   'InitializeShareGroupStateResponse',
@@ -34,5 +32,3 @@ export const initializeShareGroupStateResponse = message(
     }),
   },
 )
-export type InitializeShareGroupStateResponse = Message<typeof initializeShareGroupStateResponse>
-export type InitializeShareGroupStateResponseDraft = Draft<typeof initializeShareGroupStateResponse>

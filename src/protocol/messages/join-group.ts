@@ -1,4 +1,4 @@
-import { bool, bytes, type Draft, int16, int32, message, type Message, string, structs } from '../schema.ts'
+import { bool, bytes, int16, int32, message, type Message, string, structs } from '../schema.ts'
 
 export const joinGroupRequest = message(
   'JoinGroupRequest',
@@ -18,8 +18,6 @@ export const joinGroupRequest = message(
     reason: string('8+', { nullable: '8+', default: null, ignorable: true }),
   },
 )
-export type JoinGroupRequest = Message<typeof joinGroupRequest>
-export type JoinGroupRequestDraft = Draft<typeof joinGroupRequest>
 
 export const joinGroupResponse = message(
   'JoinGroupResponse',
@@ -42,4 +40,3 @@ export const joinGroupResponse = message(
   },
 )
 export type JoinGroupResponse = Message<typeof joinGroupResponse>
-export type JoinGroupResponseDraft = Draft<typeof joinGroupResponse>

@@ -1,4 +1,4 @@
-import { type Draft, int16, int32, message, type Message, string, structs } from '../schema.ts'
+import { int16, int32, message, string, structs } from '../schema.ts'
 
 export const leaveGroupRequest = message(
   'LeaveGroupRequest',
@@ -14,8 +14,6 @@ export const leaveGroupRequest = message(
     }),
   },
 )
-export type LeaveGroupRequest = Message<typeof leaveGroupRequest>
-export type LeaveGroupRequestDraft = Draft<typeof leaveGroupRequest>
 
 export const leaveGroupResponse = message(
   'LeaveGroupResponse',
@@ -31,5 +29,3 @@ export const leaveGroupResponse = message(
     }),
   },
 )
-export type LeaveGroupResponse = Message<typeof leaveGroupResponse>
-export type LeaveGroupResponseDraft = Draft<typeof leaveGroupResponse>

@@ -1,4 +1,4 @@
-import { array, type Draft, int16, int32, int8, message, type Message, string, structs } from '../schema.ts'
+import { array, int16, int32, int8, message, string, structs } from '../schema.ts'
 
 export const listConfigResourcesRequest = message(
   'ListConfigResourcesRequest',
@@ -8,8 +8,6 @@ export const listConfigResourcesRequest = message(
     resourceTypes: array('1+', 'int8'),
   },
 )
-export type ListConfigResourcesRequest = Message<typeof listConfigResourcesRequest>
-export type ListConfigResourcesRequestDraft = Draft<typeof listConfigResourcesRequest>
 
 export const listConfigResourcesResponse = message(
   'ListConfigResourcesResponse',
@@ -24,5 +22,3 @@ export const listConfigResourcesResponse = message(
     }),
   },
 )
-export type ListConfigResourcesResponse = Message<typeof listConfigResourcesResponse>
-export type ListConfigResourcesResponseDraft = Draft<typeof listConfigResourcesResponse>

@@ -1,4 +1,4 @@
-import { array, type Draft, int16, int32, message, type Message, string, structs } from '../schema.ts'
+import { array, int16, int32, message, string, structs } from '../schema.ts'
 
 export const listGroupsRequest = message(
   'ListGroupsRequest',
@@ -9,8 +9,6 @@ export const listGroupsRequest = message(
     typesFilter: array('5+', 'string'),
   },
 )
-export type ListGroupsRequest = Message<typeof listGroupsRequest>
-export type ListGroupsRequestDraft = Draft<typeof listGroupsRequest>
 
 export const listGroupsResponse = message(
   'ListGroupsResponse',
@@ -27,5 +25,3 @@ export const listGroupsResponse = message(
     }),
   },
 )
-export type ListGroupsResponse = Message<typeof listGroupsResponse>
-export type ListGroupsResponseDraft = Draft<typeof listGroupsResponse>

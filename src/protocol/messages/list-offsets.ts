@@ -1,4 +1,4 @@
-import { type Draft, exactInt64, int16, int32, int64, int8, message, type Message, string, structs } from '../schema.ts'
+import { exactInt64, int16, int32, int64, int8, message, string, structs } from '../schema.ts'
 
 export const listOffsetsRequest = message(
   'ListOffsetsRequest',
@@ -18,8 +18,6 @@ export const listOffsetsRequest = message(
     timeoutMs: int32('10+', { ignorable: true }),
   },
 )
-export type ListOffsetsRequest = Message<typeof listOffsetsRequest>
-export type ListOffsetsRequestDraft = Draft<typeof listOffsetsRequest>
 
 export const listOffsetsResponse = message(
   'ListOffsetsResponse',
@@ -39,5 +37,3 @@ export const listOffsetsResponse = message(
     }),
   },
 )
-export type ListOffsetsResponse = Message<typeof listOffsetsResponse>
-export type ListOffsetsResponseDraft = Draft<typeof listOffsetsResponse>

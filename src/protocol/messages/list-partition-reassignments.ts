@@ -1,4 +1,4 @@
-import { array, type Draft, int16, int32, message, type Message, string, structs } from '../schema.ts'
+import { array, int16, int32, message, string, structs } from '../schema.ts'
 
 export const listPartitionReassignmentsRequest = message(
   'ListPartitionReassignmentsRequest',
@@ -16,8 +16,6 @@ export const listPartitionReassignmentsRequest = message(
     ),
   },
 )
-export type ListPartitionReassignmentsRequest = Message<typeof listPartitionReassignmentsRequest>
-export type ListPartitionReassignmentsRequestDraft = Draft<typeof listPartitionReassignmentsRequest>
 
 export const listPartitionReassignmentsResponse = message(
   'ListPartitionReassignmentsResponse',
@@ -38,5 +36,3 @@ export const listPartitionReassignmentsResponse = message(
     }),
   },
 )
-export type ListPartitionReassignmentsResponse = Message<typeof listPartitionReassignmentsResponse>
-export type ListPartitionReassignmentsResponseDraft = Draft<typeof listPartitionReassignmentsResponse>

@@ -1,4 +1,4 @@
-import { array, type Draft, int16, int32, int64, message, type Message, string, structs } from '../schema.ts'
+import { array, int16, int32, int64, message, string, structs } from '../schema.ts'
 
 export const listTransactionsRequest = message(
   'ListTransactionsRequest',
@@ -11,8 +11,6 @@ export const listTransactionsRequest = message(
     transactionalIdPattern: string('2+', { nullable: '2+', default: null }),
   },
 )
-export type ListTransactionsRequest = Message<typeof listTransactionsRequest>
-export type ListTransactionsRequestDraft = Draft<typeof listTransactionsRequest>
 
 export const listTransactionsResponse = message(
   'ListTransactionsResponse',
@@ -29,5 +27,3 @@ export const listTransactionsResponse = message(
     }),
   },
 )
-export type ListTransactionsResponse = Message<typeof listTransactionsResponse>
-export type ListTransactionsResponseDraft = Draft<typeof listTransactionsResponse>

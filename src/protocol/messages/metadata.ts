@@ -18,8 +18,6 @@ export const metadataRequest = message(
     includeTopicAuthorizedOperations: bool('8+'),
   },
 )
-export type MetadataRequest = Message<typeof metadataRequest>
-export type MetadataRequestDraft = Draft<typeof metadataRequest>
 
 export const metadataResponse = message(
   'MetadataResponse',

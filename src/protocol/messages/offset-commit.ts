@@ -1,4 +1,4 @@
-import { type Draft, int16, int32, int64, message, type Message, string, structs, uuid } from '../schema.ts'
+import { int16, int32, int64, message, string, structs, uuid } from '../schema.ts'
 
 export const offsetCommitRequest = message(
   'OffsetCommitRequest',
@@ -22,8 +22,6 @@ export const offsetCommitRequest = message(
     }),
   },
 )
-export type OffsetCommitRequest = Message<typeof offsetCommitRequest>
-export type OffsetCommitRequestDraft = Draft<typeof offsetCommitRequest>
 
 export const offsetCommitResponse = message(
   'OffsetCommitResponse',
@@ -41,5 +39,3 @@ export const offsetCommitResponse = message(
     }),
   },
 )
-export type OffsetCommitResponse = Message<typeof offsetCommitResponse>
-export type OffsetCommitResponseDraft = Draft<typeof offsetCommitResponse>

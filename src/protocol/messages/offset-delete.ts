@@ -1,4 +1,4 @@
-import { type Draft, int16, int32, message, type Message, string, structs } from '../schema.ts'
+import { int16, int32, message, string, structs } from '../schema.ts'
 
 export const offsetDeleteRequest = message(
   'OffsetDeleteRequest',
@@ -14,8 +14,6 @@ export const offsetDeleteRequest = message(
     }),
   },
 )
-export type OffsetDeleteRequest = Message<typeof offsetDeleteRequest>
-export type OffsetDeleteRequestDraft = Draft<typeof offsetDeleteRequest>
 
 export const offsetDeleteResponse = message(
   'OffsetDeleteResponse',
@@ -33,5 +31,3 @@ export const offsetDeleteResponse = message(
     }),
   },
 )
-export type OffsetDeleteResponse = Message<typeof offsetDeleteResponse>
-export type OffsetDeleteResponseDraft = Draft<typeof offsetDeleteResponse>

@@ -1,4 +1,4 @@
-import { array, bool, type Draft, int16, int32, int64, message, type Message, string, structs, uuid } from '../schema.ts'
+import { array, bool, int16, int32, int64, message, string, structs, uuid } from '../schema.ts'
 
 export const offsetFetchRequest = message(
   'OffsetFetchRequest',
@@ -31,8 +31,6 @@ export const offsetFetchRequest = message(
     requireStable: bool('7+', { default: false }),
   },
 )
-export type OffsetFetchRequest = Message<typeof offsetFetchRequest>
-export type OffsetFetchRequestDraft = Draft<typeof offsetFetchRequest>
 
 export const offsetFetchResponse = message(
   'OffsetFetchResponse',
@@ -68,5 +66,3 @@ export const offsetFetchResponse = message(
     }),
   },
 )
-export type OffsetFetchResponse = Message<typeof offsetFetchResponse>
-export type OffsetFetchResponseDraft = Draft<typeof offsetFetchResponse>

@@ -1,4 +1,4 @@
-import { type Draft, int16, int32, int64, message, type Message, string, structs } from '../schema.ts'
+import { int16, int32, int64, message, string, structs } from '../schema.ts'
 
 export const offsetForLeaderEpochRequest = message(
   'OffsetForLeaderEpochRequest',
@@ -16,8 +16,6 @@ export const offsetForLeaderEpochRequest = message(
     }),
   },
 )
-export type OffsetForLeaderEpochRequest = Message<typeof offsetForLeaderEpochRequest>
-export type OffsetForLeaderEpochRequestDraft = Draft<typeof offsetForLeaderEpochRequest>
 
 export const offsetForLeaderEpochResponse = message(
   'OffsetForLeaderEpochResponse',
@@ -36,5 +34,3 @@ export const offsetForLeaderEpochResponse = message(
     }),
   },
 )
-export type OffsetForLeaderEpochResponse = Message<typeof offsetForLeaderEpochResponse>
-export type OffsetForLeaderEpochResponseDraft = Draft<typeof offsetForLeaderEpochResponse>

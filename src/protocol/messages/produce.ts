@@ -1,4 +1,4 @@
-import { type Draft, int16, int32, int64, message, type Message, records, string, struct, structs, uuid } from '../schema.ts'
+import { int16, int32, int64, message, type Message, records, string, struct, structs, uuid } from '../schema.ts'
 
 export const produceRequest = message(
   'ProduceRequest',
@@ -18,8 +18,6 @@ export const produceRequest = message(
     }),
   },
 )
-export type ProduceRequest = Message<typeof produceRequest>
-export type ProduceRequestDraft = Draft<typeof produceRequest>
 
 export const produceResponse = message(
   'ProduceResponse',
@@ -68,4 +66,3 @@ export const produceResponse = message(
   },
 )
 export type ProduceResponse = Message<typeof produceResponse>
-export type ProduceResponseDraft = Draft<typeof produceResponse>

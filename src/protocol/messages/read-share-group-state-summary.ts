@@ -1,4 +1,4 @@
-import { type Draft, int16, int32, int64, message, type Message, string, structs, uuid } from '../schema.ts'
+import { int16, int32, int64, message, string, structs, uuid } from '../schema.ts'
 
 export const readShareGroupStateSummaryRequest = message(
   'ReadShareGroupStateSummaryRequest',
@@ -15,8 +15,6 @@ export const readShareGroupStateSummaryRequest = message(
     }),
   },
 )
-export type ReadShareGroupStateSummaryRequest = Message<typeof readShareGroupStateSummaryRequest>
-export type ReadShareGroupStateSummaryRequestDraft = Draft<typeof readShareGroupStateSummaryRequest>
 
 export const readShareGroupStateSummaryResponse = message(
   'ReadShareGroupStateSummaryResponse',
@@ -37,5 +35,3 @@ export const readShareGroupStateSummaryResponse = message(
     }),
   },
 )
-export type ReadShareGroupStateSummaryResponse = Message<typeof readShareGroupStateSummaryResponse>
-export type ReadShareGroupStateSummaryResponseDraft = Draft<typeof readShareGroupStateSummaryResponse>

@@ -1,4 +1,4 @@
-import { type Draft, int16, int32, int64, int8, message, type Message, string, structs, uuid } from '../schema.ts'
+import { int16, int32, int64, int8, message, string, structs, uuid } from '../schema.ts'
 
 export const readShareGroupStateRequest = message(
   'ReadShareGroupStateRequest',
@@ -15,8 +15,6 @@ export const readShareGroupStateRequest = message(
     }),
   },
 )
-export type ReadShareGroupStateRequest = Message<typeof readShareGroupStateRequest>
-export type ReadShareGroupStateRequestDraft = Draft<typeof readShareGroupStateRequest>
 
 export const readShareGroupStateResponse = message(
   'ReadShareGroupStateResponse',
@@ -41,5 +39,3 @@ export const readShareGroupStateResponse = message(
     }),
   },
 )
-export type ReadShareGroupStateResponse = Message<typeof readShareGroupStateResponse>
-export type ReadShareGroupStateResponseDraft = Draft<typeof readShareGroupStateResponse>

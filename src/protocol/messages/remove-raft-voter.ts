@@ -1,4 +1,4 @@
-import { type Draft, int16, int32, message, type Message, string, uuid } from '../schema.ts'
+import { int16, int32, message, string, uuid } from '../schema.ts'
 
 export const removeRaftVoterRequest = message(
   'RemoveRaftVoterRequest',
@@ -10,8 +10,6 @@ export const removeRaftVoterRequest = message(
     voterDirectoryId: uuid('0+'),
   },
 )
-export type RemoveRaftVoterRequest = Message<typeof removeRaftVoterRequest>
-export type RemoveRaftVoterRequestDraft = Draft<typeof removeRaftVoterRequest>
 
 export const removeRaftVoterResponse = message(
   'RemoveRaftVoterResponse',
@@ -23,5 +21,3 @@ export const removeRaftVoterResponse = message(
     errorMessage: string('0+', { nullable: '0+', ignorable: true }),
   },
 )
-export type RemoveRaftVoterResponse = Message<typeof removeRaftVoterResponse>
-export type RemoveRaftVoterResponseDraft = Draft<typeof removeRaftVoterResponse>

@@ -1,4 +1,4 @@
-import { bytes, type Draft, int16, int32, int64, type Message, message } from '../schema.ts'
+import { bytes, int16, int32, int64, message } from '../schema.ts'
 
 export const renewDelegationTokenRequest = message(
   'RenewDelegationTokenRequest',
@@ -9,8 +9,6 @@ export const renewDelegationTokenRequest = message(
     renewPeriodMs: int64('0+'),
   },
 )
-export type RenewDelegationTokenRequest = Message<typeof renewDelegationTokenRequest>
-export type RenewDelegationTokenRequestDraft = Draft<typeof renewDelegationTokenRequest>
 
 export const renewDelegationTokenResponse = message(
   'RenewDelegationTokenResponse',
@@ -22,5 +20,3 @@ export const renewDelegationTokenResponse = message(
     throttleTimeMs: int32('0+'),
   },
 )
-export type RenewDelegationTokenResponse = Message<typeof renewDelegationTokenResponse>
-export type RenewDelegationTokenResponseDraft = Draft<typeof renewDelegationTokenResponse>

@@ -1,4 +1,4 @@
-import { bytes, type Draft, int16, int64, type Message, message, string } from '../schema.ts'
+import { bytes, int16, int64, message, string } from '../schema.ts'
 
 export const saslAuthenticateRequest = message(
   'SaslAuthenticateRequest',
@@ -8,8 +8,6 @@ export const saslAuthenticateRequest = message(
     authBytes: bytes('0+'),
   },
 )
-export type SaslAuthenticateRequest = Message<typeof saslAuthenticateRequest>
-export type SaslAuthenticateRequestDraft = Draft<typeof saslAuthenticateRequest>
 
 export const saslAuthenticateResponse = message(
   'SaslAuthenticateResponse',
@@ -22,5 +20,3 @@ export const saslAuthenticateResponse = message(
     sessionLifetimeMs: int64('1+', { default: 0, ignorable: true }),
   },
 )
-export type SaslAuthenticateResponse = Message<typeof saslAuthenticateResponse>
-export type SaslAuthenticateResponseDraft = Draft<typeof saslAuthenticateResponse>

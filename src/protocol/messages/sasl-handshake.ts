@@ -1,4 +1,4 @@
-import { array, type Draft, int16, type Message, message, string } from '../schema.ts'
+import { array, int16, message, string } from '../schema.ts'
 
 export const saslHandshakeRequest = message(
   'SaslHandshakeRequest',
@@ -8,8 +8,6 @@ export const saslHandshakeRequest = message(
     mechanism: string('0+'),
   },
 )
-export type SaslHandshakeRequest = Message<typeof saslHandshakeRequest>
-export type SaslHandshakeRequestDraft = Draft<typeof saslHandshakeRequest>
 
 export const saslHandshakeResponse = message(
   'SaslHandshakeResponse',
@@ -20,5 +18,3 @@ export const saslHandshakeResponse = message(
     mechanisms: array('0+', 'string'),
   },
 )
-export type SaslHandshakeResponse = Message<typeof saslHandshakeResponse>
-export type SaslHandshakeResponseDraft = Draft<typeof saslHandshakeResponse>

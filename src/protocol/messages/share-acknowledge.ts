@@ -1,4 +1,4 @@
-import { array, bool, type Draft, int16, int32, int64, message, type Message, string, struct, structs, uuid } from '../schema.ts'
+import { array, bool, int16, int32, int64, message, string, struct, structs, uuid } from '../schema.ts'
 
 export const shareAcknowledgeRequest = message(
   'ShareAcknowledgeRequest',
@@ -22,8 +22,6 @@ export const shareAcknowledgeRequest = message(
     }),
   },
 )
-export type ShareAcknowledgeRequest = Message<typeof shareAcknowledgeRequest>
-export type ShareAcknowledgeRequestDraft = Draft<typeof shareAcknowledgeRequest>
 
 export const shareAcknowledgeResponse = message(
   'ShareAcknowledgeResponse',
@@ -54,5 +52,3 @@ export const shareAcknowledgeResponse = message(
     }),
   },
 )
-export type ShareAcknowledgeResponse = Message<typeof shareAcknowledgeResponse>
-export type ShareAcknowledgeResponseDraft = Draft<typeof shareAcknowledgeResponse>

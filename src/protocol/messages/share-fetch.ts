@@ -1,19 +1,4 @@
-import {
-  array,
-  bool,
-  type Draft,
-  int16,
-  int32,
-  int64,
-  int8,
-  message,
-  type Message,
-  records,
-  string,
-  struct,
-  structs,
-  uuid,
-} from '../schema.ts'
+import { array, bool, int16, int32, int64, int8, message, type Message, records, string, struct, structs, uuid } from '../schema.ts'
 
 export const shareFetchRequest = message(
   'ShareFetchRequest',
@@ -47,8 +32,6 @@ export const shareFetchRequest = message(
     }),
   },
 )
-export type ShareFetchRequest = Message<typeof shareFetchRequest>
-export type ShareFetchRequestDraft = Draft<typeof shareFetchRequest>
 
 export const shareFetchResponse = message(
   'ShareFetchResponse',
@@ -88,4 +71,3 @@ export const shareFetchResponse = message(
   },
 )
 export type ShareFetchResponse = Message<typeof shareFetchResponse>
-export type ShareFetchResponseDraft = Draft<typeof shareFetchResponse>

@@ -1,4 +1,4 @@
-import { array, bool, type Draft, int16, int32, message, type Message, string, struct, structs, uuid } from '../schema.ts'
+import { array, bool, int16, int32, message, string, struct, structs, uuid } from '../schema.ts'
 
 export const shareGroupDescribeRequest = message(
   'ShareGroupDescribeRequest',
@@ -9,8 +9,6 @@ export const shareGroupDescribeRequest = message(
     includeAuthorizedOperations: bool('0+'),
   },
 )
-export type ShareGroupDescribeRequest = Message<typeof shareGroupDescribeRequest>
-export type ShareGroupDescribeRequestDraft = Draft<typeof shareGroupDescribeRequest>
 
 const topicPartitions = {
   topicId: uuid('0+'),
@@ -49,5 +47,3 @@ export const shareGroupDescribeResponse = message(
     }),
   },
 )
-export type ShareGroupDescribeResponse = Message<typeof shareGroupDescribeResponse>
-export type ShareGroupDescribeResponseDraft = Draft<typeof shareGroupDescribeResponse>

@@ -1,4 +1,4 @@
-import { array, type Draft, int16, int32, message, type Message, string, struct, structs, uuid } from '../schema.ts'
+import { array, int16, int32, message, string, struct, structs, uuid } from '../schema.ts'
 
 export const shareGroupHeartbeatRequest = message(
   'ShareGroupHeartbeatRequest',
@@ -12,8 +12,6 @@ export const shareGroupHeartbeatRequest = message(
     subscribedTopicNames: array('0+', 'string', { nullable: '0+', default: null }),
   },
 )
-export type ShareGroupHeartbeatRequest = Message<typeof shareGroupHeartbeatRequest>
-export type ShareGroupHeartbeatRequestDraft = Draft<typeof shareGroupHeartbeatRequest>
 
 const topicPartitions = {
   topicId: uuid('0+'),
@@ -40,5 +38,3 @@ export const shareGroupHeartbeatResponse = message(
     ),
   },
 )
-export type ShareGroupHeartbeatResponse = Message<typeof shareGroupHeartbeatResponse>
-export type ShareGroupHeartbeatResponseDraft = Draft<typeof shareGroupHeartbeatResponse>

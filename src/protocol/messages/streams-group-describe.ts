@@ -1,4 +1,4 @@
-import { array, bool, type Draft, int16, int32, int64, message, type Message, string, struct, structs, uint16 } from '../schema.ts'
+import { array, bool, int16, int32, int64, message, string, struct, structs, uint16 } from '../schema.ts'
 
 export const streamsGroupDescribeRequest = message(
   'StreamsGroupDescribeRequest',
@@ -9,8 +9,6 @@ export const streamsGroupDescribeRequest = message(
     includeAuthorizedOperations: bool('0+'),
   },
 )
-export type StreamsGroupDescribeRequest = Message<typeof streamsGroupDescribeRequest>
-export type StreamsGroupDescribeRequestDraft = Draft<typeof streamsGroupDescribeRequest>
 
 const keyValue = {
   key: string('0+'),
@@ -98,5 +96,3 @@ export const streamsGroupDescribeResponse = message(
     }),
   },
 )
-export type StreamsGroupDescribeResponse = Message<typeof streamsGroupDescribeResponse>
-export type StreamsGroupDescribeResponseDraft = Draft<typeof streamsGroupDescribeResponse>

@@ -1,4 +1,4 @@
-import { array, bool, type Draft, int16, int32, int64, int8, message, type Message, string, struct, structs, uint16 } from '../schema.ts'
+import { array, bool, int16, int32, int64, int8, message, string, struct, structs, uint16 } from '../schema.ts'
 
 const keyValue = {
   key: string('0+'),
@@ -71,8 +71,6 @@ export const streamsGroupHeartbeatRequest = message(
     shutdownApplication: bool('0+', { default: false }),
   },
 )
-export type StreamsGroupHeartbeatRequest = Message<typeof streamsGroupHeartbeatRequest>
-export type StreamsGroupHeartbeatRequestDraft = Draft<typeof streamsGroupHeartbeatRequest>
 
 const status = {
   statusCode: int8('0+'),
@@ -113,5 +111,3 @@ export const streamsGroupHeartbeatResponse = message(
     ),
   },
 )
-export type StreamsGroupHeartbeatResponse = Message<typeof streamsGroupHeartbeatResponse>
-export type StreamsGroupHeartbeatResponseDraft = Draft<typeof streamsGroupHeartbeatResponse>

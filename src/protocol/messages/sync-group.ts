@@ -1,4 +1,4 @@
-import { bytes, type Draft, int16, int32, message, type Message, string, structs } from '../schema.ts'
+import { bytes, int16, int32, message, string, structs } from '../schema.ts'
 
 export const syncGroupRequest = message(
   'SyncGroupRequest',
@@ -17,8 +17,6 @@ export const syncGroupRequest = message(
     }),
   },
 )
-export type SyncGroupRequest = Message<typeof syncGroupRequest>
-export type SyncGroupRequestDraft = Draft<typeof syncGroupRequest>
 
 export const syncGroupResponse = message(
   'SyncGroupResponse',
@@ -32,5 +30,3 @@ export const syncGroupResponse = message(
     assignment: bytes('0+'),
   },
 )
-export type SyncGroupResponse = Message<typeof syncGroupResponse>
-export type SyncGroupResponseDraft = Draft<typeof syncGroupResponse>

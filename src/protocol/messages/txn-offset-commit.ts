@@ -1,4 +1,4 @@
-import { type Draft, int16, int32, int64, message, type Message, string, structs } from '../schema.ts'
+import { int16, int32, int64, message, string, structs } from '../schema.ts'
 
 export const txnOffsetCommitRequest = message(
   'TxnOffsetCommitRequest',
@@ -23,8 +23,6 @@ export const txnOffsetCommitRequest = message(
     }),
   },
 )
-export type TxnOffsetCommitRequest = Message<typeof txnOffsetCommitRequest>
-export type TxnOffsetCommitRequestDraft = Draft<typeof txnOffsetCommitRequest>
 
 export const txnOffsetCommitResponse = message(
   'TxnOffsetCommitResponse',
@@ -41,5 +39,3 @@ export const txnOffsetCommitResponse = message(
     }),
   },
 )
-export type TxnOffsetCommitResponse = Message<typeof txnOffsetCommitResponse>
-export type TxnOffsetCommitResponseDraft = Draft<typeof txnOffsetCommitResponse>

@@ -1,4 +1,4 @@
-import { type Draft, int16, int32, message, type Message, string } from '../schema.ts'
+import { int16, int32, message, string } from '../schema.ts'
 
 export const unregisterBrokerRequest = message(
   'UnregisterBrokerRequest',
@@ -8,8 +8,6 @@ export const unregisterBrokerRequest = message(
     brokerId: int32('0+'),
   },
 )
-export type UnregisterBrokerRequest = Message<typeof unregisterBrokerRequest>
-export type UnregisterBrokerRequestDraft = Draft<typeof unregisterBrokerRequest>
 
 export const unregisterBrokerResponse = message(
   'UnregisterBrokerResponse',
@@ -21,5 +19,3 @@ export const unregisterBrokerResponse = message(
     errorMessage: string('0+', { nullable: '0+' }),
   },
 )
-export type UnregisterBrokerResponse = Message<typeof unregisterBrokerResponse>
-export type UnregisterBrokerResponseDraft = Draft<typeof unregisterBrokerResponse>

@@ -1,4 +1,4 @@
-import { bool, type Draft, int16, int32, int8, message, type Message, string, structs } from '../schema.ts'
+import { bool, int16, int32, int8, message, string, structs } from '../schema.ts'
 
 export const updateFeaturesRequest = message(
   'UpdateFeaturesRequest',
@@ -15,8 +15,6 @@ export const updateFeaturesRequest = message(
     validateOnly: bool('1+', { default: false }),
   },
 )
-export type UpdateFeaturesRequest = Message<typeof updateFeaturesRequest>
-export type UpdateFeaturesRequestDraft = Draft<typeof updateFeaturesRequest>
 
 export const updateFeaturesResponse = message(
   'UpdateFeaturesResponse',
@@ -37,5 +35,3 @@ export const updateFeaturesResponse = message(
     ),
   },
 )
-export type UpdateFeaturesResponse = Message<typeof updateFeaturesResponse>
-export type UpdateFeaturesResponseDraft = Draft<typeof updateFeaturesResponse>

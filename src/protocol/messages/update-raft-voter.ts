@@ -1,4 +1,4 @@
-import { type Draft, int16, int32, message, type Message, string, struct, structs, uint16, uuid } from '../schema.ts'
+import { int16, int32, message, string, struct, structs, uint16, uuid } from '../schema.ts'
 
 export const updateRaftVoterRequest = message(
   'UpdateRaftVoterRequest',
@@ -20,8 +20,6 @@ export const updateRaftVoterRequest = message(
     }),
   },
 )
-export type UpdateRaftVoterRequest = Message<typeof updateRaftVoterRequest>
-export type UpdateRaftVoterRequestDraft = Draft<typeof updateRaftVoterRequest>
 
 export const updateRaftVoterResponse = message(
   'UpdateRaftVoterResponse',
@@ -42,5 +40,3 @@ export const updateRaftVoterResponse = message(
     ),
   },
 )
-export type UpdateRaftVoterResponse = Message<typeof updateRaftVoterResponse>
-export type UpdateRaftVoterResponseDraft = Draft<typeof updateRaftVoterResponse>

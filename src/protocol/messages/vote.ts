@@ -1,4 +1,4 @@
-import { bool, type Draft, int16, int32, int64, message, type Message, string, structs, uint16, uuid } from '../schema.ts'
+import { bool, int16, int32, int64, message, string, structs, uint16, uuid } from '../schema.ts'
 
 export const voteRequest = message(
   'VoteRequest',
@@ -22,8 +22,6 @@ export const voteRequest = message(
     }),
   },
 )
-export type VoteRequest = Message<typeof voteRequest>
-export type VoteRequestDraft = Draft<typeof voteRequest>
 
 export const voteResponse = message(
   'VoteResponse',
@@ -52,5 +50,3 @@ export const voteResponse = message(
     ),
   },
 )
-export type VoteResponse = Message<typeof voteResponse>
-export type VoteResponseDraft = Draft<typeof voteResponse>

@@ -1,4 +1,4 @@
-import { type Draft, int16, int32, int64, int8, message, type Message, string, structs, uuid } from '../schema.ts'
+import { int16, int32, int64, int8, message, string, structs, uuid } from '../schema.ts'
 
 export const writeShareGroupStateRequest = message(
   'WriteShareGroupStateRequest',
@@ -24,8 +24,6 @@ export const writeShareGroupStateRequest = message(
     }),
   },
 )
-export type WriteShareGroupStateRequest = Message<typeof writeShareGroupStateRequest>
-export type WriteShareGroupStateRequestDraft = Draft<typeof writeShareGroupStateRequest>
 
 export const writeShareGroupStateResponse = message(
   'WriteShareGroupStateResponse',
@@ -42,5 +40,3 @@ export const writeShareGroupStateResponse = message(
     }),
   },
 )
-export type WriteShareGroupStateResponse = Message<typeof writeShareGroupStateResponse>
-export type WriteShareGroupStateResponseDraft = Draft<typeof writeShareGroupStateResponse>

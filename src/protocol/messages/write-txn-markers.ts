@@ -19,7 +19,6 @@ export const writeTxnMarkersRequest = message(
   },
 )
 export type WriteTxnMarkersRequest = Message<typeof writeTxnMarkersRequest>
-export type WriteTxnMarkersRequestDraft = Draft<typeof writeTxnMarkersRequest>
 
 export const writeTxnMarkersResponse = message(
   'WriteTxnMarkersResponse',

@@ -2,9 +2,9 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { accessOf } from '../../../network/server/authorization/access.ts'
 import type { Handler, RequestContext } from '../../../network/server/handlers.ts'
 import { operationsOmitted } from '../topic-entries.ts'
+import { hasConsumerProtocol } from './enabled-protocols.ts'
 import { groupCommand, isGroupId } from './group-command.ts'
 import { byPartition } from './by-partition.ts'
-import { hasConsumerProtocol } from './consumer-protocol.ts'
 import type { GroupHandlersContext } from './context.ts'
 
 /** ConsumerGroupDescribe (69), versions 0–1: groups of the consumer protocol (KIP-848). */

@@ -1,12 +1,13 @@
-import type { Handlers } from '../../../network/server/handlers.ts'
+import type { Handler, Handlers } from '../../../network/server/handlers.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
 import type { AutoTopicCreator } from '../auto-topics.ts'
+import { byPartition } from './by-partition.ts'
 import { consumerGroupDescribeHandler } from './consumer-group-describe.ts'
-import { consumerGroupHeartbeatHandler } from './consumer-group-heartbeat.ts'
 import type { GroupHandlersContext } from './context.ts'
-import { deleteGroupsHandler } from './delete-groups.ts'
 import { describeGroupsHandler } from './describe-groups.ts'
+import { hasConsumerProtocol } from './enabled-protocols.ts'
 import { findCoordinatorHandler } from './find-coordinator.ts'
-import { heartbeatHandler } from './heartbeat.ts'
+import { groupCommand, isGroupId } from './group-command.ts'
 import { joinGroupHandler } from './join-group.ts'
 import { leaveGroupHandler } from './leave-group.ts'
 import { listGroupsHandler } from './list-groups.ts'
@@ -48,4 +49,37 @@ export function groupHandlers(context: GroupHandlersContext, topicCreator: AutoT
     offsetFetch: offsetFetchHandler(context),
     offsetDelete: offsetDeleteHandler(context),
   } satisfies Handlers
+}
+
+/**
+ * Heartbeat (12), versions 0–4. A heartbeat succeeds while the coordinator is loading, because sessions restart after the load
+ * (GroupCoordinatorService.heartbeat).
+ */
+function heartbeatHandler(broker: GroupHandlersContext): Handler<'heartbeat'> {
+  return async (request, context) => {
+    if (!isGroupId(request.groupId)) return { errorCode: ErrorCode.INVALID_GROUP_ID }
+    const response = await broker.groups.submit(request.groupId, groupCommand('heartbeat', request, context))
+    return response.errorCode === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS ? { ...response, errorCode: ErrorCode.NONE } : response
+  }
+}
+
+/** ConsumerGroupHeartbeat (68), versions 0–1: the single membership API of the consumer protocol (KIP-848). */
+function consumerGroupHeartbeatHandler(broker: GroupHandlersContext): Handler<'consumerGroupHeartbeat'> {
+  return async (request, context) => {
+    if (!hasConsumerProtocol(broker)) {
+      return { errorCode: ErrorCode.UNSUPPORTED_VERSION, memberEpoch: 0, heartbeatIntervalMs: 0 }
+    }
+    return await broker.groups.submit(request.groupId, groupCommand('consumerGroupHeartbeat', request, context))
+  }
+}
+
+/** DeleteGroups (42), versions 0–2. A duplicate group id gets one result. */
+function deleteGroupsHandler(broker: GroupHandlersContext): Handler<'deleteGroups'> {
+  return async (request, context) => {
+    const results = await byPartition(broker.groups, [...new Set(request.groupsNames)], async (first, groupsNames) => {
+      const response = await broker.groups.submit(first, groupCommand('deleteGroups', { groupsNames }, context))
+      return response.results
+    })
+    return { results }
+  }
 }

@@ -5,8 +5,8 @@ import { type Access, accessOf } from '../../../network/server/authorization/acc
 import type { Handler } from '../../../network/server/handlers.ts'
 import { byPartition } from './by-partition.ts'
 import type { GroupHandlersContext } from './context.ts'
+import { hasStreamsProtocol } from './enabled-protocols.ts'
 import { groupCommand, isGroupId } from './group-command.ts'
-import { hasStreamsProtocol } from './streams-protocol.ts'
 import { topologyTopics } from './streams-topics.ts'
 
 /** StreamsGroupDescribe (89), version 0. A group fails if the sender may not describe one of its topology's topics. */

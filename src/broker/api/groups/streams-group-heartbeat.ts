@@ -4,8 +4,8 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { accessOf } from '../../../network/server/authorization/access.ts'
 import type { Handler } from '../../../network/server/handlers.ts'
 import type { GroupHandlersContext } from './context.ts'
+import { hasStreamsProtocol } from './enabled-protocols.ts'
 import { groupCommand } from './group-command.ts'
-import { hasStreamsProtocol } from './streams-protocol.ts'
 import { StreamsTopicCreator, topicNamesProblem, topologyTopics } from './streams-topics.ts'
 
 /**

@@ -9,7 +9,7 @@ export interface PartitionKey {
 }
 
 /** A set of partitions, grouped by topic so that each topic id is stored once. */
-export class PartitionSet {
+class PartitionSet {
   private readonly byTopic = new Map<Uuid, Set<number>>()
   private count = 0
 
