@@ -29,15 +29,21 @@ export async function listUsers(client: AdminClient, user: string | null = null)
 }
 
 /** Creates or replaces a credential. The password is salted here, and is not sent. */
-export async function setPassword(client: AdminClient, { user, mechanism, iterations }: UserCredential, password: string): Promise<void> {
+export async function setPassword(client: AdminClient, credential: UserCredential, password: string): Promise<void> {
+  const { user, mechanism, iterations } = credential
   if (password === '') throw new AdminError('INVALID_ARGUMENT', 'The password is empty.')
   if (!(iterations >= iterationsMin && iterations <= iterationsMax))
     throw new AdminError('INVALID_ARGUMENT', `The number of iterations must be from ${iterationsMin} to ${iterationsMax}.`)
+  await alter(client, passwordRequest(client, credential, password), `set the password of user ${user}`)
+  await awaitCredential(client, user, mechanism, true)
+}
+
+export function passwordRequest(client: AdminClient, credential: UserCredential, password: string): AlterUserScramCredentialsRequestDraft {
+  const { user, mechanism, iterations } = credential
   const salt = Buffer.from(client.ports.entropy.uuid())
   const saltedPassword = saltPassword(mechanism, password, salt, iterations)
   const upsertions = [{ name: user, mechanism: scramMechanismTypes[mechanism], iterations, salt, saltedPassword }]
-  await alter(client, { deletions: [], upsertions }, `set the password of user ${user}`)
-  await awaitCredential(client, user, mechanism, true)
+  return { deletions: [], upsertions }
 }
 
 /** Open connections of the user stay open, and its ACLs remain. */

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import type { Log } from '../base/ports.ts'
-import { ClusterClient } from '../network/client/cluster-client.ts'
+import { BatchClient } from '../sim/batch-client.ts'
 import { systemPorts } from './system/ports.ts'
 import { loadServerConfig } from './server-properties.ts'
 import { formatStorage } from './storage-format.ts'
@@ -65,7 +65,7 @@ function start(t: TestContext, path: string) {
 
 /** Creates a topic, produces records and reads them back over the network. */
 async function useCluster(t: TestContext, port: number): Promise<void> {
-  const client = new ClusterClient(systemPorts(silentLog), { bootstrap: [{ host: '127.0.0.1', port }], clientId: 'test' })
+  const client = new BatchClient(systemPorts(silentLog), { bootstrap: [{ host: '127.0.0.1', port }], clientId: 'test' })
   t.after(() => client.close())
   const options = { timeoutMs: 10_000 }
   await client.createTopics(

@@ -6,7 +6,7 @@ import { SimulatedProcess } from '../base/simulated-process.ts'
 import type { Millis, NodeId, Offset } from '../base/units.ts'
 import { BrokerNode } from '../broker/broker-node.ts'
 import type { LongAppendOptions } from '../broker/api/produce/long-appends.ts'
-import { ClusterClient } from '../network/client/cluster-client.ts'
+import { BatchClient } from './batch-client.ts'
 import type { Endpoint } from '../network/client/connections.ts'
 import { Peer } from '../network/client/peer.ts'
 import { configRules } from '../config/config-rules.ts'
@@ -325,8 +325,8 @@ export class ClusterWorld {
     return { clock: this.clock, network: this.network.from(place), entropy: this.entropy() }
   }
 
-  client(clientId = 'client', place: Place = ''): ClusterClient {
-    return new ClusterClient(this.clientPorts(place), { bootstrap: [...this.nodes.keys()].map((id) => this.endpoint(id)), clientId })
+  client(clientId = 'client', place: Place = ''): BatchClient {
+    return new BatchClient(this.clientPorts(place), { bootstrap: [...this.nodes.keys()].map((id) => this.endpoint(id)), clientId })
   }
 
   /** A raw connection to one broker. */

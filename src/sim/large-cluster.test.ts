@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Connection } from '../base/ports.ts'
 import { type Millis, type NodeId, partitionName, type TopicPartition } from '../base/units.ts'
-import type { ClusterClient } from '../network/client/cluster-client.ts'
+import type { BatchClient } from './batch-client.ts'
 import type { PartitionImage } from '../metadata/partition-image.ts'
 import { apiByKey } from '../protocol/apis.ts'
 import { CorruptionTracker } from './campaign/corruption-tracker.ts'
@@ -54,7 +54,7 @@ class ControllerRequests {
 class LargeCluster {
   readonly world = new ClusterWorld(brokerCount, 1, { 'min.insync.replicas': '2' }, { quorum: 'kraft', controllers: controllerCount })
   readonly requests = new ControllerRequests(this.world)
-  readonly client: ClusterClient = this.world.client()
+  readonly client: BatchClient = this.world.client()
   private readonly replicas = new ReplicaChecker(this.world, new CorruptionTracker(this.world))
   private readonly quorum = new QuorumChecker(this.world)
   /** The values written to each partition, in order. The producer is idempotent and retries until each is acknowledged. */

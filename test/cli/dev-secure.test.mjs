@@ -6,7 +6,8 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
 import kafkajs from 'kafkajs'
-import { ClusterClient } from '../../dist/network/client/cluster-client.js'
+import { setPassword } from '../../dist/admin/users.js'
+import { AdminClient } from '../../dist/network/client/admin-client.js'
 import { interBrokerSecurity } from '../../dist/config/client-security.js'
 import { loadServerConfig } from '../../dist/node/server-properties.js'
 import { systemPorts } from '../../dist/node/system/ports.js'
@@ -50,13 +51,12 @@ test('--secure can be turned on and off, and its client settings survive restart
       const as = (/** @type {string} */ login) => apiOf(url, { Authorization: `Basic ${Buffer.from(login).toString('base64')}` })
       assert.equal((await as(`admin:${password}`).request('POST', '/dev/nodes/2/kill?dryRun=true', {})).status, 200)
       assert.equal((await apiOf(url).request('POST', '/dev/nodes/2/kill', {})).status, 401)
-      const client = new ClusterClient(systemPorts({ write: () => {} }), {
+      const client = new AdminClient(systemPorts({ write: () => {} }), {
         bootstrap: [{ host: '127.0.0.1', port }],
-        clientId: 'test',
+        timeoutMs: 30_000,
         security: interBrokerSecurity(loadServerConfig(join(data, 'node-1', 'server.properties'), [], { write: () => {} })),
       })
-      await client.setScramPassword('guest', 'SCRAM-SHA-256', 'guest-secret', { timeoutMs: 30_000 })
-      await client.waitForScramUser('guest', { timeoutMs: 30_000 }).finally(() => client.close())
+      await setPassword(client, { user: 'guest', mechanism: 'SCRAM-SHA-256', iterations: 4096 }, 'guest-secret').finally(client.close)
       assert.equal((await as('guest:guest-secret').request('GET', '/dev/cluster')).status, 403)
       for (const path of ['/dev/nodes/2/kill', '/dev/load/start'])
         assert.equal((await as('guest:guest-secret').request('POST', path, {})).status, 403)

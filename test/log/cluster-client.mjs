@@ -5,11 +5,11 @@ import { dist } from '../rig/build.mjs'
 
 const load = (/** @type {string} */ path) => import(pathToFileURL(join(dist, path)).href)
 
-const { ClusterClient } = await load('network/client/cluster-client.js')
+const { BatchClient } = await load('sim/batch-client.js')
 const { systemPorts } = await load('node/system/ports.js')
 
 /** A client that retries until the caller's timeout, and produces idempotently with acks=all. @param {readonly { port: number }[]} nodes */
 export function clusterClient(nodes, clientId = 'producers') {
   const bootstrap = nodes.map(({ port }) => ({ host: '127.0.0.1', port }))
-  return new ClusterClient(systemPorts({ write: () => {} }), { bootstrap, clientId })
+  return new BatchClient(systemPorts({ write: () => {} }), { bootstrap, clientId })
 }

@@ -6,7 +6,7 @@ import { readTimeline } from '../../admin/history/timeline.ts'
 import { Producer } from '../../network/client/records/producer.ts'
 import { readRecords } from '../../admin/records/read-records.ts'
 import type { NodeId } from '../../base/units.ts'
-import { ClusterClient } from '../../network/client/cluster-client.ts'
+import { BatchClient } from '../../sim/batch-client.ts'
 import { type Api, apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ask, batchOf, createTopic, fetchOver, fetchRaw, produceOver, produceRaw, requestMs, textsOf } from '../../sim/cluster-requests.ts'
@@ -79,7 +79,7 @@ test('an isolated broker refers new clients to the others, shows its own view to
   const { brokers, topics } = await ask(world, victim, apis.metadata, { topics: [{ name: 't' }, { name: 'new' }] })
   assert.deepEqual(new Set(brokers.map((it) => it.nodeId)), new Set(others))
   assert.deepEqual([topics[0]?.partitions[at.partition]?.leaderId, topics[1]?.errorCode], [-1, ErrorCode.LEADER_NOT_AVAILABLE])
-  const client = new ClusterClient(world.clientPorts(), { bootstrap: [world.endpoint(victim)], clientId: 'new' })
+  const client = new BatchClient(world.clientPorts(), { bootstrap: [world.endpoint(victim)], clientId: 'new' })
   await world.run(client.metadata(['t'], limit))
   assert.equal(await world.run(client.produce(at, [{ value: Buffer.from('b') }], limit)), 1)
   const own = await world.run(world.peer(victim, 'odradek-admin').requestNegotiated(apis.metadata, { topics: null }, limit))

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ClusterClient } from '../../network/client/cluster-client.ts'
+import { BatchClient } from '../../sim/batch-client.ts'
 import { interBrokerSecurity } from '../../config/client-security.ts'
 import { requestMs, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld, type ClusterWorldOptions, type LogLine } from '../../sim/cluster-world.ts'
@@ -28,7 +28,7 @@ async function start(properties: Readonly<Record<string, string>>, options: Clus
   const world = new ClusterWorld(3, 1, properties, { ...options, onLine: (line) => void lines.push(line) })
   await world.startAll()
   const bootstrap = [1, 2, 3].map((id) => world.endpoint(id))
-  const client = new ClusterClient(world.clientPorts(), {
+  const client = new BatchClient(world.clientPorts(), {
     bootstrap,
     clientId: 'test',
     security: interBrokerSecurity(world.node(1).config),

@@ -1,5 +1,10 @@
 // The part of `odradek dev --secure` that talks to the nodes. It is imported lazily.
-import { ClusterClient } from '../../network/client/cluster-client.ts'
+import { setPassword } from '../../admin/users.ts'
+import { AdminClient, isTransient } from '../../network/client/admin-client.ts'
+import { check } from '../../network/client/admin-error.ts'
+import { iterationsMin } from '../../network/security/sasl/scram-keys.ts'
+import { apis } from '../../protocol/apis.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
 import { type ClientSecurity, interBrokerSecurity, plaintext } from '../../config/client-security.ts'
 import { adminUser, clientMechanism } from '../../node/generated-security.ts'
 import { loadServerConfig } from '../../node/server-properties.ts'
@@ -21,10 +26,18 @@ export function securityOf(layout: Layout): ClientSecurity {
 /** Creates the user of the client files, or restores its password. Resolves when every node knows the user. */
 export async function createAdminUser(layout: Layout, { secrets }: SecureFiles): Promise<void> {
   const bootstrap = layout.nodes.map(({ port }) => ({ host: '127.0.0.1', port }))
-  const client = new ClusterClient(systemPorts(silentLog), { bootstrap, clientId: 'odradek-dev', security: securityOf(layout) })
+  const client = new AdminClient(systemPorts(silentLog), { bootstrap, clientId: 'odradek-dev', security: securityOf(layout), timeoutMs })
   try {
-    await client.setScramPassword(adminUser, clientMechanism, secrets.adminPassword, { timeoutMs })
-    await client.waitForScramUser(adminUser, { timeoutMs })
+    await setPassword(client, { user: adminUser, mechanism: clientMechanism, iterations: iterationsMin }, secrets.adminPassword)
+    // `setPassword` gives up on a slow node.
+    for (const node of bootstrap) {
+      const describe = async (): Promise<number> => {
+        const { errorCode, results } = await client.toEndpoint(node, apis.describeUserScramCredentials, { users: [{ name: adminUser }] })
+        return results[0]?.errorCode ?? errorCode
+      }
+      const errorCode = await client.retrying({}, describe, (code) => code === ErrorCode.RESOURCE_NOT_FOUND || isTransient(code))
+      check(errorCode, `find user ${adminUser} on port ${node.port}`)
+    }
   } finally {
     client.close()
   }

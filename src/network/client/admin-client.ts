@@ -25,6 +25,8 @@ export interface AdminClientOptions {
   readonly clientId?: string
   /** The time for one request, including its retries. */
   readonly timeoutMs: Millis
+  /** A fixed pause between attempts, instead of one that doubles. */
+  readonly retryBackoffMs?: Millis
   /** Aborting closes the client. */
   readonly signal?: AbortSignal
 }
@@ -44,6 +46,9 @@ export interface SendOptions<Response> extends RetryOptions {
   readonly errorCodes?: (response: Response) => readonly number[]
 }
 
+/** A string is a group id. */
+type CoordinatorKey = string | { readonly transactionalId: string }
+
 export interface PartitionResult extends TopicPartition {
   readonly errorCode: number
 }
@@ -57,6 +62,8 @@ const retryBackoff: Backoff = { firstMs: 25, maxMs: 500 }
 /** A broker gets this share of a timeout, so that its own timeout error arrives before the client gives up. */
 const brokerTimeoutShare = 0.9
 const controllerEndpointType = 2
+const groupKeyType = 0
+const transactionKeyType = 1
 /** FindCoordinator takes several keys from this version on. */
 const batchedLookupVersion = 4
 
@@ -203,13 +210,13 @@ export class AdminClient {
 
   /** Pass `errorCodes`, so that the request follows a coordinator that has moved. */
   toCoordinator<Req extends Schema, Res extends Schema>(
-    groupId: string,
+    key: CoordinatorKey,
     api: Api<Req, Res>,
     body: RequestBody<Req>,
     options: SendOptions<Message<Res>> = {},
   ): Promise<Message<Res>> {
     return this.exchange(options, async (timeoutMs) =>
-      this.send(await this.findCoordinator(groupId, timeoutMs), api, body, { ...options, timeoutMs }),
+      this.send(await this.findCoordinator(key, timeoutMs), api, body, { ...options, timeoutMs }),
     )
   }
 
@@ -271,7 +278,7 @@ export class AdminClient {
     const { clock } = this.ports
     const deadline = clock.mono() + (options.timeoutMs ?? this.options.timeoutMs)
     for (let count = 0; ; count += 1) {
-      const delayMs = backoffMs(retryBackoff, count)
+      const delayMs = this.options.retryBackoffMs ?? backoffMs(retryBackoff, count)
       // The next attempt needs time too, or its timeout would hide the real error.
       const isLast = (): boolean => options.retry === false || clock.mono() + 2 * delayMs >= deadline
       try {
@@ -308,7 +315,12 @@ export class AdminClient {
     } catch (error) {
       if (!(error instanceof PeerError)) throw error
       const known = [...this.brokers.values(), ...this.options.bootstrap]
-      if (this.preferred === endpoint) this.preferred = known[this.failovers++ % known.length] ?? first
+      if (this.preferred === endpoint) {
+        // Another attempt on a hung node would cost a second timeout.
+        const isFailed = (it: Endpoint | undefined): boolean => it?.host === endpoint.host && it.port === endpoint.port
+        if (isFailed(known[this.failovers % known.length])) this.failovers += 1
+        this.preferred = known[this.failovers++ % known.length] ?? first
+      }
       throw requestError(error, endpoint)
     }
   }
@@ -381,11 +393,12 @@ export class AdminClient {
     return active
   }
 
-  private async findCoordinator(groupId: string, timeoutMs: Millis): Promise<Endpoint> {
-    const action = `find the coordinator of group ${groupId}`
+  private async findCoordinator(wanted: CoordinatorKey, timeoutMs: Millis): Promise<Endpoint> {
+    const [keyType, key] = typeof wanted === 'string' ? [groupKeyType, wanted] : [transactionKeyType, wanted.transactionalId]
+    const action = `find the coordinator of ${keyType === groupKeyType ? 'group' : 'transactional id'} ${key}`
     const response = await this.toAny(
       apis.findCoordinator,
-      (version) => (version >= batchedLookupVersion ? { coordinatorKeys: [groupId] } : { key: groupId }),
+      (version) => (version >= batchedLookupVersion ? { keyType, coordinatorKeys: [key] } : { keyType, key }),
       { timeoutMs, errorCodes: (it) => [it.errorCode, ...it.coordinators.map(({ errorCode }) => errorCode)] },
     )
     const found = response.coordinators[0] ?? response

@@ -1,4 +1,4 @@
-import { ErrorCode, errorName, type ErrorName } from '../../protocol/errors.ts'
+import { ErrorCode, errorName, type ErrorName, isRetriable } from '../../protocol/errors.ts'
 
 /** Kafka's error name if a broker returned the error; otherwise a cause on the client's side. */
 export type AdminErrorCode =
@@ -24,6 +24,14 @@ export class AdminError extends Error {
 
 export function hasCode(error: unknown, ...codes: readonly AdminErrorCode[]): error is AdminError {
   return error instanceof AdminError && codes.includes(error.code)
+}
+
+/** Whether a later attempt may succeed, as for a producer or consumer. */
+export function isRetriableError(error: unknown): error is AdminError {
+  if (!(error instanceof AdminError)) return false
+  const { code } = error
+  if (code === 'UNREACHABLE' || code === 'WRONG_PROTOCOL' || code === 'BROKER_NOT_AVAILABLE') return true
+  return code !== 'AUTHENTICATION_FAILED' && code !== 'INVALID_ARGUMENT' && code !== 'CANCELLED' && isRetriable(ErrorCode[code])
 }
 
 const explanations: Partial<Record<ErrorName, string>> = {

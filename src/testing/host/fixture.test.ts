@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { NodeId } from '../../base/units.ts'
-import { ClusterClient } from '../../network/client/cluster-client.ts'
+import { BatchClient } from '../../sim/batch-client.ts'
 import { Peer } from '../../network/client/peer.ts'
 import type { PartitionImage } from '../../metadata/partition-image.ts'
 import { ClusterHost, type HostOptions } from './cluster-host.ts'
@@ -23,7 +23,7 @@ export async function startFixture(t: TestContext, options: HostOptions) {
   const host = await ClusterHost.start(options)
   const failures: Error[] = []
   host.onFailure(({ error }) => failures.push(error))
-  const client = new ClusterClient(host.clientPorts, {
+  const client = new BatchClient(host.clientPorts, {
     bootstrap: host.brokerIds.map((id) => host.address(id)),
     clientId: 'test',
     retryBackoffMs: 5,

@@ -1,11 +1,17 @@
+import { passwordRequest } from '../../admin/users.ts'
 import { sleep } from '../../base/time-slices.ts'
 import type { Millis, Offset, TopicPartition } from '../../base/units.ts'
-import { ApiError, ClusterClient, isRetriableError } from '../../network/client/cluster-client.ts'
-import type { RequestOptions } from '../../network/client/peer.ts'
+import { AdminClient, type RetryOptions } from '../../network/client/admin-client.ts'
+import { AdminError, check, isRetriableError, onlyResult } from '../../network/client/admin-error.ts'
 import { printable } from '../../config/look-alikes.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
+import { Fetcher } from '../../network/client/records/fetcher.ts'
+import { resolvePosition } from '../../network/client/records/positions.ts'
+import type { ConsumedRecord } from '../../network/client/records/topic-record.ts'
+import { iterationsMin } from '../../network/security/sasl/scram-keys.ts'
 import { clientMechanism } from '../../node/generated-security.ts'
-import type { DecodedRecord } from '../../protocol/records/records.ts'
+import { apis } from '../../protocol/apis.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
 import { scramMechanismTypes } from '../../network/security/sasl/scram-credential.ts'
 import { ClusterError } from '../cluster-error.ts'
 import type { ClusterHost } from '../host/cluster-host.ts'
@@ -22,16 +28,23 @@ const retryBackoffMs: Millis = 2
 const requestMsMin: Millis = 1_000
 /** The longest wait for the records of a producer without acks=all to reach the followers. */
 const replicationMsMax: Millis = 1_000
-const earliestTimestamp = -2
-const latestTimestamp = -1
+/** After this time, a request is repeated with the brokers that are reachable then. */
+const requestMsMax: Millis = 5_000
+/** Version 10 identifies topics only by id. */
+const offsetFetchByNameMax = 9
+/** A test may read any batch that a broker accepts. */
+const decompressedBytesMax = 2 ** 31 - 1
 /** In a CreateTopics request, selects the server's default. */
 const serverDefault = -1
 
-/** The requests of one call, over the Kafka protocol. Each attempt goes to brokers that are reachable at that time. */
+/**
+ * The requests of one call, over the Kafka protocol. Each attempt goes to brokers that are reachable at that time. The operations of
+ * `admin/` would also wait for paused brokers.
+ */
 export class ClusterAdmin {
   private readonly host: ClusterHost
   private readonly deadline: Deadline
-  private connection: { readonly brokers: string; readonly client: ClusterClient } | null = null
+  private connection: { readonly brokers: string; readonly client: AdminClient } | null = null
 
   constructor(host: ClusterHost, deadline: Deadline) {
     this.host = host
@@ -39,32 +52,39 @@ export class ClusterAdmin {
   }
 
   async createTopic({ name, partitions = serverDefault, replicationFactor = serverDefault, config = {} }: NamedTopic): Promise<void> {
-    const configs = new Map(Object.entries(config).map(([key, value]) => [key, String(value)]))
+    const configs = Object.entries(config).map(([key, value]) => ({ name: key, value: String(value) }))
+    const topics = [{ name, numPartitions: partitions, replicationFactor, assignments: [], configs }]
+    let attempts = 0
+    const create: Send<void> = async (client, options) => {
+      attempts += 1
+      const response = await client.toAny(apis.createTopics, { topics, timeoutMs: options.timeoutMs }, options)
+      for (const { errorCode, errorMessage } of response.topics) check(errorCode, `create topic ${name}`, errorMessage)
+    }
     const exists = (): boolean => this.host.image().topics.byName(name) !== undefined
     const alreadyExists = new ClusterError('TOPIC_ALREADY_EXISTS', `Topic ${JSON.stringify(name)} already exists.`)
     if (exists()) throw alreadyExists
     try {
-      // An attempt that timed out may have created the topic.
-      await this.deadline.until(() =>
-        exists()
-          ? undefined
-          : this.attempt((client, options) => client.createTopics([{ name, partitions, replicationFactor, configs }], options)),
-      )
+      await this.deadline.until(() => (exists() ? undefined : this.attempt(create)))
     } catch (error) {
-      if (!(error instanceof ApiError)) throw error
-      if (error.error === 'TOPIC_ALREADY_EXISTS') throw alreadyExists
-      throw refusal(error.error === 'INVALID_REPLICATION_FACTOR' ? 'INVALID_STATE' : 'INVALID_ARGUMENT', error)
+      if (!(error instanceof AdminError)) throw error
+      // An attempt that timed out may have created the topic.
+      if (error.code === 'TOPIC_ALREADY_EXISTS' && attempts > 1) return
+      if (error.code === 'TOPIC_ALREADY_EXISTS') throw alreadyExists
+      throw refusal(error.code === 'INVALID_REPLICATION_FACTOR' ? 'INVALID_STATE' : 'INVALID_ARGUMENT', error)
     }
   }
 
   /** Resolves when all reachable brokers have the new credential. */
   async setPassword(username: string, password: string): Promise<void> {
+    const alter: Send<void> = async (client, options) => {
+      const body = passwordRequest(client, { user: username, mechanism: clientMechanism, iterations: iterationsMin }, password)
+      const { results } = await client.toAny(apis.alterUserScramCredentials, body, options)
+      for (const { errorCode, errorMessage } of results) check(errorCode, `set the password of user ${username}`, errorMessage)
+    }
     try {
-      await this.deadline.until(() =>
-        this.attempt((client, options) => client.setScramPassword(username, clientMechanism, password, options)),
-      )
+      await this.deadline.until(() => this.attempt(alter))
     } catch (error) {
-      throw error instanceof ApiError ? refusal('INVALID_ARGUMENT', error) : error
+      throw error instanceof AdminError ? refusal('INVALID_ARGUMENT', error) : error
     }
     const saltOn = (image: ClusterImage | null) =>
       image?.security.scramCredential(username, scramMechanismTypes[clientMechanism])?.salt.toString('hex')
@@ -76,36 +96,41 @@ export class ClusterAdmin {
     })
   }
 
-  committedOffset(group: string, at: TopicPartition): Promise<Offset | Pending> {
-    return this.attempt((client, options) => client.committedOffset(group, at, options)).catch(rethrowRefusal)
+  /** -1 if the group has none. Like any FindCoordinator request, it may create `__consumer_offsets`. */
+  committedOffset(groupId: string, at: TopicPartition): Promise<Offset | Pending> {
+    const action = `fetch the offsets of group ${groupId}`
+    const body = { groups: [{ groupId, topics: [{ name: at.topic, partitionIndexes: [at.partition] }] }] }
+    return this.attempt(async (client, options) => {
+      const { groups } = await client.toCoordinator(groupId, apis.offsetFetch, body, { ...options, versionMax: offsetFetchByNameMax })
+      const group = onlyResult(groups, action)
+      check(group.errorCode, action)
+      const { errorCode, committedOffset } = onlyResult(onlyResult(group.topics, action).partitions, action)
+      check(errorCode, action)
+      return committedOffset
+    }).catch(rethrowRefusal)
   }
 
-  transactionState(transactionalId: string): Promise<string | null | Pending> {
-    return this.attempt((client, options) => client.transactionState(transactionalId, options)).catch(rethrowRefusal)
+  /** Succeeds once the id's coordinator has loaded. It may create `__transaction_state`. */
+  loadTransactions(transactionalId: string): Promise<void | Pending> {
+    const body = { transactionalIds: [transactionalId] }
+    return this.attempt(async (client, options) => {
+      const { transactionStates } = await client.toCoordinator({ transactionalId }, apis.describeTransactions, body, options)
+      for (const { errorCode } of transactionStates)
+        if (errorCode !== ErrorCode.TRANSACTIONAL_ID_NOT_FOUND) check(errorCode, `describe transactional id ${transactionalId}`)
+    }).catch(rethrowRefusal)
   }
 
   /** Reads up to the high watermark or last stable offset at the time of the call, so it ends even while producers continue. */
   async records(at: TopicPartition, readCommitted: boolean): Promise<TopicRecord[]> {
     const records: TopicRecord[] = []
     await this.awaitReplication(at)
-    const end = await this.fromLeader(at, (client, options) => client.listOffset(at, latestTimestamp, { ...options, readCommitted }))
-    for (let offset = 0; offset < end;) {
-      offset = await this.fromLeader(at, async (client, options) => {
-        try {
-          const fetched = await client.fetch(at, offset, { ...options, readCommitted, maxWaitMs: 0 })
-          for (const record of fetched.records) if (record.offset < end) records.push(toTopicRecord(at, record))
-          // An empty response means that compaction has removed the rest, unless a new leader's high watermark is still behind.
-          if (fetched.nextOffset > offset) return fetched.nextOffset
-          const [name, limit] = readCommitted ? ['last stable offset', fetched.lastStableOffset] : ['high watermark', fetched.highWatermark]
-          return limit >= end ? end : new Pending(`the ${name} is ${limit} instead of ${end}`)
-        } catch (error) {
-          if (!(error instanceof ApiError && error.error === 'OFFSET_OUT_OF_RANGE')) throw error
-          const start = await client.listOffset(at, earliestTimestamp, options)
-          // Otherwise an unclean election has truncated the log.
-          return start > offset ? start : end
-        }
-      })
-    }
+    const ranges = await this.fromLeader(at, (client) => resolvePosition(client, [at], { type: 'start' }, { readCommitted }))
+    await this.fromLeader(at, async (client) => {
+      const last = records.at(-1)
+      const unread = last === undefined ? ranges : ranges.map((it) => ({ ...it, offset: last.offset + 1 }))
+      for await (const page of new Fetcher(client, unread, { toEnd: true, readCommitted, decompressedBytesMax }).pages())
+        records.push(...page.records.map(toTopicRecord))
+    })
     return records
   }
 
@@ -130,7 +155,7 @@ export class ClusterAdmin {
     while (isReplicating() && clock.mono() < limit) await sleep(clock, retryBackoffMs)
   }
 
-  private fromLeader<T>(at: TopicPartition, send: Send<T | Pending>): Promise<T> {
+  private fromLeader<T>(at: TopicPartition, send: Send<T>): Promise<T> {
     return this.deadline.until(() => {
       const leader = new ClusterView(this.host).servingLeader(at)
       return leader instanceof Pending ? leader : this.attempt(send).catch(rethrowRefusal)
@@ -145,41 +170,42 @@ export class ClusterAdmin {
     const bootstrap = reachable.map((id) => this.host.address(id))
     this.connection ??= {
       brokers: reachable.join(),
-      client: new ClusterClient(this.host.clientPorts, {
+      client: new AdminClient(this.host.clientPorts, {
         bootstrap,
         clientId: internalClientId,
+        timeoutMs: requestMsMax,
         retryBackoffMs,
         security: this.host.clientSecurity,
       }),
     }
     try {
-      return await send(this.connection.client, { timeoutMs: Math.max(requestMsMin, this.deadline.remainingMs) })
+      const timeoutMs = Math.ceil(Math.min(requestMsMax, Math.max(requestMsMin, this.deadline.remainingMs)))
+      return await send(this.connection.client, { timeoutMs, retry: false })
     } catch (error) {
-      if (!(error instanceof Error && isRetriableError(error))) throw error
-      return new Pending([error.message, ...view.faults()].join('; '))
+      if (!isRetriableError(error)) throw error
+      return new Pending([error.message.replace(/\.$/, ''), ...view.faults()].join('; '))
     }
   }
 }
 
-type Send<T> = (client: ClusterClient, options: RequestOptions) => Promise<T>
+type Send<T> = (client: AdminClient, options: Required<RetryOptions>) => Promise<T>
 
-function refusal(code: ClusterErrorCode, error: ApiError): ClusterError {
-  return new ClusterError(code, `Cannot ${printable(error.message)}`)
+function refusal(code: ClusterErrorCode, error: AdminError): ClusterError {
+  return new ClusterError(code, printable(error.message))
 }
 
 /** A broker's error response fails the call, but not the cluster. */
 function rethrowRefusal(error: unknown): never {
-  throw error instanceof ApiError ? refusal('INVALID_STATE', error) : error
+  throw error instanceof AdminError ? refusal('INVALID_STATE', error) : error
 }
 
-function toTopicRecord(at: TopicPartition, { offset, timestamp, key, value, headers }: DecodedRecord): TopicRecord {
+function toTopicRecord({ timestamp, key, value, headers, ...position }: ConsumedRecord): TopicRecord {
   return {
-    ...at,
-    offset,
-    timestamp,
+    ...position,
+    timestamp: Number(timestamp),
     key: copy(key),
     value: copy(value),
-    headers: headers.map((it) => ({ key: it.key, value: copy(it.value) })),
+    headers: headers.map((it) => ({ key: it.key.toString(), value: copy(it.value) })),
   }
 }
 

@@ -66,7 +66,7 @@ export class RunningCluster implements Operations {
     // A coordinator lookup creates its topic. Without it, the first group or transaction would wait for its client's retry backoff.
     const loadGroups = (admin: ClusterAdmin): Promise<Offset> =>
       deadline.until(() => admin.committedOffset(internalClientId, { topic: OFFSETS_TOPIC, partition: 0 }))
-    const loadTransactions = (admin: ClusterAdmin): Promise<unknown> => deadline.until(() => admin.transactionState(internalClientId))
+    const loadTransactions = (admin: ClusterAdmin): Promise<unknown> => deadline.until(() => admin.loadTransactions(internalClientId))
     const hasBrokersFor = (replicationFactorKey: string): boolean => Number(config?.[replicationFactorKey] ?? 1) <= brokers
     await Promise.all([
       this.withAdmin(deadline, createTopics),

@@ -1,6 +1,6 @@
 import type { Prng } from '../../../base/prng.ts'
 import { type Millis, type Offset, partitionName } from '../../../base/units.ts'
-import type { ClusterClient } from '../../../network/client/cluster-client.ts'
+import type { BatchClient } from '../../batch-client.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isCoordinatorError } from '../../groups/clients/coordinator-errors.ts'
@@ -70,7 +70,7 @@ class MemberProcess implements MembershipHost {
   readonly membership: Membership
   owned: ReadonlySet<number> = new Set()
   private readonly context: ClientContext
-  private readonly client: ClusterClient
+  private readonly client: BatchClient
   private readonly positions = new Map<number, Offset>()
   private readonly committed = new Map<number, Offset>()
 

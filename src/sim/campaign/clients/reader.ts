@@ -1,5 +1,5 @@
 import { type Millis, type Offset, partitionName } from '../../../base/units.ts'
-import type { ClusterClient } from '../../../network/client/cluster-client.ts'
+import type { BatchClient } from '../../batch-client.ts'
 import { type CampaignClient, type ClientContext, sleep, prngFor, reasonOf } from './client.ts'
 
 const requestTimeoutMs: Millis = 3_000
@@ -50,7 +50,7 @@ export class Reader implements CampaignClient {
     positions.set(partition, 0)
   }
 
-  private async poll(client: ClusterClient, partition: number, positions: Map<number, Offset>): Promise<void> {
+  private async poll(client: BatchClient, partition: number, positions: Map<number, Offset>): Promise<void> {
     const { recorder, world, topic } = this.context
     const key = partitionName(topic, partition)
     const id = recorder.invoke(this.name, { f: 'poll' }, world.clock.mono())
@@ -67,7 +67,7 @@ export class Reader implements CampaignClient {
   }
 }
 
-/** Reads the whole topic with a new client, after all other clients have stopped. @throws ApiError or PeerError if a read fails */
+/** Reads the whole topic with a new client, after all other clients have stopped. @throws AdminError if a read fails */
 export async function drain(context: ClientContext, name: string): Promise<number> {
   const { world, recorder, topic, partitions } = context
   const client = world.client(name, name)

@@ -1,14 +1,15 @@
 import { type Backoff, backoffMs } from '../../../base/backoff.ts'
 import type { Prng } from '../../../base/prng.ts'
 import type { Epoch, Millis, NodeId } from '../../../base/units.ts'
-import { ApiError, isRetriableError } from '../../../network/client/cluster-client.ts'
-import { Peer } from '../../../network/client/peer.ts'
+import { brokerError, isRetriableError } from '../../../network/client/admin-error.ts'
+import { Peer, PeerError } from '../../../network/client/peer.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { type ClientContext, prngFor, reasonOf, sleep } from '../clients/client.ts'
 
 /** The Java client's `request.timeout.ms`. */
 export const defaultTimeout = { timeoutMs: 30_000 }
+const finalCodes: ReadonlySet<PeerError['code']> = new Set(['ESHUTDOWN', 'EUNSUPPORTED', 'EAUTHENTICATION'])
 const connectionDefaults = { dialTimeoutMs: 10_000, reconnectBackoffMs: 50, reconnectBackoffMaxMs: 1_000 }
 const retryBackoff: Backoff = { firstMs: 100, maxMs: 1_000 }
 
@@ -43,13 +44,13 @@ export class DefaultClient {
     for (let failures = 0; ; failures += 1) {
       try {
         if (failures > 0 || this.leader < 0) await this.refreshMetadata()
-        if (this.leader < 0) throw new ApiError(ErrorCode.LEADER_NOT_AVAILABLE, 'metadata')
+        if (this.leader < 0) throw brokerError(ErrorCode.LEADER_NOT_AVAILABLE, 'find the leader')
         this.state = `waiting for node ${this.leader}`
         const response = await request(this.use(this.leader), this.leaderEpoch)
         if (response?.errorCode === ErrorCode.NONE) return response
-        throw new ApiError(response?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR, `node ${this.leader}`)
+        throw brokerError(response?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR, `use node ${this.leader}`)
       } catch (error) {
-        if (!isRetriableError(error)) throw error
+        if (error instanceof PeerError ? finalCodes.has(error.code) : !isRetriableError(error)) throw error
         this.state = reasonOf(error)
         this.context.eventLog.record('client', `${this.name}: ${this.state}`, true)
         await sleep(this.context.world, backoffMs(retryBackoff, failures))

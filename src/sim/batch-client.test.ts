@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Prng } from '../../base/prng.ts'
-import { ErrorCode } from '../../protocol/errors.ts'
-import { buildBatch } from '../../protocol/records/batch-builder.ts'
-import { readBatchHeader } from '../../protocol/records/batch-header.ts'
-import { apiVersionsHandler } from '../server/api-versions.ts'
-import { type Handlers, handlerTable, type HandlerTable } from '../server/handlers.ts'
-import { serve } from '../server/serve.ts'
-import { ManualClock } from '../../sim/manual-clock.ts'
-import { MemoryNetwork } from '../../sim/memory-network.ts'
-import { ClusterClient } from './cluster-client.ts'
+import { Prng } from '../base/prng.ts'
+import { ErrorCode } from '../protocol/errors.ts'
+import { buildBatch } from '../protocol/records/batch-builder.ts'
+import { readBatchHeader } from '../protocol/records/batch-header.ts'
+import { apiVersionsHandler } from '../network/server/api-versions.ts'
+import { type Handlers, handlerTable, type HandlerTable } from '../network/server/handlers.ts'
+import { serve } from '../network/server/serve.ts'
+import { ManualClock } from './manual-clock.ts'
+import { MemoryNetwork } from './memory-network.ts'
+import { BatchClient } from './batch-client.ts'
 
 /** Two brokers with one partition. They record the sequence numbers of the batches that the leader accepts. */
 class Cluster {
@@ -22,10 +22,12 @@ class Cluster {
   /** The errors that the leader returns for the next batches, before it accepts any. */
   readonly errors: number[] = []
   created = 0
+  /** This broker never responds to Metadata. */
+  hung = -1
   /** The batches in every Fetch response. */
   batches: readonly Buffer[] = []
 
-  async start(): Promise<ClusterClient> {
+  async start(): Promise<BatchClient> {
     for (const id of [1, 2]) {
       const table: HandlerTable = handlerTable({
         ...this.handlers(id),
@@ -37,16 +39,19 @@ class Cluster {
       })
       await serve(this.ports, { host: 'b', port: id, listenerName: 'P', listenerKind: 'broker' }, table)
     }
-    return new ClusterClient(this.ports, { bootstrap: [1, 2].map((port) => ({ host: 'b', port })), clientId: 'c' })
+    return new BatchClient(this.ports, { bootstrap: [1, 2].map((port) => ({ host: 'b', port })), clientId: 'c' })
   }
 
   private handlers(id: number): Handlers {
     const partitions = () => [{ errorCode: 0, partitionIndex: 0, leaderId: this.leader, replicaNodes: [1, 2], isrNodes: [1, 2] }]
     return {
-      metadata: () => ({
-        brokers: [1, 2].map((nodeId) => ({ nodeId, host: 'b', port: nodeId })),
-        topics: [{ errorCode: 0, name: 't', partitions: partitions() }],
-      }),
+      metadata: () =>
+        id === this.hung
+          ? new Promise(() => {})
+          : {
+              brokers: [1, 2].map((nodeId) => ({ nodeId, host: 'b', port: nodeId })),
+              topics: [{ errorCode: 0, name: 't', partitions: partitions() }],
+            },
       initProducerId: () => ({ errorCode: 0, producerId: (this.nextProducerId += 1), producerEpoch: 0 }),
       createTopics: (request) => {
         this.created += 1
@@ -100,11 +105,29 @@ test('after the leader dies, the client finds the new leader through the other b
   assert.deepEqual(cluster.sequences, ['1:8/0', '2:8/1'])
 })
 
+test('a hung broker costs one attempt', async () => {
+  const cluster = new Cluster()
+  const client = await cluster.start()
+  await Promise.all([client.metadata([], options), cluster.clock.settle()])
+  cluster.hung = 1
+  const [{ brokers }] = await Promise.all([client.metadata([], { timeoutMs: 8_000 }), cluster.clock.advance(8_000)])
+  assert.equal(brokers.length, 2)
+})
+
+test('the first contact is retried', async () => {
+  const cluster = new Cluster()
+  const produced = new BatchClient(cluster.ports, { bootstrap: [{ host: 'b', port: 1 }] }).produce(at, [record], options)
+  await cluster.clock.advance(300)
+  await cluster.start()
+  await cluster.clock.advance(1_500)
+  assert.equal(await produced, 40)
+})
+
 test('a non-retriable error is returned, and the client gets a new producer id', async () => {
   const cluster = new Cluster()
   const client = await cluster.start()
   cluster.errors.push(ErrorCode.NOT_ENOUGH_REPLICAS, ErrorCode.MESSAGE_TOO_LARGE)
-  const refused = assert.rejects(client.produce(at, [record], options), { name: 'ApiError', error: 'MESSAGE_TOO_LARGE' })
+  const refused = assert.rejects(client.produce(at, [record], options), { name: 'AdminError', code: 'MESSAGE_TOO_LARGE' })
   await cluster.clock.advance(500)
   await refused
   const next = client.produce(at, [record], options)
@@ -117,7 +140,7 @@ test('retriable errors are retried only until the timeout', async () => {
   const cluster = new Cluster()
   const client = await cluster.start()
   cluster.errors.push(...Array.from({ length: 100 }, () => ErrorCode.NOT_ENOUGH_REPLICAS))
-  const refused = assert.rejects(client.produce(at, [record], options), { error: 'NOT_ENOUGH_REPLICAS' })
+  const refused = assert.rejects(client.produce(at, [record], options), { code: 'NOT_ENOUGH_REPLICAS' })
   await cluster.clock.advance(2_000)
   await refused
 })
@@ -126,19 +149,22 @@ test('creating an existing topic fails on the first attempt', async () => {
   const cluster = new Cluster()
   const client = await cluster.start()
   const refused = assert.rejects(client.createTopics([{ name: 't', partitions: 1, replicationFactor: 1 }], options), {
-    error: 'TOPIC_ALREADY_EXISTS',
+    code: 'TOPIC_ALREADY_EXISTS',
   })
   await cluster.clock.settle()
   await refused
   assert.equal(cluster.created, 1)
 })
 
-test('fetch omits earlier records and control batches, and its next offset passes them', async () => {
+test('fetch omits earlier records and control batches', async () => {
   const cluster = new Cluster()
   const client = await cluster.start()
   cluster.batches = [buildBatch({ timestamp: 0 }, [record, record]), buildBatch({ timestamp: 0, baseOffset: 2, isControl: true }, [record])]
   const fetching = client.fetch(at, 1, { ...options, maxWaitMs: 0 })
   await cluster.clock.settle()
-  const { records, nextOffset } = await fetching
-  assert.deepEqual({ offsets: records.map((it) => it.offset), nextOffset }, { offsets: [1], nextOffset: 3 })
+  const { records } = await fetching
+  assert.deepEqual(
+    records.map((it) => it.offset),
+    [1],
+  )
 })
