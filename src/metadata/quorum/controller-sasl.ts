@@ -2,8 +2,7 @@ import type { Ports } from '../../base/ports.ts'
 import type { ListenerAddress } from '../../config/listeners.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { ListenerSecurity } from '../../network/server/listener-security.ts'
-import { saslSecurity } from '../../network/server/sasl-listener.ts'
-import type { MechanismDeps } from '../../network/server/sasl-mechanisms.ts'
+import { type SaslListenerDeps, saslSecurity } from '../../network/server/sasl-listener.ts'
 
 /**
  * SASL for a controller listener. Logins never wait for metadata, because nothing is committed until the controllers have logged in to each
@@ -13,7 +12,7 @@ export function controllerSasl(
   ports: Ports,
   config: ServerConfig,
   listener: ListenerAddress,
-  credentials: Pick<MechanismDeps, 'clusterId' | 'scramCredential'>,
+  credentials: Pick<SaslListenerDeps, 'clusterId' | 'scramCredential'>,
 ): Pick<ListenerSecurity, 'sasl'> {
   return saslSecurity(listener, { ports, settings: () => config.sasl, ...credentials })
 }

@@ -6,6 +6,7 @@ import type { Connection, Timer } from '../../base/ports.ts'
 import { TurnoverMap } from '../../base/turnover-map.ts'
 import type { Millis } from '../../base/units.ts'
 import { apis, type ListenerKind } from '../../protocol/apis.ts'
+import { protocolOfFirstBytes } from '../../protocol/first-bytes.ts'
 import { FrameAssembler } from '../../protocol/frame-assembler.ts'
 import { canonicalAddress } from '../../protocol/inet-address.ts'
 import { MalformedError } from '../../protocol/reader.ts'
@@ -23,7 +24,6 @@ import type { SaslListener } from './sasl-listener.ts'
 import { SaslSession } from './sasl-session.ts'
 import type { NodeQuotas } from './throttling/request-throttle.ts'
 import type { TimeBudget } from './time-budget.ts'
-import { wrongProtocolOf } from './wrong-protocol.ts'
 
 /** The listener's services for its connections. */
 export interface ConnectionHost {
@@ -60,6 +60,10 @@ interface Slot extends InFlightRequest, RequestTimes {
 
 const emptyResponse: readonly Buffer[] = []
 const disconnectGraceMs: Millis = 100
+const wrongProtocolCauses = {
+  http: 'the client sent an HTTP request, but this port serves the Kafka protocol',
+  tls: "the client started a TLS handshake, but this listener does not use TLS; correct the client's security.protocol or port",
+}
 
 /**
  * One accepted connection. open → draining (no more requests are read, responses are sent) → ending (the last bytes are sent) → closed. Any
@@ -278,8 +282,8 @@ export class ServerConnection implements ConnectionContext {
 
   private onData(bytes: BorrowedBytes): void {
     if (this.state !== 'open') return
-    const wrongProtocol = this.hasSentBytes ? null : wrongProtocolOf(bytes)
-    if (wrongProtocol !== null) return this.fail(new MalformedError(wrongProtocol))
+    const wrongProtocol = this.hasSentBytes ? null : protocolOfFirstBytes(bytes)
+    if (wrongProtocol !== null) return this.fail(new MalformedError(wrongProtocolCauses[wrongProtocol]))
     this.hasSentBytes = true
     this.lastActivity = this.lastReadAt = this.host.now()
     this.assembler.push(bytes)

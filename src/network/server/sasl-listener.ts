@@ -1,14 +1,20 @@
 import { assert } from '../../base/assert.ts'
-import type { Clock } from '../../base/ports.ts'
+import type { Clock, Ports } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import type { ListenerAddress, SecurityProtocol } from '../../config/listeners.ts'
 import { printable } from '../../config/look-alikes.ts'
-import { type SaslListenerSettings, type SaslSettings, usesSasl } from '../../config/sasl-settings.ts'
+import { type SaslListenerSettings, type SaslServerMechanism, type SaslSettings, usesSasl } from '../../config/sasl-settings.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { EnabledMechanism } from '../security/sasl/authenticator.ts'
+import type { ServerExchange, ServerStep } from '../security/sasl/mechanism.ts'
+import { plainServerExchange } from '../security/sasl/plain.ts'
+import { scramMechanismTypes } from '../security/sasl/scram-credential.ts'
+import type { ScramCredential } from '../security/sasl/scram-keys.ts'
+import { ScramServerExchange } from '../security/sasl/scram-server.ts'
 import type { HandlersOf } from './handlers.ts'
-import type { ListenerSecurity } from './listener-security.ts'
-import { type AnyServerExchange, type MechanismDeps, serverExchanges } from './sasl-mechanisms.ts'
+import { oauthBearerExchanges } from './oauth/oauthbearer-exchange.ts'
+
+export type AnyServerExchange = ServerExchange<ServerStep | Promise<ServerStep>>
 
 export interface ListenerMechanism extends EnabledMechanism {
   readonly start: () => AnyServerExchange
@@ -25,14 +31,19 @@ export interface SaslListener {
   mechanisms(): readonly ListenerMechanism[]
 }
 
-export interface SaslListenerDeps extends MechanismDeps {
+export interface SaslListenerDeps {
+  readonly ports: Ports
+  /** A client cannot read it before it has logged in, so it keys the decoy salts of SCRAM. */
+  readonly clusterId: string
+  /** `mechanismType` is the code of the mechanism in metadata records. */
+  readonly scramCredential: (user: string, mechanismType: number) => ScramCredential | undefined
   /** Called for each login, so that dynamic updates apply. */
   readonly settings: () => SaslSettings
   readonly loading?: () => Promise<void> | null
 }
 
 /** The SASL part of a listener's security; empty if the listener does not use SASL. */
-export function saslSecurity({ name, protocol }: ListenerAddress, deps: SaslListenerDeps): Pick<ListenerSecurity, 'sasl'> {
+export function saslSecurity({ name, protocol }: ListenerAddress, deps: SaslListenerDeps): { readonly sasl?: SaslListener } {
   if (!usesSasl(protocol)) return {}
   const { clock, log } = deps.ports
   const currentSettings = (): SaslListenerSettings => {
@@ -58,6 +69,28 @@ export function saslSecurity({ name, protocol }: ListenerAddress, deps: SaslList
   }
   const { frameBytesMax, failureDelayMs } = seen
   return { sasl: { protocol, clock, frameBytesMax, failureDelayMs, loading: deps.loading ?? (() => null), mechanisms } }
+}
+
+/** Returns the function that starts a login. Call it once per listener and mechanism, because the logins may share state. */
+function serverExchanges(mechanism: SaslServerMechanism, deps: SaslListenerDeps): () => AnyServerExchange {
+  switch (mechanism.name) {
+    case 'PLAIN':
+      return () => plainServerExchange(mechanism.passwords)
+    case 'OAUTHBEARER': {
+      const { http } = deps.ports
+      assert(http !== undefined, 'OAUTHBEARER needs the HTTP port')
+      return oauthBearerExchanges({ ...deps.ports, http }, mechanism.validator)
+    }
+    case 'SCRAM-SHA-256':
+    case 'SCRAM-SHA-512':
+      return () =>
+        new ScramServerExchange({
+          mechanism: mechanism.name,
+          credentialOf: (user) => deps.scramCredential(user, scramMechanismTypes[mechanism.name]),
+          serverNonce: deps.ports.entropy.uuid() + deps.ports.entropy.uuid(),
+          decoyKey: deps.clusterId,
+        })
+  }
 }
 
 /** For SASL requests that are not part of a login: after one, or on a listener without SASL. The responses are those of KafkaApis. */

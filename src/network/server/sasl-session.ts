@@ -11,8 +11,7 @@ import type { Draft, Message, Schema } from '../../protocol/schema.ts'
 import { type Principal, userPrincipal } from '../security/principal.ts'
 import { Authenticator, type FrameRole, type RequestKind, type TokenOutcome } from '../security/sasl/authenticator.ts'
 import { UnsupportedRequestError } from './dispatch.ts'
-import type { SaslListener } from './sasl-listener.ts'
-import type { AnyServerExchange } from './sasl-mechanisms.ts'
+import type { AnyServerExchange, SaslListener } from './sasl-listener.ts'
 
 /** The session's view of its connection. */
 export interface SaslConnection {
