@@ -131,6 +131,13 @@ test("errors carry Kafka's name, and an unexpected one is only logged", async (t
   assert.match(lines.join(), /TypeError: detail/)
 })
 
+test('status 401 has a challenge, also if a broker refuses the login', async (t) => {
+  const handle = () => Promise.reject(brokerError(ErrorCode.SASL_AUTHENTICATION_FAILED, 'log in'))
+  const { request } = await setUp(t, [route({ id: 'a', method: 'GET', path: '/a', summary: '', response: v.null(), handle })])
+  const { status, headers } = await request('/api/v1/a')
+  assert.deepEqual([status, headers.get('WWW-Authenticate')], [401, 'Bearer realm="odradek"'])
+})
+
 test('the OpenAPI document has one operation for each route, with its path parameters', async (t) => {
   const { call } = await setUp(t, apiRoutes)
   const operation = v.object({ operationId: v.string(), parameters: v.array(v.object({ name: v.string(), in: v.string() })) })

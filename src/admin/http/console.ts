@@ -1,5 +1,4 @@
 import { Hono } from 'hono'
-import { AccessError } from './access/access-error.ts'
 import { ConsoleAccess } from './access/console-access.ts'
 import type { ConsoleEnv, ConsoleNode } from './api/context.ts'
 import { servedRoutes } from './api/dev.ts'
@@ -77,7 +76,8 @@ export function createConsole(node: ConsoleNode, options: ConsoleOptions = {}): 
   })
   app.onError((error, http) => {
     const { status, code, message } = apiErrorOf(error, ports.log, http.req.routePath)
-    return http.json({ code, message }, status, error instanceof AccessError ? error.headers : {})
+    // A Basic challenge would open the browser's own login dialog, whose credentials outlive a logout.
+    return http.json({ code, message }, status, status === 401 ? { 'WWW-Authenticate': 'Bearer realm="odradek"' } : {})
   })
   return app
 }

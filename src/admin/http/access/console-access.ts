@@ -7,7 +7,7 @@ import { printable } from '../../../config/look-alikes.ts'
 import { usesSasl } from '../../../config/sasl-settings.ts'
 import { CLUSTER_NAME } from '../../../network/security/acls/acl.ts'
 import { userPrincipal } from '../../../network/security/principal.ts'
-import { AccessError } from './access-error.ts'
+import { ApiError } from '../api/errors.ts'
 import type { Caller } from './caller.ts'
 import { credentialsInBody, credentialsInHeader, sessionCookie, sessionIdOf } from './credentials.ts'
 import { type Connect, KafkaLogin, type KafkaLoginDeps } from './kafka-login.ts'
@@ -46,7 +46,7 @@ const auditTextCharsMax = 2_000
  *  - `anonymous`: the cluster does not restrict its clients. Callers are on this machine, unless a setting allows others.
  *  - `closed`: the cluster restricts its clients in a way that a browser cannot satisfy. Nobody is admitted.
  *
- * The methods throw or reject with AccessError.
+ * The methods throw or reject with ApiError.
  */
 export class ConsoleAccess {
   private readonly deps: ConsoleAccessDeps
@@ -84,11 +84,11 @@ export class ConsoleAccess {
   async admit(request: Request, socket: ClientSocket): Promise<Caller> {
     const mode = this.modeFor(request, socket)
     const address = addressOf(socket)
-    if (mode.kind === 'closed') throw new AccessError('ACCESS_DENIED', mode.reason)
+    if (mode.kind === 'closed') throw new ApiError(403, 'ACCESS_DENIED', mode.reason)
     if (mode.kind === 'anonymous') return this.callerOf(request, address, mode.connect, null)
     const session = await this.sessionOf(request, mode.kafka, address)
     if (session === undefined)
-      throw new AccessError('SASL_AUTHENTICATION_FAILED', 'Log in, or send Kafka credentials in an Authorization header (Basic or Bearer).')
+      throw new ApiError(401, 'SASL_AUTHENTICATION_FAILED', 'Log in, or send Kafka credentials in an Authorization header (Basic or Bearer).')
     this.checkHostAcls(session.identity.user, address)
     return this.callerOf(request, address, session.identity.connect, session)
   }
@@ -102,7 +102,7 @@ export class ConsoleAccess {
       ports.log.write('info', 'console-change', message, { user: printable(user ?? 'ANONYMOUS'), address, outcome })
     }
     try {
-      if (config.console.isReadOnly) throw new AccessError('READ_ONLY', 'The console is read-only (odradek.console.read.only).')
+      if (config.console.isReadOnly) throw new ApiError(403, 'READ_ONLY', 'The console is read-only (odradek.console.read.only).')
       const result = await run()
       audit('OK')
       return result
@@ -116,7 +116,6 @@ export class ConsoleAccess {
   /** Serves `/api/v1/session`: GET describes the client's access, POST logs in, and DELETE logs out. */
   async session(request: Request, socket: ClientSocket): Promise<Response> {
     const { method } = request
-    if (!['GET', 'HEAD', 'POST', 'DELETE'].includes(method)) throw new AccessError('METHOD_NOT_ALLOWED', 'Use GET, POST or DELETE.')
     const mode = this.modeFor(request, socket)
     const view = (access: SessionView['access'], user: string | null = null): SessionView => ({
       access,
@@ -127,14 +126,14 @@ export class ConsoleAccess {
     })
     if (mode.kind !== 'login') {
       if (method !== 'POST') return Response.json(view(mode.kind === 'closed' ? 'refused' : 'open'))
-      if (mode.kind === 'closed') throw new AccessError('ACCESS_DENIED', mode.reason)
-      throw new AccessError('INVALID_REQUEST', 'The cluster does not use SASL, so the console needs no login.')
+      if (mode.kind === 'closed') throw new ApiError(403, 'ACCESS_DENIED', mode.reason)
+      throw new ApiError(400, 'INVALID_REQUEST', 'The cluster does not use SASL, so the console needs no login.')
     }
     const address = addressOf(socket)
     if (method !== 'POST' && method !== 'DELETE') {
       const session = await this.sessionOf(request, mode.kafka, address).catch((error: unknown) => {
         // The page sends no Authorization header, so a refused one belongs to a proxy. The user needs the login form.
-        if (error instanceof AccessError && error.status < 500 && isFromPage(request)) return undefined
+        if (error instanceof ApiError && error.status < 500 && isFromPage(request)) return undefined
         throw error
       })
       return Response.json(session === undefined ? view('login-required') : view('logged-in', session.identity.user))
@@ -200,7 +199,8 @@ export class ConsoleAccess {
     const authorizer = this.deps.broker()?.security.authorizer
     const requester = { principal: userPrincipal(user), clientHost: address }
     if (authorizer?.mayGainThrough(requester, isOwnAddress) !== true) return
-    throw new AccessError(
+    throw new ApiError(
+      403,
       'ACCESS_DENIED',
       "ACLs for specific hosts apply to this user, and the console connects from the broker's address, which could bypass them. " +
         'Use the command line, or a user whose ACLs apply to all hosts.',

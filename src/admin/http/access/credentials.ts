@@ -1,7 +1,7 @@
 /** Reads credentials and session cookies from requests. */
 import { jsonObjectOf } from '../../../base/json.ts'
 import { isBearerToken } from '../../../network/security/sasl/oauthbearer.ts'
-import { AccessError } from './access-error.ts'
+import { ApiError } from '../api/errors.ts'
 import type { Credentials } from './session-view.ts'
 
 const loginBodyBytesMax = 32 * 1024
@@ -14,7 +14,7 @@ export function credentialsInHeader({ headers }: Request): Credentials | null {
   if (scheme.toLowerCase() === 'bearer') return validated({ token: value })
   const [, username, password] = /^([^:]*):(.*)$/s.exec(Buffer.from(value, 'base64').toString()) ?? []
   if (scheme.toLowerCase() === 'basic') return validated({ username, password })
-  throw new AccessError('SASL_AUTHENTICATION_FAILED', 'The Authorization header must use the Basic or the Bearer scheme.')
+  throw new ApiError(401, 'SASL_AUTHENTICATION_FAILED', 'The Authorization header must use the Basic or the Bearer scheme.')
 }
 
 export async function credentialsInBody({ body }: Request): Promise<Credentials> {
@@ -23,7 +23,7 @@ export async function credentialsInBody({ body }: Request): Promise<Credentials>
   const stream: AsyncIterable<Uint8Array> | readonly Uint8Array[] = body ?? []
   for await (const chunk of stream) {
     bytes += chunk.length
-    if (bytes > loginBodyBytesMax) throw new AccessError('INVALID_REQUEST', `A login may have at most ${loginBodyBytesMax} bytes.`)
+    if (bytes > loginBodyBytesMax) throw new ApiError(400, 'INVALID_REQUEST', `A login may have at most ${loginBodyBytesMax} bytes.`)
     chunks.push(chunk)
   }
   return validated(jsonObjectOf(Buffer.concat(chunks).toString()) ?? {})
@@ -34,7 +34,7 @@ function validated({ username, password, token }: Readonly<Record<string, unknow
   const isField = (value: unknown): value is string => typeof value === 'string' && value !== '' && !value.includes('\0')
   if (isField(token) && isBearerToken(token)) return { token }
   if (isField(username) && isField(password)) return { username, password }
-  throw new AccessError('INVALID_REQUEST', 'A login needs a user name and a password, or a bearer token.')
+  throw new ApiError(400, 'INVALID_REQUEST', 'A login needs a user name and a password, or a bearer token.')
 }
 
 /** Browsers send a cookie to every port of a host, so the name has the port: nodes on one host then keep separate sessions. */

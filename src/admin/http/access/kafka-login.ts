@@ -10,7 +10,7 @@ import type { SaslClientSettings, SaslServerMechanism } from '../../../config/sa
 import type { ServerConfig } from '../../../config/server-config.ts'
 import { tlsSettingsOf } from '../../../config/tls-configs.ts'
 import { scramMechanismTypes } from '../../../network/security/sasl/scram-credential.ts'
-import { AccessError } from './access-error.ts'
+import { ApiError } from '../api/errors.ts'
 import type { Credentials, LoginMethod } from './session-view.ts'
 
 const requestTimeoutMs: Millis = 10_000
@@ -112,6 +112,6 @@ export class KafkaLogin {
   }
 }
 
-function starting(): AccessError {
-  return new AccessError('BROKER_NOT_AVAILABLE', 'The broker is starting: it is loading its logs, or waiting for the metadata quorum.')
+function starting(): ApiError {
+  return new ApiError(503, 'BROKER_NOT_AVAILABLE', 'The broker is starting: it is loading its logs, or waiting for the metadata quorum.')
 }

@@ -4,7 +4,7 @@ import { sleep } from '../../../base/time-slices.ts'
 import type { Millis } from '../../../base/units.ts'
 import { printable } from '../../../config/look-alikes.ts'
 import { quotedName } from '../../../network/server/throttling/throttle-log.ts'
-import { AccessError } from './access-error.ts'
+import { ApiError } from '../api/errors.ts'
 import type { Candidate } from './kafka-login.ts'
 
 /** Every failed login takes this long, so the time does not show whether the user exists. */
@@ -31,11 +31,11 @@ export class Logins {
     this.ports = ports
   }
 
-  /** Rejects with AccessError. */
+  /** Rejects with ApiError. */
   async logIn(candidates: readonly Candidate[], address: string): Promise<Identity> {
     const { pending } = this
     if (pending.length >= pendingLoginsMax || pending.filter((it) => it === address).length >= pendingLoginsPerAddressMax)
-      throw new AccessError('TOO_MANY_REQUESTS', 'Too many logins are in progress. Try again in a few seconds.')
+      throw new ApiError(429, 'TOO_MANY_REQUESTS', 'Too many logins are in progress. Try again in a few seconds.')
     pending.push(address)
     try {
       return await this.tryEach(candidates, address)
@@ -44,7 +44,7 @@ export class Logins {
     }
   }
 
-  /** Whether the listener still accepts the credentials. Rejects with AccessError if it does not respond. */
+  /** Whether the listener still accepts the credentials. Rejects with ApiError if it does not respond. */
   isValid(identity: Identity): Promise<boolean> {
     const { clock } = this.ports
     if (clock.mono() - identity.checkedAt < recheckMs) return Promise.resolve(true)
@@ -72,7 +72,7 @@ export class Logins {
     const user = nameInLog(candidates[0]?.user ?? '')
     log.write('warn', 'console-login-failed', `Failed console login of user ${user} from ${address}. ${printable(cause)}`, { address })
     await sleep(clock, Math.max(0, startedAt + failedLoginMs - clock.mono()))
-    throw new AccessError('SASL_AUTHENTICATION_FAILED', "The login failed. Check your credentials; the broker's log has the cause.")
+    throw new ApiError(401, 'SASL_AUTHENTICATION_FAILED', "The login failed. Check your credentials; the broker's log has the cause.")
   }
 }
 
@@ -89,7 +89,7 @@ async function rejectionOf({ connect }: Candidate): Promise<string | null> {
   } catch (error) {
     if (!(error instanceof AdminError)) throw error
     if (error.code === 'AUTHENTICATION_FAILED') return error.message
-    throw new AccessError('BROKER_NOT_AVAILABLE', `The credentials cannot be checked. ${error.message}`)
+    throw new ApiError(503, 'BROKER_NOT_AVAILABLE', `The credentials cannot be checked. ${error.message}`)
   } finally {
     admin.close()
   }

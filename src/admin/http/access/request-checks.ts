@@ -1,6 +1,6 @@
 /** The checks that need only a request's headers and socket. They keep other web sites from using a browser that can reach the console. */
 import { canonicalAddress, isIpAddress } from '../../../protocol/inet-address.ts'
-import { AccessError } from './access-error.ts'
+import { ApiError } from '../api/errors.ts'
 
 /** The parts of `net.Socket` and `tls.TLSSocket` that identify a client. */
 export interface ClientSocket {
@@ -37,9 +37,9 @@ export function isChange({ method }: Request): boolean {
 export function checkHost({ headers }: Request, names: ReadonlySet<string>): void {
   const match = /^(?:\[([\da-f:.]+)\]|([\w.-]+?)\.?)(?::\d{1,5})?$/.exec(headers.get('host')?.toLowerCase() ?? '')
   const name = match?.[1] ?? match?.[2]
-  if (name === undefined) throw new AccessError('ACCESS_DENIED', 'The Host header is missing or malformed.')
+  if (name === undefined) throw new ApiError(403, 'ACCESS_DENIED', 'The Host header is missing or malformed.')
   if (isIpAddress(name) || names.has(name)) return
-  throw new AccessError('ACCESS_DENIED', `The console is not served under the name ${name}. Add it to odradek.console.allowed.hosts.`)
+  throw new ApiError(403, 'ACCESS_DENIED', `The console is not served under the name ${name}. Add it to odradek.console.allowed.hosts.`)
 }
 
 /** Other sites may link to a page, but not call the API. Another port of the same host is another origin. */
@@ -52,13 +52,13 @@ export function checkOrigin({ headers, url }: Request, socket: ClientSocket): vo
   // The router decodes paths, so an escape in the first segment could hide its name.
   const isForeignCall = site !== 'none' && site !== 'same-origin' && /^\/(?:api\/|[^/]*%)/.test(new URL(url).pathname)
   if (isOwn && !isForeignCall) return
-  throw new AccessError('ACCESS_DENIED', 'Requests from other origins are refused. A proxy must pass the Host header on unchanged.')
+  throw new ApiError(403, 'ACCESS_DENIED', 'Requests from other origins are refused. A proxy must pass the Host header on unchanged.')
 }
 
 /** A form cannot send this type, and a foreign script needs a CORS preflight, which is never granted. */
 export function checkContentType(request: Request): void {
   if (!isChange(request) || /^application\/json\s*(?:;|$)/i.test(request.headers.get('content-type') ?? '')) return
-  throw new AccessError('UNSUPPORTED_MEDIA_TYPE', 'Send the header Content-Type: application/json, even without a body.')
+  throw new ApiError(415, 'UNSUPPORTED_MEDIA_TYPE', 'Send the header Content-Type: application/json, even without a body.')
 }
 
 /** The headers of every page, asset and API response. The page may also connect to `siblingOrigins`. */

@@ -1,16 +1,15 @@
 import * as v from 'valibot'
 import { AdminError, type AdminErrorCode } from '../../../network/client/admin-error.ts'
 import type { Log } from '../../../base/ports.ts'
-import { AccessError } from '../access/access-error.ts'
 
-export type ErrorStatus = 400 | 401 | 403 | 404 | 405 | 409 | 413 | 415 | 421 | 429 | 500 | 503 | 504
+type ErrorStatus = 400 | 401 | 403 | 404 | 405 | 409 | 413 | 415 | 429 | 500 | 503 | 504
 
 export const errorBody = v.object({
   code: v.pipe(v.string(), v.description("Kafka's error name, if there is one. Codes are stable across releases.")),
   message: v.string(),
 })
 
-/** An expected failure of a request. */
+/** An expected failure of a request. The message is for the user, and holds no secret. */
 export class ApiError extends Error {
   override readonly name = 'ApiError'
   readonly status: ErrorStatus
@@ -43,7 +42,6 @@ function statusOf(code: AdminErrorCode): ErrorStatus {
 /** Logs an unexpected error, and keeps its details from the client. */
 export function apiErrorOf(error: unknown, log: Log, route: string): ApiError {
   if (error instanceof ApiError) return error
-  if (error instanceof AccessError) return new ApiError(error.status, error.code, error.message)
   if (error instanceof AdminError) return new ApiError(statusOf(error.code), error.code, error.message)
   const detail = error instanceof Error ? (error.stack ?? error.message) : String(error)
   log.write('error', 'request-failed', `The HTTP request for ${route} failed: ${detail}`)

@@ -2,7 +2,7 @@ import { setMaxListeners } from 'node:events'
 import type { Exchange, RequestContext } from './context.ts'
 import { ApiError } from './errors.ts'
 
-/** Identifies the caller. Rejects with AccessError if it is refused, and with ApiError if this node has no running broker. */
+/** Identifies the caller. Rejects with ApiError if it is refused, or if this node has no running broker. */
 export async function openContext({ node, access, http }: Exchange): Promise<RequestContext> {
   const { broker, config, stopped } = node
   if (broker === null || stopped.aborted) {
