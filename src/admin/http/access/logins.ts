@@ -8,9 +8,9 @@ import { ApiError } from '../api/errors.ts'
 import type { Candidate } from './kafka-login.ts'
 
 /** Every failed login takes this long, so the time does not show whether the user exists. */
-export const failedLoginMs: Millis = 1_000
-export const pendingLoginsPerAddressMax = 4
-export const pendingLoginsMax = 32
+const failedLoginMs: Millis = 1_000
+const pendingLoginsPerAddressMax = 4
+const pendingLoginsMax = 32
 /** A session repeats its login after this time, which detects a deleted or changed password and an expired token. */
 export const recheckMs: Millis = 2_000
 const loginTimeoutMs: Millis = 5_000

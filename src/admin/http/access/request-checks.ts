@@ -12,7 +12,7 @@ const proxyHeaders = ['forwarded', 'via', 'x-forwarded-for', 'x-forwarded-host',
 
 /** In Java's notation, as in ACLs. */
 export function addressOf({ remoteAddress }: ClientSocket): string {
-  return remoteAddress === undefined ? 'unknown' : canonicalAddress(remoteAddress.replace(/^::ffff:(?=\d+\.)/i, ''))
+  return remoteAddress === undefined ? 'unknown' : canonicalAddress(remoteAddress)
 }
 
 export function isLoopbackAddress(address: string): boolean {
@@ -27,10 +27,6 @@ export function isLocal({ headers }: Request, socket: ClientSocket): boolean {
 /** Whether a page sent the request. Browsers send Sec-Fetch-Site only to HTTPS and loopback addresses. */
 export function isFromPage({ headers }: Request): boolean {
   return headers.has('sec-fetch-site') || headers.has('referer')
-}
-
-export function isChange({ method }: Request): boolean {
-  return method !== 'GET' && method !== 'HEAD'
 }
 
 /** With DNS rebinding, a foreign name resolves to this node. An IP address cannot be rebound. `names` are in lower case. */
@@ -56,8 +52,8 @@ export function checkOrigin({ headers, url }: Request, socket: ClientSocket): vo
 }
 
 /** A form cannot send this type, and a foreign script needs a CORS preflight, which is never granted. */
-export function checkContentType(request: Request): void {
-  if (!isChange(request) || /^application\/json\s*(?:;|$)/i.test(request.headers.get('content-type') ?? '')) return
+export function checkContentType({ method, headers }: Request): void {
+  if (method === 'GET' || method === 'HEAD' || /^application\/json\s*(?:;|$)/i.test(headers.get('content-type') ?? '')) return
   throw new ApiError(415, 'UNSUPPORTED_MEDIA_TYPE', 'Send the header Content-Type: application/json, even without a body.')
 }
 

@@ -9,7 +9,7 @@ import { internalTopics } from '../../../protocol/internal-topics.ts'
 import { ClusterProbes, type ProbeResults } from './cluster-probes.ts'
 import { perNode, type RequestContext } from './context.ts'
 import { ApiError } from './errors.ts'
-import { route, type Shape } from './route.ts'
+import { described, route, type Shape } from './route.ts'
 import { visiblePartitions } from './visible-partitions.ts'
 
 /** These limits keep the response small, whatever the number of partitions. */
@@ -20,7 +20,6 @@ const problemsMax = 50
 const risks = ['offline', 'under-min-isr', 'under-replicated'] as const
 const count = v.pipe(v.number(), v.integer())
 const nodeId = v.pipe(v.number(), v.integer())
-const described = <S extends v.GenericSchema>(schema: S, text: string) => v.pipe(schema, v.description(text))
 
 const placement = v.object({
   topic: v.string(),

@@ -3,6 +3,7 @@ import type { HttpBindings } from '@hono/node-server'
 import type { Context } from 'hono'
 import type { AdminClient } from '../../../network/client/admin-client.ts'
 import type { Ports } from '../../../base/ports.ts'
+import type { Millis } from '../../../base/units.ts'
 import type { BrokerNode } from '../../../broker/broker-node.ts'
 import type { ServerConfig } from '../../../config/server-config.ts'
 import type { ControllerStatus } from '../../../metadata/quorum/controller-status.ts'
@@ -55,4 +56,18 @@ export function perNode<T extends object>(create: (node: ConsoleNode) => T): (no
     states.set(node, state)
     return state
   }
+}
+
+/** Resolves with true after the delay, or with false as soon as the request ends. */
+export function pause({ node, signal }: Pick<RequestContext, 'node' | 'signal'>, delayMs: Millis): Promise<boolean> {
+  if (signal.aborted) return Promise.resolve(false)
+  return new Promise((resolve) => {
+    const wake = (): void => {
+      timer.cancel()
+      signal.removeEventListener('abort', wake)
+      resolve(!signal.aborted)
+    }
+    const timer = node.ports.clock.after(delayMs, wake)
+    signal.addEventListener('abort', wake)
+  })
 }

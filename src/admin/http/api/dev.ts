@@ -4,9 +4,7 @@ import { CLUSTER_NAME } from '../../../network/security/acls/acl.ts'
 import { type ActionPlan, type DevRequest, type DevResponse, loadStates, nodeActions, nodeStates } from '../dev-supervisor.ts'
 import type { ConsoleNode, RequestContext } from './context.ts'
 import { ApiError } from './errors.ts'
-import { change, integerParam, type Route, route, type Shape } from './route.ts'
-
-const described = <S extends v.GenericSchema>(schema: S, text: string) => v.pipe(schema, v.description(text))
+import { change, described, integerParam, type Route, route, type Shape } from './route.ts'
 
 const devCluster = v.object({
   servingNodeId: v.number(),

@@ -7,8 +7,7 @@ import { committedOffsets, groupLag } from '../../groups/group-lag.ts'
 import { groupSortKeys, listGroupPage } from '../../groups/group-page.ts'
 import { applyReset, planReset, type ResetPlan, type ResetTarget } from '../../groups/reset-offsets.ts'
 import { commandLine, withOperand } from './command.ts'
-import { pageParams } from './paging.ts'
-import { change, route, type Shape } from './route.ts'
+import { change, pageParams, route, type Shape } from './route.ts'
 import { topicName } from './topics.ts'
 
 /** The command takes at most 15 digits. */

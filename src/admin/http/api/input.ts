@@ -55,8 +55,6 @@ export async function bodyOf(http: HttpContext, bytesMax: number): Promise<unkno
   }
   if (size > bytesMax) throw tooLarge()
   if (size === 0) return undefined
-  if (!/^application\/json\s*(;|$)/i.test(http.req.header('Content-Type') ?? ''))
-    throw new ApiError(415, 'INVALID_REQUEST', "Send the body with 'Content-Type: application/json'.")
   try {
     return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(Buffer.concat(chunks)))
   } catch {

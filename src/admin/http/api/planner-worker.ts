@@ -6,7 +6,7 @@ import type { Plan } from '../../../controller/state/balancer/planner.ts'
 import type { PlannerInput, PlannerOutput } from './planner-thread.ts'
 
 /** Plans that run or wait in one process. Each holds a copy of the cluster's state. */
-export const plansPendingMax = 4
+const plansPendingMax = 4
 const heapMbMax = 1024
 
 let pending = 0

@@ -10,11 +10,11 @@ import { tailRecords } from '../../records/tail.ts'
 import { contentBytes, InvalidRecordError, type RecordToProduce } from '../../../network/client/records/topic-record.ts'
 import { shellQuoted } from '../../../base/shell-quoted.ts'
 import type { Millis } from '../../../base/units.ts'
-import { commandLine } from './command.ts'
+import { commandLine, withOperand } from './command.ts'
 import { perNode, type RequestContext } from './context.ts'
 import { ApiError } from './errors.ts'
 import type { EventStream } from './event-stream.ts'
-import { change, integerParam, route, type Route, type Shape, streamRoute } from './route.ts'
+import { change, described, integerParam, route, type Route, type Shape, streamRoute } from './route.ts'
 
 /** Per node. Each holds at most one fetch response per broker and one decompressed batch. */
 export const readersMax = { scans: 4, 'live tails': 4, 'record lookups': 2 } as const
@@ -27,10 +27,6 @@ const tailBytesPerSecondMax = 8 * 1024 * 1024
 const tailDurationMsMax: Millis = 3_600_000
 const filterCharsMax = 256
 const partitionMax = 2 ** 31 - 1
-
-function described<Schema extends v.GenericSchema>(schema: Schema, description: string) {
-  return v.pipe(schema, v.description<v.InferOutput<Schema>, string>(description))
-}
 
 const bytesExcerpt = v.object({
   sizeBytes: described(v.number(), 'The size before truncation.'),
@@ -211,7 +207,7 @@ export const recordRoutes: readonly Route[] = [
       const record = await planRecord(context, topic, body)
       const { partition, ...content } = body
       const options = ['-i', 'json', ...(partition === undefined ? [] : ['-p', String(partition)])]
-      const produce = commandLine(context, topic.startsWith('-') ? ['produce', ...options, '--', topic] : ['produce', topic, ...options])
+      const produce = commandLine(context, ['produce', ...withOperand(topic, options)])
       const command = `printf '%s\\n' ${shellQuoted(JSON.stringify(content))} | ${produce}`
       return { command, partition: record.partition ?? null, sizeBytes: contentBytes(record) }
     },

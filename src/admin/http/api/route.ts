@@ -1,10 +1,10 @@
 // A route is declared once. Its validation, its OpenAPI operation and the types that the browser imports all come from the declaration.
+import { setMaxListeners } from 'node:events'
 import * as v from 'valibot'
 import { perNode, type Exchange, type RequestContext } from './context.ts'
 import { ApiError, apiErrorOf } from './errors.ts'
 import { EventStream } from './event-stream.ts'
 import { bodyBytesMaxDefault, bodyOf, type Fields, parse, queryOf } from './input.ts'
-import { openContext } from './request-context.ts'
 
 export const apiPrefix = '/api/v1'
 /** Half of the listener's connections, so that streams leave room for requests and probes. */
@@ -50,6 +50,10 @@ export interface Route extends Declaration {
   respond(context: Exchange): Promise<Response>
 }
 
+export function described<S extends Schema>(schema: S, description: string) {
+  return v.pipe(schema, v.description<v.InferOutput<S>, string>(description))
+}
+
 /** A path or query value. */
 export function integerParam(min: number, max = Number.MAX_SAFE_INTEGER) {
   const digits = v.regex(/^-?\d+$/, 'It must be an integer')
@@ -63,10 +67,23 @@ export const booleanParam = v.pipe(
   v.boolean(),
 )
 
-/** A route that changes nothing. POST is for an input that does not fit in a query. */
+const pageItemsMax = 1_000
+
+/** The query parameters of a list that the server searches, sorts and pages. The first key is the default. */
+export function pageParams<const Keys extends readonly [string, ...string[]]>(sortKeys: Keys) {
+  return {
+    search: v.optional(v.pipe(v.string(), v.description('Part of the name, in any case.')), ''),
+    sort: v.optional(v.picklist(sortKeys), sortKeys[0]),
+    order: v.optional(v.picklist(['asc', 'desc']), 'asc'),
+    offset: v.optional(integerParam(0), '0'),
+    limit: v.optional(integerParam(1, pageItemsMax), '50'),
+  }
+}
+
+/** A route that changes nothing. */
 export function route<Params extends Fields, Query extends Fields, Body extends Schema, Output extends Schema>(
   declaration: Declaration<Params, Query, Body> & {
-    readonly method: 'GET' | 'POST'
+    readonly method: 'GET'
     readonly response: Output
     readonly handle: (context: RequestContext, input: Input<Params, Query, Body>) => Awaitable<NoInfer<Shape<Output>>>
   },
@@ -166,6 +183,31 @@ export function streamRoute<Params extends Fields, Query extends Fields, Events 
       return http.body(stream.body, 200, { 'Content-Type': 'text/event-stream', 'Transfer-Encoding': 'chunked', 'X-Accel-Buffering': 'no' })
     },
   }
+}
+
+/** Identifies the caller. Rejects with ApiError if it is refused, or if this node has no running broker. */
+async function openContext({ node, access, http }: Exchange): Promise<RequestContext> {
+  const { broker, config, stopped } = node
+  if (broker === null || stopped.aborted) {
+    const state = stopped.aborted ? 'shutting down' : 'loading its logs, or waiting for the metadata quorum'
+    throw new ApiError(503, 'BROKER_NOT_AVAILABLE', `Broker ${config.nodeId} is ${state}. Retry, or use another broker.`)
+  }
+  const { incoming, outgoing } = http.env
+  const { socket } = incoming
+  const caller = await access.admit(http.req.raw, socket)
+  const { admin, signal } = caller
+  const release = (): void => {
+    stopped.removeEventListener('abort', release)
+    socket.off('close', release)
+    caller.release()
+  }
+  setMaxListeners(0, signal, stopped)
+  stopped.addEventListener('abort', release)
+  outgoing.once('close', release)
+  // A pipelined response that has not begun gets no event when its socket closes.
+  socket.once('close', release)
+  if (socket.destroyed || stopped.aborted) release()
+  return { node, broker, http, caller, admin, signal }
 }
 
 async function readInput<Params extends Fields, Query extends Fields, Body extends Schema>(

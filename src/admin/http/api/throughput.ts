@@ -5,8 +5,7 @@ import { type LogSample, sampleLogs, writeRates } from '../../write-rates.ts'
 import { grouped } from '../../../base/grouped.ts'
 import type { Millis, NodeId } from '../../../base/units.ts'
 import type { TrafficTotals } from '../../../broker/metrics/traffic.ts'
-import { perNode, type RequestContext } from './context.ts'
-import { feed, pause } from './feed.ts'
+import { pause, perNode, type RequestContext } from './context.ts'
 import type { Shape } from './route.ts'
 import { visiblePartitions } from './visible-partitions.ts'
 
@@ -15,7 +14,7 @@ const intervalMsMax: Millis = 10_000
 /** A sample costs the brokers time for each partition, so a large cluster is sampled less often. */
 const intervalMsPerPartition: Millis = 1
 
-const throughputEvent = v.object({
+export const throughputEvent = v.object({
   time: v.number(),
   cluster: v.pipe(
     v.object({ recordsIn: v.number(), bytesIn: v.number(), isComplete: v.boolean() }),
@@ -41,34 +40,30 @@ interface Sample {
 /** The latest sample of each user who has a stream. The user's streams share it, so further pages cost the brokers nothing. */
 const latestSamples = perNode(() => new Map<string, { readonly startedAt: Millis; readonly sample: Promise<Sample | null> }>())
 
-export const throughputFeed = feed({
-  name: 'throughput',
-  summary: 'Rates per second. Sent every 1 to 10 s, depending on the number of partitions, to users with DESCRIBE on the cluster.',
-  data: throughputEvent,
-  async start(context, publish) {
-    const { node, broker, caller, signal } = context
-    const { clock } = node.ports
-    const shared = latestSamples(node)
-    // ACLs can depend on the address.
-    const key = `${caller.address} ${caller.user}`
-    signal.addEventListener('abort', () => shared.delete(key))
-    let previous: Sample | null = null
-    while (!signal.aborted) {
-      const { partitionCount } = broker.metadata.image.topics
-      const intervalMs = Math.min(intervalMsMax, Math.max(intervalMsMin, partitionCount * intervalMsPerPartition))
-      let latest = shared.get(key)
-      if (latest === undefined || clock.mono() >= latest.startedAt + intervalMs) {
-        latest = { startedAt: clock.mono(), sample: takeSample(context, intervalMs) }
-        shared.set(key, latest)
-      }
-      const sample = await latest.sample
-      if (sample !== null && previous !== null && sample.at > previous.at && caller.mayDescribeCluster())
-        publish({ time: clock.wall(), ...ratesOf(node.config.nodeId, previous, sample) })
-      previous = sample
-      await pause(context, Math.max(1, latest.startedAt + intervalMs - clock.mono()))
+/** Runs until the request ends. */
+export async function publishThroughput(context: RequestContext, publish: (event: ThroughputEvent) => void): Promise<void> {
+  const { node, broker, caller, signal } = context
+  const { clock } = node.ports
+  const shared = latestSamples(node)
+  // ACLs can depend on the address.
+  const key = `${caller.address} ${caller.user}`
+  signal.addEventListener('abort', () => shared.delete(key))
+  let previous: Sample | null = null
+  while (!signal.aborted) {
+    const { partitionCount } = broker.metadata.image.topics
+    const intervalMs = Math.min(intervalMsMax, Math.max(intervalMsMin, partitionCount * intervalMsPerPartition))
+    let latest = shared.get(key)
+    if (latest === undefined || clock.mono() >= latest.startedAt + intervalMs) {
+      latest = { startedAt: clock.mono(), sample: takeSample(context, intervalMs) }
+      shared.set(key, latest)
     }
-  },
-})
+    const sample = await latest.sample
+    if (sample !== null && previous !== null && sample.at > previous.at && caller.mayDescribeCluster())
+      publish({ time: clock.wall(), ...ratesOf(node.config.nodeId, previous, sample) })
+    previous = sample
+    await pause(context, Math.max(1, latest.startedAt + intervalMs - clock.mono()))
+  }
+}
 
 /** Null if the caller may not see throughput, or has left. */
 async function takeSample({ node, broker, caller, admin }: RequestContext, timeoutMs: Millis): Promise<Sample | null> {

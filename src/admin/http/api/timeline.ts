@@ -4,9 +4,8 @@ import { incidentsMax } from '../../history/fold.ts'
 import { eventTypes, figureStates, incidentKinds, phaseTypes } from '../../history/incident.ts'
 import { readTimeline } from '../../history/timeline.ts'
 import { ApiError } from './errors.ts'
-import { integerParam, route, type Shape } from './route.ts'
+import { described, integerParam, route, type Shape } from './route.ts'
 
-const described = <S extends v.GenericSchema>(schema: S, text: string) => v.pipe(schema, v.description(text))
 const nodeIds = v.array(v.number())
 
 const figure = v.object({

@@ -2,8 +2,7 @@ import * as v from 'valibot'
 import { describeConfigs } from '../../../network/client/configs.ts'
 import { describeTopicDetails } from '../../topic-details.ts'
 import { listTopicPage, topicSortKeys } from '../../topic-page.ts'
-import { pageParams } from './paging.ts'
-import { booleanParam, route, type Shape } from './route.ts'
+import { booleanParam, pageParams, route, type Shape } from './route.ts'
 
 const topicNameLengthMax = 249
 export const topicName = v.pipe(v.string(), v.minLength(1), v.maxLength(topicNameLengthMax))
