@@ -72,8 +72,11 @@ function checkTlsListeners(values: ServerValues, { listeners, controllerListener
   if (!listeners.some((it) => it.name === controller.name)) checkTls(values.layer, controller, false, reportOnce)
 }
 
-/** Applies the dynamic layers to a configuration. Read-only keys, listeners and invalid values are ignored. */
-export function reconfigured(config: ServerConfig, dynamicDefault: ConfigLayer, dynamicBroker: ConfigLayer): ServerConfig {
+/**
+ * Applies the dynamic layers to a configuration. Read-only keys, listeners and invalid values are ignored. A listener with invalid SASL
+ * settings keeps those of `inUse`.
+ */
+export function reconfigured(config: ServerConfig, dynamicDefault: ConfigLayer, dynamicBroker: ConfigLayer, inUse = config): ServerConfig {
   const layers: BrokerLayers = {
     staticConfig: config.staticConfig,
     dynamicDefault: dynamicallyUpdatable(dynamicDefault),
@@ -88,7 +91,7 @@ export function reconfigured(config: ServerConfig, dynamicDefault: ConfigLayer, 
     interBrokerListenerName: config.interBrokerListenerName,
     controllerListenerNames: config.controllerListenerNames,
   }
-  const sasl = reconfiguredSasl(config.sasl, config.staticConfig, dynamicBroker)
+  const sasl = reconfiguredSasl(config.sasl, config.staticConfig, dynamicBroker, inUse.sasl)
   return buildServerConfig(config.staticConfig, new ServerValues(mergeLayers(layers)), config.processRoles, config.nodeId, addresses, sasl)
 }
 

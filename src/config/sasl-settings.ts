@@ -30,7 +30,7 @@ export interface SaslListenerSettings {
   /** The largest frame during a login. */
   readonly frameBytesMax: number
   readonly failureDelayMs: Millis
-  /** Set if the dynamic configuration of this listener is invalid. The other fields are then the static ones. */
+  /** Set if the dynamic configuration of this listener is invalid. The other fields are then the last valid ones. */
   readonly rejectedUpdate?: string
 }
 
@@ -134,7 +134,7 @@ export function isDynamicSaslKey(name: string): boolean {
 }
 
 /** Applies the dynamic per-broker configuration to the listeners. The node's own logins do not change until it restarts. */
-export function reconfiguredSasl(settings: SaslSettings, staticConfig: ConfigLayer, dynamic: ConfigLayer): SaslSettings {
+export function reconfiguredSasl(settings: SaslSettings, staticConfig: ConfigLayer, dynamic: ConfigLayer, inUse: SaslSettings): SaslSettings {
   const updates = [...dynamic].filter(([name]) => isDynamicSaslKey(name))
   const listeners = new Map(settings.listeners)
   for (const [listener, current] of settings.listeners) {
@@ -148,7 +148,7 @@ export function reconfiguredSasl(settings: SaslSettings, staticConfig: ConfigLay
       staticMechanisms: current.mechanisms,
     })
     const updated = reader.listener(listener)
-    listeners.set(listener, problems[0] === undefined ? updated : { ...current, rejectedUpdate: problems[0] })
+    listeners.set(listener, problems[0] === undefined ? updated : { ...(inUse.listeners.get(listener) ?? current), rejectedUpdate: problems[0] })
   }
   return { ...settings, listeners }
 }

@@ -102,7 +102,7 @@ export class MetadataView {
     const { staticConfig, nodeId, logDirs } = this.staticConfig
     const dynamicDefault = configs.clusterDefaults()
     const dynamicBroker = configs.of(ResourceType.BROKER, String(nodeId))
-    this.config = reconfigured(this.staticConfig, dynamicDefault, dynamicBroker)
+    this.config = reconfigured(this.staticConfig, dynamicDefault, dynamicBroker, this.config)
     this.cordonedLogDirs = cordonedLogDirsOf(mergeLayers({ staticConfig, dynamicDefault, dynamicBroker }), logDirs)
   }
 }

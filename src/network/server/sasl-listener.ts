@@ -51,23 +51,25 @@ export function saslSecurity({ name, protocol }: ListenerAddress, deps: SaslList
     assert(settings !== undefined, 'a SASL listener has SASL settings')
     return settings
   }
-  const mechanismsOf = (settings: SaslListenerSettings): readonly ListenerMechanism[] =>
-    settings.mechanisms.map((it) => ({ name: it.name, sessionMsMax: it.sessionMsMax, start: serverExchanges(it, deps) }))
-  let seen = currentSettings()
-  let enabled = mechanismsOf(seen)
+  // An update keeps the settings object of OAUTHBEARER, whose validator must keep its signing keys.
+  const known = new WeakMap<SaslServerMechanism, ListenerMechanism>()
+  let loggedRejection: string | undefined
   const mechanisms = (): readonly ListenerMechanism[] => {
-    const settings = currentSettings()
-    if (settings === seen) return enabled
-    const { rejectedUpdate } = settings
-    if (rejectedUpdate === undefined) enabled = mechanismsOf(settings)
-    else if (rejectedUpdate !== seen.rejectedUpdate) {
+    const { mechanisms: enabled, rejectedUpdate } = currentSettings()
+    if (rejectedUpdate !== undefined && rejectedUpdate !== loggedRejection) {
       const message = `Listener ${name} keeps its SASL settings, because its dynamic configuration is invalid: ${rejectedUpdate}.`
       log.write('error', 'sasl-update-rejected', printable(message), { listener: name })
     }
-    seen = settings
-    return enabled
+    loggedRejection = rejectedUpdate
+    return enabled.map((it) => {
+      const mechanism = known.get(it) ?? { name: it.name, sessionMsMax: it.sessionMsMax, start: serverExchanges(it, deps) }
+      known.set(it, mechanism)
+      return mechanism
+    })
   }
-  const { frameBytesMax, failureDelayMs } = seen
+  // OAUTHBEARER loads its keys at start-up.
+  mechanisms()
+  const { frameBytesMax, failureDelayMs } = currentSettings()
   return { sasl: { protocol, clock, frameBytesMax, failureDelayMs, loading: deps.loading ?? (() => null), mechanisms } }
 }
 

@@ -7,11 +7,15 @@ import { test } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { Prng } from '../../../dist/base/prng.js'
 import { AccessTokens } from '../../../dist/network/client/access-tokens.js'
+import { MetadataView } from '../../../dist/broker/metadata/metadata-view.js'
+import { loginModules } from '../../../dist/config/jaas-lookup.js'
+import { parseServerConfig } from '../../../dist/config/parse-server-config.js'
 import { tlsSettingsOf } from '../../../dist/config/tls-configs.js'
 import { systemHttp as http } from '../../../dist/node/system/http.js'
 import { TestAuthority } from '../../../dist/node/tls/test-authority.js'
 import { refetchIntervalMsMin } from '../../../dist/network/server/oauth/jwt-validator.js'
 import { oauthBearerExchanges } from '../../../dist/network/server/oauth/oauthbearer-exchange.js'
+import { saslSecurity } from '../../../dist/network/server/sasl-listener.js'
 import { ManualClock } from '../../../dist/sim/manual-clock.js'
 import { IdentityProvider, segment } from '../../rig/identity-provider.mjs'
 import { removeDirectory, temporaryDirectory } from '../../rig/processes.mjs'
@@ -56,7 +60,7 @@ async function setUp(t, tls) {
       refreshWindowJitter: 0.05,
       ...settings,
     })
-  return { provider, advance: (ms) => manual.advance(ms), lines, listener, tokens }
+  return { provider, ports, advance: (ms) => manual.advance(ms), lines, listener, tokens }
 }
 
 test('a valid token gives its subject, and its expiry bounds the session', async (t) => {
@@ -217,4 +221,56 @@ test('a token and a key set can come from files', async (t) => {
   }
   const token = await tokens({ client: null, endpoint: fileWith('token', `${provider.token({ sub: 'alice' })}\n`) }).get()
   assert.equal((await listener({ endpoint: fileWith('keys', JSON.stringify(provider.keySet())) })(token)).user, 'alice')
+})
+
+const plainKey = 'listener.name.sasl_plaintext.plain.sasl.jaas.config'
+const plainUser = (name) => `${loginModules.plain} required user_${name}="secret";`
+
+/** A broker's listener with PLAIN and OAUTHBEARER, which follows the dynamic configuration. */
+function dynamicListener(provider, ports) {
+  const properties = {
+    'process.roles': 'broker',
+    'node.id': '1',
+    'controller.quorum.voters': '2@localhost:9093',
+    'controller.listener.names': 'PLAINTEXT',
+    listeners: 'SASL_PLAINTEXT://localhost:9092',
+    'inter.broker.listener.name': 'SASL_PLAINTEXT',
+    'sasl.enabled.mechanisms': 'PLAIN,OAUTHBEARER',
+    'sasl.mechanism.inter.broker.protocol': 'PLAIN',
+    [plainKey]: plainUser('alice'),
+    'listener.name.sasl_plaintext.oauthbearer.sasl.jaas.config': `${loginModules.oauthBearer} required;`,
+    'sasl.oauthbearer.jwks.endpoint.url': provider.jwksUrl,
+    'sasl.oauthbearer.expected.issuer': provider.issuer,
+    'sasl.oauthbearer.expected.audience': provider.audience,
+  }
+  const { config, problems } = parseServerConfig(Object.entries(properties).map(([name, value]) => ({ name, value, line: 0 })))
+  assert.ok(config, JSON.stringify(problems))
+  const view = new MetadataView(config)
+  const { sasl } = saslSecurity(config.listeners[0], { ports, settings: () => view.config.sasl })
+  return {
+    update: (name, value) => view.apply(0, [{ type: 'config', message: { resourceType: 4, resourceName: '1', name, value } }]),
+    async logIn(name, message) {
+      const mechanism = sasl.mechanisms().find((it) => it.name === name)
+      return (await mechanism.start().step(Buffer.from(message))).kind
+    },
+  }
+}
+
+test('loaded keys outlast a dynamic update of the listener during an outage', async (t) => {
+  const { provider, ports } = await setUp(t)
+  const { update, logIn } = dynamicListener(provider, ports)
+  const message = `n,,\x01auth=Bearer ${provider.token({ sub: 'alice' })}\x01\x01`
+  assert.equal(await logIn('OAUTHBEARER', message), 'success')
+  provider.override = (_request, response) => response.writeHead(503).end()
+  update(plainKey, plainUser('bob'))
+  assert.equal(await logIn('OAUTHBEARER', message), 'success')
+})
+
+test('an invalid dynamic update does not restore a user whom the previous update removed', async (t) => {
+  const { provider, ports, lines } = await setUp(t)
+  const { update, logIn } = dynamicListener(provider, ports)
+  update(plainKey, plainUser('bob'))
+  update('listener.name.sasl_plaintext.sasl.enabled.mechanisms', 'PLAIN,SCRAM-SHA-256')
+  assert.deepEqual([await logIn('PLAIN', '\0alice\0secret'), await logIn('PLAIN', '\0bob\0secret')], ['failure', 'success'])
+  assert.equal(lines.filter((it) => it.startsWith('sasl-update-rejected')).length, 1)
 })
