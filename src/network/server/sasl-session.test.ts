@@ -126,6 +126,16 @@ test("SEC-1: PLAIN rejects another user's authorization id and bad tokens with K
   assert.equal(loginResponse(await connect(handshake(), authenticate(token('alice', 'alice-secret', 'alice')))).errorCode, 0)
 })
 
+test('the cause of an error challenge is logged once, whatever the client sends next', async () => {
+  const rejection = { kind: 'failure', user: null, cause: 'the token has expired' } as const
+  for (const next of [[], listOffsets(3), authenticate(Buffer.of(1))]) {
+    const steps: ServerStep[] = [{ kind: 'challenge', token: Buffer.from('error'), rejection }]
+    const { connect, log } = await listen({ other: () => steps.pop() ?? rejection })
+    await connect(handshake('OTHER'), authenticate(Buffer.alloc(1)), next)
+    assert.match(log(), /^Failed authentication .* using OTHER: the token has expired\.$/)
+  }
+})
+
 test('failed logins are logged at a bounded rate', async () => {
   const { connect, clock, world } = await listen()
   for (let i = 0; i < 100; i++) await connect(handshake(), authenticate(token('eve')))

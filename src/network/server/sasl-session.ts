@@ -43,6 +43,7 @@ export class SaslSession {
   private exchange: AnyServerExchange | null = null
   private loginStartedAt: Millis
   private hasSentFrame = false
+  private hasReportedFailure = false
 
   constructor(listener: SaslListener, connection: SaslConnection) {
     this.listener = listener
@@ -151,6 +152,8 @@ export class SaslSession {
       this.exchange === null || token.length > listener.frameBytesMax
         ? ({ kind: 'failure', user: null, cause: 'the token is larger than sasl.server.max.receive.size' } as const)
         : await this.exchange.step(token)
+    // Some clients disconnect or send another request instead of acknowledging an error challenge.
+    if (step.kind === 'challenge' && step.rejection !== undefined) this.reportFailure(step.rejection.user, step.rejection.cause)
     const outcome = authenticator.onStep(step, listener.clock.mono(), listener.clock.wall())
     if (outcome.kind !== 'challenge') this.exchange = null
     if (outcome.kind === 'failure') this.reportFailure(outcome.user, outcome.cause, mechanism)
@@ -175,6 +178,8 @@ export class SaslSession {
   }
 
   private reportFailure(claimedUser: string | null, cause: string, mechanism = this.authenticator.mechanism): void {
+    if (this.hasReportedFailure) return
+    this.hasReportedFailure = true
     const { user } = this.authenticator
     const name = claimedUser ?? user
     const login = `${name === null ? '' : ` as user ${quoted(name)}`}${mechanism === null ? '' : ` using ${mechanism}`}`

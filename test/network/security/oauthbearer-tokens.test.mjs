@@ -48,7 +48,8 @@ async function setUp(t, tls) {
       const step = await exchange.step(Buffer.from(`${header}\x01auth=Bearer ${token}\x01${extensions}\x01`))
       if (step.kind !== 'challenge') return step
       assert.equal(String(step.token), '{"status":"invalid_token"}')
-      return exchange.step(Buffer.of(1))
+      assert.equal(await exchange.step(Buffer.of(1)), step.rejection)
+      return step.rejection
     }
   }
   const tokens = (settings = {}) =>

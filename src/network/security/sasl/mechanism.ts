@@ -7,6 +7,8 @@ export type ServerStep = Challenge | LoginSuccess | LoginFailure
 export interface Challenge {
   readonly kind: 'challenge'
   readonly token: Buffer
+  /** Set if the token reports an error, after which the login can only fail. */
+  readonly rejection?: LoginFailure
 }
 
 export interface LoginSuccess {

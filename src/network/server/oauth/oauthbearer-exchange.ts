@@ -26,7 +26,7 @@ class OAuthBearerExchange implements ServerExchange<Promise<ServerStep>> {
     const result = await (await this.validator).validate(token)
     if ('cause' in result) {
       this.rejection = { kind: 'failure', user: authorizationId, cause: result.cause, clientMessage: invalidTokenChallenge }
-      return { kind: 'challenge', token: Buffer.from(invalidTokenChallenge) }
+      return { kind: 'challenge', token: Buffer.from(invalidTokenChallenge), rejection: this.rejection }
     }
     if (authorizationId !== null && authorizationId !== result.user) {
       const clientMessage = `Authentication failed: Client requested an authorization id (${authorizationId}) that is different from the token's principal name (${result.user})`
