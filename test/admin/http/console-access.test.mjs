@@ -185,7 +185,8 @@ test('one user cannot take all event streams', async () => {
 })
 
 test('a bearer token logs in as its subject', async () => {
-  assert.equal((await sessionOf({ Authorization: `Bearer ${provider.token({ sub: 'carol' })}` })).user, 'carol')
+  for (const sub of ['carol', ' carol '])
+    assert.equal((await sessionOf({ Authorization: `Bearer ${provider.token({ sub })}` })).user, 'carol')
   const unsigned = provider.token({ sub: 'admin' }, { key: { ...provider.createKey(), kid: provider.keys[0].kid } })
   assert.equal((await send('POST', '/session', {}, { token: unsigned })).status, 401)
   assert.ok(!logOf(1).includes(unsigned))

@@ -59,9 +59,9 @@ export class KafkaLogin {
       const { token } = credentials
       const oauth = mechanisms.find((it) => it.name === 'OAUTHBEARER')
       if (oauth === undefined) return []
-      // The listener verifies the signature of these claims.
+      // The listener verifies the signature of these claims. It trims the subject, and ACLs apply to that name.
       const subject = jsonObjectOf(Buffer.from(token.split('.')[1] ?? '', 'base64url').toString())?.[oauth.validator.subClaimName]
-      return [{ user: typeof subject === 'string' ? subject : '', connect: this.connector({ mechanism: 'OAUTHBEARER', token }) }]
+      return [{ user: typeof subject === 'string' ? subject.trim() : '', connect: this.connector({ mechanism: 'OAUTHBEARER', token }) }]
     }
     const { username, password } = credentials
     const { security } = this.broker().metadata.image
