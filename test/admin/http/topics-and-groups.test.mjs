@@ -97,6 +97,12 @@ test('invalid topic changes are refused with the error name', async () => {
   assert.deepEqual(await refusal('PATCH', '/topics/strict/configs', {}), [400, 'INVALID_ARGUMENT'])
 })
 
+test('a name that the Kafka protocol cannot carry is invalid input', async () => {
+  const name = 'x'.repeat(40_000)
+  for (const path of [`/groups/${name}`, `/topics/${name}/partitions/0/records/0`])
+    assert.deepEqual(await refusal('GET', path), [400, 'INVALID_REQUEST'])
+})
+
 test('a deletion names its impact, and spares a topic that was created again', async () => {
   await createWithRecords('doomed', 7)
   await send('POST', '/groups/reader/reset', { to: 'start', topics: [{ topic: 'doomed' }] })

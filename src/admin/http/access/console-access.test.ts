@@ -115,6 +115,12 @@ test('takes a remote login only over HTTPS, unless a setting allows plain HTTP',
   assert.match(await setUp('SASL_PLAINTEXT', { 'odradek.console.allow.plaintext.login': 'true' }).view(remote), /login-required/)
 })
 
+test("a login whose connection breaks is the client's error", async () => {
+  const body = new ReadableStream({ pull: (stream) => stream.error(new Error('aborted')) })
+  const login = new Request(request(), { method: 'POST', body, duplex: 'half' })
+  await assert.rejects(setUp('SASL_PLAINTEXT').access.session(login, local), { status: 400 })
+})
+
 test('logs one line for each change, without the text of its error', async () => {
   const caller = { user: 'a\nb', address: '192.0.2.7' }
   const { access, lines } = setUp()

@@ -2,6 +2,7 @@
 import { jsonObjectOf } from '../../../base/json.ts'
 import { isBearerToken } from '../../../network/security/sasl/oauthbearer.ts'
 import { ApiError } from '../api/errors.ts'
+import { readBody } from '../api/input.ts'
 import type { Credentials } from './session-view.ts'
 
 const loginBodyBytesMax = 32 * 1024
@@ -18,15 +19,9 @@ export function credentialsInHeader({ headers }: Request): Credentials | null {
 }
 
 export async function credentialsInBody({ body }: Request): Promise<Credentials> {
-  const chunks: Uint8Array[] = []
-  let bytes = 0
-  const stream: AsyncIterable<Uint8Array> | readonly Uint8Array[] = body ?? []
-  for await (const chunk of stream) {
-    bytes += chunk.length
-    if (bytes > loginBodyBytesMax) throw new ApiError(400, 'INVALID_REQUEST', `A login may have at most ${loginBodyBytesMax} bytes.`)
-    chunks.push(chunk)
-  }
-  return validated(jsonObjectOf(Buffer.concat(chunks).toString()) ?? {})
+  const bytes = await readBody(body, loginBodyBytesMax)
+  if (bytes === null) throw new ApiError(400, 'INVALID_REQUEST', `A login may have at most ${loginBodyBytesMax} bytes.`)
+  return validated(jsonObjectOf(bytes.toString()) ?? {})
 }
 
 function validated({ username, password, token }: Readonly<Record<string, unknown>>): Credentials {

@@ -6,6 +6,7 @@ import { describeGroup } from '../../groups/describe-group.ts'
 import { committedOffsets, groupLag } from '../../groups/group-lag.ts'
 import { groupSortKeys, listGroupPage } from '../../groups/group-page.ts'
 import { applyReset, planReset, type ResetPlan, type ResetTarget } from '../../groups/reset-offsets.ts'
+import { stringBytesMax } from '../../../protocol/writer.ts'
 import { commandLine, withOperand } from './command.ts'
 import { change, pageParams, route, type Shape } from './route.ts'
 import { topicName } from './topics.ts'
@@ -13,7 +14,7 @@ import { topicName } from './topics.ts'
 /** The command takes at most 15 digits. */
 const resetValueMax = 10 ** 15 - 1
 
-const params = v.object({ groupId: v.string() })
+const params = v.object({ groupId: v.pipe(v.string(), v.maxBytes(stringBytesMax)) })
 const numberOrNull = v.nullable(v.number())
 
 const groupList = v.object({

@@ -37,26 +37,30 @@ function isList(schema: object): boolean {
   return 'type' in schema && schema.type === 'array'
 }
 
-/** Undefined for an empty body. */
-export async function bodyOf(http: HttpContext, bytesMax: number): Promise<unknown> {
-  const tooLarge = (): ApiError => new ApiError(413, 'REQUEST_TOO_LARGE', `The body is larger than ${bytesMax} bytes.`)
-  if (Number(http.req.header('Content-Length')) > bytesMax) throw tooLarge()
+/** Null if the body is larger than `bytesMax`. */
+export async function readBody(body: AsyncIterable<Uint8Array> | null, bytesMax: number): Promise<Buffer | null> {
   const chunks: Uint8Array[] = []
   let size = 0
   try {
-    const body: AsyncIterable<Uint8Array> = http.env.incoming.iterator({ destroyOnReturn: false })
-    for await (const chunk of body) {
+    for await (const chunk of body ?? []) {
       size += chunk.length
-      if (size > bytesMax) break
+      if (size > bytesMax) return null
       chunks.push(chunk)
     }
   } catch {
     throw new ApiError(400, 'INVALID_REQUEST', 'The connection closed before the end of the body.')
   }
-  if (size > bytesMax) throw tooLarge()
-  if (size === 0) return undefined
+  return Buffer.concat(chunks)
+}
+
+/** Undefined for an empty body. */
+export async function bodyOf(http: HttpContext, bytesMax: number): Promise<unknown> {
+  const isTooLarge = Number(http.req.header('Content-Length')) > bytesMax
+  const bytes = isTooLarge ? null : await readBody(http.env.incoming.iterator({ destroyOnReturn: false }), bytesMax)
+  if (bytes === null) throw new ApiError(413, 'REQUEST_TOO_LARGE', `The body is larger than ${bytesMax} bytes.`)
+  if (bytes.length === 0) return undefined
   try {
-    return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(Buffer.concat(chunks)))
+    return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes))
   } catch {
     throw new ApiError(400, 'INVALID_REQUEST', 'The body is not valid JSON.')
   }

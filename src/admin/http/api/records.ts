@@ -15,6 +15,7 @@ import { perNode, type RequestContext } from './context.ts'
 import { ApiError } from './errors.ts'
 import type { EventStream } from './event-stream.ts'
 import { change, described, integerParam, route, type Route, type Shape, streamRoute } from './route.ts'
+import { topicParams } from './topics.ts'
 
 /** Per node. Each holds at most one fetch response per broker and one decompressed batch. */
 export const readersMax = { scans: 4, 'live tails': 4, 'record lookups': 2 } as const
@@ -56,8 +57,6 @@ const update = v.object({
   cursor: described(v.nullable(v.string()), 'Repeat the request with this cursor to continue. Null if nothing remains.'),
   stopReason: described(v.nullable(v.picklist(stopReasons)), 'Set in the last update.'),
 })
-
-const topicParams = v.object({ topic: v.string() })
 
 const readQuery = {
   partition: described(v.optional(v.array(integerParam(0, partitionMax))), 'Repeatable. Default: all.'),
@@ -185,7 +184,7 @@ export const recordRoutes: readonly Route[] = [
     method: 'GET',
     path: '/topics/{topic}/partitions/{partition}/records/{offset}',
     summary: 'Read one record',
-    params: v.object({ topic: v.string(), partition: integerParam(0, partitionMax), offset: integerParam(0) }),
+    params: v.object({ ...topicParams.entries, partition: integerParam(0, partitionMax), offset: integerParam(0) }),
     response: recordExcerpt,
     handle: async (context, { params: { topic, partition, offset } }) => {
       const record = await asReader(context, 'record lookups', () => readRecord(context.admin, topic, partition, offset))
