@@ -103,6 +103,22 @@ test('a name that the Kafka protocol cannot carry is invalid input', async () =>
     assert.deepEqual(await refusal('GET', path), [400, 'INVALID_REQUEST'])
 })
 
+test('an unknown field in the body refuses a change', async () => {
+  await send('POST', '/topics', { name: 'typo', partitions: 1 })
+  for (const [method, path, body, field] of [
+    ['POST', '/groups/typo/reset', { to: 'end', topic: 'typo' }, 'topic'],
+    ['POST', '/groups/typo/reset', { to: 'end', topics: [{ topic: 'typo', partition: 0 }] }, 'topics.0.partition'],
+    ['POST', '/topics', { name: 'typo-2', replicas: 3 }, 'replicas'],
+    ['POST', '/topics/typo/partitions', { count: 2, dryRun: true }, 'dryRun'],
+    ['PATCH', '/topics/typo/configs', { delete: ['retention.ms'], dryRun: true }, 'dryRun'],
+    ['DELETE', '/topics/typo', { dryRun: true }, 'dryRun'],
+  ]) {
+    const response = await api.request(method, path, body)
+    assert.deepEqual([response.status, response.body.message], [400, `Unknown field '${field}' in the body.`])
+  }
+  await send('DELETE', '/topics/typo', {})
+})
+
 test('a deletion names its impact, and spares a topic that was created again', async () => {
   await createWithRecords('doomed', 7)
   await send('POST', '/groups/reader/reset', { to: 'start', topics: [{ topic: 'doomed' }] })

@@ -67,7 +67,7 @@ const group = v.object({
 })
 export type Group = Shape<typeof group>
 
-const resetRequest = v.object({
+const resetRequest = v.strictObject({
   to: v.picklist(['start', 'end', 'offset', 'time', 'shift']),
   value: v.optional(
     v.pipe(
@@ -81,7 +81,7 @@ const resetRequest = v.object({
   topics: v.optional(
     v.pipe(
       v.array(
-        v.object({
+        v.strictObject({
           topic: topicName,
           partitions: v.optional(v.pipe(v.array(v.pipe(v.number(), v.integer(), v.minValue(0))), v.minLength(1))),
         }),

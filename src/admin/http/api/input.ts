@@ -14,6 +14,8 @@ export function parse<S extends v.GenericSchema>(schema: S, value: unknown, part
   if (result.success) return result.output
   const [issue] = result.issues
   const path = v.getDotPath(issue)
+  if (issue.type === 'strict_object' && issue.expected === 'never')
+    throw new ApiError(400, 'INVALID_REQUEST', `Unknown field '${path?.slice(0, messageLengthMax)}' in the ${part}.`)
   const problem = path !== null && issue.input === undefined ? 'A value is required' : issue.message.replace(/\.$/, '')
   const message = `Invalid ${path === null ? part : `'${path}' in the ${part}`}. ${problem}`
   throw new ApiError(400, 'INVALID_REQUEST', `${message.slice(0, messageLengthMax)}.`)

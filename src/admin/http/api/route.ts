@@ -210,6 +210,9 @@ async function openContext({ node, access, http }: Exchange): Promise<RequestCon
   return { node, broker, http, caller, admin, signal }
 }
 
+/** A `dryRun` in the body must not be ignored. */
+const noBody = v.nullish(v.strictObject({}))
+
 async function readInput<Params extends Fields, Query extends Fields, Body extends Schema>(
   { http }: Exchange,
   { params, query, body, bodyBytesMax = bodyBytesMaxDefault }: Declaration<Params, Query, Body>,
@@ -220,7 +223,7 @@ async function readInput<Params extends Fields, Query extends Fields, Body exten
   return {
     params: params && parse(params, http.req.param(), 'path'),
     query: query && parse(query, own, 'query'),
-    body: body && parse(body, await bodyOf(http, bodyBytesMax), 'body'),
+    body: parse(body ?? noBody, await bodyOf(http, bodyBytesMax), 'body'),
   }
 }
 
