@@ -1,6 +1,6 @@
 import { MalformedError, type Reader, unknownTagCost } from './reader.ts'
 import type { UnknownTag } from './schema.ts'
-import { EncodingError, type Writer } from './writer.ts'
+import { EncodingError, stringBytesMax, type Writer } from './writer.ts'
 
 /** Helpers that the generated codecs call. */
 
@@ -76,4 +76,9 @@ export function notNull<T>(value: T | null, path: string): T {
 export function requireNonNull<T>(value: T | null, path: string): T {
   if (value === null) throw new EncodingError(`${path} may not be null in this version`)
   return value
+}
+
+/** An error message may quote a string of the request, and so exceed the limit of a string. A UTF-16 code unit takes up to three bytes. */
+export function fitMessage(message: string | null): string | null {
+  return message === null || Buffer.byteLength(message) <= stringBytesMax ? message : message.slice(0, Math.floor(stringBytesMax / 3))
 }

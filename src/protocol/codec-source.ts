@@ -113,6 +113,7 @@ class Source {
     const isTagged =
       options.tag !== undefined && flexible && within(options.tagged === undefined ? range : versions(options.tagged), this.version)
     const present = within(range, this.version)
+    const { read, write } = present ? this.value(shape, flexible, nullable, isTagged, path) : { read: '', write: () => '' }
     return {
       name,
       access: `message.${name}`,
@@ -122,7 +123,8 @@ class Source {
       ignorable: options.ignorable === true,
       fallback: this.constant(defaultOf(field)),
       width: shape.kind === 'primitive' ? widths[shape.type] : undefined,
-      ...(present ? this.value(shape, flexible, nullable, isTagged, path) : { read: '', write: () => '' }),
+      read,
+      write: name === 'errorMessage' ? (value) => write(`fitMessage(${value})`) : write,
     }
   }
 

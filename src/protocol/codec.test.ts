@@ -203,3 +203,10 @@ test('requesting a version that the schema lacks throws a RangeError', () => {
   assert.throws(() => codec(produceRequest, 14), RangeError)
   assert.equal(NO_UUID.length, 22)
 })
+
+test('an error message that quotes a long string of the request is truncated', () => {
+  const schema = apis.saslAuthenticate.response
+  const response = { errorCode: 58, errorMessage: `Invalid name: ${'€'.repeat(10_922)}`, authBytes: Buffer.alloc(0) }
+  for (const version of [0, 2])
+    assert.match(decode(schema, version, encode(schema, version, response)).errorMessage ?? '', /^Invalid name: €+$/)
+})

@@ -3,9 +3,6 @@ import type { ClusterImage } from '../../metadata/image.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Handler } from './handlers.ts'
 
-/** In characters. A message that quotes a longer name could exceed the length of a protocol string. */
-const quotedNameLengthMax = 1_000
-
 /** DescribeUserScramCredentials (50), version 0, on brokers and controllers. It returns mechanisms and iterations, never salts or keys. */
 export function describeUserScramCredentialsHandler(image: () => ClusterImage): Handler<'describeUserScramCredentials'> {
   return ({ users }) => {
@@ -15,12 +12,7 @@ export function describeUserScramCredentialsHandler(image: () => ClusterImage): 
     const names = users === null || users.length === 0 ? stored.keys() : users.map((it) => it.name)
     for (const name of names) timesNamed.set(name, (timesNamed.get(name) ?? 0) + 1)
     const results = [...timesNamed].map(([user, times]) => {
-      const failed = (errorCode: ErrorCode, text: string) => ({
-        user,
-        errorCode,
-        errorMessage: `${text}: ${user.slice(0, quotedNameLengthMax)}`,
-        credentialInfos: [],
-      })
+      const failed = (errorCode: ErrorCode, text: string) => ({ user, errorCode, errorMessage: `${text}: ${user}`, credentialInfos: [] })
       if (times > 1)
         return failed(ErrorCode.DUPLICATE_RESOURCE, 'Cannot describe SCRAM credentials for the same user twice in a single request')
       const credentialInfos = stored.get(user)
