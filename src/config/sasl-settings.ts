@@ -134,7 +134,12 @@ export function isDynamicSaslKey(name: string): boolean {
 }
 
 /** Applies the dynamic per-broker configuration to the listeners. The node's own logins do not change until it restarts. */
-export function reconfiguredSasl(settings: SaslSettings, staticConfig: ConfigLayer, dynamic: ConfigLayer, inUse: SaslSettings): SaslSettings {
+export function reconfiguredSasl(
+  settings: SaslSettings,
+  staticConfig: ConfigLayer,
+  dynamic: ConfigLayer,
+  inUse: SaslSettings,
+): SaslSettings {
   const updates = [...dynamic].filter(([name]) => isDynamicSaslKey(name))
   const listeners = new Map(settings.listeners)
   for (const [listener, current] of settings.listeners) {
@@ -148,7 +153,10 @@ export function reconfiguredSasl(settings: SaslSettings, staticConfig: ConfigLay
       staticMechanisms: current.mechanisms,
     })
     const updated = reader.listener(listener)
-    listeners.set(listener, problems[0] === undefined ? updated : { ...(inUse.listeners.get(listener) ?? current), rejectedUpdate: problems[0] })
+    listeners.set(
+      listener,
+      problems[0] === undefined ? updated : { ...(inUse.listeners.get(listener) ?? current), rejectedUpdate: problems[0] },
+    )
   }
   return { ...settings, listeners }
 }

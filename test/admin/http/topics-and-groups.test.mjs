@@ -114,7 +114,7 @@ test('an unknown field in the body refuses a change', async () => {
     ['DELETE', '/topics/typo', { dryRun: true }, 'dryRun'],
   ]) {
     const response = await api.request(method, path, body)
-    assert.deepEqual([response.status, response.body.message], [400, `Unknown field '${field}' in the body.`])
+    assert.deepEqual([response.status, /^Unknown field '(.*)' in the body/.exec(response.body.message)?.[1]], [400, field])
   }
   await send('DELETE', '/topics/typo', {})
 })

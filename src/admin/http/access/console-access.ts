@@ -88,7 +88,11 @@ export class ConsoleAccess {
     if (mode.kind === 'anonymous') return this.callerOf(request, address, mode.connect, null)
     const session = await this.sessionOf(request, mode.kafka, address)
     if (session === undefined)
-      throw new ApiError(401, 'SASL_AUTHENTICATION_FAILED', 'Log in, or send Kafka credentials in an Authorization header (Basic or Bearer).')
+      throw new ApiError(
+        401,
+        'SASL_AUTHENTICATION_FAILED',
+        'Log in, or send Kafka credentials in an Authorization header (Basic or Bearer).',
+      )
     this.checkHostAcls(session.identity.user, address)
     return this.callerOf(request, address, session.identity.connect, session)
   }

@@ -45,7 +45,10 @@ export const eventsRoute = streamRoute({
   events: {
     heartbeat: described(heartbeatEvent, 'Sent every second. Missing heartbeats mean that the node is paused or unreachable.'),
     metadata: described(metadataEvent, "The offset of this node's metadata. Sent on connecting, and when the metadata changes."),
-    throughput: described(throughputEvent, 'Rates per second. Sent every 1 to 10 s, depending on the number of partitions, to users with DESCRIBE on the cluster.'),
+    throughput: described(
+      throughputEvent,
+      'Rates per second. Sent every 1 to 10 s, depending on the number of partitions, to users with DESCRIBE on the cluster.',
+    ),
   },
   async open(context, _input, stream) {
     await Promise.all([
