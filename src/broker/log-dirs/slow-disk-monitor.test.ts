@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { NodeId } from '../../base/units.ts'
-import { createTopic, requestMs } from '../../sim/cluster-requests.ts'
+import { createTopic } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
 import { DiskLatencyState } from './disk-latency-state.ts'
 
-const limit = { timeoutMs: requestMs }
+/** After a leader change between slow disks, a produce can take as long as five slow fsyncs. */
+const limit = { timeoutMs: 25_000 }
 const at = { topic: 't', partition: 0 }
 const slowSyncMs = 2_500
 
