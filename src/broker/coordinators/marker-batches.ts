@@ -1,3 +1,4 @@
+import { grouped } from '../../base/grouped.ts'
 import type { Epoch } from '../../base/units.ts'
 import type { WriteTxnMarkersRequest, WriteTxnMarkersResponseDraft } from '../../protocol/messages/write-txn-markers.ts'
 import type { PreparedTransaction } from '../../coordinators/transactions/commands.ts'
@@ -16,34 +17,23 @@ export interface MarkerTarget {
   readonly name: string
 }
 
-export function groupBy<T, Key>(items: Iterable<T>, keyOf: (item: T) => Key): Map<Key, T[]> {
-  const groups = new Map<Key, T[]>()
-  for (const item of items) {
-    const key = keyOf(item)
-    const group = groups.get(key)
-    if (group === undefined) groups.set(key, [item])
-    else group.push(item)
-  }
-  return groups
-}
-
 /**
  * Divides one broker's markers into at most `batchesMax` batches. A response waits for the slowest partition of its request, so transactions
  * share a batch only if they have the same partitions, or if there are too few batches.
  */
 export function batchesOf<Marker extends MarkerTarget>(markers: readonly Marker[], batchesMax: number): Marker[][] {
-  const transactions = groupBy(markers, (it) => it.source).values()
-  const batches = [...groupBy(transactions, (own) => own.map((it) => it.name).join()).values()].map((it) => it.flat())
+  const transactions = grouped(markers, (it) => it.source).values()
+  const batches = [...grouped(transactions, (own) => own.map((it) => it.name).join()).values()].map((it) => it.flat())
   return batches.length <= batchesMax ? batches : [...batches.slice(0, batchesMax - 1), batches.slice(batchesMax - 1).flat()]
 }
 
 export function markersRequest(markers: readonly MarkerTarget[]): WriteTxnMarkersRequest {
   return {
-    markers: [...groupBy(markers, (it) => it.source)].map(([{ transaction, coordinatorEpoch }, own]) => ({
+    markers: [...grouped(markers, (it) => it.source)].map(([{ transaction, coordinatorEpoch }, own]) => ({
       producerId: transaction.producerId,
       producerEpoch: transaction.producerEpoch,
       transactionResult: transaction.committed,
-      topics: [...groupBy(own, (it) => it.topic)].map(([name, ofTopic]) => ({ name, partitionIndexes: ofTopic.map((it) => it.partition) })),
+      topics: [...grouped(own, (it) => it.topic)].map(([name, ofTopic]) => ({ name, partitionIndexes: ofTopic.map((it) => it.partition) })),
       coordinatorEpoch,
       transactionVersion: transaction.transactionVersion,
     })),

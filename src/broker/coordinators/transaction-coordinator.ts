@@ -8,7 +8,10 @@ import { labels, type MetricWriter } from '../../base/metrics/writer.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { WriteTxnMarkersRequest, WriteTxnMarkersResponseDraft } from '../../protocol/messages/write-txn-markers.ts'
+import { buildBatch } from '../../protocol/records/batch-builder.ts'
+import { decodeRecords } from '../../protocol/records/records.ts'
 import type {
+  KeyedCommand,
   ListTransactionsCommand,
   PreparedTransaction,
   TransactionCommand,
@@ -17,12 +20,11 @@ import type {
 } from '../../coordinators/transactions/commands.ts'
 import type { TransactionsDeps } from '../../coordinators/transactions/deps.ts'
 import { listTransactions } from '../../coordinators/transactions/describe.ts'
-import type { TransactionRecord } from '../../coordinators/transactions/records.ts'
+import { decodeTransactionRecord, encodeTransactionRecord, type TransactionRecord } from '../../coordinators/transactions/records.ts'
 import { errorReply } from '../../coordinators/transactions/replies.ts'
-import { TransactionStateMachine } from '../../coordinators/transactions/transaction-state-machine.ts'
-import { invalidRequestReply } from '../../coordinators/transactions/validation.ts'
+import { invalidRequestReply, TransactionStateMachine } from '../../coordinators/transactions/transaction-state-machine.ts'
 import type { ProducerIds } from '../api/producer-ids.ts'
-import type { KeyedCommand, ResponseTo, TransactionCoordinatorPort } from '../api/transactions/context.ts'
+import type { ResponseTo, TransactionCoordinatorPort } from '../api/transactions/context.ts'
 import type { BrokerContext } from '../broker-context.ts'
 import { TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
 import { BrokerChannel } from '../metadata/broker-channel.ts'
@@ -31,7 +33,6 @@ import { CoordinatedPartition, type CoordinatorKind } from './coordinated-partit
 import { CoordinatedPartitions } from './coordinated-partitions.ts'
 import { type MarkerOwner, MarkerSender } from './marker-sender.ts'
 import { partitionOfKey } from './partition-of-key.ts'
-import { decodeTransactionBatch, encodeTransactionBatch } from './transaction-log.ts'
 
 export interface TransactionCoordinatorOptions {
   readonly producerIds: ProducerIds
@@ -184,8 +185,8 @@ export class TransactionCoordinator implements TransactionCoordinatorPort {
     return {
       names: { state: 'transaction metadata', entities: 'transactional ids' },
       create: () => new TransactionStateMachine(deps),
-      records: (header, bytes, at) => decodeTransactionBatch(header, bytes, at, (reason) => this.onUnknown(reason)),
-      batch: (records) => encodeTransactionBatch(records, deps.wallTime()),
+      records: (header, bytes, at) => (header.isControl ? [] : this.decodeBatch(bytes, at)),
+      batch: (records) => buildBatch({ timestamp: deps.wallTime() }, records.map(encodeTransactionRecord)),
       batchBytesMax: () => deps.settings.recordBatchBytesMax,
       refuse: (command, error) => errorReply(command, ErrorCode[error]),
       isRead,
@@ -220,6 +221,17 @@ export class TransactionCoordinator implements TransactionCoordinatorPort {
         current = null
       },
     }
+  }
+
+  /** @throws MalformedError, DecompressedTooLargeError, CodecUnavailableError */
+  private decodeBatch(bytes: Buffer, at: number): readonly TransactionRecord[] {
+    const records: TransactionRecord[] = []
+    for (const { key, value } of decodeRecords(bytes, at)) {
+      const record = decodeTransactionRecord(key, value)
+      if (record.type === 'unknown') this.onUnknown(record.reason)
+      else records.push(record)
+    }
+    return records
   }
 
   private onUnknown(reason: string): void {

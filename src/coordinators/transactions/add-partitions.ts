@@ -15,9 +15,6 @@ export function addPartitionsToTxn(
   command: AddPartitionsCommand,
 ): Outcome {
   const isFromBroker = command.version >= brokerVersionMin
-  const reply = unknownPartitionsReply(deps, command)
-  if (reply !== null) return { metadata: null, reply }
-  if (command.transactionalId === '') return rejected(command, ErrorCode.INVALID_REQUEST)
   if (command.verifyOnly) return verify(current, command)
   return add(deps, current, command, { topics: command.topics, clientTransactionVersion: isFromBroker ? epochBumpVersion : 0 })
 }
@@ -34,7 +31,6 @@ export function unknownPartitionsReply(deps: TransactionsDeps, command: AddParti
 
 /** AddOffsetsToTxn adds the group's partition of `__consumer_offsets`. */
 export function addOffsetsToTxn(deps: TransactionsDeps, current: TransactionMetadata | undefined, command: AddOffsetsCommand): Outcome {
-  if (command.transactionalId === '') return rejected(command, ErrorCode.INVALID_REQUEST)
   const topics = [{ topic: OFFSETS_TOPIC, partitions: [command.offsetsPartition] }]
   return add(deps, current, command, { topics, clientTransactionVersion: 0 })
 }

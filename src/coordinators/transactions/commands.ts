@@ -92,8 +92,10 @@ export interface SkipTimeCommand {
 }
 
 export type ProducerCommand = InitProducerIdCommand | AddPartitionsCommand | AddOffsetsCommand | EndTxnCommand
+/** A command for one transactional id. */
+export type KeyedCommand = ProducerCommand | DescribeTransactionCommand
 export type InternalCommand = MarkersWrittenCommand | ActivateCommand | ExpireCommand | SkipTimeCommand
-export type TransactionCommand = ProducerCommand | DescribeTransactionCommand | ListTransactionsCommand | InternalCommand
+export type TransactionCommand = KeyedCommand | ListTransactionsCommand | InternalCommand
 
 /** The producer id and epoch are -1 after an error. */
 export interface ProducerResponse {

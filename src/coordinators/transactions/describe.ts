@@ -6,7 +6,6 @@ import { stateNames, type TransactionMetadata } from './metadata.ts'
 import { errorReply } from './replies.ts'
 
 export function describeTransaction(current: TransactionMetadata | undefined, command: DescribeTransactionCommand): TransactionReply {
-  if (command.transactionalId === '') return errorReply(command, ErrorCode.INVALID_REQUEST)
   if (current === undefined) return errorReply(command, ErrorCode.TRANSACTIONAL_ID_NOT_FOUND)
   return {
     api: command.api,

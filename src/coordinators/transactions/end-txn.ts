@@ -21,7 +21,6 @@ export function bumpsEpoch(command: EndTxnCommand): boolean {
 
 /** EndTxn writes the decision to commit or abort. The response does not wait for the markers. */
 export function endTxn(deps: TransactionsDeps, current: TransactionMetadata | undefined, command: EndTxnCommand): Outcome {
-  if (command.transactionalId === '') return rejected(command, ErrorCode.INVALID_REQUEST)
   if (current === undefined) return rejected(command, ErrorCode.INVALID_PRODUCER_ID_MAPPING)
   return bumpsEpoch(command) ? endWithEpochBump(deps, current, command) : endInSameEpoch(deps, current, command)
 }

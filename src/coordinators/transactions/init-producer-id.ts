@@ -18,8 +18,6 @@ import { type Outcome, producerReply, rejected, waitForMarkers } from './replies
  * first. A caller that sends its own id and epoch (KIP-360) gets a new epoch only if no other producer has replaced it.
  */
 export function initProducerId(deps: TransactionsDeps, current: TransactionMetadata | undefined, command: InitProducerIdCommand): Outcome {
-  const invalid = initProducerIdError(deps, command)
-  if (invalid !== ErrorCode.NONE) return rejected(command, invalid)
   if (current === undefined) return create(deps, command)
   if (isPrepared(current)) return waitForMarkers
   if (!isKnownProducer(current, command)) return rejected(command, ErrorCode.PRODUCER_FENCED)
@@ -30,7 +28,6 @@ export function initProducerId(deps: TransactionsDeps, current: TransactionMetad
 
 export function initProducerIdError({ settings }: TransactionsDeps, command: InitProducerIdCommand): ErrorCode {
   if ((command.producerId === NO_PRODUCER_ID) !== (command.producerEpoch === NO_PRODUCER_EPOCH)) return ErrorCode.INVALID_REQUEST
-  if (command.transactionalId === '') return ErrorCode.INVALID_REQUEST
   // Kafka's responses while transaction.two.phase.commit.enable is false
   if (command.enable2Pc) return ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
   if (command.keepPreparedTxn) return ErrorCode.UNSUPPORTED_VERSION

@@ -6,12 +6,19 @@ import { type Millis, NEVER, type Offset, type Timestamp } from '../../base/unit
 import { ErrorCode } from '../../protocol/errors.ts'
 import { batchHeaderBytes } from '../../protocol/records/batch-header.ts'
 import type { HostedStateMachine } from '../../base/state-machine/state-machine-host.ts'
-import { addOffsetsToTxn, addPartitionsToTxn } from './add-partitions.ts'
-import type { InternalCommand, PreparedTransaction, ProducerCommand, TransactionCommand, TransactionReply } from './commands.ts'
+import { addOffsetsToTxn, addPartitionsToTxn, unknownPartitionsReply } from './add-partitions.ts'
+import type {
+  InternalCommand,
+  KeyedCommand,
+  PreparedTransaction,
+  ProducerCommand,
+  TransactionCommand,
+  TransactionReply,
+} from './commands.ts'
 import type { TransactionsDeps } from './deps.ts'
 import { describeTransaction, listTransactions } from './describe.ts'
 import { bumpsEpoch, endTxn, fenceProducer } from './end-txn.ts'
-import { initProducerId } from './init-producer-id.ts'
+import { initProducerId, initProducerIdError } from './init-producer-id.ts'
 import { completed, isPrepared, type TransactionMetadata } from './metadata.ts'
 import { recordBytesMax, tombstone, type TransactionRecord, transactionRecord } from './records.ts'
 import { errorReply, type Outcome } from './replies.ts'
@@ -309,7 +316,18 @@ function respond(result: Result, { ticket, command }: WaitingRequest, errorCode:
   result.replies.push({ to: ticket, reply: errorReply(command, errorCode) })
 }
 
+/** The response to a request that is invalid in every state, or null. Kafka sends it even if the broker is not the coordinator. */
+export function invalidRequestReply(deps: TransactionsDeps, command: KeyedCommand): TransactionReply | null {
+  const unknown = command.api === 'addPartitionsToTxn' ? unknownPartitionsReply(deps, command) : null
+  if (unknown !== null) return unknown
+  if (command.transactionalId === '') return errorReply(command, ErrorCode.INVALID_REQUEST)
+  const error = command.api === 'initProducerId' ? initProducerIdError(deps, command) : ErrorCode.NONE
+  return error === ErrorCode.NONE ? null : errorReply(command, error)
+}
+
 function outcomeOf(deps: TransactionsDeps, current: TransactionMetadata | undefined, command: ProducerCommand): Outcome {
+  const invalid = invalidRequestReply(deps, command)
+  if (invalid !== null) return { metadata: null, reply: invalid }
   switch (command.api) {
     case 'initProducerId':
       return initProducerId(deps, current, command)

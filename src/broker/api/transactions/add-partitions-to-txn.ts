@@ -36,16 +36,7 @@ export async function addPartitionsToTxn(
 }
 
 async function addPartitions(coordinator: TransactionCoordinatorPort, version: number, transaction: Transactions[number]) {
-  const { transactionalId, producerId, producerEpoch, verifyOnly } = transaction
   const topics = transaction.topics.map(({ name, partitions }) => ({ topic: name, partitions }))
-  const { topicResults } = await coordinator.submit({
-    api: 'addPartitionsToTxn',
-    version,
-    transactionalId,
-    producerId,
-    producerEpoch,
-    verifyOnly,
-    topics,
-  })
-  return { transactionalId, topicResults }
+  const { topicResults } = await coordinator.submit({ ...transaction, api: 'addPartitionsToTxn', version, topics })
+  return { transactionalId: transaction.transactionalId, topicResults }
 }

@@ -1,15 +1,12 @@
 import type {
-  DescribeTransactionCommand,
+  KeyedCommand,
   ListTransactionsCommand,
-  ProducerCommand,
   TransactionCommand,
   TransactionListing,
   TransactionResponses,
 } from '../../../coordinators/transactions/commands.ts'
 import type { ProducerIds } from '../producer-ids.ts'
 
-/** A command for one transactional id. */
-export type KeyedCommand = ProducerCommand | DescribeTransactionCommand
 export type ResponseTo<Command extends TransactionCommand> = TransactionResponses[Command['api']]
 
 /** The handlers' interface to the coordinator. `TransactionCoordinator` implements it. */
