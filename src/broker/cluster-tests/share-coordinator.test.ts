@@ -55,7 +55,7 @@ test('the first call creates the state topic, and only the coordinator that Find
   assert.deepEqual([await errorAt(coordinator), await errorAt(other)], [ErrorCode.NONE, ErrorCode.NOT_COORDINATOR])
 })
 
-test('partitions share one request, the writes of one partition are merged, and its calls keep their order', async () => {
+test('partitions share one request, and the calls of one partition keep their order', async () => {
   const requestSizes: number[] = []
   const wrapHandlers: ClusterWorldOptions['wrapHandlers'] = (handlers) => ({
     ...handlers,
@@ -74,7 +74,7 @@ test('partitions share one request, the writes of one partition are merged, and 
     for (const { errorCode } of [deleted, ...changes]) assert.equal(errorCode, ErrorCode.NONE)
     assert.deepEqual([read.startOffset, read.stateBatches, summary.startOffset], [1, [batch(3, 4, 2, 1)], -1])
   }
-  assert.deepEqual(requestSizes, [4])
+  assert.deepEqual(requestSizes, [4, 4])
 })
 
 for (const quorum of ['kraft', 'zookeeper'] as const) {

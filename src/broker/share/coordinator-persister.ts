@@ -34,8 +34,6 @@ export interface PersisterDeps {
 export const persisterTimeoutMs: Millis = 30_000
 /** The backoff starts low because a new coordinator usually loads its partition within milliseconds. */
 const retryBackoff: Backoff = { firstMs: 5, maxMs: 250 }
-/** Queued writes are merged up to this many state batches. */
-const mergedBatchesMax = 4096
 
 const retriableErrors: ReadonlySet<ErrorCode> = new Set([
   ErrorCode.NOT_COORDINATOR,
@@ -47,11 +45,9 @@ const noCoordinator = unavailable(`its partition of ${SHARE_STATE_TOPIC} does no
 const stopped = unavailable('this broker is shutting down')
 
 interface Call {
-  request: ShareStateRequest
+  readonly request: ShareStateRequest
   readonly deadline: Millis
-  /** Several, if writes were merged. */
-  readonly callers: ((reply: ShareStateReply) => void)[]
-  wasSent: boolean
+  resolve(reply: ShareStateReply): void
 }
 
 /** The calls for one share-partition. The first one is ready to be sent, in flight, or waiting for a retry. */
@@ -71,7 +67,7 @@ interface Attempt {
 /**
  * The persister that uses the share coordinators (Kafka's DefaultStatePersister and PersisterStateManager).
  *
- *  1. A share-partition has at most one request in flight. Writes that queue behind it are merged into one.
+ *  1. A share-partition has at most one request in flight, so its calls keep their order.
  *  2. The calls of one event-loop iteration share one request per remote coordinator, API and group.
  *  3. The metadata image names the coordinator. A failed call is retried after a backoff, or as soon as the image names a new leader.
  */
@@ -119,7 +115,7 @@ export class CoordinatorPersister implements Persister {
     for (const timer of this.retries.values()) timer.cancel()
     this.retries.clear()
     this.ready = []
-    for (const { calls } of this.queues.values()) for (const call of calls) for (const resolve of call.callers) resolve(stopped)
+    for (const { calls } of this.queues.values()) for (const call of calls) call.resolve(stopped)
     this.queues.clear()
   }
 
@@ -127,14 +123,7 @@ export class CoordinatorPersister implements Persister {
     if (this.isStopped) return Promise.resolve(stopped)
     return new Promise((resolve) => {
       const { calls } = this.queueOf(coordinatorKeyOf(request.key))
-      const last = calls.at(-1)
-      const merged = last === undefined || last.wasSent ? null : mergedWrite(last.request, request)
-      if (last === undefined || merged === null) {
-        calls.push({ request, deadline: this.deps.clock.mono() + persisterTimeoutMs, callers: [resolve], wasSent: false })
-      } else {
-        last.request = merged
-        last.callers.push(resolve)
-      }
+      calls.push({ request, deadline: this.deps.clock.mono() + persisterTimeoutMs, resolve })
     })
   }
 
@@ -161,7 +150,6 @@ export class CoordinatorPersister implements Persister {
       const { leader, leaderEpoch } = this.coordinatorOf(queue)
       if (leaderEpoch !== queue.coordinatorEpoch) queue.failures = 0
       queue.coordinatorEpoch = leaderEpoch
-      call.wasSent = true
       if (leaderEpoch === NO_EPOCH) this.deps.createStateTopic()
       if (leader === NO_NODE) this.complete({ queue, call }, noCoordinator)
       else if (leader === this.deps.brokerId) void this.send(leader, call, [{ queue, call }])
@@ -208,7 +196,7 @@ export class CoordinatorPersister implements Persister {
     if (queue.calls.length > 0) this.markReady(queue)
     else this.queues.delete(queue.id)
     const result = isRetriable ? failureReply(ErrorCode.COORDINATOR_NOT_AVAILABLE, reply.errorMessage ?? noCoordinator.errorMessage) : reply
-    for (const resolve of call.callers) resolve(result)
+    call.resolve(result)
   }
 
   private isRetriable({ topicId, partition }: SharePartitionKey, error: ErrorCode): boolean {
@@ -229,16 +217,6 @@ export class CoordinatorPersister implements Persister {
     this.retries.delete(queue)
     this.markReady(queue)
   }
-}
-
-/** One write with the effect of both, or null. The coordinator combines state batches regardless of their order. */
-function mergedWrite(first: ShareStateRequest, second: ShareStateRequest): ShareStateRequest | null {
-  if (first.api !== 'write' || second.api !== 'write') return null
-  const [a, b] = [first.write, second.write]
-  if (a.stateEpoch !== b.stateEpoch || a.leaderEpoch !== b.leaderEpoch) return null
-  if (a.stateBatches.length + b.stateBatches.length > mergedBatchesMax) return null
-  const startOffset = Math.max(a.startOffset, b.startOffset)
-  return { ...second, write: { ...b, startOffset, stateBatches: [...a.stateBatches, ...b.stateBatches] } }
 }
 
 function unavailable(reason: string): ShareStateReply {

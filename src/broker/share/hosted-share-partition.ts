@@ -2,12 +2,13 @@ import type { ContainedErrors } from '../../base/containment.ts'
 import { addTo } from '../../base/grouped.ts'
 import { quoted } from '../../base/log-text.ts'
 import { type Clock, DiskError, type Log } from '../../base/ports.ts'
+import { sleep } from '../../base/time-slices.ts'
 import { type Epoch, type Millis, NEVER, NO_OFFSET, type Offset } from '../../base/units.ts'
 import { CorruptLogError } from '../../log/outcomes.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { clientErrorOf, SharePartition } from '../../coordinators/share/partition/share-partition.ts'
-import type { AcknowledgementBatch, AcquiredRecords, DeadLetter, StateWrite } from '../../coordinators/share/partition/types.ts'
+import type { AcknowledgementBatch, AcquiredRecords, ArchivingRecords, StateWrite } from '../../coordinators/share/partition/types.ts'
 import type { ReadStateResult, SharePartitionKey, StateResult } from '../../coordinators/share/state/share-state.ts'
 import { type CommittedRead, readCommitted } from '../api/fetch/committed-read.ts'
 import { readForConsumer } from '../api/fetch/consumer-read.ts'
@@ -15,7 +16,6 @@ import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { Sleeper, WakeQueue } from '../replicas/wake-queue.ts'
 import type { DeadLetters } from './dead-letters/dead-letter.ts'
 import { bytesOfRanges, locateBatches } from './fetched-batches.ts'
-import { initialOffset } from './initial-offset.ts'
 import type { Persister } from './persister.ts'
 import type { ShareSettings } from './share-settings.ts'
 
@@ -260,7 +260,7 @@ export class HostedSharePartition implements Sleeper {
       // The Java client treats COORDINATOR_NOT_AVAILABLE in a fetch as fatal, so its fetches wait instead.
       if (errorCode !== ErrorCode.NONE && errorCode !== ErrorCode.COORDINATOR_NOT_AVAILABLE)
         return this.failLoad({ errorCode, errorMessage: stored.errorMessage })
-      await new Promise<void>((resolve) => clock.after(retryBackoffMs, resolve))
+      await sleep(clock, retryBackoffMs)
     }
   }
 
@@ -297,9 +297,18 @@ export class HostedSharePartition implements Sleeper {
     this.deps.log.write('warn', 'share-offset-out-of-range', message, { groupId: key.groupId })
   }
 
+  /** Applies `share.auto.offset.reset`. Null while a new leader's high watermark may be behind that of the previous one. */
   private async chooseStartOffset(): Promise<Offset | null> {
+    const { offsetReset } = this.settings
+    const { log, replica } = this.hosted
+    if (offsetReset.kind === 'earliest') return log.logStartOffset
+    // Read before the search, so that a record appended during it is not skipped.
+    const { highWatermark, epochStartOffset } = replica
+    if (highWatermark < epochStartOffset) return null
+    if (offsetReset.kind !== 'by-duration') return highWatermark
     try {
-      return await initialOffset(this.hosted, this.settings, this.deps.clock.wall())
+      const found = await log.offsetForTimestamp(Math.max(0, Math.floor(this.deps.clock.wall() - offsetReset.durationMs)))
+      return Math.min(found?.offset ?? highWatermark, highWatermark)
     } catch (error) {
       if (!(error instanceof DiskError || error instanceof CorruptLogError)) throw error
       this.failLoad({ errorCode: ErrorCode.KAFKA_STORAGE_ERROR, errorMessage: 'Failed to find the offset for share.auto.offset.reset.' })
@@ -378,8 +387,7 @@ export class HostedSharePartition implements Sleeper {
     this.writeInFlight = null
     this.hasFailedWrite = result.errorCode !== ErrorCode.NONE
     this.hasStoredStartOffset ||= !this.hasFailedWrite
-    this.completeWrite(id, { errorCode: clientErrorOf(result.errorCode), errorMessage: result.errorMessage })
-    core.onWritten(result.errorCode, this.now())
+    this.completeWrite(id, { errorCode: core.onWritten(result.errorCode, this.now()), errorMessage: result.errorMessage })
     this.runEffects()
     this.notify()
   }
@@ -393,7 +401,7 @@ export class HostedSharePartition implements Sleeper {
     this.writeWaiters.delete(writeId)
   }
 
-  private writeDeadLetter(core: SharePartition, letter: DeadLetter): void {
+  private writeDeadLetter(core: SharePartition, letter: ArchivingRecords): void {
     const cancel = this.deps.deadLetters.write({ ...this.key, ...letter, topic: this.hosted.topic }, () =>
       this.guarded(() => {
         this.deadLetterCancels.delete(cancel)

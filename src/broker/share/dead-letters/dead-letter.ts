@@ -1,18 +1,11 @@
-import type { Offset, Uuid } from '../../../base/units.ts'
+import type { Offset } from '../../../base/units.ts'
+import type { ArchivingRecords, DeadLetterCause } from '../../../coordinators/share/partition/types.ts'
+import type { SharePartitionKey } from '../../../coordinators/share/state/share-state.ts'
 import type { NewRecord } from '../../../protocol/records/batch-builder.ts'
 
-export type DeadLetterCause = 'rejected' | 'delivery-limit'
-
 /** Consecutive records of one share-partition that are durably in the state Archiving (KIP-1191). */
-export interface DeadLetter {
-  readonly groupId: string
-  readonly topicId: Uuid
+export interface DeadLetter extends SharePartitionKey, ArchivingRecords {
   readonly topic: string
-  readonly partition: number
-  readonly firstOffset: Offset
-  readonly lastOffset: Offset
-  readonly deliveryCount: number
-  readonly cause: DeadLetterCause
 }
 
 /** The share-partitions' view of the dead-letter writer. */

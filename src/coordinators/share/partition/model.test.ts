@@ -3,15 +3,15 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Prng } from '../../../base/prng.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import type { StateBatch } from '../state/share-state.ts'
 import { SharePartition } from './share-partition.ts'
 import {
   AcknowledgeType,
   RecordState,
-  type DeadLetter,
+  type ArchivingRecords,
   type FetchedBatch,
   type OffsetRange,
   type SharePartitionSettings,
-  type StateBatch,
   type StateWrite,
 } from './types.ts'
 
@@ -56,7 +56,7 @@ class Model {
   private write: StateWrite | null = null
   /** Writes that were reported as failed and may still commit. */
   private lateWrites: StateWrite[] = []
-  private letters: DeadLetter[] = []
+  private letters: ArchivingRecords[] = []
   private waiting: { writeId: number; offset: number }[] = []
   private readonly locks = new Map<number, { member: string; until: number }>()
   private readonly accepted = new Set<number>()

@@ -31,7 +31,7 @@ import {
   type AcknowledgeResult,
   type AcquiredRecords,
   type AcquireRequest,
-  type DeadLetter,
+  type ArchivingRecords,
   type DeadLetterCause,
   type LoadedState,
   type OffsetRange,
@@ -177,12 +177,8 @@ export class SharePartition {
   }
 
   /** Releases the records of a member whose share session closed. */
-  releaseMember(memberId: string): AcknowledgeResult {
-    const held = this.isFenced
-      ? []
-      : this.records.ranges.filter((range) => range.state === RecordState.ACQUIRED && range.memberId === memberId)
-    for (const range of held) this.release(range)
-    return held.length > 0 ? { kind: 'pending', writeId: this.nextWriteId } : DONE
+  releaseMember(memberId: string): void {
+    for (const range of this.records.ranges) if (range.state === RecordState.ACQUIRED && range.memberId === memberId) this.release(range)
   }
 
   /** Releases expired locks and ends the pause after a failed write. Returns the number of offsets whose locks expired. */
@@ -256,10 +252,10 @@ export class SharePartition {
   }
 
   /** The dead letters that became due. Each is returned once; the caller retries it until it can call `onDeadLetterWritten`. */
-  takeDeadLetters(): readonly DeadLetter[] {
+  takeDeadLetters(): readonly ArchivingRecords[] {
     if (!this.mayHaveDeadLetters || this.isFenced) return []
     this.mayHaveDeadLetters = false
-    const due: DeadLetter[] = []
+    const due: ArchivingRecords[] = []
     for (const range of this.records.ranges) {
       if (range.cause === null || !this.isDurable(range)) continue
       due.push({ firstOffset: range.firstOffset, lastOffset: range.lastOffset, deliveryCount: range.deliveryCount, cause: range.cause })

@@ -1,5 +1,6 @@
 /** The inputs and effects of a SharePartition. Offset ranges are inclusive, as on the wire. */
 import type { ErrorCode } from '../../../protocol/errors.ts'
+import type { StateBatch } from '../state/share-state.ts'
 
 /** Kafka's RecordState ids, as stored in __share_group_state. ACQUIRED is never stored. */
 export const RecordState = { AVAILABLE: 0, ACQUIRED: 1, ACKNOWLEDGED: 2, ARCHIVING: 3, ARCHIVED: 4 } as const
@@ -14,10 +15,6 @@ export interface OffsetRange {
 
 export interface AcquiredRecords extends OffsetRange {
   readonly deliveryCount: number
-}
-
-export interface StateBatch extends AcquiredRecords {
-  readonly deliveryState: number
 }
 
 /** The group's settings. A change applies to later transitions. */
@@ -81,6 +78,6 @@ export interface StateWrite {
 export type DeadLetterCause = 'rejected' | 'delivery-limit'
 
 /** The range may include offsets whose records retention or compaction removed, and control records. */
-export interface DeadLetter extends AcquiredRecords {
+export interface ArchivingRecords extends AcquiredRecords {
   readonly cause: DeadLetterCause
 }

@@ -12,7 +12,7 @@ export interface SharePartitionKey {
 export interface StateBatch {
   readonly firstOffset: Offset
   readonly lastOffset: Offset
-  /** The id of Kafka's RecordState: 0 available, 2 acknowledged, 4 archived. */
+  /** The id of Kafka's RecordState: 0 available, 2 acknowledged, 3 archiving, 4 archived. */
   readonly deliveryState: number
   readonly deliveryCount: number
 }
