@@ -22,6 +22,8 @@ export function initProducerId(deps: TransactionsDeps, current: TransactionMetad
   if (isPrepared(current)) return waitForMarkers
   if (!isKnownProducer(current, command)) return rejected(command, ErrorCode.PRODUCER_FENCED)
   if (current.state !== 'Ongoing') return bumpEpoch(deps, current, command)
+  // Kafka checks the epoch only after the abort, which lets a fenced producer abort the transaction of its successor and fence it too
+  if (!mayBumpEpoch(current, command)) return rejected(command, ErrorCode.PRODUCER_FENCED)
   const aborting = fenceProducer(deps, current)
   return aborting === null ? rejected(command, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS) : { metadata: aborting, reply: null }
 }
@@ -38,6 +40,10 @@ export function initProducerIdError({ settings }: TransactionsDeps, command: Ini
 function isKnownProducer(current: TransactionMetadata, { producerId, producerEpoch }: InitProducerIdCommand): boolean {
   if (producerId === NO_PRODUCER_ID || producerId === current.producerId) return true
   return producerId === current.previousProducerId && isEpochExhausted(producerEpoch)
+}
+
+function mayBumpEpoch(current: TransactionMetadata, { producerEpoch }: InitProducerIdCommand): boolean {
+  return producerEpoch === NO_PRODUCER_EPOCH || producerEpoch === current.producerEpoch
 }
 
 /** The caller's id and epoch are ignored, so that a producer can continue after its transactional id has expired. */
@@ -73,8 +79,7 @@ function bumpEpoch(deps: TransactionsDeps, current: TransactionMetadata, command
     })
     return { metadata, reply: producerReply(command.api, metadata) }
   }
-  const isCurrent = command.producerEpoch === NO_PRODUCER_EPOCH || command.producerEpoch === current.producerEpoch
-  if (!isCurrent) {
+  if (!mayBumpEpoch(current, command)) {
     const isRetry = command.producerEpoch === current.lastProducerEpoch
     return isRetry ? initialized(current.producerId, current.producerEpoch) : rejected(command, ErrorCode.PRODUCER_FENCED)
   }

@@ -66,6 +66,15 @@ describe('InitProducerId', () => {
     }
   })
 
+  test('neither a fenced producer nor a delayed epoch bump aborts the ongoing transaction', () => {
+    const coordinator = loaded('Empty')
+    const commands = [init(), init(at(6)), add(at(7)), init(at(5)), init(at(6)), end(at(7), true)]
+    assert.deepEqual(
+      commands.map((it) => coordinator.call(it)),
+      ['NONE 100:6', 'NONE 100:7', 'NONE', 'PRODUCER_FENCED', 'PRODUCER_FENCED', 'NONE 100:8'],
+    )
+  })
+
   test('an exhausted epoch rotates the producer id, and both bumps can be retried', () => {
     const coordinator = loaded('Empty', at(32_765))
     const responses = [32_765, 32_765, 32_766, 32_766].map((epoch) => coordinator.call(init(at(epoch))))

@@ -4,6 +4,13 @@ import assert from 'node:assert/strict'
 /** A commit in the epoch of an aborted transaction (KAFKA-20785). */
 const lateCommit = [/^EndTxn v5 .* commit => INVALID_TXN_STATE/, 'PRODUCER_FENCED -1/-1']
 
+/** InitProducerId of a fenced producer leaves the ongoing transaction alone. */
+const staleEpochBump = [
+  [/^DescribeTransactions/, '[@ NONE Ongoing P1/2 timeout=600000 start=set [@-0]]'],
+  [/PrepareAbort/, null],
+  [/CompleteAbort/, null],
+]
+
 /**
  * By sequence: a pattern for one line of Kafka's transcript, Odradek's response to that request (null if the line is absent), and optionally
  * the transaction versions at which they differ.
@@ -29,6 +36,8 @@ const differences = {
   'a transaction times out in the last epoch (classic client)': [[/UNKNOWN_SERVER_ERROR/, 'PRODUCER_FENCED -1/-1', [0, 1]]],
   'a transaction times out in the last epoch (KIP-890 client)': [[/UNKNOWN_SERVER_ERROR/, 'PRODUCER_FENCED -1/-1', [1]], lateCommit],
   'a transaction times out (KIP-890 client)': [lateCommit],
+  'InitProducerId with a stale epoch in a transaction (classic client)': staleEpochBump,
+  'InitProducerId with a stale epoch in a transaction (KIP-890 client)': staleEpochBump,
   'abort in the last epoch (KIP-890 client)': [lateCommit],
   'duplicate and delayed requests after abort (KIP-890 client)': [lateCommit],
 }

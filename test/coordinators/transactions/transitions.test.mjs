@@ -106,8 +106,10 @@ function kafkaFails({ stored, request, producer }) {
   return request === 'init' && stored.producerEpoch >= epochMax - 1 && ![-1, stored.producerEpoch].includes(producer.producerEpoch)
 }
 
-/** Applies the fix of KAFKA-20785, which Kafka 4.3.1 lacks, to Kafka's output. */
-function withLateCommitFenced({ stored, request, producer }, output) {
+/** Applies the deliberate differences of decision record 0041 to Kafka's output. */
+function withDifferences({ stored, request, producer }, output) {
+  const isStaleBump = request === 'init' && stored?.state === 'Ongoing' && ![-1, stored.producerEpoch].includes(producer.producerEpoch)
+  if (isStaleBump) return ['PRODUCER_FENCED', '', '', '.'].join('\t')
   const isLate = request === 'commit2' && stored?.state === 'CompleteAbort' && producer.producerEpoch !== stored.producerEpoch
   return isLate ? output.replace('INVALID_TXN_STATE', 'PRODUCER_FENCED') : output
 }
@@ -118,7 +120,7 @@ test("every transition matches Kafka's TransactionCoordinator", { skip: without(
   assert.equal(outputs.length, cases.length)
   const differences = []
   for (const [i, it] of cases.entries()) {
-    const [ours, kafka] = [outputLine(it), withLateCommitFenced(it, outputs[i])]
+    const [ours, kafka] = [outputLine(it), withDifferences(it, outputs[i])]
     if (ours !== kafka && !(kafkaFails(it) && /^(!|UNKNOWN_SERVER_ERROR)/.test(kafka))) differences.push({ ...it, ours, kafka })
   }
   assert.deepEqual(
