@@ -35,7 +35,7 @@ function endInSameEpoch(deps: TransactionsDeps, current: TransactionMetadata, co
   if (command.producerEpoch !== current.producerEpoch) return rejected(command, ErrorCode.PRODUCER_FENCED)
   if (isPrepared(current)) return waitForMarkers
   const reply = errorReply(command, ErrorCode.NONE)
-  if (current.state === 'Ongoing') return { metadata: prepareInSameEpoch(deps, current, command.committed), reply }
+  if (current.state === 'Ongoing') return { metadata: transition(current, deps.wallTime(), decision(command.committed)), reply }
   return hasCompletedAs(current, command) ? { metadata: null, reply } : rejected(command, ErrorCode.INVALID_TXN_STATE)
 }
 
@@ -76,19 +76,20 @@ function endCurrentEpoch(deps: TransactionsDeps, current: TransactionMetadata, c
 /** Aborts an ongoing transaction with a higher epoch. Returns null if that needs a new producer id and the broker has none. */
 export function fenceProducer(deps: TransactionsDeps, ongoing: TransactionMetadata): TransactionMetadata | null {
   if (deps.settings.transactionVersion >= epochBumpVersion) return prepareWithEpochBump(deps, ongoing, false)
-  return { ...prepareInSameEpoch(deps, ongoing, false), producerEpoch: nextEpoch(ongoing), lastProducerEpoch: NO_PRODUCER_EPOCH }
+  return transition(ongoing, deps.wallTime(), {
+    ...decision(false),
+    producerEpoch: nextEpoch(ongoing),
+    lastProducerEpoch: NO_PRODUCER_EPOCH,
+  })
 }
 
 function nextEpoch({ producerEpoch }: TransactionMetadata): number {
   return Math.min(producerEpoch + 1, producerEpochMax)
 }
 
-function prepareInSameEpoch(deps: TransactionsDeps, ongoing: TransactionMetadata, committed: boolean): TransactionMetadata {
-  return transition(ongoing, deps.wallTime(), {
-    state: committed ? 'PrepareCommit' : 'PrepareAbort',
-    nextProducerId: NO_PRODUCER_ID,
-    clientTransactionVersion: 0,
-  })
+/** The changes that prepare a transaction under transaction versions 0 and 1. */
+function decision(committed: boolean): Partial<TransactionMetadata> {
+  return { state: committed ? 'PrepareCommit' : 'PrepareAbort', nextProducerId: NO_PRODUCER_ID, clientTransactionVersion: 0 }
 }
 
 function prepareWithEpochBump(deps: TransactionsDeps, current: TransactionMetadata, committed: boolean): TransactionMetadata | null {

@@ -1,3 +1,4 @@
+import { assert } from '../../base/assert.ts'
 import type { Millis, Timestamp } from '../../base/units.ts'
 import type { TopicPartitions } from './commands.ts'
 
@@ -50,8 +51,35 @@ export function isPrepared({ state }: TransactionMetadata): boolean {
   return state === 'PrepareCommit' || state === 'PrepareAbort'
 }
 
+const afterIdle: readonly TransactionState[] = ['Empty', 'Ongoing', 'PrepareAbort']
+const nextStates: Readonly<Record<TransactionState, readonly TransactionState[]>> = {
+  Empty: afterIdle,
+  Ongoing: ['Ongoing', 'PrepareCommit', 'PrepareAbort'],
+  PrepareCommit: ['CompleteCommit'],
+  PrepareAbort: ['CompleteAbort'],
+  CompleteCommit: afterIdle,
+  CompleteAbort: afterIdle,
+}
+
+/**
+ * Every change of a transactional id passes through here before its record is written. The assertions constrain only the change, so no
+ * stored record can fail them. A failure unloads one coordinator partition.
+ */
 export function transition(from: TransactionMetadata, wallTime: Timestamp, changes: Partial<TransactionMetadata>): TransactionMetadata {
-  return { ...from, previousProducerId: from.producerId, lastUpdateTimestamp: wallTime, ...changes }
+  const to = { ...from, previousProducerId: from.producerId, lastUpdateTimestamp: wallTime, ...changes }
+  const check = (holds: boolean, problem: string): void =>
+    assert(holds, `producer ${from.producerId}, ${from.state} to ${to.state}: ${problem}`)
+  const bump = to.producerEpoch - from.producerEpoch
+  const isOpen = to.state === 'Ongoing' || isPrepared(to)
+  const keepsId = to.producerId === from.producerId
+  const mayRotate = !isOpen && (isEpochExhausted(from.producerEpoch) || to.producerId === from.nextProducerId)
+  const mayBump = (to.state === 'Empty' || isPrepared(to)) && from.producerEpoch < producerEpochMax
+  check(nextStates[from.state].includes(to.state), 'illegal transition')
+  check((keepsId && (bump === 0 || (mayBump && bump === 1))) || (mayRotate && to.producerEpoch === 0), 'illegal producer id or epoch')
+  check(!isPrepared(to) || to.topics === from.topics, 'the markers must go to the partitions of the transaction')
+  check(isOpen || to.topics.length === 0, 'partitions remain without a transaction')
+  check(from.state !== 'Ongoing' || (to.startTimestamp === from.startTimestamp && to.timeoutMs === from.timeoutMs), 'the timeout moved')
+  return to
 }
 
 /** The state after all markers of a prepared transaction are written. */

@@ -3,7 +3,7 @@ import { describe, test } from 'node:test'
 import type { ListTransactionsCommand, TransactionCommand } from './commands.ts'
 import type { TransactionSettings } from './deps.ts'
 import { add, addOffsets, Coordinator, end, init, type Producer, summary, timeoutMs } from './fixture.test.ts'
-import type { TransactionMetadata, TransactionState } from './metadata.ts'
+import { type TransactionMetadata, type TransactionState, transition } from './metadata.ts'
 import { transactionRecord } from './records.ts'
 import { abortRetryMs, addOffsetsWaitMaxMs, markerWaitMaxMs } from './transaction-state-machine.ts'
 
@@ -222,6 +222,43 @@ describe('EndTxn', () => {
     coordinator.failOver()
     coordinator.writeMarkers()
     assert.equal(coordinator.trace().at(-1), 'CompleteCommit 1:0')
+  })
+})
+
+describe('invariants', () => {
+  test('an illegal change fails an assertion', () => {
+    const cases: readonly (readonly [TransactionState, Partial<TransactionMetadata>, RegExp])[] = [
+      ['PrepareCommit', { state: 'CompleteAbort', topics: [] }, /producer 100, PrepareCommit to CompleteAbort: illegal transition/],
+      ['Empty', { state: 'PrepareCommit' }, /illegal transition/],
+      ['Empty', at(4), /id or epoch/],
+      ['Empty', at(0, 200), /id or epoch/],
+      ['Ongoing', at(6), /id or epoch/],
+      ['Ongoing', { state: 'PrepareCommit', topics: [] }, /markers/],
+      ['PrepareAbort', { state: 'CompleteAbort' }, /partitions remain/],
+      ['Ongoing', { startTimestamp: 1 }, /timeout/],
+    ]
+    for (const [state, changes, message] of cases) {
+      const from = loaded(state).log[0]?.metadata ?? assert.fail('no record')
+      assert.throws(() => transition(from, 0, changes), message)
+    }
+  })
+
+  test('an id with an inconsistent stored record fails no assertion, and can be initialized again', () => {
+    const states = ['Empty', 'Ongoing', 'PrepareCommit', 'PrepareAbort', 'CompleteCommit', 'CompleteAbort'] as const
+    const topics = [{ topic: 't', partitions: [0, 0] }]
+    const records = [-32_768, -1, 5, 32_767].flatMap((epoch) =>
+      [-1, 100, 200].map((nextProducerId) => ({ ...at(epoch), nextProducerId, topics, clientTransactionVersion: 2 })),
+    )
+    for (const [state, record] of states.flatMap((it) => records.map((fields) => [it, fields] as const))) {
+      for (const command of [init(record), add(record, [1, 2]), end(record, true), end(record, false), end(record, true, 4)]) {
+        const coordinator = loaded(state, record)
+        coordinator.submit(command)
+        coordinator.writeMarkers()
+        coordinator.advance(timeoutMs)
+        coordinator.writeMarkers()
+        assert.match(coordinator.call(init()), /^NONE/)
+      }
+    }
   })
 })
 

@@ -1,4 +1,4 @@
-import { unreachable } from '../../base/assert.ts'
+import { assert, unreachable } from '../../base/assert.ts'
 import { Deadlines } from '../../base/deadlines.ts'
 import { addTo } from '../../base/grouped.ts'
 import type { Decision, Ticket } from '../../base/machine.ts'
@@ -145,6 +145,7 @@ export class TransactionStateMachine implements HostedStateMachine<TransactionCo
   }
 
   decide(now: Millis, ticket: Ticket, command: TransactionCommand): Decision<TransactionRecord, TransactionReply> {
+    assert(this.isActive !== (command.api === 'activate'), 'activate must be the first command, and come only once')
     this.now = now
     const result: Result = { records: [], replies: [] }
     switch (command.api) {
@@ -205,7 +206,10 @@ export class TransactionStateMachine implements HostedStateMachine<TransactionCo
   private decideRequest(result: Result, request: WaitingRequest): void {
     const { ticket, command } = request
     const { transactionalId } = command
-    const { metadata, reply } = outcomeOf(this.deps, result.records.at(-1)?.metadata ?? this.metadataOf(transactionalId), command)
+    const current = result.records.at(-1)?.metadata ?? this.metadataOf(transactionalId)
+    const { metadata, reply } = outcomeOf(this.deps, current, command)
+    const next = metadata ?? current
+    assert(reply !== null || (next !== undefined && isPrepared(next)), 'a request waits for markers, but no transaction is prepared')
     if (metadata !== null) {
       const record = this.recordOf(transactionalId, metadata)
       const error = this.sizeError(result, record)
