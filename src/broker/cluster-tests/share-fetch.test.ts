@@ -76,6 +76,12 @@ class Queue {
     assert.equal(errorName((await this.world.run(this.broker.sharePersister.write(this.key, write))).errorCode), 'NONE')
   }
 
+  /** Has the effect of deleting the group, and creating it again with an offset reset. */
+  async recreate(stateEpoch: number, startOffset: number): Promise<void> {
+    await this.world.run(this.broker.sharePersister.delete(this.key))
+    await this.initialize(stateEpoch, startOffset)
+  }
+
   async storedStartOffset(): Promise<number> {
     await this.world.clock.advance(100)
     return (await this.world.run(this.broker.sharePersister.readSummary(this.key))).startOffset
@@ -256,6 +262,29 @@ test('the state of truncated offsets does not hide the records of a new leader',
   await queue.initialize(3, 1)
   await queue.storeAccepted(2, 4)
   assert.deepEqual((await queue.member('2').fetch()).values, ['b', 'c'])
+})
+
+test('a group that is created again with the same state epoch does not continue at the old start offset', async () => {
+  const queue = await Queue.start()
+  await queue.produce(batchOf('a', 'b'))
+  const expired = queue.member('1')
+  await expired.acquire()
+  assert.equal(await expired.acknowledge([range(0, 1, ACCEPT)]), 'NONE')
+  await queue.recreate(1, 0)
+  assert.deepEqual((await queue.member('2').fetch()).values, ['a', 'b'])
+})
+
+test('a held dead letter of a deleted group does not move the start offset of a new group with the same id', async () => {
+  const queue = await Queue.start({ group: { 'errors.deadletterqueue.topic.name': 'dlq.t' } })
+  await queue.produce(batchOf('a', 'b', 'c'))
+  const member = queue.member('1')
+  await member.acquire()
+  assert.equal(await member.acknowledge([range(0, 2, REJECT, ACCEPT, ACCEPT)], { shareSessionEpoch: -1 }), 'NONE')
+  await queue.recreate(1, 0)
+  await createTopic(queue.world, 'dlq.t', 1, { 'errors.deadletterqueue.group.enable': 'true' })
+  await queue.world.until(() => queue.world.recordsOf(1, 'dlq.t', 0).length === 1, 10_000)
+  assert.equal(await queue.storedStartOffset(), 0)
+  assert.deepEqual((await queue.member('2').fetch()).values, ['a', 'b', 'c'])
 })
 
 test('offsets that compaction removed do not hold the start offset back, even if they were in flight', async () => {

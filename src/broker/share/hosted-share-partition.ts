@@ -91,7 +91,9 @@ export class HostedSharePartition implements Sleeper {
   private stateEpoch: Epoch = -1
   /** Null while loading. */
   private core: SharePartition | null = null
-  private hasStoredStartOffset = false
+  /** The bounds of the state that the coordinator has confirmed. The end is exclusive. */
+  private storedStart: Offset = NO_OFFSET
+  private storedEnd: Offset = NO_OFFSET
   private verifications = 0
   private writeInFlight: number | null = null
   private hasFailedWrite = false
@@ -116,7 +118,7 @@ export class HostedSharePartition implements Sleeper {
 
   /** The state is being loaded or verified, or the first start offset is being stored. */
   get isPreparing(): boolean {
-    return !this.isDiscarded && (!this.hasStoredStartOffset || this.verifications > 0)
+    return !this.isDiscarded && (this.storedStart === NO_OFFSET || this.verifications > 0)
   }
 
   get inFlightCount(): number {
@@ -182,19 +184,9 @@ export class HostedSharePartition implements Sleeper {
     })
   }
 
-  /**
-   * Discards the partition if an administrator has altered or deleted its offsets. The group has no members then, but an expired member's
-   * session can keep this object alive, and at the end of the log no write would be fenced. So every new session verifies the state epoch.
-   */
-  verifyStateEpoch(): void {
-    if (!this.hasStoredStartOffset) return
-    this.verifications += 1
-    const verified = this.deps.persister.readSummary(this.key).then(({ errorCode, stateEpoch, startOffset }) => {
-      this.verifications -= 1
-      if (errorCode === ErrorCode.NONE && (stateEpoch !== this.stateEpoch || startOffset === NO_OFFSET)) this.discard()
-      else this.notify()
-    })
-    this.inBackground(verified)
+  /** Pauses delivery until the stored state is known to be this object's. At the end of the log, no fenced write would reveal a change. */
+  onNewSession(): void {
+    if (this.storedStart !== NO_OFFSET) this.inBackground(this.discardIfReplaced())
   }
 
   /** The partition's role, leader epoch, high watermark or log start offset has changed. */
@@ -267,7 +259,7 @@ export class HostedSharePartition implements Sleeper {
   /** Returns false if the state must be read again: it was out of range, or the start offset cannot be chosen yet. */
   private async activate(stored: ReadStateResult): Promise<boolean> {
     if (this.isDiscarded) return true
-    const storedEnd = stored.stateBatches.reduce((end, { lastOffset }) => Math.max(end, lastOffset + 1), stored.startOffset)
+    const storedEnd = endOf(stored)
     if (storedEnd > this.hosted.log.logEndOffset) {
       await this.resetOutOfRange(stored, storedEnd)
       return false
@@ -276,7 +268,8 @@ export class HostedSharePartition implements Sleeper {
     const startOffset = startOffsetStored ? stored.startOffset : await this.chooseStartOffset()
     if (startOffset === null || this.isDiscarded) return this.isDiscarded
     this.stateEpoch = stored.stateEpoch
-    this.hasStoredStartOffset = startOffsetStored
+    this.storedStart = stored.startOffset
+    this.storedEnd = storedEnd
     this.core = new SharePartition({ startOffset, stateBatches: stored.stateBatches, startOffsetStored }, this.settings)
     this.followLogStart()
     this.notify()
@@ -314,6 +307,21 @@ export class HostedSharePartition implements Sleeper {
       this.failLoad({ errorCode: ErrorCode.KAFKA_STORAGE_ERROR, errorMessage: 'Failed to find the offset for share.auto.offset.reset.' })
       return null
     }
+  }
+
+  /**
+   * An administrator can alter or delete the state of an empty group, while a held dead letter or an expired member's session keeps this
+   * object alive. A group that is deleted and created again reuses state epochs, so the offsets are compared too.
+   */
+  private async discardIfReplaced(): Promise<void> {
+    this.verifications += 1
+    const stored = await this.deps.persister.read(this.key, this.leaderEpoch)
+    this.verifications -= 1
+    // A failed write may have committed.
+    const hasSameOffsets = this.hasFailedWrite || (stored.startOffset === this.storedStart && endOf(stored) === this.storedEnd)
+    const isSame = stored.errorCode === ErrorCode.NONE && stored.stateEpoch === this.stateEpoch && hasSameOffsets
+    if (isSame || stored.errorCode === ErrorCode.COORDINATOR_NOT_AVAILABLE) this.notify()
+    else this.discard()
   }
 
   private failLoad(error: StateResult): void {
@@ -383,10 +391,15 @@ export class HostedSharePartition implements Sleeper {
 
   private async store(core: SharePartition, { id, ...change }: StateWrite): Promise<void> {
     this.writeInFlight = id
+    if (!this.writeWaiters.has(id) && !this.deps.hasSessions(this.key.groupId)) await this.discardIfReplaced()
+    if (this.isDiscarded) return
     const result = await this.deps.persister.write(this.key, { ...change, stateEpoch: this.stateEpoch, leaderEpoch: this.leaderEpoch })
     this.writeInFlight = null
     this.hasFailedWrite = result.errorCode !== ErrorCode.NONE
-    this.hasStoredStartOffset ||= !this.hasFailedWrite
+    if (!this.hasFailedWrite) {
+      this.storedStart = change.startOffset
+      this.storedEnd = Math.max(this.storedEnd, endOf(change))
+    }
     this.completeWrite(id, { errorCode: core.onWritten(result.errorCode, this.now()), errorMessage: result.errorMessage })
     this.runEffects()
     this.notify()
@@ -438,4 +451,8 @@ export class HostedSharePartition implements Sleeper {
     this.writeInFlight = null
     this.failLoad({ errorCode: ErrorCode.UNKNOWN_SERVER_ERROR, errorMessage: null })
   }
+}
+
+function endOf({ startOffset, stateBatches }: Pick<StateWrite, 'startOffset' | 'stateBatches'>): Offset {
+  return stateBatches.reduce((end, { lastOffset }) => Math.max(end, lastOffset + 1), startOffset)
 }

@@ -18,7 +18,7 @@ export interface Persister {
   initialize(key: SharePartitionKey, state: StateInitialization): Promise<StateResult>
   /** Also stores `leaderEpoch`, which fences earlier leaders. INVALID_REQUEST if the share-partition is not initialized. */
   read(key: SharePartitionKey, leaderEpoch: Epoch): Promise<ReadStateResult>
-  /** Resolves with NONE once the change is committed. FENCED_LEADER_EPOCH or FENCED_STATE_EPOCH if a stored epoch is higher. */
+  /** Resolves with NONE once the change is committed. FENCED_LEADER_EPOCH if the stored one is higher; FENCED_STATE_EPOCH if it differs. */
   write(key: SharePartitionKey, write: StateWrite): Promise<StateResult>
   delete(key: SharePartitionKey): Promise<StateResult>
   readSummary(key: SharePartitionKey): Promise<StateSummaryResult>

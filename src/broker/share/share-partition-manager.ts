@@ -95,7 +95,7 @@ export class SharePartitionManager {
     const ofGroup = this.byGroup.get(groupId) ?? new Map<HostedPartition, HostedSharePartition>()
     const loaded = ofGroup.get(hosted)
     if (loaded !== undefined) {
-      if (isNewInSession) loaded.verifyStateEpoch()
+      if (isNewInSession) loaded.onNewSession()
       return loaded
     }
     const partition = new HostedSharePartition(groupId, hosted, this.deps)

@@ -59,7 +59,8 @@ const sequences = Object.entries({
   ],
   'state epochs': [
     initialize({ stateEpoch: 5 }),
-    ...[4, -1, 6].map((stateEpoch) => write({ stateEpoch, stateBatches: [batch(1, 2, acknowledged, 1)] })),
+    ...[4, -1].map((stateEpoch) => write({ stateEpoch, stateBatches: [batch(1, 2, acknowledged, 1)] })),
+    write({ stateEpoch: 6, stateBatches: [batch(1, 2, acknowledged, 1)] }, { differs: 'Kafka accepts a higher state epoch' }),
     read(),
     ...[4, 5, 6].flatMap((stateEpoch) => [initialize({ stateEpoch, startOffset: stateEpoch }), read(), summary()]),
   ],

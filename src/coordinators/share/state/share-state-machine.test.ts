@@ -59,6 +59,15 @@ test('a delayed write or initialization does not undo an acknowledgement', () =>
   assert.deepEqual([startOffset, deliveryCompleteCount], [10, 1])
 })
 
+test('a write of a deleted group is fenced, although the new group has a lower state epoch', () => {
+  const shard = new Shard()
+  shard.initialize(7, 0)
+  shard.submit({ api: 'delete', key })
+  shard.initialize(1, 0)
+  assert.equal(shard.write({ stateEpoch: 7, startOffset: 500 }).errorCode, ErrorCode.FENCED_STATE_EPOCH)
+  assert.equal(shard.read().startOffset, 0)
+})
+
 test('a snapshot follows the configured number of updates', () => {
   const shard = new Shard(2)
   shard.initialize(1, 0)
@@ -158,7 +167,8 @@ function randomRequest(prng: Prng, shard: Shard, at: SharePartitionKey, model: M
   }
   const stateBatches = randomBatches(prng, startOffset, 4)
   const { errorCode } = shard.write({ stateEpoch, leaderEpoch, startOffset, stateBatches }, at)
-  assert.equal(errorCode, isFencedLeader ? ErrorCode.FENCED_LEADER_EPOCH : isFencedState ? ErrorCode.FENCED_STATE_EPOCH : ErrorCode.NONE)
+  const isOtherState = stateEpoch !== -1 && stateEpoch !== model.stateEpoch
+  assert.equal(errorCode, isFencedLeader ? ErrorCode.FENCED_LEADER_EPOCH : isOtherState ? ErrorCode.FENCED_STATE_EPOCH : ErrorCode.NONE)
   if (errorCode !== ErrorCode.NONE) return model
   model.offsets.add(stateBatches)
   return { ...model, startOffset: Math.max(startOffset, model.startOffset) }

@@ -208,7 +208,8 @@ export class ShareStateMachine implements HostedStateMachine<ShareStateCommand, 
   private write(entry: Entry, write: StateWrite): Outcome {
     const { key, state } = entry
     if (isFenced(write.leaderEpoch, state.leaderEpoch)) return fencedLeader
-    if (isFenced(write.stateEpoch, state.stateEpoch)) return fencedState
+    // A leader writes with the epoch that it read. Kafka accepts a higher one, which belongs to a deleted group with the same id.
+    if (write.stateEpoch !== NO_EPOCH && write.stateEpoch !== state.stateEpoch) return fencedState
     if (!this.exists(key)) return unknownPartition
     if (!hasValidOffsets(write)) return invalidOffsets
     const progress = write.startOffset - state.startOffset || write.deliveryCompleteCount - state.deliveryCompleteCount
