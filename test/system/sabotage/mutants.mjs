@@ -6,6 +6,7 @@ import { ensembleMutants } from './mutants/ensemble.mjs'
 import { groupsMutants } from './mutants/groups.mjs'
 import { quorumMutants } from './mutants/quorum.mjs'
 import { replicationMutants } from './mutants/replication.mjs'
+import { shareMutants } from './mutants/share.mjs'
 import { silentMutants } from './mutants/silent.mjs'
 import { storageMutants } from './mutants/storage.mjs'
 import { transactionMutants } from './mutants/transactions.mjs'
@@ -32,6 +33,7 @@ export const mutants = [
   ...of('Storage', [...storageMutants, ...durableMutants, ...silentMutants]),
   ...of('Groups', groupsMutants),
   ...of('Transactions', transactionMutants),
+  ...of('Share groups', shareMutants),
   ...of('Brokers', clusterMutants),
   ...of('ZooKeeper', ensembleMutants),
 ]
