@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
 
 const directory = dirname(fileURLToPath(import.meta.url))
-export const root = dirname(dirname(directory))
+export const root = dirname(dirname(dirname(directory)))
 
 /**
  * Applies edits to the text of a source file. @throws Error if a `find` text does not occur exactly once, which means that the mutant is
