@@ -21,7 +21,7 @@ import { baseOffsetAt, batchHeaders, lastOffsetAt } from '../../../dist/protocol
 import { underTest } from '../../rig/cluster.mjs'
 import { apis, connect } from '../../rig/wire.mjs'
 
-const parkMs = 60
+const kafkaParkMs = 60
 const retryEveryMs = 40
 const untilTimeoutMs = 15_000
 const replyTimeoutMs = 20_000
@@ -123,16 +123,23 @@ class Replay {
       await this.connections.disconnect(step.disconnect)
       return undefined
     }
-    if (step.park === true) {
-      const response = this.ask(step)
-      response.catch(() => {})
-      this.connections.parked.set(step.on, response)
-      await sleep(parkMs)
-      return undefined
-    }
+    if (step.park === true) return this.park(step)
     const response = await (step.take === undefined ? this.askUntil(step) : this.take(step.take))
     for (const [name, path] of Object.entries(step.save ?? {})) this.saved.set(name, at(response, path))
     return this.normal(response, step)
+  }
+
+  /** Sends a request, and returns when no later request can overtake it. @param {any} step */
+  async park(step) {
+    const roundTrip = (on) => this.ask({ call: 'apiVersions', version: 0, body: {}, on })
+    // The first round trip shows that the broker reads this connection, and the second that its event loop has polled it again.
+    await roundTrip(step.on)
+    const response = this.ask(step)
+    response.catch(() => {})
+    this.connections.parked.set(step.on, response)
+    await roundTrip('barrier')
+    // Kafka handles connections on several threads, so a round trip does not order them.
+    if (underTest === 'kafka') await sleep(kafkaParkMs)
   }
 
   /** @param {string} name */
