@@ -1,6 +1,7 @@
 // Fetches and builds the stock clients for the integration tests: Kafka's jars (Maven), the Java programs (javac), the franz-go program
 // (Go) and the Python clients (pip). Reports each missing tool, and exits 1 if any step fails.
 //   node scripts/peers.mjs [--tier=full]     the full tier also needs the jars of Kafka 4.4.0
+//   node scripts/peers.mjs --download        leaves out the Java builds, which need no network
 import { existsSync } from 'node:fs'
 import {
   classArchive,
@@ -49,17 +50,8 @@ if (process.argv.includes('--tier=full')) {
     if (!kafka44JarsComplete()) fetchKafka44Jars()
   })
 }
-await step('Java programs of test/rig/java', () => javaClassPath())
-await step('Kafka Streams and the application of test/rig/java/streams', () => {
+await step('the jars of Kafka Streams', () => {
   if (!streamsJarsComplete()) fetchStreamsJars()
-  streamsClassPath()
-})
-await step("class data sharing archive of Kafka's jars", async () => {
-  if (existsSync(classArchive)) return
-  // The cluster harness loads the compiled project.
-  prepare()
-  const { buildClassArchive } = await import('../test/rig/class-archive.mjs')
-  await buildClassArchive()
 })
 await step('franz-go program of test/rig/go', () => franzBinary())
 await step('Python packages of test/rig/python', () => {
@@ -68,6 +60,17 @@ await step('Python packages of test/rig/python', () => {
 await step('kafka-python 2.0.2', () => {
   if (python(oldPythonRequirements) === undefined) createPythonEnvironment(oldPythonRequirements)
 })
+if (!process.argv.includes('--download')) {
+  await step('Java programs of test/rig/java', () => javaClassPath())
+  await step('Kafka Streams application of test/rig/java/streams', () => streamsClassPath())
+  await step("class data sharing archive of Kafka's jars", async () => {
+    if (existsSync(classArchive)) return
+    // The cluster harness loads the compiled project.
+    prepare()
+    const { buildClassArchive } = await import('../test/rig/class-archive.mjs')
+    await buildClassArchive()
+  })
+}
 await step('kcat', () => {
   if (onPath('kcat') === undefined) throw new Error(String(without('kcat')))
 })

@@ -1,17 +1,21 @@
-// Assigns every test file to a tier. Paths are relative to the repository root; unit tests are named by their compiled file in dist/.
-import { readdirSync } from 'node:fs'
+// Assigns every test file to a tier, and decides which files run together.
+// Paths are relative to the repository root; unit tests are named by their compiled file in dist/.
+import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from './prepare.mjs'
 
 /** Tests of stock clients use about half a core each, so they run three at a time. */
 const stockClients = /^test\/system\/compat\/(?!javascript-clients|groups-javascript|transactions-kafkajs)/
 
+const campaign = /^test\/system\/simulation\/campaign\./
+
 /** Needs more than Node (Java, Go, Python, kcat, ZooKeeper, Linux tools), or is too slow for the quick tier. */
 const integration = [
   stockClients,
+  campaign,
   /^test\/(broker|config|controller|log|metadata|protocol)\//,
   /^test\/(network\/abuse|node\/install|system\/(chaos|examples)|coordinators\/transactions)\//,
-  /^test\/coordinators\/groups\/(accounting|assignors|record-bytes|record-definitions|kafka-takeover|kafkajs-rejoin|log-compatibility|failover|scale)\./,
+  /^test\/coordinators\/groups\/(accounting|record-bytes|record-definitions|kafka-takeover|kafkajs-rejoin|failover)\./,
   /^test\/(admin|node\/deploy)\//,
   /^test\/network\/security\/(clients|differential)\./,
   /^test\/coordinators\/share\/differential\./,
@@ -25,12 +29,13 @@ const integration = [
   /^dist\/log\/compaction\/crash\./,
   /^dist\/metadata\/quorum\/partial-faults\./,
   /^dist\/metadata\/quorum\/recovery\//,
-  /^dist\/metadata\/zookeeper\/quorum\/server-settings\./,
+  /^dist\/metadata\/zookeeper\/quorum\/(server-settings|simulation|write-cluster)\./,
   /^dist\/metadata\/raft\/simulation\./,
   /^dist\/sim\/boundaries\/boundaries\./,
   /^dist\/sim\/campaign\/campaign\./,
   /^dist\/sim\/campaign\/share\/injected-bugs\./,
-  /^dist\/sim\/timeline\./,
+  /^dist\/sim\/(log-crash|quorum-power-loss|timeline)\./,
+  /^dist\/sim\/(groups\/simulation|history\/valid-history|replication\/simulation|zookeeper\/simulate)\./,
   /^dist\/testing\/host\/(faults|storage)\./,
 ]
 
@@ -39,28 +44,29 @@ const full = [
   /^test\/(performance\/bench|system\/sabotage)\//,
   /^test\/cli\/brokers-secure\./,
   /^test\/node\/deploy\/image\./,
-  /^test\/broker\/failover\/oauthbearer\./,
+  /^test\/broker\/failover\/(oauthbearer|secured)\./,
   /^test\/system\/mixed\/kafka-[\d.]+\.test/,
   /^test\/system\/mixed\/(broker-controller|kill|move-partitions|quorum|swap)\.test/,
-  /^test\/metadata\/quorum\/stalled-appends\./,
+  /^test\/metadata\/quorum\/(large-requests|stalled-appends|standalone-directory)\./,
   /^test\/network\/security\/recording\./,
-  /^test\/log\/(busy|corruption|kafka-takeover)\./,
-  /^test\/log\/power-cut\./,
+  /^test\/log\/(busy|compaction|corruption|kafka-takeover|lock-java|power-cut)\./,
+  /^test\/coordinators\/groups\/(assignors|log-compatibility|scale)\./,
+  /^test\/system\/compat\/controller-tools\./,
   /^test\/coordinators\/transactions\/recording\./,
-  /^test\/metadata\/zookeeper\/(blackhole|kafka-migration)\./,
+  /^test\/metadata\/zookeeper\/(blackhole|dynamic-quorum-migration|kafka-migration|security|work)\./,
   /^dist\/log\/crash-points\/directory-move\./,
   /^dist\/log\/crash-points\/enumeration\./,
   /^dist\/sim\/large-cluster\./,
 ]
 
-/** Runs in every tier, with the sizes in that tier's `env`. */
-const everyTier = [/^test\/system\/simulation\/campaign\./]
-
-/** Runs again in the full tier, with more seeds or scenarios. */
+/** Runs again in the full tier, with more seeds, scenarios or variants. */
 const againInFull = [
-  /^test\/system\/compat\/transactions-streams\./,
+  campaign,
+  /^test\/system\/compat\/(groups-franz-go|groups-python|transactions-streams)\./,
+  /^test\/coordinators\/groups\/accounting\./,
+  /^test\/node\/install\//,
   /^test\/system\/chaos\/chaos\./,
-  /^test\/log\/differential\./,
+  /^test\/log\/(differential|produce-differential)\./,
   /^dist\/metadata\/zookeeper\/quorum\/simulation\./,
 ]
 
@@ -75,34 +81,58 @@ const paired = [
   /^test\/cli\/(admin|admin-failures|records|records-faults)\./,
   /^test\/coordinators\/groups\/(assignors|record-bytes|record-definitions|kafka-takeover|log-compatibility)\./,
   /^test\/coordinators\/share\/differential\./,
-  /^test\/node\/deploy\/(clusters|manifests|scripts)\./,
-  /^test\/log\/dump-log\./,
   /^test\/network\/security\/(clients|differential)\./,
   /^test\/testing\/secure\./,
   /^test\/metadata\/quorum\/(metadata-log|standalone-directory)\./,
-  /^test\/log\/(busy|descriptors|kafka-format|kafka-takeover|lock|lock-java|produce-differential)\./,
+  /^test\/log\/(busy|descriptors|dump-log|kafka-format|kafka-takeover|lock|lock-java|produce-differential)\./,
 ]
 
-/** How many files of this file's kind run at the same time. @param {string} file a file in test/ */
-export function concurrencyOf(file) {
-  if (stockClients.test(file)) return 3
-  return paired.some((pattern) => pattern.test(file)) ? 2 : 1
+const matches = (file, patterns) => patterns.some((pattern) => pattern.test(file))
+const isQuick = (file) => tiersOf(file).includes('quick')
+
+/** The share of the machine that a file reserves while it runs. @param {string} file */
+export function loadOf(file) {
+  if (stockClients.test(file)) return 1 / 3
+  return file.startsWith('dist/') || isQuick(file) || matches(file, paired) ? 1 / 2 : 1
 }
 
-/** `env` holds defaults: a variable that is already set wins. */
+/** These unit tests use real time, sockets, threads or signals, so each file gets its own process. */
+const usesRealSystem = /^dist\/(node|testing)\//
+
+/** Top-level hooks, V8 flags, loaded packages, the working directory and global mocks are shared by all files of a process. */
+const usesProcessState = /^(before|after)(Each)?\(|node:v8|lazy-package|process\.chdir|(?<!\.)\bmock\.(method|timers)/m
+
+/** Long simulations need only CPU time, and pass however slowly they run. @param {string} file */
+export const isBackground = (file) => campaign.test(file) || (file.startsWith('dist/') && !isQuick(file) && !usesRealSystem.test(file))
+
+/** The name of the batch whose process a unit test file shares, or undefined if the file needs its own. @param {string} file */
+export function batchOf(file) {
+  if (!file.startsWith('dist/') || usesRealSystem.test(file) || usesProcessState.test(readFileSync(join(root, file), 'utf8')))
+    return undefined
+  return `${isBackground(file) ? 'simulations' : 'unit tests'} of src/${file.split('/')[1]}`
+}
+
+/** @param {string} file */
+export const downloadsPackages = (file) => /^test\/node\/(install|upgrade|deploy\/image)/.test(file)
+
+/** `env` holds defaults: a variable that is already set wins. The files of `overZooKeeper` run once more, over a ZooKeeper ensemble. */
 export const tiers = {
   quick: { env: { ODRADEK_CLUSTERS: '5' } },
-  integration: { env: { ODRADEK_CLUSTERS: '40', ODRADEK_SCENARIOS: '5', ODRADEK_SEQUENCES: '2' } },
-  full: { env: { ODRADEK_CLUSTERS: '835', ODRADEK_SCENARIOS: '30', ODRADEK_SEQUENCES: '6', ODRADEK_SEEDS: '200', ODRADEK_KILLS: '12' } },
+  integration: {
+    env: { ODRADEK_CLUSTERS: '15', ODRADEK_SCENARIOS: '5', ODRADEK_SEQUENCES: '1' },
+    overZooKeeper: /^test\/system\/compat\/java-clients\./,
+  },
+  full: {
+    env: { ODRADEK_CLUSTERS: '835', ODRADEK_SCENARIOS: '30', ODRADEK_SEQUENCES: '6', ODRADEK_SEEDS: '200', ODRADEK_KILLS: '12' },
+    overZooKeeper: /^test\/(system\/compat\/(kcat|transactions-(clients|java|streams|tools))|coordinators\/groups\/differential)\./,
+  },
 }
 
 /** The names of the tiers that run a file. A file that no pattern matches is in the quick tier. @param {string} file */
 export function tiersOf(file) {
-  const matches = (patterns) => patterns.some((pattern) => pattern.test(file))
-  if (matches(everyTier)) return Object.keys(tiers)
-  if (matches(full)) return ['full']
-  const tier = matches(integration) ? 'integration' : 'quick'
-  return matches(againInFull) ? [tier, 'full'] : [tier]
+  if (matches(file, full)) return ['full']
+  const tier = matches(file, integration) ? 'integration' : 'quick'
+  return matches(file, againInFull) ? [tier, 'full'] : [tier]
 }
 
 /** All test files, sorted, with forward slashes on every platform. Throws if a pattern is stale: a renamed file would change its tier. */
@@ -112,9 +142,7 @@ export function testFiles() {
       .map((name) => `${directory}/${name.replaceAll('\\', '/')}`)
       .filter((name) => name.endsWith(suffix) && !name.includes('/node_modules/'))
   const files = [...below('dist', '.test.js'), ...below('test', '.test.mjs')].sort((a, b) => (a < b ? -1 : 1))
-  const stale = [...integration, ...full, ...everyTier, ...againInFull, ...paired].find(
-    (pattern) => !files.some((file) => pattern.test(file)),
-  )
+  const stale = [...integration, ...full, ...againInFull, ...paired].find((pattern) => !files.some((file) => pattern.test(file)))
   if (stale !== undefined) throw new Error(`${stale} in scripts/test-tiers.mjs matches no test file`)
   return files
 }

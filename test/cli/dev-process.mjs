@@ -7,7 +7,7 @@ import { after } from 'node:test'
 import { dist } from '../rig/build.mjs'
 import { spawnBound, until } from '../rig/processes.mjs'
 
-export const main = join(dist, 'cli', 'main.js')
+export const main = join(dist, 'app', 'main.js')
 const readyWithinMs = 60_000
 
 /** @param {number} port @returns {Promise<boolean>} */

@@ -1,13 +1,11 @@
 // Compares the tables in src/config with the definitions in Kafka's jars: names, types, defaults, update modes, synonyms, and the
 // validation of sample values. Needs Java and Kafka's jars (KAFKA_JARS, or those that scripts/peers.mjs fetches).
 import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { before, describe, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
-import { jarsDirectory, root, without } from '../rig/peers.mjs'
+import { runJava } from '../protocol/java.mjs'
+import { root, without } from '../rig/peers.mjs'
 
 const built = process.env.ODRADEK_BUILT ?? join(root, 'dist')
 /** @param {string} module */
@@ -37,22 +35,7 @@ const validatedElsewhere = new Set(['controller.quorum.voters', 'controller.quor
 const accidents = new Set([','])
 
 function kafkaDefinitions() {
-  const classes = mkdtempSync(join(tmpdir(), 'odradek-config-facts-'))
-  const classPath = join(jarsDirectory(), '*')
-  try {
-    const source = join(root, 'test', 'config', 'ConfigFacts.java')
-    const compiled = spawnSync('javac', ['-d', classes, '-cp', classPath, source], { encoding: 'utf8' })
-    assert.equal(compiled.status, 0, compiled.stderr)
-    const args = ['-XX:TieredStopAtLevel=1', '-cp', `${classPath}:${classes}`, 'ConfigFacts']
-    const run = spawnSync('java', args, { encoding: 'utf8', maxBuffer: 64 * 1024 * 1024 })
-    assert.equal(run.status, 0, run.stderr)
-    return run.stdout
-      .trim()
-      .split('\n')
-      .map((line) => JSON.parse(line))
-  } finally {
-    rmSync(classes, { recursive: true })
-  }
+  return runJava('ConfigFacts', [], [], 'config').map((line) => JSON.parse(line))
 }
 
 describe('configurations', { skip: without('java') }, () => {

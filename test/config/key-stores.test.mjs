@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { before, describe, test } from 'node:test'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { dist } from '../rig/build.mjs'
-import { onPath } from '../rig/peers.mjs'
+import { onPath, shortLivedJvm } from '../rig/peers.mjs'
 import { temporaryDirectory } from '../rig/processes.mjs'
 
 const load = (/** @type {string} */ name) => import(pathToFileURL(join(dist, 'node', 'tls', `${name}.js`)).href)
@@ -122,7 +122,7 @@ void describe('stores written by keytool and openssl', { skip }, () => {
       openssl(`req -x509 -key ec.pem -utf8 -multivalue-rdn -out subject-${at}.pem -subj`, subject)
       return file(`subject-${at}.pem`)
     })
-    const expected = run('java', [fileURLToPath(new URL('SubjectNames.java', import.meta.url)), ...paths])
+    const expected = run('java', [...shortLivedJvm, fileURLToPath(new URL('SubjectNames.java', import.meta.url)), ...paths])
     assert.equal(paths.map((path) => `${subjectOf(new X509Certificate(readFileSync(path)))}\n`).join(''), expected)
   })
 })

@@ -39,7 +39,7 @@ async function quickstart() {
   }
   const lines = Object.entries(properties).map(([name, value]) => `${name}=${value}\n`)
   writeFileSync(join(cwd, 'server.properties'), lines.join(''))
-  const storage = (...args) => spawnSync(process.execPath, [join(dist, 'cli', 'main.js'), 'storage', ...args], { cwd, encoding: 'utf8' })
+  const storage = (...args) => spawnSync(process.execPath, [join(dist, 'app', 'main.js'), 'storage', ...args], { cwd, encoding: 'utf8' })
   return { cwd, port, storage }
 }
 

@@ -5,11 +5,12 @@ import { after, before, describe, test } from 'node:test'
 import { inspect, isDeepStrictEqual, parseArgs } from 'node:util'
 import { startCluster } from '../rig/cluster.mjs'
 import { without } from '../rig/peers.mjs'
+import { runsAllVariants } from '../rig/variants.mjs'
 import { generate, plainRequest } from './produce-requests.mjs'
 import { ProduceTarget } from './produce-target.mjs'
 
 const { values } = parseArgs({
-  options: { seeds: { type: 'string', default: '24' }, from: { type: 'string', default: '1' } },
+  options: { seeds: { type: 'string', default: runsAllVariants ? '24' : '8' }, from: { type: 'string', default: '1' } },
   strict: false,
 })
 const seeds = Array.from({ length: Number(values.seeds) }, (_, i) => Number(values.from) + i)

@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
-import { jarsDirectory, root } from '../rig/peers.mjs'
+import { classArchiveFlags, jarsDirectory, javac, root, shortLivedJvm } from '../rig/peers.mjs'
 
 /**
  * @param {string} name the class name
@@ -17,11 +17,8 @@ export function runJava(name, args, lines, directory = 'protocol') {
   const classes = mkdtempSync(join(tmpdir(), 'odradek-wire-'))
   const jars = join(jarsDirectory(), '*')
   try {
-    const compiled = spawnSync('javac', ['-nowarn', '-d', classes, '-cp', jars, join(root, 'test', directory, `${name}.java`)], {
-      encoding: 'utf8',
-    })
-    assert.equal(compiled.status, 0, compiled.stderr)
-    const options = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-Xmx512m', '-cp', `${jars}${delimiter}${classes}`]
+    javac(classes, jars, [join(root, 'test', directory, `${name}.java`)])
+    const options = [...shortLivedJvm, ...classArchiveFlags, '-Xmx512m', '-cp', `${jars}${delimiter}${classes}`]
     const ran = spawnSync('java', [...options, name, ...args], { encoding: 'utf8', input: lines.join('\n'), maxBuffer: 1 << 30 })
     assert.equal(ran.status, 0, ran.stderr)
     return ran.stdout.trimEnd().split('\n')

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { CommandProcess } from './command-process.mjs'
 import { spawnBound } from './processes.mjs'
-import { classArchiveFlags, jarsDirectory, javaClassPath, log4j, streamsClassPath, zkDataJars } from './peers.mjs'
+import { classArchiveFlags, jarsDirectory, javaClassPath, log4j, shortLivedJvm, streamsClassPath, zkDataJars } from './peers.mjs'
 
 /** Main classes of Kafka's tools, by the names of the distribution's scripts. */
 const tools = {
@@ -35,7 +35,7 @@ const tools = {
   'dump-log': 'org.apache.kafka.tools.DumpLogSegments',
 }
 
-const jvm = ['java', '-Xmx256m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-Djava.awt.headless=true', ...classArchiveFlags]
+const jvm = ['java', '-Xmx256m', ...shortLivedJvm, '-Djava.awt.headless=true', ...classArchiveFlags]
 
 function commandLine(classPath = javaClassPath()) {
   return [...jvm, `-Dlog4j2.configurationFile=${log4j('log4j2.yaml')}`, '-cp', classPath]

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { dist } from './build.mjs'
-import { classArchiveFlags, jarsDirectory, kafka39ClassPath, kafka44Jars, log4j } from './peers.mjs'
+import { classArchiveFlags, isTestRun, jarsDirectory, kafka39ClassPath, kafka44Jars, log4j, shortLivedJvm } from './peers.mjs'
 import { escapePath, spawnBound, until } from './processes.mjs'
 import { releasedMain, releases } from './released.mjs'
 import { connect } from './wire.mjs'
@@ -59,10 +59,7 @@ function odradek(main) {
  * Measurements run Kafka with the JVM flags of its own scripts. In a test Kafka lives for seconds, and the optimizing JIT compiler would
  * cost a third of that time for no gain.
  */
-const javaTuning =
-  process.env.NODE_TEST_CONTEXT === undefined
-    ? ['-XX:+UseG1GC', '-XX:MaxGCPauseMillis=20']
-    : ['-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', ...classArchiveFlags]
+const javaTuning = isTestRun ? [...shortLivedJvm, ...classArchiveFlags] : ['-XX:+UseG1GC', '-XX:MaxGCPauseMillis=20']
 
 function java(heap, logging, classPath) {
   return ['java', `-Xmx${heap}`, `-Xms${heap}`, ...javaTuning, `-Dlog4j2.configurationFile=${log4j(logging)}`, '-cp', classPath]

@@ -16,6 +16,9 @@ const builds = join(root, '.build', 'peers')
 const cache = process.env.ODRADEK_PEERS ?? join(process.env.XDG_CACHE_HOME ?? join(homedir(), '.cache'), 'odradek-peers')
 const FETCH = 'run: node scripts/peers.mjs'
 
+/** True under scripts/test.mjs and `node --test`, and false in measurements. */
+export const isTestRun = process.env.ODRADEK_TIER !== undefined || process.env.NODE_TEST_CONTEXT !== undefined
+
 /** The path of a program on PATH, or undefined. @param {string} name */
 export function onPath(name) {
   return (process.env.PATH ?? '')
@@ -114,6 +117,14 @@ export function buildOnce(name, files, build) {
   return target
 }
 
+/** Flags for a JVM that lives for seconds, in which the optimizing compiler and a parallel collector cost more than they save. */
+export const shortLivedJvm = ['-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1']
+
+/** Compiles Java sources into the directory `out`. @param {string} out @param {string} classPath @param {string[]} sources */
+export function javac(out, classPath, sources) {
+  runOrThrow('javac', [...shortLivedJvm.map((flag) => `-J${flag}`), '-proc:none', '-nowarn', '-d', out, '-cp', classPath, ...sources])
+}
+
 /** The class data sharing archive of Kafka's jars, which scripts/peers.mjs builds. */
 export const classArchive = join(builds, `kafka-${kafkaVersion}.jsa`)
 
@@ -121,15 +132,12 @@ export const classArchive = join(builds, `kafka-${kafkaVersion}.jsa`)
  * JVM flags that load Kafka's classes from the archive, in tests but not in measurements. The class path must start with Kafka's jars. The
  * JVM ignores an archive from another JDK or other jars; its warning is turned off, because tests parse the standard output.
  */
-export const classArchiveFlags =
-  process.env.NODE_TEST_CONTEXT !== undefined && existsSync(classArchive) ? [`-XX:SharedArchiveFile=${classArchive}`, '-Xlog:cds*=off'] : []
+export const classArchiveFlags = isTestRun && existsSync(classArchive) ? [`-XX:SharedArchiveFile=${classArchive}`, '-Xlog:cds*=off'] : []
 
 /** The class path of the programs in test/rig/java/src. Recompiles them if their sources changed. @param {string} [jars] to run them with */
 export function javaClassPath(jars = jarsDirectory()) {
   const sources = filesBelow(join(javaDirectory, 'src'), '.java')
-  const classes = buildOnce('java', sources, (out) =>
-    runOrThrow('javac', ['-nowarn', '-d', out, '-cp', join(jarsDirectory(), '*'), ...sources]),
-  )
+  const classes = buildOnce('java', sources, (out) => javac(out, join(jarsDirectory(), '*'), sources))
   return [join(jars, '*'), classes].join(delimiter)
 }
 
@@ -137,7 +145,7 @@ export function javaClassPath(jars = jarsDirectory()) {
 export function streamsClassPath() {
   const sources = filesBelow(join(javaDirectory, 'streams'), '.java')
   const jars = [jarsDirectory(), streamsJars()].map((directory) => join(directory, '*')).join(delimiter)
-  const classes = buildOnce('streams', sources, (out) => runOrThrow('javac', ['-nowarn', '-d', out, '-cp', jars, ...sources]))
+  const classes = buildOnce('streams', sources, (out) => javac(out, jars, sources))
   return [jars, classes].join(delimiter)
 }
 

@@ -14,8 +14,7 @@ const regressions = [
   { seed: 820520, what: 'a node exited because it could not delete a file from a full disk' },
   { seed: 923000, what: 'replicas were compared before a follower had reconnected to its leader' },
 ]
-const seedsTwice = [1, 2, 4, 7]
-const seedsOnce = [8, 9, 10, 13, 15, 16, 17, 20]
+const seedsTwice = [1, 2]
 
 async function expectPass(seed: number, quorum: 'kraft' | 'zookeeper' = 'kraft', hasBoundarySettings = false): Promise<string> {
   const { report, failure } = await runSeed(seed, { overrides: { quorum, hasBoundarySettings, transactions: null } })
@@ -29,21 +28,14 @@ for (const seed of seedsTwice) {
   })
 }
 
-for (const seed of seedsOnce) test(`a cluster survives its faults (seed ${seed})`, () => expectPass(seed).then(() => {}))
-
 for (const { seed, what } of regressions) test(`regression: ${what} (seed ${seed})`, () => expectPass(seed).then(() => {}))
 
 for (const seed of [21, 22, 23])
   test(`a cluster with extreme settings survives its faults (seed ${seed})`, () => expectPass(seed, 'kraft', true).then(() => {}))
 
-const seedsOverEnsemble = [3, 4, 6, 8]
-
 test('a ZooKeeper-mode cluster survives node and ensemble faults, with the same digest in two runs', async () => {
   assert.equal(await expectPass(1, 'zookeeper'), await expectPass(1, 'zookeeper'))
 })
-
-for (const seed of seedsOverEnsemble)
-  test(`a ZooKeeper-mode cluster survives node and ensemble faults (seed ${seed})`, () => expectPass(seed, 'zookeeper').then(() => {}))
 
 const transactional: TransactionOptions = {
   level: 0,

@@ -246,7 +246,7 @@ test('a preview writes nothing, and its command produces the same record as the 
   const { body: impact } = await api.request('POST', '/topics/forms/records?dryRun=true', record)
   const { body: produced } = await api.request('POST', '/topics/forms/records', record)
   assert.deepEqual(produced, { partition: impact.partition, offset: 0 })
-  const main = new URL('../../../dist/cli/main.js', import.meta.url).pathname
+  const main = new URL('../../../dist/app/main.js', import.meta.url).pathname
   await promisify(execFile)('sh', ['-c', `odradek() { "$NODE" "$MAIN" "$@"; }; ${impact.command}`], {
     env: { ...process.env, NODE: process.execPath, MAIN: main },
   })

@@ -58,7 +58,7 @@ export async function startOn(cluster, side) {
  */
 export function migrate(node, direction, connect, flags = [], mustDie = () => false) {
   const args = ['migrate', direction, '--config', configuration(node, 'kraft'), '--zookeeper', connect, ...flags]
-  const child = spawnBound([process.execPath, join(dist, 'cli', 'main.js'), ...args], { stdio: ['ignore', 'pipe', 'pipe'] })
+  const child = spawnBound([process.execPath, join(dist, 'app', 'main.js'), ...args], { stdio: ['ignore', 'pipe', 'pipe'] })
   const output = { out: '', err: '' }
   child.stdout?.on('data', (chunk) => {
     output.out += String(chunk)

@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path'
 import { test } from 'node:test'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { dist } from '../../rig/build.mjs'
-import { without, zkDataJars } from '../../rig/peers.mjs'
+import { shortLivedJvm, without, zkDataJars } from '../../rig/peers.mjs'
 import { removeDirectory, temporaryDirectory } from '../../rig/processes.mjs'
 
 /** @param {string} path */
@@ -107,9 +107,13 @@ test("Kafka 3.9 decodes the znodes that Odradek writes at Kafka's paths", { skip
     const file = join(directory, 'znodes')
     writeFileSync(file, [...all].map(([path, text]) => `${path}\t${Buffer.from(text).toString('base64')}`).join('\n'))
     const reader = join(dirname(fileURLToPath(import.meta.url)), 'zkdata', 'ZkDataReader.java')
-    const { status, stdout, stderr } = spawnSync('java', ['-Dfile.encoding=UTF-8', '-cp', `${zkDataJars()}/*`, reader, file], {
-      encoding: 'utf8',
-    })
+    const { status, stdout, stderr } = spawnSync(
+      'java',
+      [...shortLivedJvm, '-Dfile.encoding=UTF-8', '-cp', `${zkDataJars()}/*`, reader, file],
+      {
+        encoding: 'utf8',
+      },
+    )
     assert.equal(status, 0, stderr)
     const read = new Map(
       stdout

@@ -12,6 +12,7 @@ import { samplesOf } from '../../rig/doc-samples.mjs'
 import { root } from '../../rig/peers.mjs'
 import { produceAndConsume, stockClient } from '../../rig/plain-server.mjs'
 import { temporaryDirectory, until } from '../../rig/processes.mjs'
+import { runsAllVariants } from '../../rig/variants.mjs'
 
 /** The npm and the test runner that run this file describe themselves in these variables. */
 const ofOuterRun = /^npm_(package_|lifecycle_|command$|config_local_prefix$)|^NODE_TEST_CONTEXT$/
@@ -62,6 +63,22 @@ async function runDev(project) {
   await until('the cluster has stopped', () => processesOf(project).length === 0, { timeoutMs: 60_000 })
 }
 
+/** Packs a checkout that is already built, and returns the tarball's path. @param {string} checkout */
+function pack(checkout) {
+  const directory = temporaryDirectory('tarball')
+  assert.doesNotMatch(run(checkout, 'npm', 'pack', '--pack-destination', directory), /Installing packages|Compiling/)
+  return join(directory, readdirSync(directory)[0])
+}
+
+if (runsAllVariants) {
+  test('a clone compiles once, and only if it has the development packages', () => {
+    const clone = freshClone()
+    assert.doesNotMatch(run(clone, 'npm', 'ci', '--omit=dev'), /Installing packages|Compiling/)
+    assert.deepEqual(run(clone, 'npm', 'ci').match(/Installing packages|Compiling …/g), ['Compiling …'])
+    pack(clone)
+  })
+}
+
 test('npx odradek dev serves a client after an installation from a git URL', async () => {
   const repository = freshClone()
   const git = (...args) => run(repository, 'git', '-c', 'user.name=test', '-c', 'user.email=test@example.com', ...args)
@@ -76,11 +93,7 @@ describe('the tarball', () => {
   let project = ''
 
   before(() => {
-    const clone = freshClone()
-    assert.doesNotMatch(run(clone, 'npm', 'ci', '--omit=dev'), /Installing packages|Compiling/)
-    assert.deepEqual(run(clone, 'npm', 'ci').match(/Installing packages|Compiling …/g), ['Compiling …'], 'a clone compiles once')
-    assert.doesNotMatch(run(clone, 'npm', 'pack'), /Installing packages|Compiling/)
-    tarball = join(clone, readdirSync(clone).find((name) => name.endsWith('.tgz')) ?? 'no tarball')
+    tarball = pack(root)
     project = install(tarball)
   })
 

@@ -8,13 +8,16 @@ import { runRebalanceScenario, waitBalanced, GroupFixture, MemberProcess } from 
 import { assertExactly, partitionsOf } from '../../rig/groups.mjs'
 import { franzBinary, without } from '../../rig/peers.mjs'
 import { startSteadyCluster, steadyGroups, useShortSession } from '../../rig/steady-cluster.mjs'
+import { runsAllVariants } from '../../rig/variants.mjs'
 
 const execute = promisify(execFile)
 const variants = {
-  'classic range': { protocol: 'classic', balancer: 'range' },
   'classic cooperative-sticky': { protocol: 'classic', balancer: 'cooperative-sticky' },
   'consumer sticky': { protocol: 'consumer', balancer: 'sticky' },
-  'consumer range': { protocol: 'consumer', balancer: 'range' },
+  ...(runsAllVariants && {
+    'classic range': { protocol: 'classic', balancer: 'range' },
+    'consumer range': { protocol: 'consumer', balancer: 'range' },
+  }),
 }
 
 describe('franz-go groups', { skip: without('franz') }, () => {

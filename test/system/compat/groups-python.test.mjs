@@ -9,15 +9,18 @@ import { runRebalanceScenario, waitBalanced, GroupFixture, MemberProcess } from 
 import { assertExactly, partitionsOf } from '../../rig/groups.mjs'
 import { pythonProgram, without } from '../../rig/peers.mjs'
 import { startSteadyCluster, steadyGroups, useShortSession } from '../../rig/steady-cluster.mjs'
+import { runsAllVariants } from '../../rig/variants.mjs'
 
 const execute = promisify(execFile)
 const quick = { 'session.timeout.ms': 3000, 'heartbeat.interval.ms': 200 }
 const variants = {
   'librdkafka classic': { client: 'confluent-kafka', settings: { 'group.protocol': 'classic', ...quick } },
-  'librdkafka classic, cooperative-sticky': {
-    client: 'confluent-kafka',
-    settings: { 'group.protocol': 'classic', 'partition.assignment.strategy': 'cooperative-sticky', ...quick },
-  },
+  ...(runsAllVariants && {
+    'librdkafka classic, cooperative-sticky': {
+      client: 'confluent-kafka',
+      settings: { 'group.protocol': 'classic', 'partition.assignment.strategy': 'cooperative-sticky', ...quick },
+    },
+  }),
   'librdkafka consumer': { client: 'confluent-kafka', settings: { 'group.protocol': 'consumer' } },
   'kafka-python': { client: 'kafka-python', settings: { session_timeout_ms: 3000, heartbeat_interval_ms: 200 } },
 }

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { promisify } from 'node:util'
 import { startClientCluster } from '../../rig/client-cluster.mjs'
-import { jarsDirectory, root, without } from '../../rig/peers.mjs'
+import { classArchiveFlags, jarsDirectory, javac, root, shortLivedJvm, without } from '../../rig/peers.mjs'
 import { temporaryDirectory } from '../../rig/processes.mjs'
 
 const run = promisify(execFile)
@@ -36,19 +36,21 @@ describe('the examples', () => {
     const sources = ['Orders.java', 'Invoices.java', 'Workers.java'].map((name) =>
       join(root, 'examples', 'java', 'src', 'main', 'java', 'example', name),
     )
-    await run('javac', ['-d', out, '-cp', jars, ...sources], { timeout })
+    javac(out, jars, sources)
+    const flags = [...shortLivedJvm, ...classArchiveFlags, '-cp', `${jars}:${out}`]
+    const runExample = (name) => run('java', [...flags, `example.${name}`, cluster.bootstrapList.join()], { timeout })
     // The workers spend most of their time waiting for a heartbeat, so they run beside the other programs.
-    const workers = run('java', ['-cp', `${out}:${jars}`, 'example.Workers', cluster.bootstrapList.join()], { timeout })
+    const workers = runExample('Workers')
     workers.catch(() => {})
-    const { stdout } = await run('java', ['-cp', `${out}:${jars}`, 'example.Orders', cluster.bootstrapList.join()], { timeout })
+    const { stdout } = await runExample('Orders')
     assert.match(
       stdout,
       /created orders: 3 partitions, replication factor 3\nsent 1000 records, 0 of them failed\nread 1000 records, the last one/,
     )
-    const again = await run('java', ['-cp', `${out}:${jars}`, 'example.Orders', cluster.bootstrapList.join()], { timeout })
+    const again = await runExample('Orders')
     assert.match(again.stdout, /orders already exists\nsent 1000 records, 0 of them failed\nread 1000 records, the last one/)
     for (const count of [2000, 0]) {
-      const invoices = await run('java', ['-cp', `${out}:${jars}`, 'example.Invoices', cluster.bootstrapList.join()], { timeout })
+      const invoices = await runExample('Invoices')
       assert.equal(invoices.stdout, `wrote ${count} invoices\n`)
     }
     const { stdout: queue } = await workers

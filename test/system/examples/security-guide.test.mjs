@@ -15,7 +15,7 @@ const skip = without('java') || (!onPath('openssl') && 'openssl is not installed
 /** Writes the guide's programs into a directory for PATH. */
 function installPrograms(bin) {
   const programs = {
-    odradek: [process.execPath, join(dist, 'cli', 'main.js')],
+    odradek: [process.execPath, join(dist, 'app', 'main.js')],
     'kafka-acls': javaProgram('org.apache.kafka.tools.AclCommand'),
     'kafka-configs': javaProgram('kafka.admin.ConfigCommand'),
     'kafka-console-consumer': javaProgram('org.apache.kafka.tools.consumer.ConsoleConsumer'),

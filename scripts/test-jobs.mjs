@@ -1,0 +1,93 @@
+// Runs test processes side by side, and collects their results. The default export is the node:test reporter of those processes.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { constants, setPriority, tmpdir } from 'node:os'
+import { join, relative } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { root } from './prepare.mjs'
+
+/**
+ * @typedef {object} Job one Node process
+ * @property {string} name
+ * @property {string[]} args a script and its arguments
+ * @property {number} load the share of the machine that the job reserves, at most 1
+ * @property {boolean} [isBackground] runs at the lowest priority, on the CPU time that the other jobs leave idle
+ * @property {NodeJS.ProcessEnv} [env]
+ * @typedef {{ name: string, file: string, result: 'passed' | 'failed' | 'skipped', isSuite?: boolean, ms?: number }} Outcome
+ * @typedef {{ job: Job, ms: number, outcomes: Outcome[] }} JobResult
+ */
+
+const timeoutMs = 20 * 60_000
+const backgroundTimeoutMs = 180 * 60_000
+const totalsOfProcess = /^ℹ (tests|suites|pass|fail|cancelled|skipped|todo|duration_ms) [\d.]+\n/gm
+
+/** Writes one Outcome per line. Only top-level tests and suites have a duration, so the durations of a file add up. */
+export default async function* reportOutcomes(events) {
+  for await (const { type, data } of events) {
+    if (type !== 'test:pass' && type !== 'test:fail') continue
+    const { name, file = root, skip, nesting, details } = data
+    const outcome = {
+      name: skip === undefined ? name : `${name}: ${skip === true ? 'no reason given' : skip}`,
+      file: relative(root, file.startsWith('file:') ? fileURLToPath(file) : file).replaceAll('\\', '/'),
+      result: type === 'test:fail' ? 'failed' : skip === undefined ? 'passed' : 'skipped',
+      isSuite: details.type === 'suite',
+      ms: nesting === 0 ? details.duration_ms : 0,
+    }
+    yield `${JSON.stringify(outcome)}\n`
+  }
+}
+
+/** Prints the job's output in one piece when it ends, unless `isLive`. @param {Job} job @returns {Promise<JobResult>} */
+async function runJob(job, isLive) {
+  const started = performance.now()
+  const directory = mkdtempSync(join(tmpdir(), 'odradek-job-'))
+  const [outputFile, outcomesFile] = [join(directory, 'output'), join(directory, 'outcomes')]
+  writeFileSync(outcomesFile, '')
+  const output = openSync(outputFile, 'a')
+  const reporter = (name, destination) => [`--test-reporter=${name}`, `--test-reporter-destination=${destination}`]
+  const child = spawn(process.execPath, [...reporter('spec', 'stdout'), ...reporter(import.meta.url, outcomesFile), ...job.args], {
+    cwd: root,
+    env: { ...process.env, ...job.env },
+    stdio: isLive ? ['ignore', 'inherit', 'inherit'] : ['ignore', output, output],
+    timeout: job.isBackground ? backgroundTimeoutMs : timeoutMs,
+  })
+  closeSync(output)
+  if (job.isBackground) setPriority(child.pid, constants.priority.PRIORITY_LOW)
+  const cleanUp = () => {
+    child.kill()
+    rmSync(directory, { recursive: true, force: true, maxRetries: 3 })
+  }
+  process.once('exit', cleanUp)
+  const [status, signal] = await once(child, 'exit')
+
+  const ms = performance.now() - started
+  process.stdout.write(`\n── ${job.name}: ${(ms / 1000).toFixed(1)} s\n${readFileSync(outputFile, 'utf8').replace(totalsOfProcess, '')}`)
+  const lines = readFileSync(outcomesFile, 'utf8').split('\n').slice(0, -1)
+  const outcomes = lines.map((line) => JSON.parse(line))
+  if (child.killed) outcomes.push({ name: 'the process timed out', file: job.name, result: 'failed' })
+  else if (status !== 0 && !outcomes.some((it) => it.result === 'failed' && !it.isSuite))
+    outcomes.push({ name: `the process exited with ${signal ?? status}`, file: job.name, result: 'failed' })
+  process.off('exit', cleanUp)
+  cleanUp()
+  return { job, ms, outcomes }
+}
+
+/** Starts each job as soon as its load fits. Large jobs go first, so that small ones fill the gaps at the end. @param {Job[]} jobs */
+async function runQueue(jobs, isLive) {
+  const running = new Map()
+  const results = []
+  for (const job of jobs.toSorted((a, b) => b.load - a.load || b.args.length - a.args.length)) {
+    while ([...running.keys()].reduce((sum, it) => sum + it.load, job.load) > 1) await Promise.race(running.values())
+    const result = runJob(job, isLive).finally(() => running.delete(job))
+    running.set(job, result)
+    results.push(result)
+  }
+  return Promise.all(results)
+}
+
+/** @param {Job[]} jobs @returns {Promise<JobResult[]>} */
+export async function runJobs(jobs) {
+  const queues = [jobs.filter((it) => !it.isBackground), jobs.filter((it) => it.isBackground)]
+  return (await Promise.all(queues.map((queue) => runQueue(queue, jobs.length === 1)))).flat()
+}
