@@ -38,3 +38,12 @@ test('a catch-up target from before a follower left the ISR does not count after
   follower.fetched(200, 50, 1, 90)
   assert.equal(follower.isCaughtUp(200, 90, lagMs), false)
 })
+
+test('a follower outside the ISR counts as caught up only if it is close behind', () => {
+  const isCaughtUp = (behindMs: number): boolean => {
+    const follower = new FollowerProgress(2, false, 0)
+    for (let now = 0; now <= 5_000; now += 10) follower.fetched(now, now, 1, now + behindMs)
+    return follower.isCaughtUp(5_000, 5_000 + behindMs, lagMs)
+  }
+  assert.deepEqual([isCaughtUp(50), isCaughtUp(2_000)], [true, false])
+})

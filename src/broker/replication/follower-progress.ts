@@ -1,6 +1,12 @@
 import type { Millis, NodeId, Offset } from '../../base/units.ts'
 
 /**
+ * A follower outside the ISR must reach its goal within this time to count as caught up. The high watermark then waits for it, so acks=all
+ * would otherwise stall for as long as a throttled follower needs for the rest.
+ */
+const joiningLagMsMax: Millis = 100
+
+/**
  * The leader's view of one follower in the current leader epoch (kafka.cluster.Replica). It is reset in every epoch, because only fetches
  * of the current epoch prove what the follower has.
  */
@@ -43,7 +49,7 @@ export class FollowerProgress {
     else if (this.leaderLogEndOffsetAtLastFetch >= 0 && fetchOffset >= this.leaderLogEndOffsetAtLastFetch)
       this.caughtUpAt(this.lastFetchTime)
     if (fetchOffset >= this.goalOffset) {
-      this.caughtUpAt(this.goalTime)
+      if (this.inMaximalIsr || now - this.goalTime <= joiningLagMsMax) this.caughtUpAt(this.goalTime)
       this.goalOffset = leaderLogEndOffset
       this.goalTime = now
     }
