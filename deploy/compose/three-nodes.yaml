@@ -23,6 +23,7 @@ x-environment: &environment
   KAFKA_LOG_DIRS: /var/lib/kafka/data
   KAFKA_DEFAULT_REPLICATION_FACTOR: 3
   KAFKA_MIN_INSYNC_REPLICAS: 2
+  KAFKA_ODRADEK_REPLICA_REPAIR_DELAY_MS: 900000
 
 services:
   odradek-1:

@@ -101,6 +101,8 @@ spec:
               value: '3'
             - name: KAFKA_MIN_INSYNC_REPLICAS
               value: '2'
+            - name: KAFKA_ODRADEK_REPLICA_REPAIR_DELAY_MS
+              value: '900000'
             - name: ODRADEK_LOG_FORMAT
               value: json
           ports:

@@ -40,6 +40,21 @@ tests:
               summary: 4 partitions are below min.insync.replicas and reject acks=all
               runbook: docs/operations/alerts.md#kafkaunderminisr
 
+  - name: KafkaReplicaRepairBlocked names the reason
+    interval: 1m
+    input_series:
+      - series: 'odradek_controller_repairs_blocked{job="odradek",instance="n1",reason="no-space"}'
+        values: 0x5 3x15
+    alert_rule_test:
+      - { eval_time: 8m, alertname: KafkaReplicaRepairBlocked, exp_alerts: [] }
+      - eval_time: 12m
+        alertname: KafkaReplicaRepairBlocked
+        exp_alerts:
+          - exp_labels: { severity: warning, job: odradek, reason: no-space }
+            exp_annotations:
+              summary: 3 partitions of a lost broker cannot be repaired (no-space)
+              runbook: docs/operations/alerts.md#kafkareplicarepairblocked
+
   - name: KafkaNoActiveController fires when the controller metrics disappear
     interval: 1m
     input_series:

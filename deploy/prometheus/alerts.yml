@@ -26,6 +26,13 @@ groups:
         annotations:
           summary: '{{ $value }} partitions are below min.insync.replicas and reject acks=all'
           runbook: docs/operations/alerts.md#kafkaunderminisr
+      - alert: KafkaReplicaRepairBlocked
+        expr: max by (job, namespace, kafka_cluster, reason) (odradek_controller_repairs_blocked) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $value }} partitions of a lost broker cannot be repaired ({{ $labels.reason }})'
+          runbook: docs/operations/alerts.md#kafkareplicarepairblocked
       # The second term keeps the sum defined when no controller responds.
       - alert: KafkaNoActiveController
         expr: sum by (job, namespace, kafka_cluster) (kafka_controller_kafkacontroller_activecontrollercount or 0 * odradek:up) != 1

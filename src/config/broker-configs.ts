@@ -16,6 +16,7 @@ import { shareGroupsRows } from './tables/share-groups.ts'
 import { storageRows } from './tables/storage.ts'
 import { transactionsRows } from './tables/transactions.ts'
 import { zookeeperRows } from './tables/zookeeper.ts'
+import { repairKeys, repairStateKey } from './tables/repair.ts'
 
 /** Every key that `server.properties` accepts: those of KafkaConfig and the `odradek.` keys. */
 export const brokerConfigs: ReadonlyMap<string, ConfigKey> = byName([
@@ -35,17 +36,19 @@ export const brokerConfigs: ReadonlyMap<string, ConfigKey> = byName([
   ...quotasAndMetricsRows,
   ...zookeeperRows,
   ...odradekRows,
+  ...Object.values(repairKeys),
 ])
 
 /** Broker keys that can only be set dynamically (QuotaConfig.brokerQuotaConfigs). */
-export const dynamicOnlyBrokerConfigs: ReadonlyMap<string, ConfigKey> = byName(
-  Object.entries({
+export const dynamicOnlyBrokerConfigs: ReadonlyMap<string, ConfigKey> = byName([
+  repairStateKey,
+  ...Object.entries({
     'leader.replication.throttled.rate':
       'Maximum total rate, in bytes per second, at which a broker sends throttled replicas to followers.',
     'follower.replication.throttled.rate': 'Maximum total rate, in bytes per second, at which a broker fetches throttled replicas.',
     'replica.alter.log.dirs.io.max.bytes.per.second': 'Maximum total rate, in bytes per second, of replica moves between log directories.',
   }).map(([name, does]) => long(name, '9223372036854775807', 'medium', { mode: 'cluster-wide', valid: atLeast(0), does })),
-)
+])
 
 /** Indexes keys by name, in sorted order. */
 export function byName(rows: readonly ConfigKey[]): ReadonlyMap<string, ConfigKey> {

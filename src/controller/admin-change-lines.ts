@@ -6,9 +6,10 @@ import { brokerKey } from '../config/layers.ts'
 import { clientMetricsConfigs, groupConfigs, topicConfigs } from '../config/topic-configs.ts'
 import { ResourceType } from '../metadata/configs-image.ts'
 import type { ClusterImage } from '../metadata/image.ts'
-import { isReassigning, type PartitionImage } from '../metadata/partition-image.ts'
+import { isReassigning, targetReplicas } from '../metadata/partition-image.ts'
 import type { MetadataRecord } from '../metadata/record-types.ts'
 import type { PartitionChangeRecord } from '../metadata/records/topics.ts'
+import { repairStateKey } from '../config/tables/repair.ts'
 
 export interface ChangeLine {
   readonly event: LogEvent
@@ -49,7 +50,7 @@ export function adminChangeLines(records: readonly MetadataRecord[], image: Clus
       const { topicId } = message
       const topic = image.topics.byId(topicId)?.name ?? topicId
       lines.add('topic-deleted', () => ({ message: `Deleted topic ${topic} with topic ID ${topicId}`, fields: { topic, topicId } }))
-    } else if (type === 'config') {
+    } else if (type === 'config' && message.name !== repairStateKey.name) {
       lines.add('config-changed', () => configLine(message.resourceType, message.resourceName, message.name, message.value))
     } else if (type === 'partitionChange') addReassignment(lines, message, image)
   }
@@ -112,15 +113,11 @@ function addReassignment(lines: BoundedLines, change: PartitionChangeRecord, ima
   const add = (event: LogEvent, verb: string, replicas: string): void =>
     lines.add(event, () => ({ message: `${verb} reassignment of ${partition}: replicas ${replicas}`, fields: { partition } }))
   const original = before.replicas.filter((it) => !before.addingReplicas.includes(it))
-  const move = `from ${original.join()} to ${targetOf(after).join()}`
+  const move = `from ${original.join()} to ${targetReplicas(after).join()}`
   if (isReassigning(after)) add('reassignment-started', 'Started', move)
   else if (isReassigning(before) && sameMembers(after.replicas, original))
     add('reassignment-cancelled', 'Cancelled', `stay ${after.replicas.join()}`)
   else add('reassignment-completed', 'Completed', move)
-}
-
-function targetOf({ replicas, removingReplicas }: PartitionImage): readonly NodeId[] {
-  return replicas.filter((it) => !removingReplicas.includes(it))
 }
 
 function sameMembers(a: readonly NodeId[], b: readonly NodeId[]): boolean {

@@ -1,6 +1,8 @@
 import { controllerFamilies, quorumFamilies } from '../base/metrics/families/controller.ts'
 import { labels, type MetricWriter } from '../base/metrics/writer.ts'
 import type { ControllerStatus } from '../metadata/quorum/controller-status.ts'
+import { blockReasons } from './state/repair/plan-repairs.ts'
+import { idleRepairStatus } from './state/repair/replica-repair.ts'
 
 /** `status` is null if the controller is starting, stopping or stalled. */
 export function writeControllerMetrics(writer: MetricWriter, status: ControllerStatus | null): void {
@@ -27,6 +29,12 @@ export function writeControllerMetrics(writer: MetricWriter, status: ControllerS
   writer.addDistribution(families.leaderElectionMs, counts.leaderElectionMs)
   writer.addDistribution(families.queueTimeMs, counts.queueTimeMs)
   writer.add(families.queueSize, status.waitingCommands)
+  const { waiting, moving, completed, blocked } = status.repair ?? idleRepairStatus
+  writer.add(families.repairsWaiting, waiting)
+  writer.add(families.automaticMoves, moving)
+  writer.add(families.automaticMovesCompleted, completed)
+  for (const reason of blockReasons)
+    writer.add(families.repairsBlocked, blocked.find((it) => it.reason === reason)?.partitions ?? 0, labels({ reason }))
   writeQuorumMetrics(writer, status)
 }
 

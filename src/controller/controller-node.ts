@@ -121,6 +121,7 @@ export class ControllerNode {
       defaultReplicationFactor: config.defaultReplicationFactor,
       defaultPartitions: config.numPartitions,
       hasAuthorizer: hasAuthorizer(config),
+      staticConfig: config.staticConfig,
       deleteTopicEnable: config.deleteTopicEnable,
       leaderRebalanceEnable: config.autoLeaderRebalanceEnable,
       leaderRebalanceIntervalMs: config.leaderImbalanceCheckIntervalSeconds * 1000,
@@ -156,6 +157,7 @@ export class ControllerNode {
 
   private createObserver(): ControllerObserver {
     return {
+      log: this.ports.log,
       onDecide: (command) => this.stats.onDecide(command),
       onSessionExpired: () => this.stats.onSessionExpired(),
       onBrokerExcluded: (broker, forMs) => {
@@ -226,6 +228,7 @@ export class ControllerNode {
         activeBrokers: brokers.length - fencedBrokers,
         fencedBrokers,
       },
+      repair: host.isActive ? (this.stateMachine.repair?.status ?? null) : null,
       counts: stats.counts(),
       unreachableFailovers: quorum.brokerSessions?.takeovers() ?? this.reachability.resignations,
       appliedOffset: host.appliedOffset,

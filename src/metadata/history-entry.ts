@@ -2,6 +2,7 @@ import type { Epoch, Millis, NodeId, Offset, Timestamp } from '../base/units.ts'
 import type { BrokerImage } from './brokers-image.ts'
 import { changedPartitions, ChangeLog, type ClusterChanges } from './changes.ts'
 import type { ClusterImage } from './image.ts'
+import { isOngoing, type MoveKind, repairStateOf } from './repair-state.ts'
 
 /** This node's last evidence about a broker before it was fenced. The metadata log does not hold the moment of a failure. */
 export interface Contact {
@@ -28,6 +29,14 @@ export interface PartitionTransition {
   readonly replicas: readonly NodeId[]
 }
 
+/** A move that the controller has started by itself. */
+export interface MoveStart {
+  readonly kind: MoveKind
+  readonly topic: string
+  readonly adding: readonly NodeId[]
+  readonly removing: readonly NodeId[]
+}
+
 export interface ControllerTransition {
   readonly epoch: Epoch
   /** Null if neither the log nor this node's observations name the controller. */
@@ -46,6 +55,7 @@ export interface HistoryEntry {
   readonly brokers: readonly BrokerTransition[]
   readonly partitions: readonly PartitionTransition[]
   readonly deletedTopics: readonly string[]
+  readonly moves?: readonly MoveStart[]
   /** The previous leaders of these partitions that this broker could not reach. */
   readonly brokenLinks?: { readonly from: NodeId; readonly to: readonly NodeId[] }
   /** This broker, if it was isolated before it received the batch. */
@@ -77,6 +87,16 @@ export function partitionTransitions(changes: ClusterChanges): readonly Partitio
     transitions.push({ topic: topic.name, partition, leaderBefore: before.leader, leader, isrBefore: before.isr, isr, replicas })
   }
   return transitions
+}
+
+export function moveStarts(changes: ClusterChanges, image: ClusterImage): readonly MoveStart[] {
+  if (changes.configs.length === 0) return []
+  const { moves } = repairStateOf(image)
+  return [...changedPartitions(changes)].flatMap(({ topic, before, after }) => {
+    const adding = after.addingReplicas.filter((id) => before?.replicas.includes(id) === false)
+    const move = moves.find((it) => it.partition === after.partition && it.topicId === topic.id && isOngoing(it, after))
+    return move === undefined || adding.length === 0 ? [] : { kind: move.kind, topic: topic.name, adding, removing: move.removing }
+  })
 }
 
 /** The changes to brokers and partitions that a snapshot skipped. */

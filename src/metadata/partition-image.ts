@@ -142,6 +142,11 @@ export function isReassigning(partition: PartitionImage): boolean {
   return partition.addingReplicas.length > 0 || partition.removingReplicas.length > 0
 }
 
+/** The replicas after the ongoing reassignment, if any. */
+export function targetReplicas({ replicas, removingReplicas }: PartitionImage): readonly NodeId[] {
+  return removingReplicas.length === 0 ? replicas : replicas.filter((id) => !removingReplicas.includes(id))
+}
+
 export function hasPreferredLeader(partition: PartitionImage): boolean {
   return partition.leader === partition.replicas[0]
 }

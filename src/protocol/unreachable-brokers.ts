@@ -1,7 +1,6 @@
 import type { NodeId } from '../base/units.ts'
-import { decode, encode } from './codec.ts'
-import { MalformedError } from './reader.ts'
-import { int32, message, string, structs, type Tagged } from './schema.ts'
+import { PrivateField } from './private-field.ts'
+import { int32, string, structs, type Tagged } from './schema.ts'
 
 /** A broker that the sender cannot reach. */
 export interface UnreachableBroker {
@@ -12,28 +11,16 @@ export interface UnreachableBroker {
 
 /**
  * A broker that cannot reach others lists them in a tagged field of its BrokerHeartbeat requests, for the controller, and of its
- * DescribeLogDirs responses, for `health`. Like the field of envelope-offset.ts, it stays out of the schemas, and Kafka skips it.
+ * DescribeLogDirs responses, for `health`.
  */
-const unreachableBrokersTag = 20_293
-const field = message(
-  'UnreachableBrokers',
-  -1,
-  { versions: '0', flexible: '0+' },
-  { brokers: structs('0+', { id: int32('0+'), address: string('0+') }) },
-)
+const field = new PrivateField('UnreachableBrokers', 20_293, { brokers: structs('0+', { id: int32('0+'), address: string('0+') }) })
 
 /** To be spread into a message. Adds nothing if the list is empty. */
 export function unreachableBrokersField(brokers: readonly UnreachableBroker[]): Tagged {
-  return brokers.length === 0 ? {} : { unknownTags: [{ tag: unreachableBrokersTag, bytes: encode(field, 0, { brokers }) }] }
+  return brokers.length === 0 ? {} : field.write({ brokers })
 }
 
 /** Empty if the field is missing or malformed. */
-export function unreachableBrokersOf({ unknownTags }: Tagged): readonly UnreachableBroker[] {
-  const found = unknownTags?.find((it) => it.tag === unreachableBrokersTag)
-  try {
-    return found === undefined ? [] : decode(field, 0, found.bytes).brokers.map(({ id, address }) => ({ id, address }))
-  } catch (error) {
-    if (!(error instanceof MalformedError)) throw error
-    return []
-  }
+export function unreachableBrokersOf(message: Tagged): readonly UnreachableBroker[] {
+  return field.read(message)?.brokers.map(({ id, address }) => ({ id, address })) ?? []
 }

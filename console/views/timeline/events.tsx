@@ -18,6 +18,7 @@ const TONES: Readonly<Record<IncidentEvent['type'], Tone>> = {
   isrShrunk: 'warn',
   controllerElected: 'info',
   leaderElected: 'info',
+  replicasMoving: 'info',
   registered: 'neutral',
   unregistered: 'neutral',
   snapshot: 'neutral',

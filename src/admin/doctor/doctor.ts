@@ -8,10 +8,20 @@ import { advertisedFinding, bootstrapFinding, type Reached } from './address-fin
 import { probeAddress, type Responder } from './address-probe.ts'
 import type { Finding } from './findings.ts'
 import { riskySettings, type TopicSettings } from './risky-settings.ts'
+import { repairKeys } from '../../config/tables/repair.ts'
+import { readRepairStatus } from '../health/read-state.ts'
 
 /** An address that drops packets costs this much per attempt. */
 const probeTimeoutMsMax = 3_000
 const topicKeys = ['min.insync.replicas', 'unclean.leader.election.enable']
+
+const repairOff: Finding = {
+  level: 'warning',
+  code: 'replica-repair-off',
+  brokerId: null,
+  message: 'Replica repair is off, so the partitions of a lost broker stay under-replicated until an operator reassigns them.',
+  remedy: `Set ${repairKeys.repairDelayMs.name}=900000 for the cluster.`,
+}
 
 /** Checks the cluster as a client on this machine sees it, and changes nothing. Rejects only if the client is closed. */
 export async function diagnose(client: AdminClient): Promise<readonly Finding[]> {
@@ -37,6 +47,9 @@ export async function diagnose(client: AdminClient): Promise<readonly Finding[]>
   const direct = new AdminClient(client.ports, { ...client.options, bootstrap: [first.address] })
   try {
     findings.push(...riskySettings({ liveBrokers: brokers.length, brokers: configs, topics: await topicSettings(direct) }))
+    // Only the controller's value counts. The brokers' keys show whether the cluster has the feature.
+    const canRepair = brokers.length >= 3 && [...configs.values()].some((it) => it.has(repairKeys.repairDelayMs.name))
+    if (canRepair && (await readRepairStatus(direct))?.isEnabled === false) findings.push(repairOff)
     if (configs.size === 0) findings.push(unchecked("this user may not describe the brokers' configuration."))
   } catch (error) {
     if (!(error instanceof AdminError) || error.code === 'CANCELLED') throw error

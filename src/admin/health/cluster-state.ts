@@ -2,6 +2,7 @@
 import type { NodeId, TopicPartition } from '../../base/units.ts'
 import type { UnreachableBroker } from '../../protocol/unreachable-brokers.ts'
 import type { QuorumReplica } from '../quorum.ts'
+import type { BlockedRepair } from '../../protocol/repair-fields.ts'
 
 export interface LogDirectoryState {
   readonly path: string
@@ -50,6 +51,7 @@ export interface ClusterState {
 
 export interface HealthState extends ClusterState {
   readonly quorum: QuorumState
+  readonly blockedRepairs?: readonly BlockedRepair[]
   /** `min.insync.replicas` by topic. */
   readonly minIsr: ReadonlyMap<string, number>
 }

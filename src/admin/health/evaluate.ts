@@ -15,6 +15,7 @@ export const problemKinds = [
   'offline',
   'under-min-isr',
   'under-replicated',
+  'repair-blocked',
   'quorum-majority',
 ] as const
 export type ProblemKind = (typeof problemKinds)[number]
@@ -65,6 +66,7 @@ export function evaluateHealth(state: HealthState): Health {
       outOfSync,
       'under-replicated',
     ),
+    ...(state.blockedRepairs ?? []).map((it) => problem('repair-blocked', it.brokers, it.message)),
   ]
   return {
     healthy: problems.length === 0,

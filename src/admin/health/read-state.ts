@@ -14,6 +14,7 @@ import { describeQuorum, quorumType } from '../quorum.ts'
 import { listReassignments, nameOf, type Reassignment } from '../rebalance/reassignments.ts'
 import { describeTopics } from '../topics.ts'
 import { type BrokerState, type ClusterState, type HealthState, isUp, type QuorumState } from './cluster-state.ts'
+import { type BlockedRepair, repairStatusField } from '../../protocol/repair-fields.ts'
 
 /** A broker or quorum that takes longer counts as unavailable. */
 const responseMsMax: Millis = 5000
@@ -51,11 +52,11 @@ async function readHosts(client: AdminClient, brokers: readonly BrokerState[]): 
 export async function readHealthState(client: AdminClient, { sizes = false } = {}): Promise<HealthState> {
   // An unreachable cluster is an error, and must not pass for a lost quorum.
   await client.metadata([])
-  const { quorum, reassignments } = await askController(client)
+  const { reassignments, ...controller } = await askController(client)
   const state = await readWith(client, reassignments, sizes)
   const topics = [...new Set(state.partitions.map((it) => it.topic))].map((name) => ({ type: 'topic' as const, name }))
   const configs = await describeConfigs(client, topics, { keys: ['min.insync.replicas'], ignoreMissing: true })
-  return { ...state, quorum, minIsr: new Map(configs.map((it) => [it.name, Number(it.configs[0]?.value ?? 1)])) }
+  return { ...state, ...controller, minIsr: new Map(configs.map((it) => [it.name, Number(it.configs[0]?.value ?? 1)])) }
 }
 
 /**
@@ -73,16 +74,27 @@ export async function waitForVoterFetches(client: AdminClient): Promise<void> {
   await client.retrying({ timeoutMs: responseMsMax }, isUncertain, (it) => it)
 }
 
-async function askController(client: AdminClient): Promise<{ quorum: QuorumState; reassignments: readonly Reassignment[] }> {
+async function askController(
+  client: AdminClient,
+): Promise<Pick<HealthState, 'quorum' | 'blockedRepairs'> & { reassignments: readonly Reassignment[] }> {
   const quorum = await readQuorum(client)
   try {
-    if (quorum.kind !== 'unavailable')
-      return { quorum, reassignments: await listReassignments(client, { timeoutMs: probeTimeoutMs(client) }) }
+    if (quorum.kind !== 'unavailable') {
+      const reassignments = await listReassignments(client, { timeoutMs: probeTimeoutMs(client) })
+      return { quorum, reassignments, blockedRepairs: (await readRepairStatus(client))?.blocked ?? [] }
+    }
   } catch (error) {
     // A leader that has just lost its majority still describes the quorum.
     if (!hasCode(error, 'REQUEST_TIMED_OUT', 'NOT_CONTROLLER')) throw error
   }
   return { quorum: { kind: 'unavailable' }, reassignments: [] }
+}
+
+/** Null if the request is refused. */
+export async function readRepairStatus(client: AdminClient): Promise<{ isEnabled: boolean; blocked: readonly BlockedRepair[] } | null> {
+  const timeoutMs = probeTimeoutMs(client)
+  const response = await client.toAny(apis.listPartitionReassignments, { topics: [], timeoutMs }, { timeoutMs })
+  return response.errorCode === ErrorCode.NONE ? (repairStatusField.read(response) ?? { isEnabled: false, blocked: [] }) : null
 }
 
 async function readWith(client: AdminClient, reassignments: readonly Reassignment[], sizes: boolean): Promise<ClusterState> {

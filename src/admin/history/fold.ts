@@ -4,6 +4,8 @@ import { detectionOf, fullSyncOf, lossOf, startOf, withoutLeaderOf } from './fig
 import type { EventType, Incident } from './incident.ts'
 import { failedAt, IncidentState, type LeaderLoss, type Outage, type TimedEvent } from './incident-state.ts'
 import { brokersText, capitalized, controllerText, partitionsText, summaryOf, titleOf } from './wording.ts'
+import { grouped } from '../../base/grouped.ts'
+import { movePurposes } from '../../metadata/repair-state.ts'
 
 export const incidentsMax = 100
 const partitionsPerEventMax = 10
@@ -47,6 +49,7 @@ export class IncidentFold {
     }
     for (const broker of entry.brokers) this.onBroker(entry, broker)
     for (const change of entry.partitions) if (this.isVisible(change.topic)) this.onPartition(entry, change, open)
+    this.onMoves(entry)
     if (entry.deletedTopics.length > 0) for (const state of open) this.onTopicsDeleted(state, new Set(entry.deletedTopics))
     for (const [state, changes] of this.touched) this.finish(state, entry, changes)
   }
@@ -74,6 +77,17 @@ export class IncidentFold {
     if (type === 'unfenced' || type === 'unregistered') state.down.delete(id)
     if (type === 'unregistered') for (const key of state.outOfSync.keys()) keepOutOfSync(state, key, (replica) => replica !== id)
     this.addEvent(state, entry, type === 'replaced' ? 'registered' : type, `Broker ${id} ${brokerTexts[type]}`)
+  }
+
+  /** A repair belongs to the incident of the lost broker. */
+  private onMoves(entry: HistoryEntry): void {
+    const visible = (entry.moves ?? []).filter((it) => this.isVisible(it.topic))
+    for (const [kind, moves] of grouped(visible, (it) => it.kind)) {
+      const state = this.states.find(({ down }) => moves.some((it) => it.removing.some((id) => down.has(id)))) ?? this.current(entry)
+      const copies = `${partitionsText(moves.length)} to ${brokersText(moves.flatMap((it) => it.adding))}`
+      state.automaticMoves += moves.length
+      this.addEvent(state, entry, 'replicasMoving', `The controller began to copy ${copies} ${movePurposes[kind]}`)
+    }
   }
 
   private onOutage(state: IncidentState, outage: Outage): void {

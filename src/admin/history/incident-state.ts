@@ -45,6 +45,7 @@ export class IncidentState {
   readonly phases: { readonly type: PhaseType; readonly at: Timestamp }[] = []
   readonly events: TimedEvent[] = []
   omittedEvents = 0
+  automaticMoves = 0
 
   constructor(id: Offset, at: Timestamp) {
     this.id = id

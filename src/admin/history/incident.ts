@@ -20,6 +20,7 @@ export const eventTypes = [
   'offline',
   'isrShrunk',
   'isrExpanded',
+  'replicasMoving',
   'snapshot',
 ] as const
 export type EventType = (typeof eventTypes)[number]

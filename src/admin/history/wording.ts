@@ -34,7 +34,7 @@ export function titleOf(state: IncidentState): string {
     case 'controllerChange':
       return 'Controller change'
     case 'leaderChange':
-      return 'Leader change'
+      return state.automaticMoves > 0 ? 'Automatic replica moves' : 'Leader change'
   }
 }
 
@@ -47,6 +47,7 @@ export function summaryOf(state: IncidentState): string {
     ...(state.wentOffline.size > 0 ? [`no replica could take over ${partitionsText(state.wentOffline.size)}`] : []),
   ]
   if (effects.length > 0) sentences.push(effects.join(', and '))
+  if (state.automaticMoves > 0) sentences.push(`the controller reassigned ${partitionsText(state.automaticMoves)}`)
   return [...sentences, ...outcomeOf(state)].map((it) => `${capitalized(it)}.`).join(' ')
 }
 

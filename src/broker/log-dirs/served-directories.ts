@@ -26,13 +26,15 @@ export function servedDirectories(
       for (const { partition, future, lag } of moves.into(directory))
         if (future !== null) yield { topic: partition.topic, partition: partition.partition, sizeBytes: future.sizeBytes, lag }
     },
-    space() {
-      try {
-        return disk.space(directory.path)
-      } catch (error) {
-        if (error instanceof DiskError) return null
-        throw error
-      }
-    },
+    space: () => spaceOf(disk, directory),
   }))
+}
+
+export function spaceOf(disk: Disk, directory: LogDirectory): ReturnType<ServedDirectory['space']> {
+  try {
+    return disk.space(directory.path)
+  } catch (error) {
+    if (error instanceof DiskError) return null
+    throw error
+  }
 }

@@ -19,6 +19,7 @@ import { ask, createTopic } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
 import { consumerGroupConfigOf, shareGroupConfigOf, streamsGroupConfigOf } from '../coordinators/group-settings.ts'
 import { shareSettingsOf } from '../share/share-settings.ts'
+import { repairKeys } from '../../config/tables/repair.ts'
 
 const { config } = new ClusterWorld(1, 1).node(1)
 const candidates = [
@@ -43,6 +44,7 @@ const readByName = [
   'cordoned.log.dirs',
   ...Object.values(deadLetterKeys),
   ...dynamicOnlyBrokerConfigs.keys(),
+  ...Object.values(repairKeys).map((it) => it.name),
   'unclean.leader.election.enable',
   'ssl.cipher.suites',
   'ssl.enabled.protocols',

@@ -8,6 +8,7 @@ import {
   type ClusterHistory,
   type ControllerTransition,
   type HistoryEntry,
+  type MoveStart,
   partitionTransitions,
 } from '../../metadata/history-entry.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
@@ -76,8 +77,8 @@ export class HistoryRecorder implements ClusterHistory {
   }
 
   /** Call it before the replicas react to the changes, which closes the connections to a fenced leader. */
-  onBatch(batch: Position, changes: ClusterChanges): void {
-    this.record(batch, changes, false)
+  onBatch(batch: Position, changes: ClusterChanges, moves: readonly MoveStart[] = []): void {
+    this.record(batch, changes, false, moves)
   }
 
   onSnapshot({ endOffset, epoch, lastContainedTimestamp }: MetadataSnapshot, before: ClusterImage, after: ClusterImage): void {
@@ -96,7 +97,7 @@ export class HistoryRecorder implements ClusterHistory {
     this.keep({ offset: latest.offset, at: latest.at, isFromSnapshot: false, controller: null, brokers, partitions: [], deletedTopics: [] })
   }
 
-  private record(position: Position, changes: ClusterChanges, isFromSnapshot: boolean): void {
+  private record(position: Position, changes: ClusterChanges, isFromSnapshot: boolean, moves: readonly MoveStart[] = []): void {
     const { lastOffset: offset, appendTime: at } = position
     this.since ??= at
     const controller = this.controllerChange(position)
@@ -121,6 +122,7 @@ export class HistoryRecorder implements ClusterHistory {
       brokers,
       partitions,
       deletedTopics,
+      ...(moves.length > 0 && { moves }),
       ...isolation,
       ...this.takeBrokenLinks(partitions),
     })

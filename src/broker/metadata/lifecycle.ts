@@ -11,6 +11,8 @@ import { superUsersRemedy } from '../../network/security/acls/acl.ts'
 import type { BrokerHeartbeatResponse } from '../../protocol/messages/broker-heartbeat.ts'
 import type { BrokerRegistrationRequestDraft } from '../../protocol/messages/broker-registration.ts'
 import { type ControllerChannel, NoControllerError } from './controller-channel.ts'
+import { type StorageReport, storageReportField, storageRequestField } from '../../protocol/repair-fields.ts'
+import type { Tagged } from '../../protocol/schema.ts'
 
 /**
  * The broker's state with respect to the controller (Kafka's BrokerLifecycleManager):
@@ -41,6 +43,7 @@ export interface LifecycleOptions {
   /** Null while they are unknown, which leaves the controller's list unchanged. */
   readonly cordonedLogDirs: () => readonly Uuid[] | null
   readonly unreachableBrokers?: () => readonly UnreachableBroker[]
+  readonly storageReport?: () => StorageReport
   /** The metadata lacks part of this broker's registration, and the current metadata version could store it. */
   readonly isRegistrationIncomplete: () => boolean
   /** The controller has assigned a broker epoch. The broker must catch up with the metadata log to that offset. */
@@ -95,6 +98,7 @@ export class BrokerLifecycle {
   /** When heartbeats began to fail. */
   private outage: { readonly since: Millis; readonly logLimiter: LogRateLimiter } | null = null
   private readonly rejectionLogLimiter = new LogRateLimiter(failureLogIntervalMs)
+  private isStorageRequested = false
   private inFlight = false
   private isHeartbeatQueued = false
   private shutdownTimeouts = 0
@@ -258,6 +262,13 @@ export class BrokerLifecycle {
     return now >= this.leaseUntil && this.options.isUnfencedInMetadata() ? NO_OFFSET : this.options.metadataOffset()
   }
 
+  private takePrivateFields(): Tagged {
+    const fields = unreachableBrokersField(this.options.unreachableBrokers?.() ?? [])
+    const report = this.isStorageRequested ? this.options.storageReport?.() : undefined
+    this.isStorageRequested = false
+    return report === undefined ? fields : storageReportField.write(report, fields)
+  }
+
   private async exchange(): Promise<void> {
     const { options } = this
     const sentAt = this.ports.clock.mono()
@@ -274,7 +285,7 @@ export class BrokerLifecycle {
           wantShutDown: this.state === 'shutting-down',
           offlineLogDirs: options.offlineLogDirs(),
           cordonedLogDirs: options.cordonedLogDirs(),
-          ...unreachableBrokersField(options.unreachableBrokers?.() ?? []),
+          ...this.takePrivateFields(),
         },
         { timeoutMs: options.requestTimeoutMs, errorOf: (it) => it.errorCode },
       )
@@ -320,6 +331,7 @@ export class BrokerLifecycle {
     switch (response.errorCode) {
       case ErrorCode.NONE:
         this.options.onExcludedBrokers?.(excludedBrokersOf(response))
+        this.isStorageRequested = storageRequestField.read(response) !== null
         this.updateState(response)
         if (this.state === 'running' && this.options.isRegistrationIncomplete()) await this.tryToRegister(this.brokerEpoch)
         return

@@ -10,6 +10,7 @@ import { ControllerChannel } from './controller-channel.ts'
 import { BrokerLifecycle } from './lifecycle.ts'
 import { type MetadataSubscribers, MetadataPublisher } from './metadata-publisher.ts'
 import { aliveBroker, isUnfenced, lacksDirectories, registrationOf, sessionTimesOf } from './registration.ts'
+import { storageReport } from '../log-dirs/storage-report.ts'
 
 const heartbeatTimeoutMs: Millis = 1_000
 const controlledShutdownTimeoutMs: Millis = 10_000
@@ -130,6 +131,7 @@ export class MetadataManager {
       offlineLogDirs: () => directories.filter((it) => it.failure !== null).map((it) => it.identity?.directoryId ?? NO_UUID),
       cordonedLogDirs: () => this.cordonedDirectoryIds(),
       unreachableBrokers: () => this.context.links.unreachable,
+      storageReport: () => storageReport(this.context, this.subscribers().replicas.hosted.all()),
       isRegistrationIncomplete: () => lacksDirectories(view.image, config.nodeId),
       onHeartbeat: () => options.backupHeartbeat?.onHeartbeat(this.lifecycle.brokerEpoch, this.quorum.leader.endpoint),
       onExcludedBrokers: (brokers) => this.onExcludedBrokers(brokers),

@@ -14,6 +14,7 @@ import type { BrokerLifecycle } from './lifecycle.ts'
 import { type MetadataLoaderOptions, MetadataLoader } from './metadata-loader.ts'
 import type { MetadataView } from './metadata-view.ts'
 import { hasRegistration } from './registration.ts'
+import { moveStarts } from '../../metadata/history-entry.ts'
 
 export interface MetadataSubscribers {
   readonly replicas: ReplicaManager
@@ -88,7 +89,7 @@ export class MetadataPublisher {
     const { replicas, groups } = this.subscribers()
     const cordonedBefore = view.cordonedLogDirs
     const changes = view.apply(batch.lastOffset, records)
-    this.history.onBatch(batch, changes)
+    this.history.onBatch(batch, changes, moveStarts(changes, view.image))
     if (this.replicasState !== 'waiting') {
       replicas.hosted.apply(changes)
       warnAboutIneffectiveConfigs(this.log, view.config.nodeId, records)

@@ -47,9 +47,9 @@ export class ReplicationQuota<Key> {
   private hasNewConfig = false
   private stopped = false
 
-  constructor(clock: Clock, settings: Pick<TopicSettingsCache, 'ofBroker' | 'onInvalidated'>, config: RateConfig) {
+  constructor(clock: Clock, settings: Pick<TopicSettingsCache, 'ofBroker' | 'onInvalidated'>, rate: RateConfig | (() => number)) {
     this.clock = clock
-    settings.onInvalidated(() => this.configure(Number(settings.ofBroker().get(config))))
+    settings.onInvalidated(() => this.configure(typeof rate === 'string' ? Number(settings.ofBroker().get(rate)) : rate()))
   }
 
   /** False if no rate is set. Callers check this first, so that replication without a throttle pays nothing. */

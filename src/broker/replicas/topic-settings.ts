@@ -5,6 +5,8 @@ import { logSettings, topicConfigOf } from '../../config/effective-topic-config.
 import type { LogConfig } from '../../log/log-config.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
+import type { Uuid } from '../../base/units.ts'
+import { type AutomaticMove, repairStateOf } from '../../metadata/repair-state.ts'
 
 export interface TopicSettings {
   readonly topic: TopicConfig
@@ -19,6 +21,9 @@ export interface TopicSettings {
 
 /** Caches the effective configuration of each topic until a configuration changes. All partitions of a topic share one object. */
 export class TopicSettingsCache {
+  /** The rate of the controller's automatic moves. */
+  repairBytesPerSecond = Infinity
+  private incomingMoves: readonly AutomaticMove[] = []
   private readonly currentImage: () => ClusterImage
   private readonly config: ServerConfig
   private readonly byTopic = new Map<string, TopicSettings>()
@@ -44,6 +49,11 @@ export class TopicSettingsCache {
       this.byTopic.set(topic, settings)
     }
     return settings
+  }
+
+  /** Whether this broker gets the partition through one of the controller's automatic moves. */
+  isAutomaticCopy(topicId: Uuid, partition: number): boolean {
+    return this.incomingMoves.some((it) => it.partition === partition && it.topicId === topicId)
   }
 
   /** This broker's settings, both dynamic and static. */
@@ -77,6 +87,9 @@ export class TopicSettingsCache {
   invalidateAll(): void {
     this.byTopic.clear()
     this.broker = null
+    const { bytesPerSecond, moves } = repairStateOf(this.currentImage())
+    this.repairBytesPerSecond = bytesPerSecond
+    this.incomingMoves = moves.filter((it) => it.adding.includes(this.config.nodeId))
     for (const listener of this.listeners) listener()
   }
 }

@@ -1,6 +1,6 @@
 import { assert, unreachable } from '../../base/assert.ts'
 import type { Decision, Ticket } from '../../base/machine.ts'
-import type { Entropy } from '../../base/ports.ts'
+import type { Entropy, Log } from '../../base/ports.ts'
 import { type Millis, NEVER, type NodeId, type Offset } from '../../base/units.ts'
 import type { HostedStateMachine } from '../../base/state-machine/state-machine-host.ts'
 import { isActive } from '../../metadata/brokers-image.ts'
@@ -26,6 +26,7 @@ import { avoidBrokenLinks } from './partitions/avoid-broken-links.ts'
 import { electLeaders, electUncleanLeaders, rebalanceLeaders } from './partitions/elect-leaders.ts'
 import { PartitionIndex } from './partitions/partition-index.ts'
 import { alterPartitionReassignments, listPartitionReassignments } from './partitions/reassignments.ts'
+import { ReplicaRepair } from './repair/replica-repair.ts'
 import { notController } from './replies.ts'
 import { createAcls, deleteAcls } from './security/acls.ts'
 import { alterClientQuotas } from './security/client-quotas.ts'
@@ -47,6 +48,7 @@ const brokerRecords: ReadonlySet<RecordType> = new Set([
 
 /** Receives the events that leave no trace in the records, for metrics and the log. */
 export interface ControllerObserver {
+  readonly log: Log
   onDecide(command: ControllerCommand): void
   onSessionExpired(): void
   onBrokerExcluded(broker: NodeId, forMs: Millis): void
@@ -71,6 +73,8 @@ const lateWakeMsMin: Millis = 100
  */
 export class ControllerStateMachine implements HostedStateMachine<ControllerCommand, MetadataRecord, ControllerReply> {
   readonly image = new ClusterImage()
+  /** Null until the first activation. */
+  repair: ReplicaRepair | null = null
   private readonly state: ControllerState & { nextOffset: Offset }
   private readonly observer: ControllerObserver | undefined
   private isActive = false
@@ -120,8 +124,13 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
   decide(now: Millis, ticket: Ticket, command: ControllerCommand): Decision<MetadataRecord, ControllerReply> {
     this.observer?.onDecide(command)
     const out = this.newBatch(now)
-    const reply = isInternal(command) ? this.internal(now, command, out) : handle(this.state, now, command, out)
+    const reply = isInternal(command) ? this.internal(now, command, out) : this.request(now, command, out)
     return { records: out.records, replies: [{ to: ticket, reply }] }
+  }
+
+  private request(now: Millis, command: ApiCommand, out: RecordBatch): ApiReply {
+    const reply = handle(this.state, now, command, out)
+    return this.repair?.onDecided(now, command, reply, out) ?? reply
   }
 
   /**
@@ -174,6 +183,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     if (replacedLeadsUntil > now) sessions.postponeAll(replacedLeadsUntil)
     this.state.links.clear()
     this.state.stalls.clear()
+    this.repair = new ReplicaRepair(this.state, now, this.observer?.log)
     this.isActive = true
     this.nextRebalance = settings.leaderRebalanceEnable ? now + settings.leaderRebalanceIntervalMs : NEVER
     this.nextUncleanRound = now + settings.uncleanElectionIntervalMs
@@ -190,7 +200,13 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
 
   wakeAt(): Millis {
     if (!this.isActive) return NEVER
-    return Math.min(this.nextExpiry()?.at ?? NEVER, this.state.links.nextRoundAt, this.nextRebalance, this.nextUncleanRound)
+    return Math.min(
+      this.nextExpiry()?.at ?? NEVER,
+      this.state.links.nextRoundAt,
+      this.nextRebalance,
+      this.nextUncleanRound,
+      this.repair?.nextRoundAt ?? NEVER,
+    )
   }
 
   private nextExpiry(): { readonly id: NodeId; readonly at: Millis } | null {
@@ -215,6 +231,8 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
       else this.fenceSilent(expired.id, out)
     } else if (this.state.links.nextRoundAt <= now) {
       avoidBrokenLinks(this.state, now, out)
+    } else if (this.repair !== null && this.repair.nextRoundAt <= now) {
+      this.repair.runRound(now, out)
     } else if (this.nextRebalance <= now) {
       const more = rebalanceLeaders(this.state, now, out)
       this.nextRebalance = more ? now : now + this.state.settings.leaderRebalanceIntervalMs

@@ -33,6 +33,8 @@ export interface ControllerSettings {
   readonly uncleanElectionIntervalMs: Millis
   /** The `metadata.version` written to an empty log. */
   readonly bootstrapMetadataVersion: number
+  /** `server.properties`, for the keys that a cluster default can override. */
+  readonly staticConfig: ReadonlyMap<string, string>
   readonly supportedFeatures: readonly FeatureRange[]
 }
 
@@ -48,6 +50,7 @@ export const defaultControllerSettings: Omit<ControllerSettings, 'nodeId' | 'clu
   uncleanElectionIntervalMs: 300_000,
   partitionsPerTopicMax: Infinity,
   bootstrapMetadataVersion: METADATA_VERSION_LATEST,
+  staticConfig: new Map(),
   supportedFeatures,
 }
 

@@ -98,7 +98,7 @@ export function hostIn(state: ControllerState, broker: NodeId): NodeId {
  * An unknown or unassigned directory counts as online. One missing from the broker's registration does not
  * (BrokerRegistration.hasOnlineDir).
  */
-function hasOnlineDirectory(state: ControllerState, partition: PartitionImage, broker: NodeId): boolean {
+export function hasOnlineDirectory(state: ControllerState, partition: PartitionImage, broker: NodeId): boolean {
   const directory = directoryOf(partition, broker)
   return directory === undefined || isOnlineDirectory(state, broker, directory)
 }
@@ -133,7 +133,7 @@ export function isDurable(state: ControllerState, { topicId }: PartitionKey): bo
   return topic !== undefined && topicRules(state, topic).durable
 }
 
-function topicRules(state: ControllerState, { name }: TopicImage): TopicRules {
+export function topicRules(state: ControllerState, { name }: TopicImage): TopicRules {
   const known = state.topicRules.get(name)
   if (known !== undefined) return known
   const { configs } = state.image

@@ -3,6 +3,7 @@ import type { Role } from '../raft/roles.ts'
 import type { ControllerCounts } from './controller-stats.ts'
 import type { QuorumEndpoint } from './metadata-quorum.ts'
 import type { QuorumDescription } from './raft-node-options.ts'
+import type { RepairStatus } from '../../controller/state/repair/replica-repair.ts'
 
 /** The values of Kafka's `current-state` metric. With ZooKeeper, a controller is `leader`, `follower` or `unattached`. */
 export type QuorumRole = Role['kind'] | 'observer'
@@ -13,6 +14,8 @@ export interface ControllerStatus {
   readonly isActive: boolean
   readonly quorum: QuorumStatus
   readonly cluster: ClusterCounts
+  /** Null on a standby. */
+  readonly repair: RepairStatus | null
   readonly counts: ControllerCounts
   /** This node's resignations because brokers did not reach it (KRaft), or its takeovers (ZooKeeper). */
   readonly unreachableFailovers: number

@@ -23,6 +23,16 @@ export const controllerFamilies = {
     'odradek_controller_broker_exclusions_total',
     'Stalls after which this controller kept a broker out of ISRs and leadership.',
   ),
+  repairsWaiting: gauge(
+    'odradek_controller_repairs_waiting',
+    'Partitions with a replica on a lost broker whose replacement has not started.',
+  ),
+  repairsBlocked: gauge('odradek_controller_repairs_blocked', 'Partitions whose repair cannot proceed. 0 on a standby.', ['reason']),
+  automaticMoves: gauge('odradek_controller_automatic_moves', 'Ongoing reassignments that repair or balancing has started.'),
+  automaticMovesCompleted: counter(
+    'odradek_controller_automatic_moves_completed_total',
+    'Automatic moves completed since this controller became active.',
+  ),
   newActiveControllers: controller('newactivecontrollerscount', 'Controller elections that this node has seen.'),
   unreachableFailovers: counter(
     'odradek_controller_unreachable_failovers_total',

@@ -7,6 +7,7 @@ import { configValueBytesMax, recordsPerRequestMax } from '../settings.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
 import { deadLetterRefusal } from './dead-letter-support.ts'
 import { clearElr, MIN_ISR, minIsrRefusal } from './min-isr.ts'
+import { repairStateKey } from '../../../config/tables/repair.ts'
 
 type IncrementalRequest = ControllerRequest<'incrementalAlterConfigs'>
 type IncrementalResponse = ControllerResponse<'incrementalAlterConfigs'>
@@ -81,7 +82,13 @@ function alter(
   if ('errorCode' in after) return after
   const problem = state.rules.problem(resource, after)
   if (problem !== null) return refused(problem.error, problem.message)
-  const changed = [...new Set([...before.keys(), ...after.keys()])].filter((name) => before.get(name) !== after.get(name))
+  const reserved = repairStateKey.name
+  if (after.has(reserved) && after.get(reserved) !== before.get(reserved))
+    return refused('INVALID_REQUEST', `Only the controller sets ${reserved}.`)
+  // AlterConfigs removes every key that the request omits, but the controller's own key must stay.
+  const changed = [...new Set([...before.keys(), ...after.keys()])].filter(
+    (name) => name !== reserved && before.get(name) !== after.get(name),
+  )
   for (const name of changed) {
     const value = after.get(name) ?? null
     const refusal = [

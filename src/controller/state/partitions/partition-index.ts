@@ -74,6 +74,8 @@ export class PartitionIndex implements PartitionListener {
   private readonly inIsr = new ReplicaSets()
   private readonly inElr = new ReplicaSets()
   private readonly leaderCounts = new Map<NodeId, number>()
+  /** Has only the brokers with replicas, registered or not. */
+  readonly replicaCounts = new Map<NodeId, number>()
   /** Partitions without a leader. */
   readonly leaderless = new PartitionSet()
   /** Partitions whose leader is not the preferred replica, including leaderless ones. */
@@ -114,6 +116,10 @@ export class PartitionIndex implements PartitionListener {
   private change(key: PartitionKey, before: PartitionImage | undefined, after: PartitionImage | undefined): void {
     this.inIsr.follow(key, before?.isr, after?.isr)
     this.inElr.follow(key, before?.eligibleLeaderReplicas, after?.eligibleLeaderReplicas)
+    if (before?.replicas !== after?.replicas) {
+      this.countReplicas(after, 1)
+      this.countReplicas(before, -1)
+    }
     if (before?.leader !== after?.leader) {
       if (before !== undefined) this.countLeader(before.leader, -1)
       if (after !== undefined) this.countLeader(after.leader, 1)
@@ -121,6 +127,14 @@ export class PartitionIndex implements PartitionListener {
     this.leaderless.put(key, after !== undefined && after.leader < 0)
     this.imbalanced.put(key, after !== undefined && !hasPreferredLeader(after))
     this.reassigning.put(key, after !== undefined && isReassigning(after))
+  }
+
+  private countReplicas(partition: PartitionImage | undefined, by: number): void {
+    for (const broker of partition?.replicas ?? noReplicas) {
+      const count = (this.replicaCounts.get(broker) ?? 0) + by
+      if (count > 0) this.replicaCounts.set(broker, count)
+      else this.replicaCounts.delete(broker)
+    }
   }
 
   private countLeader(broker: NodeId, by: number): void {

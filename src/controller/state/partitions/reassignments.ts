@@ -1,6 +1,6 @@
 import { addTo } from '../../../base/grouped.ts'
 import type { NodeId } from '../../../base/units.ts'
-import { isReassigning, type PartitionImage } from '../../../metadata/partition-image.ts'
+import { isInIsrOrElr, isReassigning, type PartitionImage } from '../../../metadata/partition-image.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { ControllerRequest, ControllerResponse } from '../commands.ts'
@@ -58,11 +58,6 @@ function alterOne(
   return done
 }
 
-/**
- * Computes adding and removing replicas relative to the replicas before any ongoing reassignment. A replica that is still being added
- * therefore stays adding, and must catch up first. If the new target drops such a replica and it is in neither ISR nor ELR, it is removed
- * immediately.
- */
 function wanted(
   state: ControllerState,
   partition: PartitionImage,
@@ -75,17 +70,26 @@ function wanted(
   if (!mayChangeFactor && replicas.length !== original.length) {
     return refused('INVALID_REPLICATION_FACTOR', `The replication factor is changed from ${original.length} to ${replicas.length}`)
   }
+  return reassignedTo(partition, replicas)
+}
+
+/**
+ * Computes adding and removing replicas relative to the replicas before any ongoing reassignment. A replica that is still being added
+ * therefore stays adding, and must catch up first. If the new target drops such a replica and it is in neither ISR nor ELR, it is removed
+ * immediately.
+ */
+export function reassignedTo(
+  partition: PartitionImage,
+  replicas: readonly NodeId[],
+): Record<'replicas' | 'adding' | 'removing', readonly NodeId[]> {
+  const original = originalReplicas(partition)
   const unwanted = partition.replicas.filter((replica) => !replicas.includes(replica))
   const removing = unwanted.filter((replica) => original.includes(replica) || isInIsrOrElr(partition, replica))
   const adding = replicas.filter((replica) => !original.includes(replica))
   return { replicas: [...replicas, ...removing], adding, removing }
 }
 
-function isInIsrOrElr({ isr, eligibleLeaderReplicas }: PartitionImage, replica: NodeId): boolean {
-  return isr.includes(replica) || eligibleLeaderReplicas.includes(replica)
-}
-
-function originalReplicas(partition: PartitionImage): readonly NodeId[] {
+export function originalReplicas(partition: PartitionImage): readonly NodeId[] {
   return partition.replicas.filter((replica) => !partition.addingReplicas.includes(replica))
 }
 

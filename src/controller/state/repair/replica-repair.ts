@@ -1,0 +1,166 @@
+import { grouped } from '../../../base/grouped.ts'
+import type { Log } from '../../../base/ports.ts'
+import { type Millis, NEVER, type NodeId } from '../../../base/units.ts'
+import { repairKeys, repairStateKey } from '../../../config/tables/repair.ts'
+import { ResourceType } from '../../../metadata/configs-image.ts'
+import { formatRepairState, movePurposes, repairStateOf, repairStateText } from '../../../metadata/repair-state.ts'
+import { repairStatusField, storageReportField, storageRequestField } from '../../../protocol/repair-fields.ts'
+import type { ApiCommand, ApiReply, ControllerRequest } from '../commands.ts'
+import type { ControllerState, RecordBatch } from '../state.ts'
+import { Balancing } from './balancing.ts'
+import { Cancellations } from './cancellations.ts'
+import { MissingBrokers } from './missing-brokers.ts'
+import { keyOf, Moves } from './moves.ts'
+import { planRepairs, type RepairNeeds } from './plan-repairs.ts'
+import { repairSettings } from './repair-settings.ts'
+import { Round, type RoundInput } from './round.ts'
+import { StorageReports } from './storage-reports.ts'
+
+const roundMsMin: Millis = 500
+/** Planning visits every partition, so a large cluster has fewer rounds. */
+const roundMsPerPartition: Millis = 0.1
+const reportIntervalMs: Millis = 5_000
+/** While balancing only watches the disks. */
+const idleReportIntervalMs: Millis = 20_000
+
+export interface RepairStatus extends RepairNeeds {
+  readonly moving: number
+  /** Since this controller became active. */
+  readonly completed: number
+}
+
+const noNeeds: RepairNeeds = { waiting: 0, blocked: [] }
+export const idleRepairStatus: RepairStatus = { ...noNeeds, moving: 0, completed: 0 }
+
+/**
+ * Automatic replica repair and balancing during one term of the active controller (decision 0080). Each round cancels the moves that cannot
+ * finish, and starts new ones. Invariants:
+ *
+ *  1. A move is an ordinary reassignment that replaces one replica. The old replica goes only when the new one is in the ISR, and a
+ *     cancellation drops only a replica outside ISR and ELR. No move therefore reduces the number of complete copies.
+ *  2. The batch that starts a move also records it as automatic. Other reassignments, and all throttle configs, are never changed.
+ *  3. A partition without a leader is never changed.
+ *  4. Nothing starts while too many brokers are missing, and balancing starts nothing while any is.
+ *  5. With both settings off there are no rounds, reports or records.
+ */
+export class ReplicaRepair {
+  nextRoundAt: Millis = NEVER
+  status = idleRepairStatus
+  private readonly state: ControllerState
+  private readonly log: Log | undefined
+  private readonly missing: MissingBrokers
+  private readonly balancing: Balancing
+  private readonly reports = new StorageReports()
+  private readonly cancellations = new Cancellations()
+  private reportIntervalMs: Millis | null = null
+  private roundMs = roundMsMin
+
+  constructor(state: ControllerState, now: Millis, log?: Log) {
+    const stored = repairStateOf(state.image)
+    this.state = state
+    this.log = log
+    this.missing = new MissingBrokers(stored.missingMs)
+    this.balancing = new Balancing(now, stored.filled)
+    this.schedule(now)
+  }
+
+  /** Observes a request and its records, and adds the tagged fields of repair to the response. */
+  onDecided(now: Millis, command: ApiCommand, reply: ApiReply, out: RecordBatch): ApiReply {
+    if (this.nextRoundAt === NEVER) {
+      const switches = [repairKeys.repairDelayMs.name, repairKeys.balanceDelayMs.name]
+      if (out.records.some((it) => it.type === 'config' && switches.includes(it.message.name))) this.nextRoundAt = now + this.roundMs
+    } else if (command.api === 'alterPartitionReassignments') {
+      this.onOperatorReassignments(now, out)
+    } else if (command.api === 'brokerHeartbeat' && reply.api === 'brokerHeartbeat' && reply.response.isFenced === false) {
+      if (this.onHeartbeat(now, command.request))
+        return { ...reply, response: { ...reply.response, ...storageRequestField.write({}, reply.response) } }
+    } else if (reply.api === 'listPartitionReassignments') {
+      const status = { isEnabled: repairSettings(this.state).repairDelayMs !== Infinity, blocked: this.status.blocked }
+      return { ...reply, response: { ...reply.response, ...repairStatusField.write(status, reply.response) } }
+    }
+    return reply
+  }
+
+  runRound(now: Millis, out: RecordBatch): void {
+    const { state, missing, reports, cancellations } = this
+    const { brokers } = state.image
+    const settings = repairSettings(state)
+    const moves = new Moves(state, repairStateOf(state.image).moves, out)
+    const input = { state, settings, missing, reports, cancellations, moves }
+    // A stall of the controller does not count, because no broker could return meanwhile.
+    missing.advance(state, settings, this.roundMs)
+    reports.expire(now, (id) => brokers.isActive(id))
+    const cancelled = cancellations.review(now, input)
+    const hasReports = ![...brokers.all()].some(({ id }) => brokers.isActive(id) && reports.isAwaited(id))
+    const isDue = missing.lost.size > 0 || missing.isOverdue
+    let needs = isDue ? this.status : noNeeds
+    if (isDue && hasReports) needs = planRepairs(new Round(input))
+    this.balancing.run(now, input, hasReports)
+    this.store(input, out)
+    this.logRound(moves, cancelled, needs)
+    this.status = { ...needs, moving: moves.ongoing.size, completed: this.status.completed + moves.completed.length }
+    const idleIntervalMs = settings.balanceDelayMs === Infinity ? null : idleReportIntervalMs
+    this.reportIntervalMs = isDue || moves.ongoing.size > 0 ? reportIntervalMs : idleIntervalMs
+    this.schedule(now)
+  }
+
+  private schedule(now: Millis): void {
+    const { image } = this.state
+    const { repairDelayMs, balanceDelayMs } = repairSettings(this.state)
+    const isIdle = Math.min(repairDelayMs, balanceDelayMs) === Infinity && repairStateText(image) === ''
+    this.roundMs = Math.max(roundMsMin, Math.ceil(image.topics.partitionCount * roundMsPerPartition))
+    this.nextRoundAt = isIdle ? NEVER : now + this.roundMs
+    if (isIdle) for (const id of this.missing.all) this.missing.forget(id)
+  }
+
+  /** Returns whether to ask for a storage report. */
+  private onHeartbeat(now: Millis, request: ControllerRequest<'brokerHeartbeat'>): boolean {
+    const { brokerId, currentMetadataOffset } = request
+    this.missing.forget(brokerId)
+    const report = storageReportField.read(request)
+    if (report !== null) this.reports.onReport(now, brokerId, report)
+    // The backup heartbeat thread sends no offset, and cannot report.
+    return currentMetadataOffset >= 0 && this.reportIntervalMs !== null && this.reports.maybeRequest(now, brokerId, this.reportIntervalMs)
+  }
+
+  /** An operator who cancels a repair gets the repair delay to make another plan. */
+  private onOperatorReassignments(now: Millis, out: RecordBatch): void {
+    const { repairDelayMs } = repairSettings(this.state)
+    const repairs = new Set(repairStateOf(this.state.image).moves.flatMap((it) => (it.kind === 'repair' ? keyOf(it) : [])))
+    for (const { type, message } of out.records) {
+      if (type !== 'partitionChange') continue
+      this.balancing.onOperatorReassignment(now, message.removingReplicas ?? [])
+      const partition = { topicId: message.topicId, partition: message.partitionId }
+      if (repairs.has(keyOf(partition)) && repairDelayMs !== Infinity) this.cancellations.postpone(partition, now + repairDelayMs)
+    }
+  }
+
+  private store({ settings, moves }: RoundInput, out: RecordBatch): void {
+    const text = formatRepairState({
+      bytesPerSecond: settings.bytesPerSecond,
+      moves: [...moves.ongoing.values()],
+      missingMs: this.missing.toStore(settings.repairDelayMs),
+      filled: this.balancing.filled,
+    })
+    if (text === repairStateText(this.state.image)) return
+    out.add('config', { resourceType: ResourceType.BROKER, resourceName: '', name: repairStateKey.name, value: text === '' ? null : text })
+  }
+
+  private logRound({ started, completed, ongoing }: Moves, cancelled: readonly string[], { waiting, blocked }: RepairNeeds): void {
+    const { log } = this
+    const listed = (ids: readonly NodeId[]): string => [...new Set(ids)].sort((a, b) => a - b).join(', ')
+    for (const [reason, { length }] of grouped(cancelled, (it) => it))
+      log?.write('info', 'replica-moves-ended', `Cancelled ${length} automatic replica move(s), because ${reason}`, { cancelled: length })
+    for (const [kind, own] of grouped(started, (it) => it.kind)) {
+      const route = `from broker(s) ${listed(own.map((it) => it.from))} to ${listed(own.map((it) => it.to))}`
+      const fields = { kind, partitions: own.length, waiting }
+      log?.write('info', 'replica-moves-started', `Reassigning ${own.length} partition(s) ${route} ${movePurposes[kind]}`, fields)
+    }
+    if (completed.length > 0 && ongoing.size === 0)
+      log?.write('info', 'replica-moves-ended', 'Completed the automatic replica moves', { waiting })
+    for (const { reason, message, partitions } of blocked) {
+      if (!this.status.blocked.some((it) => it.reason === reason))
+        log?.write('warn', 'replica-repair-blocked', message, { reason, partitions })
+    }
+  }
+}

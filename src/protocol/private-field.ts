@@ -1,0 +1,31 @@
+import { decode, encode } from './codec.ts'
+import { MalformedError } from './reader.ts'
+import { type Draft, type Fields, message, type Message, type Schema, type Tagged } from './schema.ts'
+
+/** A tagged field that only Odradek knows. It stays out of the message schemas, and Kafka skips it. */
+export class PrivateField<F extends Fields> {
+  readonly schema: Schema<F>
+  private readonly tag: number
+
+  constructor(name: string, tag: number, fields: F) {
+    this.schema = message(name, -1, { versions: '0', flexible: '0+' }, fields)
+    this.tag = tag
+  }
+
+  /** To be spread into a message. It keeps the fields of `others`. */
+  write(value: Draft<Schema<F>>, others: Tagged = {}): Tagged {
+    const own = { tag: this.tag, bytes: encode(this.schema, 0, value) }
+    return { unknownTags: [...(others.unknownTags ?? []), own].sort((a, b) => a.tag - b.tag) }
+  }
+
+  /** Null if the field is missing or malformed. */
+  read({ unknownTags }: Tagged): Message<Schema<F>> | null {
+    const found = unknownTags?.find((it) => it.tag === this.tag)
+    try {
+      return found === undefined ? null : decode(this.schema, 0, found.bytes)
+    } catch (error) {
+      if (!(error instanceof MalformedError)) throw error
+      return null
+    }
+  }
+}
