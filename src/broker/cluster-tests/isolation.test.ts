@@ -15,6 +15,12 @@ import { referralAfterMs } from '../isolation/isolated-handlers.ts'
 
 const limit = { timeoutMs: requestMs }
 
+function separate(world: ClusterWorld, side: readonly NodeId[]): void {
+  for (const from of world.nodes.keys())
+    for (const to of world.nodes.keys())
+      if (side.includes(from) !== side.includes(to)) world.network.change(placeOf(from), placeOf(to), { blocked: true })
+}
+
 /** Each broker leads one partition of `t`. `at` is the partition of `victim`. */
 async function cluster({ nodes = 3, isController = false, properties = {}, hasZooKeeper = false } = {}) {
   const world = new ClusterWorld(nodes, 1, properties, { quorum: hasZooKeeper ? 'zookeeper' : 'kraft' })
@@ -25,11 +31,7 @@ async function cluster({ nodes = 3, isController = false, properties = {}, hasZo
   const at = { topic: 't', partition: ids.findIndex((_id, partition) => world.leaderOf('t', partition) === victim) }
   await world.run(world.client().produce(at, [{ value: Buffer.from('a') }], limit))
   await world.clock.advance(500)
-  const cutOff = (...side: NodeId[]): void => {
-    for (const from of ids)
-      for (const to of ids)
-        if (side.includes(from) !== side.includes(to)) world.network.change(placeOf(from), placeOf(to), { blocked: true })
-  }
+  const cutOff = (...side: NodeId[]): void => separate(world, side)
   const isolated = () => ids.filter((id) => world.node(id).incarnation?.broker.status().isIsolated)
   const isolations = () => world.lines.filter((it) => it.includes(' broker-isolated: '))
   return { world, topicId, ids, victim, others: ids.filter((id) => id !== victim), at, cutOff, isolated, isolations }
@@ -154,6 +156,18 @@ test('two of five brokers are isolated although they reach each other', async ()
   cutOff(1, 2)
   await world.clock.advance(3_000)
   assert.deepEqual(isolated(), [1, 2])
+})
+
+test('a broker without replicas stops naming an isolated leader on its side', async () => {
+  const world = new ClusterWorld(5, 1)
+  await world.startAll()
+  await createTopic(world, 't', 2)
+  const ids = [...world.nodes.keys()]
+  const { leader, isr } = world.partition('t', 0) ?? assert.fail('no such partition')
+  const bystander = ids.find((id) => !isr.includes(id)) ?? assert.fail('no such node')
+  separate(world, [leader, bystander])
+  await world.clock.advance(3_000)
+  await assert.rejects(ask(world, bystander, apis.metadata, { topics: null }), { code: 'ECLOSED' })
 })
 
 test('a broker that reaches no controller learns from its peers that it is fenced', async () => {

@@ -35,7 +35,7 @@ export class IsolationMonitor {
   private readonly leadMs: Millis
   private outage: Outage | null = null
   private timer: Timer | null = null
-  private inSyncPeers: { readonly offset: Offset; readonly ids: ReadonlySet<NodeId> } | null = null
+  private lastSplit: { readonly key: string; readonly splitsIsr: boolean } | null = null
 
   constructor(context: BrokerContext, session: Session, onIsolated: () => void) {
     const { sessionTimeoutMs, heartbeatIntervalMs } = sessionTimesOf(context.config)
@@ -88,7 +88,7 @@ export class IsolationMonitor {
       metadataOffset: view.appliedOffset,
       peers: [...view.image.brokers.all()].flatMap((it) => this.observePeer(outage, it) ?? []),
       quorum: voters.length === 0 ? null : { otherVoters, majority: Math.floor(voters.length / 2) + 1 },
-      replicatesWith: (brokers) => brokers.some((id) => this.sharesIsrWith(id)),
+      splitsIsr: (brokers) => this.splitsIsr(brokers),
     })
     outage.observedAt = now
   }
@@ -120,13 +120,15 @@ export class IsolationMonitor {
     return fenced || hasClosedFirst ? 'exited' : 'none'
   }
 
-  private sharesIsrWith(id: NodeId): boolean {
-    const { config, view } = this.context
-    if (this.inSyncPeers?.offset !== view.appliedOffset) {
+  private splitsIsr(brokers: readonly NodeId[]): boolean {
+    const { view } = this.context
+    const key = `${view.appliedOffset}:${brokers.join()}`
+    if (this.lastSplit?.key !== key) {
+      const isListed = (id: NodeId): boolean => brokers.includes(id)
       const isrs = [...view.image.topics.all()].flatMap((topic) => topic.partitions.map((it) => it?.isr ?? []))
-      this.inSyncPeers = { offset: view.appliedOffset, ids: new Set(isrs.filter((isr) => isr.includes(config.nodeId)).flat()) }
+      this.lastSplit = { key, splitsIsr: isrs.some((isr) => isr.some(isListed) && !isr.every(isListed)) }
     }
-    return this.inSyncPeers.ids.has(id)
+    return this.lastSplit.splitsIsr
   }
 
   private publish(cause: IsolationCause | null, now: Millis): void {

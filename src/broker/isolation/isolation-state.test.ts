@@ -9,7 +9,7 @@ function observe(state: IsolationState, ms: number, contacts: Contacts, changes:
   const peers = contacts.map((contact, at) => ({ id: at + 2, isFenced: false, contact, fencedAtOffset: null }))
   const quorum = { otherVoters: peers.map((it) => it.id), majority: Math.floor((peers.length + 1) / 2) + 1 }
   for (let at = 0; at < ms; at += 100)
-    state.observe({ elapsedMs: 100, hasSession: false, metadataOffset: 10, peers, quorum, replicatesWith: () => true, ...changes })
+    state.observe({ elapsedMs: 100, hasSession: false, metadataOffset: 10, peers, quorum, splitsIsr: () => true, ...changes })
   return state.cause?.kind ?? null
 }
 
@@ -18,7 +18,7 @@ const reports = (fencedAtOffset: number) => ({ peers: [{ id: 2, isFenced: false,
 for (const [name, contacts, changes, expected] of [
   ['a broker with a session', ['none', 'none'], { hasSession: true }, null],
   ['a lone broker', [], { quorum: null }, null],
-  ['a broker that shares no ISR', ['none', 'none'], { replicatesWith: () => false }, null],
+  ['a minority that shares no ISR', ['none', 'none'], { splitsIsr: () => false }, null],
   ['a voter with one exited and one unreachable peer', ['exited', 'none'], {}, null],
   ['half of four voters', ['responded', 'none', 'none'], {}, null],
   ['half of four brokers over ZooKeeper', ['responded', 'none', 'none'], { quorum: null }, 'minority'],

@@ -31,8 +31,8 @@ export interface Observation {
   readonly peers: readonly PeerObservation[]
   /** The other voters, and the size of a majority of all voters. Null if they are unknown, as over ZooKeeper. */
   readonly quorum: { readonly otherVoters: readonly NodeId[]; readonly majority: number } | null
-  /** Whether this broker shares an ISR with one of these brokers. */
-  replicatesWith(brokers: readonly NodeId[]): boolean
+  /** Whether any ISR has members both among and outside these brokers. This broker's metadata may then name a replaced leader. */
+  splitsIsr(brokers: readonly NodeId[]): boolean
 }
 
 export type IsolationCause =
@@ -90,7 +90,7 @@ export class IsolationState {
     // A dedicated controller is not probed, so it may be on the other side.
     const mayBeOnOtherSide = (id: NodeId): boolean => !this.contacts.has(id) || this.isUnreachable(id)
     if (quorum !== null && quorum.otherVoters.filter(mayBeOnOtherSide).length < quorum.majority) return null
-    return observation.replicatesWith(unreachable) ? { kind: 'minority', unreachable } : null
+    return observation.splitsIsr(unreachable) ? { kind: 'minority', unreachable } : null
   }
 
   private isUnreachable(id: NodeId): boolean {
