@@ -103,18 +103,17 @@ test('a name that the Kafka protocol cannot carry is invalid input', async () =>
     assert.deepEqual(await refusal('GET', path), [400, 'INVALID_REQUEST'])
 })
 
-test('an unknown field in the body refuses a change', async () => {
-  await send('POST', '/topics', { name: 'typo', partitions: 1 })
+test('an unknown field is ignored, unless the change would then do more than was meant', async () => {
+  await send('POST', '/topics', { name: 'typo', partitions: 1, comment: 'ignored' })
   for (const [method, path, body, field] of [
     ['POST', '/groups/typo/reset', { to: 'end', topic: 'typo' }, 'topic'],
     ['POST', '/groups/typo/reset', { to: 'end', topics: [{ topic: 'typo', partition: 0 }] }, 'topics.0.partition'],
-    ['POST', '/topics', { name: 'typo-2', replicas: 3 }, 'replicas'],
     ['POST', '/topics/typo/partitions', { count: 2, dryRun: true }, 'dryRun'],
     ['PATCH', '/topics/typo/configs', { delete: ['retention.ms'], dryRun: true }, 'dryRun'],
     ['DELETE', '/topics/typo', { dryRun: true }, 'dryRun'],
   ]) {
     const response = await api.request(method, path, body)
-    assert.deepEqual([response.status, /^Unknown field '(.*)' in the body/.exec(response.body.message)?.[1]], [400, field])
+    assert.deepEqual([response.status, /^Invalid '(.*)' in the body/.exec(response.body.message)?.[1]], [400, field])
   }
   await send('DELETE', '/topics/typo', {})
 })

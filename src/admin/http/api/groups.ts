@@ -67,7 +67,10 @@ const group = v.object({
 })
 export type Group = Shape<typeof group>
 
-const resetRequest = v.strictObject({
+/** Ignoring the singular of `field` would reset more offsets than the caller meant. */
+const misspellingOf = (field: string) => v.pipe(v.optional(v.never(`Use '${field}'`)), v.description(`Refused. Use \`${field}\`.`))
+
+const resetRequest = v.object({
   to: v.picklist(['start', 'end', 'offset', 'time', 'shift']),
   value: v.optional(
     v.pipe(
@@ -78,11 +81,13 @@ const resetRequest = v.strictObject({
       v.description('The offset, the time in milliseconds since 1970, or the number to add to each committed offset.'),
     ),
   ),
+  topic: misspellingOf('topics'),
   topics: v.optional(
     v.pipe(
       v.array(
-        v.strictObject({
+        v.object({
           topic: topicName,
+          partition: misspellingOf('partitions'),
           partitions: v.optional(v.pipe(v.array(v.pipe(v.number(), v.integer(), v.minValue(0))), v.minLength(1))),
         }),
       ),

@@ -210,8 +210,7 @@ async function openContext({ node, access, http }: Exchange): Promise<RequestCon
   return { node, broker, http, caller, admin, signal }
 }
 
-/** A `dryRun` in the body must not be ignored. */
-const noBody = v.nullish(v.strictObject({}))
+const misplacedDryRun = v.object({ dryRun: v.union([v.literal(true), v.literal('true')]) })
 
 async function readInput<Params extends Fields, Query extends Fields, Body extends Schema>(
   { http }: Exchange,
@@ -220,10 +219,12 @@ async function readInput<Params extends Fields, Query extends Fields, Body exten
 ): Promise<Input<Params, Query, Body>> {
   const given = Object.entries(queryOf(http, { ...query?.entries, ...commonFields }))
   const own = Object.fromEntries(given.filter(([name]) => !(name in commonFields)))
+  const sent = await bodyOf(http, bodyBytesMax)
+  if (v.is(misplacedDryRun, sent)) throw new ApiError(400, 'INVALID_REQUEST', "Invalid 'dryRun' in the body. Use the query ?dryRun=true.")
   return {
     params: params && parse(params, http.req.param(), 'path'),
     query: query && parse(query, own, 'query'),
-    body: parse(body ?? noBody, await bodyOf(http, bodyBytesMax), 'body'),
+    body: body && parse(body, sent, 'body'),
   }
 }
 

@@ -21,7 +21,7 @@ const countUpTo = (max: number) => v.pipe(v.number(), v.integer(), v.minValue(1)
 const partitionCount = countUpTo(2 ** 31 - 1)
 const configText = v.pipe(v.string(), v.maxLength(configLengthMax))
 const settings = v.optional(v.array(v.object({ name: configText, value: configText })), [])
-const configChanges = v.strictObject({ set: settings, delete: v.optional(v.array(configText), []) })
+const configChanges = v.object({ set: settings, delete: v.optional(v.array(configText), []) })
 const createdTopic = v.object({ name: v.string(), partitions: v.nullable(v.number()), replicationFactor: v.nullable(v.number()) })
 
 const topicCreation = v.object({
@@ -95,7 +95,7 @@ export const topicChangeRoutes = [
     method: 'POST',
     path: '/topics',
     summary: "Create a topic. Omitted counts take the brokers' defaults.",
-    body: v.strictObject({
+    body: v.object({
       name: topicName,
       partitions: v.optional(partitionCount),
       replicationFactor: v.optional(countUpTo(2 ** 15 - 1)),
@@ -161,7 +161,7 @@ export const topicChangeRoutes = [
     path: '/topics/{topic}/partitions',
     summary: 'Raise the number of partitions of a topic to `count`.',
     params: topicParams,
-    body: v.strictObject({ count: partitionCount }),
+    body: v.object({ count: partitionCount }),
     audit: ({ body }) => `count=${body.count}`,
     impact: partitionIncrease,
     response: v.object({ count: v.number() }),
