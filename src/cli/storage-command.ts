@@ -35,6 +35,8 @@ export function format(flags: FormatFlags): void {
     const done = formatStorage(systemPorts(log), config, {
       ...flags,
       features: flags.feature,
+      // Scripts that format before every start pass this flag.
+      kind: flags.ignoreFormatted ? 'automatic' : 'manual',
       initialControllers: initialControllersOf(flags),
     })
     for (const { directory, what, metadataVersion } of done) {

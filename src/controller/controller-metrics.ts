@@ -46,6 +46,7 @@ function writeQuorumMetrics(writer: MetricWriter, { quorum, counts }: Controller
   writer.add(families.highWatermark, quorum.highWatermark)
   writer.add(families.logEndOffset, quorum.logEndOffset)
   if (quorum.store === 'kraft') writer.add(families.voters, quorum.voters.length)
+  writer.add(families.awaitsVoters, Number(quorum.awaitsVoters))
   writer.add(families.commitLatencyAvg, counts.commitLatencyMs.average)
   writer.add(families.commitLatencyMax, counts.commitLatencyMs.max)
   writer.add(families.electionLatencyAvg, counts.electionLatencyMs.average)

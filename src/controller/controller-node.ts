@@ -218,6 +218,7 @@ export class ControllerNode {
         leaderEndpoint: quorum.leader.endpoint,
         isCaughtUp: quorum.isCaughtUp,
         voters: quorum.voters.map((it) => it.id),
+        awaitsVoters: Boolean(quorum.awaitedVoters),
         progress: quorum.describeQuorum(),
       },
       cluster: {

@@ -7,6 +7,9 @@ import type { ClusterImage } from './image.ts'
  */
 export const recoveryOffsetKey = 'odradek.quorum.recovery.offset'
 
+/** The static config that switches off a node's checks for lost metadata (decision 0077). */
+export const lossCheckKey = 'odradek.metadata.loss.check.enable'
+
 /** The offset at which the metadata log continued after `quorum recover`; null unless a recovery is in progress. */
 export function recoveryOffsetOf(image: ClusterImage): Offset | null {
   const offset = Number(image.configs.clusterDefaults().get(recoveryOffsetKey))

@@ -44,7 +44,8 @@ export async function formatEmptyDirectories(
   // Two nodes that were given the same directory must not overwrite each other's meta.properties.
   const unlock = lockExistingDirectories(disk, working)
   try {
-    for (const { directory, what } of formatStorage(ports, working, { clusterId, ignoreFormatted: true, initialControllers: 'none' })) {
+    const options = { clusterId, ignoreFormatted: true, initialControllers: 'none', kind: 'automatic' } as const
+    for (const { directory, what } of formatStorage(ports, working, options)) {
       if (what === 'formatted')
         log.write('info', 'log-directory-formatted', `Formatted the empty directory ${directory} for cluster ${clusterId}.`, { clusterId })
     }

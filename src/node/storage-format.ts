@@ -5,6 +5,7 @@ import { formatMetaProperties } from '../log/checkpoints.ts'
 import { featureLevelRecords } from '../metadata/bootstrap-records.ts'
 import { bootstrapSnapshotName, encodeBootstrapSnapshot, type InitialVoter } from '../metadata/quorum/bootstrap-snapshot.ts'
 import { writeBootstrap } from '../metadata/quorum/bootstrap.ts'
+import { type FormatKind, writeFormattedMarker } from '../metadata/quorum/formatted-marker.ts'
 import { metadataTopic } from '../metadata/quorum/metadata-log.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
 import { initialFeatures } from './feature-arguments.ts'
@@ -18,6 +19,8 @@ export interface FormatOptions {
   readonly clusterId: string
   /** Skips directories that are already formatted for the same cluster and node, instead of failing. */
   readonly ignoreFormatted: boolean
+  /** Decides how long a controller waits for the other voters. Left out by a caller that formats the whole cluster. */
+  readonly kind?: FormatKind
   /** A release such as `4.3-IV0` or `4.3`, or its feature level. Defaults to the latest. */
   readonly releaseVersion?: string | undefined
   /** `name=level`. These override the release's defaults. */
@@ -46,6 +49,7 @@ export function formatStorage(ports: StoragePorts, config: ServerConfig, options
   const voters = initialVoters(entropy, config, options.initialControllers)
   const { release, levels } = initialFeatures(options.releaseVersion, options.features ?? [], hasDynamicQuorum(config))
   const records = [...featureLevelRecords(levels), ...scramRecords(entropy, options.addScram ?? [], release.level)]
+  const hasOtherVoters = config.processRoles.includes('controller') && Math.max(voters.length, config.controllerQuorumVoters.length) > 1
   const directories = directoriesOf(config)
   const fresh = directories.filter((directory) => isFresh(disk, directory, config, options))
   for (const directory of fresh) {
@@ -55,6 +59,7 @@ export function formatStorage(ports: StoragePorts, config: ServerConfig, options
     if (isMetadataDirectory) {
       writeBootstrap(disk, directory, records, clock.wall())
       writeInitialVoters(ports, directory, voters)
+      if (options.kind !== undefined && hasOtherVoters) writeFormattedMarker(disk, directory, options.kind)
     }
     const voter = isMetadataDirectory ? voters.find((it) => it.id === config.nodeId) : undefined
     const own = { clusterId: options.clusterId, nodeId: config.nodeId, directoryId: voter?.directoryId ?? entropy.uuid() }

@@ -20,6 +20,7 @@ import type { PartitionImage } from '../metadata/partition-image.ts'
 import { batchHeaders } from '../protocol/records/batch-header.ts'
 import { type DecodedRecord, decodeRecords } from '../protocol/records/records.ts'
 import { writeBootstrap } from '../metadata/quorum/bootstrap.ts'
+import { type FormatKind, writeFormattedMarker } from '../metadata/quorum/formatted-marker.ts'
 import { ControllerNode } from '../controller/controller-node.ts'
 import { raftObserver } from '../metadata/quorum/raft-observer.ts'
 import { observerFor, quorumFor } from '../metadata/zookeeper/quorum/for-node.ts'
@@ -196,6 +197,20 @@ export class ClusterWorld {
     }
     disk.fault = fault
     disk.spaceBytes = spaceBytes
+  }
+
+  /** Replaces all directories of a stopped node, including its metadata log, with newly formatted ones. */
+  replaceAllDisks(id: NodeId, kind: FormatKind): void {
+    const { disk, config } = this.node(id)
+    for (const directory of [config.metadataLogDir, ...config.logDirs]) disk.removeTree(directory)
+    this.format(disk, config)
+    writeFormattedMarker(disk, config.metadataLogDir, kind)
+  }
+
+  /** Changes the configuration of a stopped node. */
+  reconfigure(id: NodeId, changes: Partial<ServerConfig>): void {
+    const node = this.node(id)
+    this.nodes.set(id, { ...node, config: { ...node.config, ...changes } })
   }
 
   node(id: NodeId): WorldNode {

@@ -3,6 +3,7 @@ import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
 import type { Ports, Timer } from '../../base/ports.ts'
 import { sleep } from '../../base/time-slices.ts'
 import { type Millis, NO_OFFSET, type NodeId, type Offset, type Uuid } from '../../base/units.ts'
+import { lossCheckKey } from '../../metadata/quorum-recovery.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { type UnreachableBroker, unreachableBrokersField } from '../../protocol/unreachable-brokers.ts'
@@ -77,8 +78,9 @@ const waitsForSession =
 const fatalRegistrationErrors: Readonly<Partial<Record<number, string>>> = {
   [ErrorCode.INCONSISTENT_CLUSTER_ID]:
     'its log directories belong to a different cluster than the controllers, or are newer than the metadata. Check log.dirs, ' +
-    'the controller.quorum settings or zookeeper.connect, and whether the metadata was reset or restored from an old backup. To accept the current metadata anyway, remove ' +
-    '.kafka_cleanshutdown and .odradek_running from the log directories; the broker then removes all topics that the metadata does not contain',
+    'the controller.quorum settings or zookeeper.connect, and whether the metadata was reset or restored from an old backup. The logs are unchanged. ' +
+    `Restore the metadata (see "Nodes with empty disks" in the recovery runbooks). To accept it as it is, start once with ${lossCheckKey}=false; ` +
+    'the broker then removes all topics that the metadata does not contain',
   [ErrorCode.UNSUPPORTED_VERSION]:
     "the cluster has finalized a feature level that this release does not support. Start the release that finalized it, lower the level with 'kafka-features downgrade', and then start this release again",
   [ErrorCode.INVALID_REGISTRATION]: 'its log directory ids are missing, duplicated or reserved. Check log.dirs and their meta.properties',

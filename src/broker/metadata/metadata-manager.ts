@@ -9,7 +9,7 @@ import { hasCordonedDirectories } from '../../metadata/metadata-version.ts'
 import { ControllerChannel } from './controller-channel.ts'
 import { BrokerLifecycle } from './lifecycle.ts'
 import { type MetadataSubscribers, MetadataPublisher } from './metadata-publisher.ts'
-import { aliveBroker, isUnfenced, lacksDirectories, registrationOf, sessionTimesOf } from './registration.ts'
+import { aliveBroker, isUnfenced, lacksDirectories, registrationOf, sessionTimesOf, storedTopicsOf } from './registration.ts'
 import { storageReport } from '../log-dirs/storage-report.ts'
 
 const heartbeatTimeoutMs: Millis = 1_000
@@ -125,6 +125,7 @@ export class MetadataManager {
         ...registrationOf(config),
         logDirs: directories.flatMap((it) => (it.failure === null && it.identity !== null ? [it.identity.directoryId] : [])).sort(),
         previousBrokerEpoch,
+        ...storedTopicsOf(config, directories),
       }),
       metadataOffset: () => this.publisher.publishedOffset,
       isUnfencedInMetadata: () => isUnfenced(view.image, config.nodeId, this.lifecycle.brokerEpoch),

@@ -1,5 +1,6 @@
 import { registeredEndpoint } from '../../config/listeners.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
+import type { LogDirectory } from '../../log/log-directory.ts'
 import { isActive } from '../../metadata/brokers-image.ts'
 import { hostFeatures } from '../../metadata/hosts.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
@@ -10,6 +11,8 @@ import { supportedFeatures } from '../../metadata/supported-features.ts'
 import { NO_OFFSET, type NodeId, type Timestamp } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { writeRequest } from '../../protocol/frames.ts'
+import { storedTopicsField } from '../../protocol/metadata-loss-fields.ts'
+import type { Tagged } from '../../protocol/schema.ts'
 import type { BrokerView } from '../replication/partition-replica.ts'
 import type { AliveBroker } from '../../metadata/zookeeper/znodes/registration.ts'
 
@@ -25,6 +28,15 @@ export function registrationOf(config: ServerConfig) {
     features: [...features(), ...sessionFeatures(sessionTimesOf(config)), ...hostFeatures(config.hostId)],
     rack: config.brokerRack,
   }
+}
+
+/** One topic that the controller knows is enough, so a sample keeps the request small. */
+const storedTopicsMax = 1_000
+
+/** The tagged field with which the controller checks that these directories belong to its metadata. */
+export function storedTopicsOf(config: ServerConfig, directories: readonly LogDirectory[]): Tagged {
+  const ids = new Set(directories.flatMap(({ logs }) => [...logs.values()].flatMap(({ topicId }) => topicId ?? [])))
+  return storedTopicsField.write({ topicIds: [...ids].slice(0, storedTopicsMax), acceptsLoss: !config.metadataLossCheckEnable })
 }
 
 /** The broker's description for a registry outside the metadata log, such as its znode in ZooKeeper. */

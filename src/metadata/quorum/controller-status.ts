@@ -42,6 +42,8 @@ export interface QuorumStatus {
   readonly logEndOffset: Offset
   /** With ZooKeeper, only the leader. */
   readonly voters: readonly NodeId[]
+  /** Whether this voter is newly formatted, and waits for other voters. */
+  readonly awaitsVoters: boolean
   /** The progress of the voters and observers. Only the leader knows it. */
   readonly progress: QuorumDescription | null
 }

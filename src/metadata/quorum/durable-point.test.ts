@@ -11,11 +11,13 @@ test('the offset is reset once after Kafka has opened the log, and a recorded lo
   const loss = { endOffset: 120, epoch: 3 }
   const before = DurablePoint.open(disk, 'log').point
   before.recordLoss(loss)
+  before.onHighWatermark(110)
   before.advance(100)
   before.close()
+  assert.deepEqual(readDurablePoint(disk, 'log'), { offset: 100, committed: 100, loss })
 
   disk.replaceSmallSync('log/partition.metadata', 'version: 0\ntopic_id: AAAAAAAAAAAAAAAAAAAAAQ')
-  assert.deepEqual(readDurablePoint(disk, 'log'), { offset: 0, loss })
+  assert.deepEqual(readDurablePoint(disk, 'log'), { offset: 0, committed: 0, loss })
   DurablePoint.open(disk, 'log').point.close()
   disk.crash(new Prng(1))
 

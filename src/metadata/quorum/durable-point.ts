@@ -14,6 +14,8 @@ const noLoss = -1
 
 interface Content {
   readonly offset: Offset
+  /** A lower bound of the high watermark, at most `offset`. Earlier releases write 0. */
+  readonly committed: Offset
   readonly loss: LogLoss | null
 }
 
@@ -30,6 +32,7 @@ interface Content {
 export class DurablePoint {
   private readonly file: File
   private content: Content
+  private highWatermark: Offset = 0
 
   private constructor(file: File, content: Content) {
     this.file = file
@@ -40,7 +43,7 @@ export class DurablePoint {
   static open(disk: Disk, directory: string): { readonly point: DurablePoint; readonly isReadable: boolean } {
     const path = `${directory}/${durablePointFileName}`
     const known = readDurablePoint(disk, directory)
-    const content = known ?? { offset: 0, loss: null }
+    const content = known ?? { offset: 0, committed: 0, loss: null }
     const isFromKafka = wasOpenedByKafka(disk, directory)
     if (known === null || isFromKafka || !disk.exists(path)) disk.replaceSmallSync(path, format(content))
     if (isFromKafka) {
@@ -58,21 +61,31 @@ export class DurablePoint {
     return this.content.loss
   }
 
+  get committed(): Offset {
+    return this.content.committed
+  }
+
+  /** The value is stored with the next `advance`, so it costs no write. */
+  onHighWatermark(offset: Offset): void {
+    this.highWatermark = offset
+  }
+
   /** Records that the log is fsynced below `offset`. Throws DiskError. */
   advance(offset: Offset): void {
-    if (offset > this.offset) this.put({ ...this.content, offset })
+    const committed = Math.min(offset, Math.max(this.committed, this.highWatermark))
+    if (offset > this.offset) this.put({ ...this.content, offset, committed })
   }
 
   /** Call before truncating the log to `offset`. Durable on return. Throws DiskError. */
   lower(offset: Offset): void {
     if (offset >= this.offset) return
-    this.put({ ...this.content, offset })
+    this.put({ ...this.content, offset, committed: Math.min(offset, this.committed) })
     this.file.syncNow()
   }
 
   /** Call before discarding the log. Durable on return. Throws DiskError. */
   recordLoss(loss: LogLoss): void {
-    this.put({ offset: 0, loss })
+    this.put({ offset: 0, committed: 0, loss })
     this.file.syncNow()
   }
 
@@ -92,12 +105,13 @@ export class DurablePoint {
   }
 }
 
-function format({ offset, loss }: Content): Buffer {
+function format({ offset, committed, loss }: Content): Buffer {
   const content = Buffer.alloc(bytes)
   content.writeUInt32BE(magic, 0)
   content.writeBigInt64BE(BigInt(offset), 4)
   content.writeBigInt64BE(BigInt(loss?.endOffset ?? noLoss), 12)
   content.writeInt32BE(loss?.epoch ?? noLoss, 20)
+  content.writeBigInt64BE(BigInt(committed), 24)
   content.writeUInt32BE(crc32c(content.subarray(0, bytes - 4)), bytes - 4)
   return content
 }
@@ -105,7 +119,7 @@ function format({ offset, loss }: Content): Buffer {
 /** Reads the file without creating or repairing it. Returns null if it is corrupt. Throws DiskError. */
 export function readDurablePoint(disk: Disk, directory: string): Content | null {
   const stored = read(disk, `${directory}/${durablePointFileName}`)
-  return stored !== null && wasOpenedByKafka(disk, directory) ? { ...stored, offset: 0 } : stored
+  return stored !== null && wasOpenedByKafka(disk, directory) ? { ...stored, offset: 0, committed: 0 } : stored
 }
 
 function wasOpenedByKafka(disk: Disk, directory: string): boolean {
@@ -124,10 +138,11 @@ function read(disk: Disk, path: string): Content | null {
     const endOffset = Number(content.readBigInt64BE(12))
     return {
       offset: Number(content.readBigInt64BE(4)),
+      committed: Number(content.readBigInt64BE(24)),
       loss: endOffset === noLoss ? null : { endOffset, epoch: content.readInt32BE(20) },
     }
   } catch (error) {
-    if (error instanceof DiskError && error.code === 'ENOENT') return { offset: 0, loss: null }
+    if (error instanceof DiskError && error.code === 'ENOENT') return { offset: 0, committed: 0, loss: null }
     throw error
   }
 }

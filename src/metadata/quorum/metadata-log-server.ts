@@ -1,6 +1,7 @@
 import type { Epoch, Millis, NodeId } from '../../base/units.ts'
 import type { ClusterImage } from '../image.ts'
 import type { RaftRequest, VoterChange, VoterChangeResult } from '../raft/messages.ts'
+import type { AwaitedVoters } from '../raft/voter-survey.ts'
 import type { QuorumRole } from './controller-status.ts'
 import type { MetadataQuorum, QuorumEndpoint, QuorumLeader } from './metadata-quorum.ts'
 import type { QuorumDescription, OutboundResponse, RaftVoter } from './raft-node-options.ts'
@@ -35,6 +36,8 @@ export interface ControllerQuorum extends MetadataQuorum, MetadataLogServer, Vot
   readonly role: QuorumRole
   /** Whether this node is the leader, or has all records that the leader last reported as committed. */
   readonly isCaughtUp: boolean
+  /** Set while a newly formatted voter waits for other voters. */
+  readonly awaitedVoters?: AwaitedVoters | null
   /** Whether this quorum uses Vote, BeginQuorumEpoch and EndQuorumEpoch. */
   readonly usesVoting: boolean
   /** The most partitions per topic that the metadata store can hold. */

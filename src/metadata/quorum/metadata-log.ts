@@ -61,6 +61,8 @@ export class MetadataLog {
   private snapshots: OffsetAndEpoch[] = []
   /** A snapshot was found corrupt, and no new one has been written since. */
   lacksSnapshot = false
+  /** The checksum of the batch at offset 0; undefined if the log was opened or fetched without that batch. */
+  firstBatchCrc: number | undefined
   private memorySnapshot: { readonly id: OffsetAndEpoch; readonly bytes: SnapshotBytes } | null = null
   private receiving: { readonly id: OffsetAndEpoch; chunks: Buffer[]; size: number } | null = null
 
@@ -132,6 +134,7 @@ export class MetadataLog {
     // After the same crash, a diverged log can be longer than the snapshot.
     if (latest !== null && start.offset < latest.offset && epochs.every(({ epoch }) => epoch < latest.epoch)) {
       disk.truncateFullyAndStartAt(latest.offset)
+      this.firstBatchCrc = undefined
       this.batches = []
       return this.load(disk, snapshots)
     }
@@ -159,6 +162,7 @@ export class MetadataLog {
         const { header } = batch
         if (header.baseOffset > next) throw new MetadataLogError(`${this.directory} has no batch at offset ${next}`)
         next = header.lastOffset + 1
+        if (header.baseOffset === 0) this.firstBatchCrc = header.crc
         if (header.leaderEpoch !== epochs.at(-1)?.epoch) {
           epochs.push({ epoch: header.leaderEpoch, startOffset: Math.max(header.baseOffset, start.offset) })
         }
@@ -189,6 +193,7 @@ export class MetadataLog {
     for (const batch of batchesIn(bytes)) {
       assert(batch.header.baseOffset === this.end, `batch ${batch.header.baseOffset} continues the log at ${this.end}`)
       this.batches.push(batch)
+      if (this.end === 0) this.firstBatchCrc = batch.header.crc
       this.end = batch.header.lastOffset + 1
     }
     const outcome = this.disk?.appendAsFollower(bytes, epoch)
@@ -202,6 +207,7 @@ export class MetadataLog {
   truncate(endOffset: Offset): void {
     this.batches = this.batches.filter((batch) => batch.header.lastOffset < endOffset)
     this.end = endOffset
+    if (endOffset === 0) this.firstBatchCrc = undefined
     this.disk?.truncateTo(endOffset)
     assert(this.disk === null || this.disk.logEndOffset === endOffset, 'the log is truncated at a batch boundary')
   }
@@ -383,6 +389,7 @@ export class MetadataLog {
     else this.installOnDisk(this.disk, id, syncNames)
     this.batches = []
     this.end = id.offset
+    this.firstBatchCrc = undefined
   }
 
   private installOnDisk(disk: PartitionLog, id: OffsetAndEpoch, syncNames: () => void): void {

@@ -3,9 +3,11 @@ import type { Clock, Disk, Log } from '../../base/ports.ts'
 import { type Epoch, NO_NODE, type NodeId, type Offset } from '../../base/units.ts'
 import { EMPTY_LOG, type LogOutline } from '../raft/log-shape.ts'
 import type { DurableState, LogLoss, RaftEffect, WriteId } from '../raft/messages.ts'
+import type { RaftOptions } from '../raft/roles.ts'
 import type { VoterSet } from '../raft/voters.ts'
 import { controlBatch, dataBatch, leaderChangeBatch } from './metadata-batch.ts'
 import { DurablePoint, durablePointFileName } from './durable-point.ts'
+import { readSurveyWaitMs, removeFormattedMarker } from './formatted-marker.ts'
 import { discardLog, isCorruption, MetadataLog, MetadataLogError, metadataTopic } from './metadata-log.ts'
 import { formatQuorumState, quorumStateFileName, readQuorumState } from './quorum-state.ts'
 import type { RaftNodeOptions } from './raft-node-options.ts'
@@ -91,6 +93,25 @@ export class QuorumStorage {
   /** Describes the acknowledged records that this voter has lost; null if it has lost none. */
   get loss(): LogLoss | null {
     return this.point?.loss ?? null
+  }
+
+  /** The stored inputs of the checks for lost metadata (decision 0077). Throws DiskError. */
+  lossChecks(): Pick<RaftOptions, 'surveyWaitMs' | 'committedBeforeStart'> {
+    const { directory, checksForLoss = true } = this.options
+    if (directory === null) return {}
+    if (checksForLoss)
+      return { surveyWaitMs: readSurveyWaitMs(this.ports.disk, directory), committedBeforeStart: this.point?.committed ?? 0 }
+    this.endSurvey()
+    return {}
+  }
+
+  /** Throws DiskError. */
+  endSurvey(): void {
+    if (this.options.directory !== null) removeFormattedMarker(this.ports.disk, this.options.directory)
+  }
+
+  onHighWatermark(offset: Offset): void {
+    this.point?.onHighWatermark(offset)
   }
 
   /** Without its log, a node falls back to `controller.quorum.voters`, so a single entry there always counts as the only voter. */

@@ -1,5 +1,6 @@
 import { METADATA_TOPIC_ID, NO_NODE, NO_UUID } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { firstBatchField } from '../../protocol/metadata-loss-fields.ts'
 import type { RaftReply, RaftRequest } from '../raft/messages.ts'
 import type { HandlersOf, RequestOf, ResponseDraftOf } from '../../network/server/handlers.ts'
 import { metadataTopic } from './metadata-log.ts'
@@ -146,6 +147,7 @@ async function fetch(node: MetadataLogServer, request: RequestOf<'fetch'>, versi
       lastFetchedEpoch: requested.lastFetchedEpoch,
       highWatermark: requested.highWatermark,
       maxWaitMs: request.maxWaitMs,
+      firstBatchCrc: firstBatchField.read(request)?.crc,
     },
     // Kafka's replicas set only the request's limit, and leave the partition's at 0.
     requested.partitionMaxBytes > 0 ? Math.min(request.maxBytes, requested.partitionMaxBytes) : request.maxBytes,

@@ -27,6 +27,8 @@ export interface RaftNodeOptions {
   readonly endpoints?: readonly VoterEndpoint[]
   /** `controller.quorum.auto.join.enable` */
   readonly autoJoin?: boolean
+  /** `odradek.metadata.loss.check.enable`; true by default. */
+  readonly checksForLoss?: boolean
   /** A controller keeps its log in `<directory>/__cluster_metadata-0`. Null for a broker, whose log is in memory only. */
   readonly directory: string | null
   /** The controller listener's name, from `controller.listener.names`. */
@@ -57,6 +59,7 @@ export function voterOptions(config: ServerConfig, identity: DirectoryIdentity):
     bootstrapServers: config.controllerQuorumBootstrapServers,
     endpoints: config.controllerAdvertisedListeners.map(({ name, host, port }) => ({ name, host, port })),
     autoJoin: config.controllerQuorumAutoJoinEnable,
+    checksForLoss: config.metadataLossCheckEnable,
     directory: config.metadataLogDir,
     listenerName: config.controllerListenerNames[0] ?? 'CONTROLLER',
     fetchTimeoutMs: config.controllerQuorumFetchTimeoutMs,

@@ -5,13 +5,25 @@ import { Prng } from '../../base/prng.ts'
 import { type Epoch, type Millis, NEVER, NO_NODE, NO_UUID, type NodeId, type Offset, type Timestamp } from '../../base/units.ts'
 import { yieldToEventLoop } from '../../base/time-slices.ts'
 import { recoveryGaps } from '../quorum-recovery.ts'
+import { DivergedLogError } from '../raft/follower.ts'
 import type { LogOutline, OffsetAndEpoch } from '../raft/log-shape.ts'
-import type { RaftEffect, RaftInput, RaftReply, RaftRequest, ReplicaState, VoterChange, VoterChangeResult } from '../raft/messages.ts'
+import type {
+  CallId,
+  RaftEffect,
+  RaftInput,
+  RaftReply,
+  RaftRequest,
+  ReplicaState,
+  VoterChange,
+  VoterChangeResult,
+} from '../raft/messages.ts'
 import { Raft } from '../raft/raft.ts'
+import type { AwaitedVoters } from '../raft/voter-survey.ts'
 import { VoterSet } from '../raft/voters.ts'
 import type { QuorumRole } from './controller-status.ts'
+import { divergedAdvice, FormattedVoterWarnings } from './lost-metadata-advice.ts'
 import { splitIntoBatches } from './metadata-batch.ts'
-import type { MetadataLog } from './metadata-log.ts'
+import { type MetadataLog, MetadataLogError } from './metadata-log.ts'
 import type { ControllerQuorum } from './metadata-log-server.ts'
 import type { QuorumEndpoint, QuorumLeader, QuorumListener } from './metadata-quorum.ts'
 import { QuorumAddresses } from './quorum-addresses.ts'
@@ -54,6 +66,7 @@ export class RaftNode implements ControllerQuorum {
   private readonly storage: QuorumStorage
   private readonly pendingRequests: PendingRaftRequests
   private readonly delivery: QuorumDelivery
+  private readonly warnings: FormattedVoterWarnings
   private machine: Raft | null = null
   private known: QuorumLeader = { id: NO_NODE, epoch: 0, endpoint: null }
   private timer: Timer | null = null
@@ -80,6 +93,7 @@ export class RaftNode implements ControllerQuorum {
       leads: (epoch) => this.machine?.leaderEpoch() === epoch,
       onError: (error) => this.onError(error),
     })
+    this.warnings = new FormattedVoterWarnings(ports)
     this.addresses = new QuorumAddresses(options)
     const ownEndpoint = (): QuorumEndpoint | null => (this.isController ? this.endpointOf(options.nodeId) : null)
     const sender = {
@@ -92,12 +106,7 @@ export class RaftNode implements ControllerQuorum {
     this.peers = new RaftPeers(ports, sender, `raft-client-${options.nodeId}`, {
       endpointOf: (id) => this.endpointOf(id),
       onAddressFailed: (id, address) => this.addresses.onFailed(id, address),
-      onResponse: (call, inbound) => {
-        this.addresses.onLeaderReported(inbound.response.leaderId, inbound.response.epoch, inbound.leaderEndpoint)
-        this.inbound = inbound
-        this.input({ kind: 'response', call, response: inbound.response })
-        this.inbound = null
-      },
+      onResponse: (call, inbound, from) => this.onResponse(call, inbound, from),
       onFailed: (call, refused) => this.input({ kind: 'failed', call, refused }),
     })
     this.voterChanges = new VoterChanges(ports, options, { peers: this.peers, addresses: this.addresses }, (input) => this.input(input))
@@ -144,6 +153,10 @@ export class RaftNode implements ControllerQuorum {
 
   get isCaughtUp(): boolean {
     return this.machine?.isCaughtUp ?? false
+  }
+
+  get awaitedVoters(): AwaitedVoters | null {
+    return this.machine?.awaitedVoters(this.ports.clock.mono()) ?? null
   }
 
   get highWatermark(): Offset {
@@ -194,6 +207,7 @@ export class RaftNode implements ControllerQuorum {
       state: this.storage.state,
       log,
       loss: this.storage.loss,
+      ...this.storage.lossChecks(),
       random: new Prng(this.ports.entropy.uint32()),
     })
   }
@@ -304,7 +318,19 @@ export class RaftNode implements ControllerQuorum {
     if (this.machine === null || this.isStopped()) return Promise.resolve({ reply: this.unavailableReply(), records: [], chunk: null })
     this.maybeReportOldVoter(request)
     if ('leaderId' in request) this.addresses.onLeaderReported(request.leaderId, request.epoch, leaderEndpoint)
-    return this.pendingRequests.register(maxBytes, (ticket) => this.input({ kind: 'request', ticket, request }))
+    return this.pendingRequests.register(maxBytes, (ticket) =>
+      this.input({ kind: 'request', ticket, request: this.compareFirstBatch(request) }),
+    )
+  }
+
+  private withFirstBatch(request: RaftRequest): RaftRequest {
+    return request.kind === 'fetch' ? { ...request, firstBatchCrc: this.log.firstBatchCrc } : request
+  }
+
+  private compareFirstBatch(request: RaftRequest): RaftRequest {
+    const own = this.log.firstBatchCrc
+    if (request.kind !== 'fetch' || own === undefined || (request.firstBatchCrc ?? own) === own) return request
+    return { ...request, hasOtherFirstBatch: true }
   }
 
   /** No voter misses this many elections, so the sender belongs to the quorum that `quorum recover` replaced. */
@@ -357,6 +383,15 @@ export class RaftNode implements ControllerQuorum {
 
   // --- driving the machine ---
 
+  private onResponse(call: CallId, inbound: InboundResponse, from: NodeId): void {
+    const { response } = inbound
+    if (response.kind === 'vote' && response.error === 'INVALID_VOTER_KEY') this.warnings.onVoterReplaced(from)
+    this.addresses.onLeaderReported(response.leaderId, response.epoch, inbound.leaderEndpoint)
+    this.inbound = inbound
+    this.input({ kind: 'response', call, response })
+    this.inbound = null
+  }
+
   private input(input: RaftInput): void {
     this.drive((machine, now) => machine.step(now, input))
   }
@@ -379,11 +414,20 @@ export class RaftNode implements ControllerQuorum {
   }
 
   private onError(error: unknown): void {
+    if (error instanceof DivergedLogError) return this.onDiverged(error)
     if (!(error instanceof DiskError)) throw asFatal('the metadata quorum', error)
     this.ports.log.write('error', 'metadata-log-failed', `The metadata log in ${error.path} failed: ${error.message}`, { code: error.code })
     this.abandon()
     if (this.options.onFailure === undefined) throw error
     this.options.onFailure(error)
+  }
+
+  /** Ends the process. The error is thrown from a timer, where no caller can contain it. */
+  private onDiverged({ message }: DivergedLogError): void {
+    this.abandon()
+    this.ports.clock.after(0, () => {
+      throw new MetadataLogError(`${message}. ${divergedAdvice}`)
+    })
   }
 
   private arm(at: Millis): void {
@@ -398,12 +442,14 @@ export class RaftNode implements ControllerQuorum {
     this.timer = null
     this.timerAt = NEVER
     this.drive((machine, now) => machine.wake(now))
+    const { awaitedVoters } = this
+    if (awaitedVoters !== null) this.warnings.onWaiting(awaitedVoters)
   }
 
   private perform(effect: RaftEffect): void {
     switch (effect.kind) {
       case 'send':
-        return this.peers.send(effect.call, effect.to, effect.request, effect.timeoutMs)
+        return this.peers.send(effect.call, effect.to, this.withFirstBatch(effect.request), effect.timeoutMs)
       case 'reply':
         return this.pendingRequests.reply(this.log, effect.ticket, effect.reply)
       case 'persistState':
@@ -421,6 +467,7 @@ export class RaftNode implements ControllerQuorum {
       case 'deletePrefix':
         return this.log.deletePrefix(effect.start)
       case 'highWatermark':
+        this.storage.onHighWatermark(effect.offset)
         return this.delivery.enqueueCommitted(effect.offset)
       case 'leaderChange':
         return this.onLeaderChange(effect.leaderId, effect.epoch)
@@ -438,6 +485,8 @@ export class RaftNode implements ControllerQuorum {
         return void this.voterChanges.send(effect)
       case 'restored':
         return this.storage.restored()
+      case 'surveyed':
+        return this.storage.endSurvey()
       case 'shutdownComplete':
         return this.onShutdown?.()
     }

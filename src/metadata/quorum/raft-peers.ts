@@ -18,7 +18,7 @@ export interface RaftPeerEvents {
   endpointOf(id: NodeId): QuorumEndpoint | null
   /** The address did not respond, or another node responded there. */
   onAddressFailed(id: NodeId, address: QuorumEndpoint): void
-  onResponse(call: CallId, inbound: InboundResponse): void
+  onResponse(call: CallId, inbound: InboundResponse, from: NodeId): void
   /** `refused` means that the connection was refused, so no process listens at that address. */
   onFailed(call: CallId, refused: boolean): void
 }
@@ -54,7 +54,7 @@ export class RaftPeers {
       (inbound) => {
         this.unavailable.delete(to)
         if (isFromAnotherNode(to, request, inbound)) this.events.onAddressFailed(to, peer)
-        if (!this.closed) this.events.onResponse(call, inbound)
+        if (!this.closed) this.events.onResponse(call, inbound, to)
       },
       (error: unknown) => {
         if (this.closed) return

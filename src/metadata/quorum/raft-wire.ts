@@ -3,6 +3,7 @@ import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { FetchResponse as FetchBody } from '../../protocol/messages/fetch.ts'
 import type { FetchSnapshotResponse as FetchSnapshotBody } from '../../protocol/messages/fetch-snapshot.ts'
+import { firstBatchField } from '../../protocol/metadata-loss-fields.ts'
 import { MalformedError } from '../../protocol/reader.ts'
 import { superUsersRemedy } from '../../network/security/acls/acl.ts'
 import type { Peer } from '../../network/client/peer.ts'
@@ -202,6 +203,7 @@ async function sendFetch(peer: Peer, sender: RaftSender, request: FetchRequest, 
     minBytes: 0,
     maxBytes: metadataBatchBytesMax,
     topics: [{ topicId: METADATA_TOPIC_ID, partitions: [partition] }],
+    ...(request.firstBatchCrc === undefined ? {} : firstBatchField.write({ crc: request.firstBatchCrc })),
   }
   return readFetch(await peer.requestNegotiated(apis.fetch, draft, { timeoutMs }))
 }

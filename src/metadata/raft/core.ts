@@ -3,7 +3,7 @@ import { backoffMs } from '../../base/backoff.ts'
 import type { Ticket } from '../../base/machine.ts'
 import { TurnoverMap } from '../../base/turnover-map.ts'
 import { type Epoch, type Millis, NEVER, NO_NODE, NO_UUID, type NodeId, type Offset } from '../../base/units.ts'
-import { LogShape } from './log-shape.ts'
+import { LogShape, type OffsetAndEpoch } from './log-shape.ts'
 import type {
   CallId,
   DurableState,
@@ -18,6 +18,7 @@ import type {
 import { PeerTimeouts } from './peer-timeouts.ts'
 import { type Call, earliest, type Follower, type Leader, type RaftOptions, type RaftTiming, type Role, unattached } from './roles.ts'
 import { VoterHistory } from './voter-history.ts'
+import type { VoterSurvey } from './voter-survey.ts'
 import { type ReplicaKey, supportedKraftVersions, type Voter, type VoterSet } from './voters.ts'
 import { Writes } from './writes.ts'
 
@@ -38,6 +39,9 @@ export class RaftCore {
    * that no leader is elected without those records.
    */
   loss: LogLoss | null
+  /** Set while a newly formatted voter may lack records that another voter holds. */
+  survey: VoterSurvey | null = null
+  readonly committedBeforeStart: Offset
   readonly log: LogShape
   readonly writes: Writes
   readonly calls = new TurnoverMap<CallId, Call>()
@@ -82,6 +86,7 @@ export class RaftCore {
     assert(options.observer || this.isVoter || options.dynamic !== undefined, 'a controller of a static quorum is in the voter set')
     this.loss = options.loss
     assert(this.loss === null || this.voters.majority > 1 || options.dynamic !== undefined, 'other voters have the lost records')
+    this.committedBeforeStart = options.committedBeforeStart ?? 0
     this.log = new LogShape(options.log)
     this.writes = new Writes(options.log.endOffset)
     // If the log's epoch is above the stored one, that epoch's leader wrote the log, and this node did not vote in it.
@@ -100,6 +105,15 @@ export class RaftCore {
 
   get knownVoters(): VoterSet | null {
     return this.voters.voters.length > 0 ? this.voters : null
+  }
+
+  get otherVoterIds(): readonly NodeId[] {
+    return this.voters.others(this.local.id).map(({ id }) => id)
+  }
+
+  get durableEnd(): OffsetAndEpoch {
+    const offset = this.writes.persistedOffset
+    return { offset, epoch: this.log.epochBefore(offset) }
   }
 
   get isVoter(): boolean {

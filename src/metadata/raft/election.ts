@@ -143,6 +143,7 @@ function afterVote(core: RaftCore, now: Millis, role: Prospective | Candidate): 
  * lets them go first, for a time that doubles with each such term. The time is limited, because it may have the only complete log.
  */
 function onPreVoteWon(core: RaftCore, now: Millis): void {
+  if (core.survey !== null) return onElectionLost(core, now)
   if (core.unreachedTerms === 0) return becomeCandidate(core, now)
   core.deferredSince ??= now
   const deferralMs = Math.min(2 ** core.unreachedTerms, deferralTimeoutsMax) * core.timeouts.electionTimeoutMs(core.voters)
@@ -170,13 +171,33 @@ function retryElectionAt(core: RaftCore, now: Millis, prospective: Prospective, 
 // --- handling requests ---
 
 export function onVoteRequest(core: RaftCore, now: Millis, ticket: Ticket, request: VoteRequest): void {
+  const isSupported = surveyCandidate(core, now, request)
   const error = voterError(core, request.epoch, request.voter)
   if (error !== null) return core.reply(ticket, { kind: 'vote', ...core.replyHeader(error), granted: false })
   learn(core, now, request.epoch, NO_NODE)
-  const granted = mayGrant(core, request) && (request.preVote ? wouldVote(core, now, request) : mayVote(core, request))
+  const granted = isSupported && mayGrant(core, request) && (request.preVote ? wouldVote(core, now, request) : mayVote(core, request))
   if (granted && !request.preVote) vote(core, now, request.candidate)
   core.reply(ticket, { kind: 'vote', ...core.replyHeader('NONE'), granted })
   if (!granted) maybeElectSooner(core, now, request)
+}
+
+/** Records the candidate's log end in the survey, if there is one. Returns false if the survey rules out a vote for that log. */
+function surveyCandidate(core: RaftCore, now: Millis, { candidate, lastEpoch, lastOffset }: VoteRequest): boolean {
+  const { survey } = core
+  if (survey === null) return true
+  const logEnd = { epoch: lastEpoch, offset: lastOffset }
+  // A voter that has just started needs this node's report too, and must not wait for the election backoff.
+  if (core.voters.hasId(candidate.id) && survey.onReport(candidate.id, logEnd) && core.canBeCandidate) {
+    core.lostElections = 0
+    electSooner(core, now)
+  }
+  return survey.supports(now, core.otherVoterIds, logEnd)
+}
+
+export function maybeEndSurvey(core: RaftCore, now: Millis): void {
+  if (core.survey?.isComplete(now, core.otherVoterIds, core.durableEnd) !== true) return
+  core.survey = null
+  core.emit({ kind: 'surveyed' })
 }
 
 function voterError(core: RaftCore, epoch: Epoch, recipient: ReplicaKey): ReplyHeader['error'] | null {
@@ -240,7 +261,10 @@ function vote(core: RaftCore, now: Millis, candidate: ReplicaKey): void {
  * sooner.
  */
 function maybeElectSooner(core: RaftCore, now: Millis, request: VoteRequest): void {
-  if (!core.canBeCandidate || isUpToDate(core, request)) return
+  if (core.canBeCandidate && !isUpToDate(core, request)) electSooner(core, now)
+}
+
+function electSooner(core: RaftCore, now: Millis): void {
   const { role } = core
   const soon = now + core.between(0, core.timing.firstElectionMs)
   if (role.kind === 'prospective') retryElectionAt(core, now, role, soon)
@@ -288,7 +312,7 @@ function onLeaderResigned(core: RaftCore, now: Millis, preferred: readonly Repli
   const place = preferred.findIndex((candidate) => candidate.id === core.local.id)
   const rank = place < 0 ? preferred.length : place
   onLeaderEnded(core, now + rank * core.timing.refusedPauseMaxMs + core.between(0, core.timing.refusedPauseMinMs), now)
-  if (place === 0 && core.canBeCandidate) becomeCandidate(core, now)
+  if (place === 0 && core.canBeCandidate && core.survey === null) becomeCandidate(core, now)
 }
 
 // --- leader liveness ---

@@ -11,6 +11,15 @@ import { bootstrapServerId, type ReplicaKey } from './voters.ts'
 
 /** The follower: one fetch at a time from the end of its durable log, truncation, and snapshot transfer. */
 
+/** The leader lacks committed records. Raft rules that out, unless a majority of the voters have lost their disks. */
+export class DivergedLogError extends Error {
+  override readonly name = 'DivergedLogError'
+
+  constructor(leaderId: NodeId, offset: Offset) {
+    super(`The metadata log of leader ${leaderId} lacks records that this node holds below offset ${offset}`)
+  }
+}
+
 export function onFollowerTimer(core: RaftCore, now: Millis, role: Follower): void {
   if (core.probesForLeader && now >= observerGivesUpAt(core, role)) {
     core.silentLeader = { id: role.leaderId, epoch: core.epoch, probeCall: null }
@@ -93,6 +102,7 @@ export function onFetchResponse(core: RaftCore, now: Millis, call: Call, respons
   core.advanceHighWatermark(Math.min(response.highWatermark, core.log.endOffset))
   maybeRestore(core, now, role, response.highWatermark)
   role.isCaughtUp = core.loss === null && response.highWatermark > 0 && response.highWatermark <= core.log.endOffset
+  if (role.isCaughtUp) core.survey?.onCaughtUp(response.highWatermark)
   maybeRequestVoterChange(core, now, role, response.highWatermark)
   maybeFetch(core, now, role)
 }
@@ -208,10 +218,8 @@ function append(core: RaftCore, call: Call, batches: readonly BatchSpan[], voter
 function truncate(core: RaftCore, now: Millis, role: Follower, response: FetchResponse): void {
   assert(response.diverging !== null, 'the logs diverge')
   const to = core.log.truncationPoint(response.diverging)
-  assert(
-    to >= core.highWatermark,
-    `the leader's log contains all committed records: it diverges at ${to}, and the high watermark is ${core.highWatermark}`,
-  )
+  const committed = Math.max(core.highWatermark, core.committedBeforeStart)
+  if (to < committed) throw new DivergedLogError(role.leaderId, committed)
   if (to >= core.log.endOffset) {
     role.fetchAt = now + core.timing.retryBackoffMs
     return
@@ -225,6 +233,7 @@ function truncate(core: RaftCore, now: Millis, role: Follower, response: FetchRe
 function beginDownload(core: RaftCore, now: Millis, role: Follower, response: FetchResponse): void {
   const id = response.snapshotId
   assert(id !== null, 'the leader names a snapshot')
+  if (id.offset < core.committedBeforeStart) throw new DivergedLogError(role.leaderId, core.committedBeforeStart)
   // A snapshot below the local high watermark would retract delivered records.
   if (id.offset <= core.highWatermark && core.log.endOffset > 0) role.fetchAt = now + core.timing.retryBackoffMs
   else role.download = { id, position: 0, voters: null }

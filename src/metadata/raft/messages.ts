@@ -60,6 +60,10 @@ export interface FetchRequest {
   /** The replica's high watermark (KIP-1166); Infinity in versions without this field. */
   readonly highWatermark: Offset
   readonly maxWaitMs: Millis
+  /** The checksum of the replica's batch at offset 0, if known. The driver sets and compares it. */
+  readonly firstBatchCrc?: number | undefined
+  /** The recipient has another batch at offset 0, so equal offsets and epochs do not mean equal records. */
+  readonly hasOtherFirstBatch?: boolean
 }
 
 export interface FetchSnapshotRequest {
@@ -311,6 +315,8 @@ export type RaftEffect =
   | { readonly kind: 'resigned'; readonly epoch: Epoch }
   /** The log contains all committed records again, so the `LogLoss` can be cleared. */
   | { readonly kind: 'restored' }
+  /** The `VoterSurvey` has ended, and need not be repeated after a restart. */
+  | { readonly kind: 'surveyed' }
   | { readonly kind: 'shutdownComplete' }
 
 /** One replica's state for DescribeQuorum. Times are on the machine's clock; -1 when unknown. */

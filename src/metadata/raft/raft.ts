@@ -5,6 +5,7 @@ import { RaftCore } from './core.ts'
 import {
   becomeProspective,
   learn,
+  maybeEndSurvey,
   onBeginQuorumEpoch,
   onElectionTimer,
   onEndQuorumEpoch,
@@ -48,6 +49,7 @@ import type { CallId, RaftEffect, RaftInput, RaftRequest, RaftResponse, ReplicaS
 import { type Call, earliest, type RaftOptions, type Role } from './roles.ts'
 import { onVoterChange, onVoterProbed } from './voter-changes.ts'
 import { onVoterChangeResponse } from './voter-requests.ts'
+import { type AwaitedVoters, VoterSurvey } from './voter-survey.ts'
 import type { VoterSet } from './voters.ts'
 
 /**
@@ -66,7 +68,7 @@ import type { VoterSet } from './voters.ts'
  * An observer is either Unattached, where it probes the voters for the leader, or Follower. A voter that lost acknowledged records
  * (`LogLoss`) acts as an observer until it has all committed records again. In a static quorum of two it still votes, because the other
  * voter has all committed records. A controller changes between observer and voter as a Follower, when its log gains or loses a
- * VotersRecord.
+ * VotersRecord. A newly formatted voter restricts its votes until its `VoterSurvey` ends.
  *
  * Invariants (RAFT-1…18 in the simulation):
  * 1. The epoch and the vote never go back, even across restarts. No message carries an epoch or vote that has not been persisted.
@@ -83,11 +85,13 @@ import type { VoterSet } from './voters.ts'
  */
 export class Raft implements Machine<RaftInput, RaftEffect> {
   private readonly core: RaftCore
+  private readonly surveyWaitMs: Millis | null
   private started = false
   private finished = false
 
   constructor(options: RaftOptions) {
     this.core = new RaftCore(options)
+    this.surveyWaitMs = options.surveyWaitMs ?? null
   }
 
   step(now: Millis, input: RaftInput): readonly RaftEffect[] {
@@ -166,6 +170,13 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
     return this.core.history.recordBefore(endOffset)?.voters ?? null
   }
 
+  /** Null unless this voter is newly formatted and knows no live leader. */
+  awaitedVoters(now: Millis): AwaitedVoters | null {
+    const { core } = this
+    const hasLeader = core.role.kind === 'follower' && core.lostElections === 0
+    return core.survey === null || hasLeader ? null : core.survey.awaited(now, core.otherVoterIds, core.durableEnd)
+  }
+
   outline(): LogOutline {
     return this.core.log.outline()
   }
@@ -200,6 +211,7 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
 
   private finishStep(now: Millis): readonly RaftEffect[] {
     const { core } = this
+    maybeEndSurvey(core, now)
     if (core.role.kind === 'leader') advanceMembership(core, now, core.role)
     else if (core.role.kind === 'follower') updateElectionTimer(core, core.role)
     if (core.stopping && !this.finished && core.role.kind !== 'resigned' && core.role.kind !== 'leader') finishShutdown(core)
@@ -251,6 +263,7 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
   private onStart(now: Millis): void {
     this.started = true
     const { core } = this
+    if (this.surveyWaitMs !== null) core.survey = new VoterSurvey(now + this.surveyWaitMs)
     core.becomeUnattached(now + (core.isOnlyVoter ? 0 : core.between(0, core.timing.firstElectionMs)), now)
     if (core.isOnlyVoter && core.canBeCandidate) becomeProspective(core, now)
   }

@@ -81,6 +81,10 @@ export interface RaftOptions {
   readonly log: LogOutline
   /** Set if the log lacks records that this voter acknowledged. */
   readonly loss: LogLoss | null
+  /** Set on a newly formatted voter: how long its `VoterSurvey` waits for silent voters. */
+  readonly surveyWaitMs?: Millis | null
+  /** The records below this offset were known to be committed before the restart. */
+  readonly committedBeforeStart?: Offset
   /** Seeded; draws whole numbers 0 <= n < limit. */
   readonly random: { below(limit: number): number }
 }

@@ -68,6 +68,7 @@ export const quorumFamilies = {
   highWatermark: raft('high_watermark', 'High watermark of the metadata log.'),
   logEndOffset: raft('log_end_offset', 'End offset of the metadata log on this controller.'),
   voters: raft('number_of_voters', 'Voters of the quorum. Absent with ZooKeeper.'),
+  awaitsVoters: gauge('odradek_quorum_awaits_voters', '1 while this controller is newly formatted and waits for other voters.'),
   commitLatencyAvg: raft('commit_latency_avg', 'Average milliseconds to commit a batch, in the last 30 to 60 s; NaN without a commit.'),
   commitLatencyMax: raft('commit_latency_max', 'Maximum milliseconds to commit a batch, in the last 30 to 60 s; NaN without a commit.'),
   electionLatencyAvg: raft(

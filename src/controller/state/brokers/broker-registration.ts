@@ -9,6 +9,7 @@ import { isOdradekBroker } from '../../../metadata/session-times.ts'
 import { METADATA_VERSION } from '../../../metadata/supported-features.ts'
 import type { ErrorName } from '../../../protocol/errors.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { storedTopicsField } from '../../../protocol/metadata-loss-fields.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
 import type { PartitionKey } from '../partitions/partition-index.ts'
 import { type ControllerState, isDurable, type RecordBatch } from '../state.ts'
@@ -96,12 +97,22 @@ function keptAllData(existing: BrokerImage, request: Request, context: RequestCo
   return context.version >= 3 && existing.epoch === request.previousBrokerEpoch
 }
 
+/** Whether the broker's disks show that this metadata is stale, or that the cluster was re-created. The broker would remove its logs. */
+function isFromLostMetadata({ image, nextOffset }: ControllerState, request: Request, existing: BrokerImage | undefined): boolean {
+  const { topicIds = [], acceptsLoss = false } = storedTopicsField.read(request) ?? {}
+  const recoveryOffset = recoveryOffsetOf(image)
+  // After `quorum recover`, the loss is known.
+  if (acceptsLoss || (recoveryOffset !== null && request.previousBrokerEpoch < recoveryOffset)) return false
+  // The broker got this epoch from a longer log. Comparing with the existing registration keeps the check valid after this log grows.
+  if (request.previousBrokerEpoch > (existing?.epoch ?? nextOffset - 1)) return true
+  // The topics of a known broker may all have been deleted while it was down. Old metadata versions store no directories.
+  const isKnown = existing !== undefined && (existing.logDirs.length === 0 || existing.logDirs.some((it) => request.logDirs.includes(it)))
+  return !isKnown && topicIds.length > 0 && topicIds.every((id) => image.topics.byId(id) === undefined)
+}
+
 function refusal(state: ControllerState, now: Millis, request: Request, existing: BrokerImage | undefined): ErrorName | null {
   if (request.clusterId !== state.settings.clusterId) return 'INCONSISTENT_CLUSTER_ID'
-  // The broker got this epoch from a longer metadata log, so this log is stale or the cluster was re-created. Comparing with the existing
-  // registration keeps the check valid after this log grows. After `quorum recover`, the lost records explain such an epoch.
-  const isFromLostRecords = request.previousBrokerEpoch < (recoveryOffsetOf(state.image) ?? 0)
-  if (request.previousBrokerEpoch > (existing?.epoch ?? state.nextOffset - 1) && !isFromLostRecords) return 'INCONSISTENT_CLUSTER_ID'
+  if (isFromLostMetadata(state, request, existing)) return 'INCONSISTENT_CLUSTER_ID'
   if (request.brokerId < 0) return 'INVALID_REGISTRATION'
   const isOther = existing !== undefined && existing.incarnationId !== request.incarnationId
   if (isOther && state.sessions.isAlive(now, existing.id, existing.epoch)) return 'DUPLICATE_BROKER_REGISTRATION'

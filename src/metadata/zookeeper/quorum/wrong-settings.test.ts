@@ -20,11 +20,10 @@ async function served(nodes: number, seed: number): Promise<ClusterWorld> {
 
 /** Points a stopped node at an empty chroot for its next start. */
 function misdirect(world: ClusterWorld, id: NodeId): void {
-  const node = world.node(id)
-  const { zookeeper } = node.config
+  const { zookeeper } = world.node(id).config
   assert.ok(zookeeper !== null)
   const connect = zookeeper.connect.replace(/[^/]*$/, 'other')
-  world.nodes.set(id, { ...node, config: { ...node.config, zookeeper: { ...zookeeper, connect } } })
+  world.reconfigure(id, { zookeeper: { ...zookeeper, connect } })
 }
 
 const directoriesOf = (world: ClusterWorld, id: NodeId) => world.node(id).disk.list(`/data/${id}`)
@@ -41,7 +40,7 @@ test('a node with partition logs does not create a new cluster in an empty chroo
   assert.equal(logged.length, 1, world.describe())
 })
 
-test('a broker that joins a re-created cluster keeps its old logs as stray directories', async () => {
+test('a broker joins a re-created cluster only without the check, and then keeps its old logs as stray directories', async () => {
   const world = await served(2, 2)
   for (const id of [1, 2]) world.kill(id)
   world.replaceLogDisks(2)
@@ -50,6 +49,12 @@ test('a broker that joins a re-created cluster keeps its old logs as stray direc
   await world.until(() => world.node(2).incarnation?.started === true, 20_000)
   // Advance the log, so that the broker's new epoch is higher than its previous one.
   await createTopic(world, 'later', 1, {}, 100)
+  const refused = world.start(1)
+  await world.until(() => refused.failure !== null, 20_000)
+  assert.match(refused.failure ?? '', /INCONSISTENT_CLUSTER_ID/)
+  assert.deepEqual(textsOf(world.recordsOf(1, 'orders', 0)), values)
+  world.kill(1)
+  world.reconfigure(1, { metadataLossCheckEnable: false })
   world.start(1)
   await world.untilAllServe()
   await world.clock.advance(20_000)

@@ -120,8 +120,8 @@ export const silentMutants = [
     edits: [
       {
         file: 'metadata/raft/election.ts',
-        find: 'const granted = mayGrant(core, request) && (request.preVote ? wouldVote(core, now, request) : mayVote(core, request))',
-        replace: 'const granted = request.preVote ? wouldVote(core, now, request) : mayVote(core, request)',
+        find: 'isSupported && mayGrant(core, request) &&',
+        replace: 'isSupported &&',
       },
     ],
     detectors: [{ simulation: 'quorum', seeds: 1000 }],

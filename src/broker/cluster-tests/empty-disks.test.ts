@@ -1,0 +1,148 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { NodeId } from '../../base/units.ts'
+import type { FormatKind } from '../../metadata/quorum/formatted-marker.ts'
+import { apis } from '../../protocol/apis.ts'
+import { createTopic, requestMs, textsOf } from '../../sim/cluster-requests.ts'
+import { ClusterWorld } from '../../sim/cluster-world.ts'
+
+const newWorld = (nodes: number, controllers = nodes) =>
+  new ClusterWorld(nodes, 1, {}, { quorum: 'kraft', survivesCrashes: true, controllers })
+
+async function withRecord(nodes = 3, controllers = nodes): Promise<ClusterWorld> {
+  const world = newWorld(nodes, controllers)
+  await world.startAll()
+  await createTopic(world, 't', nodes)
+  const client = world.client()
+  await world.run(client.produce({ topic: 't', partition: 0 }, [{ value: Buffer.from('a') }], { timeoutMs: requestMs }))
+  client.close()
+  return world
+}
+
+function restartEmpty(world: ClusterWorld, ids: readonly NodeId[], kind: FormatKind = 'automatic'): void {
+  for (const id of ids) world.kill(id)
+  for (const id of ids) {
+    world.replaceAllDisks(id, kind)
+    world.start(id)
+  }
+}
+
+function restartUnchecked(world: ClusterWorld, id: NodeId): void {
+  world.kill(id)
+  world.reconfigure(id, { metadataLossCheckEnable: false })
+  world.start(id)
+}
+
+const hasRecord = (world: ClusterWorld, id: NodeId) => textsOf(world.recordsOf(id, 't', 0)).join() === 'a'
+const untilServing = (world: ClusterWorld, ids: readonly NodeId[]) =>
+  world.until(() => ids.every((id) => world.node(id).incarnation?.started), 20_000)
+
+async function untilReplicated(world: ClusterWorld): Promise<void> {
+  await world.untilAllServe()
+  // A survivor that registers before the empty brokers leaves the ISR. The election does nothing if the partition has a leader.
+  const peer = world.peer(1)
+  await world.run(peer.request(apis.electLeaders, 2, { electionType: 1, topicPartitions: null }, { timeoutMs: requestMs }))
+  peer.close()
+  await world.until(() => [...world.nodes.keys()].every((id) => hasRecord(world, id)), 20_000)
+}
+
+async function failureOf(world: ClusterWorld, id: NodeId): Promise<string> {
+  const { incarnation } = world.node(id)
+  await world.until(() => incarnation?.failure !== null, 20_000)
+  world.kill(id)
+  return incarnation?.failure ?? ''
+}
+
+test('a new cluster starts as soon as its last voter does, and then needs only a majority', async () => {
+  const world = newWorld(3)
+  restartEmpty(world, [1, 2])
+  await world.clock.advance(5_000)
+  assert.equal(world.activeController(), null)
+  restartEmpty(world, [3])
+  await world.until(() => world.activeController() !== null, 400)
+  await world.untilAllServe()
+  for (const id of [1, 2, 3]) world.kill(id, true)
+  for (const id of [1, 2]) world.start(id)
+  await untilServing(world, [1, 2])
+})
+
+test('the operator can start a new cluster without one voter', async () => {
+  const world = newWorld(3)
+  restartEmpty(world, [1, 2])
+  await world.clock.advance(1_000)
+  for (const id of [1, 2]) restartUnchecked(world, id)
+  await untilServing(world, [1, 2])
+})
+
+test('two empty voters wait for the third, also after a restart, and then copy its data', async () => {
+  const world = await withRecord()
+  world.kill(3)
+  restartEmpty(world, [1, 2])
+  await world.clock.advance(2_000)
+  for (const id of [1, 2]) world.kill(id, true)
+  for (const id of [1, 2]) world.start(id)
+  await world.clock.advance(17_000)
+  assert.equal(world.activeController(), null)
+  assert.equal(world.node(1).incarnation?.controller.status()?.quorum.awaitsVoters, true)
+  assert.equal(world.lines.filter((it) => /quorum-awaits-voters.*waits for voter 3,.*check\.enable=false/.test(it)).length, 2)
+  world.start(3)
+  await untilReplicated(world)
+})
+
+test('a running survivor is never outvoted, and one empty voter rejoins', async () => {
+  const world = await withRecord()
+  for (const emptied of [[1, 2], [1, 2], [2, 3], [1]]) {
+    restartEmpty(world, emptied, 'manual')
+    await untilReplicated(world)
+    await world.clock.advance(1_000)
+  }
+})
+
+test('an empty voter does not elect a stale voter while the complete one is down', async () => {
+  const world = await withRecord()
+  await world.stop(1)
+  await world.clock.advance(2_000)
+  await createTopic(world, 'later', 2)
+  world.kill(3)
+  restartEmpty(world, [2])
+  world.start(1)
+  await world.clock.advance(4_000)
+  assert.equal(world.activeController(), null)
+  world.start(3)
+  await world.untilAllServe()
+  assert.notEqual(world.partition('later', 0), undefined)
+})
+
+test('a survivor keeps its logs when manually formatted voters have started a shorter or a longer history', async () => {
+  const world = await withRecord()
+  world.kill(3)
+  const metadata = world.bytesOf(3, '__cluster_metadata', 0)
+  restartEmpty(world, [1, 2], 'manual')
+  await untilServing(world, [1, 2])
+  for (const topic of ['t', 'u']) {
+    world.start(3)
+    assert.match(await failureOf(world, 3), /lacks records that this node holds.*odradek quorum recover/)
+    assert.deepEqual(world.bytesOf(3, '__cluster_metadata', 0), metadata)
+    assert.ok(hasRecord(world, 3))
+    await createTopic(world, topic, 2, {}, 30)
+  }
+  restartEmpty(world, [1, 2])
+  world.start(3)
+  await untilReplicated(world)
+})
+
+test('a broker keeps its logs when every controller is wiped, until the operator accepts the loss', async () => {
+  const world = await withRecord(2, 1)
+  restartEmpty(world, [1])
+  assert.match(await failureOf(world, 2), /lacks records that this node holds/)
+  await untilServing(world, [1])
+  await createTopic(world, 'later', 1, {}, 30)
+  for (let starts = 0; starts < 2; starts++) {
+    world.start(2)
+    assert.match(await failureOf(world, 2), /INCONSISTENT_CLUSTER_ID.*check\.enable=false/)
+    assert.ok(hasRecord(world, 2))
+  }
+  restartUnchecked(world, 2)
+  await world.untilAllServe()
+  assert.match(world.node(2).disk.list('/data/2').join(), /t-0\.\w+-stray/)
+})

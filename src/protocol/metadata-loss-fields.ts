@@ -1,0 +1,10 @@
+import { PrivateField } from './private-field.ts'
+import { array, bool, uint32 } from './schema.ts'
+
+/** The fields that distinguish two clusters with the same cluster id (decision 0077). */
+
+/** In a BrokerRegistration request: topics in the broker's log directories, and whether its operator accepts metadata that lacks them. */
+export const storedTopicsField = new PrivateField('StoredTopics', 20_400, { topicIds: array('0+', 'uuid'), acceptsLoss: bool('0+') })
+
+/** In a Fetch request for the metadata log: the checksum of the replica's batch at offset 0, which covers the time of the first election. */
+export const firstBatchField = new PrivateField('FirstBatch', 20_401, { crc: uint32('0+') })
