@@ -3,7 +3,7 @@ import type { ClusterOverview } from '../../src/admin/http/api/cluster.ts'
 import { useCluster, verdictOf } from '../lib/cluster.ts'
 import { useConnected } from '../lib/events.ts'
 import { count, plural } from '../lib/format.ts'
-import { Loaded, Page, Stat, Stats, Text, ToneIcon } from '../ui/index.ts'
+import { Loaded, Notice, Page, Stat, Stats, Text, ToneIcon } from '../ui/index.ts'
 import { DevControls } from './dev-controls.tsx'
 import { Brokers, Controllers, PartitionsAtRisk } from './overview/tables.tsx'
 import { Placement } from './overview/placement.tsx'
@@ -81,6 +81,11 @@ export function Overview() {
         {(cluster) => (
           <>
             <Health cluster={cluster} />
+            {cluster.warnings.length > 0 && (
+              <Notice tone="warn">
+                <Problems problems={cluster.warnings} />
+              </Notice>
+            )}
             <Placement cluster={cluster} />
             <Counts cluster={cluster} />
             <div class="overview-columns">

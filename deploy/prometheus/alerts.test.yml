@@ -429,3 +429,93 @@ tests:
             exp_annotations:
               summary: n1 cannot be scraped
               runbook: docs/operations/alerts.md#kafkabrokerdown
+
+  - name: KafkaBrokerIsolated waits for a minute
+    interval: 1m
+    input_series:
+      - series: 'odradek_broker_isolated{job="odradek",instance="n1"}'
+        values: 0x5 1x15
+    alert_rule_test:
+      - { eval_time: 6m, alertname: KafkaBrokerIsolated, exp_alerts: [] }
+      - eval_time: 8m
+        alertname: KafkaBrokerIsolated
+        exp_alerts:
+          - exp_labels: { severity: critical, job: odradek, instance: n1 }
+            exp_annotations:
+              summary: n1 is cut off from the cluster and refuses clients
+              runbook: docs/operations/alerts.md#kafkabrokerisolated
+
+  - name: KafkaBrokerLinkBroken ignores a short failure
+    interval: 1m
+    input_series:
+      - series: 'odradek_unreachable_brokers{job="odradek",instance="n1"}'
+        values: 0 2 0x3 2x15
+    alert_rule_test:
+      - { eval_time: 2m, alertname: KafkaBrokerLinkBroken, exp_alerts: [] }
+      - eval_time: 9m
+        alertname: KafkaBrokerLinkBroken
+        exp_alerts:
+          - exp_labels: { severity: warning, job: odradek, instance: n1 }
+            exp_annotations:
+              summary: n1 cannot reach 2 other brokers
+              runbook: docs/operations/alerts.md#kafkabrokerlinkbroken
+
+  - name: KafkaBrokerExcluded ignores earlier exclusions
+    interval: 1m
+    input_series:
+      - series: 'odradek_controller_broker_exclusions_total{job="odradek",instance="n1"}'
+        values: 3x5 4x15
+    alert_rule_test:
+      - { eval_time: 5m, alertname: KafkaBrokerExcluded, exp_alerts: [] }
+      - eval_time: 8m
+        alertname: KafkaBrokerExcluded
+        exp_alerts:
+          - exp_labels: { severity: warning, job: odradek }
+            exp_annotations:
+              summary: A broker has stalled repeatedly and was excluded from ISRs and leadership
+              runbook: docs/operations/alerts.md#kafkabrokerexcluded
+
+  - name: KafkaLongMaintenance waits for 12 hours
+    interval: 1m
+    input_series:
+      - series: 'odradek_controller_brokers_in_maintenance{job="odradek",instance="n1"}'
+        values: 2x730
+    alert_rule_test:
+      - { eval_time: 11h, alertname: KafkaLongMaintenance, exp_alerts: [] }
+      - eval_time: 12h
+        alertname: KafkaLongMaintenance
+        exp_alerts:
+          - exp_labels: { severity: info, job: odradek }
+            exp_annotations:
+              summary: 2 brokers are still in maintenance
+              runbook: docs/operations/alerts.md#kafkalongmaintenance
+
+  - name: KafkaCertificateExpiring names the certificate
+    interval: 1m
+    input_series:
+      - series: 'odradek_tls_certificate_expiring{job="odradek",instance="n1",owner="listener SSL",store="key",subject="CN=a"}'
+        values: 0x5 1x15
+    alert_rule_test:
+      - { eval_time: 8m, alertname: KafkaCertificateExpiring, exp_alerts: [] }
+      - eval_time: 12m
+        alertname: KafkaCertificateExpiring
+        exp_alerts:
+          - exp_labels: { severity: warning, job: odradek, instance: n1, owner: listener SSL, store: key, subject: CN=a }
+            exp_annotations:
+              summary: The certificate of CN=a for listener SSL on n1 needs renewal
+              runbook: docs/operations/alerts.md#kafkacertificateexpiring
+
+  - name: KafkaCertificateExpired fires at the expiry
+    interval: 1m
+    input_series:
+      - series: 'odradek_tls_certificate_expiry_timestamp_seconds{job="odradek",instance="n1",owner="listener SSL",store="key",subject="CN=a"}'
+        values: 400x20
+    alert_rule_test:
+      - { eval_time: 6m, alertname: KafkaCertificateExpired, exp_alerts: [] }
+      - eval_time: 7m
+        alertname: KafkaCertificateExpired
+        exp_alerts:
+          - exp_labels: { severity: critical, job: odradek, instance: n1, owner: listener SSL, store: key, subject: CN=a }
+            exp_annotations:
+              summary: The certificate of CN=a for listener SSL on n1 has expired
+              runbook: docs/operations/alerts.md#kafkacertificateexpired

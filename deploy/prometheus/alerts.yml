@@ -203,3 +203,46 @@ groups:
         annotations:
           summary: '{{ $value }} streams groups wait for their topics and process nothing'
           runbook: docs/operations/alerts.md#kafkastreamsgroupnotready
+
+  - name: kafka-nodes
+    rules:
+      - alert: KafkaBrokerIsolated
+        expr: odradek_broker_isolated == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} is cut off from the cluster and refuses clients'
+          runbook: docs/operations/alerts.md#kafkabrokerisolated
+      - alert: KafkaBrokerLinkBroken
+        expr: odradek_unreachable_brokers > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} cannot reach {{ $value }} other brokers'
+          runbook: docs/operations/alerts.md#kafkabrokerlinkbroken
+      - alert: KafkaBrokerExcluded
+        expr: sum by (job, namespace, kafka_cluster) (increase(odradek_controller_broker_exclusions_total[10m])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: 'A broker has stalled repeatedly and was excluded from ISRs and leadership'
+          runbook: docs/operations/alerts.md#kafkabrokerexcluded
+      - alert: KafkaLongMaintenance
+        expr: max by (job, namespace, kafka_cluster) (odradek_controller_brokers_in_maintenance) > 0
+        for: 12h
+        labels: { severity: info }
+        annotations:
+          summary: '{{ $value }} brokers are still in maintenance'
+          runbook: docs/operations/alerts.md#kafkalongmaintenance
+      - alert: KafkaCertificateExpiring
+        expr: odradek_tls_certificate_expiring == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The certificate of {{ $labels.subject }} for {{ $labels.owner }} on {{ $labels.instance }} needs renewal'
+          runbook: docs/operations/alerts.md#kafkacertificateexpiring
+      - alert: KafkaCertificateExpired
+        expr: odradek_tls_certificate_expiry_timestamp_seconds{store="key"} < time()
+        labels: { severity: critical }
+        annotations:
+          summary: 'The certificate of {{ $labels.subject }} for {{ $labels.owner }} on {{ $labels.instance }} has expired'
+          runbook: docs/operations/alerts.md#kafkacertificateexpired

@@ -2,6 +2,7 @@ import { grouped } from '../base/grouped.ts'
 import { type NodeId, partitionName, type TopicPartition } from '../base/units.ts'
 import { apis } from '../protocol/apis.ts'
 import { ErrorCode } from '../protocol/errors.ts'
+import { type HealthReport, healthReportField, healthRequestField } from '../protocol/health-fields.ts'
 import { type UnreachableBroker, unreachableBrokersOf } from '../protocol/unreachable-brokers.ts'
 import type { AdminClient, RetryOptions } from '../network/client/admin-client.ts'
 import { check, hasCode } from '../network/client/admin-error.ts'
@@ -12,6 +13,7 @@ export interface BrokerLogs {
   readonly failure: string | null
   readonly directories: readonly LogDirectoryState[]
   readonly cannotReach: readonly UnreachableBroker[]
+  readonly report?: HealthReport | undefined
   /** Bytes by partition name. */
   readonly sizes: ReadonlyMap<string, number>
 }
@@ -25,7 +27,9 @@ export async function describeLogs(
 ): Promise<BrokerLogs> {
   const topics = partitions && partitionsByTopic(partitions)
   try {
-    const response = await client.toBroker(broker, apis.describeLogDirs, { topics }, options)
+    // Version 1 has no tagged fields.
+    const body = (version: number) => ({ topics, ...(version >= 2 ? healthRequestField.write({}) : {}) })
+    const response = await client.toBroker(broker, apis.describeLogDirs, body, options)
     const { errorCode, results } = response
     check(errorCode, `describe the log directories of broker ${broker}`)
     const sizes = new Map<string, number>()
@@ -33,7 +37,13 @@ export async function describeLogs(
       for (const it of replicas) if (!it.isFutureKey) sizes.set(partitionName(name, it.partitionIndex), it.partitionSize)
     }
     const directories = results.map((it) => ({ path: it.logDir, isOffline: it.errorCode !== ErrorCode.NONE, isCordoned: it.isCordoned }))
-    return { failure: null, directories, cannotReach: unreachableBrokersOf(response), sizes }
+    return {
+      failure: null,
+      directories,
+      cannotReach: unreachableBrokersOf(response),
+      report: healthReportField.read(response) ?? undefined,
+      sizes,
+    }
   } catch (error) {
     if (!hasCode(error, 'UNREACHABLE', 'REQUEST_TIMED_OUT', 'BROKER_NOT_AVAILABLE')) throw error
     const failure = error.code === 'REQUEST_TIMED_OUT' ? 'The request timed out.' : error.message

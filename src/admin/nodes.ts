@@ -11,7 +11,7 @@ import { electPreferredLeaders, nameOf, reassign } from './rebalance/reassignmen
 import { metadataDelayMs } from './rebalance/rebalance.ts'
 import { describeTopics } from './topics.ts'
 
-export interface NodeSummary extends BrokerState {
+export interface NodeSummary extends Omit<BrokerState, 'report'> {
   readonly controller: 'active' | 'voter' | null
   readonly leaders: number
   readonly replicas: number
@@ -27,7 +27,7 @@ export function summarizeNodes(state: HealthState): NodeSummary[] {
     if (quorum.kind !== 'unavailable' && quorum.leader === id) return 'active'
     return quorum.kind === 'kraft' && quorum.voters.some((it) => it.id === id) ? 'voter' : null
   }
-  return state.brokers.map((broker) => {
+  return state.brokers.map(({ report: _report, ...broker }) => {
     const held = state.partitions.filter((it) => it.replicas.includes(broker.id))
     return {
       ...broker,
@@ -43,7 +43,8 @@ export function summarizeNodes(state: HealthState): NodeSummary[] {
 
 /** For each partition that the broker leads, a replica order that prefers the in-sync replica with the fewest leaderships. Pure. */
 export function planLeaderDrain(state: ClusterState, id: NodeId): Move[] {
-  const leaders = new Map(state.brokers.filter((it) => isUp(it) && it.id !== id).map((it) => [it.id, 0]))
+  const successors = state.brokers.filter((it) => isUp(it) && it.id !== id && it.inMaintenance !== true)
+  const leaders = new Map(successors.map((it) => [it.id, 0]))
   const count = (broker: NodeId): void => void (leaders.has(broker) && leaders.set(broker, (leaders.get(broker) ?? 0) + 1))
   for (const { leader } of state.partitions) count(leader)
   return state.partitions.flatMap((it) => {

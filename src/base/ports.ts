@@ -1,7 +1,7 @@
 import type { BorrowedBytes } from './borrowed.ts'
 import type { LogEvent } from './log-events.ts'
 import type { LogLevels } from './log-levels.ts'
-import type { TlsChangeRules, TlsSettings } from './tls-settings.ts'
+import type { CertificateStatus, TlsChangeRules, TlsSettings } from './tls-settings.ts'
 import type { Millis, Timestamp, Uuid } from './units.ts'
 
 /**
@@ -35,6 +35,8 @@ export interface TlsStores {
   update(initial: TlsSettings, next: TlsSettings): void
   /** The settings that new connections use. */
   currentOf(initial: TlsSettings): TlsSettings
+  /** The certificates that this thread has loaded. */
+  certificates(): readonly CertificateStatus[]
 }
 
 /** A `node` connection leads to or comes from another broker, a controller or ZooKeeper. */

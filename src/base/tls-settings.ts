@@ -1,3 +1,5 @@
+import type { Timestamp } from './units.ts'
+
 /** A value with the name of the configuration key that it comes from, for error messages. */
 export interface Setting<T> {
   readonly name: string
@@ -44,6 +46,19 @@ export interface TlsSettings {
   readonly checksHostName: boolean
   /** The CA certificates in the key store are trusted too. */
   readonly trustsOwnIssuers?: boolean
+}
+
+/** A certificate that a node presents, or one of its issuers. */
+export interface CertificateStatus {
+  /** As in `TlsSettings`. */
+  readonly owner: string
+  readonly subject: string
+  /** The certificate is an issuer from the trust store, and not part of the key store. */
+  readonly isTrustAnchor: boolean
+  readonly expiresAt: Timestamp
+  /** The certificate expires soon or has expired. */
+  readonly needsRenewal: boolean
+  readonly isExpired: boolean
 }
 
 /** The restrictions on a dynamic change of TLS settings. */

@@ -1,7 +1,8 @@
-import type { Log } from '../base/ports.ts'
+import type { Log, TlsStores } from '../base/ports.ts'
 import type { Epoch, NodeId } from '../base/units.ts'
 import { hasAuthorizer } from '../config/authorizer-configs.ts'
 import type { ServerConfig } from '../config/server-config.ts'
+import { withHealthReport } from '../network/server/health-report.ts'
 import {
   type ApiReply,
   type ControllerApi,
@@ -40,6 +41,7 @@ export interface ControllerHandlerDeps {
   readonly clusterId: string
   readonly config: ServerConfig
   readonly log: Log
+  readonly tlsStores?: TlsStores | undefined
   image(): ClusterImage
   /** Null while this node is not the active controller. */
   activeEpoch(): Epoch | null
@@ -68,6 +70,7 @@ export function controllerHandlers(deps: ControllerHandlerDeps, node: Authorizin
     describeAcls: describeAclsHandler(deps.image, hasAuthorizer(deps.config)),
     describeUserScramCredentials: describeUserScramCredentialsHandler(deps.image),
     ...delegationTokenHandlers,
+    listPartitionReassignments: listReassignmentsHandler(deps),
     brokerHeartbeat: heartbeatHandler(deps),
     envelope: envelopeHandler(deps, () => table),
     apiVersions: apiVersionsHandler(
@@ -101,6 +104,11 @@ function stateMachineHandler<K extends ControllerApi>(
     }
     return submitCommand(deps, command as unknown as Extract<ControllerCommand, { api: K }>)
   }
+}
+
+function listReassignmentsHandler(deps: ControllerHandlerDeps): Handler<'listPartitionReassignments'> {
+  const list = stateMachineHandler(deps, 'listPartitionReassignments')
+  return async (request, context) => withHealthReport(request, await list(request, context), deps.image(), deps.tlsStores)
 }
 
 function heartbeatHandler(deps: ControllerHandlerDeps): Handler<'brokerHeartbeat'> {

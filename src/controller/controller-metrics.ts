@@ -17,6 +17,7 @@ export function writeControllerMetrics(writer: MetricWriter, status: ControllerS
   writer.add(families.partitions, cluster.partitions)
   writer.add(families.activeBrokers, cluster.activeBrokers)
   writer.add(families.fencedBrokers, cluster.fencedBrokers)
+  writer.add(families.brokersInMaintenance, cluster.brokersInMaintenance)
   writer.add(families.errors, status.errors)
   writer.add(families.appliedOffset, status.appliedOffset - 1)
   writer.add(families.appliedLagMs, status.appliedLagMs)

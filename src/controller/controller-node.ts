@@ -2,6 +2,7 @@ import { asFatal, ContainedErrors, FatalError } from '../base/containment.ts'
 import type { DiskError, Ports, Timer } from '../base/ports.ts'
 import { type Epoch, NEVER, type NodeId, type Offset } from '../base/units.ts'
 import type { ListenerAddress } from '../config/listeners.ts'
+import { brokersInMaintenance } from '../metadata/maintenance.ts'
 import { withDialer } from '../network/client/dialer.ts'
 import { controllerSecurity } from '../config/client-security.ts'
 import { hasAuthorizer } from '../config/authorizer-configs.ts'
@@ -228,8 +229,10 @@ export class ControllerNode {
         imbalancedPartitions: index.imbalanced.size,
         activeBrokers: brokers.length - fencedBrokers,
         fencedBrokers,
+        brokersInMaintenance: brokersInMaintenance(image).length,
       },
       repair: host.isActive ? (this.stateMachine.repair?.status ?? null) : null,
+      certificates: this.ports.tlsStores?.certificates() ?? [],
       counts: stats.counts(),
       unreachableFailovers: quorum.brokerSessions?.takeovers() ?? this.reachability.resignations,
       appliedOffset: host.appliedOffset,
@@ -248,6 +251,7 @@ export class ControllerNode {
         clusterId: this.options.identity.clusterId,
         config: this.options.config,
         log: this.ports.log,
+        tlsStores: this.ports.tlsStores,
         image: () => this.image,
         activeEpoch: () => (this.host.isActive ? this.epoch : null),
         submit: (command, respond) => this.submit(command, respond),

@@ -8,7 +8,7 @@ import type { ConsoleNode } from '../admin/http/api/context.ts'
 import type { ServedNode } from '../admin/http/routes.ts'
 import { Ballast } from '../log/ballast/ballast.ts'
 import { withBallastRetry } from '../log/ballast/ballasted-disk.ts'
-import type { ScrapeOptions } from '../base/metrics/writer.ts'
+import type { MetricWriter, ScrapeOptions } from '../base/metrics/writer.ts'
 import { beforeLoadingPackages } from '../base/lazy-package.ts'
 import { largeFrames } from '../protocol/frame-memory.ts'
 import type { ControllerStatus } from '../metadata/quorum/controller-status.ts'
@@ -18,6 +18,7 @@ import { exitCodes, StartProblem } from './exit-codes.ts'
 import { checkFeatureLevels } from './feature-check.ts'
 import { checkDirectories, type Identities, isLargeCleanStart, lockWorkingDirectories } from './log-directories.ts'
 import { watchLoop } from './loop-watch.ts'
+import { writeCertificateMetrics } from './metrics/certificate-metrics.ts'
 import type { Scraper } from './metrics/scraper.ts'
 import { prefetchPeerNames } from './names/peer-names.ts'
 import { createBroker } from './parts.ts'
@@ -127,7 +128,9 @@ export class NodeRun {
     this.scraper ??= import('./metrics/scraper.ts').then(({ Scraper }) => new Scraper(this.ports.log))
     const scraper = await this.scraper
     const parts = [this.broker, this.watchdog, this.controller].filter((part) => part !== null)
-    return scraper.scrape(parts, options)
+    const collectMetrics = async (writer: MetricWriter): Promise<void> =>
+      writeCertificateMetrics(writer, [...this.ports.tlsStores.certificates(), ...((await this.controllerStatus())?.certificates ?? [])])
+    return scraper.scrape([...parts, { collectMetrics }], options)
   }
 
   /** Stops the broker first, so that it can transfer its leaderships while the controller still runs. Resolves with false on timeout. */

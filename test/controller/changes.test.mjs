@@ -85,6 +85,7 @@ function oursOf(partitionChange, { partition, target, active, minIsr, elrEnabled
   const change = partitionChange(image, isr === undefined ? others : target, {
     chooseLeader: (candidates) => candidates[0],
     isExcluded: () => false,
+    isInMaintenance: () => false,
     metadataVersion: 30,
     isActive: (id) => active.includes(id),
     hasReplica: () => true,

@@ -5,6 +5,9 @@ import { bytes, count, plural } from '../../lib/format.ts'
 import { href, navigate } from '../../lib/router.ts'
 import { Badge, Button, Card, ConfirmDialog, Notice, Table, Text } from '../../ui/index.ts'
 
+type DrainAction = 'drain' | 'hold'
+type RestoreAction = 'restore-leaders' | 'undrain'
+
 interface Props {
   readonly brokers: readonly Broker[]
   readonly canPlan: boolean
@@ -12,20 +15,23 @@ interface Props {
 }
 
 export function Brokers({ brokers, canPlan, onChange }: Props) {
-  const [dialog, setDialog] = useState<{ kind: 'drain' | 'restore'; id: number } | null>(null)
+  const [dialog, setDialog] = useState<{ kind: DrainAction | RestoreAction; id: number } | null>(null)
   const handlers = { onDone: onChange, onClose: () => setDialog(null) }
-  const actions = ({ id, state, leaders, leadersToRestore, replicas }: Broker) => (
+  const actions = ({ id, state, inMaintenance, leaders, leadersToRestore, replicas }: Broker) => (
     <div class="row broker-actions">
-      {leadersToRestore > 0 && (
-        <Button small changes onClick={() => setDialog({ kind: 'restore', id })}>
+      {!inMaintenance && leadersToRestore > 0 && (
+        <Button small changes onClick={() => setDialog({ kind: 'restore-leaders', id })}>
           Restore leaders
         </Button>
       )}
-      {state === 'up' && leaders > 0 && (
+      {!inMaintenance && state === 'up' && leaders > 0 && (
         <Button small changes onClick={() => setDialog({ kind: 'drain', id })}>
           Drain leaders
         </Button>
       )}
+      <Button small changes onClick={() => setDialog({ kind: inMaintenance ? 'undrain' : 'hold', id })}>
+        {inMaintenance ? 'End maintenance' : 'Start maintenance'}
+      </Button>
       {canPlan && replicas > 0 && (
         <Button small onClick={() => navigate(href(['maintenance'], { plan: `drain-${id}` }))}>
           Drain replicas
@@ -41,7 +47,14 @@ export function Brokers({ brokers, canPlan, onChange }: Props) {
         rowKey={(it) => it.id}
         columns={[
           { header: 'Broker', cell: (it) => <strong class="num">{it.id}</strong> },
-          { header: 'State', cell: (it) => <Verdict broker={it} /> },
+          {
+            header: 'State',
+            cell: (it) => (
+              <>
+                {it.inMaintenance && <Badge tone="info">In maintenance</Badge>} <Verdict broker={it} />
+              </>
+            ),
+          },
           { header: 'Rack', wide: true, cell: (it) => (it.rack === null ? <span class="muted">–</span> : <Text value={it.rack} />) },
           { header: 'Controller', wide: true, cell: (it) => it.controller ?? <span class="muted">–</span> },
           { header: 'Leaders', numeric: true, wide: true, cell: (it) => count(it.leaders) },
@@ -51,8 +64,10 @@ export function Brokers({ brokers, canPlan, onChange }: Props) {
           { header: 'Actions', numeric: true, cell: actions },
         ]}
       />
-      {dialog?.kind === 'drain' && <DrainDialog id={dialog.id} {...handlers} />}
-      {dialog?.kind === 'restore' && <RestoreDialog id={dialog.id} {...handlers} />}
+      {(dialog?.kind === 'drain' || dialog?.kind === 'hold') && <DrainDialog action={dialog.kind} id={dialog.id} {...handlers} />}
+      {(dialog?.kind === 'restore-leaders' || dialog?.kind === 'undrain') && (
+        <RestoreDialog action={dialog.kind} id={dialog.id} {...handlers} />
+      )}
     </Card>
   )
 }
@@ -84,17 +99,19 @@ function Reasons({ reasons }: Pick<Broker, 'reasons'>) {
   )
 }
 
-interface DialogProps {
+interface DialogProps<Action> {
+  /** The last segment of the route. */
+  readonly action: Action
   readonly id: number
   readonly onDone: () => void
   readonly onClose: () => void
 }
 
-function DrainDialog({ id, ...handlers }: DialogProps) {
-  const send = (dryRun: boolean) => api<Drained>('POST', `/brokers/${id}/drain`, { query: { dryRun: String(dryRun) } })
+function DrainDialog({ id, action, ...handlers }: DialogProps<DrainAction>) {
+  const send = (dryRun: boolean) => api<Drained>('POST', `/brokers/${id}/${action}`, { query: { dryRun: String(dryRun) } })
   return (
     <ConfirmDialog<Drained>
-      title={`Drain the leaders of broker ${id}`}
+      title={action === 'hold' ? `Put broker ${id} into maintenance` : `Drain the leaders of broker ${id}`}
       confirmLabel="Drain"
       preview={() => send(true)}
       apply={() => send(false)}
@@ -103,9 +120,12 @@ function DrainDialog({ id, ...handlers }: DialogProps) {
           <p>
             The leadership of {plural(leadersMoved, 'partition')} moves to other in-sync replicas. No data is copied.
             {leadersLeft > 0 && ` The broker keeps leading ${plural(leadersLeft, 'partition')} without another candidate.`}
+            {action === 'hold' && ' Until you end the maintenance, leadership stays away and automatic repair leaves its replicas alone.'}
           </p>
           {safeToStop ? (
-            <Notice tone="ok">Broker {id} is safe to stop. Stop it soon: the controller periodically gives leadership back.</Notice>
+            <Notice tone="ok">
+              Broker {id} is safe to stop.{action === 'drain' && ' Stop it soon: the controller periodically gives leadership back.'}
+            </Notice>
           ) : (
             <Notice tone="bad" title={`Broker ${id} is not safe to stop, even after the drain`}>
               <Reasons reasons={reasons} />
@@ -118,11 +138,11 @@ function DrainDialog({ id, ...handlers }: DialogProps) {
   )
 }
 
-function RestoreDialog({ id, ...handlers }: DialogProps) {
-  const send = (dryRun: boolean) => api<Restored>('POST', `/brokers/${id}/restore-leaders`, { query: { dryRun: String(dryRun) } })
+function RestoreDialog({ id, action, ...handlers }: DialogProps<RestoreAction>) {
+  const send = (dryRun: boolean) => api<Restored>('POST', `/brokers/${id}/${action}`, { query: { dryRun: String(dryRun) } })
   return (
     <ConfirmDialog<Restored>
-      title={`Restore the leaders of broker ${id}`}
+      title={action === 'undrain' ? `End the maintenance of broker ${id}` : `Restore the leaders of broker ${id}`}
       confirmLabel="Restore"
       preview={() => send(true)}
       apply={() => send(false)}

@@ -1,5 +1,6 @@
 // The state of a cluster as plain data: the input of the health evaluation and of the planner.
 import type { NodeId, TopicPartition } from '../../base/units.ts'
+import type { HealthReport } from '../../protocol/health-fields.ts'
 import type { UnreachableBroker } from '../../protocol/unreachable-brokers.ts'
 import type { QuorumReplica } from '../quorum.ts'
 import type { BlockedRepair } from '../../protocol/repair-fields.ts'
@@ -21,6 +22,9 @@ export interface BrokerState {
   readonly directories: readonly LogDirectoryState[]
   /** The unfenced brokers that this one cannot reach, if it responded. */
   readonly cannotReach?: readonly UnreachableBroker[]
+  /** Missing if the broker did not respond, or runs Kafka or an older release. */
+  readonly report?: HealthReport | undefined
+  readonly inMaintenance?: boolean
 }
 
 export interface PartitionState extends TopicPartition {
@@ -51,6 +55,8 @@ export interface ClusterState {
 
 export interface HealthState extends ClusterState {
   readonly quorum: QuorumState
+  /** Null if the active controller runs Kafka or an older release; missing if it was not asked. */
+  readonly controllerReport?: HealthReport | null
   readonly blockedRepairs?: readonly BlockedRepair[]
   /** `min.insync.replicas` by topic. */
   readonly minIsr: ReadonlyMap<string, number>
@@ -58,6 +64,10 @@ export interface HealthState extends ClusterState {
 
 export function isUp(broker: BrokerState): boolean {
   return !broker.isFenced && broker.failure === null
+}
+
+export function isInMaintenance({ brokers }: ClusterState, id: NodeId): boolean {
+  return brokers.some((it) => it.id === id && it.inMaintenance === true)
 }
 
 export function isReassigning({ adding, removing }: PartitionState): boolean {

@@ -4,6 +4,7 @@ import { type NodeId, partitionName } from '../../base/units.ts'
 import { abbreviated } from '../abbreviated.ts'
 import { brokersText, capitalized } from '../history/wording.ts'
 import { type BrokerState, type HealthState, isReassigning, isUp, type PartitionState, type VoterState } from './cluster-state.ts'
+import { certificateFindings, maintenanceWarnings } from './report-findings.ts'
 
 export const problemKinds = [
   'quorum-unavailable',
@@ -17,6 +18,9 @@ export const problemKinds = [
   'under-replicated',
   'repair-blocked',
   'quorum-majority',
+  'certificate-expired',
+  'certificate-expiring',
+  'maintenance',
 ] as const
 export type ProblemKind = (typeof problemKinds)[number]
 
@@ -39,6 +43,8 @@ export interface Health {
     Record<'total' | 'offline' | 'underMinIsr' | 'underReplicated' | 'nonPreferredLeader' | 'reassigning', number>
   >
   readonly problems: readonly Problem[]
+  /** Conditions that need attention, but leave the cluster healthy. */
+  readonly warnings: readonly Problem[]
 }
 
 export interface StopCheck {
@@ -53,10 +59,12 @@ export function evaluateHealth(state: HealthState): Health {
   const isUnderMinIsr = (it: PartitionState): boolean => it.isr.length < minIsrOf(state, it)
   const underMinIsr = online.filter(isUnderMinIsr)
   const underReplicated = online.filter((it) => outOfSync(it).length > 0)
+  const certificates = certificateFindings(state)
   const problems = [
     ...quorumProblems(state),
     ...brokers.flatMap(brokerProblems),
     ...linkProblems(brokers),
+    ...certificates.filter((it) => it.kind === 'certificate-expired'),
     ...byCause(state, 'offline', offline, (it) => it.replicas, 'offline, without a leader'),
     ...byCause(state, 'under-min-isr', underMinIsr, outOfSync, 'under min ISR, so writes with acks=all fail'),
     ...byCause(
@@ -86,6 +94,7 @@ export function evaluateHealth(state: HealthState): Health {
       reassigning: partitions.filter(isReassigning).length,
     },
     problems,
+    warnings: [...maintenanceWarnings(state), ...certificates.filter((it) => it.kind === 'certificate-expiring')],
   }
 }
 

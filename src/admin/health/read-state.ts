@@ -6,7 +6,8 @@ import { BROKER_HOSTS, parseHosts } from '../../metadata/hosts.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
-import { hasCode } from '../../network/client/admin-error.ts'
+import { check, hasCode } from '../../network/client/admin-error.ts'
+import { type HealthReport, healthReportField, healthRequestField } from '../../protocol/health-fields.ts'
 import { describeCluster } from '../cluster.ts'
 import { describeConfigs } from '../../network/client/configs.ts'
 import { describeLogs } from '../log-dirs.ts'
@@ -53,7 +54,7 @@ export async function readHealthState(client: AdminClient, { sizes = false } = {
   // An unreachable cluster is an error, and must not pass for a lost quorum.
   await client.metadata([])
   const { reassignments, ...controller } = await askController(client)
-  const state = await readWith(client, reassignments, sizes)
+  const state = await readWith(client, reassignments, sizes, controller.controllerReport)
   const topics = [...new Set(state.partitions.map((it) => it.topic))].map((name) => ({ type: 'topic' as const, name }))
   const configs = await describeConfigs(client, topics, { keys: ['min.insync.replicas'], ignoreMissing: true })
   return { ...state, ...controller, minIsr: new Map(configs.map((it) => [it.name, Number(it.configs[0]?.value ?? 1)])) }
@@ -76,12 +77,15 @@ export async function waitForVoterFetches(client: AdminClient): Promise<void> {
 
 async function askController(
   client: AdminClient,
-): Promise<Pick<HealthState, 'quorum' | 'blockedRepairs'> & { reassignments: readonly Reassignment[] }> {
+): Promise<Pick<HealthState, 'quorum' | 'blockedRepairs' | 'controllerReport'> & { reassignments: readonly Reassignment[] }> {
   const quorum = await readQuorum(client)
   try {
     if (quorum.kind !== 'unavailable') {
       const reassignments = await listReassignments(client, { timeoutMs: probeTimeoutMs(client) })
-      return { quorum, reassignments, blockedRepairs: (await readRepairStatus(client))?.blocked ?? [] }
+      const status = await readControllerStatus(client)
+      check(status.errorCode, 'read the status of the active controller', status.errorMessage)
+      const blockedRepairs = repairStatusField.read(status)?.blocked ?? []
+      return { quorum, reassignments, blockedRepairs, controllerReport: healthReportField.read(status) }
     }
   } catch (error) {
     // A leader that has just lost its majority still describes the quorum.
@@ -92,12 +96,22 @@ async function askController(
 
 /** Null if the request is refused. */
 export async function readRepairStatus(client: AdminClient): Promise<{ isEnabled: boolean; blocked: readonly BlockedRepair[] } | null> {
-  const timeoutMs = probeTimeoutMs(client)
-  const response = await client.toAny(apis.listPartitionReassignments, { topics: [], timeoutMs }, { timeoutMs })
+  const response = await readControllerStatus(client)
   return response.errorCode === ErrorCode.NONE ? (repairStatusField.read(response) ?? { isEnabled: false, blocked: [] }) : null
 }
 
-async function readWith(client: AdminClient, reassignments: readonly Reassignment[], sizes: boolean): Promise<ClusterState> {
+/** The status is in the tagged fields of the response. */
+function readControllerStatus(client: AdminClient) {
+  const timeoutMs = probeTimeoutMs(client)
+  return client.toAny(apis.listPartitionReassignments, { topics: [], timeoutMs, ...healthRequestField.write({}) }, { timeoutMs })
+}
+
+async function readWith(
+  client: AdminClient,
+  reassignments: readonly Reassignment[],
+  sizes: boolean,
+  controllerReport?: HealthReport | null,
+): Promise<ClusterState> {
   const [cluster, topics] = await Promise.all([describeCluster(client), describeTopics(client, null)])
   const largest = new Map<string, number>()
   const brokers = await Promise.all(
@@ -106,7 +120,7 @@ async function readWith(client: AdminClient, reassignments: readonly Reassignmen
       if (broker.isFenced) return { ...known, failure: null, directories: [] }
       const logs = await describeLogs(client, broker.id, sizes ? null : [], { retry: false, timeoutMs: probeTimeoutMs(client) })
       for (const [name, bytes] of logs.sizes) largest.set(name, Math.max(bytes, largest.get(name) ?? 0))
-      return { ...known, failure: logs.failure, directories: logs.directories, cannotReach: logs.cannotReach }
+      return { ...known, failure: logs.failure, directories: logs.directories, cannotReach: logs.cannotReach, report: logs.report }
     }),
   )
   const moving = new Map(reassignments.map((it) => [nameOf(it), it]))
@@ -120,7 +134,9 @@ async function readWith(client: AdminClient, reassignments: readonly Reassignmen
   for (const id of new Set(partitions.flatMap((it) => it.replicas))) {
     if (!brokers.some((it) => it.id === id)) brokers.push({ id, address: null, rack: null, isFenced: true, failure: null, directories: [] })
   }
-  return { clusterId: cluster.clusterId, brokers: brokers.sort((a, b) => a.id - b.id), partitions }
+  const held = controllerReport?.brokersInMaintenance ?? brokers.flatMap((it) => it.report?.brokersInMaintenance ?? [])
+  const marked = brokers.map((it) => ({ ...it, inMaintenance: held.includes(it.id) }))
+  return { clusterId: cluster.clusterId, brokers: marked.sort((a, b) => a.id - b.id), partitions }
 }
 
 export async function readQuorum(client: AdminClient): Promise<QuorumState> {

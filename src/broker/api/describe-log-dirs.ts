@@ -2,6 +2,7 @@ import { addTo } from '../../base/grouped.ts'
 import { cordonedLogDirsOf } from '../../config/cordoned-log-dirs.ts'
 import { mergeLayers } from '../../config/layers.ts'
 import { hasCordonedDirectories } from '../../metadata/metadata-version.ts'
+import { withHealthReport } from '../../network/server/health-report.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { unreachableBrokersField } from '../../protocol/unreachable-brokers.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../network/server/handlers.ts'
@@ -25,7 +26,8 @@ export function describeLogDirsHandler(broker: BrokerContext): Handler<'describe
     const results = broker.directories.map((directory) => resultOf(directory, wanted, cordoned.includes(directory.path)))
     // Version 1 has no tagged fields.
     const unreachable = apiVersion >= 2 ? (broker.unreachableBrokers?.() ?? []) : []
-    return { errorCode: ErrorCode.NONE, results, ...unreachableBrokersField(unreachable) }
+    const response = { errorCode: ErrorCode.NONE, results, ...unreachableBrokersField(unreachable) }
+    return withHealthReport(request, response, broker.image, broker.tlsStores)
   }
 }
 

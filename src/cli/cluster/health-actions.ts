@@ -8,7 +8,7 @@ import { waitFor, type WaitFlags } from './wait.ts'
 export async function health(context: Context, flags: WaitFlags): Promise<number> {
   const read = async (): Promise<Health> => evaluateHealth(await readHealthState(context.client))
   const result = await waitFor(context, flags, read, (it) => it.problems[0]?.message ?? null)
-  const { healthy, clusterId, quorum, brokers, partitions: counts, problems } = result
+  const { healthy, clusterId, quorum, brokers, partitions: counts, problems, warnings } = result
   context.print(result, () => [
     `Cluster     ${clusterId} is ${healthy ? 'healthy' : 'NOT healthy'}`,
     `Quorum      ${quorumText(quorum)}`,
@@ -16,6 +16,7 @@ export async function health(context: Context, flags: WaitFlags): Promise<number
     `Partitions  ${counts.total} in total, ${counts.offline} offline, ${counts.underMinIsr} under min ISR, ` +
       `${counts.underReplicated} under-replicated, ${counts.reassigning} reassigning, ${counts.nonPreferredLeader} without the preferred leader`,
     ...(healthy ? [] : ['', ...problems.map((it) => `- ${it.message}`)]),
+    ...(warnings.length === 0 ? [] : ['', ...warnings.map((it) => `Warning: ${it.message}`)]),
   ])
   return healthy ? exitCodes.ok : exitCodes.unhealthy
 }

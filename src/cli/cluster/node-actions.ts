@@ -1,7 +1,8 @@
 import { hasCode } from '../../network/client/admin-error.ts'
-import type { HealthState } from '../../admin/health/cluster-state.ts'
+import { type HealthState, isInMaintenance } from '../../admin/health/cluster-state.ts'
 import { evaluateStop, partitionList } from '../../admin/health/evaluate.ts'
 import { readClusterState, readHealthState, readQuorum, waitForVoterFetches } from '../../admin/health/read-state.ts'
+import { checkMaintenance, endMaintenance, startMaintenance } from '../../admin/maintenance.ts'
 import {
   checkRemovable,
   drainLeaders,
@@ -21,6 +22,7 @@ import { type MoveFlags, noteReleased, printFinished, runMoves } from './rebalan
 import { waitFor, type WaitFlags } from './wait.ts'
 
 export interface DrainFlags extends WaitFlags, MoveFlags {
+  readonly hold?: boolean
   readonly replicas?: boolean
   readonly disableRackAware?: boolean
 }
@@ -35,7 +37,7 @@ export async function list(context: Context): Promise<void> {
         it.id,
         it.address,
         it.rack,
-        it.isFenced ? 'fenced' : it.failure === null ? 'up' : 'unreachable',
+        (it.isFenced ? 'fenced' : it.failure === null ? 'up' : 'unreachable') + (it.inMaintenance === true ? ',maintenance' : ''),
         it.controller,
         it.leaders,
         it.replicas,
@@ -48,23 +50,33 @@ export async function list(context: Context): Promise<void> {
 }
 
 export async function drain(context: Context, id: NodeId, flags: DrainFlags): Promise<number | void> {
-  if (flags.replicas === true) return drainReplicas(context, id, flags)
+  if (flags.replicas !== true) return drainLeadership(context, id, flags)
+  if (flags.hold === true) {
+    await startMaintenance(context.client, await readHealthState(context.client), id)
+    context.note(maintenanceNote(context, id))
+  }
+  return drainReplicas(context, id, flags)
+}
+
+async function drainLeadership(context: Context, id: NodeId, flags: DrainFlags): Promise<number> {
+  const { hold = false } = flags
   if (flags.throttle !== undefined || flags.detach === true || flags.disableRackAware === true)
     throw usageError('--throttle, --detach and --disable-rack-aware need --replicas. Without it, only leadership moves.')
   const read = async (): Promise<HealthState> => {
     await waitForVoterFetches(context.client)
     const state = await readHealthState(context.client)
     if (!isVoter(state, id)) requireBroker(state, id)
+    if (hold && state.quorum.kind !== 'unavailable') checkMaintenance(state, id)
     return state
   }
   const state = await waitFor(context, flags, read, (it) => evaluateStop(it, id).reasons[0]?.message ?? null)
   const { safe, reasons } = evaluateStop(state, id)
-  const moves = planLeaderDrain(state, id)
   const led = state.partitions.filter((it) => it.leader === id).length
-  const stillLed = state.quorum.kind === 'unavailable' ? null : await drainLeaders(context.newClient(), id, moves)
+  const stillLed = await moveLeaders(context, state, id, hold)
   const leadersMoved = Math.max(0, led - (stillLed?.length ?? led))
-  context.print({ id, leadersMoved, leadersLeft: led - leadersMoved, safe, reasons }, () => [
+  context.print({ id, leadersMoved, leadersLeft: led - leadersMoved, safe, reasons, ...(hold && { inMaintenance: true }) }, () => [
     `Moved the leadership of ${counted(leadersMoved, 'partition')} off broker ${id}.`,
+    ...(hold ? [maintenanceNote(context, id)] : []),
     ...(stillLed?.length ? [`It still leads ${partitionList(stillLed)}, with no other in-sync replica or an ongoing reassignment.`] : []),
     safe
       ? `Broker ${id} is safe to stop. After its restart, run "${context.commandLine('node wait-in-sync', id)}".`
@@ -73,6 +85,16 @@ export async function drain(context: Context, id: NodeId, flags: DrainFlags): Pr
   ])
   context.note(`The broker keeps its replicas. To move them too, run "${context.commandLine('node drain', id, '--replicas')}".`)
   return safe ? exitCodes.ok : exitCodes.unhealthy
+}
+
+/** Returns the partitions that the broker still leads, or null without an active controller. */
+async function moveLeaders(context: Context, state: HealthState, id: NodeId, hold: boolean): Promise<string[] | null> {
+  if (hold) return startMaintenance(context.client, state, id)
+  return state.quorum.kind === 'unavailable' ? null : drainLeaders(context.newClient(), id, planLeaderDrain(state, id))
+}
+
+function maintenanceNote(context: Context, id: NodeId): string {
+  return `Broker ${id} stays in maintenance until you run "${context.commandLine('node undrain', id)}".`
 }
 
 async function drainReplicas(context: Context, id: NodeId, flags: DrainFlags): Promise<void> {
@@ -88,6 +110,17 @@ async function drainReplicas(context: Context, id: NodeId, flags: DrainFlags): P
   const left = (await readClusterState(client)).partitions.filter((it) => it.replicas.includes(id)).length
   if (left > 0) throw new CommandError(`Broker ${id} got ${counted(left, 'new replica')} in the meantime. Run this command again.`)
   context.note(`Broker ${id} has no replicas. Stop it, and then run "${context.commandLine('node remove', id)}".`)
+}
+
+export async function undrain(context: Context, id: NodeId): Promise<void> {
+  const state = await readHealthState(context.client)
+  const wasInMaintenance = isInMaintenance(state, id)
+  const leadersElected = await endMaintenance(context.client, state, id)
+  context.print({ id, wasInMaintenance, leadersElected }, () => [
+    `Broker ${id} ${wasInMaintenance ? 'is no longer' : 'was not'} in maintenance. It took back ${counted(leadersElected, 'leadership')}.`,
+  ])
+  if (state.partitions.some((it) => it.replicas[0] === id && !it.isr.includes(id)))
+    context.note(`The broker is not in sync. To restore its other leaderships, run "${context.commandLine('node wait-in-sync', id)}".`)
 }
 
 export async function waitInSync(context: Context, id: NodeId, { wait = true }: WaitFlags): Promise<number> {
@@ -109,6 +142,7 @@ export async function waitInSync(context: Context, id: NodeId, { wait = true }: 
   })
   context.print({ id, inSync: true, leadersElected }, () => [
     `Node ${id} is in sync. It took back ${counted(leadersElected, 'leadership')}.`,
+    ...(isInMaintenance(state, id) ? [maintenanceNote(context, id)] : []),
   ])
   return exitCodes.ok
 }

@@ -19,11 +19,16 @@ export function addNodeCommands(program: Command, run: Run): void {
   const drain = clusterCommand(node, 'drain', 'move leadership off a broker before a restart; exit with 2 if stopping it is not safe')
     .argument('<id>', 'id of the broker', parseNodeId)
     .addOption(waitOption('wait until stopping the broker is safe').conflicts('replicas'))
+    .option('--hold', 'keep leadership off the broker, through restarts, until "node undrain"')
     .option('--replicas', 'move every replica off the broker, in order to remove it')
     .action((id: NodeId, flags: DrainFlags, command: Command) =>
       run(command, async (context) => (await actions()).drain(context, id, flags)),
     )
   for (const option of [rackOption(), ...moveOptions()]) drain.addOption(option)
+
+  clusterCommand(node, 'undrain', 'end the maintenance of a broker, and give it back its leaderships')
+    .argument('<id>', 'id of the broker', parseNodeId)
+    .action((id: NodeId, _flags: unknown, command: Command) => run(command, async (context) => (await actions()).undrain(context, id)))
 
   clusterCommand(node, 'wait-in-sync', 'wait until a broker is in all its ISRs, and give it back its leaderships')
     .argument('<id>', 'id of the node', parseNodeId)

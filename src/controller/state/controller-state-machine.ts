@@ -24,6 +24,7 @@ import { assignReplicasToDirs } from './partitions/assign-directories.ts'
 import { alterPartition } from './partitions/alter-partition.ts'
 import { avoidBrokenLinks } from './partitions/avoid-broken-links.ts'
 import { electLeaders, electUncleanLeaders, rebalanceLeaders } from './partitions/elect-leaders.ts'
+import { MaintenanceDrain } from './partitions/maintenance-drain.ts'
 import { PartitionIndex } from './partitions/partition-index.ts'
 import { alterPartitionReassignments, listPartitionReassignments } from './partitions/reassignments.ts'
 import { ReplicaRepair } from './repair/replica-repair.ts'
@@ -77,6 +78,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
   repair: ReplicaRepair | null = null
   private readonly state: ControllerState & { nextOffset: Offset }
   private readonly observer: ControllerObserver | undefined
+  private drain: MaintenanceDrain | null = null
   private isActive = false
   private nextRebalance: Millis = NEVER
   private nextUncleanRound: Millis = NEVER
@@ -129,6 +131,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
   }
 
   private request(now: Millis, command: ApiCommand, out: RecordBatch): ApiReply {
+    this.drain?.maybeSchedule(now)
     const reply = handle(this.state, now, command, out)
     return this.repair?.onDecided(now, command, reply, out) ?? reply
   }
@@ -184,6 +187,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     this.state.links.clear()
     this.state.stalls.clear()
     this.repair = new ReplicaRepair(this.state, now, this.observer?.log)
+    this.drain = new MaintenanceDrain(this.state)
     this.isActive = true
     this.nextRebalance = settings.leaderRebalanceEnable ? now + settings.leaderRebalanceIntervalMs : NEVER
     this.nextUncleanRound = now + settings.uncleanElectionIntervalMs
@@ -203,6 +207,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     return Math.min(
       this.nextExpiry()?.at ?? NEVER,
       this.state.links.nextRoundAt,
+      this.drain?.nextRoundAt ?? NEVER,
       this.nextRebalance,
       this.nextUncleanRound,
       this.repair?.nextRoundAt ?? NEVER,
@@ -231,6 +236,8 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
       else this.fenceSilent(expired.id, out)
     } else if (this.state.links.nextRoundAt <= now) {
       avoidBrokenLinks(this.state, now, out)
+    } else if (this.drain !== null && this.drain.nextRoundAt <= now) {
+      this.drain.runRound(now, out)
     } else if (this.repair !== null && this.repair.nextRoundAt <= now) {
       this.repair.runRound(now, out)
     } else if (this.nextRebalance <= now) {

@@ -3,6 +3,7 @@ import type { NodeId, Offset, Uuid } from '../../base/units.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
 import { hostOf } from '../../metadata/hosts.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
+import { brokersInMaintenance, isInMaintenance } from '../../metadata/maintenance.ts'
 import { newRecord } from '../../metadata/new-record.ts'
 import {
   DIRECTORY_LOST,
@@ -79,13 +80,30 @@ export function changeContext(
     metadataVersion: state.image.metadataVersion,
     isActive,
     isExcluded: (broker) => state.stalls.isExcluded(broker),
+    isInMaintenance: (broker) => isInMaintenance(state.image, broker),
     hasReplica: (broker) => hasOnlineDirectory(state, partition, broker),
     hostOf: (broker) => hostIn(state, broker),
-    chooseLeader: (candidates) => state.links.chooseLeader(topic.name, candidates, partition.replicas, minIsr),
+    chooseLeader: (candidates) => chooseLeader(state, topic.name, candidates, partition.replicas, minIsr),
     minIsr,
     elrEnabled: isElrEnabled(state),
     directoryFor: (broker) => directoryFor(state, broker),
   }
+}
+
+/** Chooses a broker in maintenance only if there is no other candidate, or if broken links let no other candidate commit. */
+export function chooseLeader(
+  { image, links }: ControllerState,
+  topic: string,
+  candidates: readonly NodeId[],
+  replicas: readonly NodeId[],
+  minIsr: number,
+): NodeId | undefined {
+  const best = links.chooseLeader(topic, candidates, replicas, minIsr)
+  const held = brokersInMaintenance(image)
+  if (best === undefined || !held.includes(best)) return best
+  const others = candidates.filter((id) => !held.includes(id))
+  const other = links.chooseLeader(topic, others, replicas, minIsr) ?? best
+  return links.canCommit(best, replicas, minIsr) && !links.canCommit(other, replicas, minIsr) ? best : other
 }
 
 /** An unregistered broker is its own host. */

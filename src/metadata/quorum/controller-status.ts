@@ -1,3 +1,4 @@
+import type { CertificateStatus } from '../../base/tls-settings.ts'
 import type { Epoch, Millis, NodeId, Offset } from '../../base/units.ts'
 import type { Role } from '../raft/roles.ts'
 import type { ControllerCounts } from './controller-stats.ts'
@@ -17,6 +18,7 @@ export interface ControllerStatus {
   /** Null on a standby. */
   readonly repair: RepairStatus | null
   readonly counts: ControllerCounts
+  readonly certificates: readonly CertificateStatus[]
   /** This node's resignations because brokers did not reach it (KRaft), or its takeovers (ZooKeeper). */
   readonly unreachableFailovers: number
   /** The exclusive end offset of the replayed records. */
@@ -57,4 +59,5 @@ export interface ClusterCounts {
   readonly imbalancedPartitions: number
   readonly activeBrokers: number
   readonly fencedBrokers: number
+  readonly brokersInMaintenance: number
 }

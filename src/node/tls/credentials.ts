@@ -2,7 +2,7 @@ import { constants, type X509Certificate } from 'node:crypto'
 import { createSecureContext, rootCertificates, type SecureContext, type SecureContextOptions } from 'node:tls'
 import { TlsSettingError, type TlsSettings } from '../../base/tls-settings.ts'
 import type { Timestamp } from '../../base/units.ts'
-import { extendedKeyUsages, leadsTo } from './certificates.ts'
+import { chainOf, extendedKeyUsages, leadsTo } from './certificates.ts'
 import { negotiableOf } from './cipher-suites.ts'
 import { type KeyEntry, loadKeystore, loadTruststore, settingOf } from './stores.ts'
 import { trustAnchorsOf } from './trust-anchors.ts'
@@ -14,6 +14,8 @@ export interface Credentials {
   readonly entries: readonly KeyEntry[]
   /** Null without a trust store. */
   readonly trusted: readonly X509Certificate[] | null
+  /** The certificates of the trust store that continue the chains of the key store. */
+  readonly trustedIssuers: readonly X509Certificate[]
   readonly serverOptions: SecureContextOptions
   readonly serverContext: SecureContext
   readonly clientContext: SecureContext
@@ -24,6 +26,7 @@ export function loadCredentials(settings: TlsSettings, now: Timestamp): Credenti
   const { keystore, truststore } = settings
   const entries = keystore === null ? [] : loadKeystore(keystore, settings.keyPassword, now)
   const trusted = truststore === null ? null : loadTruststore(truststore)
+  const trustedIssuers = entries.flatMap((it) => chainOf(it.chain.at(-1) ?? it.certificate, trusted ?? []).slice(1))
   const ownIssuers = settings.trustsOwnIssuers === true ? entries.flatMap((it) => it.chain.slice(1)) : []
   const anchors = [...trustAnchorsOf(trusted ?? [], now), ...ownIssuers.map(String)]
   const shared = {
@@ -38,7 +41,7 @@ export function loadCredentials(settings: TlsSettings, now: Timestamp): Credenti
     // Without a session id context, OpenSSL fails to resume a session that has a client certificate.
     const serverContext = createSecureContext({ ...serverOptions, sessionIdContext: 'odradek' })
     const clientContext = createSecureContext({ ...shared, ...identityOf(entries, trusted, 'client') })
-    return { settings, entries, trusted, serverOptions, serverContext, clientContext }
+    return { settings, entries, trusted, trustedIssuers, serverOptions, serverContext, clientContext }
   } catch (error) {
     const setting = keystore === null ? settings.cipherSuites : settingOf(keystore)
     throw new TlsSettingError(setting, `is rejected by OpenSSL (${error instanceof Error ? error.message : String(error)})`)

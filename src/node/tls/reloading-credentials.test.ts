@@ -3,6 +3,7 @@ import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync 
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
+import { evaluateHealth } from '../../admin/health/evaluate.ts'
 import type { TlsChangeRules, TlsSettings } from '../../base/tls-settings.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
 import { subjectsOf } from './compatibility.ts'
@@ -87,6 +88,22 @@ test('a certificate near its end is reported, and again when it has expired', as
   await clock.advance(400_000)
   assert.equal(lines.length, 2)
   assert.match(lines.join('\n'), /^warn tls-certificate-expiring .*"CN=a" expires on .*\nerror tls-certificate-expiring .* expired on/)
+})
+
+test('health reports the issuers of a certificate too, and an expired trust anchor stays a warning', async () => {
+  const soon = { days: 300_000 / dayMs }
+  const root = new TestAuthority('CN=root', undefined, soon)
+  const issued = new TestAuthority('CN=intermediate', root, soon).issue({ subject: 'CN=a' })
+  const { clock, credentials } = open(inlineSettings(issued, root.certificate + new TestAuthority('CN=other', undefined, soon).certificate))
+  const findings = (): string[] => {
+    const controllerReport = { brokersInMaintenance: [], certificates: credentials.certificates().filter((it) => it.needsRenewal) }
+    const quorum = { kind: 'zookeeper', leader: 1 } as const
+    const health = evaluateHealth({ clusterId: '', brokers: [], partitions: [], minIsr: new Map(), quorum, controllerReport })
+    return [health.problems, health.warnings].map((list) => list.map((it) => /".*" \w+/.exec(it.message)?.[0]).join())
+  }
+  assert.deepEqual(findings(), ['', '"CN=intermediate" expires,"CN=root" expires'])
+  await clock.advance(400_000)
+  assert.deepEqual(findings(), ['"CN=intermediate" expired', '"CN=root" expired'])
 })
 
 test('a dynamic change must keep the names, and nodes must still trust each other', () => {

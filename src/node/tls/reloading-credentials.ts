@@ -1,10 +1,12 @@
+import type { X509Certificate } from 'node:crypto'
 import { statSync } from 'node:fs'
 import type { Clock, Log, Timer } from '../../base/ports.ts'
-import { type TlsChangeRules, TlsSettingError, type TlsSettings } from '../../base/tls-settings.ts'
-import type { Millis } from '../../base/units.ts'
+import { type CertificateStatus, type TlsChangeRules, TlsSettingError, type TlsSettings } from '../../base/tls-settings.ts'
+import type { Millis, Timestamp } from '../../base/units.ts'
 import { describe, expiryOf } from './certificates.ts'
 import { checkCompatible, subjectsOf } from './compatibility.ts'
 import { type Credentials, loadCredentials } from './credentials.ts'
+import { subjectOf } from './distinguished-name.ts'
 import { settingOf } from './stores.ts'
 
 const pollIntervalMs: Millis = 1_000
@@ -61,6 +63,19 @@ export class ReloadingCredentials {
     if (!isSame || versionOfFiles(next) !== this.attemptedVersion) this.reload()
   }
 
+  certificates(): CertificateStatus[] {
+    const { settings, entries, trustedIssuers } = this.current
+    const now = this.ports.clock.wall()
+    return [...entries.flatMap((it) => it.chain), ...trustedIssuers].map((it) => ({
+      owner: settings.owner,
+      subject: subjectOf(it),
+      isTrustAnchor: trustedIssuers.includes(it),
+      expiresAt: expiryOf(it),
+      needsRenewal: needsRenewal(it, now),
+      isExpired: expiryOf(it) < now,
+    }))
+  }
+
   close(): void {
     this.timer?.cancel()
   }
@@ -106,8 +121,8 @@ export class ReloadingCredentials {
     if (settings.keystore === null || clock.mono() < this.warnAt) return
     const now = clock.wall()
     for (const certificate of entries.flatMap((it) => it.chain)) {
+      if (!needsRenewal(certificate, now)) continue
       const expiry = expiryOf(certificate)
-      if (expiry - now > Math.min(expiryWarningMsMax, (expiry - Date.parse(certificate.validFrom)) / 4)) continue
       // The next line follows in a day, or when the certificate expires.
       this.warnAt = clock.mono() + (expiry < now ? dayMs : Math.min(dayMs, expiry - now + 1))
       const date = `${expiry < now ? 'expired' : 'expires'} on ${new Date(expiry).toISOString()}`
@@ -119,6 +134,11 @@ export class ReloadingCredentials {
       )
     }
   }
+}
+
+function needsRenewal(certificate: X509Certificate, now: Timestamp): boolean {
+  const expiry = expiryOf(certificate)
+  return expiry - now <= Math.min(expiryWarningMsMax, (expiry - Date.parse(certificate.validFrom)) / 4)
 }
 
 /** Changes whenever one of the stores' files is written, replaced or removed. */

@@ -1,5 +1,5 @@
 import type { TlsStores } from '../../base/ports.ts'
-import { type TlsChangeRules, TlsSettingError, type TlsSettings } from '../../base/tls-settings.ts'
+import { type CertificateStatus, type TlsChangeRules, TlsSettingError, type TlsSettings } from '../../base/tls-settings.ts'
 import type { CredentialPorts, ReloadingCredentials } from './reloading-credentials.ts'
 
 /** The credentials of one thread, by the settings with which the node started. The TLS code is loaded on first use. */
@@ -46,6 +46,10 @@ export class SystemTlsStores implements TlsStores {
 
   currentOf(initial: TlsSettings): TlsSettings {
     return this.loaded.get(JSON.stringify(initial))?.current.settings ?? initial
+  }
+
+  certificates(): readonly CertificateStatus[] {
+    return [...this.loaded.values()].flatMap((it) => it.certificates())
   }
 
   /** Stops watching files. */

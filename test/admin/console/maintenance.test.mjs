@@ -23,6 +23,17 @@ async function confirm(page, command, label) {
   await dialog.waitFor({ state: 'detached' })
 }
 
+test('a maintenance is started and ended', options, async (t) => {
+  const page = await open(t)
+  const badge = brokerRow(page, 3).getByText('In maintenance')
+  await press(brokerRow(page, 3), 'Start maintenance')
+  await confirm(page, 'odradek node drain 3 --hold', 'Drain')
+  await badge.waitFor()
+  await press(brokerRow(page, 3), 'End maintenance')
+  await confirm(page, 'odradek node undrain 3', 'Restore')
+  await badge.waitFor({ state: 'detached' })
+})
+
 test('a drain shows its command, and moves the leaders', options, async (t) => {
   const page = await open(t)
   await press(brokerRow(page, 1), 'Drain leaders')

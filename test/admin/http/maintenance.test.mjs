@@ -53,6 +53,24 @@ test('a drain moves leadership only when it is confirmed, and can be undone', as
   await runCommand(restored.command)
 })
 
+test('a broker in maintenance is shown as such, and leads again only after an undrain', async () => {
+  const preview = await succeed('POST', '/brokers/1/hold?dryRun=true')
+  assert.deepEqual(
+    (await api.get('/cluster')).warnings.filter((it) => it.kind === 'maintenance'),
+    [],
+  )
+  await runCommand(preview.command)
+  assert.equal((await succeed('POST', '/brokers/1/hold')).leadersLeft, 0)
+  assert.equal((await api.get('/brokers')).brokers[0].inMaintenance, true)
+  assert.match(await cli.ok('node list'), /up,maintenance/)
+  assert.match(await cli.ok('health'), /Warning: Broker 1 is in maintenance/)
+  assert.match(await refused('POST', '/brokers/1/restore-leaders'), /^409 .*in maintenance/)
+  assert.match(await refused('POST', '/brokers/9/hold'), /^404 BROKER_ID_NOT_REGISTERED/)
+  await succeed('POST', '/brokers/1/undrain')
+  await until('broker 1 leads again', async () => (await ledBy(1)) === 6)
+  assert.match(await cli.ok('node undrain 1'), /was not in maintenance/)
+})
+
 test('the plan equals that of the CLI, and bad input is refused', async () => {
   const { clusterId, file, ...plan } = await api.get('/rebalance/plan')
   assert.deepEqual(plan, await cli.json('rebalance plan'))

@@ -1,8 +1,9 @@
 // Whether brokers are safe to stop, and moving leadership off and back to one.
 import * as v from 'valibot'
-import type { HealthState } from '../../health/cluster-state.ts'
+import { type HealthState, isInMaintenance } from '../../health/cluster-state.ts'
 import { evaluateStop, type StopCheck } from '../../health/evaluate.ts'
 import { readHealthState, waitForVoterFetches } from '../../health/read-state.ts'
+import { checkMaintenance, endMaintenance, hasSuccessor, startMaintenance } from '../../maintenance.ts'
 import { drainLeaders, findSyncProblem, planLeaderDrain, restoreLeaders, summarizeNodes } from '../../nodes.ts'
 import { requireBroker } from '../../rebalance/rebalance.ts'
 import type { NodeId } from '../../../base/units.ts'
@@ -24,6 +25,7 @@ const broker = v.object({
   address: v.nullable(v.string()),
   rack: v.nullable(v.string()),
   state: v.picklist(['up', 'fenced', 'unreachable']),
+  inMaintenance: v.boolean(),
   controller: v.nullable(v.picklist(['active', 'voter'])),
   leaders: v.number(),
   leadersToRestore: v.pipe(
@@ -75,10 +77,26 @@ async function drain(context: RequestContext, id: NodeId, { dryRun }: { readonly
 
 async function restore(context: RequestContext, id: NodeId, { dryRun }: { readonly dryRun: boolean }): Promise<Restored> {
   const state = await readStateOf(context, id)
+  if (isInMaintenance(state, id)) throw new ApiError(409, 'PREFERRED_LEADER_NOT_AVAILABLE', `Broker ${id} is in maintenance. Undrain it.`)
   const problem = await findSyncProblem(context.admin, state, id)
   if (problem !== null) throw new ApiError(409, 'PREFERRED_LEADER_NOT_AVAILABLE', `Broker ${id} is not in sync: ${problem}.`)
   const leadersMoved = dryRun ? leadersToRestore(state, id) : await restoreLeaders(context.admin, state, id)
   return { command: commandLine(context, ['node', 'wait-in-sync', String(id)]), leadersMoved }
+}
+
+async function hold(context: RequestContext, id: NodeId, { dryRun }: { readonly dryRun: boolean }): Promise<Drained> {
+  const state = await readStateOf(context, id)
+  checkMaintenance(state, id)
+  const led = state.partitions.filter((it) => it.leader === id)
+  const left = dryRun ? led.filter((it) => !hasSuccessor(state, id, it.isr)) : await startMaintenance(context.admin, state, id)
+  const command = commandLine(context, ['node', 'drain', String(id), '--hold'])
+  return { command, leadersMoved: Math.max(0, led.length - left.length), leadersLeft: left.length, ...verdictOf(evaluateStop(state, id)) }
+}
+
+async function undrain(context: RequestContext, id: NodeId, { dryRun }: { readonly dryRun: boolean }): Promise<Restored> {
+  const state = await readStateOf(context, id)
+  const leadersMoved = dryRun ? leadersToRestore(state, id) : await uninterrupted(context, (admin) => endMaintenance(admin, state, id))
+  return { command: commandLine(context, ['node', 'undrain', String(id)]), leadersMoved }
 }
 
 export const brokerRoutes: readonly Route[] = [
@@ -91,10 +109,10 @@ export const brokerRoutes: readonly Route[] = [
     async handle(context) {
       const state = await readHealthState(impatientAdmin(context), { sizes: true })
       const brokers = summarizeNodes(state).map((it): Broker => {
-        const { id, address, rack, controller, leaders, replicas, outOfSync, bytes } = it
+        const { id, address, rack, controller, leaders, replicas, outOfSync, bytes, inMaintenance = false } = it
         const status = it.isFenced ? 'fenced' : it.failure === null ? 'up' : 'unreachable'
         const load = { leaders, leadersToRestore: status === 'up' ? leadersToRestore(state, id) : 0, replicas, outOfSync, bytes }
-        return { id, address, rack, state: status, controller, ...load, ...verdictOf(it.stop) }
+        return { id, address, rack, state: status, inMaintenance, controller, ...load, ...verdictOf(it.stop) }
       })
       return { brokers }
     },
@@ -123,6 +141,28 @@ export const brokerRoutes: readonly Route[] = [
     response: drained,
     preview: (context, input) => drain(context, input.params.id, { dryRun: true }),
     apply: (context, input) => drain(context, input.params.id, { dryRun: false }),
+  }),
+  change({
+    id: 'holdBroker',
+    method: 'POST',
+    path: '/brokers/{id}/hold',
+    summary: 'Put a broker into maintenance, which keeps leadership off it',
+    params,
+    impact: drained,
+    response: drained,
+    preview: (context, input) => hold(context, input.params.id, { dryRun: true }),
+    apply: (context, input) => hold(context, input.params.id, { dryRun: false }),
+  }),
+  change({
+    id: 'undrainBroker',
+    method: 'POST',
+    path: '/brokers/{id}/undrain',
+    summary: 'End the maintenance of a broker, and give it back its leaderships',
+    params,
+    impact: restored,
+    response: restored,
+    preview: (context, input) => undrain(context, input.params.id, { dryRun: true }),
+    apply: (context, input) => undrain(context, input.params.id, { dryRun: false }),
   }),
   change({
     id: 'restoreLeaders',

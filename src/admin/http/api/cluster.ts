@@ -1,8 +1,9 @@
 // The overview of the cluster. Partitions and registrations come from this node's metadata, so they need no other node.
 import * as v from 'valibot'
 import { addressOf } from '../../../base/address.ts'
+import { isInMaintenance } from '../../../metadata/maintenance.ts'
 import type { BrokerState, HealthState, PartitionState, QuorumState } from '../../health/cluster-state.ts'
-import { evaluateHealth, minIsrOf, outOfSync, problemKinds } from '../../health/evaluate.ts'
+import { evaluateHealth, minIsrOf, outOfSync, type Problem, problemKinds } from '../../health/evaluate.ts'
 import type { NodeId } from '../../../base/units.ts'
 import { consoleListenerOf } from '../../../config/console-configs.ts'
 import { internalTopics } from '../../../protocol/internal-topics.ts'
@@ -30,6 +31,10 @@ const placement = v.object({
 })
 export type Placement = Shape<typeof placement>
 
+const problemList = v.array(
+  v.object({ kind: v.picklist(problemKinds), message: v.string(), nodes: v.array(nodeId), partitionCount: count }),
+)
+
 const clusterOverview = v.object({
   clusterId: v.string(),
   healthy: v.boolean(),
@@ -38,10 +43,8 @@ const clusterOverview = v.object({
     metadataOffset: count,
     isStale: described(v.boolean(), 'The broker has no contact with an active controller, so leaders and ISRs may be outdated.'),
   }),
-  problems: described(
-    v.array(v.object({ kind: v.picklist(problemKinds), message: v.string(), nodes: v.array(nodeId), partitionCount: count })),
-    `The reasons why the cluster is not healthy; at most ${problemsMax}.`,
-  ),
+  problems: described(problemList, `The reasons why the cluster is not healthy; at most ${problemsMax}.`),
+  warnings: described(problemList, `Conditions that need attention, but leave the cluster healthy; at most ${problemsMax}.`),
   quorum: v.object({
     store: v.picklist(['kraft', 'zookeeper']),
     isAvailable: v.boolean(),
@@ -97,7 +100,7 @@ export const clusterRoute = route({
     const probes = probesOf(node)
     const unfenced = [...broker.metadata.image.brokers.all()].filter((it) => !it.fenced)
     const state = healthStateOf(context, await probes.read(caller, unfenced))
-    const { clusterId, healthy, problems, partitions } = evaluateHealth(state)
+    const { clusterId, healthy, problems, warnings, partitions } = evaluateHealth(state)
     const external = state.partitions.filter((it) => !internalTopics.has(it.topic))
     return {
       clusterId,
@@ -107,9 +110,8 @@ export const clusterRoute = route({
         metadataOffset: broker.metadata.offset,
         isStale: state.quorum.kind === 'unavailable' || !broker.hasSession,
       },
-      problems: problems
-        .slice(0, problemsMax)
-        .map(({ kind, message, nodes, partitions: names }) => ({ kind, message, nodes, partitionCount: names.length })),
+      problems: problemViews(problems),
+      warnings: problemViews(warnings),
       quorum: { store: node.config.zookeeper === null ? 'kraft' : 'zookeeper', ...quorumView(state.quorum, probes.voters) } as const,
       brokers: brokerViews(context, state),
       topicCount: state.minIsr.size,
@@ -120,6 +122,10 @@ export const clusterRoute = route({
   },
 })
 
+function problemViews(problems: readonly Problem[]): ClusterOverview['problems'] {
+  return problems.slice(0, problemsMax).map(({ partitions, ...problem }) => ({ ...problem, partitionCount: partitions.length }))
+}
+
 function healthStateOf({ node, broker, caller }: RequestContext, probed: ProbeResults): HealthState {
   const { image } = broker.metadata
   const partitions = visiblePartitions(image, caller)
@@ -129,8 +135,9 @@ function healthStateOf({ node, broker, caller }: RequestContext, probed: ProbeRe
   const brokerOf = (id: NodeId): BrokerState => {
     const { endpoints = [], rack = null, fenced: isFenced = true } = image.brokers.byId(id) ?? {}
     const endpoint = endpoints.find((it) => 'value' in listener && it.name === listener.value.name)
-    const { failure = null, directories = [] } = (isFenced ? undefined : probed.brokers.get(id)) ?? {}
-    return { id, address: endpoint === undefined ? null : addressOf(endpoint), rack, isFenced, failure, directories }
+    const { failure = null, directories = [], report } = (isFenced ? undefined : probed.brokers.get(id)) ?? {}
+    const address = endpoint === undefined ? null : addressOf(endpoint)
+    return { id, address, rack, isFenced, failure, directories, report, inMaintenance: isInMaintenance(image, id) }
   }
   const topics = new Set(partitions.map((it) => it.topic))
   return {

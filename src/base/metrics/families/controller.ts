@@ -15,6 +15,7 @@ export const controllerFamilies = {
   partitions: controller('globalpartitioncount', 'Partitions in the cluster.'),
   activeBrokers: controller('activebrokercount', 'Registered brokers that are not fenced.'),
   fencedBrokers: controller('fencedbrokercount', 'Registered brokers that are fenced.'),
+  brokersInMaintenance: gauge('odradek_controller_brokers_in_maintenance', 'Brokers in maintenance.'),
   errors: controller('metadataerrorcount', 'Requests that the controller rejected after an unexpected error.'),
   appliedOffset: controller('lastappliedrecordoffset', 'Offset of the last metadata record that this controller replayed.'),
   appliedLagMs: controller('lastappliedrecordlagms', 'Age of the latest committed record while it waits to be replayed, otherwise 0.'),

@@ -33,6 +33,8 @@ export const requestFamilies = {
 const sockets = 'kafka_server_socket_server_metrics'
 const processor = ['listener', 'networkProcessor']
 
+const certificate = ['owner', 'store', 'subject']
+
 export const connectionFamilies = {
   open: gauge(`${sockets}_connection_count`, 'Open connections.', processor),
   software: gauge(`${sockets}_connections_software`, 'Open connections by client library.', [
@@ -42,6 +44,16 @@ export const connectionFamilies = {
   ]),
   opened: counter(`${sockets}_connection_creation_total`, 'Accepted connections.', processor),
   closed: counter(`${sockets}_connection_close_total`, 'Closed connections.', processor),
+  certificateExpiry: gauge(
+    'odradek_tls_certificate_expiry_timestamp_seconds',
+    'Expiry of each certificate of this node and of its issuers.',
+    certificate,
+  ),
+  certificateExpiring: gauge(
+    'odradek_tls_certificate_expiring',
+    '1 from 30 days before the expiry, or from the last quarter of a shorter life.',
+    certificate,
+  ),
   authenticated: counter(`${sockets}_successful_authentication_total`, 'SASL logins, or TLS handshakes on an SSL listener.', processor),
   authenticationFailed: counter(`${sockets}_failed_authentication_total`, 'Failed SASL logins and TLS handshakes.', processor),
   paused: gauge('odradek_connections_paused', 'Connections that are not read because of a quota or a limit.', ['listener']),

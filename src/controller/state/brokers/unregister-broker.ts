@@ -1,4 +1,5 @@
 import type { ControllerRequest, ControllerResponse } from '../commands.ts'
+import { maybeEndMaintenance } from '../configs/maintenance.ts'
 import { done, refused } from '../outcome.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
 import { removeFromIsrs } from './fencing.ts'
@@ -18,6 +19,7 @@ export function unregisterBroker(
   }
   removeFromIsrs(state, brokerId, state.index.inIsrOf(brokerId), out)
   out.add('unregisterBroker', { brokerId, brokerEpoch: broker.epoch })
+  maybeEndMaintenance(state, brokerId, out)
   state.stalls.forget(broker.id)
   state.sessions.forget(brokerId)
   return done

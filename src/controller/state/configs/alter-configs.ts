@@ -1,4 +1,5 @@
 import { CORDONED_LOG_DIRS, cordonedEntries } from '../../../config/cordoned-log-dirs.ts'
+import { maintenanceKey } from '../../../config/tables/maintenance.ts'
 import { type ConfigResource, ResourceType } from '../../../metadata/configs-image.ts'
 import { hasCordonedDirectories } from '../../../metadata/metadata-version.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
@@ -6,6 +7,7 @@ import { done, isRefused, type Outcome, refused } from '../outcome.ts'
 import { configValueBytesMax, recordsPerRequestMax } from '../settings.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
 import { deadLetterRefusal } from './dead-letter-support.ts'
+import { maintenanceRefusal } from './maintenance.ts'
 import { clearElr, MIN_ISR, minIsrRefusal } from './min-isr.ts'
 import { repairStateKey } from '../../../config/tables/repair.ts'
 
@@ -34,7 +36,7 @@ export function incrementalAlterConfigs(
 /** AlterConfigs (33) v0–2 replaces a resource's configs: keys missing from the request are removed. */
 export function alterConfigs(state: ControllerState, request: LegacyRequest, context: RequestContext, out: RecordBatch): LegacyResponse {
   const responses = eachResource(request.resources, ({ resource, configs }) =>
-    alter(state, resource, () => replaceAll(configs), request.validateOnly, context, out),
+    alter(state, resource, (before) => replaceAll(before, configs), request.validateOnly, context, out),
   )
   return { responses }
 }
@@ -95,6 +97,7 @@ function alter(
       minIsrRefusal(state, resource, name, value),
       cordonRefusal(state, resource, name, value, context),
       deadLetterRefusal(state, resource, name, value),
+      maintenanceRefusal(state, resource, name, value),
     ].find(isRefused)
     if (refusal !== undefined) return refusal
   }
@@ -153,13 +156,13 @@ function applyOperations(
     if (configOperation === SET && value === null) return refused('INVALID_REQUEST', `Null value not supported for : ${name}`)
     const result = state.rules.applyAlterOp(resource.type, name, before.get(name), configOperation, value)
     if ('problem' in result) return refused('INVALID_CONFIG', result.problem)
-    if (result.value === null) after.delete(name)
+    if (result.value === null || (result.value === '' && name === maintenanceKey.name)) after.delete(name)
     else after.set(name, result.value)
   }
   return after
 }
 
-function replaceAll(configs: LegacyRequest['resources'][number]['configs']): Values | Outcome {
+function replaceAll(before: Values, configs: LegacyRequest['resources'][number]['configs']): Values | Outcome {
   const after = new Map<string, string>()
   for (const { name, value } of configs) {
     if (after.has(name)) return refused('INVALID_REQUEST', 'Error due to duplicate config keys')
@@ -172,6 +175,9 @@ function replaceAll(configs: LegacyRequest['resources'][number]['configs']): Val
     }
     after.set(name, value)
   }
+  // A tool that replaces the cluster defaults must not end a maintenance by omission.
+  const maintenance = before.get(maintenanceKey.name)
+  if (maintenance !== undefined && !after.has(maintenanceKey.name)) after.set(maintenanceKey.name, maintenance)
   return after
 }
 

@@ -1,5 +1,6 @@
 import { addTo } from '../../../base/grouped.ts'
 import { type Millis, NO_NODE } from '../../../base/units.ts'
+import { isInMaintenance } from '../../../metadata/maintenance.ts'
 import { hasPreferredLeader } from '../../../metadata/partition-image.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
@@ -71,6 +72,8 @@ function elect(state: ControllerState, topic: TopicImage, partitionId: number, k
     out.add('partitionChange', draft)
     return done
   }
+  if (kind === 'preferred' && isInMaintenance(state.image, partition.replicas[0] ?? NO_NODE))
+    return refused('PREFERRED_LEADER_NOT_AVAILABLE', 'The preferred leader is in maintenance.')
   return kind === 'preferred'
     ? refused('PREFERRED_LEADER_NOT_AVAILABLE', 'The preferred leader was not available.')
     : refused('ELIGIBLE_LEADERS_NOT_AVAILABLE', 'Eligible topic partition leaders are not available.')

@@ -35,10 +35,11 @@ export interface ChangeContext {
   readonly isActive: (broker: NodeId) => boolean
   /** Whether a broker has stalled repeatedly. It is then the last candidate of an election. */
   readonly isExcluded: (broker: NodeId) => boolean
+  readonly isInMaintenance: (broker: NodeId) => boolean
   /** Whether the directory of the broker's replica is online. False after the disk was replaced. */
   readonly hasReplica: (broker: NodeId) => boolean
   readonly hostOf: (broker: NodeId) => NodeId
-  /** The first candidate, unless broken links between brokers make another one better. */
+  /** The first candidate, unless maintenance or broken links between brokers make another one better. */
   readonly chooseLeader: (candidates: readonly NodeId[]) => NodeId | undefined
   /** The topic's effective `min.insync.replicas`. */
   readonly minIsr: number
@@ -210,7 +211,7 @@ function elect(partition: PartitionImage, goal: Goal, election: Election, contex
   const preferred = goal.replicas[0] ?? NO_NODE
   const excludedLast = (a: NodeId, b: NodeId): number => Number(context.isExcluded(a)) - Number(context.isExcluded(b))
   const online = context.chooseLeader(goal.replicas.filter(isValid).sort(excludedLast))
-  if (election === 'preferred' && online === preferred) return clean(preferred)
+  if (election === 'preferred' && online === preferred && !context.isInMaintenance(preferred)) return clean(preferred)
   if (isValid(partition.leader)) return clean(partition.leader)
   if (online !== undefined) return clean(online)
   const mayLose = election === 'unclean' || election === 'any'
@@ -222,9 +223,10 @@ function uncleanLeader(
   { lastKnownElr }: PartitionImage,
   { replicas, adding }: Goal,
   election: 'unclean' | 'any',
-  { isActive, hasReplica }: ChangeContext,
+  { isActive, hasReplica, isInMaintenance }: ChangeContext,
 ): NodeId | undefined {
-  const established = replicas.filter((replica) => !adding.includes(replica))
+  const maintenanceLast = (a: NodeId, b: NodeId): number => Number(isInMaintenance(a)) - Number(isInMaintenance(b))
+  const established = replicas.filter((replica) => !adding.includes(replica)).sort(maintenanceLast)
   const inOrder = [...lastKnownElr, ...established, ...(election === 'any' ? adding : [])]
   const available = inOrder.filter((replica) => replicas.includes(replica) && isActive(replica))
   return available.find(hasReplica) ?? available[0]

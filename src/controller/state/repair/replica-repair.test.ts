@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { maintenanceKey } from '../../../config/tables/maintenance.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
 import { hostFeatures } from '../../../metadata/hosts.ts'
-import { MAINTENANCE } from '../../../metadata/maintenance.ts'
 import { repairStateOf, repairStateText } from '../../../metadata/repair-state.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { repairStatusField, storageReportField, storageRequestField } from '../../../protocol/repair-fields.ts'
@@ -195,10 +195,10 @@ test('a target reports its storage, is not cordoned, and has space for all its c
 })
 
 test('a broker in maintenance neither loses nor gets replicas', () => {
-  const outcomes = ['3', '4'].map((resourceName) => {
+  const outcomes = ['3', '4'].map((value) => {
     const cluster = new Cluster(5, ['123'])
-    const configs = [{ name: MAINTENANCE, value: 'true', configOperation: 0 }]
-    const resources = [{ resourceType: ResourceType.BROKER, resourceName, configs }]
+    const configs = [{ name: maintenanceKey.name, value, configOperation: 0 }]
+    const resources = [{ resourceType: ResourceType.BROKER, resourceName: '', configs }]
     cluster.controller.call('incrementalAlterConfigs', { resources, validateOnly: false })
     return cluster.kill(3).pass(dueMs).first
   })

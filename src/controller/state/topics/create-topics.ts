@@ -7,7 +7,7 @@ import { isRefused, type Outcome, refused } from '../outcome.ts'
 import { partitionsPerRequestMax } from '../settings.ts'
 import { deadLetterRefusal } from '../configs/dead-letter-support.ts'
 import { MIN_ISR } from '../configs/min-isr.ts'
-import { type ControllerState, directoryFor, isElrEnabled, type RecordBatch } from '../state.ts'
+import { chooseLeader, type ControllerState, directoryFor, isElrEnabled, type RecordBatch } from '../state.ts'
 import { manualAssignmentProblem } from './manual-assignment.ts'
 import { chargeMutations } from './mutation-quota.ts'
 import { placeReplicas, usableBrokers } from './placement.ts'
@@ -198,7 +198,7 @@ export function placePartitions(state: ControllerState, partitions: number, repl
 }
 
 /**
- * Writes a new partition, whose leader is the first well-connected ISR member. If the ISR is below min ISR, the other replicas join the
+ * Writes a new partition, with a leader that `chooseLeader` takes from the ISR. If the ISR is below min ISR, the other replicas join the
  * ELR, because no record has been acknowledged yet. Kafka leaves the ELR empty.
  */
 export function addPartition(
@@ -218,7 +218,7 @@ export function addPartition(
     isr,
     removingReplicas: [],
     addingReplicas: [],
-    leader: state.links.chooseLeader(name, isr, replicas, minIsr) ?? -1,
+    leader: chooseLeader(state, name, isr, replicas, minIsr) ?? -1,
     leaderRecoveryState: 0,
     leaderEpoch: 0,
     partitionEpoch: 0,

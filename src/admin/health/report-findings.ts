@@ -1,0 +1,33 @@
+// The problems and warnings that follow from the nodes' health reports. Pure.
+import { grouped } from '../../base/grouped.ts'
+import type { HealthState } from './cluster-state.ts'
+import type { Problem } from './evaluate.ts'
+
+export function maintenanceWarnings({ brokers, partitions, controllerReport }: HealthState): Problem[] {
+  return brokers
+    .filter((it) => it.inMaintenance === true)
+    .map(({ id }) => {
+      const leaders = partitions.filter((it) => it.leader === id).length
+      const leading = leaders === 0 ? '' : `, but still leads ${leaders} of its partitions`
+      const message =
+        controllerReport === null
+          ? `Broker ${id} is in maintenance, but the active controller ignores that. Upgrade the controllers.`
+          : `Broker ${id} is in maintenance${leading}. End the maintenance with "odradek node undrain ${id}".`
+      return { kind: 'maintenance', nodes: [id], message, partitions: [] }
+    })
+}
+
+/** One finding for each node and certificate. An expired trust anchor stays a warning, because nodes and Java clients still accept it. */
+export function certificateFindings({ brokers, quorum, controllerReport }: HealthState): Problem[] {
+  const nodes = quorum.kind === 'unavailable' ? brokers : [...brokers, { id: quorum.leader, report: controllerReport }]
+  const uses = nodes.flatMap(({ id, report }) => report?.certificates.map((it) => ({ id, ...it })) ?? [])
+  return [...grouped(uses, (it) => `${it.id} ${it.expiresAt} ${it.isTrustAnchor} ${it.subject}`).values()].flatMap((group) => {
+    if (group[0] === undefined) return []
+    const { id, subject, expiresAt, isExpired, isTrustAnchor } = group[0]
+    const owners = [...new Set(group.map((it) => it.owner))].join(', ')
+    const date = `${isExpired ? 'expired' : 'expires'} on ${new Date(expiresAt).toISOString()}`
+    const remedy = `Replace it in the ${isTrustAnchor ? 'trust' : 'key'} store; no restart is needed.`
+    const message = `On node ${id} (${owners}), the certificate of ${JSON.stringify(subject)} ${date}. ${remedy}`
+    return { kind: isExpired && !isTrustAnchor ? 'certificate-expired' : 'certificate-expiring', nodes: [id], message, partitions: [] }
+  })
+}

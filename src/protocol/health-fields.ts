@@ -1,0 +1,20 @@
+// The tagged fields in which nodes report maintenance and certificates to `health` (decision 0082).
+import { PrivateField } from './private-field.ts'
+import { array, bool, int64, type Message, string, structs } from './schema.ts'
+
+/** In a DescribeLogDirs or ListPartitionReassignments request: asks the broker or the active controller for its report. */
+export const healthRequestField = new PrivateField('HealthRequest', 20_450, {})
+
+/** In the response. A controller that sends it also applies maintenance. */
+export const healthReportField = new PrivateField('HealthReport', 20_451, {
+  brokersInMaintenance: array('0+', 'int32'),
+  /** The node's certificates that expire soon or have expired, by its own clock. */
+  certificates: structs('0+', {
+    owner: string('0+'),
+    subject: string('0+'),
+    isTrustAnchor: bool('0+'),
+    expiresAt: int64('0+'),
+    isExpired: bool('0+'),
+  }),
+})
+export type HealthReport = Message<typeof healthReportField.schema>
