@@ -36,7 +36,12 @@ export async function describeLogs(
     for (const { name, partitions: replicas } of results.flatMap((it) => it.topics)) {
       for (const it of replicas) if (!it.isFutureKey) sizes.set(partitionName(name, it.partitionIndex), it.partitionSize)
     }
-    const directories = results.map((it) => ({ path: it.logDir, isOffline: it.errorCode !== ErrorCode.NONE, isCordoned: it.isCordoned }))
+    const directories = results.map((it) => ({
+      path: it.logDir,
+      isOffline: it.errorCode !== ErrorCode.NONE,
+      isCordoned: it.isCordoned,
+      ...(it.totalBytes > 0 && { space: { totalBytes: it.totalBytes, freeBytes: it.usableBytes } }),
+    }))
     return {
       failure: null,
       directories,

@@ -16,7 +16,7 @@ interface Props {
 
 export function Moves({ data, onChange }: Props) {
   const { moves, job } = data
-  if (moves.length > 0) return <Ongoing data={data} onChange={onChange} />
+  if (moves.length + (job?.partitionsPending ?? 0) > 0) return <Ongoing data={data} onChange={onChange} />
   if (job === null) return null
   if (job.state === 'running') return <Notice tone="info">The moves are over. Electing preferred leaders and removing the throttle.</Notice>
   if (job.state === 'cancelled') return <Notice tone="info">The last rebalance was cancelled. Completed moves stay.</Notice>
@@ -53,8 +53,9 @@ function Ongoing({ data, onChange }: Props) {
   const job = data.job?.state === 'running' ? data.job : null
   const [isCancelling, setCancelling] = useState(false)
   const [newRate, setNewRate] = useState(0)
-  const bytesLeft = moves.reduce((sum, it) => sum + it.bytesTotal - it.bytesCopied, 0)
-  const bytesMoving = moves.reduce((sum, it) => sum + it.bytesTotal, 0)
+  const bytesLeft = moves.reduce((sum, it) => sum + it.bytesTotal - it.bytesCopied, job?.bytesPending ?? 0)
+  const partitionsLeft = moves.length + (job?.partitionsPending ?? 0)
+  const bytesMoving = moves.reduce((sum, it) => sum + it.bytesTotal, job?.bytesPending ?? 0)
   const total = Math.max(job?.bytes ?? 0, bytesMoving)
   const rate = useRate(data, bytesLeft)
   const throttle = job?.bytesPerSecond ?? 0
@@ -66,7 +67,11 @@ function Ongoing({ data, onChange }: Props) {
       <Card title="Reassignment in progress">
         <div class="stack">
           <Stats>
-            <Stat label="Partitions left" value={count(moves.length)} hint={`of ${count(Math.max(job?.partitions ?? 0, moves.length))}`} />
+            <Stat
+              label="Partitions left"
+              value={count(partitionsLeft)}
+              hint={`of ${count(Math.max(job?.partitions ?? 0, partitionsLeft))}`}
+            />
             <Stat label="Copied" value={bytes(total - bytesLeft)} hint={`of ${bytes(total)}`} />
             <Stat
               label="Rate"

@@ -1,5 +1,6 @@
 // The state of a cluster as plain data: the input of the health evaluation and of the planner.
 import type { NodeId, TopicPartition } from '../../base/units.ts'
+import type { DiskSpace } from '../../controller/state/balancer/placement-rules.ts'
 import type { HealthReport } from '../../protocol/health-fields.ts'
 import type { UnreachableBroker } from '../../protocol/unreachable-brokers.ts'
 import type { QuorumReplica } from '../quorum.ts'
@@ -9,6 +10,10 @@ export interface LogDirectoryState {
   readonly path: string
   readonly isOffline: boolean
   readonly isCordoned: boolean
+  /** Missing for an offline directory, and before Kafka 3.3. */
+  readonly space?: DiskSpace
+  /** The directory rejects appends for lack of space. */
+  readonly isFull?: boolean
 }
 
 export interface BrokerState {

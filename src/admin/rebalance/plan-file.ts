@@ -4,8 +4,9 @@ import { jsonSyntaxProblem } from '../../base/json.ts'
 import { type NodeId, partitionName, type TopicPartition } from '../../base/units.ts'
 import { sharedHost } from '../../metadata/hosts.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
-import { type ClusterState, isReassigning, isUp, type PartitionState } from '../health/cluster-state.ts'
+import { type ClusterState, isReassigning, isUp, type LogDirectoryState, type PartitionState } from '../health/cluster-state.ts'
 import { added, hostLookup, type Move, type Plan, type PlannedBroker, summarize } from '../../controller/state/balancer/planner.ts'
+import type { DiskSpace } from '../../controller/state/balancer/placement-rules.ts'
 
 export interface SavedMove extends TopicPartition {
   /** Null in a file of Kafka's tool. */
@@ -60,7 +61,7 @@ export function remainingPlan(saved: SavedPlan, state: ClusterState): Plan {
     if (targetOf(current).join() === to.join()) return []
     if (isReassigning(current)) throw stale(`${name} is being reassigned to ${targetOf(current).join()}`)
     // The order is not compared, because cancelling a reassignment can change it.
-    if (from !== null && (from.length !== current.replicas.length || added(from, current.replicas).length > 0))
+    if (from !== null && !isSameSet(from, current.replicas))
       throw stale(`the replicas of ${name} have changed from ${from.join()} to ${current.replicas.join()}`)
     const shared = sharedHost(to, hostOf)
     if (shared !== null) throw stale(`it puts ${name} on ${shared}`)
@@ -73,11 +74,20 @@ export function remainingPlan(saved: SavedPlan, state: ClusterState): Plan {
     }
     return [{ topic, partition, from: current.replicas, to, bytes: current.bytes * adding.length }]
   })
-  return summarize(
+  const plan = summarize(
     brokers,
     state.partitions.map((it) => ({ ...it, replicas: targetOf(it) })),
     moves,
   )
+  for (const { id, before, after } of plan.brokers) {
+    const [needed, free] = [after.bytes - before.bytes, brokers.find((it) => it.id === id)?.space?.freeBytes ?? Infinity]
+    if (needed > free) throw stale(`broker ${id} needs ${needed} bytes of disk space, and has ${free}`)
+  }
+  return plan
+}
+
+export function isSameSet(a: readonly NodeId[], b: readonly NodeId[]): boolean {
+  return a.length === b.length && added(a, b).length === 0
 }
 
 /** The replicas after the ongoing reassignment, if any. */
@@ -92,7 +102,18 @@ export function plannedBrokers({ brokers, hosts }: ClusterState): readonly Plann
     rack: it.rack,
     isUp: isUp(it),
     isCordoned: isUp(it) && it.directories.every((directory) => directory.isCordoned || directory.isOffline),
+    space: spaceOf(it.directories),
   }))
+}
+
+/** Directories that report the same figures count once, because they probably share a file system. */
+function spaceOf(directories: readonly LogDirectoryState[]): DiskSpace | undefined {
+  const usable = directories.flatMap(({ space, isCordoned, isFull }) =>
+    space === undefined || isCordoned ? [] : [isFull === true ? { ...space, freeBytes: 0 } : space],
+  )
+  const disks = [...new Map(usable.map((it) => [`${it.totalBytes} ${it.freeBytes}`, it])).values()]
+  if (disks.length === 0) return undefined
+  return disks.reduce((a, b) => ({ totalBytes: a.totalBytes + b.totalBytes, freeBytes: a.freeBytes + b.freeBytes }))
 }
 
 function parseMove(entry: unknown, index: number): SavedMove {

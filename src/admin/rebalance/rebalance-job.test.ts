@@ -4,9 +4,8 @@ import { setImmediate as settle } from 'node:timers/promises'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { jobMsMax, outageMsMax, RebalanceJob } from './rebalance-job.ts'
-import type { Finished, followMoves } from './rebalance.ts'
+import { type Finished, Mover } from './mover.ts'
 
-const started = { moves: [], throttleEntries: [], keptRates: [] }
 const size = { partitions: 2, bytes: 10, bytesPerSecond: 5 }
 const finished: Finished = {
   partitionsDone: 2,
@@ -26,13 +25,14 @@ function fakeClient() {
   return { state, client }
 }
 
-async function run(follow: typeof followMoves) {
+async function run(follow: Mover['follow']) {
+  const mover = Object.assign(new Mover({ fresh: [] }), { follow })
   const lines: string[] = []
-  const job = new RebalanceJob({ write: (_level, _event, message) => void lines.push(message) }, follow)
+  const job = new RebalanceJob({ write: (_level, _event, message) => void lines.push(message) })
   const { state, client } = fakeClient()
-  job.start(client, started, size)
+  job.start(client, mover, size)
   await settle()
-  return { job, state, lines }
+  return { job, mover, state, lines }
 }
 
 test('a job outlasts an outage, and closes its client at the end', async () => {
@@ -56,7 +56,7 @@ test('a job does not retry when its user has lost a permission', async () => {
 })
 
 test('a job gives up on moves that never end', async () => {
-  const { job } = await run(async (client, _, onProgress) => {
+  const { job } = await run(async (client, onProgress) => {
     await client.sleep(jobMsMax + 1)
     onProgress(finished)
     return finished
@@ -66,9 +66,9 @@ test('a job gives up on moves that never end', async () => {
 
 test('a replaced job loses its client, and its end does not affect the new job', async () => {
   const rejects: ((error: Error) => void)[] = []
-  const { job, state, lines } = await run(() => new Promise((_, reject) => void rejects.push(reject)))
+  const { job, mover, state, lines } = await run(() => new Promise((_, reject) => void rejects.push(reject)))
   const next = fakeClient()
-  job.start(next.client, started, size)
+  job.start(next.client, mover, size)
   rejects[0]?.(new AdminError('CANCELLED', 'Cancelled.'))
   await settle()
   assert.deepEqual([job.status?.state, state.isClosed, next.state.isClosed, lines], ['running', true, false, []])

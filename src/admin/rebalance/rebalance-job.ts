@@ -1,12 +1,11 @@
-// Follows the moves that a node's HTTP API has started, so that their throttle is removed and their preferred leaders are elected without
-// the client that asked for them. The cluster holds all state (decision 0051), so a job that is lost leaves only a throttle behind.
+// Runs the plan that a node's HTTP API has started, without the client that asked for it. A job that is lost leaves its current wave
+// running and its throttle behind, and starts no further wave.
 //
 // running → finished | cancelled | failed. At most one job runs, and a new one replaces it. Only a running job has a client or a timer.
 import type { Log } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
-import { hasCode } from '../../network/client/admin-error.ts'
-import { followMoves, type Started } from './rebalance.ts'
+import { isOutage, type Mover } from './mover.ts'
 
 export interface JobStatus {
   /** `cancelled` means that some partition ended on other replicas than planned. */
@@ -27,33 +26,40 @@ const finishMsMax: Millis = 3000
 
 export class RebalanceJob {
   status: JobStatus | null = null
+  /** Null unless a job is running. */
+  mover: Mover | null = null
   private readonly log: Log
-  private readonly follow: typeof followMoves
   private client: AdminClient | null = null
   private done: Promise<void> = Promise.resolve()
 
-  constructor(log: Log, follow = followMoves) {
+  constructor(log: Log) {
     this.log = log
-    this.follow = follow
   }
 
   /** Takes ownership of `client`. */
-  start(client: AdminClient, started: Started, size: Pick<JobStatus, 'partitions' | 'bytes' | 'bytesPerSecond'>): void {
+  start(client: AdminClient, mover: Mover, size: Pick<JobStatus, 'partitions' | 'bytes' | 'bytesPerSecond'>): void {
     this.stop()
     this.client = client
+    this.mover = mover
     this.status = { ...size, state: 'running', error: null }
     const end = (state: JobStatus['state'], error: string | null): void => {
       if (this.client !== client) return
+      const last = this.status ?? size
       this.stop()
-      this.status = { ...size, state, error }
+      this.status = { ...last, state, error }
       if (error === null) return
-      const remedy = 'The moves continue. When they are over, run "odradek rebalance status" to remove their throttle.'
+      const remedy =
+        'The started moves continue. When they are over, run "odradek rebalance status" to remove their throttle, and plan again.'
       this.log.write('warn', 'rebalance-job-failed', `Stopped following a rebalance. ${error} ${remedy}`)
     }
-    this.done = this.run(client, started).then(
+    this.done = this.run(client, mover).then(
       (state) => end(state, null),
       (error: unknown) => end('failed', error instanceof Error ? error.message : String(error)),
     )
+  }
+
+  onRateChanged(bytesPerSecond: number): void {
+    this.status &&= { ...this.status, bytesPerSecond }
   }
 
   /** Call this before starting new moves: a job that is finishing could remove their throttle rates. */
@@ -64,10 +70,11 @@ export class RebalanceJob {
   readonly stop = (): void => {
     this.client?.close()
     this.client = null
+    this.mover = null
     this.status = null
   }
 
-  private async run(client: AdminClient, started: Started): Promise<'finished' | 'cancelled'> {
+  private async run(client: AdminClient, mover: Mover): Promise<'finished' | 'cancelled'> {
     const { clock } = client.ports
     const startedAt = clock.mono()
     let respondedAt = startedAt
@@ -77,10 +84,9 @@ export class RebalanceJob {
     }
     for (;;) {
       try {
-        return (await this.follow(client, started, onProgress)).notMoved.length === 0 ? 'finished' : 'cancelled'
+        return (await mover.follow(client, onProgress)).notMoved.length === 0 ? 'finished' : 'cancelled'
       } catch (error) {
-        const isOutage = hasCode(error, 'UNREACHABLE', 'REQUEST_TIMED_OUT', 'NOT_CONTROLLER', 'BROKER_NOT_AVAILABLE')
-        if (!isOutage || clock.mono() - respondedAt > outageMsMax) throw error
+        if (!isOutage(error) || clock.mono() - respondedAt > outageMsMax) throw error
       }
       await client.sleep(retryMs)
     }

@@ -1,16 +1,13 @@
-// Plans, starts, follows and cancels a rebalance. The cluster holds all state, so each step may be run by another process.
-import { type Backoff, backoffMs } from '../../base/backoff.ts'
-import { type Millis, type NodeId, partitionName, type TopicPartition } from '../../base/units.ts'
+// Plans, measures and cancels a rebalance. mover.ts carries it out.
+import type { Millis, NodeId } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
-import { type ClusterState, isReassigning, isUp } from '../health/cluster-state.ts'
+import { type ClusterState, isReassigning } from '../health/cluster-state.ts'
 import { describeLogs } from '../log-dirs.ts'
-import { describeTopics } from '../topics.ts'
 import { plannedBrokers, targetOf } from './plan-file.ts'
-import { added, type Plan, PlanError, type PlanOptions, planRebalance } from '../../controller/state/balancer/planner.ts'
-import { electPreferredLeaders, listReassignments, nameOf, reassign, type Reassignment } from './reassignments.ts'
-import type { Copy, ThrottleEntry } from './throttle-changes.ts'
-import { applySteps, maybeReleaseThrottles, prepareThrottle, type Released } from './throttles.ts'
+import { added, type Move, type Plan, PlanError, type PlanOptions, planRebalance } from '../../controller/state/balancer/planner.ts'
+import { listReassignments, nameOf, reassign, type Reassignment } from './reassignments.ts'
+import { maybeReleaseThrottles, type Released } from './throttles.ts'
 
 export interface RebalanceScope extends PlanOptions {
   /** Balances only these topics. */
@@ -22,28 +19,9 @@ export interface MoveProgress extends Reassignment {
   readonly bytesTotal: number
 }
 
-export interface Progress {
-  readonly partitionsDone: number
-  readonly partitionsTotal: number
-  readonly bytesCopied: number
-  readonly bytesTotal: number
-}
-
-export interface Started {
-  readonly moves: readonly Copy[]
-  readonly throttleEntries: readonly ThrottleEntry[]
-  /** Brokers on which the operator's own rate applies. */
-  readonly keptRates: readonly NodeId[]
-}
-
-export interface Finished extends Progress {
-  readonly leadersElected: number
-  readonly ratesLeft: readonly NodeId[]
-  /** Partitions that ended on other replicas, because their move was cancelled or replaced. */
-  readonly notMoved: readonly string[]
-}
-
-const pollBackoff: Backoff = { firstMs: 50, maxMs: 1000 }
+/** A running plan starts its next wave within this time after the last one has ended. */
+const waveGapMs: Millis = 1500
+const watchPollMs: Millis = 20
 const sizesTimeoutMs: Millis = 2000
 /** How long a broker's metadata may trail the controller's. */
 export const metadataDelayMs: Millis = 2000
@@ -73,70 +51,45 @@ export function requireBroker({ brokers }: ClusterState, id: NodeId): void {
 }
 
 /** The reassignments that are under way, as moves. */
-export function ongoingMoves({ partitions }: ClusterState): Copy[] {
+export function ongoingMoves({ partitions }: ClusterState): Move[] {
   return partitions.filter(isReassigning).map((it) => {
-    return { topic: it.topic, partition: it.partition, from: added(it.adding, it.replicas), to: targetOf(it) }
+    return {
+      topic: it.topic,
+      partition: it.partition,
+      from: added(it.adding, it.replicas),
+      to: targetOf(it),
+      bytes: it.bytes * it.adding.length,
+    }
   })
 }
 
-/** Starts `fresh`. The throttle also covers `ongoing`, so a second call changes the rate. If a move is refused, the others continue. */
-export async function startMoves(
-  client: AdminClient,
-  state: ClusterState,
-  {
-    fresh,
-    ongoing,
-    bytesPerSecond,
-  }: { readonly fresh: readonly Copy[]; readonly ongoing: readonly Copy[]; readonly bytesPerSecond?: number },
-): Promise<Started> {
-  const moves = [...ongoing, ...fresh]
-  const running = state.brokers.filter(isUp).map((it) => it.id)
-  const throttle = bytesPerSecond === undefined ? null : await prepareThrottle(client, moves, bytesPerSecond, running)
-  const { steps = [], entries = [], keptRates = [] } = throttle ?? {}
-  try {
-    await applySteps(client, steps)
-    const errors = await reassign(client, fresh)
-    // Until the moves had started, a concurrent command could take their throttle for a leftover.
-    await applySteps(client, steps)
-    const [first] = errors.values()
-    if (first !== undefined)
-      throw new AdminError(first.code, `${first.message} ${fresh.length - errors.size} of ${fresh.length} moves have started.`)
-  } catch (error) {
-    // The first error is the one to report, and the next command removes what is left.
-    await maybeReleaseThrottles(client, entries).catch(() => {})
-    throw error
-  }
-  return { moves, throttleEntries: entries, keptRates }
+/** The state after the ongoing `moves` have completed (`to`) or were cancelled (`from`). */
+export function assuming(state: ClusterState, moves: readonly Move[], outcome: 'from' | 'to'): ClusterState {
+  const outcomes = new Map(moves.map((it) => [nameOf(it), { replicas: it[outcome], adding: [], removing: [] }]))
+  return { ...state, partitions: state.partitions.map((it) => ({ ...it, ...outcomes.get(nameOf(it)) })) }
 }
 
-/** Waits until the moves are over, removes their throttles and elects their preferred leaders. */
-export async function followMoves(client: AdminClient, started: Started, onProgress: (progress: Progress) => void): Promise<Finished> {
-  const { moves } = started
-  const names = new Set(moves.map(nameOf))
-  const totals = new Map<string, number>()
-  let entries = started.throttleEntries
-  let leadersElected = 0
-  let left = moves.length
-  for (let polls = 0; ; polls += 1) {
-    const ongoing = (await listReassignments(client)).filter((it) => names.has(nameOf(it)))
-    const measured = await measureMoves(client, ongoing)
-    for (const it of measured) totals.set(nameOf(it), it.bytesTotal)
-    const bytesTotal = [...totals.values()].reduce((sum, it) => sum + it, 0)
-    const bytesCopied = bytesTotal - measured.reduce((sum, it) => sum + it.bytesTotal - it.bytesCopied, 0)
-    const progress = { partitionsDone: moves.length - ongoing.length, partitionsTotal: moves.length, bytesCopied, bytesTotal }
-    if (ongoing.length === 0) {
-      const released = await maybeReleaseThrottles(client, entries)
-      leadersElected += released.leadersElected + (await electPreferredLeaders(client, moves))
-      return { ...progress, leadersElected, ratesLeft: released.ratesLeft, notMoved: await findNotMoved(client, moves) }
-    }
-    onProgress(progress)
-    if (ongoing.length < left && entries.length > 0) {
-      const released = await maybeReleaseThrottles(client, entries)
-      entries = released.kept
-      leadersElected += released.leadersElected
-    }
-    left = ongoing.length
-    await client.sleep(backoffMs(pollBackoff, polls))
+/** Whether the ongoing moves are a part of a rebalance of the whole cluster: each of their copies saves one, and more are needed. */
+export function isPartialRebalance(state: ClusterState): boolean {
+  const moves = ongoingMoves(state)
+  const copiesLeft = (outcome: 'from' | 'to'): number => planFor(assuming(state, moves, outcome), {}).replicasToCopy
+  try {
+    const left = copiesLeft('to')
+    return left > 0 && copiesLeft('from') - left >= moves.flatMap((it) => added(it.from, it.to)).length
+  } catch (error) {
+    if (error instanceof AdminError) return false
+    throw error
+  }
+}
+
+/** Lists the reassignments repeatedly, for long enough to see the next wave of a plan that another process runs. */
+export async function* watchReassignments(client: AdminClient): AsyncGenerator<readonly Reassignment[]> {
+  const { clock } = client.ports
+  yield await listReassignments(client)
+  const deadline = clock.mono() + waveGapMs
+  while (clock.mono() < deadline) {
+    await client.sleep(watchPollMs)
+    yield await listReassignments(client)
   }
 }
 
@@ -155,26 +108,17 @@ export async function measureMoves(client: AdminClient, ongoing: readonly Reassi
   })
 }
 
-/** Reverts the partitions to their previous replicas, and removes the throttles. */
-export async function cancelMoves(client: AdminClient, moves: readonly TopicPartition[]): Promise<Released> {
-  const [first] = (
-    await reassign(
-      client,
-      moves.map(({ topic, partition }) => ({ topic, partition, to: null })),
-    )
-  ).values()
-  const released = await maybeReleaseThrottles(client)
-  if (first !== undefined) throw first
-  return released
-}
-
-function findNotMoved(client: AdminClient, moves: readonly Copy[]): Promise<string[]> {
-  const find = async (): Promise<string[]> => {
-    const topics = await describeTopics(client, null)
-    const current = new Map(
-      topics.flatMap(({ name, partitions }) => partitions.map((it) => [partitionName(name, it.partition), it.replicas])),
-    )
-    return moves.filter((it) => (current.get(nameOf(it)) ?? it.to).join() !== it.to.join()).map(nameOf)
+/** Reverts all ongoing moves, and removes their throttles. A running plan stops when it sees one of its moves reverted. */
+export async function cancelMoves(client: AdminClient): Promise<Released & { readonly cancelled: readonly string[] }> {
+  const cancelled = new Set<string>()
+  let firstError: AdminError | undefined
+  for await (const ongoing of watchReassignments(client)) {
+    const targets = ongoing.filter((it) => !cancelled.has(nameOf(it))).map((it) => ({ ...it, to: null }))
+    const [error] = (await reassign(client, targets)).values()
+    firstError ??= error
+    for (const target of targets) cancelled.add(nameOf(target))
   }
-  return client.retrying({ timeoutMs: metadataDelayMs }, find, (names) => names.length > 0)
+  const released = await maybeReleaseThrottles(client)
+  if (firstError !== undefined) throw firstError
+  return { ...released, cancelled: [...cancelled] }
 }

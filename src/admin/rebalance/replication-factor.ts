@@ -10,6 +10,7 @@ import {
   type PlannedPartition,
   summarize,
 } from '../../controller/state/balancer/planner.ts'
+import { SpaceBudget } from '../../controller/state/balancer/space-budget.ts'
 
 type Partition = PlannedPartition & { readonly isr: readonly NodeId[] }
 
@@ -20,6 +21,7 @@ type Partition = PlannedPartition & { readonly isr: readonly NodeId[] }
  */
 export function planReplicationFactor(brokers: readonly PlannedBroker[], partitions: readonly Partition[], factor: number): Plan {
   const targets = brokers.filter((it) => it.isUp && !it.isCordoned).map((it) => it.id)
+  const budget = new SpaceBudget(brokers.filter((it) => targets.includes(it.id)))
   const racks = new Map(brokers.map((it) => [it.id, it.rack]))
   const hostOf = hostLookup(brokers)
   const hostCount = new Set(targets.map(hostOf)).size
@@ -37,16 +39,22 @@ export function planReplicationFactor(brokers: readonly PlannedBroker[], partiti
     const byCrowding = (a: NodeId, b: NodeId): number => inRack(a) - inRack(b) || (load.get(a) ?? 0) - (load.get(b) ?? 0) || a - b
     const byUsefulness = (a: NodeId, b: NodeId): number =>
       Number(isr.includes(a)) - Number(isr.includes(b)) || Number(a === replicas[0]) - Number(b === replicas[0]) || byCrowding(b, a)
+    const bySuitability = (a: NodeId, b: NodeId): number =>
+      inRack(a) - inRack(b) || Number(budget.fits(b, bytes)) - Number(budget.fits(a, bytes)) || byCrowding(a, b)
     while (to.length !== factor) {
       const grows = to.length < factor
       const taken = new Set(to.map(hostOf))
+      const free = targets.filter((it) => !taken.has(hostOf(it)))
       const [id] = grows
-        ? targets.filter((it) => !taken.has(hostOf(it))).sort(byCrowding)
+        ? free.filter((it) => budget.fitsIfRequired(it, bytes)).sort(bySuitability)
         : to.filter((it) => it !== leader).sort(byUsefulness)
+      if (id === undefined && grows && free.length > 0)
+        throw new AdminError('INVALID_REPLICA_ASSIGNMENT', `${refusal}: broker ${free.join(', ')} has too little free disk space.`)
       if (id === undefined)
         throw new AdminError('INVALID_REPLICATION_FACTOR', `${refusal}: the number of available brokers is ${targets.length}${onHosts}.`)
       to = grows ? [...to, id] : to.filter((it) => it !== id)
       count(id, grows ? 1 : -1)
+      if (grows) budget.add(id, bytes)
     }
     const shared = sharedHost(to, hostOf)
     if (shared !== null)

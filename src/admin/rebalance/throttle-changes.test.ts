@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ownEntries, removalSteps, type Throttle, throttleFor, type ThrottleList } from './throttle-changes.ts'
+import { fitsThrottleLists, ownEntries, removalSteps, type Throttle, throttleFor, type ThrottleList } from './throttle-changes.ts'
 
 const copy = { topic: 'a', partition: 7, from: [1], to: [2] }
 const running = [1, 2]
@@ -14,7 +14,7 @@ function text(steps: Throttle['steps']): string[] {
 }
 
 test("entries are written before rates, and the operator's rate is kept", () => {
-  const throttle = throttleFor([copy], 1000, { lists: [], rates: [{ broker: 1, side: 'leader' }], running })
+  const throttle = throttleFor([copy], 1000, { lists: [], rates: [{ broker: 1, side: 'leader', bytesPerSecond: 9 }], running })
   assert.deepEqual(text(throttle.steps), [
     'a append leader.replicas 07:1',
     'a append follower.replicas 07:2,02147483647:2',
@@ -25,7 +25,7 @@ test("entries are written before rates, and the operator's rate is kept", () => 
 
 test('a second throttle changes the rate of the first', () => {
   const lists: ThrottleList[] = [{ topic: 'a', side: 'follower', items: ['07:2', '02147483647:2'] }]
-  const { steps } = throttleFor([copy], 5, { lists, rates: [{ broker: 2, side: 'follower' }], running })
+  const { steps } = throttleFor([copy], 5, { lists, rates: [{ broker: 2, side: 'follower', bytesPerSecond: 9 }], running })
   assert.ok(text(steps).includes('2 set follower.rate 5'))
 })
 
@@ -50,4 +50,6 @@ test('a throttle that cannot be recorded is refused', () => {
   assert.throws(() => throttleFor([copy], 1, { lists, rates: [], running }), /leader.replication.throttled.replicas=\*/)
   const copies = Array.from({ length: 5000 }, (_, partition) => ({ ...copy, partition }))
   assert.throws(() => throttleFor(copies, 1, { lists: [], rates: [], running }), /would exceed 32767 bytes/)
+  assert.deepEqual([fitsThrottleLists(copies, []), fitsThrottleLists(copies.slice(2000), [])], [false, true])
+  assert.equal(throttleFor([copy], 1, { lists: [], rates: [], running }, copies).entries.length, 4, 'later waves take no space')
 })

@@ -35,6 +35,14 @@ export interface Copy extends TopicPartition {
   readonly to: readonly NodeId[]
 }
 
+export interface CurrentThrottles {
+  readonly lists: readonly ThrottleList[]
+  /** The per-broker rates that are set. A broker may hide the value. */
+  readonly rates: readonly (BrokerSide & { readonly bytesPerSecond: number | undefined })[]
+  /** Only these brokers can be configured. */
+  readonly running: readonly NodeId[]
+}
+
 export interface Throttle {
   readonly entries: readonly ThrottleEntry[]
   /** In the order in which they must be applied. */
@@ -44,6 +52,8 @@ export interface Throttle {
 }
 
 const rateMarker = 2 ** 31 - 1
+/** The part of a list that is left for rate markers and the operator's entries. */
+const listReserveBytes = 2048
 
 export const listKey = (side: Side): string => `${side}.replication.throttled.replicas`
 export const rateKey = (side: Side): string => `${side}.replication.throttled.rate`
@@ -51,6 +61,7 @@ export const marksRate = (entry: ThrottleEntry): boolean => entry.partition === 
 
 const itemOf = ({ partition, broker }: ThrottleEntry): string => `0${partition}:${broker}`
 const listId = ({ topic, side }: Pick<ThrottleList, 'topic' | 'side'>): string => `${side} ${topic}`
+const entryId = (entry: ThrottleEntry): string => `${listId(entry)} ${itemOf(entry)}`
 const rateId = ({ broker, side }: BrokerSide): string => `${side} ${broker}`
 
 export function ownEntries(lists: readonly ThrottleList[]): ThrottleEntry[] {
@@ -62,42 +73,88 @@ export function ownEntries(lists: readonly ThrottleList[]): ThrottleEntry[] {
   )
 }
 
-/** `rates` are the per-broker rates that are set. Only brokers in `running` can be configured. */
+/** Throttles `copies`, and changes every rate that a rebalance has set. `later` copies are only checked. */
 export function throttleFor(
   copies: readonly Copy[],
   bytesPerSecond: number,
-  current: { readonly lists: readonly ThrottleList[]; readonly rates: readonly BrokerSide[]; readonly running: readonly NodeId[] },
+  current: CurrentThrottles,
+  later: readonly Copy[] = [],
 ): Throttle {
-  const lists = new Map(current.lists.map((it) => [listId(it), it.items]))
-  const owned = new Set(ownEntries(current.lists).filter(marksRate).map(rateId))
+  const { keptRates } = entriesFor([...copies, ...later], current)
+  const { entries } = entriesFor(copies, current)
+  const markers = [...entries, ...ownEntries(current.lists)].filter((it) => marksRate(it) && current.running.includes(it.broker))
+  return { entries, keptRates, steps: additionSteps(current.lists, entries, markers, bytesPerSecond) }
+}
+
+/** Like `throttleFor`, but the steps write only the entries and rates that are not set. */
+export function missingThrottle(copies: readonly Copy[], bytesPerSecond: number, current: CurrentThrottles): Throttle {
+  const { entries, keptRates } = entriesFor(copies, current)
+  const [listed, rated] = [new Set(ownEntries(current.lists).map(entryId)), new Set(current.rates.map(rateId))]
+  const unlisted = entries.filter((it) => !listed.has(entryId(it)))
+  const unrated = entries.filter((it) => marksRate(it) && !rated.has(rateId(it)))
+  return { entries, keptRates, steps: additionSteps(current.lists, unlisted, unrated, bytesPerSecond) }
+}
+
+/** The rate that a rebalance has set, if any. */
+export function ownRate({ lists, rates }: CurrentThrottles): number | undefined {
+  const owned = ownRateIds(lists)
+  return rates.find((it) => owned.has(rateId(it)))?.bytesPerSecond
+}
+
+/** Whether all `copies` can be throttled at the same time, beside the `written` entries. */
+export function fitsThrottleLists(copies: readonly Copy[], written: readonly ThrottleEntry[]): boolean {
+  const lists = grouped(distinctEntries([...written, ...copies.flatMap(replicaEntries)]), listId)
+  return [...lists.values()].every((it) => it.map(itemOf).join().length <= configValueBytesMax - listReserveBytes)
+}
+
+function ownRateIds(lists: readonly ThrottleList[]): Set<string> {
+  return new Set(ownEntries(lists).filter(marksRate).map(rateId))
+}
+
+function replicaEntries({ topic, partition, from, to }: Copy): ThrottleEntry[] {
+  const followers = added(from, to).map((broker) => ({ topic, partition, broker, side: 'follower' as const }))
+  return followers.length === 0 ? [] : [...from.map((broker) => ({ topic, partition, broker, side: 'leader' as const })), ...followers]
+}
+
+function entriesFor(copies: readonly Copy[], current: CurrentThrottles): Omit<Throttle, 'steps'> {
+  const wildcards = new Set(current.lists.filter((it) => it.items.includes('*')).map(listId))
+  const owned = ownRateIds(current.lists)
   const foreign = new Set(current.rates.map(rateId).filter((it) => !owned.has(it)))
-  const replicas = copies.flatMap(({ topic, partition, from, to }): ThrottleEntry[] => {
-    const followers = added(from, to).map((broker) => ({ topic, partition, broker, side: 'follower' as const }))
-    return followers.length === 0 ? [] : [...from.map((broker) => ({ topic, partition, broker, side: 'leader' as const })), ...followers]
-  })
+  const replicas = distinctEntries(copies.flatMap(replicaEntries))
   const needingRate = replicas.filter((it) => current.running.includes(it.broker) && !foreign.has(rateId(it)))
-  const isWildcard = (entry: ThrottleEntry): boolean => lists.get(listId(entry))?.includes('*') === true
+  const isWildcard = (entry: ThrottleEntry): boolean => wildcards.has(listId(entry))
   const markers = distinctEntries(needingRate.filter((it) => !isWildcard(it)).map((it) => ({ ...it, partition: rateMarker })))
-  const marked = new Set(markers.map(rateId))
+  const marked = new Set([...owned, ...markers.map(rateId)])
   const unmarked = needingRate.find((it) => !marked.has(rateId(it)))
   if (unmarked !== undefined) {
     const { topic, side, broker } = unmarked
     const remedy = `Delete that setting, or set ${rateKey(side)} on broker ${broker} yourself.`
     throw new AdminError('INVALID_CONFIG', `Cannot throttle topic ${topic}, which has ${listKey(side)}=*. ${remedy}`)
   }
-  const entries = [...replicas.filter((it) => !isWildcard(it)), ...markers]
+  return {
+    entries: [...replicas.filter((it) => !isWildcard(it)), ...markers],
+    keptRates: [...new Set(replicas.filter((it) => foreign.has(rateId(it))).map((it) => it.broker))].sort((a, b) => a - b),
+  }
+}
+
+function additionSteps(
+  current: readonly ThrottleList[],
+  entries: readonly ThrottleEntry[],
+  rates: readonly BrokerSide[],
+  bytesPerSecond: number,
+): Throttle['steps'] {
+  const lists = new Map(current.map((it) => [listId(it), it.items]))
   const appends = listChanges(entries, (list, items) => {
     if ([...new Set([...(lists.get(listId(list)) ?? []), ...items])].join().length > configValueBytesMax) {
       const reason = `${listKey(list.side)} would exceed ${configValueBytesMax} bytes`
-      throw new AdminError('INVALID_CONFIG', `Cannot throttle so many partitions of topic ${list.topic}: ${reason}. Split the plan file.`)
+      throw new AdminError(
+        'INVALID_CONFIG',
+        `Cannot throttle so many partitions of topic ${list.topic}: ${reason}. Cancel the moves, and apply the plan with a throttle.`,
+      )
     }
     return { operation: 'append', value: items.join() }
   })
-  return {
-    entries,
-    steps: [appends, rateChanges(markers, { operation: 'set', value: String(bytesPerSecond) })],
-    keptRates: [...new Set(replicas.filter((it) => foreign.has(rateId(it))).map((it) => it.broker))].sort((a, b) => a - b),
-  }
+  return [appends, rateChanges(rates, { operation: 'set', value: String(bytesPerSecond) })]
 }
 
 /** The steps that remove `removed` and the rates that it marks on `running` brokers. `kept` are the own entries that stay. */
@@ -119,7 +176,7 @@ export function removalSteps(
 }
 
 export function distinctEntries(entries: readonly ThrottleEntry[]): ThrottleEntry[] {
-  return [...new Map(entries.map((it) => [`${listId(it)} ${itemOf(it)}`, it])).values()]
+  return [...new Map(entries.map((it) => [entryId(it), it])).values()]
 }
 
 type Operation = Omit<ResourceChanges['changes'][number], 'name'>

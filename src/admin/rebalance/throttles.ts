@@ -7,7 +7,7 @@ import { alterConfigs, describeConfigs } from '../../network/client/configs.ts'
 import { describeTopics } from '../topics.ts'
 import { electPreferredLeaders, listReassignments, nameOf } from './reassignments.ts'
 import {
-  type Copy,
+  type CurrentThrottles,
   distinctEntries,
   listKey,
   marksRate,
@@ -17,7 +17,6 @@ import {
   sides,
   type Throttle,
   type ThrottleEntry,
-  throttleFor,
   type ThrottleList,
 } from './throttle-changes.ts'
 
@@ -31,21 +30,23 @@ export interface Released {
   readonly kept: readonly ThrottleEntry[]
 }
 
-/** Changes nothing. */
-export async function prepareThrottle(
+/** The rates of the `running` brokers, and the lists of `topics` (by default, of all topics). */
+export async function readThrottles(
   client: AdminClient,
-  copies: readonly Copy[],
-  bytesPerSecond: number,
   running: readonly NodeId[],
-): Promise<Throttle> {
+  topics?: readonly string[],
+): Promise<CurrentThrottles> {
   const brokers = running.map((id) => ({ type: 'broker' as const, name: String(id) }))
-  const [lists, described] = await Promise.all([readLists(client), describeConfigs(client, brokers, { keys: sides.map(rateKey) })])
+  const [lists, described] = await Promise.all([readLists(client, topics), describeConfigs(client, brokers, { keys: sides.map(rateKey) })])
   const rates = described.flatMap(({ name, configs }) =>
-    sides
-      .filter((side) => configs.some((it) => it.name === rateKey(side) && it.source === 'DYNAMIC_BROKER_CONFIG'))
-      .map((side) => ({ broker: Number(name), side })),
+    sides.flatMap((side) => {
+      const rate = configs.find((it) => it.name === rateKey(side) && it.source === 'DYNAMIC_BROKER_CONFIG')
+      return rate === undefined
+        ? []
+        : [{ broker: Number(name), side, bytesPerSecond: rate.value === null ? undefined : Number(rate.value) }]
+    }),
   )
-  return throttleFor(copies, bytesPerSecond, { lists, rates, running })
+  return { lists, rates, running }
 }
 
 export async function applySteps(client: AdminClient, steps: Throttle['steps']): Promise<void> {
@@ -55,16 +56,20 @@ export async function applySteps(client: AdminClient, steps: Throttle['steps']):
 /**
  * Finishes the throttled moves that are over: elects their preferred leaders and removes their entries, so that their regular traffic does
  * not count against the rate. Removes the rates after the last move. `known` adds entries that a broker may not show yet, or that were
- * deleted with their topic.
+ * deleted with their topic. `keepRates` leaves the rates for a later wave.
  */
-export async function releaseThrottles(client: AdminClient, known: readonly ThrottleEntry[] = []): Promise<Released> {
+export async function releaseThrottles(
+  client: AdminClient,
+  known: readonly ThrottleEntry[] = [],
+  { keepRates = false } = {},
+): Promise<Released> {
   const lists = await readLists(client)
   const entries = distinctEntries([...ownEntries(lists), ...known])
   if (entries.length === 0) return { unthrottled: 0, leadersElected: 0, ratesLeft: [], kept: [] }
   const [ongoing, { brokers }] = await Promise.all([listReassignments(client), describeCluster(client)])
   const moving = new Set(ongoing.map(nameOf))
   const isMoving = (entry: ThrottleEntry): boolean => moving.has(nameOf(entry))
-  const needsRates = entries.some(isMoving)
+  const needsRates = keepRates || entries.some(isMoving)
   const fenced = brokers.filter((it) => it.isFenced).map((it) => it.id)
   const running = brokers.filter((it) => !it.isFenced).map((it) => it.id)
   const stays = (entry: ThrottleEntry): boolean => (marksRate(entry) ? needsRates || fenced.includes(entry.broker) : isMoving(entry))
@@ -76,9 +81,13 @@ export async function releaseThrottles(client: AdminClient, known: readonly Thro
 }
 
 /** Like `releaseThrottles`, but a user who has set no throttle need not have the rights to read or remove one. */
-export async function maybeReleaseThrottles(client: AdminClient, known: readonly ThrottleEntry[] = []): Promise<Released> {
+export async function maybeReleaseThrottles(
+  client: AdminClient,
+  known: readonly ThrottleEntry[] = [],
+  { keepRates = false } = {},
+): Promise<Released> {
   try {
-    return await releaseThrottles(client, known)
+    return await releaseThrottles(client, known, { keepRates })
   } catch (error) {
     if (known.length > 0 || !hasCode(error, 'TOPIC_AUTHORIZATION_FAILED', 'CLUSTER_AUTHORIZATION_FAILED')) throw error
     return { unthrottled: 0, leadersElected: 0, ratesLeft: [], kept: [] }
@@ -96,8 +105,9 @@ export async function findLeftoverThrottle(client: AdminClient): Promise<{ parti
   }
 }
 
-async function readLists(client: AdminClient): Promise<ThrottleList[]> {
-  const topics = (await describeTopics(client, null)).map(({ name }) => ({ type: 'topic' as const, name }))
+async function readLists(client: AdminClient, only?: readonly string[]): Promise<ThrottleList[]> {
+  const names = only ?? (await describeTopics(client, null)).map((it) => it.name)
+  const topics = names.map((name) => ({ type: 'topic' as const, name }))
   const described = await describeConfigs(client, topics, { keys: sides.map(listKey), ignoreMissing: true })
   return described.flatMap(({ name: topic, configs }) =>
     sides.map((side) => {

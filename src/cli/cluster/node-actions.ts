@@ -12,7 +12,7 @@ import {
   summarizeNodes,
   unregisterBroker,
 } from '../../admin/nodes.ts'
-import { ongoingMoves, planFor, requireBroker } from '../../admin/rebalance/rebalance.ts'
+import { assuming, ongoingMoves, planFor, requireBroker } from '../../admin/rebalance/rebalance.ts'
 import { maybeReleaseThrottles } from '../../admin/rebalance/throttles.ts'
 import type { NodeId } from '../../base/units.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
@@ -102,8 +102,9 @@ async function drainReplicas(context: Context, id: NodeId, flags: DrainFlags): P
   noteReleased(context, await maybeReleaseThrottles(client))
   const state = await readClusterState(client)
   const ongoing = ongoingMoves(state).filter((it) => it.from.includes(id) && !it.to.includes(id))
-  const resumes = ongoing.length > 0 && ongoing.length === state.partitions.filter((it) => it.replicas.includes(id)).length
-  const plan = resumes ? null : planFor(state, { exclude: [id], onlyExcluded: true, ignoreRacks: flags.disableRackAware === true })
+  const isAllStarted = ongoing.length > 0 && ongoing.length === state.partitions.filter((it) => it.replicas.includes(id)).length
+  const scope = { exclude: [id], onlyExcluded: true, ignoreRacks: flags.disableRackAware === true }
+  const plan = isAllStarted ? null : planFor(assuming(state, ongoing, 'to'), scope)
   const finished = await runMoves(context, state, plan, ongoing, flags)
   if (finished === null) return
   printFinished(context, finished)

@@ -4,20 +4,19 @@ import type { ClusterState } from '../../admin/health/cluster-state.ts'
 import { partitionList } from '../../admin/health/evaluate.ts'
 import { readClusterState } from '../../admin/health/read-state.ts'
 import { formatPlanFile, parsePlanFile, remainingPlan } from '../../admin/rebalance/plan-file.ts'
-import { added, type Plan } from '../../controller/state/balancer/planner.ts'
+import { added, type Move, type Plan } from '../../controller/state/balancer/planner.ts'
 import { electPreferredLeaders, listReassignments, nameOf } from '../../admin/rebalance/reassignments.ts'
 import {
   cancelMoves,
-  type Finished,
-  followMoves,
+  isPartialRebalance,
   measureMoves,
   ongoingMoves,
   planFor,
   type RebalanceScope,
-  startMoves,
 } from '../../admin/rebalance/rebalance.ts'
-import type { Copy } from '../../admin/rebalance/throttle-changes.ts'
+import { type Finished, Mover, type Progress } from '../../admin/rebalance/mover.ts'
 import { maybeReleaseThrottles, type Released } from '../../admin/rebalance/throttles.ts'
+import { grouped } from '../../base/grouped.ts'
 import type { NodeId } from '../../base/units.ts'
 import { decodeText } from '../../node/text-encoding.ts'
 import { CommandError, type Context, usageError } from './context.ts'
@@ -62,11 +61,34 @@ export async function apply(context: Context, file: string | undefined, flags: A
   const ongoing = ongoingMoves(state).filter((it) => saved === null || names.has(nameOf(it)))
   const resumes = saved === null && ongoing.length > 0 && !hasScope
   const fresh = saved === null ? (resumes ? null : planFor(state, scopeOf(flags))) : remainingPlan(saved, state)
-  const finished = await runMoves(context, state, fresh, ongoing, flags)
+  const finished = await (fresh === null ? resume(context, state, flags) : runMoves(context, state, fresh, ongoing, flags))
   if (finished === null) return
   const inScope = state.partitions.filter((it) => (saved === null ? (flags.topic?.includes(it.topic) ?? true) : names.has(nameOf(it))))
   const notPreferred = inScope.filter((it) => it.leader !== it.replicas[0])
   printFinished(context, { ...finished, leadersElected: finished.leadersElected + (await electPreferredLeaders(client, notPreferred)) })
+}
+
+/** Waits for the ongoing moves. If they are the last wave of an interrupted rebalance, it then plans and moves the rest. */
+async function resume(context: Context, state: ClusterState, flags: MoveFlags): Promise<Finished | null> {
+  const ongoing = ongoingMoves(state)
+  context.note(`Continuing with ${counted(ongoing.length, 'ongoing move')}.`)
+  const mover = new Mover({ fresh: [], ongoing, bytesPerSecond: flags.throttle })
+  const first = await runMover(context, state, mover, flags)
+  if (first === null || first.notMoved.length > 0) return first
+  if (mover.hasOtherMover) {
+    context.note(`Further moves have started. Follow them with "${context.commandLine('rebalance status')}".`)
+    return first
+  }
+  if (!isPartialRebalance(state)) {
+    context.note('If an interrupted command had further moves to start, run that command again.')
+    return first
+  }
+  const current = await readClusterState(context.client)
+  const rest = await runMoves(context, current, planFor(current, {}), [], flags)
+  if (rest === null) return null
+  const total = { ...rest }
+  for (const key of ['partitionsDone', 'partitionsTotal', 'bytesCopied', 'bytesTotal', 'leadersElected'] as const) total[key] += first[key]
+  return total
 }
 
 /** Confirms and starts `fresh`, and waits for it and for `ongoing`. With `--detach` it prints the result itself and returns null. */
@@ -74,7 +96,7 @@ export async function runMoves(
   context: Context,
   state: ClusterState,
   fresh: Plan | null,
-  ongoing: readonly Copy[],
+  ongoing: readonly Move[],
   flags: MoveFlags,
 ): Promise<Finished | null> {
   let [current, moves] = [state, fresh?.moves ?? []]
@@ -86,35 +108,42 @@ export async function runMoves(
     current = await readClusterState(context.client)
     moves = remainingPlan({ clusterId: state.clusterId, moves }, current).moves
   }
-  const rate = flags.throttle === undefined ? {} : { bytesPerSecond: flags.throttle }
-  // An interrupt must not leave half of the plan started.
-  const started = await startMoves(context.newClient(), current, { fresh: moves, ongoing, ...rate })
-  if (started.keptRates.length > 0)
-    context.note(`Broker ${started.keptRates.join(', ')} already has a replication throttle rate, which applies instead of --throttle.`)
-  if (flags.detach === true) {
-    const count = started.moves.length
-    context.print({ started: count }, () => [
-      `Started ${counted(count, 'move')}. Follow them with "${context.commandLine('rebalance status')}".`,
-    ])
-    return null
-  }
+  return runMover(context, current, new Mover({ fresh: moves, ongoing, bytesPerSecond: flags.throttle, detach: flags.detach }), flags)
+}
+
+async function runMover(context: Context, state: ClusterState, mover: Mover, { detach = false }: MoveFlags): Promise<Finished | null> {
+  const statusCommand = context.commandLine('rebalance status')
+  const onProgress = ({ bytesCopied, bytesTotal, partitionsDone, partitionsTotal }: Progress): void =>
+    context.progress(`Copied ${copiedText(bytesCopied, bytesTotal)}; ${partitionsDone} of ${counted(partitionsTotal, 'partition')} done`)
+  // An interrupt must not leave half of the first wave started.
+  await mover.start(context.newClient(), state)
+  if (mover.keptRates.length > 0)
+    context.note(`Broker ${mover.keptRates.join(', ')} already has a replication throttle rate, which applies instead of --throttle.`)
   try {
-    return await followMoves(context.client, started, ({ bytesCopied, bytesTotal, partitionsDone, partitionsTotal }) =>
-      context.progress(`Copied ${copiedText(bytesCopied, bytesTotal)}; ${partitionsDone} of ${counted(partitionsTotal, 'partition')} done`),
-    )
+    if (!detach) return await mover.follow(context.client, onProgress)
+    if (mover.pending.length > 0) context.note('Not all moves can be throttled at once. The command exits when the last one has started.')
+    await mover.startRest(context.client, onProgress)
   } catch (error) {
     if (hasCode(error, 'CANCELLED', 'UNREACHABLE', 'REQUEST_TIMED_OUT'))
-      context.note(
-        `The moves continue in the cluster. When they are complete, run "${context.commandLine('rebalance status')}" to remove their throttles.`,
-      )
+      context.note(`The moves continue in the cluster. When they are complete, run "${statusCommand}" to remove their throttles.`)
+    if (mover.pending.length > 0)
+      context.note(`${counted(mover.pending.length, 'further move')} did not start. To finish the plan, run this command again.`)
     throw error
+  } finally {
+    for (const [reason, skipped] of grouped([...mover.skipped], ([, it]) => it))
+      context.note(`Skipped the move of ${partitionList(skipped.map(([name]) => name))}: ${reason}.`)
   }
+  if (mover.skipped.size > 0) throw new CommandError(`${counted(mover.skipped.size, 'move')} did not start.`)
+  const started = mover.moves.length
+  context.print({ started }, () => [`Started ${counted(started, 'move')}. Follow them with "${statusCommand}".`])
+  return null
 }
 
 export function printFinished(context: Context, finished: Finished): void {
   const { partitionsTotal, leadersElected, notMoved, ratesLeft } = finished
   noteRatesLeft(context, ratesLeft)
-  if (notMoved.length > 0) throw new CommandError(`The move of ${partitionList(notMoved)} was cancelled or replaced by another command.`)
+  if (notMoved.length > 0)
+    throw new CommandError(`The move of ${partitionList(notMoved)} was cancelled or replaced by another command, or could not start.`)
   const moved = partitionsTotal === 0 ? 'Nothing to move.' : `Reassigned ${counted(partitionsTotal, 'partition')}.`
   context.print(finished, () => [leadersElected === 0 ? moved : `${moved} Elected ${counted(leadersElected, 'preferred leader')}.`])
 }
@@ -140,11 +169,12 @@ export async function status(context: Context): Promise<void> {
 export async function cancel(context: Context): Promise<void> {
   const moves = await listReassignments(context.client)
   if (moves.length > 0) await context.confirm(`Cancel the move of ${partitionList(moves.map(nameOf))}?`, { optional: true })
-  noteReleased(context, await cancelMoves(context.newClient(), moves))
-  context.print({ cancelled: moves.map(nameOf) }, () => [
-    moves.length === 0
+  const { cancelled, ...released } = await cancelMoves(context.newClient())
+  noteReleased(context, released)
+  context.print({ cancelled }, () => [
+    cancelled.length === 0
       ? 'No reassignment is in progress.'
-      : `Cancelled ${counted(moves.length, 'move')}. Completed moves are not reverted.`,
+      : `Cancelled ${counted(cancelled.length, 'move')}. Completed moves are not reverted.`,
   ])
 }
 

@@ -18,7 +18,10 @@ export function parseRate(text: string): number {
 export function moveOptions(): Option[] {
   return [
     new Option('--throttle <rate>', 'limit the copying of each broker to this many bytes per second, such as 10MB').argParser(parseRate),
-    new Option('--detach', 'start the moves and exit; "rebalance status" removes the throttle when they are complete'),
+    new Option(
+      '--detach',
+      'start all moves at once, not in waves, and exit; "rebalance status" removes the throttle when they are complete',
+    ),
     yesOption(),
   ]
 }

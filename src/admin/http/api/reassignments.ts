@@ -4,12 +4,13 @@ import { hasCode } from '../../../network/client/admin-error.ts'
 import { type ClusterState, isUp } from '../../health/cluster-state.ts'
 import { readClusterState } from '../../health/read-state.ts'
 import { formatPlanFile, remainingPlan } from '../../rebalance/plan-file.ts'
-import type { Plan } from '../../../controller/state/balancer/planner.ts'
+import type { Move, Plan } from '../../../controller/state/balancer/planner.ts'
 import { listReassignments, nameOf } from '../../rebalance/reassignments.ts'
+import { Mover } from '../../rebalance/mover.ts'
 import { RebalanceJob } from '../../rebalance/rebalance-job.ts'
-import { cancelMoves, measureMoves, ongoingMoves, type Started, startMoves } from '../../rebalance/rebalance.ts'
-import type { Copy } from '../../rebalance/throttle-changes.ts'
-import { findLeftoverThrottle, prepareThrottle, releaseThrottles } from '../../rebalance/throttles.ts'
+import { cancelMoves, measureMoves, ongoingMoves } from '../../rebalance/rebalance.ts'
+import { type Copy, throttleFor } from '../../rebalance/throttle-changes.ts'
+import { findLeftoverThrottle, readThrottles, releaseThrottles } from '../../rebalance/throttles.ts'
 import type { NodeId } from '../../../base/units.ts'
 import { commandLine } from './command.ts'
 import { perNode, type RequestContext } from './context.ts'
@@ -64,6 +65,8 @@ const jobStatus = v.object({
   bytes: v.number(),
   bytesPerSecond: v.nullable(v.number()),
   error: v.nullable(v.string()),
+  partitionsPending: v.pipe(v.number(), v.description('Moves that wait for a later wave.')),
+  bytesPending: v.number(),
 })
 const progress = { replicas: ids, adding: ids, removing: ids, bytesCopied: v.number(), bytesTotal: v.number() }
 const reassignments = v.object({
@@ -106,12 +109,12 @@ function applyCommand(context: RequestContext, file: readonly string[], bytesPer
 
 async function previewKeptRates({ admin }: RequestContext, state: ClusterState, moves: readonly Copy[], bytesPerSecond?: number) {
   const running = state.brokers.filter(isUp).map((it) => it.id)
-  return bytesPerSecond === undefined ? [] : (await prepareThrottle(admin, moves, bytesPerSecond, running)).keptRates
+  return bytesPerSecond === undefined ? [] : throttleFor([], bytesPerSecond, await readThrottles(admin, running), moves).keptRates
 }
 
 async function checkPlan(context: RequestContext, saved: Shape<typeof planToApply>): Promise<{ state: ClusterState; remaining: Plan }> {
   const state = await readClusterState(context.admin)
-  const moving = ongoingMoves(state).length
+  const moving = ongoingMoves(state).length + (jobOf(context.node).mover?.pending.length ?? 0)
   if (moving > 0)
     throw new ApiError(409, 'REASSIGNMENT_IN_PROGRESS', `Reassignments are in progress (${moving} left). Wait for them, or cancel them.`)
   try {
@@ -127,8 +130,12 @@ function appliedOf(context: RequestContext, remaining: Plan, bytesPerSecond: num
   return { command, partitions: moves.length, replicasToCopy, bytesToCopy, keptRates: kept }
 }
 
-function follow({ node, caller }: RequestContext, started: Started, size: Parameters<RebalanceJob['start']>[2]): void {
-  jobOf(node).start(caller.createAdmin(node.stopped), started, size)
+function bytesOf(moves: readonly Move[]): number {
+  return moves.reduce((sum, it) => sum + it.bytes, 0)
+}
+
+function follow({ node, caller }: RequestContext, mover: Mover, size: Parameters<RebalanceJob['start']>[2]): void {
+  jobOf(node).start(caller.createAdmin(node.stopped), mover, size)
 }
 
 async function applyPlan(context: RequestContext, body: Shape<typeof planToApply>): Promise<Applied> {
@@ -139,38 +146,40 @@ async function applyPlan(context: RequestContext, body: Shape<typeof planToApply
   await jobOf(context.node).waitForEnd(context.admin)
   const size = { partitions: moves.length, bytes: bytesToCopy, bytesPerSecond: bytesPerSecond ?? null }
   return uninterrupted(context, async (admin) => {
+    const mover = new Mover({ fresh: moves, bytesPerSecond })
     try {
-      const started = await startMoves(admin, state, { fresh: moves, ongoing: [], ...(bytesPerSecond !== undefined && { bytesPerSecond }) })
-      follow(context, started, size)
-      return appliedOf(context, remaining, bytesPerSecond, started.keptRates)
+      await mover.start(admin, state)
+      follow(context, mover, size)
+      return appliedOf(context, remaining, bytesPerSecond, mover.keptRates)
     } catch (error) {
       // The controller may have accepted a part of the moves, which keep their throttle.
       const moving = new Set((await listReassignments(admin).catch(() => [])).map(nameOf))
-      if (moves.some((it) => moving.has(nameOf(it)))) follow(context, { moves, throttleEntries: [], keptRates: [] }, size)
+      if (moves.some((it) => moving.has(nameOf(it)))) follow(context, mover, size)
       throw error
     }
   })
 }
 
-async function readOngoing({ admin }: RequestContext): Promise<{ state: ClusterState; ongoing: Copy[] }> {
+async function readOngoing({ admin, node }: RequestContext): Promise<{ state: ClusterState; ongoing: Move[] }> {
   const state = await readClusterState(admin)
   const ongoing = ongoingMoves(state)
-  if (ongoing.length === 0) throw new ApiError(409, 'NO_REASSIGNMENT_IN_PROGRESS', 'No reassignment is in progress.')
+  const pending = jobOf(node).mover?.pending ?? []
+  if (ongoing.length + pending.length === 0) throw new ApiError(409, 'NO_REASSIGNMENT_IN_PROGRESS', 'No reassignment is in progress.')
   return { state, ongoing }
 }
 
 async function changeThrottle(context: RequestContext, bytesPerSecond: number): Promise<Throttled> {
   const { state, ongoing } = await readOngoing(context)
-  const started = await uninterrupted(context, (admin) => startMoves(admin, state, { fresh: [], ongoing, bytesPerSecond }))
-  const { status } = jobOf(context.node)
-  const before = status?.state === 'running' ? status : { partitions: 0, bytes: 0 }
-  const bytes = state.partitions.reduce((sum, it) => sum + it.bytes * it.adding.length, 0)
-  follow(context, started, {
-    partitions: Math.max(before.partitions, ongoing.length),
-    bytes: Math.max(before.bytes, bytes),
-    bytesPerSecond,
-  })
-  return { command: applyCommand(context, [], bytesPerSecond), partitions: ongoing.length, keptRates: started.keptRates }
+  const job = jobOf(context.node)
+  // A job with pending moves must go on. Any other job is replaced by one that follows all ongoing moves.
+  const kept = job.mover !== null && job.mover.pending.length > 0 ? job.mover : null
+  const mover = kept ?? new Mover({ fresh: [], ongoing })
+  await uninterrupted(context, (admin) => mover.setRate(admin, state, bytesPerSecond, ongoing))
+  const before = job.status?.state === 'running' ? job.status : { partitions: 0, bytes: 0 }
+  const size = { partitions: Math.max(before.partitions, ongoing.length), bytes: Math.max(before.bytes, bytesOf(ongoing)), bytesPerSecond }
+  if (kept === null) follow(context, mover, size)
+  else job.onRateChanged(bytesPerSecond)
+  return { command: applyCommand(context, [], bytesPerSecond), partitions: ongoing.length, keptRates: mover.keptRates }
 }
 
 export const reassignmentRoutes: readonly Route[] = [
@@ -207,7 +216,9 @@ export const reassignmentRoutes: readonly Route[] = [
       const admin = impatientAdmin(context)
       // The list needs DESCRIBE on the cluster, which also guards the job's status.
       const moves = await measureMoves(admin, await listReassignments(admin))
-      return { moves, job: jobOf(context.node).status }
+      const { status, mover } = jobOf(context.node)
+      const pending = mover?.pending ?? []
+      return { moves, job: status && { ...status, partitionsPending: pending.length, bytesPending: bytesOf(pending) } }
     },
   }),
   change({
@@ -243,9 +254,8 @@ export const reassignmentRoutes: readonly Route[] = [
       partitions: (await listReassignments(context.admin)).map(nameOf),
     }),
     async apply(context) {
-      const moves = await listReassignments(context.admin)
-      await uninterrupted(context, (admin) => cancelMoves(admin, moves))
-      return { command: commandLine(context, ['rebalance', 'cancel']), partitions: moves.map(nameOf) }
+      const result = await uninterrupted(context, cancelMoves)
+      return { command: commandLine(context, ['rebalance', 'cancel']), partitions: result.cancelled }
     },
   }),
   change({
@@ -285,7 +295,7 @@ export const reassignmentRoutes: readonly Route[] = [
     }),
     async apply(context) {
       const { partitions, brokers } = await findLeftoverThrottle(context.admin)
-      const { ratesLeft } = await uninterrupted(context, releaseThrottles)
+      const { ratesLeft } = await exclusively(context, () => uninterrupted(context, (admin) => releaseThrottles(admin)))
       return {
         command: commandLine(context, ['rebalance', 'status']),
         partitions,

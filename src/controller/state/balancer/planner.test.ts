@@ -137,3 +137,61 @@ test('10,000 partitions are spread from 9 brokers over 12 in three racks', () =>
   assert.equal(spread(plan.brokers.map((it) => it.after.replicas)), 0)
   assert.equal(spread(plan.brokers.map((it) => it.after.preferredLeaders)), 1)
 })
+
+const gib = 1024 ** 3
+const withFree = (id: number, free: number): PlannedBroker => ({ ...broker(id), space: { totalBytes: 100 * gib, freeBytes: free * gib } })
+
+test('large and small replicas are exchanged, unless the brokers are within the tolerance', () => {
+  const brokers = range(3).map((id) => broker(id))
+  const sized = (others: number) => topic('a', 18, 1, 3).map((it) => ({ ...it, bytes: it.leader === 0 ? gib : others }))
+  const plan = planRebalance(brokers, sized(0))
+  for (const { after } of plan.brokers) assert.deepEqual([after.replicas, after.bytes], [6, 2 * gib])
+  assert.equal(plan.bytesToCopy, 4 * gib)
+  assert.deepEqual(planRebalance(brokers, sized(0.95 * gib)).moves, [])
+})
+
+test('plans that weigh bytes keep counts and racks balanced, and are final', () => {
+  for (const seed of range(60)) {
+    const random = new Prng(seed)
+    const brokers = range(random.between(4, 8)).map((id) => broker(id, `r${random.below(3)}`))
+    const small = randomPartitions(random, 40, brokers.length, 3)
+    const large = small.map((it) => ({ ...it, bytes: it.bytes ** 3 }))
+    const shape = (plan: Plan) => [
+      plan.brokers.map((it) => it.after.replicas).sort((a, b) => a - b),
+      applied(small, plan).map((it) => unevenness(it.replicas.map((id) => brokers[id]?.rack))),
+    ]
+    const plan = planRebalance(brokers, large)
+    assert.deepEqual(shape(plan), shape(planRebalance(brokers, small)), `seed ${seed}`)
+    assert.deepEqual(planRebalance(brokers, applied(large, plan)).moves, [], `seed ${seed}`)
+  }
+})
+
+test('copies fit on the disks, and only required ones use the reserve', () => {
+  const partitions = topic('a', 12, 1, 1).map((it) => ({ ...it, bytes: gib }))
+  const counts = (free: readonly number[], exclude: number[] = []): number[] =>
+    planRebalance(
+      free.map((it, id) => withFree(id, it)),
+      partitions,
+      { exclude },
+    ).brokers.map((it) => it.after.replicas)
+  assert.deepEqual(counts([80, 5, 80]), [6, 0, 6])
+  assert.deepEqual(counts([80, 12, 80]), [5, 2, 5])
+  assert.deepEqual(counts([80, 12, 80], [0]), [0, 2, 10])
+  assert.deepEqual(counts([80, 13, 13], [0]), [0, 6, 6])
+  assert.deepEqual(counts([9, 9, 9]), [4, 4, 4])
+  assert.throws(() => counts([80, 5, 5], [0]), /Cannot move a-\d+: no broker .* free disk space/)
+})
+
+test('plans for disks with little space are valid, and keep the reserve', () => {
+  for (const seed of range(100)) {
+    const random = new Prng(seed)
+    const brokers = range(6).map((id) => withFree(id, id === 5 ? 90 : random.between(8, 16)))
+    const partitions = randomPartitions(random, 30, 6, 3).map((it) => ({ ...it, bytes: it.bytes * 2 ** 21 }))
+    const { moves } = planRebalance(brokers, partitions)
+    for (const { from, to } of moves) assert.equal(new Set(to).size, from.length, `seed ${seed}`)
+    for (const { id, space } of brokers) {
+      const copied = sum(moves.filter((it) => added(it.from, it.to).includes(id)).map((it) => partitions[it.partition]?.bytes ?? 0))
+      assert.ok(copied <= Math.max(0, (space?.freeBytes ?? 0) - 10 * gib), `seed ${seed}`)
+    }
+  }
+})

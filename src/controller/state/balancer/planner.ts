@@ -1,8 +1,9 @@
 // Plans a reassignment. Pure and deterministic. The goals, in order of priority:
 //
-// 1. Excluded brokers hold no replica, and no host holds two replicas of a partition. A plan that cannot meet this goal is refused.
+// 1. Excluded brokers hold no replica, no host holds two replicas of a partition, and the copies fit on the disks. A plan that cannot
+//    meet this goal is refused.
 // 2. Each partition is spread over the racks as evenly as possible.
-// 3. Brokers hold equally many replicas.
+// 3. Brokers hold equally many replicas, and then about equally many bytes.
 // 4. As few replicas as possible are copied. Among equal choices, topics are spread evenly and small partitions move first.
 // 5. Brokers are the preferred leader of equally many partitions, with as few changes as possible. This copies nothing.
 //
@@ -11,6 +12,9 @@ import { grouped } from '../../../base/grouped.ts'
 import { type NodeId, partitionName, type TopicPartition } from '../../../base/units.ts'
 import type { ErrorName } from '../../../protocol/errors.ts'
 import { balance, type Item } from './balancer.ts'
+import { balanceBytes } from './byte-balancer.ts'
+import { type DiskSpace, inRack, isHostFree, keepsSpread, type Topology } from './placement-rules.ts'
+import { SpaceBudget } from './space-budget.ts'
 
 export interface PlannedBroker {
   readonly id: NodeId
@@ -21,6 +25,8 @@ export interface PlannedBroker {
   readonly isUp: boolean
   /** None of its log directories takes new replicas. */
   readonly isCordoned: boolean
+  /** Of the log directories that take new replicas, if the broker reports it. */
+  readonly space?: DiskSpace | undefined
 }
 
 export interface PlannedPartition extends TopicPartition {
@@ -82,7 +88,13 @@ export function planRebalance(cluster: readonly PlannedBroker[], partitions: rea
     return { source, topic: source.topic, bytes: source.bytes, original: source.replicas, holders: [...source.replicas] }
   })
   const onlyExcluded = options.onlyExcluded === true
-  placeReplicas(placements, { targets: targets.map((it) => it.id), excluded, racks, hostOf: hostLookup(brokers), onlyExcluded })
+  const topology: Topology = { hostOf: hostLookup(brokers), rackOf: (id) => racks.get(id) }
+  const sharesHosts = brokers.some(({ id }) => topology.hostOf(id) !== id)
+  const rules = { targets: targets.map((it) => it.id), excluded, topology, sharesHosts, onlyExcluded, budget: new SpaceBudget(targets) }
+  placeByCount(placements, rules)
+  fitOnDisks(placements, rules)
+  placeByBytes(placements, rules)
+  for (const placement of placements) restoreOrder(placement)
   placeLeaders(
     placements.filter((it) => it.source.leader >= 0),
     staying.map((it) => it.id),
@@ -161,13 +173,26 @@ function interleaved(partitions: readonly PlannedPartition[]): readonly PlannedP
 interface Rules {
   readonly targets: readonly NodeId[]
   readonly excluded: ReadonlySet<NodeId>
-  readonly racks: ReadonlyMap<NodeId, string | null>
-  readonly hostOf: (id: NodeId) => NodeId
+  readonly topology: Topology
+  readonly sharesHosts: boolean
+  readonly budget: SpaceBudget
   readonly onlyExcluded: boolean
 }
 
-function placeReplicas(placements: readonly Placement[], { targets, excluded, racks, hostOf, onlyExcluded }: Rules): void {
-  const sharesHosts = [...racks.keys()].some((id) => hostOf(id) !== id)
+function isMovable({ source, original }: Placement, id: NodeId, { onlyExcluded }: Rules): boolean {
+  return source.leader >= 0 && !(onlyExcluded && original.includes(id))
+}
+
+function mayBalance(placement: Placement, from: NodeId, to: NodeId, rules: Rules): boolean {
+  const { holders, original, bytes } = placement
+  if (!isMovable(placement, from, rules) || !keepsSpread(rules.topology, holders, from, to)) return false
+  return original.includes(to) || rules.budget.fits(to, bytes)
+}
+
+/** Leaves the budget unchanged, because `balance` needs constant constraints. `fitOnDisks` checks the sum of the copies. */
+function placeByCount(placements: readonly Placement[], rules: Rules): void {
+  const { targets, excluded, topology, sharesHosts, onlyExcluded } = rules
+  const { hostOf } = topology
   const load = new Map(targets.map((id) => [id, 0]))
   const topicLoad = new Map<string, number>()
   const count = ({ topic }: Placement, id: NodeId, change: number): void => {
@@ -178,26 +203,18 @@ function placeReplicas(placements: readonly Placement[], { targets, excluded, ra
 
   /** The replicas of the current partition that must move and have not moved yet. */
   const evicted = new Set<NodeId>()
-  const isHostFree = ({ holders }: Placement, id: NodeId, leaving: NodeId): boolean =>
-    holders.every((holder) => holder !== id && (holder === leaving || evicted.has(holder) || hostOf(holder) !== hostOf(id)))
-  /** The partition's replicas in the rack of `id`, not counting the one on `leaving` or an evicted one. */
-  const inRack = ({ holders }: Placement, id: NodeId, leaving: NodeId): number => {
-    let sum = 0
-    for (const holder of holders) if (holder !== leaving && racks.get(holder) === racks.get(id) && !evicted.has(holder)) sum += 1
-    return sum
-  }
+  const canReplace = ({ holders }: Placement, id: NodeId, leaving: NodeId): boolean => isHostFree(topology, holders, id, leaving, evicted)
+  const rackLoad = ({ holders }: Placement, id: NodeId, leaving: NodeId): number => inRack(topology, holders, id, leaving, evicted)
   const bestTarget = (placement: Placement, leaving: NodeId): NodeId | undefined =>
     targets
-      .filter((id) => isHostFree(placement, id, leaving))
-      .map((id) => ({ id, rack: inRack(placement, id, leaving), topic: topicLoad.get(`${id}:${placement.topic}`) ?? 0 }))
+      .filter((id) => canReplace(placement, id, leaving))
+      .map((id) => ({ id, rack: rackLoad(placement, id, leaving), topic: topicLoad.get(`${id}:${placement.topic}`) ?? 0 }))
       .sort((a, b) => a.rack - b.rack || a.topic - b.topic || (load.get(a.id) ?? 0) - (load.get(b.id) ?? 0))[0]?.id
   const replace = (placement: Placement, from: NodeId, to: NodeId): void => {
     placement.holders[placement.holders.indexOf(from)] = to
     count(placement, from, -1)
     count(placement, to, 1)
   }
-  const isMovable = (placement: Placement, id: NodeId): boolean =>
-    placement.source.leader >= 0 && load.has(id) && !(onlyExcluded && placement.original.includes(id))
 
   for (const placement of placements) {
     for (const id of placement.original) if (excluded.has(id)) evicted.add(id)
@@ -214,22 +231,55 @@ function placeReplicas(placements: readonly Placement[], { targets, excluded, ra
     // The most crowded rack gives up a replica first, so that no replica moves twice.
     for (;;) {
       const [from] = placement.holders
-        .filter((id) => isMovable(placement, id))
-        .sort((a, b) => inRack(placement, b, b) - inRack(placement, a, a))
-      const crowding = from === undefined ? 0 : inRack(placement, from, from)
-      if (from === undefined || !targets.some((id) => inRack(placement, id, from) < crowding && isHostFree(placement, id, from))) break
+        .filter((id) => load.has(id) && isMovable(placement, id, rules))
+        .sort((a, b) => rackLoad(placement, b, b) - rackLoad(placement, a, a))
+      const crowding = from === undefined ? 0 : rackLoad(placement, from, from)
+      if (from === undefined || !targets.some((id) => rackLoad(placement, id, from) < crowding && canReplace(placement, id, from))) break
       replace(placement, from, bestTarget(placement, from) ?? from)
     }
   }
-  balance(
-    targets,
-    placements,
-    (it, from, to) => isMovable(it, from) && inRack(it, to, from) <= inRack(it, from, from) && (!sharesHosts || isHostFree(it, to, from)),
-  )
-  for (const { holders, original } of placements) {
-    const fresh = [...added(original, holders)]
-    holders.splice(0, holders.length, ...original.flatMap((id) => (holders.includes(id) ? [id] : fresh.splice(0, 1))))
+  balance(targets, placements, (it, from, to) => mayBalance(it, from, to, rules))
+}
+
+/** Charges the copies to the budget. A replica that does not fit stays where it was, or else goes to another broker. */
+function fitOnDisks(placements: readonly Placement[], { targets, excluded, topology, budget }: Rules): void {
+  const mustMove = (it: Placement): number => Number(it.original.some((id) => excluded.has(id)))
+  const load = new Map(targets.map((id) => [id, placements.filter((it) => it.holders.includes(id)).length]))
+  for (const { source, original, holders, bytes } of placements.toSorted((a, b) => mustMove(b) - mustMove(a) || b.bytes - a.bytes)) {
+    for (const planned of added(original, holders)) {
+      const rackLoad = (id: NodeId): number => inRack(topology, holders, id, planned)
+      const cost = (id: NodeId): number => (original.includes(id) ? 0 : budget.fits(id, bytes) ? 1 : 2)
+      const [to] = budget.fits(planned, bytes)
+        ? [planned]
+        : targets
+            .filter((id) => id === planned || isHostFree(topology, holders, id, planned))
+            .filter((id) => original.includes(id) || budget.fitsIfRequired(id, bytes))
+            .sort((a, b) => rackLoad(a) - rackLoad(b) || cost(a) - cost(b) || (load.get(a) ?? 0) - (load.get(b) ?? 0))
+      if (to === undefined) {
+        const reason = `no broker that can take it has free disk space for its ${bytes} bytes. Free disk space, or add a broker.`
+        throw new PlanError('INVALID_REPLICA_ASSIGNMENT', `Cannot move ${partitionName(source.topic, source.partition)}: ${reason}`)
+      }
+      holders[holders.indexOf(planned)] = to
+      load.set(planned, (load.get(planned) ?? 0) - 1)
+      load.set(to, (load.get(to) ?? 0) + 1)
+      if (!original.includes(to)) budget.add(to, bytes)
+    }
   }
+}
+
+function placeByBytes(placements: readonly Placement[], rules: Rules): void {
+  const move = ({ holders, original, bytes }: Placement, from: NodeId, to: NodeId): void => {
+    holders[holders.indexOf(from)] = to
+    if (!original.includes(from)) rules.budget.add(from, -bytes)
+    if (!original.includes(to)) rules.budget.add(to, bytes)
+  }
+  balanceBytes(rules.targets, placements, (it, from, to) => mayBalance(it, from, to, rules), move)
+}
+
+/** A replica that stays keeps its position in the list. */
+function restoreOrder({ holders, original }: Placement): void {
+  const fresh = [...added(original, holders)]
+  holders.splice(0, holders.length, ...original.flatMap((id) => (holders.includes(id) ? [id] : fresh.splice(0, 1))))
 }
 
 function cannotLeave(
