@@ -11,6 +11,8 @@ import type { Round } from './round.ts'
 /** In percentage points below `odradek.replica.balance.disk.percent`. */
 const targetMargin = 10
 const reliefMargin = 5
+/** How many replicas compete for one move. It bounds the time of a round on brokers with thousands. */
+const candidatesMax = 64
 
 /** Moves replicas to `newBrokers`, the emptiest first. Returns those for which no broker has a replica to spare. */
 export function planFills(round: Round, newBrokers: readonly NodeId[]): readonly NodeId[] {
@@ -29,13 +31,23 @@ export function planFills(round: Round, newBrokers: readonly NodeId[]): readonly
 function fillOne(round: Round, sources: readonly NodeId[], to: NodeId): 'started' | 'waiting' | 'finished' {
   let outcome: 'waiting' | 'finished' = 'finished'
   for (const from of sources.filter((id) => round.replicasOn(id) > round.replicasOn(to) + 1)) {
-    const allowed = [...round.loadOf(from).partitions].filter((it) => isAllowed(round, it, from, to))
-    if (allowed.length > 0) outcome = 'waiting'
-    const ready = allowed.filter((it) => isReady(round, it, to))
+    const ready: PartitionImage[] = []
+    for (const it of strided([...round.loadOf(from).partitions])) {
+      if (!isAllowed(round, it, from, to)) continue
+      outcome = 'waiting'
+      if (isReady(round, it, to)) ready.push(it)
+      if (ready.length === candidatesMax) break
+    }
     const partition = bestToFill(round, ready, from, to)
     if (partition !== undefined) return round.maybeStart({ kind: 'fill', partition, from, to }) ? 'started' : 'waiting'
   }
   return outcome
+}
+
+/** All items, in an order whose first `candidatesMax` are spread over the whole list. */
+function* strided<T>(items: readonly T[]): Iterable<T> {
+  const stride = Math.ceil(items.length / candidatesMax)
+  for (let first = 0; first < stride; first += 1) for (let at = first; at < items.length; at += stride) yield* items.slice(at, at + 1)
 }
 
 /** Prefers the move that best evens out racks, then the topic, then preferred leaders, then bytes. */

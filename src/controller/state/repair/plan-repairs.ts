@@ -19,6 +19,9 @@ const explanations: Readonly<Record<BlockReason, string>> = {
   reassigning: 'an operator\'s reassignment is in progress. Wait for it, or stop it with "odradek rebalance cancel".',
 }
 
+/** After this many refusals the wave is as good as full, and a round stops looking for targets. */
+const deferredMax = 1000
+
 export interface RepairNeeds {
   /** Partitions with a lost replica whose replacement has not started. */
   readonly waiting: number
@@ -52,6 +55,7 @@ function maybeRepair(round: Round, partition: PartitionImage): BlockReason | nul
   if (isReassigning(partition) && !moves.ongoing.has(partition)) return 'reassigning'
   // A move whose copy is complete is waiting for min ISR, which takes the replacement of the next lost replica.
   if (incompleteCopies(partition).length > 0) return null
+  if (round.deferred >= deferredMax && !moves.ongoing.has(partition)) return null
   const holders = targetReplicas(partition)
   // A lost replica in the ELR is still a complete copy, so it goes last.
   const lost = holders

@@ -33,6 +33,8 @@ interface Load {
 
 /** The cluster as one round of planning sees it, including the moves that the round has started. Building it visits every replica. */
 export class Round {
+  /** The moves that had to wait for a later wave. */
+  deferred = 0
   readonly input: RoundInput
   readonly topology: Topology
   /** The brokers that may get replicas if they have the space. */
@@ -92,8 +94,11 @@ export class Round {
     const { partition, from, to } = replacement
     const { moves } = this.input
     const bytes = this.sizeOf(partition)
-    if (moves.ongoing.size >= storedMovesMax && !moves.ongoing.has(partition)) return false
-    if (!this.wave.admit({ source: partition.leader, targets: [to], bytes })) return false
+    const canStore = moves.ongoing.size < storedMovesMax || moves.ongoing.has(partition)
+    if (!canStore || !this.wave.admit({ source: partition.leader, targets: [to], bytes })) {
+      this.deferred += 1
+      return false
+    }
     moves.start(replacement)
     const isPreferred = partition.replicas[0] === from
     this.count(from, partition, bytes, isPreferred, -1)
