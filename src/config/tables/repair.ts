@@ -12,7 +12,7 @@ export const repairKeys = {
   missingPercentMax: int('odradek.replica.repair.max.missing.percent', 40, 'low', {
     mode,
     valid: between(0, 100),
-    does: 'Repair pauses while more than this share of the hosts is missing. A single missing host never pauses it.',
+    does: 'Repair pauses while more than this share of the brokers is missing. A single missing host never pauses it.',
   }),
   bytesPerSecond: long('odradek.replica.repair.bytes.per.second', 32 * 1024 ** 2, 'medium', {
     mode,

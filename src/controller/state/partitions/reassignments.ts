@@ -89,7 +89,7 @@ export function reassignedTo(
   return { replicas: [...replicas, ...removing], adding, removing }
 }
 
-export function originalReplicas(partition: PartitionImage): readonly NodeId[] {
+function originalReplicas(partition: PartitionImage): readonly NodeId[] {
   return partition.replicas.filter((replica) => !partition.addingReplicas.includes(replica))
 }
 

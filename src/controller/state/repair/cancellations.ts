@@ -5,7 +5,6 @@ import type { PartitionImage } from '../../../metadata/partition-image.ts'
 import type { MoveKind } from '../../../metadata/repair-state.ts'
 import { hasSpaceFor } from '../balancer/placement-rules.ts'
 import type { PartitionKey } from '../partitions/partition-index.ts'
-import { originalReplicas } from '../partitions/reassignments.ts'
 import { hasOnlineDirectory } from '../state.ts'
 import { incompleteCopies, keyOf } from './moves.ts'
 import type { RoundInput } from './round.ts'
@@ -77,7 +76,7 @@ export class Cancellations {
 function whyUnwanted({ state, settings, missing, reports }: RoundInput, { kind, partition, target }: Copy): string | null {
   if (kind === 'repair') {
     if (settings.repairDelayMs === Infinity) return 'repair is disabled'
-    if (originalReplicas(partition).every((id) => partition.isr.includes(id))) return 'the original replicas are in sync again'
+    if (partition.removingReplicas.some((id) => partition.isr.includes(id))) return 'the lost replica is in sync again'
   } else {
     if (settings.balanceDelayMs === Infinity) return 'balancing is disabled'
     if (missing.lost.size > 0) return 'a repair takes precedence'

@@ -19,7 +19,7 @@ export class MissingBrokers {
   lost: ReadonlySet<NodeId> = new Set()
   /** Missing, but registered and neither lost nor in maintenance. */
   expected: readonly NodeId[] = []
-  /** So many hosts are missing that a network or power failure is likelier than their loss, and copies would overload the rest. */
+  /** So many brokers are missing that a network or power failure is likelier than their loss, and copies would overload the rest. */
   isPaused = false
   /** Without the pause, a repair would be due. */
   isOverdue = false
@@ -47,8 +47,8 @@ export class MissingBrokers {
     const missing = [...index.replicaCounts.keys()].filter((id) => image.brokers.byId(id)?.fenced !== false).sort((a, b) => a - b)
     // Unregistering a broker confirms its loss, so it does not count towards a pause.
     const counted = [...image.brokers.all()].filter((it) => !it.fenced || missing.includes(it.id))
-    const hostsMissing = new Set(counted.filter((it) => it.fenced).map(hostOf)).size
-    this.isPaused = hostsMissing > 1 && 100 * hostsMissing > missingPercentMax * new Set(counted.map(hostOf)).size
+    const fenced = counted.filter((it) => it.fenced)
+    this.isPaused = new Set(fenced.map(hostOf)).size > 1 && 100 * fenced.length > missingPercentMax * counted.length
     this.pausedMs = this.isPaused ? this.pausedMs + elapsedMs : 0
     const unplanned = missing.filter((id) => !isInMaintenance(image, id))
     const timeOf = (id: NodeId): Millis =>

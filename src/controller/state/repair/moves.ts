@@ -49,7 +49,8 @@ export class Moves {
   /** Drops an incomplete copy, and keeps the replica that it was to replace. Returns false if that would put two replicas on one host. */
   cancel(partition: PartitionImage, kind: MoveKind, copy: NodeId): boolean {
     const hosts = targetReplicas(partition).flatMap((id) => (id === copy ? [] : hostIn(this.state, id)))
-    const original = partition.removingReplicas.find((id) => !hosts.includes(hostIn(this.state, id)))
+    const possible = partition.removingReplicas.filter((id) => !hosts.includes(hostIn(this.state, id)))
+    const original = possible.find((id) => partition.isr.includes(id)) ?? possible[0]
     if (original !== undefined) this.replace({ kind, partition, from: copy, to: original })
     return original !== undefined
   }

@@ -233,6 +233,17 @@ test('the delay and the moves survive controller changes, and a broker that catc
   assert.equal(cluster.catchUp([3]).pass(1000).first, '(1,2,3)')
 })
 
+test('if one of two lost brokers returns, the repair replaces the other one', () => {
+  const cluster = new Cluster(5, ['123']).kill(2, 3).pass(dueMs)
+  assert.equal(cluster.first, '(1,4,3,2) +4 -2')
+  assert.equal(cluster.start(2).catchUp([2]).pass(3_000).first, '(1,2,4,3) +4 -3')
+})
+
+test('two missing brokers of eight do not pause repair, although they are on half of the hosts', () => {
+  const cluster = new Cluster(8, ['123'], { hosts: { 5: 1, 6: 2, 7: 3, 8: 4 } })
+  assert.equal(cluster.kill(2, 3).runToEnd(), 2)
+})
+
 test('a partition without a leader is reported and left alone', () => {
   const cluster = new Cluster(4, ['3']).kill(3).pass(dueMs)
   assert.deepEqual([cluster.first, cluster.blocked], ['(3)', 'no-leader'])
