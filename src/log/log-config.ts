@@ -66,3 +66,9 @@ export const defaultLogConfig: LogConfig = {
 export function maxSegmentMs(config: LogConfig): Millis {
   return config.cleanupCompact && config.maxCompactionLagMs > 0 ? Math.min(config.maxCompactionLagMs, config.segmentMs) : config.segmentMs
 }
+
+/** Whether retention may delete segments under `after` that it keeps under `before`. */
+export function lowersRetention(before: LogConfig, after: LogConfig): boolean {
+  const isLower = (limit: 'retentionMs' | 'retentionBytes') => after[limit] >= 0 && (before[limit] < 0 || after[limit] < before[limit])
+  return after.cleanupDelete && (!before.cleanupDelete || isLower('retentionMs') || isLower('retentionBytes'))
+}

@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { createTopic, fetchRaw, batchOf, produceRaw, textsOf } from '../../sim/cluster-requests.ts'
+import { ResourceType } from '../../metadata/configs-image.ts'
+import { apis } from '../../protocol/apis.ts'
+import { ask, createTopic, fetchRaw, batchOf, produceRaw, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
 
 const at = { topic: 't', partition: 0 }
@@ -53,4 +55,16 @@ test('retention deletes old segments, and fetches return the new log start offse
   assert.deepEqual([partition?.errorCode, partition?.logStartOffset], [1, 1])
   await produceRaw(world, 1, at, batchOf('new'))
   assert.deepEqual(textsOf((await fetchRaw(world, 1, topicId, 0, 1)).records), ['new'])
+})
+
+test('lowered retention does not wait for log.retention.check.interval.ms, even for records that expire just after the change', async () => {
+  const world = new ClusterWorld(1, 7)
+  await world.startAll()
+  const topicId = await createTopic(world, 't', 1)
+  await produceRaw(world, 1, at, batchOf('old'))
+  const configs = [{ name: 'retention.ms', configOperation: 0, value: '3000' }]
+  const resources = [{ resourceType: ResourceType.TOPIC, resourceName: 't', configs }]
+  await ask(world, 1, apis.incrementalAlterConfigs, { resources, validateOnly: false })
+  await world.clock.advance(5_000)
+  assert.equal((await fetchRaw(world, 1, topicId, 0, 1)).partition?.logStartOffset, 1)
 })

@@ -26,6 +26,10 @@ const removalPauseMs: Millis = 20
 const removalIdleMs: Millis = 5_000
 /** Interval between checks of `flush.ms`. */
 const flushCheckIntervalMs: Millis = 1_000
+/** Interval between retention checks of partitions whose disk is full, or whose retention was just lowered. */
+const urgentRetentionIntervalMs: Millis = 1_000
+/** How long those checks continue after a change. The newest segment may breach the new limit only some seconds later. */
+const loweredRetentionWatchMs: Millis = 60_000
 /** How long the files of a quarantined replica are kept for inspection. */
 const quarantineRetentionMs: Millis = 7 * 24 * 3_600_000
 
@@ -35,6 +39,7 @@ const intervalMinMs: Millis = 10
 const taskTitles = {
   checkpoints: 'Checkpointing',
   retention: 'Retention',
+  urgentRetention: 'Retention',
   quarantine: 'Expiry of quarantined replicas',
   producers: 'Producer id expiry',
   flush: 'Flushing',
@@ -73,6 +78,7 @@ export class BackgroundTasks {
   start(): void {
     this.every('checkpoints', this.options.checkpointIntervalMs, () => this.writeCheckpoints())
     this.every('retention', this.options.retentionIntervalMs, () => this.applyRetention())
+    this.every('urgentRetention', urgentRetentionIntervalMs, () => this.applyUrgentRetention())
     this.every('quarantine', this.options.retentionIntervalMs, () => this.expireQuarantined())
     this.every('producers', this.options.producerExpiryIntervalMs, () => this.expireProducers())
     this.every('flush', flushCheckIntervalMs, () => this.flushDueLogs())
@@ -127,6 +133,15 @@ export class BackgroundTasks {
     }
   }
 
+  private async applyUrgentRetention(): Promise<void> {
+    const { retentionLoweredAt } = this.hosted
+    if (retentionLoweredAt.size === 0 && !this.directories.some((it) => it.isFull)) return
+    const due = [...this.hosted.all()].filter((it) => it.directory.isFull || retentionLoweredAt.has(it))
+    for (const [partition, at] of retentionLoweredAt)
+      if (this.clock.mono() - at > loweredRetentionWatchMs) retentionLoweredAt.delete(partition)
+    await this.eachPartition('retention', (it) => this.retain(it), due)
+  }
+
   private async writeCheckpoints(): Promise<void> {
     for (const directory of this.directories) {
       if (directory.failure !== null) continue
@@ -145,10 +160,11 @@ export class BackgroundTasks {
     }
   }
 
-  private async eachPartition(task: Task, work: (partition: HostedPartition) => void): Promise<void> {
+  private async eachPartition(task: Task, work: (partition: HostedPartition) => void, partitions = [...this.hosted.all()]): Promise<void> {
     const slices = new TimeSlices(this.clock)
-    for (const partition of [...this.hosted.all()]) {
-      if (this.stopped || partition.directory.failure !== null) continue
+    for (const partition of partitions) {
+      const isHosted = this.hosted.get(partition.topicId, partition.partition) === partition
+      if (this.stopped || !isHosted || partition.directory.failure !== null) continue
       await this.attempt(task, partition, () => work(partition))
       if (slices.isOver) await slices.next()
     }

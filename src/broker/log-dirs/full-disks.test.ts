@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { type Millis, type NodeId, NO_UUID } from '../../base/units.ts'
+import { ResourceType } from '../../metadata/configs-image.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ask, batchOf, createTopic, fetchRaw, produceRaw, requestMs, textsOf } from '../../sim/cluster-requests.ts'
@@ -187,6 +188,23 @@ describe('a full disk', () => {
     await world.until(isrIs(world, 3), 30_000)
     assertAllRunning(world)
   })
+
+  for (const [resourceType, resourceName, name, segmentBytes] of [
+    [ResourceType.TOPIC, 't', 'retention.ms', 2 ** 20],
+    [ResourceType.BROKER, '', 'log.retention.bytes', 2 ** 30],
+  ] as const) {
+    test(`on all nodes is freed within seconds by lowering ${name}, with segments of ${segmentBytes} bytes`, async () => {
+      const { world } = await cluster(32, { 'log.segment.bytes': String(segmentBytes) })
+      const client = world.client()
+      for (let i = 0; i < 5; i++) await world.run(client.produce(at, [{ value: Buffer.alloc(400_000, i) }], limit))
+      for (const id of ids) fill(world, id)
+      await world.until(isrIs(world, 1), failoverMsMax)
+      const resources = [{ resourceType, resourceName, configs: [{ name, configOperation: 0, value: '0' }] }]
+      await ask(world, 1, apis.incrementalAlterConfigs, { resources, validateOnly: false })
+      await world.until(isrIs(world, 3), recoveryMsMax)
+      assert.equal(await world.run(client.produce(at, value('again'), limit)), 5)
+    })
+  }
 
   test('on all nodes is freed on every replica by DeleteRecords on the leader', async () => {
     const { world } = await cluster(51, { 'log.segment.bytes': '1048576' })

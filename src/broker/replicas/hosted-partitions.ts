@@ -1,6 +1,7 @@
 import { assert } from '../../base/assert.ts'
 import { DiskError, isOutOfSpace, type Log, type OnBurst, type Timer } from '../../base/ports.ts'
 import { type Millis, type NodeId, partitionName, type TopicPartition, type Uuid } from '../../base/units.ts'
+import { lowersRetention } from '../../log/log-config.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import { CorruptLogError } from '../../log/outcomes.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
@@ -48,6 +49,8 @@ export interface HostedPartitionsOptions {
  * replicas are opened one at a time, and start from the metadata that is current when they are open.
  */
 export class HostedPartitions {
+  /** The partitions whose retention was lowered recently, with the monotonic time. The retention task removes the entries. */
+  readonly retentionLoweredAt = new Map<HostedPartition, Millis>()
   private readonly options: HostedPartitionsOptions
   private readonly byTopic = new Map<Uuid, Map<number, HostedPartition>>()
   private resyncing = false
@@ -150,6 +153,7 @@ export class HostedPartitions {
 
   private configure(partition: HostedPartition): void {
     const settings = this.options.settings.of(partition.topic)
+    if (lowersRetention(partition.log.config, settings.log)) this.retentionLoweredAt.set(partition, this.options.deps.clock.mono())
     partition.configure(settings.log, settings.topic.minInsyncReplicas)
   }
 

@@ -102,7 +102,9 @@ export const storageRows: readonly ConfigKey[] = [
   }),
   long('log.retention.check.interval.ms', 300000, 'medium', {
     valid: atLeast(1),
-    does: 'Interval between checks for segments that are eligible for deletion.',
+    does:
+      'Interval between checks for segments that are eligible for deletion. A partition is checked every second while its disk is full, ' +
+      'and for a minute after its retention was lowered.',
   }),
   int('log.retention.hours', 168, 'high', {
     does: 'Retention time in hours, used if neither `log.retention.ms` nor `log.retention.minutes` is set. -1 means no limit.',
