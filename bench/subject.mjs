@@ -16,7 +16,12 @@ import { tlsListener } from './tls.mjs'
 /** @typedef {import('./generator/plan.mjs').PartitionLeader} PartitionLeader */
 
 /** The same for both systems. A deleted topic frees its disk space quickly, and the cleaner finds work quickly. */
-export const properties = { 'num.partitions': 6, 'log.segment.delete.delay.ms': 500, 'log.cleaner.backoff.ms': 1000 }
+export const properties = {
+  'num.partitions': 6,
+  'log.segment.delete.delay.ms': 500,
+  'odradek.deleted.topic.retention.ms': 0,
+  'log.cleaner.backoff.ms': 1000,
+}
 export const replicas = 3
 export const minInsync = 2
 /** The heap of each Kafka broker. */

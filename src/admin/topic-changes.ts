@@ -5,6 +5,7 @@ import type { MetadataResponse } from '../protocol/messages/metadata.ts'
 import type { AdminClient } from '../network/client/admin-client.ts'
 import { check, onlyResult } from '../network/client/admin-error.ts'
 import type { ResourceChanges } from '../network/client/configs.ts'
+import { purgeTopicField, restoreTopicField, type TopicRestore } from '../protocol/deleted-topics.ts'
 import { awaitPropagation } from './propagation.ts'
 
 export interface NewTopic {
@@ -16,6 +17,8 @@ export interface NewTopic {
   /** The replicas of each partition, instead of the two counts. */
   readonly assignment?: readonly (readonly NodeId[])[] | undefined
   readonly configs?: readonly { readonly name: string; readonly value: string }[]
+  /** Creates the topic from reserved logs, instead of the counts or the assignment. */
+  readonly restore?: TopicRestore
 }
 
 export interface CreatedTopic {
@@ -35,7 +38,8 @@ const deleteByIdVersion = 6
 export async function createTopic(client: AdminClient, topic: NewTopic, { validateOnly = false } = {}): Promise<CreatedTopic> {
   const { name } = topic
   const result = await sendCreation(client, topic, validateOnly)
-  if (!validateOnly) await awaitTopicChange(client, name, (it) => it.errorCode === ErrorCode.NONE || isHidden(it))
+  const isCreated = (it: TopicMetadata) => it.errorCode === ErrorCode.NONE && it.topicId !== topic.restore?.replacedTopicId
+  if (!validateOnly) await awaitTopicChange(client, name, (it) => isCreated(it) || isHidden(it))
   return { name, partitions: known(result.numPartitions), replicationFactor: known(result.replicationFactor) }
 }
 
@@ -62,7 +66,9 @@ async function sendCreation(client: AdminClient, topic: NewTopic, validateOnly: 
   const { name, partitions = serverDefault, replicationFactor = serverDefault, assignment = [], configs = [] } = topic
   const action = `create topic ${name}`
   const assignments = assignment.map((brokerIds, partitionIndex) => ({ partitionIndex, brokerIds }))
-  const topics = [{ name, numPartitions: partitions, replicationFactor, assignments, configs }]
+  // A controller that skips the field refuses the replication factor, and so creates no empty topic.
+  const restore = topic.restore && { replicationFactor: 0, ...restoreTopicField.write(topic.restore) }
+  const topics = [{ name, numPartitions: partitions, replicationFactor, assignments, configs, ...restore }]
   const response = await client.toController(
     apis.createTopics,
     { topics, validateOnly, timeoutMs: client.brokerTimeoutMs },
@@ -87,7 +93,11 @@ export async function createPartitions(client: AdminClient, name: string, count:
 }
 
 /** Deletes the topic that `describeTopics` returned. Its id keeps a topic that was created again under the same name from being deleted. */
-export async function deleteTopic(client: AdminClient, { name, id }: { readonly name: string; readonly id: string }): Promise<void> {
+export async function deleteTopic(
+  client: AdminClient,
+  { name, id }: { readonly name: string; readonly id: string },
+  { purge = false } = {},
+): Promise<void> {
   const action = `delete topic ${name}`
   const timeoutMs = client.brokerTimeoutMs
   const response = await client.toController(
@@ -95,7 +105,7 @@ export async function deleteTopic(client: AdminClient, { name, id }: { readonly 
     (version) =>
       version < deleteByIdVersion
         ? { topicNames: [name], timeoutMs }
-        : { topics: [{ name: id === NO_UUID ? name : null, topicId: id }], timeoutMs },
+        : { topics: [{ name: id === NO_UUID ? name : null, topicId: id }], timeoutMs, ...(purge && purgeTopicField.write({})) },
     { errorCodes: (it) => it.responses.map(({ errorCode }) => errorCode) },
   )
   const { errorCode, errorMessage } = onlyResult(response.responses, action)

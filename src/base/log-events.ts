@@ -100,6 +100,9 @@ export const logEvents = {
     'hand-over-unanswered': 'The request to leave the ISR got no response and is retried.',
     'partition-unknown-after-recovery': 'The metadata that `quorum recover` kept does not assign a local log, which is kept as `-stray`.',
     'partition-gone': 'A partition is not assigned to this broker any more, and its log is removed or kept as `-stray`.',
+    'deleted-topic-erased': 'The kept logs of a deleted topic are erased, because they expired, were purged, or disk space is low.',
+    'deleted-log-restored': 'A replica of a restored topic has adopted its deleted or stray log.',
+    'deleted-log-failed': 'A log of a deleted topic could not be kept, listed, recovered or purged.',
     'partition-lost':
       'The directory of an in-sync replica is missing from `log.dirs`. Restore the directory, or let another replica become leader.',
   },

@@ -405,6 +405,7 @@ export class BrokerNode {
       contacts: this.context.history.contacts,
       links: this.context.links,
       moves,
+      deletedLogs: this.replicas.deletedLogs,
       longAppends,
       appendQueues,
       verifier: this.verifier,

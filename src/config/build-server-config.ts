@@ -104,6 +104,7 @@ export function buildServerConfig(
     logScrubBytesPerSecond: values.number('odradek.log.scrub.bytes.per.second'),
     logScrubIntervalMs: values.number('odradek.log.scrub.interval.ms'),
     logDirFailureTimeoutMs: values.number('log.dir.failure.timeout.ms'),
+    deletedTopicRetentionMs: values.number('odradek.deleted.topic.retention.ms'),
     logDirLowSpaceBytes: values.number('odradek.log.dir.low.space.bytes'),
     logDirSlowSyncMs: values.number('odradek.log.dir.slow.sync.ms'),
     linkCheckEnable: values.boolean('odradek.link.check.enable'),

@@ -131,6 +131,7 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs, ShareCoordina
   readonly logDirFailureTimeoutMs: Millis
   /** -1 derives the threshold from the disk size. */
   readonly logDirLowSpaceBytes: number
+  readonly deletedTopicRetentionMs: number
   readonly logDirSpaceCheckIntervalMs: Millis
   /** 0 disables slow-disk detection. */
   readonly logDirSlowSyncMs: Millis

@@ -2,18 +2,27 @@ import { assert } from '../base/assert.ts'
 import { DiskError, isOutOfFiles, isOutOfSpace } from '../base/ports.ts'
 import { sleep, TimeSlices, yieldToEventLoop } from '../base/time-slices.ts'
 import { type Millis, type Offset, partitionName, type Timestamp, type TopicPartition, type Uuid } from '../base/units.ts'
-import { CheckpointError, type DirectoryIdentity, formatMetaProperties, parseMetaProperties } from './checkpoints.ts'
+import {
+  CheckpointError,
+  type DirectoryIdentity,
+  formatMetaProperties,
+  formatPartitionMetadata,
+  parseMetaProperties,
+} from './checkpoints.ts'
 import { CleanerCheckpoint } from './compaction/cleaner-checkpoint.ts'
-import { renamedPath, isValidTopicName } from './directory-names.ts'
+import { renamedPath, isDeletedName, isValidTopicName } from './directory-names.ts'
 import { DirectoryCheckpoints, type HighWatermarkOf, checkpointEntry } from './directory/checkpoint-files.ts'
+import { type DeletedMetadata, type DeletionManifest, encodeManifest, manifestName } from './directory/deletion-manifest.ts'
 import { FutureLogs } from './directory/future-logs.ts'
+import { type KeptLog, KeptLogs } from './directory/kept-logs.ts'
 import { ReplicaPaths } from './directory/replica-paths.ts'
 import { ShutdownMarkers } from './directory/shutdown-markers.ts'
 import { type CorruptLog, findPartitions, type FoundLog, StrayLogs, type UnopenedLog } from './directory/stray-logs.ts'
 import type { LogConfig } from './log-config.ts'
-import { type LogPorts, type LogShared, NONE_STORED, type PartitionLogOptions } from './options.ts'
+import { type LogPorts, type LogShared, NONE_STORED, partitionMetadataName, type PartitionLogOptions } from './options.ts'
 import { CorruptLogError } from './outcomes.ts'
 import { PartitionLog } from './partition-log.ts'
+import { writeSmall } from './small-file.ts'
 
 export type { DirectoryIdentity } from './checkpoints.ts'
 
@@ -50,13 +59,14 @@ export class LogDirectory {
   readonly path: string
   /** The disk is full: the broker rejects new records, and everything else continues. The broker's free space monitor sets this. */
   isFull = false
+  readonly kept: KeptLogs
   private readonly ports: LogPorts
   private readonly options: LogDirectoryOptions
   private readonly lock: { release(): void }
   private readonly open = new Map<string, PartitionLog>()
   private readonly pendingDeletions: string[] = []
   /** Removed logs whose directory could not be renamed yet. Windows refuses that while a read or flush holds one of its files open. */
-  private readonly pendingRenames = new Set<string>()
+  private readonly pendingRenames = new Map<string, DeletionManifest | null>()
   private readonly paths: ReplicaPaths
   private readonly strays: StrayLogs
   private storedIdentity: DirectoryIdentity | null
@@ -82,6 +92,7 @@ export class LogDirectory {
       : null
     this.checkpoints = new DirectoryCheckpoints(ports, options.path, this.hasLog)
     this.strays = new StrayLogs(ports, options.path, options.shared.files, this.paths)
+    this.kept = new KeptLogs(ports, options)
     this.futureLogs = new FutureLogs(ports)
     this.cleanerCheckpoint = new CleanerCheckpoint(ports, options.path, this.hasLog)
   }
@@ -183,7 +194,7 @@ export class LogDirectory {
     const { descriptors } = this.ports.disk
     await this.guard(this.loadCheckpointsAndMarkers())
     const found = await this.guard(
-      Promise.resolve().then(() => descriptors.waitingIfShort(() => findPartitions(this.ports, this.path, this.pendingDeletions))),
+      Promise.resolve().then(() => descriptors.waitingIfShort(() => findPartitions(this.ports, this.path, this.onSetAside))),
     )
     for (const it of found) if (!it.isFuture) this.paths.onFound(partitionName(it.topic, it.partition), it.path)
     const unopened = await this.openEach(found, configOf, onOpened)
@@ -299,26 +310,110 @@ export class LogDirectory {
     if (this.ports.disk.space(this.path).free < bytes) throw new DiskError('ENOSPC', this.path, 'write to')
   }
 
-  /** Renames the partition's directory to a `-delete` name. `removeDeleted` deletes its files later. Throws DiskError. */
-  remove(topic: string, partition: number): void {
+  /**
+   * Renames the partition's directory to a `-delete` name. `removeDeleted` deletes its files later, unless `keepWith` is given
+   * and the log is open: it then stays in `kept` until `erase`. Throws DiskError.
+   */
+  remove(topic: string, partition: number, keepWith: DeletedMetadata | null = null): void {
     const name = partitionName(topic, partition)
     const log = this.open.get(name)
     if (log === undefined && !this.closed.has(name)) return
     this.open.delete(name)
+    this.pendingRenames.set(name, log === undefined || keepWith === null ? null : this.writeManifest(log, keepWith))
     this.renameOrPostpone(name, log)
+  }
+
+  /** Returns null if the log cannot be kept. A deletion must work on a full disk. */
+  private writeManifest(log: PartitionLog, metadata: DeletedMetadata): DeletionManifest | null {
+    const { clock, disk } = this.ports
+    const { topic, topicId, partition, sizeBytes, logStartOffset, logEndOffset, recoveryPoint } = log
+    if (topicId === null) return null
+    const offsets = {
+      logStartOffset,
+      logEndOffset,
+      recoveryPoint,
+      cleanedOffset: log.cleanedOffset ?? -1,
+      highWatermark: this.checkpointedHighWatermark(topic, partition),
+    }
+    const manifest = {
+      ...metadata,
+      ...offsets,
+      topic,
+      topicId,
+      partition,
+      sizeBytes,
+      deletedAt: clock.wall(),
+      reservedFor: [],
+      reservedUntil: 0,
+    }
+    try {
+      disk.descriptors.waitingIfShort(() => writeSmall(disk, `${log.directory}/${manifestName}`, encodeManifest(manifest)))
+      return manifest
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error
+      this.ports.log.write('warn', 'deleted-log-failed', `Failed to keep the deleted log ${log.directory}: ${error.message}. Erasing it.`)
+      return null
+    }
+  }
+
+  private readonly onSetAside = (path: string): void => {
+    if (!this.kept.load(path) && isDeletedName(path)) this.pendingDeletions.push(path)
+  }
+
+  /** Adds the `-stray` directories to `kept`. Throws DiskError. */
+  findStrays(): void {
+    this.kept.findStrays((path) => this.pendingDeletions.includes(path))
+  }
+
+  /** Queues a kept or stray log for deletion. The manifest goes first, so that a restart does not keep half a log. Throws DiskError. */
+  erase(path: string): void {
+    this.ports.disk.remove(`${path}/${manifestName}`)
+    this.kept.forget(path)
+    this.pendingDeletions.push(path)
+  }
+
+  get hasPendingDeletions(): boolean {
+    return this.pendingDeletions.length > 0
+  }
+
+  /** Turns a reserved log into the log of a restored topic, which `create` then opens. It can be repeated after a crash. Rejects with DiskError. */
+  async adopt(kept: KeptLog, topic: string, topicId: Uuid): Promise<void> {
+    while (kept.reserving !== null) await kept.reserving
+    const { disk } = this.ports
+    const { partition, recoveryPoint, logStartOffset, highWatermark, cleanedOffset } = kept.manifest
+    const name = partitionName(topic, partition)
+    this.checkOnline()
+    await disk.replaceSmall(`${kept.path}/${partitionMetadataName}`, formatPartitionMetadata(topicId))
+    if (this.abandoned) throw new DiskError('ENOENT', this.path, 'restore a log in')
+    this.prepareName(topic, partition)
+    this.forget(name)
+    const path = this.paths.pathOf(name)
+    this.checkpoints.restore(
+      { topic, partition },
+      { recoveryPoints: recoveryPoint, logStarts: logStartOffset, highWatermarks: highWatermark },
+    )
+    disk.rename(kept.path, path)
+    this.kept.forget(kept.path)
+    if (cleanedOffset >= 0) await this.guard(this.cleanerCheckpoint.raise({ topic, partition, offset: cleanedOffset }))
+    await this.guard(disk.syncDirectory(this.path))
+    disk.remove(`${path}/${manifestName}`)
   }
 
   private renameOrPostpone(name: string, log?: PartitionLog): void {
     try {
       this.renameForDeletion(name, log)
     } catch (error) {
-      if (!(error instanceof DiskError) || error.code !== 'EBUSY') throw error
-      this.pendingRenames.add(name)
+      if (error instanceof DiskError && error.code === 'EBUSY') return
+      if (log !== undefined) this.pendingRenames.delete(name)
+      throw error
     }
   }
 
   private renameForDeletion(name: string, log?: PartitionLog): void {
-    this.pendingDeletions.push(log?.deleteOnDisk() ?? this.strays.discard(name))
+    const path = log?.deleteOnDisk() ?? this.strays.discard(name)
+    const manifest = this.pendingRenames.get(name) ?? null
+    if (manifest === null) this.pendingDeletions.push(path)
+    else this.kept.add(path, manifest)
     this.pendingRenames.delete(name)
   }
 
@@ -331,12 +426,13 @@ export class LogDirectory {
 
   /** Queues the logs that were quarantined before `before` for deletion. Throws DiskError. */
   expireQuarantined(before: Timestamp): void {
-    for (const path of this.strays.quarantinedBefore(before)) if (!this.pendingDeletions.includes(path)) this.pendingDeletions.push(path)
+    for (const path of this.strays.quarantinedBefore(before))
+      if (!this.pendingDeletions.includes(path) && !this.kept.isReserved(path)) this.erase(path)
   }
 
   /** Deletes one queued directory. Returns false if there is none. Calls must not overlap. Rejects with DiskError. */
   async removeDeleted(): Promise<boolean> {
-    if (this.pendingDeletions.length === 0) for (const name of this.pendingRenames) this.renameOrPostpone(name)
+    if (this.pendingDeletions.length === 0) for (const name of this.pendingRenames.keys()) this.renameOrPostpone(name)
     const path = this.pendingDeletions[0]
     if (path === undefined) return false
     await this.ports.disk.discardTree(path)

@@ -378,6 +378,14 @@ export class PartitionLog {
     })
   }
 
+  /** Whether only its uncommitted records keep retention from deleting the oldest segment. */
+  isRetentionBlocked(highWatermark: Offset, now: Timestamp): boolean {
+    const { local } = this
+    const [oldest] = local.segments
+    if (oldest === undefined || oldest.size === 0 || local.segmentEnd(0) <= highWatermark) return false
+    return local.guarded(() => this.breachesRetention(oldest, local.sizeBytes - local.config.retentionBytes, now))
+  }
+
   private breachesRetention(segment: Segment, excessBytes: number, now: Timestamp): boolean {
     const { config } = this
     if (this.local.segmentEnd(0) <= this.logStartOffset) return true

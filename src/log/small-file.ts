@@ -4,7 +4,7 @@ import type { Disk } from '../base/ports.ts'
  * Creates or atomically replaces a small file, without fsync. Use it only for files that can be rebuilt after a power failure, and whose
  * reader detects truncation. Durable files use Disk.replaceSmall. Throws DiskError.
  */
-export function writeSmall(disk: Disk, path: string, content: string): void {
+export function writeSmall(disk: Disk, path: string, content: Buffer | string): void {
   if (!disk.exists(path)) return writeInto(disk, path, content)
   // A concurrent Disk.replaceSmall of the same file uses a different temporary name.
   const temporary = `${path}.small.tmp`
@@ -12,7 +12,7 @@ export function writeSmall(disk: Disk, path: string, content: string): void {
   disk.rename(temporary, path)
 }
 
-function writeInto(disk: Disk, path: string, content: string): void {
+function writeInto(disk: Disk, path: string, content: Buffer | string): void {
   const file = disk.open(path, { create: true })
   try {
     file.truncate(0)

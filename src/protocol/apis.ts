@@ -201,6 +201,8 @@ export const apis = {
     cluster: conditional('CREATE', 'Cluster', 'To create any topic.'),
     topic: conditional('CREATE', 'Topic', 'Instead, for each topic.'),
     configs: conditional('DESCRIBE_CONFIGS', 'Topic', "To see the new topic's configs, partition count and replication factor."),
+    restore: conditional('ALTER', 'Cluster', 'In addition, for `topic restore`.'),
+    replace: conditional('DELETE', 'Topic', 'In addition, for `topic restore --replace`.'),
   }),
   deleteTopics: api(deleteTopicsRequest, deleteTopicsResponse, 'forwarded', {
     cluster: conditional('DELETE', 'Cluster', 'To delete any topic.'),

@@ -59,6 +59,23 @@ test('a new user logs in, and can do what its ACLs allow', async () => {
   await fails(alice, 'topic list', 1, /^Authentication with .* failed/)
 })
 
+test('a restore needs ALTER on the cluster, and DELETE on a topic that it replaces', async () => {
+  await admin.ok('config set --cluster odradek.deleted.topic.retention.ms=600000')
+  for (const action of ['create', 'delete', 'create']) await admin.ok(`topic ${action} kept`)
+  await admin.ok(['user', 'create', 'carol', '--password-file', fileWith('secret')])
+  const carol = cliAs({ username: 'carol', password: 'secret' })
+  const allow = (rights) => admin.ok(`acl create --allow-principal User:carol ${rights}`)
+  await fails(carol, 'topic restore', 1, /CLUSTER_AUTHORIZATION_FAILED/)
+  await allow('--cluster --operation Describe')
+  await allow('--topic kept --operation Create --operation Describe')
+  await fails(carol, 'topic restore kept --replace', 1, /CLUSTER_AUTHORIZATION_FAILED/)
+  await allow('--cluster --operation Alter')
+  await fails(carol, 'topic restore kept --replace', 1, /TOPIC_AUTHORIZATION_FAILED/)
+  await allow('--topic kept --operation Delete')
+  await carol.ok('topic restore kept --replace')
+  await carol.ok('topic delete kept --purge')
+})
+
 test('files and input from PowerShell work, and an advised command repeats the scope and the connection', async () => {
   const utf16 = (text) => Buffer.from(`\ufeff${text}\n`.replaceAll('\n', '\r\n'), 'utf16le')
   const { username, password, ca } = cluster.admin

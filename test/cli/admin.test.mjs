@@ -46,6 +46,22 @@ test('a topic is created, described, altered and deleted', async () => {
   assert.ok(!(await topicNames()).includes('orders'))
 })
 
+test('a deleted topic is listed and restored, unless it was purged', { skip: process.env.CLUSTER === 'kafka' }, async () => {
+  await cli.ok('topic create undone -p 1 -c retention.ms=7654321')
+  await cli.ok('produce undone', { input: 'a\nb\n' })
+  await cli.ok('topic delete undone')
+  assert.match(await cli.ok('topic restore'), /^undone +\S{22} +1 /m)
+  assert.match(await cli.ok('topic restore undone'), /^Restored topic undone with 1 partition/)
+  const { partitions, configs } = await cli.json('topic describe undone')
+  assert.deepEqual([partitions[0].endOffset, configs.map((it) => it.value)], [2, ['7654321']])
+  await cli.ok('topic delete undone')
+  await cli.ok('topic create undone')
+  await cli.ok('topic delete undone --purge')
+  assert.equal((await cli.json('topic restore')).filter((it) => it.name === 'undone').length, 1)
+  await cli.ok('topic delete undone --purge')
+  await fails('topic restore undone', 1, /no broker keeps/)
+})
+
 test('a dry run, and a change with one bad part, change nothing', async () => {
   assert.match(await cli.ok('topic create dry --dry-run'), /^Would create topic dry/)
   assert.ok(!(await topicNames()).includes('dry'))

@@ -15,7 +15,9 @@ export function DeleteTopic({ topic, onClose }: { readonly topic: string; readon
       preview={() => send({ dryRun: 'true' })}
       impact={(it) => (
         <>
-          <p>This deletes all records of the topic. It cannot be undone.</p>
+          <p>
+            This deletes all records of the topic. <code>odradek topic restore</code> can undo it only while the brokers keep the files.
+          </p>
           <Facts
             items={[
               ['Partitions', count(it.partitions)],

@@ -1,4 +1,5 @@
 import type { Handler, ResponseDraftOf } from '../../network/server/handlers.ts'
+import { purgeReplicasField, reservedReplicaField, reserveReplicaField } from '../../protocol/deleted-topics.ts'
 import type { BrokerContext } from './context.ts'
 
 type TopicResult = NonNullable<ResponseDraftOf<'alterReplicaLogDirs'>['results']>[number]
@@ -7,11 +8,22 @@ type Result = NonNullable<TopicResult['partitions']>[number]
 /**
  * AlterReplicaLogDirs (34), versions 1 and 2: moves replicas between this broker's log directories (KIP-113). It responds once the copy has
  * started; DescribeLogDirs reports the progress. A partition listed under two directories gets a result for each, and the later one wins.
+ * A request with a private field reserves or purges deleted replicas instead.
  */
 export function alterReplicaLogDirsHandler(broker: BrokerContext): Handler<'alterReplicaLogDirs'> {
-  return async ({ dirs }) => {
+  return async (request) => {
+    const reservation = reserveReplicaField.read(request)
+    if (reservation !== null) {
+      const reserved = (await broker.deletedLogs?.reserve(reservation)) ?? null
+      return { results: [], ...(reserved && reservedReplicaField.write(reserved)) }
+    }
+    const purge = purgeReplicasField.read(request)
+    if (purge !== null) {
+      for (const topicId of purge.topicIds) broker.deletedLogs?.purge(topicId)
+      return { results: [] }
+    }
     const byTopic = new Map<string, Result[]>()
-    for (const { path, topics } of dirs) {
+    for (const { path, topics } of request.dirs) {
       for (const { name, partitions } of topics) {
         const results = byTopic.get(name) ?? []
         byTopic.set(name, results)

@@ -45,6 +45,7 @@ import { describeProducersHandler } from './describe-producers.ts'
 import { describeTopicPartitionsHandler } from './describe-topic-partitions.ts'
 import { forwardableVersions } from './forwarding.ts'
 import type { PeerContacts } from '../metadata/peer-contacts.ts'
+import type { DeletedLogs } from '../log-dirs/deleted-logs.ts'
 import { fetchHandler } from './fetch/fetch.ts'
 import type { GroupHandlersContext } from './groups/context.ts'
 import { describeShareGroupOffsetsHandler, type ShareOffsetSources } from './groups/describe-share-group-offsets.ts'
@@ -92,6 +93,7 @@ export interface BrokerParts {
   readonly verifier: PartitionVerifier
   readonly markerWriter: MarkerWriter
   readonly moves: ReplicaMoves
+  readonly deletedLogs: DeletedLogs
   readonly wrapHandlers: BrokerNodeOptions['wrapHandlers']
   kraftVersion(): number
   onDiskError(partition: HostedPartition, error: DiskError): void
@@ -161,6 +163,7 @@ function contextOf({
   verifier,
   directories,
   moves,
+  deletedLogs,
   links,
 }: BrokerParts): GroupHandlersContext {
   return {
@@ -191,6 +194,7 @@ function contextOf({
     partition: (topic, partition) => hosted.byName(topic, partition),
     directories,
     unreachableBrokers: () => links.unreachable,
+    deletedLogs,
     moveReplica: (topic, partition, path) => moves.request(topic, partition, path),
     groups,
     verifier,

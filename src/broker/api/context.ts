@@ -10,6 +10,7 @@ import type { Api } from '../../protocol/apis.ts'
 import type { ErrorCode } from '../../protocol/errors.ts'
 import type { Draft, Message, Schema } from '../../protocol/schema.ts'
 import type { UnreachableBroker } from '../../protocol/unreachable-brokers.ts'
+import type { DeletedLogs } from '../log-dirs/deleted-logs.ts'
 
 /** The handlers' view of a local replica. `HostedPartition` implements it. */
 export interface ServedPartition {
@@ -102,6 +103,7 @@ export interface BrokerContext {
   partition(topic: string, partition: number): ServedPartition | undefined
   readonly directories: readonly ServedDirectory[]
   readonly unreachableBrokers?: () => readonly UnreachableBroker[]
+  readonly deletedLogs?: Pick<DeletedLogs, 'list' | 'reserve' | 'purge'>
   /** Starts moving one replica for AlterReplicaLogDirs. */
   moveReplica(topic: string, partition: number, path: string): Promise<ErrorCode>
 }

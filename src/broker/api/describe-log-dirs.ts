@@ -6,6 +6,7 @@ import { withHealthReport } from '../../network/server/health-report.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { unreachableBrokersField } from '../../protocol/unreachable-brokers.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../network/server/handlers.ts'
+import { deletedReplicasField } from '../../protocol/deleted-topics.ts'
 import type { BrokerContext, ServedDirectory, FutureReplica, ServedPartition } from './context.ts'
 
 type Result = NonNullable<ResponseDraftOf<'describeLogDirs'>['results']>[number]
@@ -24,6 +25,8 @@ export function describeLogDirsHandler(broker: BrokerContext): Handler<'describe
       ? cordonedLogDirsOf(mergeLayers(broker.layers), broker.config.logDirs)
       : []
     const results = broker.directories.map((directory) => resultOf(directory, wanted, cordoned.includes(directory.path)))
+    if (deletedReplicasField.read(request) !== null)
+      return { errorCode: ErrorCode.NONE, results, ...deletedReplicasField.write({ replicas: broker.deletedLogs?.list() ?? [] }) }
     // Version 1 has no tagged fields.
     const unreachable = apiVersion >= 2 ? (broker.unreachableBrokers?.() ?? []) : []
     const response = { errorCode: ErrorCode.NONE, results, ...unreachableBrokersField(unreachable) }

@@ -16,6 +16,8 @@ export interface BackgroundTasksOptions {
   readonly producerExpiryIntervalMs: Millis
   /** The current value of `producer.id.expiration.ms`. */
   readonly producerExpirationMs: () => Millis
+  /** Queues the logs of deleted topics that are not to be kept any longer. */
+  readonly expireDeleted: (directory: LogDirectory) => void
   /** True during a quorum recovery, when a quarantined log may be the only copy of a topic. */
   readonly keepsQuarantined: () => boolean
 }
@@ -23,7 +25,7 @@ export interface BackgroundTasksOptions {
 /** Pause between the deletions of two partition directories, so that deleting a large topic does not monopolize the disk. */
 const removalPauseMs: Millis = 20
 /** Delay before the next search for deleted logs when the last one found none. */
-const removalIdleMs: Millis = 5_000
+const removalIdleMs: Millis = 1_000
 /** Interval between checks of `flush.ms`. */
 const flushCheckIntervalMs: Millis = 1_000
 /** Interval between retention checks of partitions whose disk is full, or whose retention was just lowered. */
@@ -192,6 +194,9 @@ export class BackgroundTasks {
     let deleted = 0
     try {
       deleted = log.deleteOldSegments(replica.highWatermark, this.clock.wall())
+      // Followers with full disks hold the high watermark back. They copy the log start offset, free their space, and fetch the rest.
+      if (partition.isLeader && partition.directory.isFull && log.isRetentionBlocked(replica.highWatermark, this.clock.wall()))
+        log.advanceLogStartOffset(replica.highWatermark)
     } finally {
       // An error may come after some segments have been deleted.
       if (deleted > 0 || log.logStartOffset !== startBefore) partition.logStartMoved()
@@ -234,7 +239,10 @@ export class BackgroundTasks {
     let removed = false
     await this.attempt('removal', directory, async () => {
       try {
-        removed = directory.failure === null && (await directory.removeDeleted())
+        if (directory.failure !== null) return
+        // The free space says little until the queued directories are gone.
+        if (!directory.hasPendingDeletions) this.options.expireDeleted(directory)
+        removed = await directory.removeDeleted()
       } catch (error) {
         if (!(error instanceof DiskError)) throw error
         this.log.write('warn', 'removal-failed', `Failed to remove a deleted log from ${directory.path}: ${error.message}`)

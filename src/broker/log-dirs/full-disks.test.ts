@@ -206,6 +206,22 @@ describe('a full disk', () => {
     })
   }
 
+  test('on all nodes is freed by retention although the only segment ends with uncommitted records', async () => {
+    const { world } = await cluster(33)
+    const leader = world.leaderOf('t', 0)
+    await produceRaw(world, leader, at, batchOf('x'.repeat(900_000)))
+    for (const id of ids) if (id !== leader) fill(world, id)
+    await produceRaw(world, leader, at, batchOf('uncommitted'), { acks: 1 })
+    await world.until(isrIs(world, 1), failoverMsMax)
+    fill(world, leader)
+    const configs = [{ name: 'retention.ms', configOperation: 0, value: '0' }]
+    await ask(world, 1, apis.incrementalAlterConfigs, {
+      resources: [{ resourceType: ResourceType.TOPIC, resourceName: 't', configs }],
+      validateOnly: false,
+    })
+    await world.until(isrIs(world, 3), recoveryMsMax)
+  })
+
   test('on all nodes is freed on every replica by DeleteRecords on the leader', async () => {
     const { world } = await cluster(51, { 'log.segment.bytes': '1048576' })
     const client = world.client()

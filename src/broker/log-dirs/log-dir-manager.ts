@@ -30,7 +30,11 @@ export class LogDirManager {
   private readonly cleaner: LogCleaner
   private readonly tasks: BackgroundTasks
 
-  constructor(context: BrokerContext, { channel, lifecycle }: MetadataManager, { hosted, fetchers, assignments }: ReplicaManager) {
+  constructor(
+    context: BrokerContext,
+    { channel, lifecycle }: MetadataManager,
+    { hosted, fetchers, assignments, deletedLogs }: ReplicaManager,
+  ) {
     const { ports, config, options, view, settings, directories } = context
     const brokerId = config.nodeId
     const image = () => view.image
@@ -77,6 +81,7 @@ export class LogDirManager {
       retentionIntervalMs: config.logRetentionCheckIntervalMs,
       producerExpiryIntervalMs: config.producerIdExpirationCheckIntervalMs,
       producerExpirationMs: () => view.config.producerIdExpirationMs,
+      expireDeleted: (directory) => deletedLogs.expire(directory),
       // The image is empty until the metadata has arrived.
       keepsQuarantined: () => view.image.isEmpty || recoveryOffsetOf(view.image) !== null,
     })

@@ -1,5 +1,5 @@
 import type { Clock } from '../../base/ports.ts'
-import type { Millis, NodeId, Offset } from '../../base/units.ts'
+import type { Millis, NodeId, Offset, Uuid } from '../../base/units.ts'
 import { cordonedLogDirsOf } from '../../config/cordoned-log-dirs.ts'
 import { mergeLayers } from '../../config/layers.ts'
 import { reconfigured } from '../../config/parse-server-config.ts'
@@ -11,7 +11,19 @@ import { decodeRecord } from '../../metadata/record-frame.ts'
 import type { MetadataRecord } from '../../metadata/record-types.ts'
 import type { MetadataSnapshot } from '../../metadata/quorum/metadata-quorum.ts'
 import { type AclLoader, aclLoaderFor } from '../../network/server/authorization/acl-loader.ts'
+import { recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
+import type { TopicImage } from '../../metadata/topics-image.ts'
+import { purgeTopicField } from '../../protocol/deleted-topics.ts'
 import { DeletedTopics } from './deleted-topics.ts'
+
+/** The last known metadata of a deleted topic. */
+interface RemovedTopic {
+  readonly topic: TopicImage
+  readonly configs: readonly { readonly name: string; readonly value: string }[]
+  /** False if a snapshot has skipped the topic's last changes. */
+  readonly isFinal: boolean
+  readonly isPurged: boolean
+}
 
 interface OffsetWaiter {
   readonly offset: Offset
@@ -28,6 +40,8 @@ export class MetadataView {
   /** The entries of `log.dirs` that accept no new replicas (`cordoned.log.dirs`). */
   cordonedLogDirs: readonly string[]
   readonly deletedTopics = new DeletedTopics()
+  /** The deleted topics whose logs this broker has yet to remove. `DeletedLogs` clears it. */
+  readonly removedTopics = new Map<Uuid, RemovedTopic>()
   /** Null without an authorizer. */
   readonly acls: AclLoader | null
   private readonly staticConfig: ServerConfig
@@ -43,7 +57,11 @@ export class MetadataView {
 
   /** Applies one whole committed batch, which ends at `lastOffset`. */
   apply(lastOffset: Offset, records: readonly MetadataRecord[]): ClusterChanges {
-    for (const record of records) this.image.apply(record)
+    for (const record of records) {
+      if (record.type === 'removeTopic')
+        this.onRemoved(record.message.topicId, { isFinal: true, isPurged: purgeTopicField.read(record.message) !== null })
+      this.image.apply(record)
+    }
     this.acls?.apply(records)
     this.appliedOffset = lastOffset
     const changes = this.image.takeChanges()
@@ -57,6 +75,8 @@ export class MetadataView {
     const image = new ClusterImage()
     for (const values of snapshot.batches()) for (const value of values) image.apply(decodeRecord(value))
     image.takeChanges()
+    for (const { id } of this.image.topics.all())
+      if (image.topics.byId(id) === undefined && recoveryOffsetOf(image) === null) this.onRemoved(id, { isFinal: false, isPurged: false })
     this.image = image
     this.acls?.loadSnapshot(snapshot.batches())
     this.deletedTopics.onSnapshot(image.nextProducerId)
@@ -95,6 +115,13 @@ export class MetadataView {
   private notify(): void {
     for (const listener of this.listeners) listener()
     for (const waiter of this.waiters) if (waiter.offset <= this.appliedOffset) waiter.complete(true)
+  }
+
+  private onRemoved(id: Uuid, removal: Pick<RemovedTopic, 'isFinal' | 'isPurged'>): void {
+    const topic = this.image.topics.byId(id)
+    if (topic === undefined) return
+    const configs = Array.from(this.image.configs.ofTopic(topic.name), ([name, value]) => ({ name, value }))
+    this.removedTopics.set(id, { ...removal, topic, configs })
   }
 
   private reconfigure(): void {

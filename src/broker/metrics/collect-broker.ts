@@ -57,6 +57,8 @@ function collectDirectories(writer: MetricWriter, context: BrokerContext, manage
     const pairs = labels({ dir: directory.path })
     const logsToLoad = directory.isOpened ? 0 : manager.logsToLoad.get(directory.path)
     if (logsToLoad !== undefined) writer.add(logFamilies.logsToRecover, logsToLoad, pairs)
+    const deletedBytes = directory.kept.all().reduce((sum, it) => sum + (it.isStray ? 0 : it.manifest.sizeBytes), 0)
+    writer.add(logFamilies.deletedBytes, deletedBytes, pairs)
     writer.add(logFamilies.isFull, Number(directory.isFull), pairs)
     writer.add(logFamilies.isSlow, Number(manager.isSlow(directory)), pairs)
     try {

@@ -20,6 +20,7 @@ import { removeUnhosted, removeUnassignedLogs, quarantineUnopenedLog, discardOrp
 import type { Quarantine, QuarantineStep } from './quarantine.ts'
 import type { ReplicaMoves } from '../log-dirs/moves/replica-moves.ts'
 import { chooseDirectory, directoryToReport } from '../log-dirs/replica-placement.ts'
+import type { DeletedLogs } from '../log-dirs/deleted-logs.ts'
 import type { TopicSettingsCache } from './topic-settings.ts'
 
 const quarantineCheckIntervalMs: Millis = 5_000
@@ -38,6 +39,7 @@ export interface HostedPartitionsOptions {
   readonly assignments: Pick<DirectoryAssignments, 'report' | 'forget'>
   readonly quarantine: Quarantine
   readonly moves: ReplicaMoves
+  readonly deletedLogs: DeletedLogs
   readonly log: Log
   /** A log could not be opened or created because the directory is full. The owner must call `openMissing` once there is free space. */
   readonly onOutOfSpace: (directory: LogDirectory) => void
@@ -104,7 +106,7 @@ export class HostedPartitions {
     this.started = true
     // The logs were opened before the topic configurations were known.
     this.options.settings.invalidateAll()
-    removeUnassignedLogs(this.options, (it) => this.isAssigned(it))
+    this.removeLeftovers()
     this.reconcileAll()
     await this.openQueue.drain()
   }
@@ -113,6 +115,7 @@ export class HostedPartitions {
     if (!this.started) return
     this.applyConfigs(changes)
     for (const topic of changes.topicsDeleted.values()) this.onTopicDeleted(topic)
+    this.options.deletedLogs.onMetadataApplied()
     for (const change of changedPartitions(changes)) this.onPartition(change.topic, change.after)
     if (changes.brokers.size > 0) this.onBrokersChanged()
   }
@@ -125,11 +128,18 @@ export class HostedPartitions {
       if (this.assignedState(hosted.topicId, hosted.partition) === undefined) this.drop(hosted)
       else this.configure(hosted)
     }
-    this.tryRemoving('logs that are not assigned to this broker', () => removeUnassignedLogs(this.options, (it) => this.isAssigned(it)))
+    this.tryRemoving('logs that are not assigned to this broker', () => this.removeLeftovers())
     this.resyncing = true
     this.reconcileAll()
     this.resyncing = false
     this.onBrokersChanged()
+  }
+
+  private removeLeftovers(): void {
+    this.removals.finish()
+    this.options.deletedLogs.removeLeftovers()
+    this.options.deletedLogs.onMetadataApplied()
+    removeUnassignedLogs(this.options, (it) => this.isAssigned(it))
   }
 
   private reconcileAll(): void {
@@ -268,6 +278,8 @@ export class HostedPartitions {
     let directory: LogDirectory | undefined
     try {
       if (!quarantineUnopenedLog(this.options, topic, before)) return
+      directory = this.options.directories.find((it) => it.kept.reservedFor(topic.id, partition) !== undefined)
+      if (directory !== undefined) await this.adoptReserved(directory, topic, partition)
       directory = this.directoryFor(topic.name, before)
       if (directory === undefined || !discardOrphanedFutures(this.options, topic, before)) return
       log = await this.openLog(directory, topic, partition)
@@ -280,7 +292,7 @@ export class HostedPartitions {
     if (this.stopped) return
     const state = this.assignedState(topic.id, partition)
     if (state === undefined) {
-      directory.remove(topic.name, partition)
+      directory.remove(topic.name, partition, this.options.deletedLogs.metadataOf(log))
       return
     }
     const hosted = new HostedPartition(topic.id, log, directory, this.options.replica, this.options.deps)
@@ -290,6 +302,19 @@ export class HostedPartitions {
     this.options.moves.onHosted(hosted)
     this.assign(hosted, state)
     if (log.suspectedCorruption !== null) this.onCorruption(topic.name, partition, log.suspectedCorruption)
+  }
+
+  /** Puts the log that `topic restore` has reserved in place. A failure leaves the replica offline, because an empty log would pass for its data. */
+  private async adoptReserved(directory: LogDirectory, topic: TopicImage, partition: number): Promise<void> {
+    const kept = directory.kept.reservedFor(topic.id, partition)
+    const name = partitionName(topic.name, partition)
+    const online = this.options.directories.filter((it) => it.failure === null)
+    assert(kept !== undefined, 'the directory has a reserved log')
+    // The replica was created again while the reserved log's directory was offline.
+    if (online.some((it) => it.logs.get(name)?.topicId === topic.id)) return directory.erase(kept.path)
+    for (const it of online) it.quarantine(topic.name, partition)
+    await directory.adopt(kept, topic.name, topic.id)
+    this.options.log.write('info', 'deleted-log-restored', `Restored ${name} from ${kept.path}`)
   }
 
   /** A log with the same name but another topic id belongs to a topic that was deleted while this broker was down (REP-17). */
@@ -360,7 +385,8 @@ export class HostedPartitions {
     hosted.close()
     this.byTopic.get(hosted.topicId)?.delete(hosted.partition)
     this.options.assignments.forget(hosted.topicId, hosted.partition)
-    return () => this.tryRemoving(hosted.name, () => hosted.directory.remove(hosted.topic, hosted.partition))
+    const keepWith = this.options.deletedLogs.metadataOf(hosted.log)
+    return () => this.tryRemoving(hosted.name, () => hosted.directory.remove(hosted.topic, hosted.partition, keepWith))
   }
 
   private removeUnhosted(at: TopicPartition): void {

@@ -7,12 +7,14 @@ import { DIRECTORY_LOST, directoryOf, isInIsrOrElr, type PartitionImage } from '
 import { recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
 import type { DirectoryAssignments } from '../log-dirs/directory-assignments.ts'
+import type { DeletedLogs } from '../log-dirs/deleted-logs.ts'
 import { corruptionFields, stepForUnopened } from './quarantine.ts'
 
 export interface LeftoverLogDeps {
   readonly brokerId: NodeId
   readonly directories: readonly LogDirectory[]
   readonly assignments: Pick<DirectoryAssignments, 'report'>
+  readonly deletedLogs: Pick<DeletedLogs, 'metadataOf'>
   readonly log: Log
 }
 
@@ -60,14 +62,15 @@ export function removeUnassignedLogs(
  * Does the same for one partition that was unassigned at run time and is not hosted, because its log failed to open or is still waiting to.
  * Throws DiskError.
  */
-export function removeUnhosted({ directories, log }: Pick<LeftoverLogDeps, 'directories' | 'log'>, at: TopicPartition): void {
+export function removeUnhosted({ directories, deletedLogs, log }: LeftoverLogDeps, at: TopicPartition): void {
   const name = partitionName(at.topic, at.partition)
   for (const directory of directories) {
     if (directory.failure !== null) continue
     if (directory.hasFuture(name)) directory.removeFuture(at.topic, at.partition)
-    if (directory.logs.has(name) || directory.closed.has(name)) {
+    const open = directory.logs.get(name)
+    if (open !== undefined || directory.closed.has(name)) {
       logUnassigned(log, at, 'deleting its log')
-      directory.remove(at.topic, at.partition)
+      directory.remove(at.topic, at.partition, open && deletedLogs.metadataOf(open))
     }
     if (directory.corrupt.has(name)) {
       logUnassigned(log, at, keptAsStray)

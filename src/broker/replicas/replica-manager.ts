@@ -11,6 +11,7 @@ import { createReplicaMoves } from '../log-dirs/moves/create-replica-moves.ts'
 import type { ReplicaMoves } from '../log-dirs/moves/replica-moves.ts'
 import type { MetadataManager } from '../metadata/metadata-manager.ts'
 import { brokerView, isKafkaBroker } from '../metadata/registration.ts'
+import { DeletedLogs } from '../log-dirs/deleted-logs.ts'
 import type { HostedPartition, PartitionDeps } from './hosted-partition.ts'
 import { HostedPartitions } from './hosted-partitions.ts'
 import { AlterPartitionManager } from './alter-partition-manager.ts'
@@ -39,6 +40,7 @@ export class ReplicaManager {
   readonly leaderThrottle: LeaderThrottle
   readonly assignments: DirectoryAssignments
   readonly moves: ReplicaMoves
+  readonly deletedLogs: DeletedLogs
   readonly quarantine: Quarantine
   readonly proposals: AlterPartitionManager
   readonly isrChanges: IsrChangeLogger
@@ -68,6 +70,7 @@ export class ReplicaManager {
       isCordoned,
       onOutOfSpace: (directory) => events.onOutOfSpace(directory),
     })
+    this.deletedLogs = new DeletedLogs(context)
     this.hosted = new HostedPartitions({
       brokerId,
       replica: {
@@ -92,6 +95,7 @@ export class ReplicaManager {
       assignments: this.assignments,
       quarantine,
       moves: this.moves,
+      deletedLogs: this.deletedLogs,
       log: ports.log,
       onOutOfSpace: (directory) => events.onOutOfSpace(directory),
       onBurst: options.onBurst,

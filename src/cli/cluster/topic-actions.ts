@@ -3,6 +3,7 @@ import { alterConfigs } from '../../network/client/configs.ts'
 import { createPartitions, createTopic, deleteTopic } from '../../admin/topic-changes.ts'
 import { describeTopicDetails, summarizeTopic } from '../../admin/topic-details.ts'
 import { describeTopics, type TopicDescription } from '../../admin/topics.ts'
+import { type DeletedTopic, listDeletedTopics, purgeDeletedTopic } from '../../admin/restore/deleted-topics.ts'
 import { changeLines, deletionsOf, settingsOf } from './config-changes.ts'
 import { CommandError, type Context, usageError } from './context.ts'
 import { counted, formatBytes, table } from './output.ts'
@@ -26,6 +27,7 @@ export interface AlterFlags extends TopicFlags {
 }
 
 export interface DeleteFlags {
+  readonly purge?: boolean
   readonly ifExists?: boolean
   readonly dryRun: boolean
 }
@@ -131,20 +133,37 @@ export async function alter(context: Context, name: string, flags: AlterFlags): 
 }
 
 export async function remove(context: Context, names: readonly string[], flags: DeleteFlags): Promise<void> {
-  const topics = await existingTopics(context, names, flags)
-  const found = topics.map((it) => it.name)
-  if (!flags.dryRun && topics.length > 0) {
+  const { purge = false } = flags
+  const kept = purge ? await alreadyDeleted(context, names) : []
+  const topics = await existingTopics(
+    context,
+    names.filter((name) => !kept.some((it) => it.name === name)),
+    flags,
+  )
+  const found = [...new Set([...topics, ...kept].map((it) => it.name))]
+  if (!flags.dryRun && found.length > 0) {
     await context.confirm(`Delete ${found.length === 1 ? 'topic' : 'topics'} ${found.join(', ')} with all records?`, { optional: true })
     for (const [at, topic] of topics.entries()) {
-      await deleteTopic(context.client, topic).catch((error: unknown) => {
+      await deleteTopic(context.client, topic, { purge }).catch((error: unknown) => {
         if (at > 0) context.note(`Deleted before the failure: ${found.slice(0, at).join(', ')}.`)
         throw error
       })
     }
+    for (const topic of kept) await purgeDeletedTopic(context.client, topic)
   }
   context.print({ topics: found, deleted: !flags.dryRun }, () =>
     found.map((it) => `${flags.dryRun ? 'Would delete' : 'Deleted'} topic ${it}.`),
   )
+}
+
+/** A name that is in use means the existing topic, so that purging it spares an earlier topic of that name. */
+async function alreadyDeleted(context: Context, names: readonly string[]): Promise<readonly DeletedTopic[]> {
+  const existing = await describeTopics(context.client, null)
+  const missing = names.filter((name) => !existing.some((it) => it.name === name))
+  if (missing.length === 0) return []
+  const { topics, unavailable } = await listDeletedTopics(context.client)
+  if (unavailable.length > 0) context.note(`Unavailable brokers keep their logs until they expire: ${unavailable.join(', ')}.`)
+  return topics.filter((it) => missing.includes(it.name))
 }
 
 async function existingTopics(context: Context, names: readonly string[], { ifExists = false }): Promise<TopicDescription[]> {

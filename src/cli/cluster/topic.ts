@@ -3,6 +3,7 @@ import { integerParser, listOption } from '../option-parsers.ts'
 import { clusterCommand, dryRunOption, type Run, yesOption } from './command.ts'
 import { parseRate } from './rebalance.ts'
 import type { AlterFlags, CreateFlags, DeleteFlags, ListFlags } from './topic-actions.ts'
+import type { RestoreFlags } from './topic-restore.ts'
 
 const actions = () => import('./topic-actions.ts')
 const partitionCount = integerParser(1, 2 ** 31 - 1)
@@ -15,7 +16,7 @@ function parseAssignment(text: string): number[][] {
 }
 
 export function addTopicCommands(program: Command, run: Run): void {
-  const topic = program.command('topic').description('create, list, describe, alter and delete topics')
+  const topic = program.command('topic').description('create, list, describe, alter, delete and restore topics')
 
   clusterCommand(topic, 'create', 'create a topic')
     .argument('<name>', 'name of the new topic')
@@ -54,10 +55,24 @@ export function addTopicCommands(program: Command, run: Run): void {
 
   clusterCommand(topic, 'delete', 'delete topics and their records; asks first in a terminal')
     .argument('<topic...>', 'names of the topics')
+    .option('--purge', 'erase the files at once, so that the topics cannot be restored; also for topics that are already deleted')
     .option('--if-exists', 'skip topics that do not exist')
     .addOption(dryRunOption())
     .addOption(yesOption())
     .action((names: string[], flags: DeleteFlags, command: Command) =>
       run(command, async (it) => (await actions()).remove(it, names, flags)),
+    )
+
+  clusterCommand(topic, 'restore', 'restore a deleted topic with its records and settings, or list the topics that can be restored')
+    .argument('[name]', 'name of the deleted topic; omit it for the list')
+    .option('--id <id>', 'select one of several deleted topics of this name (default: the latest that has records)')
+    .option('--as <name>', 'restore the topic under another name')
+    .option('--replace', 'delete an existing topic of the same name in the same step')
+    .option('--allow-data-loss', 'restore even if the available logs may lack acknowledged records')
+    .addOption(listOption('-c, --config <name=value>', 'override a topic property (repeatable)'))
+    .addOption(dryRunOption())
+    .addOption(yesOption())
+    .action((name: string | undefined, flags: RestoreFlags, command: Command) =>
+      run(command, async (it) => (await import('./topic-restore.ts')).restore(it, name, flags)),
     )
 }

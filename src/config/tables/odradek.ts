@@ -65,6 +65,13 @@ export const odradekRows: readonly ConfigKey[] = [
     valid: atLeast(10_000),
     does: 'A console session ends this long after its login.',
   }),
+  long('odradek.deleted.topic.retention.ms', 3600000, 'medium', {
+    mode: 'cluster-wide',
+    valid: atLeast(0),
+    does:
+      "How long brokers keep a deleted topic's files for `topic restore`. They are erased earlier if free space falls below three times " +
+      '`odradek.log.dir.low.space.bytes`. 0 erases them at once.',
+  }),
   long('odradek.log.dir.low.space.bytes', -1, 'medium', {
     valid: atLeast(-1),
     does:

@@ -1,5 +1,5 @@
 import { isOutOfFiles, isOutOfSpace } from '../../base/ports.ts'
-import { type Millis, type Offset, partitionName } from '../../base/units.ts'
+import { type Millis, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
 import { byName, CheckpointError, type CheckpointedOffset, formatOffsets, parseOffsets } from '../checkpoints.ts'
 import type { LogPorts } from '../options.ts'
 import type { PartitionLog } from '../partition-log.ts'
@@ -143,6 +143,17 @@ export class DirectoryCheckpoints {
       if ((this.offsetOf(checkpoint, name) ?? 0) === 0) continue
       for (const other of [...this.stored[checkpoint].keys()])
         if (other === name || !this.hasLog(other)) this.stored[checkpoint].delete(other)
+      this.lowerings += 1
+      this.writeNow(checkpoint)
+    }
+  }
+
+  /** Sets the entries of a log that is about to be restored, and writes those that recovery needs. Throws DiskError. */
+  restore({ topic, partition }: TopicPartition, offsets: Readonly<Record<Checkpoint, Offset>>): void {
+    for (const checkpoint of all) {
+      if (offsets[checkpoint] <= 0) continue
+      this.stored[checkpoint].set(partitionName(topic, partition), { topic, partition, offset: offsets[checkpoint] })
+      if (checkpoint === 'highWatermarks') continue
       this.lowerings += 1
       this.writeNow(checkpoint)
     }

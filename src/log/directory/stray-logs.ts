@@ -90,8 +90,8 @@ export interface FoundLog extends TopicPartition {
   readonly isFuture: boolean
 }
 
-/** Lists the partitions in a log directory, and adds the paths of `-delete` directories to `pendingDeletions`. Throws DiskError. */
-export function findPartitions(ports: LogPorts, directory: string, pendingDeletions: string[]): readonly FoundLog[] {
+/** Lists the partitions in a log directory, and passes the paths of `-delete` and `-stray` directories to `onSetAside`. Throws DiskError. */
+export function findPartitions(ports: LogPorts, directory: string, onSetAside: (path: string) => void): readonly FoundLog[] {
   const { disk, log } = ports
   const found: FoundLog[] = []
   const seen = new Set<string>()
@@ -108,8 +108,8 @@ export function findPartitions(ports: LogPorts, directory: string, pendingDeleti
       else found.push({ ...place, path, isFuture: false })
       seen.add(partition)
     } else if (future !== null) found.push({ ...future, path, isFuture: true })
-    else if (isDeletedName(name)) pendingDeletions.push(path)
-    else if (!isStrayName(name) && parseBrokerDirectoryName(name) === null)
+    else if (isDeletedName(name) || isStrayName(name)) onSetAside(path)
+    else if (parseBrokerDirectoryName(name) === null)
       log.write('warn', 'log-directory-foreign', `Ignoring directory ${path}: its name is not in the form topic-partition`)
   }
   return found

@@ -118,6 +118,10 @@ export class AdminClient {
     return Math.ceil(this.options.timeoutMs * brokerTimeoutShare)
   }
 
+  randomUuid(): string {
+    return this.ports.entropy.uuid()
+  }
+
   /** Pending and later calls reject with CANCELLED. */
   readonly close = (): void => {
     this.isClosed = true

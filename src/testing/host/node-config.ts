@@ -74,6 +74,7 @@ function testDefaults(brokers: number): ConfigOverrides {
     'initial.broker.registration.timeout.ms': intMax,
     // A nearly full or busy disk is normal on a build machine, and must not move leaders.
     'odradek.broker.stall.exclusion.max.ms': 0,
+    'odradek.deleted.topic.retention.ms': 0,
     'odradek.log.dir.low.space.bytes': 0,
     'odradek.log.dir.slow.sync.ms': 0,
     'odradek.log.scrub.bytes.per.second': 0,

@@ -88,6 +88,7 @@ export async function startTestbed(kind, seed) {
     const { cluster, network, clients, bootstrap, enter } = await (networkKind === 'kernel' ? startHostedCluster : startProxiedCluster)({
       seed,
       properties: {
+        'odradek.deleted.topic.retention.ms': 0,
         'group.initial.rebalance.delay.ms': 0,
         'odradek.broker.stall.exclusion.max.ms': 10_000,
         ...(disks === undefined ? {} : { 'log.segment.bytes': 4_194_304 }),

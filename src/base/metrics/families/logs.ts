@@ -15,6 +15,7 @@ export const logFamilies = {
   logsToRecover: gauge('kafka_log_logmanager_remaininglogstorecover', 'Logs that are still to be loaded at startup.', ['dir']),
   freeBytes: gauge('kafka_log_dir_free_bytes', "Free space on the directory's file system.", ['dir']),
   totalBytes: gauge('kafka_log_dir_total_bytes', "The size of the directory's file system.", ['dir']),
+  deletedBytes: gauge('odradek_log_dir_deleted_bytes', 'Bytes of deleted topics that are kept for a restore.', ['dir']),
   isFull: gauge('odradek_log_dir_full', '1 while the directory rejects appends for lack of space.', ['dir']),
   isSlow: gauge('odradek_log_dir_slow', "1 while the directory's fsyncs are slow.", ['dir']),
   corruptReplicas: counter('odradek_corrupt_replicas_total', 'Replicas in which corruption was found.'),

@@ -1,4 +1,4 @@
-import { type NodeId, NO_UUID, type Uuid } from '../../../base/units.ts'
+import { type Epoch, type NodeId, NO_UUID, type Uuid } from '../../../base/units.ts'
 import { needsExcludedReplica } from '../../../config/stall-exclusion.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
 import { hasDirectories } from '../../../metadata/metadata-version.ts'
@@ -8,6 +8,7 @@ import { partitionsPerRequestMax } from '../settings.ts'
 import { deadLetterRefusal } from '../configs/dead-letter-support.ts'
 import { MIN_ISR } from '../configs/min-isr.ts'
 import { chooseLeader, type ControllerState, directoryFor, isElrEnabled, type RecordBatch } from '../state.ts'
+import { restoreTopicField, type TopicRestore } from '../../../protocol/deleted-topics.ts'
 import { manualAssignmentProblem } from './manual-assignment.ts'
 import { chargeMutations } from './mutation-quota.ts'
 import { placeReplicas, usableBrokers } from './placement.ts'
@@ -21,7 +22,12 @@ type Result = Response['topics'][number]
 export interface NewPartition {
   readonly replicas: readonly NodeId[]
   readonly isr: readonly NodeId[]
+  /** Set for a restored partition, whose ISR members already have records of earlier epochs. */
+  readonly leaderEpoch?: Epoch
 }
+
+/** Leaves half of the 31 bits for later elections. */
+const restoredEpochMax = 2 ** 30
 
 const METADATA_TOPIC = '__cluster_metadata'
 
@@ -31,10 +37,14 @@ export function createTopics(state: ControllerState, request: Request, context: 
     const error = refused('POLICY_VIOLATION', 'Excessively large number of partitions per request.')
     return { topics: request.topics.map(({ name }) => ({ name, ...error })) }
   }
+  if (request.topics.length > 1 && request.topics.some((it) => restoreTopicField.read(it) !== null)) {
+    const error = refused('INVALID_REQUEST', 'A restored topic needs a request of its own.')
+    return { topics: request.topics.map(({ name }) => ({ name, ...error })) }
+  }
   const names = new NameCheck(state, request)
   const topics: Result[] = []
   for (const topic of uniqueByName(request.topics)) {
-    const refusal = names.check(topic.name)
+    const refusal = names.check(topic.name, restoreTopicField.read(topic)?.replacedTopicId)
     const result = refusal === null ? createTopic(state, topic, context, request.validateOnly ? null : out) : refusal
     topics.push({ name: topic.name, ...result })
     if (result.errorCode === 0) names.taken(topic.name)
@@ -72,12 +82,14 @@ class NameCheck {
     if (mayCollide(name)) this.byCollisionKey.set(collisionKey(name), name)
   }
 
-  check(name: string): Outcome | null {
+  check(name: string, replacedId: Uuid | undefined): Outcome | null {
     if ((this.timesNamed.get(name) ?? 0) > 1) return refused('INVALID_REQUEST', 'Duplicate topic name.')
     if (name === METADATA_TOPIC) return refused('INVALID_REQUEST', `Creation of internal topic ${METADATA_TOPIC} is prohibited.`)
     const problem = topicNameProblem(name)
     if (problem !== null) return refused('INVALID_TOPIC_EXCEPTION', problem)
-    if (this.image.topics.byName(name) !== undefined) return refused('TOPIC_ALREADY_EXISTS', `Topic '${name}' already exists.`)
+    const existing = this.image.topics.byName(name)
+    if (existing !== undefined)
+      return existing.id === replacedId ? null : refused('TOPIC_ALREADY_EXISTS', `Topic '${name}' already exists.`)
     const other = mayCollide(name) ? this.byCollisionKey.get(collisionKey(name)) : undefined
     return other === undefined ? null : refused('INVALID_TOPIC_EXCEPTION', `Topic '${name}' collides with existing topic: ${other}`)
   }
@@ -89,12 +101,16 @@ type TopicResult = Omit<Result, 'name'>
 function createTopic(state: ControllerState, topic: Topic, context: RequestContext, out: RecordBatch | null): TopicResult {
   const configs = configsOf(state, topic)
   if ('errorCode' in configs) return configs
-  const partitions = topic.assignments.length > 0 ? assigned(state, topic) : placed(state, topic)
+  const restore = restoreTopicField.read(topic)
+  const partitions =
+    restore !== null ? restored(state, restore) : topic.assignments.length > 0 ? assigned(state, topic) : placed(state, topic)
   if ('errorCode' in partitions) return partitions
   const throttled = chargeMutations(context, partitions.length)
   if (throttled !== null) return throttled
-  const topicId = newTopicId(state)
+  const topicId = restore?.topicId ?? newTopicId(state)
   if (out !== null) {
+    const replaced = state.image.topics.byName(topic.name)
+    if (replaced !== undefined) out.add('removeTopic', { topicId: replaced.id })
     for (const [name, value] of configs) out.add('config', { resourceType: ResourceType.TOPIC, resourceName: topic.name, name, value })
     out.add('topic', { name: topic.name, topicId })
     const minIsr = Number(state.rules.topicValue(MIN_ISR, configs, state.image.configs.clusterDefaults()))
@@ -155,6 +171,29 @@ function assigned(state: ControllerState, topic: Topic): readonly NewPartition[]
   return inOrder.map(([, partition]) => partition)
 }
 
+/** The partitions of a restored topic. Only the given ISR members have all records. */
+function restored(state: ControllerState, { topicId, replacedTopicId, partitions }: TopicRestore): readonly NewPartition[] | Outcome {
+  if (replacedTopicId !== NO_UUID && !state.settings.deleteTopicEnable)
+    return refused('TOPIC_DELETION_DISABLED', 'Topic deletion is disabled.')
+  if (topicId === NO_UUID || state.image.topics.byId(topicId) !== undefined) return refused('INVALID_REQUEST', 'The topic id is in use.')
+  if (partitions.length === 0 || partitions.length > partitionsPerRequestMax)
+    return refused('INVALID_PARTITIONS', `A restored topic has 1 to ${partitionsPerRequestMax} partitions.`)
+  const created: NewPartition[] = []
+  for (const [index, { replicas, isr: complete, leaderEpoch }] of partitions.entries()) {
+    if (leaderEpoch < 0 || leaderEpoch > restoredEpochMax) return refused('INVALID_REQUEST', `Invalid leader epoch ${leaderEpoch}.`)
+    const partition = newPartition(state, index, replicas, null)
+    if ('errorCode' in partition) return partition
+    const isr = partition.isr.filter((it) => complete.includes(it))
+    if (isr.length === 0)
+      return refused(
+        'INVALID_REPLICA_ASSIGNMENT',
+        `All brokers with the records of partition ${index} are fenced or in controlled shutdown.`,
+      )
+    created.push({ replicas, isr, leaderEpoch })
+  }
+  return created
+}
+
 /** Validates a manual assignment and builds its partition. */
 export function newPartition(
   state: ControllerState,
@@ -199,18 +238,18 @@ export function placePartitions(state: ControllerState, partitions: number, repl
 
 /**
  * Writes a new partition, with a leader that `chooseLeader` takes from the ISR. If the ISR is below min ISR, the other replicas join the
- * ELR, because no record has been acknowledged yet. Kafka leaves the ELR empty.
+ * ELR, because no record has been acknowledged yet, unless the partition is restored. Kafka leaves the ELR empty.
  */
 export function addPartition(
   state: ControllerState,
   { name, topicId, minIsr }: { readonly name: string; readonly topicId: Uuid; readonly minIsr: number },
   partitionId: number,
-  { replicas, isr: active }: NewPartition,
+  { replicas, isr: active, leaderEpoch }: NewPartition,
   out: RecordBatch,
 ): void {
   const isr = active.filter((broker) => !state.stalls.isExcluded(broker))
   for (const broker of active) if (!isr.includes(broker) && needsExcludedReplica(isr.length, minIsr)) isr.push(broker)
-  const isEligible = isElrEnabled(state) && isr.length < Math.min(minIsr, replicas.length)
+  const isEligible = leaderEpoch === undefined && isElrEnabled(state) && isr.length < Math.min(minIsr, replicas.length)
   out.add('partition', {
     partitionId,
     topicId,
@@ -220,7 +259,7 @@ export function addPartition(
     addingReplicas: [],
     leader: chooseLeader(state, name, isr, replicas, minIsr) ?? -1,
     leaderRecoveryState: 0,
-    leaderEpoch: 0,
+    leaderEpoch: leaderEpoch ?? 0,
     partitionEpoch: 0,
     directories: hasDirectories(state.image.metadataVersion) ? replicas.map((broker) => directoryFor(state, broker)) : [],
     eligibleLeaderReplicas: isEligible ? replicas.filter((broker) => !isr.includes(broker)) : null,

@@ -3,6 +3,7 @@ import type { TopicImage } from '../../../metadata/topics-image.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
 import { done, type Outcome, refused } from '../outcome.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
+import { purgeTopicField } from '../../../protocol/deleted-topics.ts'
 import { chargeMutations } from './mutation-quota.ts'
 
 type Request = ControllerRequest<'deleteTopics'>
@@ -17,9 +18,11 @@ interface Named {
 export function deleteTopics(state: ControllerState, request: Request, context: RequestContext, out: RecordBatch): Response {
   const requested: readonly Named[] = context.version >= 6 ? request.topics : request.topicNames.map((name) => ({ name, topicId: NO_UUID }))
   const twice = duplicates(state, requested)
+  const purge = purgeTopicField.read(request) && purgeTopicField.write({})
   const responses = requested.map((named) => {
     const topic = find(state, named)
-    const outcome = deleteTopic(state, named, topic, twice, context, out)
+    const outcome = admitDeletion(state, named, topic, twice, context)
+    if (outcome === done && topic !== undefined) out.add('removeTopic', { topicId: topic.id, ...purge })
     return { name: named.name ?? (outcome === done ? (topic?.name ?? null) : null), topicId: idOf(named, topic, outcome), ...outcome }
   })
   return { responses }
@@ -46,13 +49,12 @@ function duplicates(state: ControllerState, requested: readonly Named[]): Readon
   return twice
 }
 
-function deleteTopic(
+function admitDeletion(
   state: ControllerState,
   { name, topicId }: Named,
   topic: TopicImage | undefined,
   twice: ReadonlySet<Uuid>,
   context: RequestContext,
-  out: RecordBatch,
 ): Outcome {
   if (!state.settings.deleteTopicEnable) return refused('TOPIC_DELETION_DISABLED', 'Topic deletion is disabled.')
   if (name === null && topicId === NO_UUID) return refused('INVALID_REQUEST', 'Neither topic name nor id were specified.')
@@ -63,8 +65,5 @@ function deleteTopic(
       : refused('UNKNOWN_TOPIC_OR_PARTITION', 'This server does not host this topic-partition.')
   }
   if (twice.has(topic.id)) return refused('INVALID_REQUEST', name === null ? 'Duplicate topic id.' : 'Duplicate topic name.')
-  const throttled = chargeMutations(context, topic.partitions.length)
-  if (throttled !== null) return throttled
-  out.add('removeTopic', { topicId: topic.id })
-  return done
+  return chargeMutations(context, topic.partitions.length) ?? done
 }

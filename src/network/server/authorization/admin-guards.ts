@@ -2,6 +2,8 @@ import { NO_UUID, type Uuid } from '../../../base/units.ts'
 import { ResourceType } from '../../../config/alter.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { restoreTopicField } from '../../../protocol/deleted-topics.ts'
+import type { Tagged } from '../../../protocol/schema.ts'
 import type { Access } from './access.ts'
 import { type Denial, denialOf } from './denials.ts'
 import { type EntryCheck, type Guard, type Guards, mapOutcome } from './guard.ts'
@@ -23,14 +25,18 @@ const firstCreateTopicsWithConfigs = 5
 /** Kafka reports an invalid name in the request before a missing right. The controller refuses such entries without looking at its topics. */
 const createTopics: Guard<'createTopics'> = (request, call) => {
   const { access, context } = call
-  const { cluster, topic, configs } = apis.createTopics.rules
+  const { cluster, topic, configs, restore, replace } = apis.createTopics.rules
   const mayCreateAny = access.has(cluster)
   const repeated = repeatedNames(request.topics)
-  const outcome = call.filterEntries<Named>(request, ({ name }) =>
-    mayCreateAny || repeated.has(name) || name === metadataTopic || access.authorize(topic, name)
+  const outcome = call.filterEntries<Named & Tagged>(request, (entry) => {
+    const { name } = entry
+    const restored = restoreTopicField.read(entry)
+    if (restored !== null && !access.authorize(restore)) return denialOf.Cluster
+    if (restored !== null && restored.replacedTopicId !== NO_UUID && !access.authorize(replace, name)) return denialOf.Topic
+    return mayCreateAny || repeated.has(name) || name === metadataTopic || access.authorize(topic, name)
       ? null
-      : { ...denialOf.Topic, errorMessage: 'Authorization failed.' },
-  )
+      : { ...denialOf.Topic, errorMessage: 'Authorization failed.' }
+  })
   if (context.apiVersion < firstCreateTopicsWithConfigs) return outcome
   const hidden = { topicConfigErrorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED, numPartitions: -1, replicationFactor: -1, configs: [] }
   return mapOutcome(outcome, (response) => ({

@@ -1,0 +1,95 @@
+import { grouped } from '../../base/grouped.ts'
+import type { NodeId, Timestamp, Uuid } from '../../base/units.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { AdminError, check, hasCode } from '../../network/client/admin-error.ts'
+import { apis } from '../../protocol/apis.ts'
+import { deletedReplicasField, type ListedReplica, purgeReplicasField } from '../../protocol/deleted-topics.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import type { Tagged } from '../../protocol/schema.ts'
+import { describeCluster } from '../cluster.ts'
+
+export interface DeletedTopic {
+  readonly name: string
+  readonly id: Uuid
+  readonly partitions: number
+  /** The sum of each partition's largest replica. */
+  readonly sizeBytes: number
+  /** 0 if unknown. */
+  readonly deletedAt: Timestamp
+  /** Null if only stray logs are left. */
+  readonly expiresAt: Timestamp | null
+  readonly replicas: readonly { readonly broker: NodeId; readonly partition: number }[]
+}
+
+export interface DeletedTopics {
+  /** The latest deletion comes first. */
+  readonly topics: readonly DeletedTopic[]
+  /** All registered brokers. */
+  readonly brokers: readonly NodeId[]
+  /** Brokers that may have further replicas: they are down, have an offline log directory, or cannot list deleted topics. */
+  readonly unavailable: readonly NodeId[]
+}
+
+type BrokerReplica = ListedReplica & { readonly broker: NodeId }
+
+export async function listDeletedTopics(client: AdminClient): Promise<DeletedTopics> {
+  const brokers = (await describeCluster(client)).brokers.map((it) => it.id)
+  const lists = await Promise.all(brokers.map((it) => listOnBroker(client, it)))
+  const byTopic = grouped(
+    lists.flatMap((it) => it.replicas),
+    (it) => it.topicId,
+  )
+  return {
+    topics: [...byTopic].map(([id, replicas]) => summarize(id, replicas)).sort((a, b) => b.deletedAt - a.deletedAt),
+    brokers,
+    unavailable: brokers.filter((_, at) => lists[at]?.isWhole !== true),
+  }
+}
+
+async function listOnBroker(client: AdminClient, broker: NodeId): Promise<{ replicas: BrokerReplica[]; isWhole: boolean }> {
+  try {
+    const request = { topics: [], ...deletedReplicasField.write({ replicas: [] }) }
+    const response = await client.toBroker(broker, apis.describeLogDirs, request, { retry: false })
+    check(response.errorCode, 'list deleted topics')
+    const listed = deletedReplicasField.read(response)
+    return {
+      replicas: listed?.replicas.map((it) => ({ ...it, broker })) ?? [],
+      isWhole: listed !== null && response.results.every((it) => it.errorCode === ErrorCode.NONE),
+    }
+  } catch (error) {
+    if (!hasCode(error, 'UNREACHABLE', 'REQUEST_TIMED_OUT', 'BROKER_NOT_AVAILABLE')) throw error
+    return { replicas: [], isWhole: false }
+  }
+}
+
+function summarize(id: Uuid, replicas: readonly BrokerReplica[]): DeletedTopic {
+  const kept = replicas.filter((it) => it.expiresAt >= 0)
+  // A broker that was down dates the deletion too late.
+  const first = (kept.length > 0 ? kept : replicas).reduce((a, b) => (b.deletedAt < a.deletedAt ? b : a))
+  const byPartition = [...grouped(replicas, (it) => it.partition)]
+  return {
+    name: first.topic,
+    id,
+    partitions: replicas.reduce((count, it) => Math.max(count, it.partitionCount, it.partition + 1), 0),
+    sizeBytes: byPartition.reduce((sum, [, own]) => sum + Math.max(...own.map((it) => it.sizeBytes)), 0),
+    deletedAt: first.deletedAt,
+    expiresAt: first.expiresAt < 0 ? null : first.expiresAt,
+    replicas: byPartition.flatMap(([partition, own]) => [...new Set(own.map((it) => it.broker))].map((broker) => ({ broker, partition }))),
+  }
+}
+
+/** Erases the listed replicas of a topic that is already deleted. */
+export async function purgeDeletedTopic(client: AdminClient, { name, id, replicas }: DeletedTopic): Promise<void> {
+  for (const broker of new Set(replicas.map((it) => it.broker)))
+    await alterDeletedReplicas(client, broker, `purge topic ${name}`, purgeReplicasField.write({ topicIds: [id] }))
+  if ((await listDeletedTopics(client)).topics.some((it) => it.id === id))
+    throw new AdminError('KAFKA_STORAGE_ERROR', `Cannot purge topic ${name}: some logs are left. Check the brokers' logs, and try again.`)
+}
+
+/** AlterReplicaLogDirs reports a missing right only per partition, so the request names one. No broker can move it. */
+export async function alterDeletedReplicas(client: AdminClient, broker: NodeId, action: string, field: Tagged): Promise<Tagged> {
+  const dirs = [{ path: '', topics: [{ name: '', partitions: [0] }] }]
+  const response = await client.toBroker(broker, apis.alterReplicaLogDirs, { dirs, ...field })
+  for (const { errorCode } of response.results.flatMap((it) => it.partitions)) check(errorCode, action)
+  return response
+}

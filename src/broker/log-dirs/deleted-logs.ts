@@ -1,0 +1,152 @@
+import { DiskError } from '../../base/ports.ts'
+import type { Uuid } from '../../base/units.ts'
+import { type DeletedMetadata, unknownMetadata } from '../../log/directory/deletion-manifest.ts'
+import type { KeptLog } from '../../log/directory/kept-logs.ts'
+import type { LogDirectory } from '../../log/log-directory.ts'
+import { CorruptLogError } from '../../log/outcomes.ts'
+import type { PartitionLog } from '../../log/partition-log.ts'
+import { recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
+import type { ListedReplica, Reservation, ReservedReplica } from '../../protocol/deleted-topics.ts'
+import type { BrokerContext } from '../broker-context.ts'
+import { selectExpired } from './deleted-log-expiry.ts'
+import { lowWatermark } from './free-space-state.ts'
+
+/** Deleted logs are erased below this multiple of the low watermark, so that the space is free before the directory counts as full. */
+const spareFactor = 3
+
+/** Keeps the logs of deleted topics for `odradek.deleted.topic.retention.ms`, and serves the requests that restore or purge them. */
+export class DeletedLogs {
+  private readonly context: BrokerContext
+
+  constructor(context: BrokerContext) {
+    this.context = context
+  }
+
+  /** The metadata to keep with a log that is being removed. Null if the log is not kept, as after a reassignment. */
+  metadataOf({ topicId, partition }: PartitionLog): DeletedMetadata | null {
+    const { config, image, removedTopics } = this.context.view
+    if (topicId === null || image.topics.byId(topicId) !== undefined || config.deletedTopicRetentionMs === 0) return null
+    const removed = removedTopics.get(topicId)
+    if (removed === undefined) return unknownMetadata
+    const state = removed.topic.partitions[partition]
+    if (removed.isPurged || state?.replicas.includes(config.nodeId) !== true) return null
+    return {
+      partitionCount: removed.topic.partitions.length,
+      replicas: state.replicas.filter((it) => !state.addingReplicas.includes(it)),
+      leaderEpoch: state.leaderEpoch,
+      isComplete: removed.isFinal && state.isr.includes(config.nodeId),
+      configs: removed.configs,
+    }
+  }
+
+  /**
+   * Removes the open logs of deleted topics after a start or a snapshot. A log whose deletion this broker has not seen is left to
+   * `removeUnassignedLogs` if the metadata may be incomplete or another cluster's. Throws DiskError.
+   */
+  removeLeftovers(): void {
+    const { image, removedTopics } = this.context.view
+    const directories = this.online()
+    const exists = ({ topicId }: PartitionLog) => topicId !== null && image.topics.byId(topicId) !== undefined
+    const isReliable = recoveryOffsetOf(image) === null && directories.some((it) => [...it.logs.values()].some(exists))
+    for (const directory of directories) {
+      for (const log of [...directory.logs.values()]) {
+        if (log.topicId === null || exists(log) || !(isReliable || removedTopics.has(log.topicId))) continue
+        this.context.ports.log.write('info', 'partition-gone', `${log.name} is no longer assigned to this broker: its topic was deleted`)
+        for (const other of directories) if (other.hasFuture(log.name)) other.removeFuture(log.topic, log.partition)
+        directory.remove(log.topic, log.partition, this.metadataOf(log))
+      }
+    }
+  }
+
+  /** The replicas have acted on the metadata, so `metadataOf` is not called for the removed topics again. */
+  onMetadataApplied(): void {
+    this.context.view.removedTopics.clear()
+  }
+
+  /** Queues the logs for deletion that have expired, or whose space is needed. Throws DiskError. */
+  expire(directory: LogDirectory): void {
+    const { ports, view } = this.context
+    const kept = directory.kept.all().filter((it) => !it.isStray && !directory.kept.isReserved(it.path) && !this.isInUse(it))
+    if (kept.length === 0) return
+    const deletedUntil = ports.clock.wall() - view.config.deletedTopicRetentionMs
+    for (const { logs, reason } of selectExpired(kept, deletedUntil, this.missingBytes(directory))) this.erase(directory, logs, reason)
+  }
+
+  private missingBytes(directory: LogDirectory): number {
+    const { free, total } = this.context.ports.disk.space(directory.path)
+    const missing = lowWatermark(this.context.config.logDirLowSpaceBytes, total) * spareFactor - free
+    // A quota or a lack of inodes does not show in the free space.
+    return directory.isFull && missing <= 0 ? Infinity : missing
+  }
+
+  /** The replicas from which a topic can be restored. */
+  list(): readonly ListedReplica[] {
+    const { deletedTopicRetentionMs } = this.context.view.config
+    return this.online().flatMap((directory) => {
+      this.attempt(`list the stray logs in ${directory.path}`, () => directory.findStrays())
+      return this.restorable(directory).map(({ manifest, isStray }) => ({
+        ...manifest,
+        expiresAt: isStray ? -1 : Math.min(manifest.deletedAt + deletedTopicRetentionMs, Number.MAX_SAFE_INTEGER),
+      }))
+    })
+  }
+
+  /** Reserves this broker's newest usable log of the partition. Resolves with null if it has none. */
+  async reserve(reservation: Reservation): Promise<ReservedReplica | null> {
+    const { ports, settings } = this.context
+    const candidates = this.online()
+      .flatMap((directory) => this.restorable(directory).map((log) => ({ directory, log })))
+      .filter(({ log }) => log.manifest.topicId === reservation.topicId && log.manifest.partition === reservation.partition)
+      .sort((a, b) => b.log.manifest.deletedAt - a.log.manifest.deletedAt)
+    for (const { directory, log } of candidates) {
+      // A follower's copy of a compacted log has offset gaps, which recovery accepts only with compaction on.
+      const config = { ...settings.of(log.manifest.topic).log, cleanupCompact: true }
+      try {
+        return await directory.kept.reserve(log, reservation, config)
+      } catch (error) {
+        if (!(error instanceof DiskError || error instanceof CorruptLogError)) throw error
+        ports.log.write('warn', 'deleted-log-failed', `Failed to prepare ${log.path} for a restore: ${error.message}`)
+      }
+    }
+    return null
+  }
+
+  purge(topicId: Uuid): void {
+    for (const directory of this.online()) {
+      const logs = this.restorable(directory).filter((it) => it.manifest.topicId === topicId && it.reserving === null)
+      this.attempt(`purge deleted logs in ${directory.path}`, () => this.erase(directory, logs, 'it was purged'))
+    }
+  }
+
+  private erase(directory: LogDirectory, logs: readonly KeptLog[], reason: string): void {
+    if (logs[0] === undefined) return
+    const { topic, topicId } = logs[0].manifest
+    const message = `Erasing ${logs.length} log(s) of deleted topic ${topic} (id ${topicId}) from ${directory.path}: ${reason}`
+    this.context.ports.log.write('info', 'deleted-topic-erased', message)
+    for (const { path } of logs) directory.erase(path)
+  }
+
+  private restorable(directory: LogDirectory): readonly KeptLog[] {
+    return directory.kept.all().filter((it) => !this.isInUse(it))
+  }
+
+  /** The log is a quarantined replica of an existing topic, or a restored replica is about to adopt it. */
+  private isInUse({ manifest, isStray }: KeptLog): boolean {
+    const { image, config } = this.context.view
+    if (isStray && image.topics.byId(manifest.topicId) !== undefined) return true
+    return manifest.reservedFor.some((id) => image.partition(id, manifest.partition)?.replicas.includes(config.nodeId) === true)
+  }
+
+  private online(): readonly LogDirectory[] {
+    return this.context.directories.filter((it) => it.failure === null)
+  }
+
+  private attempt(action: string, work: () => void): void {
+    try {
+      work()
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error
+      this.context.ports.log.write('warn', 'deleted-log-failed', `Failed to ${action}: ${error.message}`)
+    }
+  }
+}

@@ -1,0 +1,168 @@
+import { type Millis, partitionName, type Uuid } from '../../base/units.ts'
+import type { Reservation, ReservedReplica } from '../../protocol/deleted-topics.ts'
+import { endTransactionBatch } from '../../protocol/records/control-batches.ts'
+import { isStrayName } from '../directory-names.ts'
+import type { LogConfig } from '../log-config.ts'
+import type { LogPorts, PartitionLogOptions } from '../options.ts'
+import { PartitionLog } from '../partition-log.ts'
+import { type DeletionManifest, encodeManifest, manifestName, manifestOfStray, readManifest } from './deletion-manifest.ts'
+
+/** How long a reserved log is safe from expiry and from a lack of disk space. */
+const reservationMs: Millis = 15 * 60_000
+const reservationsMax = 16
+
+export interface KeptLog {
+  readonly path: string
+  readonly isStray: boolean
+  manifest: DeletionManifest
+  /** Set while `reserve` has the files open. It never rejects. */
+  reserving: Promise<unknown> | null
+}
+
+type KeptLogsOptions = Pick<PartitionLogOptions, 'shared' | 'producerIdExpirationMs'> & { readonly path: string }
+
+/**
+ * The closed logs of one log directory from which a topic can be restored: `-delete` directories with a manifest, and `-stray` directories.
+ * Kafka and older releases erase the former when they start. The methods throw DiskError.
+ */
+export class KeptLogs {
+  private readonly ports: LogPorts
+  private readonly options: KeptLogsOptions
+  private readonly byPath = new Map<string, KeptLog>()
+  /** By the new topic's id and the partition. */
+  private readonly reserved = new Map<string, KeptLog>()
+
+  constructor(ports: LogPorts, options: KeptLogsOptions) {
+    this.ports = ports
+    this.options = options
+  }
+
+  all(): readonly KeptLog[] {
+    return [...this.byPath.values()]
+  }
+
+  reservedFor(topicId: Uuid, partition: number): KeptLog | undefined {
+    return this.reserved.get(partitionName(topicId, partition))
+  }
+
+  /** Adds a directory if it has a manifest, and returns whether it has one. */
+  load(path: string): boolean {
+    const manifest = readManifest(this.ports.disk, path)
+    if (manifest !== null) this.add(path, manifest)
+    return manifest !== null
+  }
+
+  /** Reads the `-stray` directories again, because operators copy and delete them. */
+  findStrays(isBeingErased: (path: string) => boolean): void {
+    const { disk } = this.ports
+    for (const log of this.all()) if (log.isStray && !disk.exists(log.path)) this.forget(log.path)
+    for (const name of disk.list(this.options.path).filter(isStrayName)) {
+      const path = `${this.options.path}/${name}`
+      if (this.byPath.has(path) || isBeingErased(path) || this.load(path)) continue
+      const manifest = manifestOfStray(disk, this.options.path, name)
+      if (manifest !== null) this.add(path, manifest)
+    }
+  }
+
+  add(path: string, manifest: DeletionManifest): void {
+    this.index({ path, manifest, isStray: isStrayName(path), reserving: null })
+  }
+
+  private index(log: KeptLog): void {
+    this.byPath.set(log.path, log)
+    for (const key of reservationKeys(log)) this.reserved.set(key, log)
+  }
+
+  forget(path: string): void {
+    const log = this.byPath.get(path)
+    if (log !== undefined) for (const key of reservationKeys(log)) this.reserved.delete(key)
+    this.byPath.delete(path)
+  }
+
+  isReserved(path: string): boolean {
+    const log = this.byPath.get(path)
+    return log !== undefined && (log.reserving !== null || log.manifest.reservedUntil > this.ports.clock.wall())
+  }
+
+  /** Recovers and flushes the log, and durably reserves it. Resolves with null if the log is gone. Also rejects with CorruptLogError. */
+  async reserve(log: KeptLog, reservation: Reservation, config: LogConfig): Promise<ReservedReplica | null> {
+    while (log.reserving !== null) await log.reserving
+    if (!this.byPath.has(log.path)) return null
+    const reserved = this.reserveNow(log, reservation, config).finally(() => (log.reserving = null))
+    log.reserving = reserved.catch(() => undefined)
+    return reserved
+  }
+
+  private async reserveNow(kept: KeptLog, reservation: Reservation, config: LogConfig): Promise<ReservedReplica> {
+    const { clock, disk } = this.ports
+    const before = kept.manifest
+    const log = await this.open(kept, config)
+    const isComplete = before.isComplete && log.logEndOffset >= before.logEndOffset
+    try {
+      if (log.suspectedCorruption !== null) throw log.suspectedCorruption
+      this.endTransactions(log, reservation)
+      await log.close()
+    } finally {
+      log.abandon()
+    }
+    const manifest = {
+      ...before,
+      isComplete,
+      logEndOffset: log.logEndOffset,
+      recoveryPoint: log.recoveryPoint,
+      reservedFor: [...new Set([...before.reservedFor, reservation.newTopicId])].slice(-reservationsMax),
+      reservedUntil: clock.wall() + reservationMs,
+    }
+    await disk.replaceSmall(`${kept.path}/${manifestName}`, encodeManifest(manifest))
+    await disk.syncDirectory(this.options.path)
+    this.forget(kept.path)
+    kept.manifest = manifest
+    this.index(kept)
+    return {
+      ...manifest,
+      lastEpoch: log.latestEpoch,
+      openTransactions: log.describeProducers().filter((it) => it.currentTxnStartOffset >= 0),
+    }
+  }
+
+  private async open({ path, manifest, isStray }: KeptLog, config: LogConfig): Promise<PartitionLog> {
+    const { shared, producerIdExpirationMs } = this.options
+    const { topic, partition, recoveryPoint, logStartOffset, cleanedOffset } = manifest
+    // This fails if the directory was removed by hand. Opening the log would create an empty one.
+    const files = this.ports.disk.list(path)
+    try {
+      return await PartitionLog.open(this.ports, {
+        directory: path,
+        topic,
+        partition,
+        topicId: null,
+        config,
+        shared,
+        producerIdExpirationMs,
+        recoveryPoint,
+        logStartOffset,
+        cleanedOffset: cleanedOffset < 0 ? null : cleanedOffset,
+        cleanShutdown: false,
+        onCorruption: 'refuse',
+        // A stray log may have been quarantined for corruption, which must not pass for a torn write.
+        verifyAll: isStray && manifest.reservedFor.length === 0,
+        pageCacheSurvived: isStray,
+      })
+    } catch (error) {
+      for (const file of files) shared.files.forget(`${path}/${file}`)
+      throw error
+    }
+  }
+
+  private endTransactions(log: PartitionLog, { markers, markerEpoch }: Reservation): void {
+    const now = this.ports.clock.wall()
+    for (const marker of markers) {
+      if (markerEpoch < log.latestEpoch || !log.hasOngoingTransaction(marker.producerId, marker.producerEpoch)) continue
+      log.appendAsLeader(endTransactionBatch(marker, now), markerEpoch, now, false, { kind: 'coordinator', transactionVersion: 0 })
+    }
+  }
+}
+
+function reservationKeys({ manifest }: KeptLog): readonly string[] {
+  return manifest.reservedFor.map((topicId) => partitionName(topicId, manifest.partition))
+}

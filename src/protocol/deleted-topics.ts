@@ -1,0 +1,68 @@
+// The private tagged fields with which deleted topics are listed, restored and purged (decision 0079).
+import { PrivateField } from './private-field.ts'
+import { array, bool, int16, int32, int64, type Message, string, type StructOf, structs, uuid } from './schema.ts'
+
+/** A replica of a deleted topic, or a stray log. */
+export const deletedReplicaFields = {
+  topic: string('0+'),
+  topicId: uuid('0+'),
+  partition: int32('0+'),
+  /** When the broker set the log aside. */
+  deletedAt: int64('0+'),
+  sizeBytes: int64('0+'),
+  /** 0 if the broker did not know the topic's metadata. The remaining fields and the configs are then unknown too. */
+  partitionCount: int32('0+'),
+  replicas: array('0+', 'int32'),
+  leaderEpoch: int32('0+'),
+  /** The replica was in the ISR at the deletion and has lost nothing since, so it has every acknowledged record. */
+  isComplete: bool('0+'),
+}
+export type DeletedReplica = StructOf<typeof deletedReplicaFields>
+
+export const topicConfigsField = structs('0+', { name: string('0+'), value: string('0+') })
+
+/** In a DescribeLogDirs request, an empty list asks for the list in the response. `expiresAt` is -1 for a stray log. */
+export const deletedReplicasField = new PrivateField('DeletedReplicas', 20_420, {
+  replicas: structs('0+', { ...deletedReplicaFields, expiresAt: int64('0+') }),
+})
+export type ListedReplica = Message<typeof deletedReplicasField.schema>['replicas'][number]
+
+const transactionFields = { producerId: int64('0+'), producerEpoch: int16('0+'), coordinatorEpoch: int32('0+') }
+export type OpenTransaction = StructOf<typeof transactionFields>
+
+/** In an AlterReplicaLogDirs request: recovers a deleted replica, and reserves it for the topic that will be created with `newTopicId`. */
+export const reserveReplicaField = new PrivateField('ReserveReplica', 20_421, {
+  topicId: uuid('0+'),
+  partition: int32('0+'),
+  newTopicId: uuid('0+'),
+  /** The open transactions to end, and the leader epoch of their markers. */
+  markers: structs('0+', { ...transactionFields, committed: bool('0+') }),
+  markerEpoch: int32('0+'),
+})
+export type Reservation = Message<typeof reserveReplicaField.schema>
+
+/** In the response to `reserveReplicaField`. It is missing if the replica is gone or unusable. */
+export const reservedReplicaField = new PrivateField('ReservedReplica', 20_422, {
+  ...deletedReplicaFields,
+  configs: topicConfigsField,
+  logEndOffset: int64('0+'),
+  /** The leader epoch of the last batch; -1 if the log is empty. */
+  lastEpoch: int32('0+'),
+  openTransactions: structs('0+', transactionFields),
+})
+export type ReservedReplica = Message<typeof reservedReplicaField.schema>
+
+/** In an AlterReplicaLogDirs request: erases the kept replicas of these deleted topics. */
+export const purgeReplicasField = new PrivateField('PurgeReplicas', 20_423, { topicIds: array('0+', 'uuid') })
+
+/** In a DeleteTopics request and its RemoveTopicRecords: brokers keep no files. */
+export const purgeTopicField = new PrivateField('PurgeTopic', 20_424, {})
+
+/** In a topic of a CreateTopics request: creates the topic for which replicas are reserved. */
+export const restoreTopicField = new PrivateField('RestoreTopic', 20_425, {
+  topicId: uuid('0+'),
+  /** A topic of the same name that is deleted in the same step, or the zero id. */
+  replacedTopicId: uuid('0+'),
+  partitions: structs('0+', { replicas: array('0+', 'int32'), isr: array('0+', 'int32'), leaderEpoch: int32('0+') }),
+})
+export type TopicRestore = Message<typeof restoreTopicField.schema>
