@@ -119,6 +119,21 @@ tests:
               summary: 1 registered brokers are fenced
               runbook: docs/operations/alerts.md#kafkabrokerfenced
 
+  - name: KafkaUncleanLeaderElection fires for an election before the first scrape
+    interval: 1m
+    input_series:
+      - series: 'odradek_controller_last_unclean_election_timestamp_seconds{job="odradek",instance="n1"}'
+        values: _ _ 90x20
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: KafkaUncleanLeaderElection
+        exp_alerts:
+          - exp_labels: { severity: critical, job: odradek }
+            exp_annotations:
+              summary: An unclean leader election may have lost acknowledged records
+              runbook: docs/operations/alerts.md#kafkauncleanleaderelection
+      - { eval_time: 20m, alertname: KafkaUncleanLeaderElection, exp_alerts: [] }
+
   - name: KafkaUncleanLeaderElection fires at once
     interval: 1m
     input_series:

@@ -65,7 +65,10 @@ groups:
           summary: '{{ $value }} registered brokers are fenced'
           runbook: docs/operations/alerts.md#kafkabrokerfenced
       - alert: KafkaUncleanLeaderElection
-        expr: sum by (job, namespace, kafka_cluster) (increase(kafka_controller_controllerstats_uncleanleaderelections_total[5m])) > 0
+        # increase() misses the elections before a controller's first scrape, as after a power loss.
+        expr: >-
+          sum by (job, namespace, kafka_cluster) (increase(kafka_controller_controllerstats_uncleanleaderelections_total[5m])) > 0
+          or time() - max by (job, namespace, kafka_cluster) (odradek_controller_last_unclean_election_timestamp_seconds > 0) < 900
         labels: { severity: critical }
         annotations:
           summary: 'An unclean leader election may have lost acknowledged records'

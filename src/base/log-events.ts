@@ -225,6 +225,9 @@ export const logEvents = {
       'A broker has stalled repeatedly and stays out of ISRs and leadership for a time. Check its CPU, memory, disk and network.',
     'broker-unfenced': 'The controller unfenced a broker.',
     'broker-leaving': 'A broker began its controlled shutdown.',
+    'unclean-recovery':
+      'No replica was known to be complete, and the most complete log is elected. The line gives the offset from which records may be lost.',
+    'unclean-recovery-waits': 'Partitions have no leader, and their logs cannot be compared yet. The line gives the cause.',
     'leaders-changed': 'Partitions got new leaders. The line gives the time without a leader.',
     'raft-peer-refuses': 'Another controller keeps returning errors. Compare the cluster ids and the `controller.quorum` settings.',
     'metadata-snapshot': 'A metadata snapshot was written.',

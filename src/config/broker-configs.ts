@@ -16,6 +16,7 @@ import { securityRows } from './tables/security.ts'
 import { shareGroupsRows } from './tables/share-groups.ts'
 import { storageRows } from './tables/storage.ts'
 import { transactionsRows } from './tables/transactions.ts'
+import { uncleanRecoveryKey } from './tables/unclean-recovery.ts'
 import { zookeeperRows } from './tables/zookeeper.ts'
 import { repairKeys, repairStateKey } from './tables/repair.ts'
 
@@ -37,6 +38,7 @@ export const brokerConfigs: ReadonlyMap<string, ConfigKey> = byName([
   ...quotasAndMetricsRows,
   ...zookeeperRows,
   ...odradekRows,
+  uncleanRecoveryKey,
   ...Object.values(repairKeys),
 ])
 

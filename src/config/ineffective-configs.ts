@@ -3,9 +3,14 @@ import { listenerOverride } from './broker-configs.ts'
 import { connectionRateKey } from './quota-configs.ts'
 import { isDynamicSaslKey } from './sasl-settings.ts'
 import { repairKeys } from './tables/repair.ts'
+import { uncleanRecoveryKey } from './tables/unclean-recovery.ts'
 
 /** The controller decides on unclean elections and on repairs, and reads no broker's own value. */
-const ignoredPerBroker: ReadonlySet<string> = new Set(['unclean.leader.election.enable', ...Object.values(repairKeys).map((it) => it.name)])
+const ignoredPerBroker: ReadonlySet<string> = new Set([
+  'unclean.leader.election.enable',
+  uncleanRecoveryKey.name,
+  ...Object.values(repairKeys).map((it) => it.name),
+])
 
 /**
  * Whether a dynamic config changes Odradek's behaviour. The others are accepted, because Kafka's tools set them (thread counts, for

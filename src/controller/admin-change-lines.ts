@@ -27,7 +27,7 @@ export function adminChangeLines(records: readonly MetadataRecord[], image: Clus
   const added = new Map<Uuid, { count: number; readonly replicationFactor: number }>()
   for (const { type, message } of records) {
     if (type === 'topic') created.set(message.topicId, message.name)
-    if (type !== 'partition') continue
+    if (type !== 'partition' || image.partition(message.topicId, message.partitionId) !== undefined) continue
     const partitions = added.get(message.topicId) ?? { count: 0, replicationFactor: message.replicas.length }
     partitions.count += 1
     added.set(message.topicId, partitions)

@@ -26,6 +26,7 @@ export function writeControllerMetrics(writer: MetricWriter, status: ControllerS
   writer.add(families.newActiveControllers, counts.newActiveControllers)
   writer.add(families.unreachableFailovers, status.unreachableFailovers)
   writer.add(families.uncleanElections, counts.uncleanElections)
+  writer.add(families.lastUncleanElection, counts.lastUncleanElectionAt / 1000)
   writer.add(families.electionsFromElr, counts.electionsFromElr)
   writer.addDistribution(families.leaderElectionMs, counts.leaderElectionMs)
   writer.addDistribution(families.queueTimeMs, counts.queueTimeMs)

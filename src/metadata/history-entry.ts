@@ -2,6 +2,7 @@ import type { Epoch, Millis, NodeId, Offset, Timestamp } from '../base/units.ts'
 import type { BrokerImage } from './brokers-image.ts'
 import { changedPartitions, ChangeLog, type ClusterChanges } from './changes.ts'
 import type { ClusterImage } from './image.ts'
+import { isInIsrOrElr, RECOVERING } from './partition-image.ts'
 import { isOngoing, type MoveKind, repairStateOf } from './repair-state.ts'
 
 /** This node's last evidence about a broker before it was fenced. The metadata log does not hold the moment of a failure. */
@@ -27,6 +28,8 @@ export interface PartitionTransition {
   readonly isrBefore: readonly NodeId[]
   readonly isr: readonly NodeId[]
   readonly replicas: readonly NodeId[]
+  /** The new leader was in neither the ISR nor the ELR. */
+  readonly isUnclean?: true
 }
 
 /** A move that the controller has started by itself. */
@@ -84,7 +87,17 @@ export function partitionTransitions(changes: ClusterChanges): readonly Partitio
     if (before === undefined) continue
     const { leader, isr, replicas } = after
     if (before.leader === leader && isSameList(before.isr, isr) && isSameList(before.replicas, replicas)) continue
-    transitions.push({ topic: topic.name, partition, leaderBefore: before.leader, leader, isrBefore: before.isr, isr, replicas })
+    const isUnclean = leader >= 0 && after.leaderRecoveryState === RECOVERING && !isInIsrOrElr(before, leader)
+    transitions.push({
+      topic: topic.name,
+      partition,
+      leaderBefore: before.leader,
+      leader,
+      isrBefore: before.isr,
+      isr,
+      replicas,
+      ...(isUnclean && { isUnclean }),
+    })
   }
   return transitions
 }

@@ -23,11 +23,6 @@ async function alternate({ from, to, signal, nodes }) {
     await sample.run('createTopic', { topic: 'load', partitions: 2, replicationFactor: nodes })
     await sample.run('loadStart', { topic: 'load', partitions: [0, 1], intervalMs: 20 })
     await sample.write()
-    // With ELR, Odradek counts every killed Kafka broker as having lost data, and would wait for an unclean election.
-    if (from === 'kafka' && signal === 'SIGKILL' && nodes > 1) {
-      const featureUpdates = [{ feature: 'eligible.leader.replicas.version', maxVersionLevel: 0, upgradeType: 2 }]
-      assert.equal((await cluster.ask('updateFeatures', 2, { featureUpdates })).errorCode, 0)
-    }
     for (const [kind, by] of [
       [to, signal],
       [to, other],

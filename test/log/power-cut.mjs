@@ -25,12 +25,12 @@ const modes = {
 /** A cluster whose disks can lose power. */
 export class PowerRig {
   /** @param {keyof typeof modes} mode @param {object} more extra broker properties */
-  static async start(mode, more) {
+  static async start(mode) {
     const disks = new PowerDisks(temporaryDirectory('power'))
     try {
       const cluster = await startCluster({
         kind: 'odradek',
-        properties: { ...modes[mode], ...more, 'controlled.shutdown.enable': 'true' },
+        properties: { ...modes[mode], 'controlled.shutdown.enable': 'true' },
         perNode: async (addresses) => addresses.map(({ id }) => ({ 'log.dirs': disks.mount(id) })),
       })
       return new PowerRig(cluster, disks)
@@ -108,8 +108,7 @@ export async function rounds(mode, ones, alls, seconds, print = (/** @type {stri
 
 /** Runs rounds on one cluster. */
 async function someRounds(mode, { ones, alls, seconds, results, print }) {
-  // If every replica may have lost data, only an unclean election gives the partition a leader, which the audit needs.
-  const rig = await PowerRig.start(mode, mode === 'default' && alls > 0 ? { 'unclean.leader.election.enable': 'true' } : {})
+  const rig = await PowerRig.start(mode)
   try {
     for (let i = 0; i < ones; i += 1) {
       const id = 1 + (i % 3)

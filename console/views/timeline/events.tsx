@@ -12,6 +12,7 @@ const TONES: Readonly<Record<IncidentEvent['type'], Tone>> = {
   linkBroken: 'bad',
   isolated: 'bad',
   offline: 'bad',
+  uncleanElection: 'bad',
   fenced: 'warn',
   excluded: 'warn',
   controlledShutdown: 'warn',

@@ -14,8 +14,8 @@ export const overlapMs: Millis = 300_000
 /** An election belongs to a failure or another election that follows within this time. */
 const sequelMs: Millis = 10_000
 
-type PartitionEvent = Extract<EventType, 'leaderElected' | 'offline' | 'isrShrunk' | 'isrExpanded'>
-const partitionEvents: readonly PartitionEvent[] = ['offline', 'leaderElected', 'isrShrunk', 'isrExpanded']
+type PartitionEvent = Extract<EventType, 'leaderElected' | 'uncleanElection' | 'offline' | 'isrShrunk' | 'isrExpanded'>
+const partitionEvents: readonly PartitionEvent[] = ['offline', 'leaderElected', 'uncleanElection', 'isrShrunk', 'isrExpanded']
 
 /**
  * Groups history entries into incidents. It is pure: the same entries give the same incidents.
@@ -102,6 +102,11 @@ export class IncidentFold {
   private onPartition(entry: HistoryEntry, change: PartitionTransition, open: readonly IncidentState[]): void {
     const { topic, leader, leaderBefore, isr, isrBefore, replicas } = change
     const key = partitionName(topic, change.partition)
+    if (change.isUnclean === true) {
+      const state = open.find((it) => it.offline.has(key)) ?? this.current(entry)
+      state.electedUncleanly.add(key)
+      this.note(state, 'uncleanElection', change)
+    }
     for (const state of open) this.onRecovery(state, key, change)
     const left = isrBefore.filter((id) => !isr.includes(id) && replicas.includes(id))
     const hasLostLeader = leaderBefore !== NO_NODE && leader !== leaderBefore
@@ -243,6 +248,8 @@ function partitionEventText(type: PartitionEvent, changes: readonly PartitionTra
       return `${partitions} went offline`
     case 'leaderElected':
       return `${brokers((it) => [it.leader])} became leader of ${partitions}`
+    case 'uncleanElection':
+      return `The election was unclean for ${partitions}: acknowledged records may be lost`
     case 'isrShrunk':
       return `${brokers((it) => it.isrBefore.filter((id) => !it.isr.includes(id)))} left the ISR of ${partitions}`
     case 'isrExpanded':

@@ -44,6 +44,7 @@ export class IncidentState {
   longestLeaderless: { readonly ms: Millis; readonly source: LeaderLoss['source'] } | null = null
   readonly phases: { readonly type: PhaseType; readonly at: Timestamp }[] = []
   readonly events: TimedEvent[] = []
+  readonly electedUncleanly = new Set<string>()
   omittedEvents = 0
   automaticMoves = 0
 

@@ -17,6 +17,7 @@ export const eventTypes = [
   'unfenced',
   'unregistered',
   'leaderElected',
+  'uncleanElection',
   'offline',
   'isrShrunk',
   'isrExpanded',

@@ -47,6 +47,7 @@ export function summaryOf(state: IncidentState): string {
     ...(state.wentOffline.size > 0 ? [`no replica could take over ${partitionsText(state.wentOffline.size)}`] : []),
   ]
   if (effects.length > 0) sentences.push(effects.join(', and '))
+  if (state.electedUncleanly.size > 0) sentences.push(`acknowledged records of ${partitionsText(state.electedUncleanly.size)} may be lost`)
   if (state.automaticMoves > 0) sentences.push(`the controller reassigned ${partitionsText(state.automaticMoves)}`)
   return [...sentences, ...outcomeOf(state)].map((it) => `${capitalized(it)}.`).join(' ')
 }

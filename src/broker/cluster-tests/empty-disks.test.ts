@@ -2,7 +2,6 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { NodeId } from '../../base/units.ts'
 import type { FormatKind } from '../../metadata/quorum/formatted-marker.ts'
-import { apis } from '../../protocol/apis.ts'
 import { createTopic, requestMs, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
 
@@ -39,10 +38,6 @@ const untilServing = (world: ClusterWorld, ids: readonly NodeId[]) =>
 
 async function untilReplicated(world: ClusterWorld): Promise<void> {
   await world.untilAllServe()
-  // A survivor that registers before the empty brokers leaves the ISR. The election does nothing if the partition has a leader.
-  const peer = world.peer(1)
-  await world.run(peer.request(apis.electLeaders, 2, { electionType: 1, topicPartitions: null }, { timeoutMs: requestMs }))
-  peer.close()
   await world.until(() => [...world.nodes.keys()].every((id) => hasRecord(world, id)), 20_000)
 }
 

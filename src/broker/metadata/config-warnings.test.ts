@@ -46,6 +46,7 @@ const readByName = [
   ...dynamicOnlyBrokerConfigs.keys(),
   ...Object.values(repairKeys).map((it) => it.name),
   'unclean.leader.election.enable',
+  'odradek.unclean.recovery.enable',
   'ssl.cipher.suites',
   'ssl.enabled.protocols',
   'ssl.endpoint.identification.algorithm',

@@ -7,6 +7,7 @@ import { lossCheckKey } from '../../metadata/quorum-recovery.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { type UnreachableBroker, unreachableBrokersField } from '../../protocol/unreachable-brokers.ts'
+import { type LogEnd, logEndsField, logEndsRequestField, type RequestedLogs } from '../../protocol/log-end-fields.ts'
 import { excludedBrokersOf } from '../../protocol/excluded-brokers.ts'
 import { superUsersRemedy } from '../../network/security/acls/acl.ts'
 import type { BrokerHeartbeatResponse } from '../../protocol/messages/broker-heartbeat.ts'
@@ -45,6 +46,7 @@ export interface LifecycleOptions {
   readonly cordonedLogDirs: () => readonly Uuid[] | null
   readonly unreachableBrokers?: () => readonly UnreachableBroker[]
   readonly storageReport?: () => StorageReport
+  readonly logEnds?: (requested: RequestedLogs) => readonly LogEnd[]
   /** The metadata lacks part of this broker's registration, and the current metadata version could store it. */
   readonly isRegistrationIncomplete: () => boolean
   /** The controller has assigned a broker epoch. The broker must catch up with the metadata log to that offset. */
@@ -101,6 +103,7 @@ export class BrokerLifecycle {
   private outage: { readonly since: Millis; readonly logLimiter: LogRateLimiter } | null = null
   private readonly rejectionLogLimiter = new LogRateLimiter(failureLogIntervalMs)
   private isStorageRequested = false
+  private requestedLogs: RequestedLogs = []
   private inFlight = false
   private isHeartbeatQueued = false
   private shutdownTimeouts = 0
@@ -265,7 +268,9 @@ export class BrokerLifecycle {
   }
 
   private takePrivateFields(): Tagged {
-    const fields = unreachableBrokersField(this.options.unreachableBrokers?.() ?? [])
+    let fields = unreachableBrokersField(this.options.unreachableBrokers?.() ?? [])
+    if (this.requestedLogs.length > 0) fields = logEndsField.write({ logs: this.options.logEnds?.(this.requestedLogs) ?? [] }, fields)
+    this.requestedLogs = []
     const report = this.isStorageRequested ? this.options.storageReport?.() : undefined
     this.isStorageRequested = false
     return report === undefined ? fields : storageReportField.write(report, fields)
@@ -334,6 +339,8 @@ export class BrokerLifecycle {
       case ErrorCode.NONE:
         this.options.onExcludedBrokers?.(excludedBrokersOf(response))
         this.isStorageRequested = storageRequestField.read(response) !== null
+        this.requestedLogs = logEndsRequestField.read(response)?.partitions ?? []
+        if (this.requestedLogs.length > 0) this.isHeartbeatQueued = true
         this.updateState(response)
         if (this.state === 'running' && this.options.isRegistrationIncomplete()) await this.tryToRegister(this.brokerEpoch)
         return

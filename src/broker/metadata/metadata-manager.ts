@@ -6,6 +6,7 @@ import { raftObserver } from '../../metadata/quorum/raft-observer.ts'
 import type { BrokerContext } from '../broker-context.ts'
 import type { PeerVersions } from '../../network/client/negotiation.ts'
 import { hasCordonedDirectories } from '../../metadata/metadata-version.ts'
+import { logEnds } from '../replicas/log-ends.ts'
 import { ControllerChannel } from './controller-channel.ts'
 import { BrokerLifecycle } from './lifecycle.ts'
 import { type MetadataSubscribers, MetadataPublisher } from './metadata-publisher.ts'
@@ -133,6 +134,7 @@ export class MetadataManager {
       cordonedLogDirs: () => this.cordonedDirectoryIds(),
       unreachableBrokers: () => this.context.links.unreachable,
       storageReport: () => storageReport(this.context, this.subscribers().replicas.hosted.all()),
+      logEnds: (requested) => logEnds(requested, view.image, this.subscribers().replicas),
       isRegistrationIncomplete: () => lacksDirectories(view.image, config.nodeId),
       onHeartbeat: () => options.backupHeartbeat?.onHeartbeat(this.lifecycle.brokerEpoch, this.quorum.leader.endpoint),
       onExcludedBrokers: (brokers) => this.onExcludedBrokers(brokers),

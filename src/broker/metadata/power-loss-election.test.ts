@@ -13,8 +13,8 @@ const written = ['a', 'b', 'c', 'd', 'e']
  * Starts seven nodes, so that the quorum survives three failures, and writes unflushed records to a partition with three replicas and
  * min.insync.replicas=2.
  */
-async function setUp(seed: number) {
-  const world = new ClusterWorld(7, seed)
+async function setUp(seed: number, properties: Readonly<Record<string, string>> = {}) {
+  const world = new ClusterWorld(7, seed, properties)
   await world.startAll()
   await createTopic(world, 't', 3, { 'min.insync.replicas': '2' })
   await world.until(() => world.partition('t', 0)?.isr.length === 3, 5_000)
@@ -55,8 +55,28 @@ test('nodes that were all killed lose no records and elect a leader automaticall
   for (const id of replicas) assert.deepEqual(texts(world, id), written)
 })
 
-test('after a power loss on all replicas, only an unclean election restores a leader: the last known one', async () => {
-  const { world, replicas } = await setUp(12)
+test('after a power loss on all nodes, the longest log leads once all replicas are back, also under a new controller', async () => {
+  const { world, replicas } = await setUp(13)
+  const [late = -1] = replicas
+  await world.run(Promise.all([...(world.node(late).incarnation?.broker.partitions ?? [])].map((it) => it.flush())))
+  // This broker leaves the ISR first, so it does not join the ELR.
+  world.kill(late, true)
+  await world.until(() => world.partition('t', 0)?.isr.length === 2, 20_000)
+  await world.clock.advance(100)
+  for (const id of world.nodes.keys()) world.kill(id, true)
+  assert.ok(replicas.some((id) => texts(world, id).length < written.length))
+  for (const id of world.nodes.keys()) if (id !== late) world.start(id)
+  await world.until(() => world.lines.at(-1)?.includes(`Cannot elect a leader for t-0: broker ${late} is down`) === true, 30_000)
+  const controller = world.activeController() ?? -1
+  world.kill(controller)
+  for (const id of [controller, late]) world.start(id)
+  await world.untilAllServe(20_000)
+  await world.until(() => world.partition('t', 0)?.isr.length === 3, 20_000)
+  for (const id of replicas) assert.deepEqual(texts(world, id), written)
+})
+
+test('with unclean recovery disabled, only an unclean election restores a leader: the last known one', async () => {
+  const { world, replicas } = await setUp(12, { 'odradek.unclean.recovery.enable': 'false' })
   for (const id of replicas) world.kill(id, true)
   await world.until(() => world.activeController() !== null && world.leaderOf('t', 0) === -1, 20_000)
   for (const id of replicas) world.start(id)

@@ -37,6 +37,8 @@ import { type ControllerState, RecordBatch } from './state.ts'
 import { createPartitions } from './topics/create-partitions.ts'
 import { createTopics } from './topics/create-topics.ts'
 import { deleteTopics } from './topics/delete-topics.ts'
+import { ReportedLogs } from './unclean-recovery/reported-logs.ts'
+import { UncleanRecovery } from './unclean-recovery/unclean-recovery.ts'
 
 /** The record types that can affect a heartbeat response. */
 const brokerRecords: ReadonlySet<RecordType> = new Set([
@@ -79,6 +81,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
   private readonly state: ControllerState & { nextOffset: Offset }
   private readonly observer: ControllerObserver | undefined
   private drain: MaintenanceDrain | null = null
+  private readonly recovery: UncleanRecovery
   private isActive = false
   private nextRebalance: Millis = NEVER
   private nextUncleanRound: Millis = NEVER
@@ -101,9 +104,11 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
       sessions: new Sessions(settings),
       links,
       stalls,
+      reportedLogs: new ReportedLogs(image),
       topicRules: new Map(),
       nextOffset: 0,
     }
+    this.recovery = new UncleanRecovery(this.state, observer?.log)
   }
 
   get index(): PartitionIndex {
@@ -132,7 +137,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
 
   private request(now: Millis, command: ApiCommand, out: RecordBatch): ApiReply {
     this.drain?.maybeSchedule(now)
-    const reply = handle(this.state, now, command, out)
+    const reply = this.recovery.onDecided(now, command, handle(this.state, now, command, out))
     return this.repair?.onDecided(now, command, reply, out) ?? reply
   }
 
@@ -186,6 +191,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     if (replacedLeadsUntil > now) sessions.postponeAll(replacedLeadsUntil)
     this.state.links.clear()
     this.state.stalls.clear()
+    this.state.reportedLogs.clear()
     this.repair = new ReplicaRepair(this.state, now, this.observer?.log)
     this.drain = new MaintenanceDrain(this.state)
     this.isActive = true
@@ -210,6 +216,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
       this.drain?.nextRoundAt ?? NEVER,
       this.nextRebalance,
       this.nextUncleanRound,
+      this.recovery.nextRoundAt,
       this.repair?.nextRoundAt ?? NEVER,
     )
   }
@@ -238,6 +245,8 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
       avoidBrokenLinks(this.state, now, out)
     } else if (this.drain !== null && this.drain.nextRoundAt <= now) {
       this.drain.runRound(now, out)
+    } else if (this.recovery.nextRoundAt <= now) {
+      this.recovery.runRound(now, out)
     } else if (this.repair !== null && this.repair.nextRoundAt <= now) {
       this.repair.runRound(now, out)
     } else if (this.nextRebalance <= now) {

@@ -1,5 +1,7 @@
 import type { Entropy } from '../../base/ports.ts'
 import type { NodeId, Offset, Uuid } from '../../base/units.ts'
+import type { ConfigKey } from '../../config/config-key.ts'
+import { type ConfigValue, parseValue } from '../../config/values.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
 import { hostOf } from '../../metadata/hosts.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
@@ -22,6 +24,7 @@ import type { ConfigRules } from './configs/config-rules.ts'
 import type { ChangeContext } from './partitions/partition-change.ts'
 import type { PartitionIndex, PartitionKey } from './partitions/partition-index.ts'
 import type { ControllerSettings } from './settings.ts'
+import type { ReportedLogs } from './unclean-recovery/reported-logs.ts'
 
 const UNCLEAN_ELECTION = 'unclean.leader.election.enable'
 
@@ -35,6 +38,7 @@ export interface ControllerState {
   readonly sessions: Sessions
   readonly links: BrokenLinks
   readonly stalls: Stalls
+  readonly reportedLogs: ReportedLogs
   /** A cache of topic configs by topic name, cleared for each decision. */
   readonly topicRules: Map<string, TopicRules>
   /** The offset that the first record of the current decision will get. */
@@ -134,6 +138,16 @@ export function directoryFor(state: ControllerState, broker: NodeId): Uuid {
   if (registered === undefined) return DIRECTORY_MIGRATING
   const [only, another] = registered.logDirs
   return only !== undefined && another === undefined ? only : DIRECTORY_UNASSIGNED
+}
+
+/** The value of a cluster-wide key: the dynamic default, else this node's static value, else the key's default. */
+export function clusterSetting({ image, settings }: ControllerState, key: ConfigKey): ConfigValue | null {
+  for (const text of [image.configs.clusterDefaults().get(key.name), settings.staticConfig.get(key.name), String(key.default)]) {
+    const parsed = text === undefined ? null : parseValue(key, text)
+    // A controller that does not know the key stores any value.
+    if (parsed !== null && 'value' in parsed) return parsed.value
+  }
+  return null
 }
 
 /** Whether eligible leader replicas (ELR, KIP-966) are enabled. */

@@ -11,6 +11,8 @@ import type { CommittedBatch, QuorumLeader } from './metadata-quorum.ts'
 /** The counters cover the life of the process. */
 export interface ControllerCounts {
   readonly uncleanElections: number
+  /** 0 before the first. */
+  readonly lastUncleanElectionAt: Timestamp
   readonly electionsFromElr: number
   readonly expiredSessions: number
   readonly brokerExclusions: number
@@ -55,6 +57,7 @@ export class ControllerStats {
   private uncommitted: Uncommitted[] = []
   /** Batches below this offset are delivered again after a resignation, and must not count twice. */
   private deliveredEnd: Offset = 0
+  private lastUncleanElectionAt: Timestamp = 0
   private leaderEpoch: Epoch = -1
   private leaderlessSince: Millis | null
 
@@ -80,6 +83,7 @@ export class ControllerStats {
       this.commitLatencyMs.record(now, now - first.appendedAt)
       if (first.elections.all > 0) this.leaderElectionMs.record(now - first.appendedAt, now)
       this.totals.uncleanElections += first.elections.unclean
+      if (first.elections.unclean > 0) this.lastUncleanElectionAt = this.clock.wall()
       this.totals.electionsFromElr += first.elections.fromElr
     }
   }
@@ -124,6 +128,7 @@ export class ControllerStats {
     const now = this.clock.mono()
     return {
       ...this.totals,
+      lastUncleanElectionAt: this.lastUncleanElectionAt,
       leaderElectionMs: distributionOf(this.leaderElectionMs, now),
       queueTimeMs: distributionOf(this.queueTimeMs, now),
       commitLatencyMs: this.commitLatencyMs.summary(now),

@@ -29,7 +29,7 @@ function draw(prng: Prng, keys: Iterable<ConfigKey>, isAllowed: (name: string, v
 /** Boundary values for a topic whose records are not checked. The checkers report an unclean election on any topic. */
 export function drawAnyTopicSettings(prng: Prng): Settings {
   const settings = draw(prng, topicConfigs.values(), (name) => name !== 'unclean.leader.election.enable')
-  // A topic that is not flushed has no leader after all nodes lose power, until an operator elects one.
+  // A topic that is not flushed gets an unclean election after all nodes lose power.
   delete settings['flush.messages']
   return settings
 }

@@ -36,7 +36,8 @@ interface Electable {
  * - REP-4: a leader epoch and an offset identify one batch, on all replicas and at all times.
  * - REP-5: leader epochs never decrease within a log.
  * - REP-6: a later leader has every record that an earlier leader exposed to consumers.
- * - REP-11: the ISR and the ELR are disjoint, and no election is unclean. The simulated operator never requests one.
+ * - REP-11: the ISR and the ELR are disjoint, and no election is unclean. The simulated operator never requests one, and the
+ *   faults always leave a complete replica, so an unclean recovery is a violation too.
  * - S-4: every batch has a valid CRC, except where corruption was injected. Corruption is never replicated.
  */
 export class ReplicaChecker {

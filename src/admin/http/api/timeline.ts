@@ -22,6 +22,7 @@ const partitionChange = v.object({
   isrBefore: nodeIds,
   isr: nodeIds,
   replicas: nodeIds,
+  isUnclean: v.optional(described(v.boolean(), 'The new leader was in neither the ISR nor the ELR.')),
 })
 
 const event = v.object({

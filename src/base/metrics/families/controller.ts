@@ -43,6 +43,10 @@ export const controllerFamilies = {
     'kafka_controller_controllerstats_uncleanleaderelections_total',
     'Partition leaders that this controller elected from outside the ISR and the ELR.',
   ),
+  lastUncleanElection: gauge(
+    'odradek_controller_last_unclean_election_timestamp_seconds',
+    'Time of the last unclean election by this controller process, or 0.',
+  ),
   electionsFromElr: counter(
     'kafka_controller_controllerstats_electionfromeligibleleaderreplicas_total',
     'Partition leaders that this controller elected from the ELR.',

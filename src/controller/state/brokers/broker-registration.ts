@@ -10,6 +10,7 @@ import { METADATA_VERSION } from '../../../metadata/supported-features.ts'
 import type { ErrorName } from '../../../protocol/errors.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { storedTopicsField } from '../../../protocol/metadata-loss-fields.ts'
+import { skipProducerIds } from '../cluster/producer-ids.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
 import type { PartitionKey } from '../partitions/partition-index.ts'
 import { type ControllerState, isDurable, type RecordBatch } from '../state.ts'
@@ -54,6 +55,7 @@ export function registerBroker(state: ControllerState, now: Millis, request: Req
     removeFromIsrs(state, request.brokerId, [...state.index.inIsrOf(request.brokerId)].filter(kept), out)
     const lost = isrOrElrPartitions(state, request.brokerId).filter((it) => !kept(it))
     removeAfterDataLoss(state, request.brokerId, lost, out)
+    if (existing !== undefined && !keptAllData(existing, request, context)) skipProducerIds(state, request.brokerId, epoch, out)
   }
   state.sessions.touch(now, { id: request.brokerId, epoch, features: request.features }, NO_OFFSET)
   return { errorCode: ErrorCode.NONE, brokerEpoch: epoch }

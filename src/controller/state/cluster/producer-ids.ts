@@ -1,7 +1,19 @@
+import type { NodeId, Offset } from '../../../base/units.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { ControllerRequest, ControllerResponse } from '../commands.ts'
 import { producerIdBlockSize } from '../settings.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
+
+const producerIdsSkipped = 10_000_000
+
+/**
+ * For a broker that may have been restored from a backup. If the metadata was too, logs and clients can hold producer ids that it lacks.
+ * A new producer with such an id would have its first batches acknowledged as duplicates, and lose them.
+ */
+export function skipProducerIds({ image }: ControllerState, brokerId: NodeId, brokerEpoch: Offset, out: RecordBatch): void {
+  const nextProducerId = image.nextProducerId + producerIdsSkipped
+  if (image.topics.size > 0 && Number.isSafeInteger(nextProducerId)) out.add('producerIds', { brokerId, brokerEpoch, nextProducerId })
+}
 
 /** AllocateProducerIds (67) v0 gives a broker a block of producer ids. Blocks are never reused. */
 export function allocateProducerIds(

@@ -20,6 +20,8 @@ export interface PartitionTarget {
   readonly removing?: readonly NodeId[]
   readonly leaderRecoveryState?: number
   readonly election?: Election
+  /** The replica with the most complete log. It is elected uncleanly if no clean election is possible. */
+  readonly mostComplete?: NodeId
   /** Replicas that may have lost data, through a power loss or a failed directory. */
   readonly lossy?: readonly NodeId[]
   /** Bumps the leader epoch even if the leader stays, to invalidate fetches from the current epoch. */
@@ -76,7 +78,7 @@ interface Goal {
  *  4. An unclean election needs an operator's request or the topic's config, and prefers the last known leader. Kafka elects that
  *     replica automatically (REP-11; PartitionChangeBuilder.canElectLastKnownLeader). The exception is a sole replica: there is no other
  *     replica to wait for, so it leads again with the data on its disk. Only an operator can elect an adding replica uncleanly, because
- *     the other replicas would truncate their logs to match it.
+ *     the other replicas would truncate their logs to match it. A caller that has compared the logs names the leader (`mostComplete`).
  *  5. The leader epoch is bumped exactly when the record names a leader: when the leader changes, when a replica is removed (to fence its
  *     fetches) or has lost its data, and, before metadata version 3.6-IV0, when the ISR shrinks.
  *  6. A replica whose directory is gone has lost its data and cannot be elected cleanly, even if it is in the ISR. Its new directory is
@@ -91,7 +93,7 @@ export function partitionChange(
   context: ChangeContext,
 ): RecordDraft<'partitionChange'> | null {
   const goal = completed(partition, target, context)
-  const elected = elect(partition, goal, target.election ?? 'online', context)
+  const elected = elect(partition, goal, target, context)
   const isr = isrAfter(partition, goal, elected, context)
   const recovery = elected.unclean ? RECOVERING : (target.leaderRecoveryState ?? partition.leaderRecoveryState)
   const namesLeader = elected.leader !== partition.leader || target.bumpEpoch === true || mustBumpEpoch(partition, goal, isr, context)
@@ -201,7 +203,12 @@ function canCommit(isr: readonly NodeId[], replicas: readonly NodeId[], { minIsr
   return isr.length >= Math.min(minIsr, replicas.length)
 }
 
-function elect(partition: PartitionImage, goal: Goal, election: Election, context: ChangeContext): Elected {
+function elect(
+  partition: PartitionImage,
+  goal: Goal,
+  { election = 'online', mostComplete }: PartitionTarget,
+  context: ChangeContext,
+): Elected {
   const clean = (leader: NodeId) => ({ leader, unclean: false })
   // A replica that joins the ISR in this change has all the data, whatever happened to its old directory.
   const joins = (broker: NodeId): boolean => goal.isr.includes(broker) && !partition.isr.includes(broker)
@@ -214,6 +221,7 @@ function elect(partition: PartitionImage, goal: Goal, election: Election, contex
   if (election === 'preferred' && online === preferred && !context.isInMaintenance(preferred)) return clean(preferred)
   if (isValid(partition.leader)) return clean(partition.leader)
   if (online !== undefined) return clean(online)
+  if (mostComplete !== undefined) return { leader: mostComplete, unclean: true }
   const mayLose = election === 'unclean' || election === 'any'
   const lossy = mayLose ? uncleanLeader(partition, goal, election, context) : soleReplica(goal, context)
   return lossy === undefined ? clean(NO_NODE) : { leader: lossy, unclean: true }

@@ -78,6 +78,8 @@ export class PartitionIndex implements PartitionListener {
   readonly replicaCounts = new Map<NodeId, number>()
   /** Partitions without a leader. */
   readonly leaderless = new PartitionSet()
+  /** Leaderless partitions whose ISR and ELR are both empty. */
+  readonly withoutCandidates = new PartitionSet()
   /** Partitions whose leader is not the preferred replica, including leaderless ones. */
   readonly imbalanced = new PartitionSet()
   readonly reassigning = new PartitionSet()
@@ -125,6 +127,7 @@ export class PartitionIndex implements PartitionListener {
       if (after !== undefined) this.countLeader(after.leader, 1)
     }
     this.leaderless.put(key, after !== undefined && after.leader < 0)
+    this.withoutCandidates.put(key, after?.isr.length === 0 && after.eligibleLeaderReplicas.length === 0)
     this.imbalanced.put(key, after !== undefined && !hasPreferredLeader(after))
     this.reassigning.put(key, after !== undefined && isReassigning(after))
   }

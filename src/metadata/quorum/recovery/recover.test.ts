@@ -21,9 +21,9 @@ import { readStoredMetadata } from './stored-metadata.ts'
 const directory = '/metadata/__cluster_metadata-0'
 const segment = `${directory}/${'0'.repeat(20)}.log`
 
-async function startWorld(lines: LogLine[] = []): Promise<ClusterWorld> {
+async function startWorld(lines: LogLine[] = [], overrides: Readonly<Record<string, string>> = {}): Promise<ClusterWorld> {
   const properties = { 'metadata.log.dir': '/metadata', 'min.insync.replicas': '2', 'log.retention.check.interval.ms': '500' }
-  const world = new ClusterWorld(3, 1, properties, { quorum: 'kraft', onLine: (line) => lines.push(line) })
+  const world = new ClusterWorld(3, 1, { ...properties, ...overrides }, { quorum: 'kraft', onLine: (line) => lines.push(line) })
   await world.startAll()
   await createTopic(world, 't', 3)
   await produce(world, 't', 'a')
@@ -225,7 +225,7 @@ test('neither a clean shutdown nor a recovery makes the last record look newer',
 })
 
 test('after a power loss on all brokers, an unclean election passes over the excluded former leader', async () => {
-  const world = await startWorld()
+  const world = await startWorld([], { 'odradek.unclean.recovery.enable': 'false' })
   const stale = world.leaderOf('t', 0)
   for (const id of [1, 2, 3]) world.kill(id, true)
   await world.run(recover(world, world.node(1).disk, [stale]))
