@@ -277,6 +277,36 @@ tests:
               summary: /d on n1 has 10% free
               runbook: docs/operations/alerts.md#kafkadisklow
 
+  - name: KafkaTooManyProducerIds fires after one eviction
+    interval: 1m
+    input_series:
+      - series: 'odradek_producer_state_evictions_total{job="odradek",instance="n1"}'
+        values: 0x10 500x10
+    alert_rule_test:
+      - { eval_time: 9m, alertname: KafkaTooManyProducerIds, exp_alerts: [] }
+      - eval_time: 20m
+        alertname: KafkaTooManyProducerIds
+        exp_alerts:
+          - exp_labels: { severity: warning, job: odradek, instance: n1 }
+            exp_annotations:
+              summary: n1 has too many producer ids and evicts idle ones
+              runbook: docs/operations/alerts.md#kafkatoomanyproducerids
+
+  - name: KafkaClientStateNearLimit fires before requests are refused
+    interval: 1m
+    input_series:
+      - series: 'odradek_client_state_usage_ratio{job="odradek",instance="n1",state="groups"}'
+        values: 0.5x10 0.9x10
+    alert_rule_test:
+      - { eval_time: 9m, alertname: KafkaClientStateNearLimit, exp_alerts: [] }
+      - eval_time: 20m
+        alertname: KafkaClientStateNearLimit
+        exp_alerts:
+          - exp_labels: { severity: warning, job: odradek, instance: n1, state: groups }
+            exp_annotations:
+              summary: n1 is at or near its limit on groups
+              runbook: docs/operations/alerts.md#kafkaclientstatenearlimit
+
   - name: KafkaConsumerGroupStuck ignores a group that commits
     interval: 1m
     input_series:

@@ -140,6 +140,22 @@ groups:
           summary: '{{ $labels.dir }} on {{ $labels.instance }} has {{ $value | humanizePercentage }} free'
           runbook: docs/operations/alerts.md#kafkadisklow
 
+  - name: kafka-client-state
+    rules:
+      - alert: KafkaTooManyProducerIds
+        expr: increase(odradek_producer_state_evictions_total[1h]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} has too many producer ids and evicts idle ones'
+          runbook: docs/operations/alerts.md#kafkatoomanyproducerids
+      - alert: KafkaClientStateNearLimit
+        expr: odradek_client_state_usage_ratio{state!="producers"} > 0.8 or increase(odradek_client_state_refusals_total[10m]) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} is at or near its limit on {{ $labels.state }}'
+          runbook: docs/operations/alerts.md#kafkaclientstatenearlimit
+
   - name: kafka-consumers
     rules:
       # The cardinality guard removes the sums later than the series of partitions.

@@ -185,6 +185,9 @@ export const logEvents = {
       'The state of a share group reached past the end of a log, after an unclean election or an offset reset. Its start offset was reset.',
     'share-state-change-failed':
       'The state of a share group could not be initialized or deleted. The next heartbeat repeats an initialization.',
+    'client-state-refused':
+      'A new group, member, offset or transactional id exceeds a memory limit. The line names the client and the setting.',
+    'producer-state-evicted': 'The broker has too many producer ids and forgot idle ones. Make the named client reuse its producer.',
     'kafkajs-rejoin': 'The broker failed one fetch of a kafkajs consumer, so that it finds its new group coordinator.',
     'group-lines-suppressed': 'Further lines about groups were dropped by the rate limit.',
     'unknown-group-record': '`__consumer_offsets` contains an unsupported record type, which is skipped.',

@@ -10,6 +10,7 @@ import type { MetadataView } from './metadata/metadata-view.ts'
 import type { BrokerTraffic } from './metrics/traffic.ts'
 import type { TopicSettingsCache } from './replicas/topic-settings.ts'
 import type { WakeQueue } from './replicas/wake-queue.ts'
+import type { ClientStateLimits } from './client-state/client-state-limits.ts'
 
 /** The state that all subsystems of one broker share. */
 export interface BrokerContext {
@@ -25,6 +26,7 @@ export interface BrokerContext {
   readonly history: HistoryRecorder
   readonly settings: TopicSettingsCache
   readonly wakeQueue: WakeQueue
+  readonly clientState: ClientStateLimits
   readonly traffic: BrokerTraffic
   /** The durations of log flushes. */
   readonly flushTimes: Histogram

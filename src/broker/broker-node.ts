@@ -20,6 +20,7 @@ import { addPartitionsToTxn } from './api/transactions/add-partitions-to-txn.ts'
 import type { BrokerContext } from './broker-context.ts'
 import type { BrokerNodeOptions } from './broker-options.ts'
 import { type BrokerStatus, brokerStatus } from './broker-status.ts'
+import { ClientStateLimits } from './client-state/client-state-limits.ts'
 import { GroupCoordinator } from './coordinators/group-coordinator.ts'
 import { KafkajsRejoin } from './coordinators/kafkajs-rejoin.ts'
 import { findMovedMembers } from './coordinators/moved-members.ts'
@@ -194,6 +195,11 @@ export class BrokerNode {
     const { context, replicas, logDirs, hasStarted } = this
     this.listeners.collectMetrics(writer)
     this.transactions.collectMetrics(writer)
+    context.clientState.collectMetrics(writer, {
+      groups: this.groups.usedBytes,
+      transactions: this.transactions.usedBytes,
+      fetchSessions: replicas.sessions.partitions,
+    })
     this.isolation.collectMetrics(writer)
     this.shares.collectMetrics(writer)
     this.kafkajsRejoin.collectMetrics(writer)
@@ -281,7 +287,13 @@ export class BrokerNode {
     const files = new OpenFiles(ports.disk, options.openFilesMax ?? openFilesMaxDefault)
     const flushTimes = new Histogram()
     const onFlushed = (elapsed: Millis): void => flushTimes.record(elapsed, ports.clock.mono())
-    const shared = { files, tail: new TailBudget({ tailBytesMax, tailBytesPerLogMax }, ports.disk), onFlushed }
+    const clientState = new ClientStateLimits(ports, view, options.heapBytes)
+    const shared = {
+      files,
+      producers: clientState.producers,
+      tail: new TailBudget({ tailBytesMax, tailBytesPerLogMax }, ports.disk),
+      onFlushed,
+    }
     const { directories, identity } = openDirectories(ports, config, shared, {
       onOffline: (path, error) => this.logDirs.onOffline(path, error),
       onCorruption: (topic, partition, error) => this.replicas.hosted.onCorruption(topic, partition, error),
@@ -305,6 +317,7 @@ export class BrokerNode {
       history,
       traffic: new BrokerTraffic(ports.clock),
       flushTimes,
+      clientState,
     }
   }
 
@@ -312,6 +325,7 @@ export class BrokerNode {
     const { ports, view, settings, wakeQueue } = this.context
     return new GroupCoordinator({
       ...ports,
+      clientState: this.context.clientState,
       persister: this.shareState.persister,
       get image() {
         return view.image
@@ -409,6 +423,7 @@ export class BrokerNode {
       longAppends,
       appendQueues,
       verifier: this.verifier,
+      clientState: this.context.clientState,
       markerWriter: this.markerWriter,
       channel,
       controllerVersions: () => this.metadataManager.controllerVersions,

@@ -18,6 +18,8 @@ export interface BrokerNodeOptions {
   readonly metadataPerSlice?: number
   /** Maximum number of partition files open at once. */
   readonly openFilesMax?: () => number
+  /** The heap limit, from which the default limits on client state follow. */
+  readonly heapBytes?: number
   /** Maximum total size of buffered responses (see `MemoryBudget`). */
   readonly responseBytesMax?: number
   /** Replaces the request handlers. The new handlers may keep the bytes of every request, including Produce. A server never sets it. */

@@ -14,6 +14,7 @@ import { noLayer } from './layers.ts'
 import type { SaslSettings } from './sasl-settings.ts'
 import { zookeeperOf } from './zookeeper-configs.ts'
 import { streamsGroupConfigsOf } from './streams-group-configs.ts'
+import { clientStateConfigsOf } from './client-state-configs.ts'
 
 /** Builds the typed configuration from validated values. */
 export function buildServerConfig(
@@ -120,6 +121,7 @@ export function buildServerConfig(
     transactionPartitionVerificationEnable: values.boolean('transaction.partition.verification.enable'),
     addPartitionsToTxnRetryBackoffMs: values.number('add.partitions.to.txn.retry.backoff.ms'),
     addPartitionsToTxnRetryBackoffMaxMs: values.number('add.partitions.to.txn.retry.backoff.max.ms'),
+    clientState: clientStateConfigsOf(values),
     producerIdExpirationMs: values.number('producer.id.expiration.ms'),
     producerIdExpirationCheckIntervalMs: values.number('producer.id.expiration.check.interval.ms'),
   }

@@ -9,6 +9,7 @@ import type { QuotaConfigs } from './quota-configs.ts'
 import type { SharePartitionConfigs } from './share-partition-configs.ts'
 import type { SaslSettings } from './sasl-settings.ts'
 import type { StreamsGroupConfigs } from './streams-group-configs.ts'
+import type { ClientStateConfigs } from './client-state-configs.ts'
 
 /** `zookeeper.connect` and related keys. */
 export interface ZooKeeperConfig {
@@ -153,6 +154,7 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs, ShareCoordina
   readonly transactionPartitionVerificationEnable: boolean
   readonly addPartitionsToTxnRetryBackoffMs: Millis
   readonly addPartitionsToTxnRetryBackoffMaxMs: Millis
+  readonly clientState: ClientStateConfigs
   readonly producerIdExpirationMs: Millis
   readonly producerIdExpirationCheckIntervalMs: Millis
 }

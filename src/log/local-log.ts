@@ -820,6 +820,7 @@ export class LocalLog {
 
   /** Closes the log without writing anything. */
   closeFiles(): void {
+    if (!this.isClosed) this.options.shared.producers?.remove(this.producers)
     this.isClosed = true
     this.invalidateReads()
     this.tail.clear()

@@ -62,6 +62,18 @@ interface Recovery extends LoadedLog {
  * only data that step 2 would delete again.
  */
 export async function loadLog(ports: LogPorts, options: PartitionLogOptions, isNew: boolean): Promise<LoadedLog> {
+  const budget = options.shared.producers
+  const producers = new ProducerState(options.producerIdExpirationMs, budget)
+  budget?.add(producers, `${options.topic}-${options.partition}`)
+  try {
+    return await loadInto(producers, ports, options, isNew)
+  } catch (error) {
+    budget?.remove(producers)
+    throw error
+  }
+}
+
+async function loadInto(producers: ProducerState, ports: LogPorts, options: PartitionLogOptions, isNew: boolean): Promise<LoadedLog> {
   const { disk } = ports
   const { directory } = options
   const files = options.shared.files
@@ -81,7 +93,7 @@ export async function loadLog(ports: LogPorts, options: PartitionLogOptions, isN
     logEndOffset: segments[0]?.baseOffset ?? 0,
     recoveryPoint: options.recoveryPoint,
     epochs: new LeaderEpochCache(epochs ?? []),
-    producers: new ProducerState(options.producerIdExpirationMs),
+    producers,
     snapshots: new ProducerSnapshots(disk, directory, names),
     suspectedCorruption: null,
     gaps: 0,

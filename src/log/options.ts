@@ -3,6 +3,7 @@ import type { Millis, Offset, Uuid } from '../base/units.ts'
 import type { LogConfig } from './log-config.ts'
 import type { OpenFiles } from './open-files.ts'
 import type { CorruptLogError } from './outcomes.ts'
+import type { ProducerBudget } from './producers/producer-budget.ts'
 import type { TailBudget } from './tail.ts'
 
 export const partitionMetadataName = 'partition.metadata'
@@ -22,6 +23,8 @@ export interface LogShared {
   readonly files: OpenFiles
   /** The memory budget for recent batches. */
   readonly tail: TailBudget
+  /** Without it, producer state is unbounded. */
+  readonly producers?: ProducerBudget
   /** Called after each asynchronous flush that succeeds. */
   readonly onFlushed?: (elapsed: Millis) => void
 }

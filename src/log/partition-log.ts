@@ -482,6 +482,9 @@ export class PartitionLog {
     const promoted = new PartitionLog(this.local.promote(current.local, directory), this.id)
     this.abandon()
     current.abandon()
+    // Closing `current` has removed its producer state, which the promoted log inherits, from the budget.
+    const { options, producers } = promoted.local
+    options.shared.producers?.add(producers, `${options.topic}-${options.partition}`)
     current.reader.redirectTo(promoted.reader)
     return promoted
   }

@@ -8,6 +8,7 @@ import type { PortsWithEnsemble } from '../metadata/zookeeper/quorum/for-node.ts
 import type { ThreadStart } from './controller-messages.ts'
 import { suspendOptimizer } from './system/optimizer.ts'
 import type { NodePorts } from './system/ports.ts'
+import { heapLimitBytes } from './system/heap-limit.ts'
 
 export interface MetricCollector {
   /** Adds the current samples. It may be called at any time, also before the start and after the stop. Long work yields to the event loop. */
@@ -50,6 +51,7 @@ export async function createBroker(ports: NodePorts, config: ServerConfig, onFat
     onFatal,
     backupHeartbeat: new BackupHeartbeatWorker(ports, config),
     onBurst: suspendOptimizer,
+    heapBytes: heapLimitBytes(),
     openFilesMax: () => ports.connectionBudget.logFilesMax,
   }
   // A log directory whose meta.properties cannot be opened would count as failed.

@@ -10,7 +10,7 @@ const load = (path) => import(pathToFileURL(join(dist, path)).href)
 
 export const { apis } = await load('protocol/apis.js')
 export const { readResponse, writeRequest } = await load('protocol/frames.js')
-export const { ErrorCode } = await load('protocol/errors.js')
+export const { ErrorCode, isRetriable } = await load('protocol/errors.js')
 export const { buildBatch } = await load('protocol/records/batch-builder.js')
 export const batchHeader = await load('protocol/records/batch-header.js')
 export const { crc32c } = await load('protocol/records/crc32c.js')

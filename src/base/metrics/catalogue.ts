@@ -1,4 +1,4 @@
-import { brokerFamilies, transactionFamilies } from './families/broker.ts'
+import { brokerFamilies, clientStateFamilies, transactionFamilies } from './families/broker.ts'
 import { controllerFamilies, quorumFamilies } from './families/controller.ts'
 import { groupFamilies, topicFamilies } from './families/kafka-exporter.ts'
 import { logFamilies } from './families/logs.ts'
@@ -18,6 +18,7 @@ export const catalogue: readonly FamilyGroup[] = [
   familyGroup('Connections', connectionFamilies),
   familyGroup('Logs and disks', logFamilies),
   familyGroup('Transactions', transactionFamilies),
+  familyGroup('Client state', clientStateFamilies),
   familyGroup('Controller', controllerFamilies),
   familyGroup('Metadata quorum', quorumFamilies),
   familyGroup('Topics (kafka_exporter)', topicFamilies),

@@ -63,6 +63,7 @@ import { shareFetchHandler } from './share/share-fetch.ts'
 import { type ShareCoordinatorPort, shareStateHandlers } from './share/share-state-handlers.ts'
 import type { TransactionCoordinatorPort } from './transactions/context.ts'
 import { transactionHandlers } from './transactions/transaction-handlers.ts'
+import type { ClientStateLimits } from '../client-state/client-state-limits.ts'
 
 /** The parts of the broker that its handlers use. */
 export interface BrokerParts {
@@ -91,6 +92,7 @@ export interface BrokerParts {
   readonly longAppends: LongAppendOptions
   readonly appendQueues: AppendQueues
   readonly verifier: PartitionVerifier
+  readonly clientState: ClientStateLimits
   readonly markerWriter: MarkerWriter
   readonly moves: ReplicaMoves
   readonly deletedLogs: DeletedLogs
@@ -115,6 +117,7 @@ export function brokerTable(parts: BrokerParts): HandlerTable {
     longAppends: parts.longAppends,
     appendQueues: parts.appendQueues,
     verifier: parts.verifier,
+    clientState: parts.clientState,
     fetchMaxBytes: view.config.fetchMaxBytes,
     replicaFetchMaxBytes: view.config.replicaFetchResponseMaxBytes,
     get image() {

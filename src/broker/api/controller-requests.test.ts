@@ -164,7 +164,12 @@ describe('InitProducerId', () => {
       return { errorCode: 0, producerIdStart: start - size, producerIdLen: size }
     }
     const ids = new ProducerIds(broker)
-    return { clock, broker, ids, handler: initProducerIdHandler(broker, { producerIds: ids, submit: () => assert.fail('submitted') }) }
+    return {
+      clock,
+      broker,
+      ids,
+      handler: initProducerIdHandler(broker, { producerIds: ids, admitId: () => true, submit: () => assert.fail('submitted') }),
+    }
   }
   const request = {
     transactionalId: null,

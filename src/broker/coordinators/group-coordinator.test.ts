@@ -15,6 +15,7 @@ import { TopicSettingsCache } from '../replicas/topic-settings.ts'
 import { WakeQueue } from '../replicas/wake-queue.ts'
 import { FakeReplica } from './fixture.test.ts'
 import { GroupCoordinator } from './group-coordinator.ts'
+import { ClientStateLimits } from '../client-state/client-state-limits.ts'
 
 type Heartbeat = Draft<(typeof apis)['consumerGroupHeartbeat']['request']>
 
@@ -40,6 +41,7 @@ class Groups {
     addTopic(image, 'orders', { partitions })
     const config = fakeConfig({ 'group.consumer.assignment.interval.ms': '0' })
     this.coordinator = new GroupCoordinator({
+      clientState: new ClientStateLimits({ clock, log }, { config }),
       persister: { initialize: () => assert.fail('no share groups'), delete: () => assert.fail('no share groups') },
       image,
       config,

@@ -13,7 +13,8 @@ import type {
 } from '../../coordinators/groups/commands.ts'
 import { GroupStateMachine, type GroupView } from '../../coordinators/groups/group-state-machine.ts'
 import type { GroupLogRecord } from '../../coordinators/groups/records/group-record.ts'
-import { refusedReply } from '../../coordinators/groups/replies.ts'
+import { GroupBudget } from '../../coordinators/groups/memory/group-budget.ts'
+import { overBudgetReply, refusedReply } from '../../coordinators/groups/replies.ts'
 import type { AppendOrigin } from '../../log/append-plan.ts'
 import { type ClusterChanges, changedPartitions } from '../../metadata/changes.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -29,9 +30,11 @@ import { encodeGroupBatch, decodeGroupBatch } from './group-log.ts'
 import { type BrokerView, BrokerGroupsContext } from './groups-context.ts'
 import { partitionOfKey } from './partition-of-key.ts'
 import { ShareStateChanges, type ShareStateChangesDeps } from './share-state-changes.ts'
+import type { ClientStateLimits } from '../client-state/client-state-limits.ts'
 
 export interface GroupCoordinatorOptions extends BrokerView {
   readonly log: Log
+  readonly clientState: ClientStateLimits
   readonly containedErrors: ContainedErrors
   readonly wakeQueue: WakeQueue
   readonly persister: ShareStateChangesDeps['persister']
@@ -77,6 +80,9 @@ export class GroupCoordinator implements GroupCoordinatorPort {
   private readonly partitions: CoordinatedPartitions<GroupCommand, GroupLogRecord, GroupReply>
   private readonly stateChanges: ShareStateChanges
   private readonly unknownKeyTypes = new Set<number>()
+  private readonly budget = new GroupBudget((visit) => {
+    for (const stateMachine of this.stateMachines()) stateMachine.measure(visit)
+  })
   private nextExpiry: Millis = NEVER
   private readonly codec: Codec
 
@@ -165,7 +171,7 @@ export class GroupCoordinator implements GroupCoordinatorPort {
   async submit<K extends GroupApi>(groupId: string, command: ApiCommandOf<K>): Promise<GroupResponse<K>> {
     const running = this.stateChanges.runningFor(groupsChangedByAdmin(asCommand(command)))
     if (running.length > 0) await Promise.allSettled(running)
-    const reply = await this.submitTo(groupId, asCommand(command))
+    const reply = this.refuseIfOverBudget(groupId, asCommand(command)) ?? (await this.submitTo(groupId, asCommand(command)))
     if (!hasStateChanges(reply)) return responseOf(command, reply)
     const completed = this.stateChanges.run(reply)
     if (reply.api !== 'shareGroupHeartbeat') return responseOf(command, await completed)
@@ -173,6 +179,24 @@ export class GroupCoordinator implements GroupCoordinatorPort {
       this.options.containedErrors.report('coordinator', 'Failed to initialize the state of a share group', error),
     )
     return responseOf(command, reply)
+  }
+
+  private refuseIfOverBudget(groupId: string, command: GroupCommand): GroupReply | null {
+    const { clientState, clock } = this.options
+    const stateMachine = this.partitions.get(this.partitionFor(groupId))?.stateMachine
+    if (!(stateMachine instanceof GroupStateMachine && 'context' in command)) return null
+    const growth = stateMachine.growthOf(groupId, command)
+    if (growth === null || this.budget.admit(growth, clientState.limitOf('groups'), clock.mono())) return null
+    return overBudgetReply(command, clientState.refuse('groups', groupId, command.context))
+  }
+
+  /** The estimated memory of all groups. */
+  get usedBytes(): number {
+    return this.budget.usedBytes(this.options.clientState.limitOf('groups'), this.options.clock.mono())
+  }
+
+  private stateMachines(): GroupStateMachine[] {
+    return this.partitions.all().flatMap(({ stateMachine }) => (stateMachine instanceof GroupStateMachine ? [stateMachine] : []))
   }
 
   private submitTo(groupId: string, command: GroupCommand): Promise<GroupReply> {
@@ -188,7 +212,7 @@ export class GroupCoordinator implements GroupCoordinatorPort {
   /** The groups that this broker coordinates. Empty without a lease, because another broker may report them. */
   views(): GroupView[] {
     if (this.options.clock.mono() >= this.options.leaseUntil()) return []
-    return this.partitions.all().flatMap(({ stateMachine }) => (stateMachine instanceof GroupStateMachine ? stateMachine.views() : []))
+    return this.stateMachines().flatMap((stateMachine) => stateMachine.views())
   }
 
   async completeTransaction(partition: number, marker: TransactionMarker): Promise<ErrorCode> {

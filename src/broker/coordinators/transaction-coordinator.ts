@@ -33,6 +33,7 @@ import { CoordinatedPartition, type CoordinatorKind } from './coordinated-partit
 import { CoordinatedPartitions } from './coordinated-partitions.ts'
 import { type MarkerOwner, MarkerSender } from './marker-sender.ts'
 import { partitionOfKey } from './partition-of-key.ts'
+import type { Client } from '../client-state/clients.ts'
 
 export interface TransactionCoordinatorOptions {
   readonly producerIds: ProducerIds
@@ -115,6 +116,23 @@ export class TransactionCoordinator implements TransactionCoordinatorPort {
     if (command.api === 'initProducerId' && this.coordinatorOf(command.transactionalId) !== undefined)
       await this.producerIds.reserve(producerIdWaitMs)
     return submit(this.coordinatorOf(command.transactionalId), command)
+  }
+
+  admitId(transactionalId: string, client: Client): boolean {
+    const { clientState } = this.context
+    const stateMachine = this.coordinatorOf(transactionalId)?.stateMachine
+    const isNew = stateMachine instanceof TransactionStateMachine && !stateMachine.has(transactionalId)
+    if (!isNew || this.usedBytes < clientState.limitOf('transactions')) return true
+    clientState.refuse('transactions', transactionalId, client)
+    return false
+  }
+
+  /** The estimated memory of all transactional ids. */
+  get usedBytes(): number {
+    let bytes = 0
+    for (const { stateMachine } of this.partitions.all())
+      if (stateMachine instanceof TransactionStateMachine) bytes += stateMachine.usedBytes
+    return bytes
   }
 
   async submitToAll(command: ListTransactionsCommand): Promise<readonly TransactionListing[]> {

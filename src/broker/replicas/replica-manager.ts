@@ -124,6 +124,7 @@ export class ReplicaManager {
     )
     this.sessions = new FetchSessions({
       slotsMax: config.maxIncrementalFetchSessionCacheSlots,
+      partitionsMax: () => context.clientState.limitOf('fetchSessions'),
       evictionMs: fetchSessionEvictionMs,
       entropy: ports.entropy,
       topics: { topicId: (name) => view.image.topics.byName(name)?.id, topicName: (id) => view.image.topics.byId(id)?.name },

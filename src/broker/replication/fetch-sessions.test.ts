@@ -388,3 +388,16 @@ test('another principal can neither use nor close a session', () => {
   sessions.open(request({ id, epoch: -1 }), withIds, false, 1, bob).abandon()
   assert.equal(sessions.open(request({ id, epoch: 1 }), withIds, false, 1, alice).errorCode, ErrorCode.NONE)
 })
+
+test("the limit on partitions applies to consumers' new and growing sessions, and stale sessions give way", () => {
+  const sessions = new FetchSessions({ ...newSessions().options, partitionsMax: () => 3 })
+  const id = opened(sessions, false)
+  const refused = sessions.open(request({ partitions: [[0, 5]] }), withIds, false, 0)
+  const response = refused.respond(read(refused), 0)
+  assert.deepEqual([response.sessionId, respondedPartitions(response)], [0, [0]])
+  opened(sessions, true)
+  const grown = sessions.open(request({ id, epoch: 1, partitions: [[3, 5]] }), withIds, false, 0)
+  assert.equal(grown.respond([], 0).errorCode, ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
+  opened(sessions, false, 120_001)
+  assert.equal(sessions.partitions, 3)
+})

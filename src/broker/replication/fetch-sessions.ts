@@ -10,6 +10,8 @@ import { finalSessionEpoch, initialSessionEpoch, nextSessionEpoch, noSessionId }
 export interface FetchSessionsOptions {
   /** `max.incremental.fetch.session.cache.slots` */
   readonly slotsMax: number
+  /** `odradek.fetch.session.max.partitions`; unlimited if absent. */
+  readonly partitionsMax?: () => number
   /** A session that is unused for longer can be evicted by any other. A younger session is safe from larger ones. Kafka uses 120 s. */
   readonly evictionMs: Millis
   readonly entropy: Pick<Entropy, 'uint32'>
@@ -193,6 +195,7 @@ export class FetchContext {
  *    contexts.
  * 3. The cache holds at most `slotsMax` sessions. When it is full, a new session evicts a stale one, or one of lower priority: a consumer's
  *    for a follower's, or an old smaller one for a larger one.
+ * 4. A consumer's session neither enters the cache nor grows if all sessions would then hold more than `partitionsMax` partitions.
  */
 export class FetchSessions {
   readonly options: FetchSessionsOptions
@@ -251,7 +254,16 @@ export class FetchSessions {
   }
 
   hasSlotFor(session: FetchSession, now: Millis): boolean {
-    return session.size > 0 && (!this.isFull || this.victimFor(session, now) !== null)
+    return session.size > 0 && this.fits(session) && (!this.isFull || this.victimFor(session, now) !== null)
+  }
+
+  private fits(session: FetchSession): boolean {
+    const uncached = session.id === noSessionId ? session.size : 0
+    return session.isFollower || this.partitions + uncached <= (this.options.partitionsMax?.() ?? Infinity)
+  }
+
+  private evictStaleUntilFits(session: FetchSession, now: Millis): void {
+    for (let stale = this.staleSession(now); stale !== null && !this.fits(session); stale = this.staleSession(now)) this.evict(stale)
   }
 
   private get isFull(): boolean {
@@ -273,6 +285,7 @@ export class FetchSessions {
     const session = new FetchSession(usesTopicIds, isFollower, now)
     session.client = client
     session.update(request, this.options.topics, this.interest)
+    if (kind === 'full') this.evictStaleUntilFits(session, now)
     return new FetchContext(kind, ErrorCode.NONE, this, session)
   }
 
@@ -288,7 +301,12 @@ export class FetchSessions {
     if (session.epoch !== request.sessionEpoch) return this.errorContext(ErrorCode.INVALID_FETCH_SESSION_EPOCH, now)
     if (session.usesTopicIds !== usesTopicIds) return this.errorContext(ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR, now)
     session.waiter?.onSuperseded()
+    const sizeBefore = session.size
     session.update(request, this.options.topics, this.interest)
+    if (session.size > sizeBefore && !this.fits(session)) {
+      this.close(session.id)
+      return this.errorContext(ErrorCode.FETCH_SESSION_ID_NOT_FOUND, now)
+    }
     if (session.size === 0) {
       this.close(session.id)
       return this.openFresh('sessionless', request, usesTopicIds, isFollower, now, client)

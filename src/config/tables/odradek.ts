@@ -33,6 +33,26 @@ export const odradekRows: readonly ConfigKey[] = [
   boolean('odradek.http.ssl.enable', false, 'medium', {
     does: "Whether the HTTP listener serves HTTPS, with the certificate of the console's Kafka listener, of another TLS listener, or of `ssl.keystore.*`.",
   }),
+  long('odradek.producer.state.max.entries', -1, 'low', {
+    mode: 'cluster-wide',
+    valid: atLeast(-1),
+    does: 'Number of producer entries, one per producer id and replica, above which a broker evicts idle ones. -1 [derives it from the heap](limits.md#client-state); 0 means no limit.',
+  }),
+  long('odradek.group.state.max.bytes', -1, 'low', {
+    mode: 'cluster-wide',
+    valid: atLeast(-1),
+    does: 'Estimated memory of groups, members and offsets at which a broker refuses new groups. -1 [derives it from the heap](limits.md#client-state); 0 means no limit.',
+  }),
+  long('odradek.transaction.state.max.bytes', -1, 'low', {
+    mode: 'cluster-wide',
+    valid: atLeast(-1),
+    does: 'Estimated memory of transactional ids at which a broker refuses new ones. -1 [derives it from the heap](limits.md#client-state); 0 means no limit.',
+  }),
+  long('odradek.fetch.session.max.partitions', -1, 'low', {
+    mode: 'cluster-wide',
+    valid: atLeast(-1),
+    does: 'Number of partitions in all fetch sessions above which consumers fetch without a session. -1 [derives it from the heap](limits.md#client-state); 0 means no limit.',
+  }),
   boolean('odradek.kafkajs.rejoin.enable', true, 'low', {
     does: 'Whether a broker fails one fetch of a kafkajs consumer whose group coordinator has moved, so that the consumer finds the new one.',
   }),

@@ -21,6 +21,8 @@ import { consumerGroupHeartbeat } from './consumer/heartbeat.ts'
 import { isConsumerRecord, replayConsumerGroup } from './consumer/replay.ts'
 import { onTopicsChanged } from './consumer/topics-changed.ts'
 import type { GroupDeadline } from './group-deadline.ts'
+import { groupBytes, type Growth, growthOf } from './memory/estimates.ts'
+import type { VisitGroupSize } from './memory/group-budget.ts'
 import { onOffsetsDeadline } from './offsets/deadlines.ts'
 import { deleteGroups } from './offsets/delete-groups.ts'
 import { deleteOffsetsOfTopics } from './offsets/deleted-topics.ts'
@@ -81,6 +83,14 @@ export class GroupStateMachine implements HostedStateMachine<GroupCommand, Group
   views(): GroupView[] {
     const { groups, offsets } = this.state
     return Array.from(groups.values(), (group) => ({ group, offsets: offsets.topicsOf(group.groupId) }))
+  }
+
+  measure(visit: VisitGroupSize): void {
+    for (const group of this.state.groups.values()) visit(group.groupId, groupBytes(group, this.state.offsets))
+  }
+
+  growthOf(groupId: string, command: GroupCommand): Growth | null {
+    return growthOf(this.state, groupId, command)
   }
 
   expectOffset(_next: Offset): void {

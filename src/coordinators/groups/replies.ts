@@ -21,7 +21,13 @@ export function refusedReply(command: GroupCommand, error: ErrorName): GroupRepl
   }
 }
 
-function refusedApi(command: ApiCommand, errorCode: ErrorCode): ApiReply {
+/** The reply to a request whose new state does not fit in the broker's budget. Clients report these errors to the application. */
+export function overBudgetReply(command: ApiCommand, message: string): ApiReply {
+  const isJoin = command.api === 'joinGroup' || command.api.endsWith('GroupHeartbeat')
+  return refusedApi(command, isJoin ? ErrorCode.GROUP_MAX_SIZE_REACHED : ErrorCode.POLICY_VIOLATION, message)
+}
+
+function refusedApi(command: ApiCommand, errorCode: ErrorCode, errorMessage: string | null = null): ApiReply {
   switch (command.api) {
     case 'joinGroup':
       return {
@@ -43,12 +49,12 @@ function refusedApi(command: ApiCommand, errorCode: ErrorCode): ApiReply {
       return { api: 'leaveGroup', response: { errorCode, members: [] } }
     case 'consumerGroupHeartbeat':
     case 'shareGroupHeartbeat':
-      return { api: command.api, response: { errorCode, memberEpoch: 0, heartbeatIntervalMs: 0 } }
+      return { api: command.api, response: { errorCode, errorMessage, memberEpoch: 0, heartbeatIntervalMs: 0 } }
     case 'alterShareGroupOffsets':
     case 'deleteShareGroupOffsets':
-      return { api: command.api, response: { errorCode, responses: [] } }
+      return { api: command.api, response: { errorCode, errorMessage, responses: [] } }
     case 'streamsGroupHeartbeat':
-      return { api: command.api, response: failedHeartbeat(errorCode) }
+      return { api: command.api, response: failedHeartbeat(errorCode, errorMessage) }
     case 'streamsGroupDescribe':
       return { api: command.api, response: { groups: command.request.groupIds.map((id) => undescribedGroup(id, errorCode)) } }
     default:

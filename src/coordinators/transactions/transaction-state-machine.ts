@@ -33,6 +33,8 @@ export const abortRetryMs: Millis = 5_000
 const noTimeoutMs: Millis = 0x7fff_ffff
 /** The number of ids that one decision checks for expiry. */
 const expiryChecksMax = 500
+/** The approximate heap bytes of an idle transactional id, without its name. */
+const entryBytes = 500
 
 interface Entry {
   readonly metadata: TransactionMetadata
@@ -91,6 +93,7 @@ export class TransactionStateMachine implements HostedStateMachine<TransactionCo
   private readonly untaken: { readonly endOffset: Offset; readonly prepared: PreparedTransaction }[] = []
   /** The ids that the expiry check in progress has yet to examine. */
   private expiryCandidates: string[] = []
+  private idCharacters = 0
   private isActive = false
   /** The time of the latest decision, whose records `replay` receives. */
   private now: Millis = 0
@@ -100,12 +103,23 @@ export class TransactionStateMachine implements HostedStateMachine<TransactionCo
     this.deps = deps
   }
 
+  /** The estimated memory of all transactional ids. */
+  get usedBytes(): number {
+    return this.transactions.size * entryBytes + 2 * this.idCharacters
+  }
+
+  has(transactionalId: string): boolean {
+    return this.transactions.has(transactionalId)
+  }
+
   expectOffset(next: Offset): void {
     this.nextOffset = next
   }
 
   replay({ transactionalId, metadata }: TransactionRecord): void {
     this.nextOffset += 1
+    if (this.has(transactionalId)) this.idCharacters -= transactionalId.length
+    if (metadata !== null) this.idCharacters += transactionalId.length
     if (metadata === null) this.transactions.delete(transactionalId)
     else if (!this.isActive) this.transactions.set(transactionalId, { metadata, endOffset: this.nextOffset, prepared: null })
     else {

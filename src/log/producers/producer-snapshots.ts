@@ -53,20 +53,27 @@ function writeEntry(bytes: Buffer, at: number, entry: ProducerEntry, batch: Prod
   bytes.writeBigInt64BE(BigInt(entry.currentTxnFirstOffset), at + 38)
 }
 
-/** Throws SnapshotError. */
-export function decodeProducers(bytes: Buffer): readonly ProducerEntry[] {
+/** Verifies the snapshot at once, but decodes it lazily, because its producers may not all fit in the heap. Throws SnapshotError. */
+export function decodeProducers(bytes: Buffer): Iterable<ProducerEntry> {
   if (bytes.length < entriesAt) throw new SnapshotError(`${bytes.length} bytes`)
   if (bytes.readInt16BE(0) !== snapshotVersion) throw new SnapshotError(`version ${bytes.readInt16BE(0)}`)
   if (bytes.readUInt32BE(crcAt) !== crc32c(bytes.subarray(countAt))) throw new SnapshotError('CRC-32C does not match')
   const count = bytes.readInt32BE(countAt)
   if (bytes.length !== entriesAt + count * entryBytes) throw new SnapshotError(`${count} entries in ${bytes.length} bytes`)
-  const entries = new Map<number, ProducerEntry>()
-  for (let i = 0; i < count; i += 1) {
-    const entry = decodeEntry(bytes, entriesAt + i * entryBytes)
-    const before = entries.get(entry.producerId)?.batches ?? []
-    entries.set(entry.producerId, { ...entry, batches: [...before, ...entry.batches].slice(-producerBatchesMax) })
+  return { [Symbol.iterator]: () => decodeEntries(bytes) }
+}
+
+/** Merges the entries of each producer, which are adjacent. */
+function* decodeEntries(bytes: Buffer): Generator<ProducerEntry> {
+  let earlier: readonly ProducerBatch[] = []
+  for (let at = entriesAt; at < bytes.length; at += entryBytes) {
+    const entry = decodeEntry(bytes, at)
+    const batches = earlier.concat(entry.batches).slice(-producerBatchesMax)
+    const next = at + entryBytes
+    const continues = next < bytes.length && Number(bytes.readBigInt64BE(next)) === entry.producerId
+    earlier = continues ? batches : []
+    if (!continues) yield { ...entry, batches }
   }
-  return [...entries.values()]
 }
 
 function decodeEntry(bytes: Buffer, at: number): ProducerEntry {
@@ -120,7 +127,7 @@ export class ProducerSnapshots {
   }
 
   /** Returns the newest valid snapshot at or below `offset`, or null. Deletes the corrupt ones that it finds. */
-  readNewest(offset: Offset): { readonly offset: Offset; readonly entries: readonly ProducerEntry[] } | null {
+  readNewest(offset: Offset): { readonly offset: Offset; readonly entries: Iterable<ProducerEntry> } | null {
     for (;;) {
       const newest = this.offsets.findLast((known) => known <= offset)
       if (newest === undefined) return null

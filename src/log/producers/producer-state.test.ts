@@ -110,7 +110,7 @@ test('a snapshot round-trips, and any flipped bit is detected', () => {
   const batches = [3, 4, 5, 6, 7].map((at) => ({ lastSequence: at, lastOffset: at + 100, offsetDelta: 0, timestamp: 1000 + at }))
   const busy: ProducerEntry = { ...entry, producerId: 8, batches, lastTimestamp: 1007, currentTxnFirstOffset: -1 }
   const bytes = encodeProducers([entry, busy])
-  assert.deepEqual(decodeProducers(bytes), [entry, busy])
+  assert.deepEqual([...decodeProducers(bytes)], [entry, busy])
   for (let i = 0; i < bytes.length; i++) {
     const bad = Buffer.from(bytes)
     bad[i] = (bad[i] ?? 0) ^ 0x10

@@ -3,7 +3,9 @@ import type { Offset, Timestamp } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { ProducerDescription } from '../outcomes.ts'
 import { type CompletedTransaction, OpenTransactions } from '../transactions/open-transactions.ts'
+import { selectForEviction } from './eviction.ts'
 import type { ProducerAppend } from './producer-append.ts'
+import type { ProducerBudget } from './producer-budget.ts'
 import { UnreplicatedChanges } from './unreplicated-changes.ts'
 
 /** The number of recent batches per producer that are retained to detect duplicates (ProducerStateEntry.NUM_BATCHES_TO_RETAIN). */
@@ -32,6 +34,8 @@ export interface ProducerEntry {
   readonly lastTimestamp: Int64
   /** -1: no transaction is open */
   readonly currentTxnFirstOffset: Offset
+  /** Set if the producer's last batch is a marker. It only orders evictions, and snapshots lack it. */
+  readonly markerOffset?: Offset
 }
 
 /** The writer of a leader's append. A coordinator's batches have no sequences, so only their epochs are checked. */
@@ -73,13 +77,19 @@ export class ProducerState {
   /** Null until the state includes a transactional producer. */
   private unreplicated: UnreplicatedChanges | null = null
   private expirationMs: number
+  private readonly budget: ProducerBudget | undefined
 
-  constructor(expirationMs: number) {
+  constructor(expirationMs: number, budget?: ProducerBudget) {
+    this.budget = budget
     this.expirationMs = expirationMs
   }
 
   get size(): number {
     return this.entries.size
+  }
+
+  get evictableCount(): number {
+    return this.entries.size - this.open.size
   }
 
   /** The first offset of the earliest open transaction, or Infinity. */
@@ -105,11 +115,16 @@ export class ProducerState {
   }
 
   /** Replaces the state with `entries`, the state just before `offset`. It leaves out the producers that have expired at `now`. */
-  load(entries: readonly ProducerEntry[], offset: Offset, now: Timestamp): void {
+  load(entries: Iterable<ProducerEntry>, offset: Offset, now: Timestamp): void {
     this.entries = new Map()
-    for (const entry of entries) if (!this.isExpired(entry, now)) this.entries.set(entry.producerId, entry)
-    this.open = new OpenTransactions(entries)
-    if (entries.some(isTransactional)) this.unreplicated ??= new UnreplicatedChanges()
+    this.budget?.recount(this)
+    for (const entry of entries) {
+      if (isTransactional(entry)) this.unreplicated ??= new UnreplicatedChanges()
+      if (this.isExpired(entry, now)) continue
+      this.entries.set(entry.producerId, entry)
+      this.budget?.onNewEntry(this)
+    }
+    this.open = new OpenTransactions(this.entries.values())
     this.unreplicated?.restartAt(offset)
   }
 
@@ -117,6 +132,7 @@ export class ProducerState {
     this.entries.clear()
     this.open = new OpenTransactions()
     this.unreplicated = null
+    this.budget?.recount(this)
   }
 
   /** Validates a leader's batch. `before` is the producer's entry, including the effect of earlier batches of the same append. */
@@ -147,6 +163,7 @@ export class ProducerState {
     const after = nextEntry(before, append)
     if (after === undefined) return null
     this.entries.set(producerId, after)
+    if (before === undefined) this.budget?.onNewEntry(this)
     if (append.control === null && !isTransactional(after)) return null
     const completed = this.open.apply(append)
     this.unreplicated ??= new UnreplicatedChanges()
@@ -172,6 +189,7 @@ export class ProducerState {
       if (entry.batches.length === 0) this.entries.delete(entry.producerId)
       else this.entries.set(entry.producerId, entry)
     }
+    this.budget?.recount(this)
     return true
   }
 
@@ -179,6 +197,15 @@ export class ProducerState {
   expire(now: Timestamp, expirationMs = this.expirationMs): void {
     this.expirationMs = expirationMs
     for (const entry of this.entries.values()) if (this.isExpired(entry, now)) this.entries.delete(entry.producerId)
+    this.budget?.recount(this)
+  }
+
+  /** Removes some idle producers as if they had expired, and returns their number. */
+  evict(): number {
+    const evicted = selectForEviction(this.list())
+    for (const { producerId } of evicted) this.entries.delete(producerId)
+    this.budget?.recount(this)
+    return evicted.length
   }
 
   describe(): readonly ProducerDescription[] {
@@ -234,7 +261,8 @@ export function nextEntry(before: ProducerEntry | undefined, append: ProducerApp
   return {
     producerId: append.producerId,
     epoch: append.producerEpoch,
-    batches: [...kept, batch],
+    // A spread allocates 16 spare elements, a large part of the entry of a producer that writes once.
+    batches: kept.length === 0 ? [batch] : [...kept, batch],
     coordinatorEpoch: before?.coordinatorEpoch ?? -1,
     lastTimestamp: append.maxTimestamp,
     currentTxnFirstOffset: openTxn < 0 && append.transactional ? append.baseOffset : openTxn,
@@ -251,6 +279,7 @@ function afterMarker(before: ProducerEntry | undefined, append: ProducerAppend, 
     coordinatorEpoch,
     lastTimestamp: append.maxTimestamp,
     currentTxnFirstOffset: -1,
+    markerOffset: append.baseOffset,
   }
 }
 

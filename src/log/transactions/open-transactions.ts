@@ -29,9 +29,14 @@ export class OpenTransactions {
   private earliest: Offset = Infinity
 
   constructor(producers: Iterable<TransactionOwner> = []) {
-    const open = [...producers].filter((producer) => producer.currentTxnFirstOffset >= 0)
+    const open: TransactionOwner[] = []
+    for (const producer of producers) if (producer.currentTxnFirstOffset >= 0) open.push(producer)
     open.sort((a, b) => a.currentTxnFirstOffset - b.currentTxnFirstOffset)
     for (const { producerId, currentTxnFirstOffset } of open) this.begin(producerId, currentTxnFirstOffset)
+  }
+
+  get size(): number {
+    return this.firstOffsets.size
   }
 
   /** The first offset of the earliest open transaction, or Infinity. */

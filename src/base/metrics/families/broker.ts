@@ -20,3 +20,11 @@ export const transactionFamilies = {
   timedOut: counter('odradek_transactions_timed_out_total', 'Transactions that exceeded their transaction.timeout.ms.'),
   awaitingMarkers: gauge('odradek_transactions_awaiting_markers', 'Ended transactions whose markers are not all written.'),
 }
+
+export const clientStateFamilies = {
+  usage: gauge('odradek_client_state_usage_ratio', 'Used fraction of the limit on producers, groups, transactions or fetchSessions.', [
+    'state',
+  ]),
+  refusals: counter('odradek_client_state_refusals_total', 'Requests refused at the limit on groups or transactions.', ['state']),
+  evictions: counter('odradek_producer_state_evictions_total', 'Producer entries that were removed before they expired.'),
+}

@@ -25,6 +25,7 @@ import { type AppendQueues, discardWriteAhead, type LongAppendOptions, writeAhea
 import { produceRulesOf } from './produce-rules.ts'
 import { type AppendCheck, type BatchSource, type ProducedBatch, TransactionalAppends } from './transactional-appends.ts'
 import { type RequestRefusal, transactionalRefusal } from './transactional-request.ts'
+import type { ClientStateLimits } from '../../client-state/client-state-limits.ts'
 
 export interface ProduceDeps {
   readonly clock: Clock
@@ -36,6 +37,7 @@ export interface ProduceDeps {
   readonly longAppends: LongAppendOptions
   readonly appendQueues: AppendQueues
   readonly verifier: PartitionVerifier
+  readonly clientState: ClientStateLimits
   /** Reports a failed write. The directory may be full or faulty. */
   onDiskError(partition: HostedPartition, error: DiskError): void
 }
@@ -369,6 +371,8 @@ class ProduceOperation implements BatchSource {
   private write({ partition, topicKey, header, records, now }: Admitted, setResult: SetResult, isLong = false): PartitionResult {
     const outOfOrder = this.firstBatches.check(topicKey, partition, header)
     if (outOfOrder !== null) return refusedBatch(partition, outOfOrder)
+    const { producerId } = header
+    if (producerId >= 0 && !partition.log.hasProducer(producerId)) this.deps.clientState.onNewProducer(producerId, this.context)
     const isLent = isLong && this.request.acks === acksAll
     try {
       const outcome = partition.appendAsLeader(viewBytes(records), now, isLent)

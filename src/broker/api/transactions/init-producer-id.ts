@@ -10,9 +10,9 @@ import type { TransactionCoordinatorPort } from './context.ts'
  */
 export function initProducerIdHandler(
   broker: BrokerContext,
-  coordinator: Pick<TransactionCoordinatorPort, 'producerIds' | 'submit'>,
+  coordinator: Pick<TransactionCoordinatorPort, 'producerIds' | 'admitId' | 'submit'>,
 ): Handler<'initProducerId'> {
-  return (request, { apiVersion: version }) => {
+  return (request, context) => {
     const { transactionalId } = request
     if (transactionalId === '' || request.producerId < 0 !== request.producerEpoch < 0) return failed(ErrorCode.INVALID_REQUEST)
     if (transactionalId === null) {
@@ -20,7 +20,8 @@ export function initProducerIdHandler(
       return id instanceof Promise ? id.then(toResponse) : toResponse(id)
     }
     if (brokerWithoutTransactions(broker.image) !== undefined) return failed(ErrorCode.COORDINATOR_NOT_AVAILABLE)
-    return coordinator.submit({ ...request, api: 'initProducerId', version, transactionalId })
+    if (!coordinator.admitId(transactionalId, context)) return failed(ErrorCode.POLICY_VIOLATION)
+    return coordinator.submit({ ...request, api: 'initProducerId', version: context.apiVersion, transactionalId })
   }
 }
 

@@ -48,6 +48,11 @@ export class TopicOffsets {
     return this.numbers.length / stride
   }
 
+  /** The characters in the metadata of all offsets. */
+  get metadataLength(): number {
+    return this.texts?.reduce((sum, text, at) => (at % textStride === 0 ? sum + text.length : sum), 0) ?? 0
+  }
+
   has(partition: number): boolean {
     return this.positionOf(partition) >= 0
   }

@@ -3,6 +3,8 @@ import type { Quota } from './quota-table.ts'
 
 /** The most quota groups whose usage is kept, per quota key. */
 export const quotaGroupsMax = 50_000
+/** The same for the characters of their names, because a client id can have 32,767. */
+export const quotaNameCharsMax = 8_000_000
 /** Kafka's expiry time for inactive quota sensors. */
 export const inactiveMsMin: Millis = 3_600_000
 
@@ -20,6 +22,7 @@ export class QuotaUsage<Meter> {
   private readonly create: (bound: number) => Meter
   private young = new Map<string, Entry<Meter>>()
   private old = new Map<string, Entry<Meter>>()
+  private youngChars = 0
   private youngSince: Millis = -Infinity
 
   constructor(create: (bound: number) => Meter) {
@@ -38,19 +41,22 @@ export class QuotaUsage<Meter> {
     const old = young === undefined ? this.old.get(group) : undefined
     const entry = old?.bound === bound ? old : { bound, meter: this.create(bound) }
     this.old.delete(group)
-    if (this.young.size >= quotaGroupsMax / 2) this.age(now)
+    if (this.young.size >= quotaGroupsMax / 2 || this.youngChars >= quotaNameCharsMax / 2) this.age(now)
+    this.youngChars += group.length
     this.young.set(group, entry)
     return entry.meter
   }
 
   clear(): void {
     this.young = new Map()
+    this.youngChars = 0
     this.old = new Map()
   }
 
   private age(now: Millis): void {
     this.old = now - this.youngSince < 2 * inactiveMsMin ? this.young : new Map<string, Entry<Meter>>()
     this.young = new Map()
+    this.youngChars = 0
     this.youngSince = now
   }
 }

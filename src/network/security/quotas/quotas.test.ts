@@ -4,7 +4,7 @@ import { Prng } from '../../../base/prng.ts'
 import { QuotasImage } from '../../../metadata/quotas-image.ts'
 import { ByteRate } from './byte-rate.ts'
 import { QuotaTable } from './quota-table.ts'
-import { inactiveMsMin, quotaGroupsMax, QuotaUsage } from './quota-usage.ts'
+import { inactiveMsMin, quotaGroupsMax, quotaNameCharsMax, QuotaUsage } from './quota-usage.ts'
 import { SampledRate } from './sampled-rate.ts'
 import { TokenBucket } from './token-bucket.ts'
 
@@ -91,6 +91,12 @@ describe('quota usage', () => {
       if (id % 10_000 === 0) assert.equal(usage.meterOf(quota, 0), meter)
       assert.ok(usage.size <= quotaGroupsMax)
     }
+  })
+
+  test('fewer groups are kept if their names are long', () => {
+    const usage = new QuotaUsage(() => ({}))
+    for (let id = 0; id < 2_000; id += 1) usage.meterOf({ bound: 1, group: String(id).padEnd(10_000) }, 0)
+    assert.equal(usage.size, quotaNameCharsMax / 10_000)
   })
 
   test('an inactive group expires, and a changed quota starts again', () => {
