@@ -109,6 +109,7 @@ function progressOf(totals) {
     `${simulated.toFixed(2)} simulated hours (${(totals.simulatedMs / 1000 / seconds).toFixed(1)} times real time)`,
     `${(totals.events / seconds).toFixed(0)} events/s`,
     `${faults} faults, ${totals.acknowledged} records acknowledged, ${totals.commits} transactions committed`,
+    ...(totals.moves > 0 ? [`${totals.moves} automatic moves`] : []),
   ].join('; ')
 }
 

@@ -9,6 +9,7 @@
 //   … --quorum zookeeper                                             use a simulated ZooKeeper ensemble, and inject faults into it too
 //   … --workload share                                               run a share group in place of the other groups and the transactions
 //   … --workload partial                                             run default clients through one lasting partial network fault
+//   … --workload repair                                              lose brokers for good, with replica repair and balancing on
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { optionsOf } from './options.mjs'
@@ -38,8 +39,8 @@ if (quorum !== 'kraft' && quorum !== 'zookeeper') {
   process.stderr.write('--quorum takes kraft or zookeeper\n')
   process.exit(64)
 }
-if (!['mixed', 'share', 'partial'].includes(workload)) {
-  process.stderr.write('--workload takes mixed, share or partial\n')
+if (!['mixed', 'share', 'partial', 'repair'].includes(workload)) {
+  process.stderr.write('--workload takes mixed, share, partial or repair\n')
   process.exit(64)
 }
 const seeds = Number(seedsGiven ?? '1000')

@@ -26,11 +26,11 @@ import { raftObserver } from '../metadata/quorum/raft-observer.ts'
 import { observerFor, quorumFor } from '../metadata/zookeeper/quorum/for-node.ts'
 import { DescriptorBudget } from '../network/server/descriptor-budget.ts'
 import type { Handlers } from '../network/server/handlers.ts'
-import { delayedObserver } from './delayed-observer.ts'
 import { ManualClock } from './manual-clock.ts'
 import { MemoryDisk } from './memory-disk.ts'
 import { MemoryNetwork, type MemoryNetworkOptions } from './memory-network.ts'
 import type { Place } from './network-links.ts'
+import { delayedObserver, type MetadataTap, tappedObserver } from './observer-wrappers.ts'
 import { SkewedClock } from './skewed-clock.ts'
 import { ModelEnsemble, type ModelOptions } from './zookeeper/model-ensemble.ts'
 
@@ -123,6 +123,8 @@ export class ClusterWorld {
   readonly lines: string[] = []
   /** Null with KRaft. */
   readonly ensemble: ModelEnsemble | null
+  /** Receives the committed metadata of each broker that starts from now on. */
+  metadataTap: MetadataTap | null = null
   private readonly options: ClusterWorldOptions
 
   /** `properties` override the defaults of every node. `%id` in a value expands to the node id. */
@@ -257,10 +259,11 @@ export class ClusterWorld {
         ...(this.options.wrapHandlers === undefined ? {} : { wrapHandlers: this.options.wrapHandlers }),
         ...(this.options.responseBytesMax === undefined ? {} : { responseBytesMax: this.options.responseBytesMax }),
         createObserver: (cluster) => {
-          const observer =
+          const source =
             zookeeper === null
               ? raftObserver(ports, node.config, this.identityOf(node))
               : observerFor(ports, node.config, zookeeper, cluster)
+          const observer = this.metadataTap === null ? source : tappedObserver(source, this.metadataTap)
           const { metadataDelayMs } = this.options
           return metadataDelayMs === undefined ? observer : delayedObserver(observer, ports.clock, () => metadataDelayMs(id))
         },

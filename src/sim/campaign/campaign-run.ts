@@ -23,6 +23,8 @@ import { PartialFaultWorkload } from './partial/workload.ts'
 import { laggingNodes, dispensable, obstacles } from './progress.ts'
 import { drain } from './clients/reader.ts'
 import { QuorumChecker } from './quorum-checker.ts'
+import { repairProperties } from './repair/options.ts'
+import { RepairWorkload } from './repair/workload.ts'
 import { ReplicaChecker } from './replica-checker.ts'
 import { shareProperties } from './share/options.ts'
 import { sharePlacesOf, ShareWorkload } from './share/workload.ts'
@@ -58,6 +60,8 @@ export interface RunReport {
   readonly acknowledged: number
   /** The number of acknowledged transaction commits. */
   readonly commits: number
+  /** The number of completed automatic replica moves. */
+  readonly moves: number
   readonly operations: number
   readonly healedMs: Millis
 }
@@ -83,6 +87,7 @@ export class CampaignRun {
   private readonly transactions: TransactionWorkload | null
   private readonly share: ShareWorkload | null
   private readonly partial: PartialFaultWorkload | null
+  private readonly repair: RepairWorkload | null
   private uncaught: Error | null = null
   private nextCheckAt = 0
   private healedMs = 0
@@ -107,7 +112,10 @@ export class CampaignRun {
     this.workload = new Workload(options, this.context)
     this.transactions = options.transactions === null ? null : new TransactionWorkload(options.transactions, this.context, corruption)
     this.share = options.share === null ? null : new ShareWorkload(options.share, this.context, options.replicationFactor)
-    this.partial = options.partial === null ? null : new PartialFaultWorkload(options.partial, this.context, (ms) => this.pass(ms))
+    const pass = (ms: Millis): Promise<void> => this.pass(ms)
+    this.partial = options.partial === null ? null : new PartialFaultWorkload(options.partial, this.context, pass)
+    const repairDeps = { world, nodes, eventLog, prng, faults: this.faults, pass }
+    this.repair = options.repair === null ? null : new RepairWorkload(options.repair, options, repairDeps)
   }
 
   private get acknowledged(): number {
@@ -158,7 +166,7 @@ export class CampaignRun {
     this.eventLog.record('campaign', `${options.nodes} nodes are serving; faults begin`)
     this.workload.start()
     this.transactions?.start()
-    await (this.partial === null ? this.faultsPhase() : this.partial.runFault(options.faultsMs))
+    await (this.partial?.runFault(options.faultsMs) ?? this.repair?.runOutages() ?? this.faultsPhase())
     await this.healPhase()
     await this.quietPhase()
     return this.report()
@@ -186,12 +194,14 @@ export class CampaignRun {
       faults: this.partial === null ? this.faults.counts : new Map([['partial', 1]]),
       acknowledged: this.acknowledged,
       commits: this.transactions?.commits ?? 0,
+      moves: this.repair?.checker.completedMoves ?? 0,
       operations: this.recorder.history.size,
       healedMs: this.healedMs,
     }
   }
 
   private check(): void {
+    this.repair?.checker.check()
     this.replicaChecker.check()
     this.transactions?.checker.check()
     this.quorumChecker.check((id) => this.nodes.isStopping(id))
@@ -330,6 +340,7 @@ export class CampaignRun {
       await this.untilIdle()
       this.share.check()
     }
+    this.repair?.checker.check()
     this.replicaChecker.checkAtEnd()
     if (this.quorumChecker instanceof EnsembleChecker) this.quorumChecker.checkAtEnd()
     else this.quorumChecker.check((id) => this.nodes.isStopping(id))
@@ -344,7 +355,7 @@ export class CampaignRun {
       this.startAll(null)
       this.restartNodesWithOfflineDirectories(this.nodes.ids)
       const undelivered = this.quorumChecker instanceof EnsembleChecker ? this.quorumChecker.undelivered() : []
-      return [...obstacles(world, this.nodes.ids), ...laggingNodes(world), ...undelivered, ...this.corruption.describe()]
+      return [...obstacles(world, this.nodes.ids), ...laggingNodes(world, this.nodes.ids), ...undelivered, ...this.corruption.describe()]
     }, healMsMax + scrubMsMax)
   }
 
@@ -403,6 +414,7 @@ function propertiesOf(options: CampaignOptions): Record<string, string> {
     'group.consumer.heartbeat.interval.ms': '400',
     ...(hasSilentFaults(options) ? { ...silentProperties, 'odradek.log.scrub.interval.ms': String(options.scrubMs) } : {}),
     ...(options.share === null ? {} : shareProperties(options.share)),
+    ...(options.repair === null ? {} : repairProperties(options.repair)),
     // Frequent preferred elections try to return leadership to a broker that is still unreachable.
     ...(options.partial === null ? {} : { 'leader.imbalance.check.interval.seconds': '2' }),
     ...boundaryPropertiesOf(options),

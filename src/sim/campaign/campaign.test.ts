@@ -101,3 +101,18 @@ for (const { quorum, seed } of partialFaults) {
     assert.equal(failure === null ? '' : describeFailure(failure), '')
   })
 }
+
+const repairs = [
+  { quorum: 'kraft', seed: 12, outages: ['returnsLate'] },
+  { quorum: 'kraft', seed: 16, outages: ['lostWithTarget'] },
+  { quorum: 'zookeeper', seed: 15, outages: ['lost', 'lost'] },
+] as const
+
+for (const { quorum, seed, outages } of repairs) {
+  test(`replicas are repaired despite faults during the copies (${quorum}, ${outages.join(', ')})`, async () => {
+    const repair = { delayMs: 500, balanceDelayMs: 0, bytesPerSecond: 30_000, outages, faultsPerOutage: 1 }
+    const { report, failure } = await runSeed(seed, { overrides: { quorum, workload: 'repair', nodes: 5, repair } })
+    assert.equal(failure === null ? '' : describeFailure(failure), '')
+    assert.ok((report?.moves ?? 0) > 0)
+  })
+}

@@ -5,7 +5,7 @@ import type { CorruptionTracker } from './corruption-tracker.ts'
 import type { Nodes } from './nodes.ts'
 
 /** The `min.insync.replicas` of the simulated topics. */
-const minInsyncReplicas = 2
+export const minInsyncReplicas = 2
 
 /**
  * Limits data-loss faults to those that the product guarantees to survive (decision 0013). A node may lose data when it loses power, when

@@ -21,6 +21,9 @@ const majorEvents: ReadonlySet<string> = new Set([
   'metadata-log-failed',
   'broker-fenced',
   'truncated',
+  'replica-moves-started',
+  'replica-moves-ended',
+  'replica-repair-blocked',
 ])
 const entriesMax = 100_000
 /** Identical lines from several nodes within this interval are merged. */

@@ -1,12 +1,13 @@
 import type { EnsembleOptions } from './ensemble-options.ts'
 import type { CampaignOptions } from './options.ts'
 import type { PartialFaultOptions } from './partial/options.ts'
+import type { RepairOptions } from './repair/options.ts'
 import type { ShareOptions } from './share/options.ts'
 import type { TransactionOptions } from './transactions/options.ts'
 
 /** Describes a run for a reader who is new to timelines. */
 export function explainOptions(options: CampaignOptions): string {
-  const { ensemble, transactions, share, partial } = options
+  const { ensemble, transactions, share, partial, repair } = options
   if (partial !== null) return [describePartialFault(options, partial), describeEnvironment(options), howToRead].join('\n')
   const quorumSettings = ensemble === null ? [] : [describeZooKeeper(ensemble)]
   return [
@@ -16,7 +17,7 @@ export function explainOptions(options: CampaignOptions): string {
     describeClients(options),
     ...(transactions === null ? [] : [describeTransactionalClients(transactions)]),
     ...(share === null ? [] : [describeShareGroup(share)]),
-    describeFaults(options),
+    repair === null ? describeFaults(options) : describeOutages(repair),
     howToRead,
   ].join('\n')
 }
@@ -77,6 +78,13 @@ function describeFaults({ faults, faultsMs, faultsAtOnceMax, healsInTwoSteps }: 
     ? 'then one node stays down for a while and the others must make progress without it'
     : 'then all faults end at once'
   return `The faults: for ${faultsMs / 1000} s, up to ${faultsAtOnceMax} at once, of these kinds: ${[...new Set(faults)].join(', ')}; ${then}.`
+}
+
+function describeOutages({ outages, faultsPerOutage, delayMs, balanceDelayMs }: RepairOptions): string {
+  return (
+    `The broker outages: ${outages.join(', then ')}, with ${countOf(faultsPerOutage, 'fault')} during the copies. ` +
+    `Repair begins after ${delayMs} ms, and balancing is ${balanceDelayMs === null ? 'off' : 'on'}.`
+  )
 }
 
 function describePartialFault(

@@ -15,6 +15,8 @@ const stopMsMax: Millis = 20_000
 
 /** Starts, stops and kills the node processes, and restarts those that exit. */
 export class Nodes {
+  /** Nodes that must stay down. They are not among `ids`, so the cluster has to recover without them. */
+  readonly absent = new Set<NodeId>()
   private readonly world: ClusterWorld
   private readonly networkFaults: NetworkFaults
   private readonly eventLog: EventLog
@@ -44,7 +46,7 @@ export class Nodes {
   }
 
   get ids(): readonly NodeId[] {
-    return [...this.world.nodes.keys()]
+    return [...this.world.nodes.keys()].filter((id) => !this.absent.has(id))
   }
 
   get places(): readonly Place[] {

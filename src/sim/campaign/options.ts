@@ -3,6 +3,7 @@ import type { Millis, NodeId } from '../../base/units.ts'
 import { describeEnsemble, drawEnsemble, type EnsembleOptions } from './ensemble-options.ts'
 import { durableFaultKinds, faultKinds, type FaultKind, silentFaultKinds } from './fault-kinds.ts'
 import { type PartialFaultOptions, partialWorkloadOf } from './partial/options.ts'
+import { type RepairOptions, repairWorkloadOf } from './repair/options.ts'
 import { drawShare, type ShareOptions } from './share/options.ts'
 import { drawTransactions, type TransactionOptions } from './transactions/options.ts'
 
@@ -58,6 +59,8 @@ export interface CampaignOptions {
   readonly share: ShareOptions | null
   /** One lasting fault that replaces the fault schedule; null in other runs. */
   readonly partial: PartialFaultOptions | null
+  /** Broker outages that replace the fault schedule; null in a run without replica repair. */
+  readonly repair: RepairOptions | null
   /** The ZooKeeper ensemble; null in KRaft mode. */
   readonly ensemble: EnsembleOptions | null
 }
@@ -65,8 +68,8 @@ export interface CampaignOptions {
 /** Options that the caller fixes and the seed does not draw. */
 export type OptionOverrides = Partial<Omit<CampaignOptions, 'seed'>> & {
   readonly quorum?: 'kraft' | 'zookeeper'
-  /** `share` runs a share group in place of the other groups and the transactions. `partial` runs default clients through a partial fault. */
-  readonly workload?: 'mixed' | 'share' | 'partial'
+  /** README.md describes each workload. */
+  readonly workload?: 'mixed' | 'share' | 'partial' | 'repair'
 }
 
 /** Draws only fault kinds that the guarantees cover. Other combinations must be requested through `faults`. */
@@ -105,9 +108,11 @@ export function drawOptions(seed: number, { quorum = 'kraft', workload = 'mixed'
     transactions: drawTransactions(seed),
     share: null,
     partial: null,
+    repair: null,
     ensemble: quorum === 'kraft' ? null : drawEnsemble(seed),
   }
   if (workload === 'partial') return { ...drawn, ...partialWorkloadOf(drawn), ...overrides }
+  if (workload === 'repair') return { ...drawn, ...repairWorkloadOf(drawn), ...overrides }
   const merged = { ...drawn, ...(workload === 'share' ? shareWorkloadOf(drawn) : {}), ...overrides }
   if (overrides.faults !== undefined) return merged
   if (!merged.durable) return { ...merged, faults: [...merged.faults, ...silentFaultsOf(seed)] }
@@ -145,14 +150,15 @@ export function hasSilentFaults({ faults }: CampaignOptions): boolean {
 }
 
 export function describeOptions(options: CampaignOptions): string {
-  const { clockRates, faults, ensemble, transactions, share, partial, ...rest } = options
+  const { clockRates, faults, ensemble, transactions, share, partial, repair, ...rest } = options
   const plain = describeFields(rest)
   const rates = [...clockRates].map(([id, rate]) => `${id}: ${rate.toFixed(4)}`).join(', ')
   const quorumSettings = ensemble === null ? [] : [`ensemble (${describeEnsemble(ensemble)})`]
   const transactional = `transactions (${transactions === null ? 'none' : describeFields(transactions)})`
   const shareGroup = share === null ? [] : [`share group (${describeFields(share)})`]
+  const repairSettings = repair === null ? [] : [`repair (${describeFields(repair)})`]
   const faultList = partial === null ? `faults ${faults.join(' ')}` : `partial fault (${describeFields(partial)})`
-  return [plain, transactional, ...shareGroup, `clocks (${rates})`, faultList, ...quorumSettings].join(', ')
+  return [plain, transactional, ...shareGroup, ...repairSettings, `clocks (${rates})`, faultList, ...quorumSettings].join(', ')
 }
 
 function describeFields(options: object): string {

@@ -29,8 +29,8 @@ export function obstacles(world: ClusterWorld, alive: readonly NodeId[]): readon
 }
 
 /** Lists the nodes whose metadata lags. */
-export function laggingNodes(world: ClusterWorld): readonly string[] {
-  const offsets = new Map([...world.nodes].map(([id, { incarnation }]) => [id, incarnation?.broker.metadata.offset ?? -1]))
+export function laggingNodes(world: ClusterWorld, alive: readonly NodeId[]): readonly string[] {
+  const offsets = new Map(alive.map((id) => [id, world.node(id).incarnation?.broker.metadata.offset ?? -1]))
   const newest = Math.max(...offsets.values())
   return [...offsets]
     .filter(([, offset]) => offset < newest)

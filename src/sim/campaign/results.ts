@@ -8,13 +8,14 @@ export interface CampaignTotals {
   events: number
   acknowledged: number
   commits: number
+  moves: number
   readonly faults: Map<string, number>
   /** The failed seeds, with the rule that each violated. */
   readonly findings: { readonly seed: number; readonly rule: string }[]
 }
 
 export function emptyTotals(): CampaignTotals {
-  return { seeds: 0, simulatedMs: 0, wallMs: 0, events: 0, acknowledged: 0, commits: 0, faults: new Map(), findings: [] }
+  return { seeds: 0, simulatedMs: 0, wallMs: 0, events: 0, acknowledged: 0, commits: 0, moves: 0, faults: new Map(), findings: [] }
 }
 
 export function addReport(totals: CampaignTotals, report: RunReport): void {
@@ -23,6 +24,7 @@ export function addReport(totals: CampaignTotals, report: RunReport): void {
   totals.events += report.events
   totals.acknowledged += report.acknowledged
   totals.commits += report.commits
+  totals.moves += report.moves
   for (const [kind, count] of report.faults) totals.faults.set(kind, (totals.faults.get(kind) ?? 0) + count)
 }
 

@@ -5,6 +5,7 @@ import { eligibleMutants } from './mutants/eligible.mjs'
 import { ensembleMutants } from './mutants/ensemble.mjs'
 import { groupsMutants } from './mutants/groups.mjs'
 import { quorumMutants } from './mutants/quorum.mjs'
+import { repairMutants } from './mutants/repair.mjs'
 import { replicationMutants } from './mutants/replication.mjs'
 import { shareMutants } from './mutants/share.mjs'
 import { silentMutants } from './mutants/silent.mjs'
@@ -35,5 +36,6 @@ export const mutants = [
   ...of('Transactions', transactionMutants),
   ...of('Share groups', shareMutants),
   ...of('Brokers', clusterMutants),
+  ...of('Replica repair', repairMutants),
   ...of('ZooKeeper', ensembleMutants),
 ]

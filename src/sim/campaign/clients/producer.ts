@@ -4,9 +4,17 @@ import { type CampaignClient, type ClientContext, sleep, prngFor, reasonOf } fro
 
 const batchMax = 3
 const requestTimeoutMs: Millis = 8_000
-const pauseMsMax: Millis = 40
 /** A send that takes this long is written to the event log. */
 const slowSendMs: Millis = 500
+
+interface Traffic {
+  readonly pauseMsMax: Millis
+  readonly valueBytesMin: number
+}
+
+export const frequentSmallRecords: Traffic = { pauseMsMax: 40, valueBytesMin: 0 }
+/** Fills the logs with few requests, which cost little CPU. */
+export const rareLargeRecords: Traffic = { pauseMsMax: 500, valueBytesMin: 500 }
 
 /** Produces unique values to all partitions, with idempotence and acks=all. Each partition has one batch in flight. */
 export class Producer implements CampaignClient {
@@ -14,12 +22,14 @@ export class Producer implements CampaignClient {
   readonly place: string
   acknowledged = 0
   private readonly context: ClientContext
+  private readonly traffic: Traffic
   private isStopped = false
 
-  constructor(name: string, context: ClientContext) {
+  constructor(name: string, context: ClientContext, traffic: Traffic) {
     this.name = name
     this.place = name
     this.context = context
+    this.traffic = traffic
   }
 
   async run(): Promise<void> {
@@ -37,7 +47,7 @@ export class Producer implements CampaignClient {
     const prng = prngFor(seed, process)
     const client = world.client(process, this.place)
     for (let n = 0; !this.isStopped;) {
-      const values = Array.from({ length: prng.between(1, batchMax) }, () => `${process}-${n++}`)
+      const values = Array.from({ length: prng.between(1, batchMax) }, () => `${process}-${n++}`.padEnd(this.traffic.valueBytesMin))
       await this.send(process, partition, values, (records) =>
         client.produce({ topic: this.context.topic, partition }, records, { timeoutMs: requestTimeoutMs }),
       )
@@ -74,6 +84,6 @@ export class Producer implements CampaignClient {
   }
 
   private pause(prng: Prng): Promise<void> {
-    return sleep(this.context.world, prng.between(1, pauseMsMax))
+    return sleep(this.context.world, prng.between(1, this.traffic.pauseMsMax))
   }
 }

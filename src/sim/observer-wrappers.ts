@@ -6,7 +6,7 @@ import type { CommittedBatch, QuorumListener } from '../metadata/quorum/metadata
 /** Delivers committed batches `delayMs()` late and in order. Leader changes are not delayed, so the broker still finds the controller. */
 export function delayedObserver(observer: MetadataObserver, clock: Clock, delayMs: () => Millis): MetadataObserver {
   let pending: CommittedBatch[] = []
-  const delayed = (listener: QuorumListener): QuorumListener => ({
+  return withListener(observer, (listener) => ({
     ...listener,
     onCommitted: (batch) => {
       const queue = pending
@@ -20,7 +20,27 @@ export function delayedObserver(observer: MetadataObserver, clock: Clock, delayM
       pending = []
       listener.onSnapshot(snapshot)
     },
-  })
+  }))
+}
+
+export type MetadataTap = Pick<QuorumListener, 'onCommitted' | 'onSnapshot'>
+
+/** Delivers all committed metadata to `tap` too, before the broker gets it. */
+export function tappedObserver(observer: MetadataObserver, tap: MetadataTap): MetadataObserver {
+  return withListener(observer, (listener) => ({
+    ...listener,
+    onCommitted: (batch) => {
+      tap.onCommitted(batch)
+      listener.onCommitted(batch)
+    },
+    onSnapshot: (snapshot) => {
+      tap.onSnapshot(snapshot)
+      listener.onSnapshot(snapshot)
+    },
+  }))
+}
+
+function withListener(observer: MetadataObserver, wrap: (listener: QuorumListener) => QuorumListener): MetadataObserver {
   return {
     get leader() {
       return observer.leader
@@ -32,7 +52,7 @@ export function delayedObserver(observer: MetadataObserver, clock: Clock, delayM
       return observer.sessionUntil
     },
     voters: () => observer.voters?.() ?? [],
-    start: (listener) => observer.start(delayed(listener)),
+    start: (listener) => observer.start(wrap(listener)),
     stop: () => observer.stop(),
     onRegistered: (broker) => observer.onRegistered(broker),
   }
