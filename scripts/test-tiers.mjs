@@ -44,7 +44,7 @@ const full = [
   /^test\/(performance\/bench|system\/sabotage)\//,
   /^test\/cli\/brokers-secure\./,
   /^test\/node\/deploy\/image\./,
-  /^test\/broker\/failover\/(oauthbearer|secured)\./,
+  /^test\/broker\/failover\/(oauthbearer|repair|secured)\./,
   /^test\/system\/mixed\/kafka-[\d.]+\.test/,
   /^test\/system\/mixed\/(broker-controller|kill|move-partitions|quorum|swap)\.test/,
   /^test\/metadata\/quorum\/(large-requests|stalled-appends|standalone-directory)\./,
@@ -124,7 +124,8 @@ export const tiers = {
   },
   full: {
     env: { ODRADEK_CLUSTERS: '835', ODRADEK_SCENARIOS: '30', ODRADEK_SEQUENCES: '6', ODRADEK_SEEDS: '200', ODRADEK_KILLS: '12' },
-    overZooKeeper: /^test\/(system\/compat\/(kcat|transactions-(clients|java|streams|tools))|coordinators\/groups\/differential)\./,
+    overZooKeeper:
+      /^test\/(system\/compat\/(kcat|transactions-(clients|java|streams|tools))|broker\/failover\/repair|coordinators\/groups\/differential)\./,
   },
 }
 

@@ -65,20 +65,21 @@ export class LoadedCluster {
   /**
    * Starts a cluster and the producer.
    * @param {object} [options]
-   * @param {number} [options.partitions]
+   * @param {number} [options.nodes]
+   * @param {number} [options.partitions] each has three replicas
    * @param {Record<string, string | number>} [options.properties] broker properties
    * @param {Record<string, string | number>} [options.producer] producer properties, in addition to acks=all
    * @param {'plaintext' | 'sasl_ssl'} [options.security] overrides ODRADEK_SECURITY
    */
-  static async start({ partitions = 3, properties = {}, producer = {}, security } = {}) {
+  static async start({ nodes = 3, partitions = 3, properties = {}, producer = {}, security } = {}) {
     // Each round is a separate measurement, so earlier pauses must not delay a node's return.
-    const cluster = await startCluster({ properties: { 'odradek.broker.stall.exclusion.max.ms': 0, ...properties }, security })
+    const cluster = await startCluster({ nodes, properties: { 'odradek.broker.stall.exclusion.max.ms': 0, ...properties }, security })
     const java = new Java()
     const it = new LoadedCluster(cluster, java)
     try {
       const ids = cluster.nodes.map(({ id }) => id)
       // The preferred leader of partition p is node p + 1, so every node leads a partition.
-      const assignment = Array.from({ length: partitions }, (_, p) => ids.map((_id, i) => ids[(p + i) % ids.length]))
+      const assignment = Array.from({ length: partitions }, (_, p) => [0, 1, 2].map((i) => ids[(p + i) % ids.length]))
       await java.run('createTopicAssigned', { bootstrap: cluster.bootstrap, topic: it.topic, assignment, props: cluster.clientProperties })
       await cluster.waitInSync(it.topic)
       const numbers = assignment.map((_, p) => p)
@@ -108,6 +109,14 @@ export class LoadedCluster {
     )
   }
 
+  async electPreferredLeaders() {
+    await this.java.run('electPreferred', { bootstrap: this.cluster.bootstrap, props: this.cluster.clientProperties })
+    await until('the preferred leaders are elected', async () => {
+      const now = await this.cluster.partitions(this.topic)
+      return now.every(({ leader, replicas }) => leader === replicas[0])
+    })
+  }
+
   /** Picks a partition leader that is, or is not, the active controller. @param {'controller' | 'other' | 'any'} role */
   async victim(role) {
     for (;;) {
@@ -115,11 +124,7 @@ export class LoadedCluster {
       const partitions = await this.cluster.partitions(this.topic)
       const found = partitions.find(({ leader }) => role === 'any' || (role === 'controller') === (leader === controller))
       if (found !== undefined) return { node: this.cluster.node(found.leader), wasController: found.leader === controller }
-      await this.java.run('electPreferred', { bootstrap: this.cluster.bootstrap, props: this.cluster.clientProperties })
-      await until('the preferred leaders are elected', async () => {
-        const now = await this.cluster.partitions(this.topic)
-        return now.every(({ leader, replicas }) => leader === replicas[0])
-      })
+      await this.electPreferredLeaders()
       await sleep(pauseMs)
     }
   }
