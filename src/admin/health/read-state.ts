@@ -10,7 +10,7 @@ import { check, hasCode } from '../../network/client/admin-error.ts'
 import { type HealthReport, healthReportField, healthRequestField } from '../../protocol/health-fields.ts'
 import { describeCluster } from '../cluster.ts'
 import { describeConfigs } from '../../network/client/configs.ts'
-import { describeLogs } from '../log-dirs.ts'
+import { type BrokerLogs, describeLogs } from '../log-dirs.ts'
 import { describeQuorum, quorumType } from '../quorum.ts'
 import { listReassignments, nameOf, type Reassignment } from '../rebalance/reassignments.ts'
 import { describeTopics } from '../topics.ts'
@@ -118,7 +118,7 @@ async function readWith(
     cluster.brokers.map(async (broker): Promise<BrokerState> => {
       const known = { id: broker.id, address: addressOf(broker), rack: broker.rack, isFenced: broker.isFenced }
       if (broker.isFenced) return { ...known, failure: null, directories: [] }
-      const logs = await describeLogs(client, broker.id, sizes ? null : [], { retry: false, timeoutMs: probeTimeoutMs(client) })
+      const logs = await probeBroker(client, broker.id, sizes)
       for (const [name, bytes] of logs.sizes) largest.set(name, Math.max(bytes, largest.get(name) ?? 0))
       return { ...known, failure: logs.failure, directories: logs.directories, cannotReach: logs.cannotReach, report: logs.report }
     }),
@@ -137,6 +137,16 @@ async function readWith(
   const held = controllerReport?.brokersInMaintenance ?? brokers.flatMap((it) => it.report?.brokersInMaintenance ?? [])
   const marked = brokers.map((it) => ({ ...it, inMaintenance: held.includes(it.id) }))
   return { clusterId: cluster.clusterId, brokers: marked.sort((a, b) => a.id - b.id), partitions }
+}
+
+/** Another broker has accepted this client, so a failed handshake or login is a fault of this one, such as an expired certificate. */
+async function probeBroker(client: AdminClient, id: NodeId, sizes: boolean): Promise<BrokerLogs> {
+  try {
+    return await describeLogs(client, id, sizes ? null : [], { retry: false, timeoutMs: probeTimeoutMs(client) })
+  } catch (error) {
+    if (!hasCode(error, 'AUTHENTICATION_FAILED')) throw error
+    return { failure: error.message, directories: [], cannotReach: [], sizes: new Map() }
+  }
 }
 
 export async function readQuorum(client: AdminClient): Promise<QuorumState> {
