@@ -226,7 +226,7 @@ test('a re-created topic never returns records of the deleted one, even on a nod
 })
 
 test('deleting a topic with many partitions removes its directories from every disk', async () => {
-  const world = await cluster(21)
+  const world = await cluster(21, 3, { 'odradek.deleted.topic.retention.ms': '1000' })
   await createTopic(world, 'many', 3, {}, 100)
   const directories = ({ disk, config }: WorldNode) => disk.list(config.logDirs[0] ?? '').filter((name) => name.startsWith('many-'))
   for (const node of world.nodes.values()) assert.equal(directories(node).length, 100)
