@@ -43,6 +43,7 @@ const integration = [
 const full = [
   /^test\/(performance\/bench|system\/sabotage)\//,
   /^test\/cli\/brokers-secure\./,
+  /^test\/network\/abuse\/client-state\./,
   /^test\/node\/deploy\/image\./,
   /^test\/broker\/failover\/(oauthbearer|repair|secured)\./,
   /^test\/system\/mixed\/kafka-[\d.]+\.test/,
