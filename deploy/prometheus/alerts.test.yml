@@ -277,6 +277,21 @@ tests:
               summary: /d on n1 has 10% free
               runbook: docs/operations/alerts.md#kafkadisklow
 
+  - name: KafkaDiskFull fires at once
+    interval: 1m
+    input_series:
+      - series: 'odradek_log_dir_full{job="odradek",instance="n1",dir="/d"}'
+        values: 0 0 1
+    alert_rule_test:
+      - { eval_time: 1m, alertname: KafkaDiskFull, exp_alerts: [] }
+      - eval_time: 2m
+        alertname: KafkaDiskFull
+        exp_alerts:
+          - exp_labels: { severity: critical, job: odradek, instance: n1, dir: /d }
+            exp_annotations:
+              summary: /d on n1 is full and rejects writes
+              runbook: docs/operations/alerts.md#kafkadiskfull
+
   - name: KafkaTooManyProducerIds fires after one eviction
     interval: 1m
     input_series:

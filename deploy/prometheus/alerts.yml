@@ -139,6 +139,12 @@ groups:
         annotations:
           summary: '{{ $labels.dir }} on {{ $labels.instance }} has {{ $value | humanizePercentage }} free'
           runbook: docs/operations/alerts.md#kafkadisklow
+      - alert: KafkaDiskFull
+        expr: odradek_log_dir_full > 0
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.dir }} on {{ $labels.instance }} is full and rejects writes'
+          runbook: docs/operations/alerts.md#kafkadiskfull
 
   - name: kafka-client-state
     rules:

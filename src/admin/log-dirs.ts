@@ -2,7 +2,7 @@ import { grouped } from '../base/grouped.ts'
 import { type NodeId, partitionName, type TopicPartition } from '../base/units.ts'
 import { apis } from '../protocol/apis.ts'
 import { ErrorCode } from '../protocol/errors.ts'
-import { type HealthReport, healthReportField, healthRequestField } from '../protocol/health-fields.ts'
+import { fullDirectoryField, type HealthReport, healthReportField, healthRequestField } from '../protocol/health-fields.ts'
 import { type UnreachableBroker, unreachableBrokersOf } from '../protocol/unreachable-brokers.ts'
 import type { AdminClient, RetryOptions } from '../network/client/admin-client.ts'
 import { check, hasCode } from '../network/client/admin-error.ts'
@@ -40,6 +40,7 @@ export async function describeLogs(
       path: it.logDir,
       isOffline: it.errorCode !== ErrorCode.NONE,
       isCordoned: it.isCordoned,
+      isFull: fullDirectoryField.read(it) !== null,
       ...(it.totalBytes > 0 && { space: { totalBytes: it.totalBytes, freeBytes: it.usableBytes } }),
     }))
     return {

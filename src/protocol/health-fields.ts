@@ -1,4 +1,4 @@
-// The tagged fields in which nodes report maintenance and certificates to `health` (decision 0082).
+// The tagged fields in which nodes report maintenance, certificates and full disks to `health` (decision 0082).
 import { PrivateField } from './private-field.ts'
 import { array, bool, int64, type Message, string, structs } from './schema.ts'
 
@@ -18,3 +18,6 @@ export const healthReportField = new PrivateField('HealthReport', 20_451, {
   }),
 })
 export type HealthReport = Message<typeof healthReportField.schema>
+
+/** In a directory's result of DescribeLogDirs, if the request asks for the report: the directory rejects appends for lack of space. */
+export const fullDirectoryField = new PrivateField('FullDirectory', 20_440, {})

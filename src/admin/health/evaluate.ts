@@ -4,6 +4,7 @@ import { type NodeId, partitionName } from '../../base/units.ts'
 import { abbreviated } from '../abbreviated.ts'
 import { brokersText, capitalized } from '../history/wording.ts'
 import { type BrokerState, type HealthState, isReassigning, isUp, type PartitionState, type VoterState } from './cluster-state.ts'
+import { diskFindings } from './disk-findings.ts'
 import { certificateFindings, maintenanceWarnings } from './report-findings.ts'
 
 export const problemKinds = [
@@ -13,6 +14,8 @@ export const problemKinds = [
   'broker-unreachable',
   'link-broken',
   'directory-offline',
+  'disk-full',
+  'disk-nearly-full',
   'offline',
   'under-min-isr',
   'under-replicated',
@@ -59,10 +62,12 @@ export function evaluateHealth(state: HealthState): Health {
   const isUnderMinIsr = (it: PartitionState): boolean => it.isr.length < minIsrOf(state, it)
   const underMinIsr = online.filter(isUnderMinIsr)
   const underReplicated = online.filter((it) => outOfSync(it).length > 0)
+  const disks = brokers.flatMap(diskFindings)
   const certificates = certificateFindings(state)
   const problems = [
     ...quorumProblems(state),
     ...brokers.flatMap(brokerProblems),
+    ...disks.filter((it) => it.kind === 'disk-full'),
     ...linkProblems(brokers),
     ...certificates.filter((it) => it.kind === 'certificate-expired'),
     ...byCause(state, 'offline', offline, (it) => it.replicas, 'offline, without a leader'),
@@ -94,7 +99,11 @@ export function evaluateHealth(state: HealthState): Health {
       reassigning: partitions.filter(isReassigning).length,
     },
     problems,
-    warnings: [...maintenanceWarnings(state), ...certificates.filter((it) => it.kind === 'certificate-expiring')],
+    warnings: [
+      ...maintenanceWarnings(state),
+      ...certificates.filter((it) => it.kind === 'certificate-expiring'),
+      ...disks.filter((it) => it.kind === 'disk-nearly-full'),
+    ],
   }
 }
 
@@ -213,5 +222,6 @@ function causeOf({ brokers }: HealthState, id: NodeId, leaders: ReadonlySet<Node
   if (broker.failure !== null) return `broker ${id} does not respond`
   const unreachable = (broker.cannotReach ?? []).map((it) => it.id).filter((it) => leaders.has(it))
   if (unreachable.length > 0) return `broker ${id} cannot reach ${brokersText(unreachable)}`
+  if (broker.directories.some((it) => it.isFull === true)) return `broker ${id} has a full disk`
   return broker.directories.some((it) => it.isOffline) ? `broker ${id} has an offline log directory` : `broker ${id} is not in sync`
 }

@@ -70,7 +70,8 @@ export function remainingPlan(saved: SavedPlan, state: ClusterState): Plan {
     for (const id of adding) {
       const broker = brokers.find((it) => it.id === id)
       if (broker?.isUp !== true) throw stale(`broker ${id}, a target of ${name}, is not running`)
-      if (broker.isCordoned) throw stale(`broker ${id}, a target of ${name}, has no log directory that takes new replicas`)
+      if (broker.isCordoned)
+        throw stale(`broker ${id}, a target of ${name}, has no log directory that takes new replicas, or is in maintenance`)
     }
     return [{ topic, partition, from: current.replicas, to, bytes: current.bytes * adding.length }]
   })
@@ -101,7 +102,7 @@ export function plannedBrokers({ brokers, hosts }: ClusterState): readonly Plann
     host: hosts?.get(it.id) ?? it.id,
     rack: it.rack,
     isUp: isUp(it),
-    isCordoned: isUp(it) && it.directories.every((directory) => directory.isCordoned || directory.isOffline),
+    isCordoned: isUp(it) && (it.inMaintenance === true || it.directories.every((directory) => directory.isCordoned || directory.isOffline)),
     space: spaceOf(it.directories),
   }))
 }

@@ -60,6 +60,8 @@ export interface ServedDirectory {
   readonly id: Uuid | null
   /** The directory has failed. */
   readonly offline: boolean
+  /** The directory is online, and rejects appends for lack of space. */
+  readonly isFull: boolean
   readonly partitions: Iterable<ServedPartition>
   /** The future replicas being copied into this directory. */
   futures(): Iterable<FutureReplica>

@@ -4,6 +4,7 @@ import { mergeLayers } from '../../config/layers.ts'
 import { hasCordonedDirectories } from '../../metadata/metadata-version.ts'
 import { withHealthReport } from '../../network/server/health-report.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { fullDirectoryField, healthRequestField } from '../../protocol/health-fields.ts'
 import { unreachableBrokersField } from '../../protocol/unreachable-brokers.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../network/server/handlers.ts'
 import { deletedReplicasField } from '../../protocol/deleted-topics.ts'
@@ -24,7 +25,11 @@ export function describeLogDirsHandler(broker: BrokerContext): Handler<'describe
     const cordoned = hasCordonedDirectories(broker.image.metadataVersion)
       ? cordonedLogDirsOf(mergeLayers(broker.layers), broker.config.logDirs)
       : []
-    const results = broker.directories.map((directory) => resultOf(directory, wanted, cordoned.includes(directory.path)))
+    const wantsHealth = healthRequestField.read(request) !== null
+    const results = broker.directories.map((directory) => ({
+      ...resultOf(directory, wanted, cordoned.includes(directory.path)),
+      ...(wantsHealth && directory.isFull && fullDirectoryField.write({})),
+    }))
     if (deletedReplicasField.read(request) !== null)
       return { errorCode: ErrorCode.NONE, results, ...deletedReplicasField.write({ replicas: broker.deletedLogs?.list() ?? [] }) }
     // Version 1 has no tagged fields.

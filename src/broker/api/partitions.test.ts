@@ -159,11 +159,12 @@ describe('DescribeLogDirs', () => {
       path: '/a',
       id: null,
       offline: false,
+      isFull: false,
       partitions: [partition],
       futures: () => [future],
       space: () => ({ free: 5, total: 9 }),
     }
-    const bad = { path: '/b', id: null, offline: true, partitions: [], futures: () => [], space: () => null }
+    const bad = { path: '/b', id: null, offline: true, isFull: false, partitions: [], futures: () => [], space: () => null }
     const handler = describeLogDirsHandler(Object.assign(broker, { directories: [good, bad] }))
     for (let version = 1; version <= 5; version += 1) {
       const response = roundTrip(apis.describeLogDirs, version, handler({ topics: null }, contextOf(version)))

@@ -19,6 +19,9 @@ export function servedDirectories(
     get offline() {
       return directory.failure !== null
     },
+    get isFull() {
+      return directory.failure === null && directory.isFull
+    },
     get partitions() {
       return [...hosted.all()].filter((it) => it.directory === directory)
     },

@@ -23,7 +23,7 @@ export interface PlannedBroker {
   readonly rack: string | null
   /** Registered, unfenced and reachable. */
   readonly isUp: boolean
-  /** None of its log directories takes new replicas. */
+  /** None of its log directories takes new replicas, or it is in maintenance. */
   readonly isCordoned: boolean
   /** Of the log directories that take new replicas, if the broker reports it. */
   readonly space?: DiskSpace | undefined
@@ -293,7 +293,7 @@ function cannotLeave(
     return new PlanError('LEADER_NOT_AVAILABLE', `${start}: the partition has no leader to copy from. Start one of its replicas.`)
   return new PlanError(
     'INVALID_REPLICATION_FACTOR',
-    `${start}: its replication factor is ${replicas.length}, and too few other brokers are running and not cordoned. ` +
+    `${start}: its replication factor is ${replicas.length}, and too few other brokers are running and not cordoned or in maintenance. ` +
       `${sharesHosts ? 'Two replicas never share a host. Add a host' : 'Add a broker'}, or lower the replication factor.`,
   )
 }
