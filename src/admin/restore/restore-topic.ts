@@ -7,7 +7,7 @@ import { type Reservation, reservedReplicaField, reserveReplicaField } from '../
 import { ErrorCode } from '../../protocol/errors.ts'
 import { createTopic } from '../topic-changes.ts'
 import { alterDeletedReplicas, type DeletedTopic, listDeletedTopics } from './deleted-topics.ts'
-import { missingMarkers } from './open-transactions.ts'
+import { endIfHanging, missingMarkers } from './open-transactions.ts'
 import { type Copy, type PartitionPlan, planPartition } from './partition-plan.ts'
 
 type Configs = Copy['configs']
@@ -33,6 +33,8 @@ export interface RestoredTopic {
   /** False if the settings were lost. Retention is then unlimited. */
   readonly hasSettings: boolean
   readonly abortedTransactions: number
+  /** The partitions in which a transaction that ended during the restore may lack its marker. */
+  readonly hangingPartitions: readonly number[]
   readonly partitions: readonly {
     readonly partition: number
     readonly replicas: readonly NodeId[]
@@ -74,6 +76,7 @@ export async function restoreTopic(client: AdminClient, deletedName: string, opt
     for (const [at, plan] of plans.entries()) plans[at] = await restore.endTransactions(plan)
     await restore.create(plans, configs, replacedTopicId, false)
     await restore.awaitReadable(plans)
+    for (const plan of plans) await restore.endHangingTransactions(plan)
   }
   return {
     name,
@@ -81,6 +84,7 @@ export async function restoreTopic(client: AdminClient, deletedName: string, opt
     otherIds: named.filter((it) => it !== deleted).map((it) => it.id),
     hasSettings: stored !== undefined,
     abortedTransactions: restore.abortedProducers.size,
+    hangingPartitions: [...restore.hangingPartitions],
     partitions: plans.map(({ replicas, source, mayLoseRecords }, partition) => ({
       partition,
       replicas,
@@ -113,6 +117,7 @@ async function idOf(client: AdminClient, name: string): Promise<Uuid> {
 /** The requests of one attempt. */
 class Restore {
   readonly abortedProducers = new Set<number>()
+  readonly hangingPartitions = new Set<number>()
   private readonly client: AdminClient
   private readonly deleted: DeletedTopic
   private readonly name: string
@@ -141,13 +146,20 @@ class Restore {
   async endTransactions(plan: PartitionPlan): Promise<PartitionPlan> {
     if (plan.source === undefined) return plan
     const { broker, partition, openTransactions } = plan.source
-    const markers = await missingMarkers(this.client, { ...plan.source, deletedAt: this.deleted.deletedAt }, this.name)
+    const markers = await missingMarkers(this.client, plan.source, this.name)
     if (markers.length === 0) return plan
     const source = await this.reserve(broker, partition, markers, plan.leaderEpoch)
     if (source === null || source.openTransactions.length > openTransactions.length - markers.length)
       throw this.storageError(`broker ${broker} failed to end the open transactions of partition ${partition}`)
     for (const it of markers) if (!it.committed) this.abortedProducers.add(it.producerId)
-    return { ...plan, source, isr: [broker], leaderEpoch: plan.leaderEpoch + 1 }
+    const mayLoseRecords = plan.mayLoseRecords || markers.some((it) => !it.isDecided)
+    return { ...plan, source, isr: [broker], leaderEpoch: plan.leaderEpoch + 1, mayLoseRecords }
+  }
+
+  async endHangingTransactions({ source }: PartitionPlan): Promise<void> {
+    if (source === undefined) return
+    for (const open of source.openTransactions)
+      if (!(await endIfHanging(this.client, source, open))) this.hangingPartitions.add(source.partition)
   }
 
   async create(partitions: readonly PartitionPlan[], configs: Configs, replacedTopicId: Uuid, validateOnly: boolean): Promise<void> {
@@ -179,7 +191,7 @@ class Restore {
     const { client, deleted, newTopicId } = this
     const field = reserveReplicaField.write({ topicId: deleted.id, partition, newTopicId, markers, markerEpoch })
     const reserved = reservedReplicaField.read(await alterDeletedReplicas(client, broker, `restore topic ${deleted.name}`, field))
-    return reserved && { ...reserved, broker }
+    return reserved && { ...reserved, broker, deletedAt: deleted.deletedAt }
   }
 
   private storageError(reason: string): AdminError {

@@ -186,31 +186,75 @@ test('a purge erases a topic, also on a broker that was down, and also after its
   await world.until(() => [1, 2].every((id) => filesOf(world, id).length + filesOf(world, id, 'u').length === 0), 2_000)
 })
 
-test('transactions that were open at the deletion end as their coordinator decides', async () => {
-  const { world, remove, restore } = await cluster(3, { 'transaction.state.log.num.partitions': '1' })
+/** `begin` writes one record in a transaction, and returns the function that ends it. */
+async function transactionalCluster(nodes: number) {
+  const started = await cluster(nodes, {
+    'transaction.state.log.num.partitions': '1',
+    'transaction.state.log.replication.factor': String(nodes),
+    'transaction.state.log.min.isr': '1',
+  })
+  const { world } = started
   const found = await ask(world, 1, apis.findCoordinator, { keyType: 1, coordinatorKeys: ['any'] })
   const coordinator = found.coordinators[0]?.nodeId ?? 0
   await world.clock.advance(200)
+  const initProducer = (transactionalId: string) =>
+    ask(world, coordinator, apis.initProducerId, { transactionalId, transactionTimeoutMs: 60_000 })
   const begin = async (transactionalId: string) => {
-    const { producerId, producerEpoch } = await ask(world, coordinator, apis.initProducerId, {
-      transactionalId,
-      transactionTimeoutMs: 60_000,
-    })
+    const { producerId, producerEpoch } = await initProducer(transactionalId)
     const header = { producerId, producerEpoch, baseSequence: 0, isTransactional: true, timestamp: world.clock.wall() }
     const topicData = [{ name: 't', partitionData: [{ index: 0, records: buildBatch(header, [{ value: Buffer.from('v') }]) }] }]
     await ask(world, world.leaderOf('t', 0), apis.produce, { transactionalId, acks: -1, timeoutMs: 1_000, topicData }, 12)
     return (committed: boolean) => ask(world, coordinator, apis.endTxn, { transactionalId, producerId, producerEpoch, committed })
   }
+  return { ...started, begin, initProducer }
+}
+
+async function readCommitted(world: ClusterWorld) {
+  const topics = [{ topic: 't', partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 10_000 }] }]
+  const { responses } = await ask(world, world.leaderOf('t', 0), apis.fetch, { maxWaitMs: 0, minBytes: 0, isolationLevel: 1, topics }, 12)
+  const read = responses[0]?.partitions[0]
+  return { lastStableOffset: read?.lastStableOffset, aborted: read?.abortedTransactions?.map((it) => it.firstOffset) }
+}
+
+test('transactions that were open at the deletion end as their coordinator decides', async () => {
+  const { world, remove, restore, begin } = await transactionalCluster(3)
   const [endFirst, endSecond, endThird] = [await begin('first'), await begin('second'), await begin('third')]
   await remove()
   await endFirst(true)
   await endSecond(false)
-  assert.equal((await restore()).abortedTransactions, 1)
+  const { abortedTransactions, hangingPartitions, partitions } = await restore()
+  assert.deepEqual([abortedTransactions, hangingPartitions, partitions[0]?.mayLoseRecords], [1, [], false])
   await endThird(true)
   await untilIsr(world, 3)
-  const topics = [{ topic: 't', partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 10_000 }] }]
-  const { responses } = await ask(world, world.leaderOf('t', 0), apis.fetch, { maxWaitMs: 0, minBytes: 0, isolationLevel: 1, topics }, 12)
-  const read = responses[0]?.partitions[0]
-  assert.deepEqual([read?.lastStableOffset, read?.abortedTransactions?.map((it) => it.firstOffset)], [6, [1]])
+  assert.deepEqual(await readCommitted(world), { lastStableOffset: 6, aborted: [1] })
   for (const id of [2, 3]) assert.deepEqual(world.bytesOf(id, 't', 0), world.bytesOf(1, 't', 0))
+})
+
+test('a transaction that ends during the restore gets its marker, and an unknown outcome is reported', async (t) => {
+  const { world, client, remove, begin, initProducer } = await transactionalCluster(1)
+  const [endEarly, endCommitted, endAborted, endLate] = [await begin('early'), await begin('a'), await begin('b'), await begin('late')]
+  await remove()
+  await endEarly(true)
+  await world.clock.advance(200)
+  await initProducer('early')
+  const toController = client.toController.bind(client)
+  const held: (() => void)[] = []
+  t.mock.method(client, 'toController', async (...request: Parameters<typeof toController>) => {
+    await new Promise<void>((resolve) => held.push(resolve))
+    return toController(...request)
+  })
+  const restoring = restoreTopic(client, 't')
+  // The first CreateTopics request only validates.
+  await world.until(() => held.length === 1, 2_000)
+  held[0]?.()
+  await world.until(() => held.length === 2, 2_000)
+  await endCommitted(true)
+  await endAborted(false)
+  await endLate(true)
+  await world.clock.advance(200)
+  await initProducer('late')
+  held[1]?.()
+  const { hangingPartitions, partitions } = await world.run(restoring)
+  assert.deepEqual([hangingPartitions, partitions[0]?.mayLoseRecords], [[0], true])
+  assert.deepEqual(await readCommitted(world), { lastStableOffset: 3, aborted: [0, 2] })
 })

@@ -15,12 +15,16 @@ export async function restore(context: Context, name: string | undefined, flags:
   if (flags.replace === true && !dryRun)
     await context.confirm(`Delete the existing topic ${flags.as ?? name}, and restore the deleted one in its place?`, { optional: true })
   const topic = await restoreTopic(context.client, name, { ...flags, configs: settingsOf(flags.config ?? []) })
-  const { partitions, otherIds, abortedTransactions } = topic
+  const { partitions, otherIds, abortedTransactions, hangingPartitions } = topic
   if (otherIds.length > 0)
     context.note(`Selected id ${topic.deletedId}. Other deleted topics of this name, for --id: ${otherIds.join(', ')}.`)
   if (!topic.hasSettings)
     context.note("The topic's settings are lost, so its retention defaults to unlimited. Check its configuration and partition count.")
   if (abortedTransactions > 0) context.note(`Aborted ${counted(abortedTransactions, 'transaction')} that the deletion had left open.`)
+  if (hangingPartitions.length > 0)
+    context.note(
+      `A transaction may hang in partition(s) ${hangingPartitions.join(', ')}. Check with kafka-transactions describe-producers.`,
+    )
   context.print({ ...topic, restored: !dryRun }, () => [
     `${dryRun ? 'Would restore' : 'Restored'} topic ${topic.name} with ${counted(partitions.length, 'partition')}. ` +
       'The committed offsets of consumer groups are not restored.',
