@@ -1,6 +1,6 @@
 // Reads the state of a cluster. A broker or quorum that does not respond becomes part of the state, and is not an error.
 import { addressOf } from '../../base/address.ts'
-import { type Millis, NO_NODE, type NodeId, partitionName } from '../../base/units.ts'
+import { type Millis, NO_NODE, type NodeId, partitionName, type TopicPartition } from '../../base/units.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
 import { BROKER_HOSTS, parseHosts } from '../../metadata/hosts.ts'
 import { apis } from '../../protocol/apis.ts'
@@ -16,6 +16,8 @@ import { listReassignments, nameOf, type Reassignment } from '../rebalance/reass
 import { describeTopics } from '../topics.ts'
 import { type BrokerState, type ClusterState, type HealthState, isUp, type QuorumState } from './cluster-state.ts'
 import { type BlockedRepair, repairStatusField } from '../../protocol/repair-fields.ts'
+
+export type ControllerHealth = Pick<HealthState, 'blockedRepairs' | 'controllerReport'>
 
 /** A broker or quorum that takes longer counts as unavailable. */
 const responseMsMax: Millis = 5000
@@ -55,9 +57,14 @@ export async function readHealthState(client: AdminClient, { sizes = false } = {
   await client.metadata([])
   const { reassignments, ...controller } = await askController(client)
   const state = await readWith(client, reassignments, sizes, controller.controllerReport)
-  const topics = [...new Set(state.partitions.map((it) => it.topic))].map((name) => ({ type: 'topic' as const, name }))
+  return { ...state, ...controller, minIsr: await readMinIsr(client, state.partitions) }
+}
+
+/** `min.insync.replicas` by topic. */
+export async function readMinIsr(client: AdminClient, partitions: readonly TopicPartition[]): Promise<Map<string, number>> {
+  const topics = [...new Set(partitions.map((it) => it.topic))].map((name) => ({ type: 'topic' as const, name }))
   const configs = await describeConfigs(client, topics, { keys: ['min.insync.replicas'], ignoreMissing: true })
-  return { ...state, ...controller, minIsr: new Map(configs.map((it) => [it.name, Number(it.configs[0]?.value ?? 1)])) }
+  return new Map(configs.map((it) => [it.name, Number(it.configs[0]?.value ?? 1)]))
 }
 
 /**
@@ -77,21 +84,24 @@ export async function waitForVoterFetches(client: AdminClient): Promise<void> {
 
 async function askController(
   client: AdminClient,
-): Promise<Pick<HealthState, 'quorum' | 'blockedRepairs' | 'controllerReport'> & { reassignments: readonly Reassignment[] }> {
+): Promise<ControllerHealth & { quorum: QuorumState; reassignments: readonly Reassignment[] }> {
   const quorum = await readQuorum(client)
   try {
     if (quorum.kind !== 'unavailable') {
       const reassignments = await listReassignments(client, { timeoutMs: probeTimeoutMs(client) })
-      const status = await readControllerStatus(client)
-      check(status.errorCode, 'read the status of the active controller', status.errorMessage)
-      const blockedRepairs = repairStatusField.read(status)?.blocked ?? []
-      return { quorum, reassignments, blockedRepairs, controllerReport: healthReportField.read(status) }
+      return { quorum, reassignments, ...(await readControllerHealth(client)) }
     }
   } catch (error) {
     // A leader that has just lost its majority still describes the quorum.
     if (!hasCode(error, 'REQUEST_TIMED_OUT', 'NOT_CONTROLLER')) throw error
   }
   return { quorum: { kind: 'unavailable' }, reassignments: [] }
+}
+
+export async function readControllerHealth(client: AdminClient, timeoutMs?: Millis): Promise<ControllerHealth> {
+  const status = await readControllerStatus(client, timeoutMs)
+  check(status.errorCode, 'read the status of the active controller', status.errorMessage)
+  return { blockedRepairs: repairStatusField.read(status)?.blocked ?? [], controllerReport: healthReportField.read(status) }
 }
 
 /** Null if the request is refused. */
@@ -101,8 +111,7 @@ export async function readRepairStatus(client: AdminClient): Promise<{ isEnabled
 }
 
 /** The status is in the tagged fields of the response. */
-function readControllerStatus(client: AdminClient) {
-  const timeoutMs = probeTimeoutMs(client)
+function readControllerStatus(client: AdminClient, timeoutMs = probeTimeoutMs(client)) {
   return client.toAny(apis.listPartitionReassignments, { topics: [], timeoutMs, ...healthRequestField.write({}) }, { timeoutMs })
 }
 
@@ -118,7 +127,7 @@ async function readWith(
     cluster.brokers.map(async (broker): Promise<BrokerState> => {
       const known = { id: broker.id, address: addressOf(broker), rack: broker.rack, isFenced: broker.isFenced }
       if (broker.isFenced) return { ...known, failure: null, directories: [] }
-      const logs = await probeBroker(client, broker.id, sizes)
+      const logs = await probeBroker(client, broker.id, { sizes })
       for (const [name, bytes] of logs.sizes) largest.set(name, Math.max(bytes, largest.get(name) ?? 0))
       return { ...known, failure: logs.failure, directories: logs.directories, cannotReach: logs.cannotReach, report: logs.report }
     }),
@@ -139,12 +148,18 @@ async function readWith(
   return { clusterId: cluster.clusterId, brokers: marked.sort((a, b) => a.id - b.id), partitions }
 }
 
-/** Another broker has accepted this client, so a failed handshake or login is a fault of this one, such as an expired certificate. */
-async function probeBroker(client: AdminClient, id: NodeId, sizes: boolean): Promise<BrokerLogs> {
+/** If another broker accepts this client, a failed handshake or login is a fault of this one, such as an expired certificate. */
+export async function probeBroker(
+  client: AdminClient,
+  id: NodeId,
+  { sizes = false, timeoutMs = probeTimeoutMs(client) },
+): Promise<BrokerLogs> {
   try {
-    return await describeLogs(client, id, sizes ? null : [], { retry: false, timeoutMs: probeTimeoutMs(client) })
+    return await describeLogs(client, id, sizes ? null : [], { retry: false, timeoutMs })
   } catch (error) {
     if (!hasCode(error, 'AUTHENTICATION_FAILED')) throw error
+    // Rejects if the client's own credentials are at fault.
+    await client.metadata([], { timeoutMs })
     return { failure: error.message, directories: [], cannotReach: [], sizes: new Map() }
   }
 }

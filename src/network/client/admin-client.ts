@@ -205,8 +205,8 @@ export class AdminClient {
       const attempt = { ...options, timeoutMs }
       const endpoint = await this.findController(timeoutMs)
       return this.send(endpoint, api, body, attempt).catch((error: unknown) => {
-        if (!hasCode(error, 'UNREACHABLE') || this.brokers.size === 0) throw error
-        // The named broker may be down and not yet fenced. Every KRaft broker forwards.
+        if (!hasCode(error, 'UNREACHABLE', 'AUTHENTICATION_FAILED') || this.brokers.size === 0) throw error
+        // The named broker may be down and not yet fenced, or its certificate may have expired. Every KRaft broker forwards.
         return this.onAnyNode((it) => this.connections.send(it, api, body, attempt))
       })
     })

@@ -4,6 +4,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
+import { apiOf } from '../../rig/api.mjs'
 import { dist } from '../../rig/build.mjs'
 import { cliFor } from '../../rig/cli.mjs'
 import { startCluster, temporaryDirectory, until } from '../../rig/cluster.mjs'
@@ -28,6 +29,10 @@ function issue(id, seconds) {
 async function health() {
   const { stdout, stderr } = await cli.run('health')
   return stdout + stderr
+}
+
+async function overview() {
+  return (await apiOf(cluster.node(2).httpUrl).request('GET', '/cluster')).body
 }
 
 before(async () => {
@@ -69,6 +74,9 @@ test('health and metrics name the expiring certificates of brokers and of the co
   }
 })
 
+test('the console includes the report of the active controller', () =>
+  until('it warns of node 1', async () => (await overview()).warnings?.some((it) => it.message.includes('CN=node1')), patience))
+
 test('an expired certificate makes the cluster unhealthy until it is replaced', async () => {
   // A node refuses a certificate that expires before it is loaded, so a slow node gets a longer one.
   for (let seconds = 5, outcome; outcome !== 'tls-reloaded'; seconds *= 2) {
@@ -78,6 +86,9 @@ test('an expired certificate makes the cluster unhealthy until it is replaced', 
     outcome = await until('node 3 reads the file', () => /PLAINTEXT.*(tls-reload(ed|-failed))/.exec(log().slice(start))?.[1], patience)
   }
   await until('health names the cause', async () => /NOT healthy.*Broker 3 .*certificate has expired/s.test(await health()), patience)
+  await until('the console names the broker', async () => (await overview()).brokers?.[1].state === 'unreachable', patience)
+  // Metadata names a random broker as the controller.
+  await Promise.all([1, 2, 3, 4].map((it) => cli.ok(`topic create t${it} --replication-factor 1 --dry-run`)))
   issue(3, 1e8)
   await until('the warning is gone', async () => /is healthy(?!.*On node 3)/s.test(await health()), patience)
 })

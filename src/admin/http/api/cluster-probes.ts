@@ -1,6 +1,7 @@
 import type { AdminClient } from '../../../network/client/admin-client.ts'
 import { AdminError, hasCode } from '../../../network/client/admin-error.ts'
-import { type BrokerLogs, describeLogs } from '../../log-dirs.ts'
+import { type ControllerHealth, probeBroker, readControllerHealth } from '../../health/read-state.ts'
+import type { BrokerLogs } from '../../log-dirs.ts'
 import { describeQuorum, type QuorumDescription, spareVoters } from '../../quorum.ts'
 import { assert } from '../../../base/assert.ts'
 import { RefreshedValue } from '../../../base/refreshed-value.ts'
@@ -18,6 +19,8 @@ const expiresAfterMs: Millis = 10_000
 export interface ProbeResults {
   /** Null without an active controller. */
   readonly quorum: QuorumDescription | null
+  /** Empty if the active controller did not respond. */
+  readonly controller: ControllerHealth
   readonly brokers: ReadonlyMap<NodeId, BrokerLogs>
 }
 
@@ -32,6 +35,7 @@ export class ClusterProbes {
   voters: readonly NodeId[]
   private readonly node: ConsoleNode
   private readonly quorum: RefreshedValue<QuorumDescription | null>
+  private readonly controller: RefreshedValue<ControllerHealth>
   /** A registration is replaced when its broker restarts or is fenced, which discards the result. */
   private readonly brokers = new WeakMap<BrokerImage, RefreshedValue<BrokerLogs>>()
   /** Set only while `read` starts probes, so that no credentials stay here. */
@@ -41,20 +45,24 @@ export class ClusterProbes {
     this.node = node
     this.voters = node.config.zookeeper === null ? node.config.controllerQuorumVoters.map((it) => it.id) : []
     this.quorum = this.probe((admin) => this.describeQuorum(admin))
+    this.controller = this.probe(probeController)
   }
 
   /** The caller must have DESCRIBE on the cluster. */
   async read(caller: Caller, brokers: readonly BrokerImage[]): Promise<ProbeResults> {
     this.caller = caller
-    const pending = [this.quorum.get(), Promise.all(brokers.map(async (it) => [it.id, await this.probeOf(it).get()] as const))] as const
+    const pending = [
+      this.quorum.get(),
+      this.controller.get(),
+      Promise.all(brokers.map(async (it) => [it.id, await this.probeOf(it).get()] as const)),
+    ] as const
     this.caller = null
-    const [quorum, logs] = await Promise.all(pending)
-    return { quorum, brokers: new Map(logs) }
+    const [quorum, controller, logs] = await Promise.all(pending)
+    return { quorum, controller, brokers: new Map(logs) }
   }
 
   private probeOf(broker: BrokerImage): RefreshedValue<BrokerLogs> {
-    const probe =
-      this.brokers.get(broker) ?? this.probe((it) => describeLogs(it, broker.id, [], { retry: false, timeoutMs: probeTimeoutMs }))
+    const probe = this.brokers.get(broker) ?? this.probe((it) => probeBroker(it, broker.id, { timeoutMs: probeTimeoutMs }))
     this.brokers.set(broker, probe)
     return probe
   }
@@ -91,5 +99,14 @@ export class ClusterProbes {
       if (!hasCode(error, 'NOT_CONTROLLER', 'UNREACHABLE')) throw error
       return null
     }
+  }
+}
+
+async function probeController(admin: AdminClient): Promise<ControllerHealth> {
+  try {
+    return await readControllerHealth(admin, probeTimeoutMs)
+  } catch (error) {
+    if (!hasCode(error, 'NOT_CONTROLLER', 'UNREACHABLE', 'REQUEST_TIMED_OUT')) throw error
+    return {}
   }
 }
