@@ -1,8 +1,9 @@
 // Plans, measures and cancels a rebalance. mover.ts carries it out.
 import type { Millis, NodeId } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
-import { AdminError } from '../../network/client/admin-error.ts'
+import { AdminError, hasCode } from '../../network/client/admin-error.ts'
 import { type ClusterState, isReassigning } from '../health/cluster-state.ts'
+import { readMinIsr } from '../health/read-state.ts'
 import { describeLogs } from '../log-dirs.ts'
 import { plannedBrokers, targetOf } from './plan-file.ts'
 import { added, type Move, type Plan, PlanError, type PlanOptions, planRebalance } from '../../controller/state/balancer/planner.ts'
@@ -48,6 +49,21 @@ export function planFor(state: ClusterState, scope: RebalanceScope): Plan {
 export function requireBroker({ brokers }: ClusterState, id: NodeId): void {
   if (brokers.some((it) => it.id === id)) return
   throw new AdminError('BROKER_ID_NOT_REGISTERED', `Broker ${id} does not exist. The brokers are ${brokers.map((it) => it.id).join(', ')}.`)
+}
+
+/**
+ * The moves during which writes with acks=all fail. A leader caps `min.insync.replicas` at the number of replicas, and a new replica raises
+ * that cap before it is in sync (Kafka's Partition.effectiveMinIsr). Empty if the user may not describe the topics' configs.
+ */
+export async function movesUnderMinIsr(client: AdminClient, moves: readonly Move[]): Promise<Move[]> {
+  const copying = moves.filter((it) => added(it.from, it.to).length > 0)
+  try {
+    const minIsr = await readMinIsr(client, copying)
+    return copying.filter((it) => it.from.length < (minIsr.get(it.topic) ?? 1))
+  } catch (error) {
+    if (!hasCode(error, 'TOPIC_AUTHORIZATION_FAILED')) throw error
+    return []
+  }
 }
 
 /** The reassignments that are under way, as moves. */

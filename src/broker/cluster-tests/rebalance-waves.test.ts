@@ -1,14 +1,16 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { readClusterState } from '../../admin/health/read-state.ts'
+import { evaluateHealth } from '../../admin/health/evaluate.ts'
+import { readClusterState, readHealthState } from '../../admin/health/read-state.ts'
 import { Mover, type MoverOptions } from '../../admin/rebalance/mover.ts'
 import { listReassignments, reassign } from '../../admin/rebalance/reassignments.ts'
-import { cancelMoves, isPartialRebalance, ongoingMoves } from '../../admin/rebalance/rebalance.ts'
+import { cancelMoves, isPartialRebalance, movesUnderMinIsr, ongoingMoves } from '../../admin/rebalance/rebalance.ts'
 import { ownEntries, ownRate, removalSteps } from '../../admin/rebalance/throttle-changes.ts'
 import { applySteps, readThrottles, releaseThrottles } from '../../admin/rebalance/throttles.ts'
 import { defaultWaveLimits } from '../../controller/state/balancer/wave.ts'
 import { AdminClient } from '../../network/client/admin-client.ts'
 import { apis } from '../../protocol/apis.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
 import { ask, batchOf, produceRaw } from '../../sim/cluster-requests.ts'
 import { ClusterWorld, placeOf } from '../../sim/cluster-world.ts'
 
@@ -19,8 +21,8 @@ const fast = 1e9
 const moveOf = (partition: number, target = 2) => ({ topic: 't', partition, from: [1], to: [target], bytes: 20_000 })
 
 /** Starts to move six partitions from broker 1 to broker 2, two at a time. */
-async function startPlan(options: Partial<MoverOptions>) {
-  const world = new ClusterWorld(3, 1, { 'min.insync.replicas': '1', 'replica.fetch.max.bytes': '6000' })
+async function startPlan(options: Partial<MoverOptions>, minIsr = '1') {
+  const world = new ClusterWorld(3, 1, { 'min.insync.replicas': minIsr, 'replica.fetch.max.bytes': '6000' })
   await world.startAll()
   const assignments = partitions.map((partitionIndex) => ({ partitionIndex, brokerIds: [1] }))
   const topics = [{ name: 't', numPartitions: -1, replicationFactor: -1, assignments, configs: [] }]
@@ -108,4 +110,15 @@ test('a detached plan starts all its moves', async () => {
   await run(mover.startRest(admin, () => {}))
   assert.equal((await run(listReassignments(admin))).length, 6)
   assert.equal(isPartialRebalance(await run(readClusterState(admin))), false)
+})
+
+test('a move with fewer replicas than min ISR stops acks=all until it ends, and health says so', async () => {
+  const { world, admin, run, follow, mover } = await startPlan({ fresh: [moveOf(0)], bytesPerSecond: 4000 }, '2')
+  const produce = async (leader: number) => (await produceRaw(world, leader, { topic: 't', partition: 0 }, batchOf('x'))).errorCode
+  assert.deepEqual(await run(movesUnderMinIsr(admin, mover.moves)), mover.moves)
+  assert.equal(await produce(1), ErrorCode.NOT_ENOUGH_REPLICAS)
+  const { problems } = evaluateHealth(await run(readHealthState(admin)))
+  assert.match(problems[0]?.message ?? '', /\(t-0\) is under min ISR.*broker 2 is not in sync/)
+  await run(follow())
+  assert.equal(await produce(2), ErrorCode.NONE)
 })

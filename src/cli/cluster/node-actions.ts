@@ -50,12 +50,7 @@ export async function list(context: Context): Promise<void> {
 }
 
 export async function drain(context: Context, id: NodeId, flags: DrainFlags): Promise<number | void> {
-  if (flags.replicas !== true) return drainLeadership(context, id, flags)
-  if (flags.hold === true) {
-    await startMaintenance(context.client, await readHealthState(context.client), id)
-    context.note(maintenanceNote(context, id))
-  }
-  return drainReplicas(context, id, flags)
+  return flags.replicas === true ? drainReplicas(context, id, flags) : drainLeadership(context, id, flags)
 }
 
 async function drainLeadership(context: Context, id: NodeId, flags: DrainFlags): Promise<number> {
@@ -105,6 +100,11 @@ async function drainReplicas(context: Context, id: NodeId, flags: DrainFlags): P
   const isAllStarted = ongoing.length > 0 && ongoing.length === state.partitions.filter((it) => it.replicas.includes(id)).length
   const scope = { exclude: [id], onlyExcluded: true, ignoreRacks: flags.disableRackAware === true }
   const plan = isAllStarted ? null : planFor(assuming(state, ongoing, 'to'), scope)
+  // A refused plan must not leave the broker in maintenance.
+  if (flags.hold === true) {
+    await startMaintenance(client, await readHealthState(client), id)
+    context.note(maintenanceNote(context, id))
+  }
   const finished = await runMoves(context, state, plan, ongoing, flags)
   if (finished === null) return
   printFinished(context, finished)

@@ -10,6 +10,7 @@ import {
   cancelMoves,
   isPartialRebalance,
   measureMoves,
+  movesUnderMinIsr,
   ongoingMoves,
   planFor,
   type RebalanceScope,
@@ -46,6 +47,7 @@ export async function plan(context: Context, flags: PlanFlags): Promise<void> {
   if (save !== undefined)
     await writeFile(save, formatPlanFile({ clusterId: state.clusterId, moves: result.moves })).catch(fileError(`write ${save}`))
   context.print(result, () => [...moveLines(result), ...summaryLines(result)])
+  await noteUnderMinIsr(context, result.moves)
   const command = context.commandLine('rebalance apply', ...(save === undefined ? scopeArguments(flags) : [save.replace(/^-/, './-')]))
   if (result.moves.length > 0) context.note(`Nothing was changed. To move them, run "${command}".`)
 }
@@ -103,6 +105,7 @@ export async function runMoves(
   if (ongoing.length > 0) context.note(`Continuing with ${counted(ongoing.length, 'ongoing move')}.`)
   if (fresh !== null && moves.length > 0) {
     for (const line of summaryLines(fresh)) context.note(line)
+    await noteUnderMinIsr(context, moves)
     await context.confirm(flags.throttle === undefined ? 'Start without a throttle?' : 'Start?', { optional: true })
     // The cluster may have changed while the question was open.
     current = await readClusterState(context.client)
@@ -181,6 +184,13 @@ export async function cancel(context: Context): Promise<void> {
 export function noteReleased(context: Context, { unthrottled, ratesLeft }: Released): void {
   if (unthrottled > 0) context.note(`Removed the throttle of ${counted(unthrottled, 'partition')}.`)
   noteRatesLeft(context, ratesLeft)
+}
+
+async function noteUnderMinIsr(context: Context, moves: readonly Move[]): Promise<void> {
+  const names = (await movesUnderMinIsr(context.client, moves)).map(nameOf)
+  if (names.length === 0) return
+  const remedy = 'To avoid that, first lower min.insync.replicas to the current replication factor.'
+  context.note(`Warning: writes with acks=all to ${partitionList(names)} will fail until the new replicas are in sync. ${remedy}`)
 }
 
 function noteRatesLeft(context: Context, brokers: readonly NodeId[]): void {

@@ -136,6 +136,19 @@ test('moves of the CLI are listed, and a throttle that nothing follows can be re
   await runCommand(preview.command)
 })
 
+test('a drain of replicas holds the broker unless its plan is refused, and warns of writes that will fail', async () => {
+  const broker = async () => (await cli.json('node list'))[2]
+  await cli.ok('topic create wide --partitions 1 --replication-factor 3')
+  assert.match((await cli.run('node drain 3 --hold --replicas')).stderr, /its replication factor is 3/)
+  assert.equal((await broker()).inMaintenance, false)
+  await cli.ok('topic delete wide --yes')
+  await cli.ok('topic create narrow --partitions 3 --replication-factor 1 --config min.insync.replicas=2')
+  const { status, stderr } = await cli.run('node drain 3 --hold --replicas')
+  assert.equal(status, 0, stderr)
+  assert.match(stderr, /acks=all to 1 partition \(narrow-\d\) will fail.*Broker 3 has no replicas/s)
+  assert.equal((await broker()).inMaintenance, true)
+})
+
 test('with a node down no other is safe to stop, and without a quorum the list says so', async () => {
   cluster.signal(cluster.node(3), 'SIGKILL')
   const { status, body } = await api.request('GET', '/brokers/2/safe-to-stop')
