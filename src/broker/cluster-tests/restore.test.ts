@@ -115,3 +115,28 @@ test('metadata that is older than the logs reuses no leader epoch and no produce
   assert.ok(usedId >= 0 && (await newProducerId()) > usedId)
   assert.doesNotMatch(world.lines.join('\n'), /partitions-created/)
 })
+
+test('controllers that are restored on new machines elect the newest copy, although it starts last', async () => {
+  const world = await startWorld('kraft')
+  const restores = [backUp(world, 1), backUp(world, 2)]
+  for (const topic of ['u', 'v']) await createTopic(world, topic, 3)
+  await produce(world, 'a')
+  restores.push(backUp(world, 3))
+  for (const id of ids) world.kill(id, true)
+  for (const restore of restores) restore()
+  for (const id of ids) {
+    world.start(id)
+    await world.clock.advance(1_000)
+  }
+  await untilHealthy(world)
+  assertRecords(world, ['a'])
+  assert.notEqual(world.partition('v', 0), undefined)
+})
+
+test('a rebooted majority elects a leader without the missing voter', async () => {
+  const world = await startWorld('kraft')
+  for (const id of ids) world.kill(id, true)
+  for (const id of [1, 3]) world.start(id)
+  await world.until(() => world.activeController() !== null, 7_000)
+  assert.doesNotMatch(world.lines.join('\n'), /quorum-awaits-voters/)
+})

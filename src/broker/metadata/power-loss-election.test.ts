@@ -33,12 +33,12 @@ test('a node that lost power is not elected leader, even if it was the last ISR 
     const { world, replicas } = await setUp(seed)
     const [powerless = -1, ...others] = replicas
     world.kill(powerless, true)
-    if (texts(world, powerless).length < written.length) losses += 1
     for (const id of others) world.kill(id)
     await world.until(() => world.activeController() !== null && world.leaderOf('t', 0) === -1, 20_000)
     world.start(powerless)
     await world.until(() => world.node(powerless).incarnation?.started === true, 10_000)
     assert.equal(world.leaderOf('t', 0), -1, 'no replica with all records is up')
+    if (texts(world, powerless).length < written.length) losses += 1
     assert.ok(!elrOf(world).includes(powerless) && elrOf(world).length > 0, `eligible: ${elrOf(world).join()}`)
     for (const id of others) world.start(id)
     await world.until(() => world.partition('t', 0)?.isr.length === 3, 20_000)

@@ -4,7 +4,9 @@ import { type Epoch, NO_NODE, type NodeId, type Offset } from '../../base/units.
 import { EMPTY_LOG, type LogOutline } from '../raft/log-shape.ts'
 import type { DurableState, LogLoss, RaftEffect, WriteId } from '../raft/messages.ts'
 import type { RaftOptions } from '../raft/roles.ts'
+import type { SurveyOptions } from '../raft/voter-survey.ts'
 import type { VoterSet } from '../raft/voters.ts'
+import { recordBoot } from './boot-marker.ts'
 import { controlBatch, dataBatch, leaderChangeBatch } from './metadata-batch.ts'
 import { DurablePoint, durablePointFileName } from './durable-point.ts'
 import { readSurveyWaitMs, removeFormattedMarker } from './formatted-marker.ts'
@@ -96,13 +98,20 @@ export class QuorumStorage {
   }
 
   /** The stored inputs of the checks for lost metadata (decision 0077). Throws DiskError. */
-  lossChecks(): Pick<RaftOptions, 'surveyWaitMs' | 'committedBeforeStart'> {
+  lossChecks(): Pick<RaftOptions, 'survey' | 'committedBeforeStart'> {
     const { directory, checksForLoss = true } = this.options
     if (directory === null) return {}
-    if (checksForLoss)
-      return { surveyWaitMs: readSurveyWaitMs(this.ports.disk, directory), committedBeforeStart: this.point?.committed ?? 0 }
+    if (checksForLoss) return { survey: this.surveyOptions(directory), committedBeforeStart: this.point?.committed ?? 0 }
     this.endSurvey()
     return {}
+  }
+
+  private surveyOptions(directory: string): SurveyOptions | null {
+    const { rebootWaitMs = 0, voters } = this.options
+    const hasRebooted = rebootWaitMs > 0 && voters.length !== 1 && recordBoot(this.ports.disk, directory)
+    const waitMs = readSurveyWaitMs(this.ports.disk, directory)
+    if (waitMs !== null) return { isFormatted: true, waitMs }
+    return hasRebooted ? { isFormatted: false, waitMs: rebootWaitMs } : null
   }
 
   /** Throws DiskError. */

@@ -29,6 +29,8 @@ export interface RaftNodeOptions {
   readonly autoJoin?: boolean
   /** `odradek.metadata.loss.check.enable`; true by default. */
   readonly checksForLoss?: boolean
+  /** How long a voter waits for the others after a reboot, so that the newest of several restored copies is elected. */
+  readonly rebootWaitMs?: number
   /** A controller keeps its log in `<directory>/__cluster_metadata-0`. Null for a broker, whose log is in memory only. */
   readonly directory: string | null
   /** The controller listener's name, from `controller.listener.names`. */
@@ -60,6 +62,7 @@ export function voterOptions(config: ServerConfig, identity: DirectoryIdentity):
     endpoints: config.controllerAdvertisedListeners.map(({ name, host, port }) => ({ name, host, port })),
     autoJoin: config.controllerQuorumAutoJoinEnable,
     checksForLoss: config.metadataLossCheckEnable,
+    rebootWaitMs: 5_000,
     directory: config.metadataLogDir,
     listenerName: config.controllerListenerNames[0] ?? 'CONTROLLER',
     fetchTimeoutMs: config.controllerQuorumFetchTimeoutMs,

@@ -49,7 +49,7 @@ import type { CallId, RaftEffect, RaftInput, RaftRequest, RaftResponse, ReplicaS
 import { type Call, earliest, type RaftOptions, type Role } from './roles.ts'
 import { onVoterChange, onVoterProbed } from './voter-changes.ts'
 import { onVoterChangeResponse } from './voter-requests.ts'
-import { type AwaitedVoters, VoterSurvey } from './voter-survey.ts'
+import { type AwaitedVoters, type SurveyOptions, VoterSurvey } from './voter-survey.ts'
 import type { VoterSet } from './voters.ts'
 
 /**
@@ -68,7 +68,7 @@ import type { VoterSet } from './voters.ts'
  * An observer is either Unattached, where it probes the voters for the leader, or Follower. A voter that lost acknowledged records
  * (`LogLoss`) acts as an observer until it has all committed records again. In a static quorum of two it still votes, because the other
  * voter has all committed records. A controller changes between observer and voter as a Follower, when its log gains or loses a
- * VotersRecord. A newly formatted voter restricts its votes until its `VoterSurvey` ends.
+ * VotersRecord. A newly formatted or rebooted voter restricts its votes until its `VoterSurvey` ends.
  *
  * Invariants (RAFT-1…18 in the simulation):
  * 1. The epoch and the vote never go back, even across restarts. No message carries an epoch or vote that has not been persisted.
@@ -85,13 +85,13 @@ import type { VoterSet } from './voters.ts'
  */
 export class Raft implements Machine<RaftInput, RaftEffect> {
   private readonly core: RaftCore
-  private readonly surveyWaitMs: Millis | null
+  private readonly survey: SurveyOptions | null
   private started = false
   private finished = false
 
   constructor(options: RaftOptions) {
     this.core = new RaftCore(options)
-    this.surveyWaitMs = options.surveyWaitMs ?? null
+    this.survey = options.survey ?? null
   }
 
   step(now: Millis, input: RaftInput): readonly RaftEffect[] {
@@ -174,7 +174,7 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
   awaitedVoters(now: Millis): AwaitedVoters | null {
     const { core } = this
     const hasLeader = core.role.kind === 'follower' && core.lostElections === 0
-    return core.survey === null || hasLeader ? null : core.survey.awaited(now, core.otherVoterIds, core.durableEnd)
+    return core.survey?.isFormatted !== true || hasLeader ? null : core.survey.awaited(now, core.otherVoterIds, core.durableEnd)
   }
 
   outline(): LogOutline {
@@ -263,7 +263,7 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
   private onStart(now: Millis): void {
     this.started = true
     const { core } = this
-    if (this.surveyWaitMs !== null) core.survey = new VoterSurvey(now + this.surveyWaitMs)
+    if (this.survey !== null) core.survey = new VoterSurvey(now, this.survey)
     core.becomeUnattached(now + (core.isOnlyVoter ? 0 : core.between(0, core.timing.firstElectionMs)), now)
     if (core.isOnlyVoter && core.canBeCandidate) becomeProspective(core, now)
   }

@@ -3,6 +3,7 @@ import { type Epoch, type Millis, NEVER, type NodeId, type Offset } from '../../
 import type { LogOutline, OffsetAndEpoch } from './log-shape.ts'
 import type { AddVoter, CallId, DurableState, LogLoss, RaftRequest, WriteId } from './messages.ts'
 import type { VotersRecord } from './voter-history.ts'
+import type { SurveyOptions } from './voter-survey.ts'
 import { keyOf, type ReplicaKey, type VersionRange, type Voter, type VoterEndpoint, type VoterSet } from './voters.ts'
 
 /** Timeouts and limits. Times are milliseconds on the machine's clock. */
@@ -81,8 +82,8 @@ export interface RaftOptions {
   readonly log: LogOutline
   /** Set if the log lacks records that this voter acknowledged. */
   readonly loss: LogLoss | null
-  /** Set on a newly formatted voter: how long its `VoterSurvey` waits for silent voters. */
-  readonly surveyWaitMs?: Millis | null
+  /** Set on a newly formatted or rebooted voter. */
+  readonly survey?: SurveyOptions | null
   /** The records below this offset were known to be committed before the restart. */
   readonly committedBeforeStart?: Offset
   /** Seeded; draws whole numbers 0 <= n < limit. */

@@ -1,6 +1,13 @@
 import type { Millis, NodeId, Offset } from '../../base/units.ts'
 import type { OffsetAndEpoch } from './log-shape.ts'
 
+export interface SurveyOptions {
+  /** A voter that is not newly formatted has rebooted, and its disk may be a restored copy. */
+  readonly isFormatted: boolean
+  /** After this time, a voter that has not reported counts as empty. */
+  readonly waitMs: Millis
+}
+
 /** The voters that keep a formatted voter from supporting a log. */
 export interface AwaitedVoters {
   readonly silent: readonly NodeId[]
@@ -9,22 +16,24 @@ export interface AwaitedVoters {
 }
 
 /**
- * The log ends of the other voters, as a newly formatted voter learns them (decision 0077). Its previous disk may have acknowledged
+ * The log ends of the other voters, as a formatted or rebooted voter learns them (decision 0077). Its previous disk may have acknowledged
  * records, so its own log cannot show whether a candidate is complete. Every voter without a leader reports its log end in Vote requests.
  *
  * Invariants, while the survey lasts:
  * 1. This voter does not become a candidate. It still requests pre-votes, which report its own log end.
  * 2. It votes only after all other voters have reported, and only for a log that is as recent as all of theirs.
  * 3. The survey ends when its own durable log meets that condition, or reaches a leader's high watermark.
+ * 4. After a reboot it also ends after `waitMs`, whatever was reported, so a majority still suffices.
  */
 export class VoterSurvey {
+  readonly isFormatted: boolean
   private readonly logEnds = new Map<NodeId, OffsetAndEpoch>()
   private readonly silentUntil: Millis
   private committed: Offset = Infinity
 
-  /** From `silentUntil` on, a voter that has not reported counts as empty. */
-  constructor(silentUntil: Millis) {
-    this.silentUntil = silentUntil
+  constructor(now: Millis, { isFormatted, waitMs }: SurveyOptions) {
+    this.isFormatted = isFormatted
+    this.silentUntil = now + waitMs
   }
 
   /** Returns true for the voter's first report. */
@@ -53,6 +62,7 @@ export class VoterSurvey {
   }
 
   isComplete(now: Millis, others: readonly NodeId[], durableEnd: OffsetAndEpoch): boolean {
+    if (!this.isFormatted && now >= this.silentUntil) return true
     return durableEnd.offset >= this.committed || this.supports(now, others, durableEnd)
   }
 }
