@@ -1,9 +1,12 @@
 import type { Ports, Timer } from '../base/ports.ts'
-import type { Epoch, NodeId } from '../base/units.ts'
+import type { Epoch, Millis, NodeId } from '../base/units.ts'
 import type { SessionTimes } from '../config/session-times.ts'
 import { BrokerContacts } from './state/brokers/broker-contacts.ts'
 import type { ClusterImage } from '../metadata/image.ts'
 import type { ControllerQuorum } from '../metadata/quorum/metadata-log-server.ts'
+
+/** As in Kafka, `broker.session.timeout.ms` may be zero or negative. */
+const recheckMsMin: Millis = 10
 
 /** Drives `BrokerContacts` on the active KRaft controller, and resigns when most brokers do not reach it. */
 export class ReachabilityCheck {
@@ -44,7 +47,7 @@ export class ReachabilityCheck {
     const { at, silent } = this.contacts.nextResignation(this.image().brokers.all(), voters)
     if (at <= now) return this.resign(epoch, silent)
     // A broker's first heartbeat, or a change of the voters, can bring the deadline forward.
-    const waitMs = Math.ceil(Math.min(at - now, this.times.sessionTimeoutMs / 2))
+    const waitMs = Math.ceil(Math.min(at - now, Math.max(recheckMsMin, this.times.sessionTimeoutMs / 2)))
     this.timer = clock.after(waitMs, () => {
       if (clock.mono() - now - waitMs > this.times.heartbeatIntervalMs / 2) this.contacts.onStall(clock.mono())
       this.check(epoch)

@@ -91,6 +91,10 @@ test('delete.retention.ms=2^63-1 keeps a tombstone on all replicas, also after a
   assert.ok(coverage.events.has('log-cleaned'))
 })
 
+test('a session timeout of zero does not make the controller spin', async () => {
+  await assert.doesNotReject(runScenario({ ...plain, broker: { 'broker.session.timeout.ms': '0' } }))
+})
+
 test('each topic setting works at its lowest and its highest value', async () => {
   for (const key of topicConfigs.values()) {
     const range = key.acted ? integerRange(key) : null
