@@ -31,6 +31,8 @@ const initial: ScanState = { records: [], counts: noCounts, last: null, isRunnin
 export function useScan(path: string, query: Record<string, string | undefined>): Scan {
   const [state, setState] = useState(initial)
   const running = useRef<AbortController | null>(null)
+  const request = JSON.stringify([path, query])
+  const startedRequest = useRef(request)
 
   async function run(before: ScanState): Promise<void> {
     running.current?.abort()
@@ -54,12 +56,14 @@ export function useScan(path: string, query: Record<string, string | undefined>)
   }
 
   useEffect(() => {
+    startedRequest.current = request
     void run(initial)
     return () => running.current?.abort()
-  }, [path, JSON.stringify(query)])
+  }, [request])
 
   return {
-    ...state,
+    // The effect runs after the first paint, which must not show the previous request's result as that of the new one.
+    ...(startedRequest.current === request ? state : initial),
     stop: () => {
       running.current?.abort()
       setState((it) => ({ ...it, isRunning: false }))
