@@ -72,6 +72,7 @@ const PORTS = new Set(['base/ports.ts', 'base/refreshed-value.ts', 'base/simulat
 const NODE_MODULES_ALLOWED = {
   pure: new Set(),
   ported: new Set(),
+  'metadata/zookeeper/client': new Set(['node:crypto']),
   'network/security': new Set(['node:crypto']),
   protocol: new Set(['node:crypto', 'node:zlib', 'node:module', 'node:vm']),
 }

@@ -265,7 +265,8 @@ export const logEvents = {
     'zookeeper-session-expired': 'The session expired, and the node opens a new one.',
     'zookeeper-session-timeout': 'The ensemble granted another session timeout than the configured one.',
     'zookeeper-standard-watches': 'The ensemble lacks persistent watches, so standard watches are used.',
-    'zookeeper-auth-failed': 'The ensemble rejected the credentials or requires SASL, which is not supported.',
+    'zookeeper-auth-failed': 'The ensemble rejected the credentials, or requires a login that the node lacks.',
+    'zookeeper-sasl-skipped': 'The SASL login to the ensemble failed. Nothing requires it, so the node continues without it.',
     'zookeeper-tls': 'The TLS handshake with the ensemble failed. Check `zookeeper.ssl.*`.',
   },
 } as const

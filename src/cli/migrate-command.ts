@@ -1,5 +1,7 @@
 import { printable } from '../config/look-alikes.ts'
+import { findZooKeeperLogin, type ZooKeeperLogin } from '../config/zookeeper-login.ts'
 import { checkOneBrokerForMigration } from '../node/brokers/directories.ts'
+import { exitCodes, StartProblem } from '../node/exit-codes.ts'
 import { failureOf } from '../node/failures.ts'
 import { jaasFileOf } from '../node/jaas-file.ts'
 import { escapeMessage, logLinesFromEnvironment } from '../node/system/log-lines.ts'
@@ -13,6 +15,8 @@ export interface MigrateFlags {
   readonly config: string
   readonly zookeeper: string
   readonly digestFile?: string
+  /** Only for `to-zookeeper`. */
+  readonly setAcl?: boolean
   readonly check: boolean
 }
 
@@ -36,7 +40,8 @@ function print(line: string): void {
 async function migrate(flags: MigrateFlags, work: (ports: SystemPorts, options: MigrationOptions) => Promise<void>): Promise<void> {
   const log = logLinesFromEnvironment()
   try {
-    const ensemble = { connect: flags.zookeeper, digest: flags.digestFile === undefined ? null : digestIn(flags.digestFile) }
+    const digest = flags.digestFile === undefined ? null : digestIn(flags.digestFile)
+    const ensemble = { connect: flags.zookeeper, digest, sasl: saslLogin(flags) }
     const ports = systemPorts(log)
     const config = loadServerConfig(flags.config, [], log, [], jaasFileOf(process.env))
     checkOneBrokerForMigration(ports.disk, config)
@@ -46,6 +51,17 @@ async function migrate(flags: MigrateFlags, work: (ports: SystemPorts, options: 
     process.stderr.write(`${escapeMessage('error', message)}\n`)
     process.exit(exitCode)
   }
+}
+
+function saslLogin({ setAcl, digestFile }: MigrateFlags): ZooKeeperLogin | undefined {
+  const found = findZooKeeperLogin(jaasFileOf(process.env), setAcl === true)
+  if ('login' in found) {
+    if (setAcl === false && digestFile === undefined) print('Without --set-acl, every ZooKeeper client can read and change the new znodes.')
+    return found.login
+  }
+  if (setAcl === true) throw new StartProblem(exitCodes.usage, `--set-acl needs a SASL login, but ${found.problem}.`)
+  if (!found.isAbsent) print(`Connecting to ZooKeeper without SASL, because ${found.problem}.`)
+  return undefined
 }
 
 function digestIn(path: string): string {

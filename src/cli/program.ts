@@ -238,10 +238,10 @@ function addMigrateCommands(program: Command): void {
       await migrateFromZooKeeper(options)
     })
 
-  migration('to-zookeeper', 'migrate this node from KRaft to ZooKeeper mode; run it on all nodes at the same time').action(
-    async (options: MigrateFlags) => {
+  migration('to-zookeeper', 'migrate this node from KRaft to ZooKeeper mode; run it on all nodes at the same time')
+    .option('--set-acl', 'protect the new znodes with ACLs for the user of the JAAS Client section', false)
+    .action(async (options: MigrateFlags) => {
       const { migrateToZooKeeper } = await import('./migrate-command.ts')
       await migrateToZooKeeper(options)
-    },
-  )
+    })
 }

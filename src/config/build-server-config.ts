@@ -13,6 +13,7 @@ import { topicConfigOf } from './effective-topic-config.ts'
 import { noLayer } from './layers.ts'
 import type { SaslSettings } from './sasl-settings.ts'
 import { zookeeperOf } from './zookeeper-configs.ts'
+import type { ZooKeeperLogin } from './zookeeper-login.ts'
 import { streamsGroupConfigsOf } from './streams-group-configs.ts'
 import { clientStateConfigsOf } from './client-state-configs.ts'
 
@@ -24,6 +25,7 @@ export function buildServerConfig(
   nodeId: NodeId,
   addresses: Addresses,
   sasl: SaslSettings,
+  zookeeperLogin: ZooKeeperLogin | undefined,
 ): ServerConfig {
   const logDirs = values.list('log.dirs').length > 0 ? values.list('log.dirs') : values.list('log.dir')
   return {
@@ -37,7 +39,7 @@ export function buildServerConfig(
       idStep: values.number('odradek.server.id.step'),
       portStep: values.number('odradek.server.port.step'),
     },
-    zookeeper: zookeeperOf(values),
+    zookeeper: zookeeperOf(values, zookeeperLogin),
     controllerQuorumVoters: addresses.voters,
     controllerQuorumBootstrapServers: addresses.bootstrapServers,
     controllerReachabilityCheckEnable: values.boolean('odradek.controller.reachability.check.enable'),

@@ -18,7 +18,7 @@ import { checkTls, isListenerTlsKey } from './tls-configs.ts'
 import { parseAndExplain } from './typing-mistakes.ts'
 import { adviceFor } from './unknown-names.ts'
 import { validateValue } from './values.ts'
-import { isZooKeeperKey } from './zookeeper-configs.ts'
+import { isZooKeeperKey, readZooKeeperLogin } from './zookeeper-configs.ts'
 
 /**
  * Parses `server.properties` entries into a typed configuration, or returns all problems. Warnings do not prevent start-up. The caller
@@ -49,13 +49,14 @@ function parseLiterally(entries: readonly PropertyEntry[], jaasFile: JaasFileSou
   crossCheck(values, report)
   checkTlsListeners(values, addresses, report)
   const sasl = readSaslSettings(values, roles, addresses, { jaasFile, report, warn })
+  const zookeeperLogin = readZooKeeperLogin(values, jaasFile, report, warn)
   warnAboutSettings(values, addresses, warn)
   warnAboutAuthorizer(staticConfig, warn)
   if (!lines.has('log.dirs') && !lines.has('log.dir')) {
     warn('log.dirs', `is not set, so data is stored in ${values.list('log.dir').join(',')}, which many systems clear at boot`)
   }
   if (problems.length > 0) return { problems: problems.sort((a, b) => a.line - b.line), warnings }
-  return { config: buildServerConfig(staticConfig, values, roles, nodeId, addresses, sasl), warnings }
+  return { config: buildServerConfig(staticConfig, values, roles, nodeId, addresses, sasl, zookeeperLogin), warnings }
 }
 
 /** Listeners share the settings without a prefix, so each setting is reported once. */
@@ -92,7 +93,8 @@ export function reconfigured(config: ServerConfig, dynamicDefault: ConfigLayer, 
     controllerListenerNames: config.controllerListenerNames,
   }
   const sasl = reconfiguredSasl(config.sasl, config.staticConfig, dynamicBroker, inUse.sasl)
-  return buildServerConfig(config.staticConfig, new ServerValues(mergeLayers(layers)), config.processRoles, config.nodeId, addresses, sasl)
+  const values = new ServerValues(mergeLayers(layers))
+  return buildServerConfig(config.staticConfig, values, config.processRoles, config.nodeId, addresses, sasl, config.zookeeper?.sasl)
 }
 
 function dynamicallyUpdatable(layer: ConfigLayer): ConfigLayer {

@@ -10,14 +10,16 @@ import type { SharePartitionConfigs } from './share-partition-configs.ts'
 import type { SaslSettings } from './sasl-settings.ts'
 import type { StreamsGroupConfigs } from './streams-group-configs.ts'
 import type { ClientStateConfigs } from './client-state-configs.ts'
+import type { ZooKeeperLogin } from './zookeeper-login.ts'
 
 /** `zookeeper.connect` and related keys. */
 export interface ZooKeeperConfig {
   readonly connect: string
   readonly sessionTimeoutMs: Millis
   readonly connectionTimeoutMs: Millis
-  /** `user:password`, or null if znodes have open ACLs. */
+  /** `user:password` for the `digest` scheme. */
   readonly digest: string | null
+  readonly sasl?: ZooKeeperLogin
   /** Null: plain TCP. */
   readonly tls: TlsSettings | null
 }

@@ -1,9 +1,11 @@
 import type { StoreFile, TlsSettings } from '../base/tls-settings.ts'
+import type { JaasFileSource } from './jaas-lookup.ts'
 import type { ReportProblem } from './primitives.ts'
 import type { ZooKeeperConfig } from './server-config.ts'
 import type { ServerValues } from './server-values.ts'
 import { zookeeperRows } from './tables/zookeeper.ts'
 import { storeTypes, tlsProtocols } from './tls-configs.ts'
+import { findZooKeeperLogin, type ZooKeeperLogin } from './zookeeper-login.ts'
 
 const enable = 'zookeeper.ssl.client.enable'
 const socketName = 'zookeeper.clientCnxnSocket'
@@ -17,7 +19,7 @@ const typesByExtension: ReadonlyMap<string, string> = new Map([
   ['bcfks', 'BCFKS'],
 ])
 
-export function zookeeperOf(values: ServerValues): ZooKeeperConfig | null {
+export function zookeeperOf(values: ServerValues, sasl?: ZooKeeperLogin): ZooKeeperConfig | null {
   const connect = values.text('zookeeper.connect')
   if (connect === null) return null
   const sessionTimeoutMs = values.number('zookeeper.session.timeout.ms')
@@ -28,8 +30,26 @@ export function zookeeperOf(values: ServerValues): ZooKeeperConfig | null {
     connectionTimeoutMs:
       values.text('zookeeper.connection.timeout.ms') === null ? sessionTimeoutMs : values.number('zookeeper.connection.timeout.ms'),
     digest: user === null ? null : `${user}:${values.text('odradek.zookeeper.digest.password') ?? ''}`,
+    ...(sasl === undefined ? {} : { sasl }),
     tls: values.boolean(enable) ? tlsOf(values) : null,
   }
+}
+
+/** An unusable login is an error only if znode ACLs depend on it, because the ensemble may admit the node without SASL. */
+export function readZooKeeperLogin(
+  values: ServerValues,
+  jaasFile: JaasFileSource | null,
+  report: ReportProblem,
+  warn: ReportProblem,
+): ZooKeeperLogin | undefined {
+  if (jaasFile === null || values.text('zookeeper.connect') === null) return undefined
+  const digestUser = 'odradek.zookeeper.digest.username'
+  const isRequired = values.boolean('zookeeper.set.acl') && values.text(digestUser) === null
+  const found = findZooKeeperLogin(jaasFile, isRequired)
+  if ('login' in found) return found.login
+  if (isRequired) report('zookeeper.set.acl', `needs a SASL login or ${digestUser}, but ${found.problem}`)
+  else if (!found.isAbsent) warn('zookeeper.connect', `is used without SASL, because ${found.problem}`)
+  return undefined
 }
 
 function tlsOf(values: ServerValues): TlsSettings {
@@ -78,8 +98,8 @@ export function checkZooKeeper(values: ServerValues, report: ReportProblem): voi
   if (values.text('zookeeper.connect') === null) return
   const [user, password] = ['odradek.zookeeper.digest.username', 'odradek.zookeeper.digest.password'] as const
   if ((values.text(user) === null) !== (values.text(password) === null)) report(user, `and ${password} must be set together`)
-  if ((values.text(user) !== null) !== values.boolean('zookeeper.set.acl')) {
-    report('zookeeper.set.acl', `must be true if ${user} is set, and false otherwise`)
+  if (values.text(user) !== null && !values.boolean('zookeeper.set.acl')) {
+    report('zookeeper.set.acl', `must be true if ${user} is set`)
   }
   if (values.boolean(enable)) checkTls(values, report)
 }

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs'
 import type { Environment } from '../config/environment.ts'
 import { JaasError, parseJaasFile } from '../config/jaas.ts'
 import { jaasFileProperty, type JaasFileSource, noJaasFile } from '../config/jaas-lookup.ts'
+import { StartProblem } from './exit-codes.ts'
 import { decodeText } from './text-encoding.ts'
 
 /** The variables through which Kafka's start script and the JVM take system properties, lowest precedence first. */
@@ -24,6 +25,7 @@ function fileReader(properties: ReadonlyMap<string, string>): JaasFileSource {
       if (error instanceof JaasError) {
         return { problem: `the JAAS file is invalid at ${path}:${error.position.line}:${error.position.column}: ${error.message}` }
       }
+      if (error instanceof StartProblem) return { problem: `the JAAS file ${path} is encoded as UTF-32; save it as UTF-8` }
       if (!(error instanceof Error && 'syscall' in error && 'code' in error)) throw error
       return {
         problem: `the JAAS file ${path} cannot be read (${String(error.code)}); check -D${jaasFileProperty} and the file's permissions`,

@@ -2,7 +2,9 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Log } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
+import { findZooKeeperLogin } from '../../config/zookeeper-login.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
+import { jaasFileOf } from '../../node/jaas-file.ts'
 import { systemPorts } from '../../node/system/ports.ts'
 import { ZooKeeperEnsemble } from '../ensemble/launcher.ts'
 import { findLocalZooKeeper, type ZooKeeperInstall } from '../ensemble/install.ts'
@@ -62,8 +64,10 @@ async function inspectEnsemble(quorum: MetadataQuorum): Promise<EnsembleCluster 
   if (quorum.kind !== 'ensemble') return null
   const { connect } = quorum
   const { chroot } = parseConnectString(connect)
+  const found = findZooKeeperLogin(jaasFileOf(process.env), false)
+  const sasl = 'login' in found ? found.login : undefined
   // Connect without the chroot: a client would create it, and only the nodes should.
-  const zk = new ZooKeeperClient(systemPorts(silentLog), { connect: connect.split('/')[0] ?? '', sessionTimeoutMs })
+  const zk = new ZooKeeperClient(systemPorts(silentLog), { connect: connect.split('/')[0] ?? '', sessionTimeoutMs, sasl })
   zk.start({ onSession: () => {}, onWatch: () => {} })
   try {
     return { connect, clusterId: await withTimeout(clusterIn(zk, chroot, connect), connect) }

@@ -18,7 +18,7 @@ export const zookeeperRows: readonly ConfigKey[] = [
     because: 'It limits the time to replace a controller when no majority of the nodes is left.',
   }),
   boolean('zookeeper.set.acl', false, 'high', {
-    does: 'Creates znodes with ACLs that give the digest user full access and everyone else read access. Requires `odradek.zookeeper.digest.username`.',
+    does: 'Creates znodes with ACLs that give the logged-in user full access and everyone else read access. Requires a JAAS `Client` section or `odradek.zookeeper.digest.username`.',
   }),
   boolean('zookeeper.ssl.client.enable', false, 'medium', {
     does: 'Uses TLS to connect to ZooKeeper (its `secureClientPort`). The other `zookeeper.ssl.` keys require it.',

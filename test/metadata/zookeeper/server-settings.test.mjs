@@ -7,7 +7,6 @@ import { ports, startEnsemble, withoutZooKeeper, ZooKeeperClient } from './ensem
 
 const skip = withoutZooKeeper()
 const sessionTimeoutMs = 10_000
-const saslProvider = 'authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider'
 
 /** @param {import('node:test').TestContext} t @param {object} options */
 async function startServer(t, options) {
@@ -60,10 +59,4 @@ test('a small jute.maxbuffer, a long chroot, WatchManagerOptimized and a quota c
   } finally {
     await cluster.stop()
   }
-})
-
-test('a server that requires SASL is reported as such', { skip }, async (t) => {
-  const { zk } = await startServer(t, { settings: ['sessionRequireClientSASLAuth=true', saslProvider] })
-  await assert.rejects(zk.exists('/'), { code: 'authRequired' })
-  assert.match(zk.connectProblem, /SASL to ZooKeeper is not supported/)
 })

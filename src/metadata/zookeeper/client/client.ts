@@ -77,6 +77,10 @@ export class ZooKeeperClient implements ZooKeeper {
     return this.session.problem
   }
 
+  get saslProblem(): string | undefined {
+    return this.session.sasl?.problem
+  }
+
   get expiresAt(): Millis {
     return this.session.expiresAt
   }
@@ -192,7 +196,7 @@ export class ZooKeeperClient implements ZooKeeper {
   }
 
   private aclOf(path: string): readonly Acl[] {
-    if (this.options.digest === undefined) return [worldAll]
+    if (this.options.digest === undefined && this.options.sasl?.isRequired !== true) return [worldAll]
     return this.options.isSensitive?.(path) === true ? [creatorAll] : [creatorAll, worldRead]
   }
 

@@ -6,6 +6,7 @@ import { FrameAssembler } from '../../../protocol/frame-assembler.ts'
 import { ManualClock } from '../../../sim/manual-clock.ts'
 import { MemoryNetwork } from '../../../sim/memory-network.ts'
 import { ZooKeeperClient, type ZooKeeperOptions } from './client.ts'
+import { respondToChallenge } from './digest-md5.ts'
 import { writeResponse, writeEvent } from './wire/responses.ts'
 import { writeConnectResponse } from './wire/handshake.ts'
 import { readRequest, type Request } from './wire/requests.ts'
@@ -19,7 +20,7 @@ class Server {
   readonly requests: Request[] = []
   connections = 0
   handshake = writeConnectResponse({ timeoutMs: 3_000, sessionId: 5n, password: Buffer.alloc(16), readOnly: false })
-  respond: (xid: number, request: Request) => Buffer | null = () => null
+  respond: (xid: number, request: Request) => Buffer | 'close' | null = () => null
   private readonly prng = { uint32: () => 1, uuid: () => '' }
 
   async client(options: Partial<ZooKeeperOptions> = {}): Promise<ZooKeeperClient> {
@@ -53,7 +54,8 @@ class Server {
     const { xid, request } = readRequest(frame)
     this.requests.push(request)
     const respond = this.respond(xid, request)
-    if (respond !== null) connection.write([respond])
+    if (respond === 'close') connection.destroy()
+    else if (respond !== null) connection.write([respond])
   }
 
   /** The state of the promise after 200 ms, before the first ping is due. */
@@ -163,3 +165,46 @@ test('the chroot is created from the top down before any queued request is sent'
     ['exists /x/y', 'create /x', 'create /x/y', 'delete /x/y/a'],
   )
 })
+
+const challenge = 'realm="elwood.innosoft.com",nonce="OA6MG9tEQGm2hh",qop="auth",algorithm=md5-sess,charset=utf-8'
+
+test('DIGEST-MD5 matches the example of RFC 2831, and refuses unusable challenges', () => {
+  const client = { username: 'chris', password: 'secret', uri: 'imap/elwood.innosoft.com', nonce: 'OA6MHXh6VqTrRk' }
+  const response = respondToChallenge(Buffer.from(challenge), client)
+  assert.ok(response !== null)
+  assert.match(response.token.toString(), /response=d388dad90d4bbd760a152321f2143af7/)
+  assert.ok(response.verify(Buffer.from('rspauth=ea40f60335c427b5527b84dbabcdfffd')))
+  for (const text of ['', 'nonce="', challenge.replace('"auth"', '"auth-conf"'), challenge.padEnd(3_000)])
+    assert.equal(respondToChallenge(Buffer.from(text), client), null)
+})
+
+const saslToken = (xid: number, text: string): Buffer =>
+  writeResponse({ xid, zxid: 0n, error: 0 }, { op: 'sasl', token: Buffer.from(text) })
+const failure = (xid: number, error: number): Buffer => writeResponse({ xid, zxid: 0n, error }, null)
+
+for (const [name, offer, verdict, problem, mayContinue] of [
+  ['a server without SASL', '', ok, /does not offer/, true],
+  ['an error response', challenge, (xid: number) => failure(xid, -115), /rejected the SASL login/, true],
+  ['an empty final token', challenge, (xid: number) => saslToken(xid, ''), /rejected the SASL login/, true],
+  ['closed connections', challenge, () => 'close' as const, /repeatedly closed/, true],
+  ['a wrong server proof', challenge, (xid: number) => saslToken(xid, `rspauth=${'0'.repeat(32)}`), /failed to prove/, false],
+] as const) {
+  for (const isRequired of [true, false]) {
+    const continues = mayContinue && !isRequired
+    test(`${isRequired ? 'a required' : 'an optional'} SASL login ${continues ? 'is skipped' : 'ends the session'} after ${name}`, async () => {
+      const server = new Server()
+      server.respond = (xid, request) => {
+        if (request.op === 'sasl') return request.token.length === 0 ? saslToken(xid, offer) : verdict(xid)
+        return request.op === 'exists' ? failure(xid, -102) : ok(xid)
+      }
+      const client = await server.client({ sasl: { username: 'u', password: 'p', isRequired } })
+      assert.equal(await server.outcome(client.delete('/a', -1)), continues ? 'done' : 'authFailed')
+      assert.deepEqual(server.states, [continues ? 'connected' : 'authFailed'])
+      assert.match(client.saslProblem ?? '', problem)
+      assert.equal(
+        server.requests.some((it) => it.op !== 'sasl'),
+        continues,
+      )
+    })
+  }
+}

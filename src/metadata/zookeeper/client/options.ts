@@ -6,6 +6,17 @@ export interface ZooKeeperPorts extends Pick<Ports, 'clock' | 'entropy'> {
   readonly network: Pick<Network, 'dial'>
 }
 
+/** A DIGEST-MD5 login. */
+export interface SaslOptions {
+  readonly username: string
+  readonly password: string
+  /**
+   * If true, new znodes belong to this user, and a failed login ends the session. If false, the client continues without SASL after a
+   * failed login, where the servers allow that.
+   */
+  readonly isRequired: boolean
+}
+
 export interface ZooKeeperOptions {
   /** `zookeeper.connect`: `host:port,host:port/chroot`. The chroot is created if it is missing. */
   readonly connect: string
@@ -13,11 +24,12 @@ export interface ZooKeeperOptions {
   readonly sessionTimeoutMs: Millis
   /**
    * `user:password` for the `digest` scheme. New znodes then belong to that user and are readable by all, as with Kafka's
-   * `zookeeper.set.acl=true`. Without it, they are open to everyone.
+   * `zookeeper.set.acl=true`. Without it or a required SASL login, they are open to everyone.
    */
   readonly digest?: string
+  readonly sasl?: SaslOptions | undefined
   /**
-   * Selects, by path within the chroot, the znodes that only the digest user may read (Kafka's ZkData.SensitiveRootPaths). Defaults to
+   * Selects, by path within the chroot, the znodes that only their owner may read (Kafka's ZkData.SensitiveRootPaths). Defaults to
    * none.
    */
   readonly isSensitive?: (path: string) => boolean

@@ -196,6 +196,8 @@ export class ServerLink {
     const { request, onResponse, onError } = sent.pending
     const result = header.error === 0 ? readResponse(request, reader) : errorCodeOf(header.error)
     this.inFlight.shift()
+    // A SASL request does not renew the session, and SaslLogin decides what its failure means.
+    if (request.op === 'sasl') return typeof result === 'string' ? onError(result) : onResponse(result)
     this.acknowledge(sent.sentAt)
     this.events.onCompleted(request, header.zxid, result)
     if (typeof result !== 'string') return onResponse(result)

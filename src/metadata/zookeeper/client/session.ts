@@ -3,10 +3,11 @@ import type { Millis } from '../../../base/units.ts'
 import { connectProblems } from './advice.ts'
 import { type ConnectString } from './connect-string.ts'
 import { responseBytesMax, requestBytesMax, requestsWaitingMax, type ZooKeeperOptions, type ZooKeeperPorts } from './options.ts'
+import { SaslLogin } from './sasl-login.ts'
 import { ServerList } from './server-list.ts'
 import { type Outstanding, ServerLink, type ServerLinkEvents } from './server-link.ts'
 import { Watched } from './watched.ts'
-import type { Response, WatchEvent } from './wire/responses.ts'
+import { expectOp, type Response, type WatchEvent } from './wire/responses.ts'
 import { type ConnectResponse, passwordBytes } from './wire/handshake.ts'
 import { type Request, writeRequest, xids } from './wire/requests.ts'
 import type { SessionState, ZooKeeperErrorCode } from './zookeeper.ts'
@@ -26,7 +27,7 @@ const closeMsMax: Millis = 1_000
 /**
  * A ZooKeeper session, which outlives its connections.
  *
- *   new → connecting (dial, then handshake) → preparing (only the first time) → connected → connecting (connection lost) → …
+ *   new → connecting (dial, handshake, SASL login) → preparing (only the first time) → connected → connecting (connection lost) → …
  *   any state → ended (closed, reported as expired by a server, or authentication failed)
  *
  * Requests are queued while the session is not connected. A request in flight on a lost connection fails with `connectionLoss` and is not
@@ -38,6 +39,7 @@ export class Session {
   timeoutMs: Millis = 0
   /** See `ZooKeeper.connectProblem`. */
   problem: string | null = null
+  readonly sasl: SaslLogin | null
   /** The send time of the last acknowledged request. */
   private acknowledgedAt: Millis = 0
   private password: Buffer = Buffer.alloc(passwordBytes)
@@ -63,6 +65,7 @@ export class Session {
     this.options = options
     this.events = events
     this.servers = new ServerList(servers, ports.entropy)
+    this.sasl = options.sasl === undefined ? null : new SaslLogin(options.sasl, ports.entropy)
   }
 
   get expiresAt(): Millis {
@@ -177,10 +180,7 @@ export class Session {
       onAcknowledged: (sentAt) => void (this.acknowledgedAt = Math.max(this.acknowledgedAt, sentAt)),
       onCompleted: (request, zxid, result) => this.onCompleted(request, zxid, result),
       onEvent: (event) => this.onEvent(event),
-      onAuthFailed: (code) => {
-        this.problem = connectProblems[code]
-        this.endBy('authFailed', code)
-      },
+      onAuthFailed: (code) => this.onAuthFailed(code),
       onWatchesUnsupported: () => void (this.watched = new Watched()),
       onLost: (unsent) => this.onLost(unsent),
     }
@@ -196,7 +196,33 @@ export class Session {
     this.timeoutMs = response.timeoutMs
     this.acknowledgedAt = Math.max(this.acknowledgedAt, sentAt)
     link.open(response.timeoutMs)
+    if (this.sasl === null) return this.afterLogin(link)
+    this.sasl.start({
+      send: (token, onToken, onError) =>
+        this.sendFirst({ op: 'sasl', token }, { onResponse: (it) => onToken(expectOp(it, 'sasl').token), onError }),
+      proceed: () => this.afterLogin(link),
+      reconnect: () => link.destroy(),
+      endSession: () => this.onAuthFailed('authFailed'),
+    })
+  }
+
+  private onAuthFailed(code: 'authFailed' | 'authRequired'): void {
+    this.problem = this.sasl?.problem ?? connectProblems[code]
+    this.endBy('authFailed', code)
+  }
+
+  private afterLogin(link: ServerLink): void {
     this.rearm(link)
+    if (this.sasl?.problem === undefined) return this.prepare(link)
+    // Only a request shows whether the server admits this client without SASL. The link reports a refusal.
+    const onError = (code: ZooKeeperErrorCode): void => {
+      if (code === 'noAuth') this.prepare(link)
+      else if (code !== 'authRequired') link.destroy()
+    }
+    this.sendFirst({ op: 'exists', path: '/', watch: false }, { onResponse: () => this.prepare(link), onError })
+  }
+
+  private prepare(link: ServerLink): void {
     if (this.isPrepared) return this.onReady(link)
     this.state = 'preparing'
     const ready = (): void => {

@@ -26,6 +26,8 @@ export interface ZooKeeper {
   readonly chrootBytes: number
   /** Why the client is not connected, as one or two sentences with the remedy. Null if it is connected or knows no specific cause. */
   readonly connectProblem: string | null
+  /** Why the last SASL login failed, with the remedy. A client that is connected all the same has no SASL identity. */
+  readonly saslProblem?: string | undefined
   /**
    * The monotonic time, in ms, from which the session may have expired: the send time of the last acknowledged request plus the timeout.
    */

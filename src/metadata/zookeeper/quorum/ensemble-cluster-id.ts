@@ -19,6 +19,7 @@ export async function ensembleClusterId(
 ): Promise<string> {
   const { clock } = ports
   let onConnected = (): void => {}
+  let fail: (problem: string) => void = () => {}
   let connections = 0
   const session = new EnsembleSession(ports, open, [], {
     onConnected: () => {
@@ -27,14 +28,17 @@ export async function ensembleClusterId(
     },
     onChange: () => {},
     onEnded: () => {},
+    onFirstLoginFailed: (problem) => fail(problem),
   })
   const nextConnection = (): Promise<void> =>
     new Promise((resolve, reject) => {
       const timer: Timer = clock.after(connectionTimeoutMs, () =>
-        reject(
-          new EnsembleUnreachableError(`No ZooKeeper session was established within ${connectionTimeoutMs} ms. ${session.connectProblem}`),
-        ),
+        fail(`No ZooKeeper session was established within ${connectionTimeoutMs} ms. ${session.connectProblem}`),
       )
+      fail = (problem) => {
+        timer.cancel()
+        reject(new EnsembleUnreachableError(problem))
+      }
       onConnected = () => {
         timer.cancel()
         resolve()

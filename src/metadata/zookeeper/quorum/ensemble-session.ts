@@ -15,6 +15,8 @@ export interface EnsembleSessionEvents {
   onChange(zk: ZooKeeper, path: string): void
   /** The session has ended, and its ephemeral znodes and watches are gone. A new session follows. */
   onEnded(): void
+  /** The SASL login failed before the first connection. This is not logged, because it fails the node's start. */
+  onFirstLoginFailed?(problem: string): void
 }
 
 const reopenAfterMs: Millis = 100
@@ -44,6 +46,7 @@ export class EnsembleSession {
   private usesPersistentWatches = true
   /** Why the previous session was rejected; null once a later one is connected. */
   private rejection: string | null = null
+  private hasConnected = false
   private closed = false
 
   constructor(
@@ -141,6 +144,8 @@ export class EnsembleSession {
         this.disconnectedTimer?.cancel()
         this.disconnectedTimer = null
         this.rejection = null
+        this.hasConnected = true
+        if (zk.saslProblem !== undefined) this.logThrottled('warn', 'zookeeper-sasl-skipped', `${zk.saslProblem}. Continuing without SASL`)
         this.checkTimeout(zk)
         for (const path of this.watched) this.watch(zk, path)
         return this.events.onConnected(zk)
@@ -151,7 +156,9 @@ export class EnsembleSession {
         return this.reopen(zk, reopenAfterMs)
       case 'authFailed':
         this.rejection = this.connectProblem
-        this.log.write('error', 'zookeeper-auth-failed', this.rejection)
+        if (zk.saslProblem === undefined) this.log.write('error', 'zookeeper-auth-failed', this.rejection)
+        else if (this.hasConnected) this.logThrottled('error', 'zookeeper-auth-failed', this.rejection)
+        else this.events.onFirstLoginFailed?.(this.rejection)
         return this.reopen(zk, reopenAfterAuthFailureMs)
     }
   }

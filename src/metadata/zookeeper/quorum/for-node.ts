@@ -22,8 +22,8 @@ export interface PortsWithEnsemble extends Ports {
 /** The configuration allows 0, with which no controller could hold its lease. */
 const fetchTimeoutMsMin = 200
 
-function clientsOf(ports: PortsWithEnsemble, { connect, sessionTimeoutMs, digest }: ZooKeeperConfig): OpenZooKeeper {
-  const options = { connect, sessionTimeoutMs, isSensitive, ...(digest === null ? {} : { digest }) }
+function clientsOf(ports: PortsWithEnsemble, { connect, sessionTimeoutMs, digest, sasl }: ZooKeeperConfig): OpenZooKeeper {
+  const options = { connect, sessionTimeoutMs, isSensitive, sasl, ...(digest === null ? {} : { digest }) }
   const { clock, entropy, toEnsemble: network = ports.network } = ports
   return () => new ZooKeeperClient({ clock, entropy, network }, options)
 }

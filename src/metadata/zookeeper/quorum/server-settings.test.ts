@@ -239,7 +239,7 @@ test('a client backs off when the server closes every connection after the hands
 })
 
 for (const [name, settings, cause] of [
-  ['required SASL', { requiresSasl: true }, /require authentication.*SASL to ZooKeeper is not supported/],
+  ['required SASL', { requiresSasl: true }, /require authentication.*Add a Client section/],
   ['a read-only server', { isReadOnly: true }, /is in read-only mode/],
   ['maxClientCnxns', { connectionsMax: 1 }, /maxClientCnxns/],
 ] as const) {
@@ -255,7 +255,7 @@ test('a running node logs that the servers require SASL, and recovers when they 
   const { world, ensemble, logged } = worldWith({}, { nodes: 1, chroot: '' })
   await world.startAll()
   ensemble.settings.requiresSasl = true
-  await world.until(() => logged(/error zookeeper-auth-failed: .*SASL to ZooKeeper is not supported/).length > 0, 5_000)
+  await world.until(() => logged(/error zookeeper-auth-failed: .*Add a Client section/).length > 0, 5_000)
   ensemble.settings.requiresSasl = false
   await world.clock.advance(15_000)
   await createTopic(world, 'orders', 1)

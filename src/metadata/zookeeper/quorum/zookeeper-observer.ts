@@ -59,6 +59,7 @@ export class ZooKeeperObserver implements MetadataObserver {
   private registered = false
   private stopped = false
   private onConnected: () => void = () => {}
+  private failStart: (problem: string) => void = () => {}
   private readonly connectionTimeoutMs: Millis
 
   constructor(ports: FollowerPorts, options: ZooKeeperObserverOptions) {
@@ -74,6 +75,7 @@ export class ZooKeeperObserver implements MetadataObserver {
       onEnded: () => {
         this.registered = false
       },
+      onFirstLoginFailed: (problem) => this.failStart(problem),
     })
     const sender = { clusterId: options.clusterId, listenerName: options.listenerName, endpoint: null }
     this.search = new ControllerSearch(ports, sender, options.controllers)
@@ -97,12 +99,12 @@ export class ZooKeeperObserver implements MetadataObserver {
     this.searchLater()
     return new Promise((resolve, reject) => {
       const timer = this.ports.clock.after(this.connectionTimeoutMs, () =>
-        reject(
-          new EnsembleUnreachableError(
-            `No ZooKeeper session was established within ${this.connectionTimeoutMs} ms. ${this.session.connectProblem}`,
-          ),
-        ),
+        this.failStart(`No ZooKeeper session was established within ${this.connectionTimeoutMs} ms. ${this.session.connectProblem}`),
       )
+      this.failStart = (problem) => {
+        timer.cancel()
+        reject(new EnsembleUnreachableError(problem))
+      }
       this.onConnected = () => {
         timer.cancel()
         resolve()

@@ -19,6 +19,7 @@ export type Request =
   | { readonly op: 'sync'; readonly path: string }
   | { readonly op: 'multi'; readonly operations: readonly Operation[] }
   | { readonly op: 'auth'; readonly scheme: string; readonly auth: Buffer }
+  | { readonly op: 'sasl'; readonly token: Buffer }
   | { readonly op: 'setWatches'; readonly watches: WatchesToSet }
   | { readonly op: 'addWatch'; readonly path: string; readonly recursive: boolean }
   | { readonly op: 'closeSession' }
@@ -36,6 +37,7 @@ const types = {
   children: 12,
   multi: 14,
   auth: 100,
+  sasl: 102,
   setWatches: 105,
   addWatch: 106,
   closeSession: -11,
@@ -69,6 +71,9 @@ export function writeRequest(xid: number, request: Request): Buffer {
       break
     case 'auth':
       to.int(types.auth).int(0).text(request.scheme).buffer(request.auth)
+      break
+    case 'sasl':
+      to.int(types.sasl).buffer(request.token)
       break
     case 'setWatches':
       writeWatches(to.int(types.setWatches), request.watches)
@@ -124,6 +129,8 @@ function readOther(type: number, from: JuteReader): Request {
       return { op, operations: readOperations(from) }
     case 'auth':
       return readAuth(from)
+    case 'sasl':
+      return { op, token: from.buffer() ?? Buffer.alloc(0) }
     case 'setWatches':
       return { op, watches: readWatches(from) }
     case 'addWatch':

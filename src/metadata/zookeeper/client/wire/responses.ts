@@ -17,6 +17,7 @@ export type Response =
   | { readonly op: 'children'; readonly children: readonly string[]; readonly stat: Stat }
   | { readonly op: 'sync'; readonly path: string }
   | { readonly op: 'multi'; readonly results: readonly MultiResult[] }
+  | { readonly op: 'sasl'; readonly token: Buffer }
   | { readonly op: 'auth' | 'setWatches' | 'addWatch' | 'closeSession' | 'ping' }
 
 export type WatchEventType = 'created' | 'deleted' | 'changed' | 'childrenChanged'
@@ -53,6 +54,8 @@ export function readResponse(request: Request, from: JuteReader): Response {
       return { op: 'sync', path: from.text() }
     case 'multi':
       return { op: 'multi', results: readResults(from) }
+    case 'sasl':
+      return { op: 'sasl', token: from.buffer() ?? Buffer.alloc(0) }
     default:
       return { op: request.op }
   }
@@ -91,6 +94,9 @@ export function writeResponse(header: ReplyHeader, response: Response | null): B
       break
     case 'multi':
       writeResults(to, response.results)
+      break
+    case 'sasl':
+      to.buffer(response.token)
       break
     default:
   }
