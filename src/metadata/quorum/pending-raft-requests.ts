@@ -29,10 +29,12 @@ export class PendingRaftRequests {
   register(maxBytes: number, submit: (ticket: number) => void): Promise<OutboundResponse> {
     this.lastTicket += 1
     const ticket = this.lastTicket
-    return new Promise((respond) => {
+    const response = new Promise<OutboundResponse>((respond) => {
       this.pending.set(ticket, { maxBytes: Math.min(maxBytes, metadataBatchBytesMax), respond })
-      submit(ticket)
     })
+    // Inside the executor, a fatal error that follows the reply would be discarded.
+    submit(ticket)
+    return response
   }
 
   reply(log: MetadataLog, ticket: number, reply: RaftReply): void {
