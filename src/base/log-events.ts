@@ -219,6 +219,7 @@ export const logEvents = {
     'replica-moves-ended': 'Automatic reassignments have completed, or were cancelled for the given reason.',
     'replica-repair-blocked': 'The replicas of a lost broker cannot be replaced. The line gives the reason and the remedy.',
     'controller-unreachable': 'Most brokers send no heartbeats to the active controller, so it resigns.',
+    'bootstrap-records-missing': 'A new cluster starts without the feature levels and SCRAM users of a storage format.',
     'controller-elected': 'This node became the active controller.',
     'controller-resigned': 'This node stopped being the active controller.',
     'controller-registration': 'The registration of this controller failed and is retried.',

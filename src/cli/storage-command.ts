@@ -70,7 +70,7 @@ export function printFeatureDependencies(features: readonly string[]): void {
   attempt(() => void process.stdout.write(`${featureDependencies(features).join('\n')}\n`))
 }
 
-/** Lowers the levels in `bootstrap.checkpoint`. The locks keep a running node, Kafka's or ours, from reading the file meanwhile. */
+/** Lowers the levels in the bootstrap records. The locks keep a running node, Kafka's or ours, from reading the file meanwhile. */
 export function downgrade(configFile: string, features: readonly string[]): void {
   attempt(() => {
     const log = logLinesFromEnvironment()

@@ -425,10 +425,21 @@ export class ControllerNode {
   }
 
   private activate(silent: SilentNode | null): void {
-    const bootstrap = readBootstrap(this.ports.disk, this.options.config.metadataLogDir)
-    const records = bootstrap === null ? null : bootstrap.map(decodeRecord)
+    const bootstrap = this.image.isEmpty ? this.bootstrapRecords() : null
     const replacedLeadsUntil = this.quorum.brokerSessions?.replacedLeadsUntil() ?? -Infinity
-    this.submit({ api: 'activate', bootstrap: records, silent, replacedLeadsUntil }, () => {})
+    this.submit({ api: 'activate', bootstrap, silent, replacedLeadsUntil }, () => {})
+  }
+
+  private bootstrapRecords(): readonly MetadataRecord[] {
+    const { metadataLogDir } = this.options.config
+    const values = readBootstrap(this.ports.disk, metadataLogDir) ?? []
+    if (values.length === 0) {
+      const message =
+        `${metadataLogDir} has no bootstrap records. The new cluster starts with the latest metadata.version, no other features and ` +
+        "no SCRAM users. Enable the features with 'kafka-features upgrade'"
+      this.ports.log.write('warn', 'bootstrap-records-missing', message)
+    }
+    return values.map(decodeRecord)
   }
 
   /** A previous leader that did not resign has been silent for at least the quorum's fetch timeout. */

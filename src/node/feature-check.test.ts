@@ -2,17 +2,19 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { featureLevelRecords } from '../metadata/bootstrap-records.ts'
 import { encodeRecord } from '../metadata/record-frame.ts'
-import { readBootstrap, writeBootstrap } from '../metadata/quorum/bootstrap.ts'
+import { findBootstrap, readBootstrap, writeBootstrap, writeBootstrapFile } from '../metadata/quorum/bootstrap.ts'
 import { dataBatch } from '../metadata/quorum/metadata-batch.ts'
-import { encodeSnapshot, snapshotFileName } from '../metadata/quorum/snapshot-file.ts'
+import { bootstrapSnapshotId, encodeSnapshot, readBootstrapVoters, snapshotFileName } from '../metadata/quorum/snapshot-file.ts'
 import { featureLevelsIn } from '../metadata/quorum/stored-features.ts'
+import { supportedKraftVersions, VoterSet } from '../metadata/raft/voters.ts'
 import { MemoryDisk } from '../sim/memory-disk.ts'
 import { checkFeatureLevels, downgradeBootstrap } from './feature-check.ts'
-import { clock, configOf, dynamicController, staticBroker, staticController } from './storage-fixture.test.ts'
+import { clock, configOf, dynamicController, entropy, staticBroker, staticController } from './storage-fixture.test.ts'
 
 type Levels = Record<string, number>
 
 const logDirectory = '/a/__cluster_metadata-0'
+const bootstrapSnapshot = `${logDirectory}/${snapshotFileName(bootstrapSnapshotId)}`
 const supported = { 'metadata.version': 30, 'eligible.leader.replicas.version': 1, 'group.version': 1, 'transaction.version': 2 }
 /** The levels of a later Kafka release. */
 const laterLevels = { ...supported, 'share.version': 2, 'streams.version': 2 }
@@ -115,4 +117,38 @@ test('storage downgrade rejects an upgrade, a broken dependency and a node that 
   segment(0, batch(0, records(laterLevels)))
   assert.throws(() => downgrade('share.version=0'), /has already run.*kafka-features downgrade/)
   assert.deepEqual(Object.fromEntries(featureLevelsIn(readBootstrap(disk, '/a') ?? [])), laterLevels)
+})
+
+for (const isDynamic of [false, true]) {
+  test(`the default levels of Kafka 4.4 can be lowered in the bootstrap snapshot of a ${isDynamic ? 'dynamic' : 'static'} quorum`, () => {
+    const { disk, check, downgrade } = formattedByKafka()
+    const config = configOf(isDynamic ? dynamicController : staticController)
+    const endpoints = [{ name: 'CONTROLLER', host: 'c1', port: 9093 }]
+    const voters = isDynamic
+      ? new VoterSet([{ id: 1, directoryId: entropy.uuid(), endpoints, kraftVersions: supportedKraftVersions }])
+      : null
+    const other = encodeRecord({ type: 'noOp', version: 0, message: {} })
+    const values = [...records({ 'metadata.version': 33, 'share.version': 2 }), other]
+    writeBootstrapFile(disk, { path: bootstrapSnapshot, values, voters }, 0)
+    assert.throws(() => check(config), /0\.checkpoint sets .*never run.*--feature metadata.version=30 --feature share.version=1/)
+    downgrade('metadata.version=30', 'share.version=1')
+    check(config)
+    const expected = [...records({ 'metadata.version': 30, 'share.version': 1 }), other]
+    assert.deepEqual(findBootstrap(disk, '/a'), { path: bootstrapSnapshot, values: expected, voters })
+  })
+}
+
+test('the levels in the bootstrap snapshot do not count once the log has its own', () => {
+  const { disk, check, segment } = formattedByKafka()
+  writeBootstrapFile(disk, { path: bootstrapSnapshot, values: records(laterLevels), voters: null }, 0)
+  segment(0, batch(0, records({ 'metadata.version': 30 })))
+  assert.doesNotThrow(check)
+})
+
+test('a corrupt bootstrap snapshot is not mistaken for a missing one', () => {
+  const { disk } = formattedByKafka()
+  disk.remove('/a/bootstrap.checkpoint')
+  disk.replaceSmallSync(bootstrapSnapshot, Buffer.alloc(10))
+  readBootstrapVoters({ disk, log: { write: () => {} } }, logDirectory)
+  assert.throws(() => readBootstrap(disk, '/a'), /bootstrap records .* are corrupt/)
 })

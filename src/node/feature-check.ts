@@ -8,7 +8,7 @@ import { kafkaFeatures } from '../metadata/kafka-features.ts'
 import { METADATA_VERSION_MIN, metadataVersionName } from '../metadata/metadata-version.ts'
 import { describeLevels, KRAFT_VERSION, METADATA_VERSION, unsupportedLevels } from '../metadata/supported-features.ts'
 import { MalformedError } from '../protocol/reader.ts'
-import { bootstrapFileName, readBootstrap, writeBootstrap } from '../metadata/quorum/bootstrap.ts'
+import { type BootstrapFile, findBootstrap, writeBootstrapFile } from '../metadata/quorum/bootstrap.ts'
 import { metadataTopic } from '../metadata/quorum/metadata-log.ts'
 import { featureLevelsIn, readStoredFeatures } from '../metadata/quorum/stored-features.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
@@ -62,19 +62,21 @@ function checkLog(config: ServerConfig, levels: ReadonlyMap<string, number>): vo
 }
 
 function checkBootstrap(disk: Disk, config: ServerConfig, propertiesPath: string): void {
-  const unsupported = unsupportedLevels(featureLevelsIn(readBootstrap(disk, config.metadataLogDir) ?? []))
+  const file = findBootstrap(disk, config.metadataLogDir)
+  if (file === null) return
+  const unsupported = unsupportedLevels(featureLevelsIn(file.values))
   if (unsupported.length === 0) return
   const flags = loweringFlags(unsupported)
   throw new StartProblem(
     exitCodes.directory,
-    `${join(config.metadataLogDir, bootstrapFileName)} sets ${describeLevels(unsupported)}, which Odradek does not support. Nothing was ` +
+    `${file.path} sets ${describeLevels(unsupported)}, which Odradek does not support. Nothing was ` +
       `changed. This node has never run, so lower the levels with 'odradek storage downgrade --config ${shellQuoted(propertiesPath)} ${flags}'. If other ` +
       `nodes of the cluster have run with Kafka, also run 'kafka-features --bootstrap-server <host:port> downgrade ${flags}' there.`,
   )
 }
 
 /**
- * Lowers levels in `bootstrap.checkpoint`, which `kafka-features` cannot do because it needs a running cluster. Keeps all other records and
+ * Lowers levels in the bootstrap records, which `kafka-features` cannot do because it needs a running cluster. Keeps all other records and
  * files. `features` are `name=level`. @throws StartProblem, DiskError
  */
 export function downgradeBootstrap(
@@ -83,8 +85,8 @@ export function downgradeBootstrap(
   features: readonly string[],
 ): void {
   const wanted = new Map(features.map(parseFeature))
-  const values = readUnusedBootstrap(disk, config)
-  const levels = new Map(featureLevelsIn(values))
+  const file = readUnusedBootstrap(disk, config)
+  const levels = new Map(featureLevelsIn(file.values))
   for (const [name, level] of wanted) {
     if (name === METADATA_VERSION) findRelease(String(level))
     checkDowngrade(name, level, levels.get(name))
@@ -92,8 +94,8 @@ export function downgradeBootstrap(
   }
   checkDependencies(levels)
   const kept = [...levels].filter(([, level]) => level > 0).map(([name, featureLevel]) => ({ name, featureLevel }))
-  const others = values.filter((value) => featureLevelsIn([value]).size === 0)
-  writeBootstrap(disk, config.metadataLogDir, [...featureLevelRecords(kept), ...others], clock.wall())
+  const others = file.values.filter((value) => featureLevelsIn([value]).size === 0)
+  writeBootstrapFile(disk, { ...file, values: [...featureLevelRecords(kept), ...others] }, clock.wall())
 }
 
 function checkDowngrade(name: string, level: number, current: number | undefined): void {
@@ -108,7 +110,7 @@ function checkDowngrade(name: string, level: number, current: number | undefined
   }
 }
 
-function readUnusedBootstrap(disk: Disk, config: ServerConfig): readonly Buffer[] {
+function readUnusedBootstrap(disk: Disk, config: ServerConfig): BootstrapFile {
   const directory = logDirectoryOf(config)
   try {
     if (readStoredFeatures(disk, directory).has(METADATA_VERSION)) {
@@ -117,8 +119,8 @@ function readUnusedBootstrap(disk: Disk, config: ServerConfig): readonly Buffer[
         `This node has already run, so its levels are in ${directory}. Lower them with 'kafka-features downgrade' while the cluster runs.`,
       )
     }
-    const values = readBootstrap(disk, config.metadataLogDir)
-    if (values !== null) return values
+    const file = findBootstrap(disk, config.metadataLogDir)
+    if (file !== null) return file
   } catch (error) {
     if (!(error instanceof MalformedError)) throw error
     throw new StartProblem(
@@ -126,5 +128,5 @@ function readUnusedBootstrap(disk: Disk, config: ServerConfig): readonly Buffer[
       `The metadata in ${config.metadataLogDir} is corrupt: ${error.message}. Nothing was changed.`,
     )
   }
-  throw new StartProblem(exitCodes.directory, `${config.metadataLogDir} has no ${bootstrapFileName}, so there are no levels to lower.`)
+  throw new StartProblem(exitCodes.directory, `${config.metadataLogDir} has no bootstrap records, so there are no levels to lower.`)
 }

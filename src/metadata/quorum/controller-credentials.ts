@@ -68,7 +68,7 @@ export class ControllerCredentials {
   }
 }
 
-/** `bootstrap.checkpoint` counts only while the log has no metadata records. @throws DiskError, MalformedError */
+/** The bootstrap records count only while the log has no metadata records. @throws DiskError, MalformedError */
 function readStoredCredentials(disk: Disk, metadataLogDir: string): SecurityImage {
   const credentials = new SecurityImage()
   let recordCount = 0

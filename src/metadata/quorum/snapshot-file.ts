@@ -29,7 +29,12 @@ import { dynamicQuorumRecords, leadingVoters } from './voters-record.ts'
 const snapshotName = /^(\d{20})-(\d{10})\.checkpoint$/
 const leftoverName = /^\d{20}-\d{10}\.checkpoint\.(part|deleted)$/
 
-/** The checkpoint in which `storage format` stores the first voters of a dynamic quorum. It covers no records and is never served. */
+export const corruptSnapshotSuffix = '.rotten'
+
+/**
+ * The checkpoint in which `storage format` stores the first voters of a dynamic quorum, and Kafka 4.4 also the bootstrap records. It covers
+ * no records of the log and is never served.
+ */
 export const bootstrapSnapshotId: OffsetAndEpoch = { offset: 0, epoch: 0 }
 
 export function snapshotFileName({ offset, epoch }: OffsetAndEpoch): string {
@@ -131,7 +136,7 @@ export function verifySnapshot({ disk, log }: SnapshotPorts, directory: string, 
   const problem = snapshotProblem(disk, path, id)
   if (problem === null) return true
   log.write('error', 'metadata-snapshot-rotten', `Ignoring the corrupt metadata snapshot ${path}: ${problem}`)
-  disk.rename(path, `${path}.rotten`)
+  disk.rename(path, `${path}${corruptSnapshotSuffix}`)
   return false
 }
 

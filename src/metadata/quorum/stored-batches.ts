@@ -1,7 +1,7 @@
 import type { Disk } from '../../base/ports.ts'
 import type { Offset } from '../../base/units.ts'
 import { MalformedError } from '../../protocol/reader.ts'
-import { batchHeaderBytes, batchSizeAt, lastOffsetAt } from '../../protocol/records/batch-header.ts'
+import { attributesAtByte, batchHeaderBytes, batchSizeAt, controlBit, lastOffsetAt } from '../../protocol/records/batch-header.ts'
 import type { OffsetAndEpoch } from '../raft/log-shape.ts'
 import { metadataBatchBytesMax } from './metadata-batch.ts'
 import { snapshotFileName, snapshotOnDisk } from './snapshot-file.ts'
@@ -17,7 +17,12 @@ export function readStoredBatches(disk: Disk, directory: string, onBatch: (bytes
   const segments = namesIn(disk, directory).filter((name) => /^\d{20}\.log$/.test(name))
   const from = snapshot?.offset ?? 0
   const first = segments.findLastIndex((name) => offsetOf(name) <= from)
-  if (snapshot !== null) readFile(disk, `${directory}/${snapshotFileName(snapshot)}`, 0, onBatch)
+  if (snapshot !== null) {
+    readFile(disk, `${directory}/${snapshotFileName(snapshot)}`, 0, (bytes) => {
+      // The data records of the bootstrap checkpoint count only after the first leader has copied them into the log.
+      if (snapshot.offset > 0 || (bytes.readInt16BE(attributesAtByte) & controlBit) !== 0) onBatch(bytes)
+    })
+  }
   for (const segment of segments.slice(Math.max(first, 0))) readFile(disk, `${directory}/${segment}`, from, onBatch)
 }
 

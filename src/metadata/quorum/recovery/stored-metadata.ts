@@ -82,9 +82,7 @@ class Replay {
       throw new MalformedError(`the next batch starts at offset ${header.baseOffset}`)
     if (!this.isInSnapshot && header.leaderEpoch < this.lastEpoch)
       throw new MalformedError(`epoch ${header.leaderEpoch} follows epoch ${this.lastEpoch}`)
-    // The first leader copies the records of a bootstrap checkpoint into the log.
-    const isBootstrap = this.isInSnapshot && this.endOffset === 0
-    if (!isBootstrap) for (const value of eachValueOf(batch)) this.image.apply(decodeRecord(value))
+    for (const value of eachValueOf(batch)) this.image.apply(decodeRecord(value))
     this.image.takeChanges()
     this.voters = votersRecordsOf(batch).at(-1)?.voters ?? this.voters
     const [control] = controlRecordsOf(batch)
