@@ -17,7 +17,7 @@ const integration = [
   /^test\/(network\/abuse|node\/install|system\/(chaos|examples)|coordinators\/transactions)\//,
   /^test\/coordinators\/groups\/(accounting|record-bytes|record-definitions|kafka-takeover|kafkajs-rejoin|failover)\./,
   /^test\/(admin|node\/deploy)\//,
-  /^test\/network\/security\/(clients|differential)\./,
+  /^test\/network\/security\/(clients|differential|host-ranges)\./,
   /^test\/coordinators\/share\/differential\./,
   /^test\/cli\/(admin|admin-failures|brokers|demo|dev-plain|dev-secure|dev-terminal|records|records-faults|signals)\./,
   /^test\/testing\/secure\./,

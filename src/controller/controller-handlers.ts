@@ -67,6 +67,7 @@ export function controllerHandlers(deps: ControllerHandlerDeps, node: Authorizin
       { nodeId: deps.config.nodeId, log: deps.log },
       stateMachineHandler(deps, 'incrementalAlterConfigs'),
     ),
+    createAcls: createAclsHandler(deps),
     describeAcls: describeAclsHandler(deps.image, hasAuthorizer(deps.config)),
     describeUserScramCredentials: describeUserScramCredentialsHandler(deps.image),
     ...delegationTokenHandlers,
@@ -103,6 +104,14 @@ function stateMachineHandler<K extends ControllerApi>(
       context: { version: context.apiVersion, isForwarded: context.isForwarded === true, mutationQuota: context.throttle },
     }
     return submitCommand(deps, command as unknown as Extract<ControllerCommand, { api: K }>)
+  }
+}
+
+function createAclsHandler(deps: ControllerHandlerDeps): Handler<'createAcls'> {
+  return (request, { apiVersion: version }) => {
+    const observers = deps.quorum.describeQuorum()?.observers.filter(({ id }) => deps.image().controllers.byId(id) !== undefined) ?? []
+    const controllerIds = [...deps.quorum.voters, ...observers].map(({ id }) => id)
+    return submitCommand<'createAcls'>(deps, { api: 'createAcls', request, context: { version, controllerIds } })
   }
 }
 

@@ -3,6 +3,7 @@ import type { Millis, Uuid } from '../base/units.ts'
 import { Peer, PeerError } from '../network/client/peer.ts'
 import { registeredEndpoint } from '../config/listeners.ts'
 import type { ServerConfig } from '../config/server-config.ts'
+import { hostRangeFeature } from '../metadata/host-range-feature.ts'
 import type { ClusterImage } from '../metadata/image.ts'
 import { supportedFeatures } from '../metadata/supported-features.ts'
 import { apis } from '../protocol/apis.ts'
@@ -103,7 +104,10 @@ export class ControllerRegistration {
       incarnationId: this.incarnationId,
       zkMigrationReady: false,
       listeners: this.config.controllerAdvertisedListeners.map(registeredEndpoint),
-      features: supportedFeatures.map((it) => ({ name: it.name, minSupportedVersion: it.min, maxSupportedVersion: it.max })),
+      features: [
+        ...supportedFeatures.map((it) => ({ name: it.name, minSupportedVersion: it.min, maxSupportedVersion: it.max })),
+        hostRangeFeature,
+      ],
     }
   }
 }

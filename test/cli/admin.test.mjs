@@ -152,6 +152,7 @@ test('an ACL that could never apply is refused', async () => {
   await fails('acl create --allow-principal User:app --consumer --topic t', 64, /need a group/)
   await fails('acl create --allow-principal User:app --operation write --group g', 64, /WRITE does not apply/)
   await fails('acl create --allow-principal User:app --allow-host app.example --topic t', 64, /IP address/)
+  await fails('acl create --allow-principal User:app --allow-host 192.0.2.0/33 --topic t', 64, /Invalid CIDR/)
   await fails('acl delete', 64, /Name a principal or a resource/)
 })
 

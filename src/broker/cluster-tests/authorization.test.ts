@@ -63,6 +63,18 @@ describe('a client without some rights', () => {
     assert.equal(world.recordsOf(1, 'secret', 0).length, 0)
   })
 
+  test('a DENY for a range applies to Produce and to a forwarded request', async () => {
+    ids.set('ranged', await createTopic(world, 'ranged', 1))
+    const inRange = { host: '127.0.0.0/8' }
+    await createAcls(world, allow('ALL', 'Topic', 'ranged', inRange))
+    assert.deepEqual(await produce('ranged', batchOf('a')), ['NONE', 'NONE'])
+    await createAcls(world, deny('ALL', 'Topic', 'ranged', inRange))
+    assert.deepEqual(await produce('ranged', batchOf('a')), ['NONE', topicDenied])
+    const topics = [{ name: 'ranged', count: 2, assignments: null }]
+    const { results } = await ask(world, 1, apis.createPartitions, { topics, timeoutMs: 1_000, validateOnly: false })
+    assert.deepEqual(errorsOf(results), [topicDenied])
+  })
+
   test('SEC-3: a transactional batch needs WRITE on the transactional id of its request', async () => {
     const header = { timestamp: 1, producerId: 7, producerEpoch: 0, baseSequence: 0, isTransactional: true }
     const batch = buildBatch(header, [{ value: Buffer.from('a') }])

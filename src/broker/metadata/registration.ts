@@ -2,6 +2,7 @@ import { registeredEndpoint } from '../../config/listeners.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import { isActive } from '../../metadata/brokers-image.ts'
+import { hostRangeFeature } from '../../metadata/host-range-feature.ts'
 import { hostFeatures } from '../../metadata/hosts.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { hasDirectories } from '../../metadata/metadata-version.ts'
@@ -25,7 +26,7 @@ export function sessionTimesOf(config: ServerConfig): SessionTimes {
 export function registrationOf(config: ServerConfig) {
   return {
     listeners: config.advertisedListeners.map(registeredEndpoint),
-    features: [...features(), ...sessionFeatures(sessionTimesOf(config)), ...hostFeatures(config.hostId)],
+    features: [...features(), ...sessionFeatures(sessionTimesOf(config)), ...hostFeatures(config.hostId), hostRangeFeature],
     rack: config.brokerRack,
   }
 }

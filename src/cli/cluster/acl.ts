@@ -17,8 +17,8 @@ function aclCommand(acl: Command, name: 'list' | 'create' | 'delete', descriptio
   return command
     .addOption(listOption('--allow-principal <User:name>', 'an allowed principal (repeatable)'))
     .addOption(listOption('--deny-principal <User:name>', 'a denied principal (repeatable)'))
-    .addOption(listOption('--allow-host <address>', 'IP address of the allowed principals (repeatable; default: all)'))
-    .addOption(listOption('--deny-host <address>', 'IP address of the denied principals (repeatable; default: all)'))
+    .addOption(listOption('--allow-host <address>', 'IP address or CIDR range of the allowed principals (repeatable; default: all)'))
+    .addOption(listOption('--deny-host <address>', 'IP address or CIDR range of the denied principals (repeatable; default: all)'))
     .addOption(listOption('--operation <name>', 'such as read, write or describe-configs (repeatable; default: all)'))
     .option('--producer', 'write, describe and create on the topics; write and describe on the transactional ids')
     .option('--consumer', 'read and describe on the topics; read on the groups')

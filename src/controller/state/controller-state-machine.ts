@@ -323,7 +323,7 @@ function handleAdmin(state: ControllerState, command: Exclude<ApiCommand, { read
     case 'listPartitionReassignments':
       return { api, response: listPartitionReassignments(state, command.request) }
     case 'createAcls':
-      return { api, response: createAcls(state, command.request, out) }
+      return { api, response: createAcls(state, command.request, command.context, out) }
     case 'deleteAcls':
       return { api, response: deleteAcls(state, command.request, out) }
     case 'alterClientQuotas':

@@ -14,7 +14,7 @@ import { ELR_VERSION, METADATA_VERSION } from '../../metadata/supported-features
 import { apis } from '../../protocol/apis.ts'
 import { decode, encode } from '../../protocol/codec.ts'
 import type { Draft, Message, Schema } from '../../protocol/schema.ts'
-import type { ControllerApi, ControllerCommand, ControllerReply, InternalCommand } from './commands.ts'
+import type { ControllerApi, ControllerCommand, ControllerReply, InternalCommand, RequestContext } from './commands.ts'
 import { ControllerStateMachine } from './controller-state-machine.ts'
 import { type ControllerSettings, defaultControllerSettings } from './settings.ts'
 
@@ -105,10 +105,15 @@ export class TestController {
     return reply.response.done
   }
 
-  call<K extends ControllerApi>(api: K, request: Request<K>, version: number = apis[api].versionMax): Response<K> {
+  call<K extends ControllerApi>(
+    api: K,
+    request: Request<K>,
+    version: number = apis[api].versionMax,
+    context: Partial<RequestContext> = {},
+  ): Response<K> {
     const schema: Schema = apis[api].request
     const message = decode(schema, version, encode(schema, version, request as Draft<Schema>))
-    const reply = this.submit({ api, request: message, context: { version } } as unknown as ControllerCommand)
+    const reply = this.submit({ api, request: message, context: { ...context, version } } as unknown as ControllerCommand)
     assert.equal(reply.api, api)
     const responseSchema: Schema = apis[api].response
     return decode(responseSchema, version, encode(responseSchema, version, reply.response as Draft<Schema>)) as unknown as Response<K>

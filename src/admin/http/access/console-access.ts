@@ -20,7 +20,6 @@ import {
   type ClientSocket,
   isFromPage,
   isLocal,
-  isLoopbackAddress,
   securityHeaders,
 } from './request-checks.ts'
 import type { Credentials, SessionView } from './session-view.ts'
@@ -202,7 +201,7 @@ export class ConsoleAccess {
   private checkHostAcls(user: string, address: string): void {
     const authorizer = this.deps.broker()?.security.authorizer
     const requester = { principal: userPrincipal(user), clientHost: address }
-    if (authorizer?.mayGainThrough(requester, isOwnAddress) !== true) return
+    if (authorizer?.mayGainThrough(requester, ownHosts()) !== true) return
     throw new ApiError(
       403,
       'ACCESS_DENIED',
@@ -251,11 +250,10 @@ function modeOf(deps: KafkaLoginDeps): Mode {
   return usesSasl(listener.value.protocol) ? { kind: 'login', kafka } : { kind: 'anonymous', connect: kafka.anonymous() }
 }
 
-let ownAddresses: ReadonlySet<string> | undefined
+const loopbackRanges = ['127.0.0.0/8', '::1/128']
+let ownAddresses: readonly string[] | undefined
 
-function isOwnAddress(address: string): boolean {
-  ownAddresses ??= new Set(
-    Object.values(networkInterfaces()).flatMap((all = []) => all.map((it) => addressOf({ remoteAddress: it.address }))),
-  )
-  return isLoopbackAddress(address) || ownAddresses.has(address)
+function ownHosts(): readonly string[] {
+  ownAddresses ??= Object.values(networkInterfaces()).flatMap((all = []) => all.map((it) => addressOf({ remoteAddress: it.address })))
+  return [...loopbackRanges, ...ownAddresses]
 }

@@ -15,7 +15,7 @@ export function addressOf({ remoteAddress }: ClientSocket): string {
   return remoteAddress === undefined ? 'unknown' : canonicalAddress(remoteAddress)
 }
 
-export function isLoopbackAddress(address: string): boolean {
+function isLoopbackAddress(address: string): boolean {
   return address.startsWith('127.') || address === '0:0:0:0:0:0:0:1'
 }
 

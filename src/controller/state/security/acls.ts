@@ -9,12 +9,14 @@ import {
   MATCH,
   matchesFilter,
 } from '../../../network/security/acls/acl-filter.ts'
+import { hostProblem, isHostRange } from '../../../network/security/acls/acl-host.ts'
 import { CLUSTER_NAME } from '../../../network/security/acls/acl.ts'
 import { AclResource } from '../../../protocol/access-rules.ts'
-import type { ControllerRequest, ControllerResponse } from '../commands.ts'
-import { done, type Outcome, refused } from '../outcome.ts'
+import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
+import { done, isRefused, type Outcome, refused } from '../outcome.ts'
 import { aclComparisonsPerRequestMax, aclMatchesPerRequestMax, recordsPerRequestMax } from '../settings.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
+import { hostRangeRefusal } from './host-range-support.ts'
 import { exceedsOneBatch, tooLarge } from './request-size.ts'
 
 const securityDisabled = refused('SECURITY_DISABLED', 'No Authorizer is configured.')
@@ -25,17 +27,21 @@ const created: Outcome = { ...done, errorMessage: '' }
 
 /** CreateAcls (30) v1–3, AclApis and AclControlManager. Creating an ACL that exists succeeds and changes nothing. */
 export function createAcls(
-  { settings, image, entropy }: ControllerState,
+  state: ControllerState,
   request: ControllerRequest<'createAcls'>,
+  context: RequestContext,
   out: RecordBatch,
 ): ControllerResponse<'createAcls'> {
+  const { settings, image, entropy } = state
   if (!settings.hasAuthorizer) return createAclsFailed(request, securityDisabled)
+  const rangeOutcome = hostRangeRefusal(state, context.controllerIds ?? [])
   const missing = new Map<string, AclBinding>()
   const results = request.creations.map((creation) => {
     const { resourceType, resourceName, resourcePatternType: patternType, principal, host, operation, permissionType } = creation
     const acl = { resourceType, resourceName, patternType, principal, host, operation, permissionType }
     const problem = aclProblem(acl)
     if (problem !== null) return refused('INVALID_REQUEST', problem)
+    if (isHostRange(host) && isRefused(rangeOutcome)) return rangeOutcome
     missing.set(keyOf(acl), acl)
     return created
   })
@@ -62,7 +68,7 @@ function aclProblem(acl: AclBinding): string | null {
   if (acl.patternType === MATCH) return 'Invalid patternType MATCH'
   const field = (['resourceType', 'patternType', 'operation', 'permissionType'] as const).find((it) => !isSpecific(it, acl[it]))
   if (field !== undefined) return `Invalid ${field} ${acl[field] === ANY ? 'ANY' : 'UNKNOWN'}`
-  if (principal.includes(':')) return null
+  if (principal.includes(':')) return hostProblem(acl.host)
   return `Could not parse principal from \`${principal}\` (no colon is present separating the principal type from the principal name)`
 }
 

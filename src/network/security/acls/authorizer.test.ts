@@ -98,11 +98,24 @@ test('SEC-10: after random additions and removals, the index decides like a scan
 })
 
 test('a proxy could favour a user only through a DENY for its host, or an ALLOW for the host of the proxy', () => {
-  const gains = (acl: Acl, requester = alice) => authorizerWith([acl]).mayGainThrough(requester, (host) => host === '10.0.0.9')
+  const gains = (acl: Acl, requester = alice) => authorizerWith([acl]).mayGainThrough(requester, ['10.0.0.9', '127.0.0.0/8'])
   assert.ok(gains(deny('READ', 'Group', 'g', { host: alice.clientHost })))
   assert.ok(gains(allow('READ', 'Topic', 't', { host: '10.0.0.9', principal: 'User:*' })))
   assert.ok(!gains(allow('READ', 'Topic', 't', { host: '10.0.0.9', principal: 'User:*' }), admin))
   assert.ok(!gains(allow('READ', 'Topic', 't', { host: '10.0.0.9', principal: 'User:bob' })))
   assert.ok(!gains(allow('READ', 'Topic', 't', { host: '10.0.0.2' })))
   assert.ok(!gains(deny('READ', 'Topic', 't')))
+  assert.ok(gains(deny('READ', 'Topic', 't', { host: '10.0.0.0/29' })))
+  assert.ok(!gains(deny('READ', 'Topic', 't', { host: '10.0.0.8/29' })))
+  for (const host of ['10.0.0.8/29', '127.0.0.5', '127.1.0.0/16']) assert.ok(gains(allow('READ', 'Topic', 't', { host })), host)
+  for (const host of ['*', '10.0.0.0/24', '192.0.2.0/24']) assert.ok(!gains(allow('READ', 'Topic', 't', { host })), host)
+})
+
+test('a range decides for the clients inside it, also by resource type', () => {
+  const acls = [allow('WRITE', 'Topic', 't', { host: '10.0.0.0/8' }), deny('WRITE', 'Topic', 't', { host: '10.1.0.0/16' })]
+  const authorizer = authorizerWith(acls)
+  for (const [clientHost, expected] of Object.entries({ '10.0.0.1': true, '10.1.0.1': false, '192.0.2.1': false })) {
+    assert.equal(authorizer.allows({ ...alice, clientHost }, 'WRITE', 'Topic', 't'), expected, clientHost)
+    assert.equal(authorizer.allowsAny({ ...alice, clientHost }, 'WRITE', 'Topic'), expected, clientHost)
+  }
 })

@@ -3,6 +3,7 @@ import type { AuthorizerConfig } from '../../../config/authorizer-configs.ts'
 import { AclOperation, AclResource, type Operation, type Resource } from '../../../protocol/access-rules.ts'
 import type { Principal } from '../principal.ts'
 import { type Acl, CLUSTER_NAME, PermissionType, WILDCARD, WILDCARD_PRINCIPAL } from './acl.ts'
+import { hostsOverlap } from './acl-host.ts'
 import { AclIndex, isPrefixed } from './acl-index.ts'
 
 /** The sender of a request. */
@@ -88,16 +89,22 @@ export class Authorizer {
     return found ?? 'DefaultDeny'
   }
 
-  /** Whether a proxy could give the requester more rights: a DENY names the requester's host, or an ALLOW names a host of the proxy. */
-  mayGainThrough(requester: Requester, isProxyHost: (host: string) => boolean): boolean {
+  /**
+   * Whether a proxy could give the requester more rights: a DENY for specific hosts covers the requester, or an ALLOW covers a host of the
+   * proxy but not the requester. `proxyHosts` are addresses or ranges.
+   */
+  mayGainThrough(requester: Requester, proxyHosts: readonly string[]): boolean {
     if (this.isSuperUser(requester)) return false
     const { principal, clientHost } = requester
+    const isProxyHost = (host: string): boolean => proxyHosts.some((it) => hostsOverlap(it, host))
+    const favoursProxy = (acl: Acl): boolean =>
+      hostsOverlap(acl.host, clientHost) ? isDenial(acl) : !isDenial(acl) && isProxyHost(acl.host)
     // A client on the proxy's machine can connect from each of its addresses anyway.
     if (isProxyHost(clientHost)) return false
     for (const type of Object.values(AclResource)) {
       const byPrincipal = this.index.ofType(type)
       for (const name of [principal.text, WILDCARD_PRINCIPAL])
-        for (const acl of byPrincipal.get(name) ?? []) if (isDenial(acl) ? acl.host === clientHost : isProxyHost(acl.host)) return true
+        for (const acl of byPrincipal.get(name) ?? []) if (favoursProxy(acl)) return true
     }
     return false
   }
@@ -154,7 +161,7 @@ function isDenial(acl: Acl): boolean {
 }
 
 function isFromHost({ host }: Acl, { clientHost }: Requester): boolean {
-  return host === WILDCARD || host === clientHost
+  return host === WILDCARD || hostsOverlap(host, clientHost)
 }
 
 function isForOperation(acl: Acl, operation: Operation): boolean {
