@@ -12,7 +12,7 @@ import type { HostedPartitions } from '../../replicas/hosted-partitions.ts'
  * The reason to delay a request, or null.
  *
  *   unknown   It names a topic or partition that this broker's metadata lacks.
- *   loading   This broker is the leader, but has yet to open the log or to load the coordinator's state.
+ *   loading   This broker is the leader, but has yet to open the log or to load the coordinator's state. Or no broker is unfenced yet.
  */
 export type Delay = 'unknown' | 'loading' | null
 export type ReadinessRules = { readonly [Name in ApiName]?: (request: HandlerRequest<Name>) => Delay }
@@ -50,9 +50,16 @@ export function readinessRules({ view, hosted, groups, transactions }: Readiness
   const group = ({ groupId }: { readonly groupId: string }): Delay => groupById(groupId)
   const transaction = ({ transactionalId }: { readonly transactionalId: string | null }): Delay =>
     transactionalId === null || transactionalId === '' ? null : coordinated(transactions, byName(TRANSACTIONS_TOPIC), transactionalId)
+  // The startup gate opens one heartbeat before the controller unfences this broker.
+  let hasSeenBroker = false
+  const firstBroker = (): Delay => {
+    hasSeenBroker ||= [...view.image.brokers.all()].some((it) => !it.fenced)
+    return hasSeenBroker ? null : 'loading'
+  }
 
   return {
-    metadata: ({ topics }) => anyDelay(topics ?? [], (it) => (it.topicId === NO_UUID ? topic(it) : null)),
+    describeCluster: firstBroker,
+    metadata: ({ topics }) => firstBroker() ?? anyDelay(topics ?? [], (it) => (it.topicId === NO_UUID ? topic(it) : null)),
     describeConfigs: ({ resources }) =>
       anyDelay(resources, (it) => (it.resourceType === ResourceType.TOPIC ? topic({ name: it.resourceName }) : null)),
     produce: ({ topicData }) =>

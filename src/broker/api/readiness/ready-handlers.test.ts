@@ -47,6 +47,14 @@ for (const quorum of ['kraft', 'zookeeper'] as const) {
       )
     })
 
+    test('Metadata from a starting broker names a broker and a controller', async () => {
+      const world = new ClusterWorld(1, 1, {}, { quorum, metadataDelayMs: () => 200 })
+      world.start(1)
+      await world.clock.advance(100)
+      const { brokers, controllerId } = await ask(world, 1, apis.metadata, { topics: [] })
+      assert.deepEqual([brokers.length, controllerId], [1, 1])
+    })
+
     test('requests to new coordinators', async () => {
       const { world } = await cluster(quorum)
       const keyOnBroker2 = async (keyType: number) => {
