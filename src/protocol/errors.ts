@@ -1,4 +1,4 @@
-/** Kafka's error names and codes (org.apache.kafka.common.protocol.Errors of 4.3.1). Never add a code that Kafka lacks. */
+/** Kafka's error names and codes (org.apache.kafka.common.protocol.Errors of 4.4.0). Never add a code that Kafka lacks. */
 export const ErrorCode = {
   UNKNOWN_SERVER_ERROR: -1,
   NONE: 0,
@@ -135,6 +135,9 @@ export const ErrorCode = {
   STREAMS_INVALID_TOPOLOGY_EPOCH: 131,
   STREAMS_TOPOLOGY_FENCED: 132,
   SHARE_SESSION_LIMIT_REACHED: 133,
+  GROUP_DELETION_FAILED: 134,
+  STREAMS_TOPOLOGY_DESCRIPTION_UPDATE_FAILED: 135,
+  CONTROLLER_ID_NOT_REGISTERED: 136,
 } as const
 
 export type ErrorName = keyof typeof ErrorCode
