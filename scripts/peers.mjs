@@ -1,18 +1,18 @@
 // Fetches and builds the stock clients for the integration tests: Kafka's jars (Maven), the Java programs (javac), the franz-go program
 // (Go) and the Python clients (pip). Reports each missing tool, and exits 1 if any step fails.
-//   node scripts/peers.mjs [--tier=full]     the full tier also needs the jars of Kafka 4.4.0
+//   node scripts/peers.mjs [--tier=full]     the full tier also needs the jars of Kafka 4.3.1
 //   node scripts/peers.mjs --download        leaves out the Java builds, which need no network
 import { existsSync } from 'node:fs'
 import {
   classArchive,
   fetchJars,
-  fetchKafka44Jars,
+  fetchKafka43Jars,
   fetchStreamsJars,
   fetchZkDataJars,
   franzBinary,
   javaClassPath,
   jarsComplete,
-  kafka44JarsComplete,
+  kafka43JarsComplete,
   createPythonEnvironment,
   oldPythonRequirements,
   onPath,
@@ -46,8 +46,8 @@ await step("Kafka 3.9's jars, for its znode decoders and clients", () => {
   if (!zkDataJarsComplete()) fetchZkDataJars()
 })
 if (process.argv.includes('--tier=full')) {
-  await step("Kafka 4.4.0's jars, for mixed clusters", () => {
-    if (!kafka44JarsComplete()) fetchKafka44Jars()
+  await step("Kafka 4.3.1's jars, for mixed clusters", () => {
+    if (!kafka43JarsComplete()) fetchKafka43Jars()
   })
 }
 await step('the jars of Kafka Streams', () => {

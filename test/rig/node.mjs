@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { dist } from './build.mjs'
-import { classArchiveFlags, isTestRun, jarsDirectory, kafka39ClassPath, kafka44Jars, log4j, shortLivedJvm } from './peers.mjs'
+import { classArchiveFlags, isTestRun, jarsDirectory, kafka39ClassPath, kafka43Jars, log4j, shortLivedJvm } from './peers.mjs'
 import { escapePath, spawnBound, until } from './processes.mjs'
 import { releasedMain, releases } from './released.mjs'
 import { connect } from './wire.mjs'
@@ -25,7 +25,7 @@ export const programs = {
   ...Object.fromEntries(Object.entries(releases).map(([version, commit]) => [version, odradek(() => releasedMain(commit))])),
   kafka: kafka(() => join(jarsDirectory(), '*')),
   kafka39: kafka(kafka39ClassPath, 'log4j2-server.properties', 'log4j2-server.properties'),
-  kafka44: kafka(() => join(kafka44Jars(), '*')),
+  kafka43: kafka(() => join(kafka43Jars(), '*')),
 }
 
 /** @param {string} directory the dist directory of a build */

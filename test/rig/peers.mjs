@@ -8,7 +8,7 @@ import { delimiter, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 export const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))))
-export const kafkaVersion = '4.3.1'
+export const kafkaVersion = '4.4.0'
 const javaDirectory = join(root, 'test', 'rig', 'java')
 const goDirectory = join(root, 'test', 'rig', 'go')
 const pythonDirectory = join(root, 'test', 'rig', 'python')
@@ -68,12 +68,12 @@ export const zkDataJarsComplete = () => process.env.KAFKA39_JARS !== undefined |
 
 export const fetchZkDataJars = () => fetchWithMaven(join(root, 'test', 'metadata', 'zookeeper', 'zkdata', 'pom.xml'), zkDataJars())
 
-/** The directory of the jars of Kafka 4.4.0: KAFKA44_JARS, or the one that `scripts/peers.mjs --tier=full` fills. */
-export const kafka44Jars = () => process.env.KAFKA44_JARS ?? join(cache, 'test-jars-4.4.0')
+/** The directory of the jars of Kafka 4.3.1: KAFKA43_JARS, or the one that `scripts/peers.mjs --tier=full` fills. */
+export const kafka43Jars = () => process.env.KAFKA43_JARS ?? join(cache, 'test-jars-4.3.1')
 
-export const kafka44JarsComplete = () => process.env.KAFKA44_JARS !== undefined || existsSync(join(kafka44Jars(), '.complete'))
+export const kafka43JarsComplete = () => process.env.KAFKA43_JARS !== undefined || existsSync(join(kafka43Jars(), '.complete'))
 
-export const fetchKafka44Jars = () => fetchWithMaven(join(javaDirectory, 'kafka44', 'pom.xml'), kafka44Jars())
+export const fetchKafka43Jars = () => fetchWithMaven(join(javaDirectory, 'kafka43', 'pom.xml'), kafka43Jars())
 
 /** The class path of a Kafka 3.9 server. Its jars have no logging backend, so it uses the baseline's. */
 export function kafka39ClassPath() {
@@ -193,7 +193,7 @@ export const log4j = (file) => join(javaDirectory, file)
 
 const missing = {
   zkdata: () => (zkDataJarsComplete() ? undefined : `needs the jars of Apache Kafka 3.9; ${FETCH}`),
-  kafka44: () => (kafka44JarsComplete() ? undefined : `needs the jars of Apache Kafka 4.4.0; ${FETCH} --tier=full`),
+  kafka43: () => (kafka43JarsComplete() ? undefined : `needs the jars of Apache Kafka 4.3.1; ${FETCH} --tier=full`),
   streams: () => (streamsJarsComplete() ? undefined : `needs the jar of Kafka Streams; ${FETCH}`),
   java() {
     if (onPath('java') === undefined || onPath('javac') === undefined) return 'needs a Java 17 JDK (java, javac)'

@@ -17,7 +17,7 @@ function installPrograms(bin) {
   const programs = {
     odradek: [process.execPath, join(dist, 'app', 'main.js')],
     'kafka-acls': javaProgram('org.apache.kafka.tools.AclCommand'),
-    'kafka-configs': javaProgram('kafka.admin.ConfigCommand'),
+    'kafka-configs': javaProgram('org.apache.kafka.tools.ConfigCommand'),
     'kafka-console-consumer': javaProgram('org.apache.kafka.tools.consumer.ConsoleConsumer'),
     'kafka-console-producer': javaProgram('org.apache.kafka.tools.ConsoleProducer'),
     'kafka-topics': javaProgram('org.apache.kafka.tools.TopicCommand'),

@@ -1,12 +1,12 @@
 <project xmlns="http://maven.apache.org/POM/4.0.0">
-  <!-- The broker of Kafka 4.4.0, for the mixed-cluster test of the full tier. scripts/peers.mjs copies the jars into the user's cache directory. -->
+  <!-- The broker of Kafka 4.3.1, for the mixed-cluster test of the full tier. scripts/peers.mjs copies the jars into the user's cache directory. -->
   <modelVersion>4.0.0</modelVersion>
   <groupId>odradek.test</groupId>
-  <artifactId>kafka44-jars</artifactId>
+  <artifactId>kafka43-jars</artifactId>
   <version>1</version>
   <packaging>pom</packaging>
   <properties>
-    <kafka.version>4.4.0</kafka.version>
+    <kafka.version>4.3.1</kafka.version>
   </properties>
   <dependencies>
     <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka_2.13</artifactId><version>${kafka.version}</version></dependency>
