@@ -68,6 +68,10 @@ final class Tools {
     err = new Switch(System.err);
     System.setOut(new PrintStream(out, true, StandardCharsets.UTF_8));
     System.setErr(new PrintStream(err, true, StandardCharsets.UTF_8));
+  }
+
+  /** Called only for a tool: the peer also runs with the clients of Kafka 3.9, whose Exit class is in another package. */
+  private static void interceptExit() {
     Exit.setExitProcedure((code, message) -> exit(code, message));
     Exit.setHaltProcedure((code, message) -> exit(code, message));
     Exit.setShutdownHookAdder((name, hook) -> hooks.add(hook));
@@ -80,6 +84,7 @@ final class Tools {
   }
 
   static Object run(JsonNode c) throws Exception {
+    interceptExit();
     String[] args = Peer.JSON.treeToValue(c.get("args"), String[].class);
     var main = Class.forName(c.get("class").asText()).getMethod("main", String[].class);
     var started = System.nanoTime();
