@@ -78,6 +78,10 @@ import { shareGroupDescribeRequest, shareGroupDescribeResponse } from './message
 import { shareGroupHeartbeatRequest, shareGroupHeartbeatResponse } from './messages/share-group-heartbeat.ts'
 import { streamsGroupDescribeRequest, streamsGroupDescribeResponse } from './messages/streams-group-describe.ts'
 import { streamsGroupHeartbeatRequest, streamsGroupHeartbeatResponse } from './messages/streams-group-heartbeat.ts'
+import {
+  streamsGroupTopologyDescriptionUpdateRequest,
+  streamsGroupTopologyDescriptionUpdateResponse,
+} from './messages/streams-group-topology-description-update.ts'
 import { syncGroupRequest, syncGroupResponse } from './messages/sync-group.ts'
 import { txnOffsetCommitRequest, txnOffsetCommitResponse } from './messages/txn-offset-commit.ts'
 import { unregisterBrokerRequest, unregisterBrokerResponse } from './messages/unregister-broker.ts'
@@ -363,6 +367,12 @@ export const apis = {
     group: onGroup('DELETE'),
     topic: conditional('READ', 'Topic', 'For each topic.'),
   }),
+  streamsGroupTopologyDescriptionUpdate: api(
+    streamsGroupTopologyDescriptionUpdateRequest,
+    streamsGroupTopologyDescriptionUpdateResponse,
+    'broker',
+    { group: onGroup('READ') },
+  ),
 } as const
 
 export type ApiName = keyof typeof apis

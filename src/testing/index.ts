@@ -373,6 +373,7 @@ export type KafkaApiName =
   | 'DescribeShareGroupOffsets'
   | 'AlterShareGroupOffsets'
   | 'DeleteShareGroupOffsets'
+  | 'StreamsGroupTopologyDescriptionUpdate'
 
 /** The errors of Kafka's protocol. */
 export type KafkaErrorName =

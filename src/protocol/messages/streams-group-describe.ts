@@ -1,12 +1,14 @@
-import { array, bool, int16, int32, int64, message, string, struct, structs, uint16 } from '../schema.ts'
+import { array, bool, int16, int32, int64, int8, message, string, struct, structs, uint16 } from '../schema.ts'
+import { topologyDescription } from './streams-group-topology-description-update.ts'
 
 export const streamsGroupDescribeRequest = message(
   'StreamsGroupDescribeRequest',
   89,
-  { versions: '0', flexible: '0+' },
+  { versions: '0-1', flexible: '0+' },
   {
     groupIds: array('0+', 'string'),
     includeAuthorizedOperations: bool('0+'),
+    includeTopologyDescription: bool('1+', { default: false }),
   },
 )
 
@@ -47,7 +49,7 @@ const assignment = {
 export const streamsGroupDescribeResponse = message(
   'StreamsGroupDescribeResponse',
   89,
-  { versions: '0', flexible: '0+' },
+  { versions: '0-1', flexible: '0+' },
   {
     throttleTimeMs: int32('0+'),
     groups: structs('0+', {
@@ -93,6 +95,9 @@ export const streamsGroupDescribeResponse = message(
         isClassic: bool('0+'),
       }),
       authorizedOperations: int32('0+', { default: -2147483648 }),
+      topologyDescription: struct('1+', topologyDescription('1+'), { nullable: '1+', default: null }),
+      topologyDescriptionStatus: int8('1+', { default: 0 }),
+      assignorName: string('1+', { nullable: '1+', default: null, ignorable: true }),
     }),
   },
 )

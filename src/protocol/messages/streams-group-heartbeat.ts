@@ -31,7 +31,7 @@ const taskOffset = {
 export const streamsGroupHeartbeatRequest = message(
   'StreamsGroupHeartbeatRequest',
   88,
-  { versions: '0', flexible: '0+' },
+  { versions: '0-1', flexible: '0+' },
   {
     groupId: string('0+'),
     memberId: string('0+'),
@@ -85,7 +85,7 @@ const topicPartition = {
 export const streamsGroupHeartbeatResponse = message(
   'StreamsGroupHeartbeatResponse',
   88,
-  { versions: '0', flexible: '0+' },
+  { versions: '0-1', flexible: '0+' },
   {
     throttleTimeMs: int32('0+'),
     errorCode: int16('0+'),
@@ -93,12 +93,14 @@ export const streamsGroupHeartbeatResponse = message(
     memberId: string('0+'),
     memberEpoch: int32('0+'),
     heartbeatIntervalMs: int32('0+'),
-    acceptableRecoveryLag: int32('0+'),
+    acceptableRecoveryLagLegacy: int32('0'),
     taskOffsetIntervalMs: int32('0+'),
+    acceptableRecoveryLag: int64('1+', { default: -1, ignorable: true }),
     status: structs('0+', status, { nullable: '0+' }),
     activeTasks: structs('0+', taskIds, { nullable: '0+', default: null }),
     standbyTasks: structs('0+', taskIds, { nullable: '0+', default: null }),
     warmupTasks: structs('0+', taskIds, { nullable: '0+', default: null }),
+    topologyDescriptionRequired: bool('1+', { default: false }),
     endpointInformationEpoch: int32('0+'),
     partitionsByUserEndpoint: structs(
       '0+',

@@ -41,6 +41,7 @@ export function groupHandlers(context: GroupHandlersContext, topicCreator: AutoT
     deleteShareGroupOffsets: deleteShareGroupOffsetsHandler(context),
     streamsGroupHeartbeat: streamsGroupHeartbeatHandler(context),
     streamsGroupDescribe: streamsGroupDescribeHandler(context),
+    streamsGroupTopologyDescriptionUpdate: topologyDescriptionUpdateHandler(),
     describeGroups: describeGroupsHandler(context),
     listGroups: listGroupsHandler(context),
     deleteGroups: deleteGroupsHandler(context),
@@ -61,6 +62,12 @@ function heartbeatHandler(broker: GroupHandlersContext): Handler<'heartbeat'> {
     const response = await broker.groups.submit(request.groupId, groupCommand('heartbeat', request, context))
     return response.errorCode === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS ? { ...response, errorCode: ErrorCode.NONE } : response
   }
+}
+
+/** StreamsGroupTopologyDescriptionUpdate (93), version 0. Kafka stores descriptions only in a Java plug-in, and responds alike without one. */
+function topologyDescriptionUpdateHandler(): Handler<'streamsGroupTopologyDescriptionUpdate'> {
+  const errorMessage = 'The broker has no streams group topology description plugin configured.'
+  return () => ({ errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage })
 }
 
 /** ConsumerGroupHeartbeat (68), versions 0–1: the single membership API of the consumer protocol (KIP-848). */

@@ -9,7 +9,7 @@ import { hasStreamsProtocol } from './enabled-protocols.ts'
 import { groupCommand, isGroupId } from './group-command.ts'
 import { topologyTopics } from './streams-topics.ts'
 
-/** StreamsGroupDescribe (89), version 0. A group fails if the sender may not describe one of its topology's topics. */
+/** StreamsGroupDescribe (89), versions 0–1. A group fails if the sender may not describe one of its topology's topics. */
 export function streamsGroupDescribeHandler(broker: GroupHandlersContext): Handler<'streamsGroupDescribe'> {
   return async (request, context) => {
     if (!hasStreamsProtocol(broker)) return { groups: request.groupIds.map((id) => undescribedGroup(id, ErrorCode.UNSUPPORTED_VERSION)) }

@@ -9,7 +9,7 @@ import { groupCommand } from './group-command.ts'
 import { StreamsTopicCreator, topicNamesProblem, topologyTopics } from './streams-topics.ts'
 
 /**
- * StreamsGroupHeartbeat (88), version 0: the single membership API of streams groups (KIP-1071). A joining member must be allowed to
+ * StreamsGroupHeartbeat (88), versions 0–1: the single membership API of streams groups (KIP-1071). A joining member must be allowed to
  * describe every topic of its topology. Missing internal topics are created in the background, with the member's rights.
  */
 export function streamsGroupHeartbeatHandler(broker: GroupHandlersContext): Handler<'streamsGroupHeartbeat'> {

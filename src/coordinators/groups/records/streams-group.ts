@@ -23,6 +23,8 @@ export const streamsGroupMetadataValue = message(
     metadataHash: int64('0+'),
     validatedTopologyEpoch: int32('0+', { default: -1, tag: 0 }),
     lastAssignmentConfigs: structs('0+', keyValue, { nullable: '0+', tag: 1 }),
+    storedDescriptionTopologyEpoch: int32('0+', { default: -1, tag: 2 }),
+    failedDescriptionTopologyEpoch: int32('0+', { default: -1, tag: 3 }),
   },
 )
 

@@ -7,13 +7,16 @@ import type { StreamsGroup } from './streams-group.ts'
 import { compareText, taskListsOf } from './tasks.ts'
 import type { Subtopology, TopicInfo } from './topology/topology.ts'
 
+/** Topology descriptions need a Java plug-in, so none is ever stored. */
+const DescriptionStatus = { NOT_REQUESTED: 0, NOT_STORED: 1 } as const
+
 /** StreamsGroupDescribe. A group of another type gets GROUP_ID_NOT_FOUND. */
 export function streamsGroupDescribe(state: GroupsState, result: ResultBuilder, command: TicketedCommand<'streamsGroupDescribe'>): void {
-  const groups = command.request.groupIds.map((groupId) => describe(state, groupId))
+  const groups = command.request.groupIds.map((groupId) => describe(state, groupId, command.request.includeTopologyDescription))
   result.respond(command.ticket, { api: 'streamsGroupDescribe', response: { groups } })
 }
 
-function describe(state: GroupsState, groupId: string): DescribedGroup {
+function describe(state: GroupsState, groupId: string, includesDescription: boolean): DescribedGroup {
   const group = state.groups.get(groupId)
   if (group === undefined) return undescribedGroup(groupId, ErrorCode.GROUP_ID_NOT_FOUND, `Group ${groupId} not found.`)
   if (group.type !== 'streams') return undescribedGroup(groupId, ErrorCode.GROUP_ID_NOT_FOUND, `Group ${groupId} is not a streams group.`)
@@ -24,6 +27,8 @@ function describe(state: GroupsState, groupId: string): DescribedGroup {
     groupEpoch: group.groupEpoch,
     assignmentEpoch: group.assignmentEpoch,
     topology: describedTopology(state, group),
+    topologyDescriptionStatus: includesDescription ? DescriptionStatus.NOT_STORED : DescriptionStatus.NOT_REQUESTED,
+    assignorName: 'sticky',
     members: Array.from(group.members.values(), ({ memberId, metadata, current }) => ({
       ...metadata,
       memberId,

@@ -142,6 +142,7 @@ function planOf(state: GroupsState, { group, member: before, configuration, owne
 
 function nextGroupMetadata({ deps }: GroupsState, group: StreamsGroup, { epoch, status, metadataHash }: Configuration): GroupMetadata {
   return {
+    ...group.metadata,
     epoch: group.groupEpoch + 1,
     metadataHash,
     validatedTopologyEpoch: status === null ? epoch : -1,

@@ -19,7 +19,7 @@ export const emptyHeartbeatResponse = {
   memberId: '',
   memberEpoch: 0,
   heartbeatIntervalMs: 0,
-  acceptableRecoveryLag: 0,
+  acceptableRecoveryLagLegacy: 0,
   taskOffsetIntervalMs: 0,
   status: [],
   endpointInformationEpoch: 0,

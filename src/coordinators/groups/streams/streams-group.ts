@@ -24,7 +24,14 @@ const commitVersionMin = 9
 
 /** The epochs of a group without records are 1, as in Kafka 4.3. */
 export const initialAssignment: AssignmentMetadata = { assignmentEpoch: 1, assignmentTimestamp: 0 }
-const initialMetadata: GroupMetadata = { epoch: 1, metadataHash: 0, validatedTopologyEpoch: -1, lastAssignmentConfigs: [] }
+const initialMetadata: GroupMetadata = {
+  epoch: 1,
+  metadataHash: 0,
+  validatedTopologyEpoch: -1,
+  lastAssignmentConfigs: [],
+  storedDescriptionTopologyEpoch: -1,
+  failedDescriptionTopologyEpoch: -1,
+}
 
 /** In-memory state, which a new coordinator does not inherit. */
 export interface TransientState {
