@@ -95,6 +95,19 @@ export async function removeVoter(client: AdminClient, { id, directoryId }: Vote
   check(errorCode, `remove controller ${id}`, errorMessage)
 }
 
+/** Refuses to unregister a voter, which the active controller does not check. A voter without a registration blocks feature upgrades. */
+export async function checkRetired(client: AdminClient, id: NodeId): Promise<void> {
+  const { leaderId, voters } = await describeQuorum(client)
+  if (id === leaderId) throw new AdminError('INVALID_REQUEST', `Controller ${id} is the active controller, so it cannot be unregistered.`)
+  if (voters.some((it) => it.id === id))
+    throw new AdminError('INVALID_REQUEST', `Controller ${id} is still a voter. Run "odradek quorum remove ${id}" and stop it first.`)
+}
+
+export async function unregisterController(client: AdminClient, id: NodeId): Promise<void> {
+  const { errorCode, errorMessage } = await client.toController(apis.unregisterController, { controllerId: id }, { errorCodes })
+  check(errorCode, `unregister controller ${id}`, errorMessage)
+}
+
 function changeTo(voters: readonly { readonly id: NodeId; readonly isCaughtUp: boolean }[]) {
   return { votersAfter: voters.map(({ id }) => id).sort((a, b) => a - b), toleratedFailuresAfter: Math.max(0, spareVoters(voters)) }
 }

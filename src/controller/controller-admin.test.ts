@@ -97,19 +97,34 @@ for (const quorum of quorums) {
     assert.equal(imageAt(world, active).features.finalized.has('kraft.version'), false)
   })
 
-  test(`an upgrade to release 4.3 enables the supported features and warns about the others (${quorum})`, async () => {
+  test(`an unregistered controller stays away if it is stopped, and registers again if it runs (${quorum})`, async () => {
+    const { world } = await cluster(quorum)
+    const [running, stopped] = ids.filter((id) => id !== world.activeController())
+    assert.ok(running !== undefined && stopped !== undefined)
+    world.kill(stopped)
+    for (const controllerId of [stopped, running]) {
+      const response: { errorCode: number } = await world.run(
+        world.peer(running).request(apis.unregisterController, 0, { controllerId }, options),
+      )
+      assert.equal(response.errorCode, ErrorCode.NONE)
+    }
+    await world.until(() => world.image().controllers.byId(running) !== undefined, 5_000)
+    assert.equal(imageAt(world, running).controllers.byId(stopped), undefined)
+  })
+
+  test(`an upgrade to release 4.4 enables the supported features and warns about the others (${quorum})`, async () => {
     const { world } = await cluster(quorum)
     const update = (levels: Record<string, number>, upgradeType = 1, validateOnly = false) => {
       const featureUpdates = Object.entries(levels).map(([feature, maxVersionLevel]) => ({ feature, maxVersionLevel, upgradeType }))
       return world.run(world.peer(1).request(apis.updateFeatures, 2, { featureUpdates, validateOnly }, options))
     }
     const release = {
-      'metadata.version': 30,
+      'metadata.version': 33,
       'kraft.version': 1,
       'group.version': 1,
       'transaction.version': 2,
       'eligible.leader.replicas.version': 1,
-      'share.version': 1,
+      'share.version': 2,
       'streams.version': 1,
     }
     const level = (name: string) => world.image().features.level(name)
@@ -118,15 +133,15 @@ for (const quorum of quorums) {
 
     for (const levels of [
       { 'transaction.version': 3 },
-      { 'metadata.version': 30, 'streams.version': 2 },
-      { ...release, 'share.version': 2 },
+      { 'metadata.version': 33, 'streams.version': 2 },
+      { ...release, 'share.version': 3 },
     ])
       assert.equal((await update(levels)).errorCode, ErrorCode.INVALID_UPDATE_VERSION)
     assert.equal((await update(release, 1, true)).errorCode, ErrorCode.NONE)
     assert.deepEqual([level('group.version'), warnings()], [0, []])
 
     assert.equal((await update(release)).errorCode, ErrorCode.NONE)
-    assert.deepEqual(['group.version', 'transaction.version', 'share.version'].map(level), [1, 2, 1])
+    assert.deepEqual(['group.version', 'transaction.version', 'share.version'].map(level), [1, 2, 2])
     assert.match(warnings().join('\n'), quorum === 'kraft' ? /^$/ : /stay at level 0: kraft\.version\./)
   })
 }

@@ -51,5 +51,5 @@ test('a cluster without bootstrap records warns once, and never applies them lat
   world.kill(1)
   formatAsKafka44(world, 1)
   await world.startAll()
-  assert.deepEqual(stateOf(world), { levels: [30, 0], hasUser: false, warnings: 1 })
+  assert.deepEqual(stateOf(world), { levels: [33, 0], hasUser: false, warnings: 1 })
 })

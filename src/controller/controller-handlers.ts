@@ -60,14 +60,13 @@ export function controllerHandlers(deps: ControllerHandlerDeps, node: Authorizin
     ...voterHandlers(deps.quorum),
     ...(Object.fromEntries(stateMachineHandlers) as HandlersOf<ControllerApi>),
     ...saslHandlers,
-    updateFeatures: withReleaseUpdates(deps, withKraftVersion(deps.quorum, stateMachineHandler(deps, 'updateFeatures'))),
+    updateFeatures: withReleaseUpdates(deps, withKraftVersion(deps.quorum, updateFeaturesHandler(deps))),
     describeCluster: describeControllersHandler(deps),
     describeConfigs: describeConfigsHandler(describedController(deps.config, deps.image), deps.log),
     incrementalAlterConfigs: withBrokerLoggers(
       { nodeId: deps.config.nodeId, log: deps.log },
       stateMachineHandler(deps, 'incrementalAlterConfigs'),
     ),
-    createAcls: createAclsHandler(deps),
     describeAcls: describeAclsHandler(deps.image, hasAuthorizer(deps.config)),
     describeUserScramCredentials: describeUserScramCredentialsHandler(deps.image),
     ...delegationTokenHandlers,
@@ -107,11 +106,11 @@ function stateMachineHandler<K extends ControllerApi>(
   }
 }
 
-function createAclsHandler(deps: ControllerHandlerDeps): Handler<'createAcls'> {
+function updateFeaturesHandler(deps: ControllerHandlerDeps): Handler<'updateFeatures'> {
   return (request, { apiVersion: version }) => {
     const observers = deps.quorum.describeQuorum()?.observers.filter(({ id }) => deps.image().controllers.byId(id) !== undefined) ?? []
     const controllerIds = [...deps.quorum.voters, ...observers].map(({ id }) => id)
-    return submitCommand<'createAcls'>(deps, { api: 'createAcls', request, context: { version, controllerIds } })
+    return submitCommand<'updateFeatures'>(deps, { api: 'updateFeatures', request, context: { version, controllerIds } })
   }
 }
 

@@ -374,6 +374,7 @@ export class ControllerNode {
     this.credentials.onCommitted(batch.lastOffset)
     this.armTimer()
     this.snapshots.onCommitted()
+    this.registration.onMetadataChange()
     this.followTlsSettings(this.image)
     this.options.onCommitted?.()
   }
@@ -390,6 +391,7 @@ export class ControllerNode {
     this.acls?.loadSnapshot(snapshot.batches())
     this.onAclsApplied(snapshot.endOffset)
     this.host.onSnapshot(snapshot.endOffset, recordsOf(snapshot))
+    this.registration.onMetadataChange()
     this.followTlsSettings(this.image)
   }
 

@@ -3,7 +3,6 @@ import type { Millis, Uuid } from '../base/units.ts'
 import { Peer, PeerError } from '../network/client/peer.ts'
 import { registeredEndpoint } from '../config/listeners.ts'
 import type { ServerConfig } from '../config/server-config.ts'
-import { hostRangeFeature } from '../metadata/host-range-feature.ts'
 import type { ClusterImage } from '../metadata/image.ts'
 import { supportedFeatures } from '../metadata/supported-features.ts'
 import { apis } from '../protocol/apis.ts'
@@ -30,6 +29,7 @@ export class ControllerRegistration {
   private sending = false
   private pauseMs = retryMs
   private running = false
+  private wasDone = false
 
   constructor(ports: Ports, config: ServerConfig, known: { leader(): QuorumLeader; image(): ClusterImage }) {
     this.ports = ports
@@ -45,6 +45,13 @@ export class ControllerRegistration {
 
   onLeaderChange(leader: QuorumLeader): void {
     if (leader.endpoint !== null) void this.attempt()
+  }
+
+  /** A running controller that was unregistered registers again, so that feature upgrades still check its levels. */
+  onMetadataChange(): void {
+    const isRemoved = this.wasDone && this.known.image().controllers.byId(this.config.nodeId) === undefined
+    this.wasDone = this.isDone
+    if (isRemoved) void this.attempt()
   }
 
   stop(): void {
@@ -104,10 +111,7 @@ export class ControllerRegistration {
       incarnationId: this.incarnationId,
       zkMigrationReady: false,
       listeners: this.config.controllerAdvertisedListeners.map(registeredEndpoint),
-      features: [
-        ...supportedFeatures.map((it) => ({ name: it.name, minSupportedVersion: it.min, maxSupportedVersion: it.max })),
-        hostRangeFeature,
-      ],
+      features: supportedFeatures.map((it) => ({ name: it.name, minSupportedVersion: it.min, maxSupportedVersion: it.max })),
     }
   }
 }

@@ -166,6 +166,10 @@ export class ControllersImage {
     this.controllersById.set(id, { id, incarnationId, endpoints, features, zkMigrationReady })
   }
 
+  unregister(id: NodeId): void {
+    this.controllersById.delete(id)
+  }
+
   *toRecords(metadataVersion: number): Iterable<MetadataRecord> {
     for (const { id, incarnationId, endpoints, features, zkMigrationReady } of this.controllersById.values()) {
       const draft = { controllerId: id, incarnationId, endPoints: endpoints, features, zkMigrationReady }

@@ -108,6 +108,7 @@ export class ClusterImage {
       case 'unfenceBroker':
       case 'brokerRegistrationChange':
       case 'registerController':
+      case 'unregisterController':
         this.applyToNodes(record)
         return
       case 'topic':
@@ -152,6 +153,10 @@ export class ClusterImage {
         return
       case 'registerController':
         this.controllers.register(record.message)
+        this.changes.controllersChanged = true
+        return
+      case 'unregisterController':
+        this.controllers.unregister(record.message.controllerId)
         this.changes.controllersChanged = true
         return
       default:
@@ -230,4 +235,10 @@ export class ClusterImage {
 }
 
 type NodeRecordType =
-  'registerBroker' | 'unregisterBroker' | 'fenceBroker' | 'unfenceBroker' | 'brokerRegistrationChange' | 'registerController'
+  | 'registerBroker'
+  | 'unregisterBroker'
+  | 'fenceBroker'
+  | 'unfenceBroker'
+  | 'brokerRegistrationChange'
+  | 'registerController'
+  | 'unregisterController'

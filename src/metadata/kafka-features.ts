@@ -17,7 +17,7 @@ export interface KafkaFeatureLevel {
 }
 
 /**
- * The features of Kafka 4.3.1 other than `metadata.version`, with their levels above 0 (org.apache.kafka.server.common.Feature).
+ * The features of Kafka 4.4.0 other than `metadata.version`, with their levels above 0 (org.apache.kafka.server.common.Feature).
  * `supportedFeatures` lists the levels that Odradek implements.
  */
 export const kafkaFeatures: ReadonlyMap<string, readonly KafkaFeatureLevel[]> = new Map<string, readonly KafkaFeatureLevel[]>([
@@ -31,7 +31,13 @@ export const kafkaFeatures: ReadonlyMap<string, readonly KafkaFeatureLevel[]> = 
   ],
   [GROUP_VERSION, [{ level: 1, defaultSince: 22 }]],
   [ELR_VERSION, [{ level: 1, defaultSince: 26, requires: 23 }]],
-  [SHARE_VERSION, [{ level: 1, defaultSince: 28 }]],
+  [
+    SHARE_VERSION,
+    [
+      { level: 1, defaultSince: 28 },
+      { level: 2, defaultSince: 31 },
+    ],
+  ],
   [STREAMS_VERSION, [{ level: 1, defaultSince: 29 }]],
 ])
 

@@ -1,7 +1,7 @@
 import { type RecordType, recordTypes } from './record-types.ts'
 
 /**
- * One level of the `metadata.version` feature (org.apache.kafka.server.common.MetadataVersion of 4.3.1). Tools such as `kafka-features
+ * One level of the `metadata.version` feature (org.apache.kafka.server.common.MetadataVersion of 4.4.0). Tools such as `kafka-features
  * describe` show the name; the protocol carries the level.
  */
 export interface MetadataVersion {
@@ -38,12 +38,15 @@ export const metadataVersions: readonly MetadataVersion[] = [
   level(28, '4.2-IV0', false),
   level(29, '4.2-IV1', false),
   level(30, '4.3-IV0', true),
+  level(31, '4.4-IV0', false),
+  level(32, '4.4-IV1', true),
+  level(33, '4.4-IV2', true),
 ]
 
 /** 3.3-IV3: the lowest level that Kafka 4.x supports, assumed until the log sets one. */
 export const METADATA_VERSION_MIN = 7
-/** 4.3-IV0: the level of a new cluster. */
-export const METADATA_VERSION_LATEST = 30
+/** 4.4-IV2: the level of a new cluster. */
+export const METADATA_VERSION_LATEST = 33
 
 const CONTROLLED_SHUTDOWN_SINCE = 7
 const MIGRATION_SINCE = 8
@@ -53,6 +56,8 @@ const CONTROLLER_REGISTRATION_SINCE = 15
 const DIRECTORIES_SINCE = 17
 const ELR_SINCE = 23
 const CORDONED_SINCE = 30
+const HOST_RANGES_SINCE = 32
+const CONTROLLER_UNREGISTRATION_SINCE = 33
 
 export function metadataVersionName(at: number): string {
   return metadataVersions.find((version) => version.level === at)?.name ?? String(at)
@@ -71,6 +76,16 @@ export function hasDirectories(metadataVersion: number): boolean {
 /** Controllers register their endpoints and features in the log (KIP-919). */
 export function hasControllerRegistration(metadataVersion: number): boolean {
   return metadataVersion >= CONTROLLER_REGISTRATION_SINCE
+}
+
+/** The registration of a controller can be removed (KIP-1312). */
+export function hasControllerUnregistration(metadataVersion: number): boolean {
+  return metadataVersion >= CONTROLLER_UNREGISTRATION_SINCE
+}
+
+/** Every node enforces CIDR hosts in ACLs (KIP-1276). An older node compares a range as text, and admits the clients that a DENY names. */
+export function hasHostRanges(metadataVersion: number): boolean {
+  return metadataVersion >= HOST_RANGES_SINCE
 }
 
 /** Metadata transactions are available (KIP-868). */

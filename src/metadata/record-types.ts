@@ -14,6 +14,7 @@ import {
   noOpRecord,
   producerIdsRecord,
   registerControllerRecord,
+  unregisterControllerRecord,
   zkMigrationStateRecord,
 } from './records/cluster.ts'
 import { clientQuotaRecord, configRecord } from './records/configs.ts'
@@ -27,7 +28,7 @@ import {
 } from './records/security.ts'
 import { clearElrRecord, partitionChangeRecord, partitionRecord, removeTopicRecord, topicRecord } from './records/topics.ts'
 
-/** Every record type of `__cluster_metadata` (org.apache.kafka.common.metadata.MetadataRecordType of 4.3.1). */
+/** Every record type of `__cluster_metadata` (org.apache.kafka.common.metadata.MetadataRecordType of 4.4.0). */
 export const recordTypes = {
   registerBroker: registerBrokerRecord,
   unregisterBroker: unregisterBrokerRecord,
@@ -35,6 +36,7 @@ export const recordTypes = {
   unfenceBroker: unfenceBrokerRecord,
   brokerRegistrationChange: brokerRegistrationChangeRecord,
   registerController: registerControllerRecord,
+  unregisterController: unregisterControllerRecord,
   topic: topicRecord,
   partition: partitionRecord,
   partitionChange: partitionChangeRecord,

@@ -23,7 +23,8 @@ export interface FeatureRange {
  * - `group.version` 1 is the consumer protocol (KIP-848).
  * - `eligible.leader.replicas.version` 1 is ELR (KIP-966). At 0, the last ISR member never leaves the ISR.
  * - `kraft.version` 1 is a dynamic quorum (KIP-853). Its level is a control record of the quorum, never a FeatureLevelRecord.
- * - `share.version` 1 is share groups (KIP-932), and `streams.version` 1 is streams groups (KIP-1071).
+ * - `share.version` 1 is share groups (KIP-932). Kafka needs 2 for dead-letter topics (KIP-1191), which work here at both levels.
+ * - `streams.version` 1 is streams groups (KIP-1071).
  */
 export const supportedFeatures: readonly FeatureRange[] = [
   { name: METADATA_VERSION, min: METADATA_VERSION_MIN, max: METADATA_VERSION_LATEST },
@@ -31,7 +32,7 @@ export const supportedFeatures: readonly FeatureRange[] = [
   { name: TRANSACTION_VERSION, min: 0, max: 2 },
   { name: GROUP_VERSION, min: 0, max: 1 },
   { name: ELR_VERSION, min: 0, max: 1 },
-  { name: SHARE_VERSION, min: 0, max: 1 },
+  { name: SHARE_VERSION, min: 0, max: 2 },
   { name: STREAMS_VERSION, min: 0, max: 1 },
 ]
 

@@ -10,7 +10,7 @@ const levels = (release: string | undefined, ...features: string[]): string =>
 test('--feature overrides the defaults of the release, and level 0 is not stored', () => {
   assert.equal(
     levels(undefined, 'group.version=0', 'transaction.version=0'),
-    'metadata.version=30 eligible.leader.replicas.version=1 share.version=1 streams.version=1',
+    'metadata.version=33 eligible.leader.replicas.version=1 share.version=2 streams.version=1',
   )
   assert.equal(levels('3.9.1', 'group.version=1', 'kraft.version=0'), 'metadata.version=21 group.version=1')
   assert.equal(levels(undefined, 'metadata.version=25'), 'metadata.version=25 group.version=1 transaction.version=2')
@@ -33,7 +33,7 @@ test('invalid, unknown and contradictory features are rejected', () => {
 })
 
 test('version-mapping and feature-dependencies print the lines of kafka-storage', () => {
-  assert.equal(versionMapping(undefined)[0], 'metadata.version=30 (4.3-IV0)')
+  assert.equal(versionMapping(undefined)[0], 'metadata.version=33 (4.4-IV2)')
   assert.deepEqual(versionMapping('4.0.1'), [
     'metadata.version=25 (4.0.1)',
     'kraft.version=1',

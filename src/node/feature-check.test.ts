@@ -17,9 +17,9 @@ const logDirectory = '/a/__cluster_metadata-0'
 const bootstrapSnapshot = `${logDirectory}/${snapshotFileName(bootstrapSnapshotId)}`
 const supported = { 'metadata.version': 30, 'eligible.leader.replicas.version': 1, 'group.version': 1, 'transaction.version': 2 }
 /** The levels of a later Kafka release. */
-const laterLevels = { ...supported, 'share.version': 2, 'streams.version': 2 }
+const laterLevels = { ...supported, 'share.version': 3, 'streams.version': 2 }
 const lowered = { 'share.version': 0, 'streams.version': 0 }
-const flags = '--feature share.version=1 --feature streams.version=1'
+const flags = '--feature share.version=2 --feature streams.version=1'
 
 const records = (levels: Levels) => featureLevelRecords(Object.entries(levels).map(([name, featureLevel]) => ({ name, featureLevel })))
 const batch = (baseOffset: number, values: readonly Buffer[]) => dataBatch({ baseOffset, epoch: 1, timestamp: 0 }, values)
@@ -45,7 +45,7 @@ function formattedByKafka(others: readonly Buffer[] = []) {
 test('unsupported bootstrap levels are named with a command that lowers them and keeps the other records', () => {
   const other = encodeRecord({ type: 'noOp', version: 0, message: {} })
   const { disk, check, downgrade } = formattedByKafka([other])
-  const message = new RegExp(`share.version=2, streams.version=2.*storage downgrade --config server.properties ${flags}'`)
+  const message = new RegExp(`share.version=3, streams.version=2.*storage downgrade --config server.properties ${flags}'`)
   assert.throws(check, { exitCode: 70, message })
   downgrade('share.version=0', 'streams.version=0')
   check()
@@ -64,12 +64,10 @@ test('a broker, and a controller that joins a dynamic quorum, do not use their b
   assert.doesNotThrow(() => check(configOf(dynamicController)))
 })
 
-test('a metadata.version of Kafka 4.4.0 gets a downgrade command only if Kafka accepts that command', () => {
+test('the default levels of Kafka 4.4.0 are supported', () => {
   const { check, segment } = formattedByKafka()
-  segment(0, batch(0, records({ 'metadata.version': 31 })))
-  assert.throws(check, { exitCode: 70, message: /downgrade --feature metadata.version=30/ })
-  segment(1, batch(1, records({ 'metadata.version': 33 })))
-  assert.throws(check, { exitCode: 70, message: /metadata.version=33.*Run Kafka on this directory/ })
+  segment(0, batch(0, records({ 'metadata.version': 33, 'share.version': 2 })))
+  assert.doesNotThrow(check)
 })
 
 test('the last level in the log counts, across segments and read chunks', () => {
@@ -89,8 +87,8 @@ test('the latest snapshot replaces the records before it, and later records over
   assert.throws(check, /streams.version=2/)
   snapshot(9, supported)
   assert.doesNotThrow(check)
-  segment(9, batch(9, records({ 'future.version': 3, 'metadata.version': 31 })))
-  assert.throws(check, /downgrade --feature metadata.version=30 --feature future.version=0'/)
+  segment(9, batch(9, records({ 'future.version': 3, 'metadata.version': 34 })))
+  assert.throws(check, /downgrade --feature metadata.version=33 --feature future.version=0'/)
   segment(9, batch(9, records({ 'metadata.version': 4 })))
   assert.throws(check, /metadata.version=4.*upgrade --metadata 3.3-IV3/)
 })
@@ -120,7 +118,7 @@ test('storage downgrade rejects an upgrade, a broken dependency and a node that 
 })
 
 for (const isDynamic of [false, true]) {
-  test(`the default levels of Kafka 4.4 can be lowered in the bootstrap snapshot of a ${isDynamic ? 'dynamic' : 'static'} quorum`, () => {
+  test(`the levels of a later Kafka can be lowered in the bootstrap snapshot of a ${isDynamic ? 'dynamic' : 'static'} quorum`, () => {
     const { disk, check, downgrade } = formattedByKafka()
     const config = configOf(isDynamic ? dynamicController : staticController)
     const endpoints = [{ name: 'CONTROLLER', host: 'c1', port: 9093 }]
@@ -128,9 +126,9 @@ for (const isDynamic of [false, true]) {
       ? new VoterSet([{ id: 1, directoryId: entropy.uuid(), endpoints, kraftVersions: supportedKraftVersions }])
       : null
     const other = encodeRecord({ type: 'noOp', version: 0, message: {} })
-    const values = [...records({ 'metadata.version': 33, 'share.version': 2 }), other]
+    const values = [...records({ 'metadata.version': 34, 'share.version': 3 }), other]
     writeBootstrapFile(disk, { path: bootstrapSnapshot, values, voters }, 0)
-    assert.throws(() => check(config), /0\.checkpoint sets .*never run.*--feature metadata.version=30 --feature share.version=1/)
+    assert.throws(() => check(config), /0\.checkpoint sets .*never run.*--feature metadata.version=33 --feature share.version=2/)
     downgrade('metadata.version=30', 'share.version=1')
     check(config)
     const expected = [...records({ 'metadata.version': 30, 'share.version': 1 }), other]

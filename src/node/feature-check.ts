@@ -34,9 +34,6 @@ export function checkFeatureLevels(disk: Disk, config: ServerConfig, propertiesP
   }
 }
 
-/** 4.4-IV0. The next level changes the metadata records, and Kafka refuses a downgrade across such a change. */
-const lowerableMetadataVersionMax = 31
-
 function checkLog(config: ServerConfig, levels: ReadonlyMap<string, number>): void {
   const directory = logDirectoryOf(config)
   const refuse = (found: string, remedy: string): StartProblem =>
@@ -52,9 +49,11 @@ function checkLog(config: ServerConfig, levels: ReadonlyMap<string, number>): vo
   const unsupported = unsupportedLevels(levels)
   const kraft = unsupported.filter(({ name }) => name === KRAFT_VERSION)
   if (kraft.length > 0) throw refuse(describeLevels(kraft), 'This feature cannot be lowered. Run Kafka on this directory.')
-  if ((levels.get(METADATA_VERSION) ?? 0) > lowerableMetadataVersionMax)
-    throw refuse(describeLevels(unsupported), `Kafka cannot lower this ${METADATA_VERSION} far enough. Run Kafka on this directory.`)
-  if (unsupported.length > 0) throw refuse(describeLevels(unsupported), withKafka(`downgrade ${loweringFlags(unsupported)}`))
+  if (unsupported.length > 0)
+    throw refuse(
+      describeLevels(unsupported),
+      `${withKafka(`downgrade ${loweringFlags(unsupported)}`)} If Kafka refuses the downgrade, keep running Kafka on this directory.`,
+    )
   const metadataVersion = levels.get(METADATA_VERSION) ?? METADATA_VERSION_MIN
   if (metadataVersion < METADATA_VERSION_MIN) {
     throw refuse(`${METADATA_VERSION}=${metadataVersion}`, withKafka(`upgrade --metadata ${metadataVersionName(METADATA_VERSION_MIN)}`))

@@ -54,8 +54,8 @@ test('format writes meta.properties to each directory, and the bootstrap records
   assert.deepEqual(
     done.map((it) => [it.directory, it.what, it.metadataVersion]),
     [
-      [join(directory, 'a'), 'formatted', '4.3-IV0'],
-      [join(directory, 'b'), 'formatted', '4.3-IV0'],
+      [join(directory, 'a'), 'formatted', '4.4-IV2'],
+      [join(directory, 'b'), 'formatted', '4.4-IV2'],
     ],
   )
   assert.match(
@@ -66,10 +66,10 @@ test('format writes meta.properties to each directory, and the bootstrap records
   assert.deepEqual(
     values.map((value) => decodeRecord(value).message),
     [
-      { name: 'metadata.version', featureLevel: 30 },
+      { name: 'metadata.version', featureLevel: 33 },
       { name: 'group.version', featureLevel: 1 },
       { name: 'eligible.leader.replicas.version', featureLevel: 1 },
-      { name: 'share.version', featureLevel: 1 },
+      { name: 'share.version', featureLevel: 2 },
       { name: 'streams.version', featureLevel: 1 },
       { name: 'transaction.version', featureLevel: 2 },
     ],

@@ -85,6 +85,7 @@ import {
 import { syncGroupRequest, syncGroupResponse } from './messages/sync-group.ts'
 import { txnOffsetCommitRequest, txnOffsetCommitResponse } from './messages/txn-offset-commit.ts'
 import { unregisterBrokerRequest, unregisterBrokerResponse } from './messages/unregister-broker.ts'
+import { unregisterControllerRequest, unregisterControllerResponse } from './messages/unregister-controller.ts'
 import { updateFeaturesRequest, updateFeaturesResponse } from './messages/update-features.ts'
 import { updateRaftVoterRequest, updateRaftVoterResponse } from './messages/update-raft-voter.ts'
 import { voteRequest, voteResponse } from './messages/vote.ts'
@@ -373,6 +374,7 @@ export const apis = {
     'broker',
     { group: onGroup('READ') },
   ),
+  unregisterController: api(unregisterControllerRequest, unregisterControllerResponse, 'forwarded', altersCluster),
 } as const
 
 export type ApiName = keyof typeof apis

@@ -374,6 +374,7 @@ export type KafkaApiName =
   | 'AlterShareGroupOffsets'
   | 'DeleteShareGroupOffsets'
   | 'StreamsGroupTopologyDescriptionUpdate'
+  | 'UnregisterController'
 
 /** The errors of Kafka's protocol. */
 export type KafkaErrorName =

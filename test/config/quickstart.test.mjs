@@ -65,7 +65,7 @@ test('format rejects missing, conflicting and unsupported flags with status 64, 
     [['-s', '-N'], /--standalone cannot be used with --no-initial-controllers/],
     [['-N', '-I', '1@localhost:9093:JEXY6aqzQY-32P5TStzaFg'], /--no-initial-controllers cannot be used with --initial-controllers/],
     [['-s', '-S', 'SCRAM-SHA-256=[password=secret]'], /--add-scram argument 1: you must supply 'name'/],
-    [['-s', '-f', 'share.version=2', '-f', 'group.version=1'], /share.version has no level 2/],
+    [['-s', '-f', 'share.version=3', '-f', 'group.version=1'], /share.version has no level 3/],
   ])) {
     const { status, stderr } = storage('format', '-t', 'one', '-c', 'server.properties', ...flags)
     assert.match(stderr, message)

@@ -5,8 +5,6 @@ import { finding, type MigrationFinding } from './findings.ts'
 /** 3.9-IV0, the highest `metadata.version` of the oldest release that is tested in a mixed cluster. */
 const oldestReleaseLevel = 21
 
-/** 4.4-IV1 changes metadata records, and Kafka refuses a downgrade across such a level. */
-const irreversibleLevel = 32
 const mirror = 'Copy the data to a new cluster instead, for example with MirrorMaker.'
 
 export const zooKeeperMode = finding(
@@ -25,10 +23,7 @@ export function* featureFindings(finalized: ReadonlyMap<string, number>): Iterab
     const shown = (at: number): string => (name === METADATA_VERSION ? metadataVersionName(at) : String(at))
     if (level > max) {
       const message = `${name} is at level ${level}, and Odradek supports at most ${max}.`
-      const remedy =
-        name === METADATA_VERSION && level >= irreversibleLevel
-          ? `Kafka cannot lower this level. ${mirror}`
-          : `Run 'kafka-features downgrade --feature ${name}=${max}'. If Kafka refuses: ${mirror}`
+      const remedy = `Run 'kafka-features downgrade --feature ${name}=${max}'. If Kafka refuses: ${mirror}`
       yield finding('blocker', 'feature-too-new', [name], message, remedy)
     } else if (level < min) {
       const message = `${name} is at level ${level}, and Odradek needs at least ${min} (${shown(min)}).`

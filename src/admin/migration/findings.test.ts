@@ -107,7 +107,7 @@ test('feature levels outside the supported range block, also those of unknown fe
   const current = { 'metadata.version': 30, 'kraft.version': 1, 'eligible.leader.replicas.version': 1 }
   const found = (levels: object): string[] => summary(featureFindings(new Map(Object.entries(levels))))
   assert.deepEqual(found({ ...current, 'later.version': 0 }), [])
-  assert.deepEqual(found({ ...current, 'metadata.version': 31, 'later.version': 1 }), [
+  assert.deepEqual(found({ ...current, 'metadata.version': 34, 'later.version': 1 }), [
     'blocker feature-too-new metadata.version',
     'blocker feature-too-new later.version',
   ])
@@ -117,7 +117,7 @@ test('feature levels outside the supported range block, also those of unknown fe
     'note elr-disabled eligible.leader.replicas.version',
   ])
   assert.deepEqual(
-    [20, 30, 31].map((level) => summary(releaseFindings(level))),
+    [20, 33, 34].map((level) => summary(releaseFindings(level))),
     [['blocker older-kafka'], [], ['note newer-kafka']],
   )
 })

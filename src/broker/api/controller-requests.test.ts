@@ -77,6 +77,7 @@ describe('requests forwarded to the controller', () => {
       describeQuorum: { topics: [] },
       updateFeatures: { timeoutMs: 1, featureUpdates: [], validateOnly: false },
       unregisterBroker: { brokerId: 1 },
+      unregisterController: { controllerId: 1 },
       addRaftVoter: { clusterId: null, timeoutMs: 1, voterId: 4, voterDirectoryId: NO_UUID, listeners: [], ackWhenCommitted: true },
       removeRaftVoter: { clusterId: null, voterId: 4, voterDirectoryId: NO_UUID },
     }

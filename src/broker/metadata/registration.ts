@@ -2,7 +2,6 @@ import { registeredEndpoint } from '../../config/listeners.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import { isActive } from '../../metadata/brokers-image.ts'
-import { hostRangeFeature } from '../../metadata/host-range-feature.ts'
 import { hostFeatures } from '../../metadata/hosts.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { hasDirectories } from '../../metadata/metadata-version.ts'
@@ -26,7 +25,7 @@ export function sessionTimesOf(config: ServerConfig): SessionTimes {
 export function registrationOf(config: ServerConfig) {
   return {
     listeners: config.advertisedListeners.map(registeredEndpoint),
-    features: [...features(), ...sessionFeatures(sessionTimesOf(config)), ...hostFeatures(config.hostId), hostRangeFeature],
+    features: [...features(), ...sessionFeatures(sessionTimesOf(config)), ...hostFeatures(config.hostId)],
     rack: config.brokerRack,
   }
 }

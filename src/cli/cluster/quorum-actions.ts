@@ -1,7 +1,16 @@
 import { addressOf } from '../../base/address.ts'
 import type { Endpoint } from '../../network/client/admin-client.ts'
 import { describeQuorum, type QuorumReplica, quorumType } from '../../admin/quorum.ts'
-import { addVoter, type NewVoter, planAddVoter, planRemoveVoter, removeVoter, type VoterChange } from '../../admin/voters.ts'
+import {
+  addVoter,
+  checkRetired,
+  type NewVoter,
+  planAddVoter,
+  planRemoveVoter,
+  removeVoter,
+  unregisterController,
+  type VoterChange,
+} from '../../admin/voters.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
 import { type Context, usageError } from './context.ts'
 import { type Cell, counted, table } from './output.ts'
@@ -82,6 +91,13 @@ export async function remove(context: Context, id: NodeId, flags: RemoveFlags): 
     await removeVoter(context.client, change)
   }
   printChange(context, flags.dryRun ? 'Would remove' : 'Removed', change, flags)
+}
+
+export async function unregister(context: Context, id: NodeId): Promise<void> {
+  await checkRetired(context.client, id)
+  await context.confirm(`Unregister controller ${id}?`, { optional: true })
+  await unregisterController(context.client, id)
+  context.print({ id, unregistered: true }, () => [`Unregistered controller ${id}.`])
 }
 
 function printChange(context: Context, verb: string, change: VoterChange, { dryRun }: RemoveFlags): void {

@@ -52,6 +52,11 @@ export function addQuorumCommands(program: Command, run: Run): void {
       run(command, async (context) => (await actions()).remove(context, id, flags)),
     )
 
+  quorumCommand(quorum, 'unregister', 'delete the registration of a stopped controller that is not a voter')
+    .argument('<id>', 'node id of the controller', parseNodeId)
+    .addOption(yesOption())
+    .action((id: number, _flags: unknown, command: Command) => run(command, async (context) => (await actions()).unregister(context, id)))
+
   quorum
     .command('recover')
     .description('make a stopped controller the only voter, after the majority is lost (offline)')

@@ -43,7 +43,7 @@ export interface RequestContext {
   readonly isForwarded?: boolean
   /** Charges partitions to the client's `controller_mutation_rate`. False means that the change must be rejected. */
   readonly mutationQuota?: { admitMutations(partitions: number): boolean } | undefined
-  /** For CreateAcls: the voters, and the other controllers that follow the log. */
+  /** For UpdateFeatures: the voters, and the other controllers that follow the log. */
   readonly controllerIds?: readonly NodeId[]
 }
 

@@ -14,7 +14,7 @@ import { Sessions, type SilentNode } from './brokers/sessions.ts'
 import { Stalls } from './brokers/stalls.ts'
 import { unregisterBroker } from './brokers/unregister-broker.ts'
 import { activate } from './cluster/activation.ts'
-import { registerController } from './cluster/controllers.ts'
+import { registerController, unregisterController } from './cluster/controllers.ts'
 import { updateFeatures } from './cluster/features.ts'
 import { allocateProducerIds } from './cluster/producer-ids.ts'
 import type { ApiCommand, ApiReply, ControllerCommand, ControllerReply, FenceCommand, InternalCommand } from './commands.ts'
@@ -289,6 +289,8 @@ function handle(state: ControllerState, now: Millis, command: ApiCommand, out: R
       return { api, response: assignReplicasToDirs(state, command.request, out) }
     case 'controllerRegistration':
       return { api, response: registerController(state, command.request, out) }
+    case 'unregisterController':
+      return { api, response: unregisterController(state, command.request, out) }
     default:
       return handleAdmin(state, command, out)
   }
@@ -301,6 +303,7 @@ type NodeApi =
   | 'alterPartition'
   | 'allocateProducerIds'
   | 'controllerRegistration'
+  | 'unregisterController'
   | 'assignReplicasToDirs'
 
 function handleAdmin(state: ControllerState, command: Exclude<ApiCommand, { readonly api: NodeApi }>, out: RecordBatch): ApiReply {
@@ -323,7 +326,7 @@ function handleAdmin(state: ControllerState, command: Exclude<ApiCommand, { read
     case 'listPartitionReassignments':
       return { api, response: listPartitionReassignments(state, command.request) }
     case 'createAcls':
-      return { api, response: createAcls(state, command.request, command.context, out) }
+      return { api, response: createAcls(state, command.request, out) }
     case 'deleteAcls':
       return { api, response: deleteAcls(state, command.request, out) }
     case 'alterClientQuotas':

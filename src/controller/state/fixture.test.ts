@@ -156,7 +156,7 @@ export class TestController {
       incarnationId: options.incarnation ?? this.prng.uuid(),
       listeners: [{ name: 'PLAINTEXT', host: `broker${id}`, port: 9092, securityProtocol: 0 }],
       features: [
-        { name: 'metadata.version', minSupportedVersion: 7, maxSupportedVersion: 30 },
+        { name: 'metadata.version', minSupportedVersion: 7, maxSupportedVersion: 33 },
         ...(options.groupVersion === null
           ? []
           : [{ name: 'group.version', minSupportedVersion: 0, maxSupportedVersion: options.groupVersion ?? 1 }]),

@@ -63,6 +63,7 @@ export function failedReply(command: ApiCommand, error: ErrorName, message: stri
     case 'brokerHeartbeat':
       return { api: command.api, response: { ...code, shouldShutDown: false } }
     case 'unregisterBroker':
+    case 'unregisterController':
     case 'controllerRegistration':
       return { api: command.api, response: outcome }
     case 'assignReplicasToDirs':

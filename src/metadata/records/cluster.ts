@@ -53,6 +53,13 @@ export const registerControllerRecord = message(
 export type RegisterControllerRecord = Message<typeof registerControllerRecord>
 export type RegisterControllerRecordDraft = Draft<typeof registerControllerRecord>
 
+export const unregisterControllerRecord = message(
+  'UnregisterControllerRecord',
+  29,
+  { versions: '0', flexible: '0+' },
+  { controllerId: int32('0+') },
+)
+
 export const zkMigrationStateRecord = message(
   'ZkMigrationStateRecord',
   21,

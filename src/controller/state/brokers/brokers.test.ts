@@ -11,7 +11,7 @@ test('an empty log is bootstrapped with the metadata version, once', () => {
     controller.log.map((record) => record.type),
     ['featureLevel'],
   )
-  assert.equal(controller.image.metadataVersion, 30)
+  assert.equal(controller.image.metadataVersion, 33)
   controller.host.resign()
   controller.lead()
   assert.equal(controller.log.length, 1)

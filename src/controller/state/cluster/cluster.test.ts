@@ -31,9 +31,9 @@ test('a controller registers its endpoints once per incarnation', () => {
     })
   const incarnation = controller.prng.uuid()
   assert.equal(errorName(register(29).errorCode), 'UNSUPPORTED_VERSION')
-  assert.equal(register(30, incarnation).errorCode, 0)
+  assert.equal(register(33, incarnation).errorCode, 0)
   const before = controller.log.length
-  assert.equal(register(30, incarnation).errorCode, 0)
+  assert.equal(register(33, incarnation).errorCode, 0)
   assert.equal(controller.log.length, before)
   assert.deepEqual(
     controller.image.controllers.byId(3)?.endpoints.map(({ host, port }) => [host, port]),
@@ -66,13 +66,43 @@ test('metadata.version can be upgraded to a level all nodes support, and downgra
     /Refusing to perform the requested downgrade because it might delete metadata information/,
   )
   assert.match(update(controller, 'metadata.version', 16, 3), /Unsafe metadata downgrade is not supported in this version/)
-  assert.match(update(controller, 'metadata.version', 31), /Local controller 100 only supports versions 7-30/)
+  assert.match(update(controller, 'metadata.version', 34), /Local controller 100 only supports versions 7-33/)
   assert.match(update(controller, 'metadata.version', 22, 2), /Can't downgrade to a newer version/)
   assert.match(update(controller, 'metadata.version', -1), /A feature version cannot be less than 0/)
   assert.match(update(controller, 'metadata.version', 22, 0), /^INVALID_REQUEST/)
   assert.equal(update(controller, 'metadata.version', 30), 'NONE')
-  assert.match(update(controller, 'share.version', 2), /Local controller 100 only supports versions 0-1/)
+  assert.match(update(controller, 'share.version', 3), /Local controller 100 only supports versions 0-2/)
   assert.match(update(controller, 'unheard.of', 1), /does not support this feature/)
+})
+
+test('metadata.version 31 can be lowered, but 32 and 33 cannot', () => {
+  const lower = (from: number) =>
+    update(new TestController({ settings: { bootstrapMetadataVersion: from } }), 'metadata.version', from - 1, 2)
+  assert.equal(lower(31), 'NONE')
+  for (const from of [32, 33]) assert.match(lower(from), /might delete metadata/)
+})
+
+test('a retired controller of an older release does not block the level at which it can be unregistered', () => {
+  const controller = new TestController({ settings: { bootstrapMetadataVersion: 30 } })
+  const upgrade = (feature: string, maxVersionLevel: number, controllerIds: number[]) =>
+    controller.call('updateFeatures', { featureUpdates: [{ feature, maxVersionLevel, upgradeType: 1 }] }, 2, { controllerIds })
+      .errorMessage ?? 'NONE'
+  const unregister = (controllerId: number) => errorName(controller.call('unregisterController', { controllerId }).errorCode)
+  assert.match(upgrade('metadata.version', 33, [100, 3]), /Controller 3 has not registered/)
+  const features = [{ name: 'metadata.version', minSupportedVersion: 7, maxSupportedVersion: 30 }]
+  controller.call('controllerRegistration', {
+    controllerId: 3,
+    incarnationId: controller.prng.uuid(),
+    zkMigrationReady: false,
+    listeners: [],
+    features,
+  })
+  assert.match(upgrade('metadata.version', 33, [100, 3]), /Controller 3 only supports versions 7-30/)
+  assert.equal(unregister(3), 'UNSUPPORTED_VERSION')
+  assert.equal(upgrade('metadata.version', 33, [100]), 'NONE')
+  assert.match(upgrade('share.version', 2, [100]), /Controller 3 does not support/)
+  assert.deepEqual([100, 3, 3].map(unregister), ['INVALID_REQUEST', 'NONE', 'CONTROLLER_ID_NOT_REGISTERED'])
+  assert.equal(upgrade('share.version', 2, [100]), 'NONE')
 })
 
 test('group.version 1 requires support from every broker, and then blocks brokers without it', () => {
@@ -92,7 +122,7 @@ test('group.version 1 requires support from every broker, and then blocks broker
 })
 
 test('every level of the metadata version can register, create, fence and snapshot', () => {
-  for (let level = 7; level <= 30; level += 1) {
+  for (let level = 7; level <= 33; level += 1) {
     const controller = new TestController({ settings: { bootstrapMetadataVersion: level } }).up(1, 2, 3)
     controller.createTopic('t', [[1, 2, 3]])
     controller.call('alterPartitionReassignments', { topics: [{ name: 't', partitions: [{ partitionIndex: 0, replicas: [2, 3] }] }] })
@@ -134,6 +164,7 @@ test('every command has a NOT_CONTROLLER response in every version of its API', 
     'brokerRegistration',
     'brokerHeartbeat',
     'unregisterBroker',
+    'unregisterController',
     'allocateProducerIds',
     'controllerRegistration',
   ]
@@ -166,8 +197,8 @@ const emptyRequest = {
 test('a controller does not become active in a cluster with the feature levels of a later Kafka', () => {
   const controller = new TestController()
   controller.host.resign()
-  controller.image.features.set({ name: 'share.version', featureLevel: 2 })
+  controller.image.features.set({ name: 'share.version', featureLevel: 3 })
   const before = controller.log.length
-  assert.throws(() => controller.lead(), /The cluster has share.version=2, which Odradek does not support/)
+  assert.throws(() => controller.lead(), /The cluster has share.version=3, which Odradek does not support/)
   assert.equal(controller.log.length, before)
 })

@@ -1,4 +1,4 @@
-import { hasControllerRegistration } from '../../../metadata/metadata-version.ts'
+import { hasControllerRegistration, hasControllerUnregistration } from '../../../metadata/metadata-version.ts'
 import { METADATA_VERSION } from '../../../metadata/supported-features.ts'
 import type { ControllerRequest, ControllerResponse } from '../commands.ts'
 import { done, refused } from '../outcome.ts'
@@ -36,5 +36,23 @@ export function registerController(
       })),
     })
   }
+  return done
+}
+
+/** UnregisterController (94) v0 (KIP-1312) removes a controller's registration. It does not change the voters. */
+export function unregisterController(
+  { image, settings }: ControllerState,
+  { controllerId }: ControllerRequest<'unregisterController'>,
+  out: RecordBatch,
+): ControllerResponse<'unregisterController'> {
+  if (controllerId === settings.nodeId) return refused('INVALID_REQUEST', 'Controller cannot unregister itself while it is active.')
+  if (!hasControllerUnregistration(image.metadataVersion))
+    return refused(
+      'UNSUPPORTED_VERSION',
+      "Controller unregistration requires metadata.version 4.4-IV2. Run 'kafka-features upgrade' first.",
+    )
+  if (image.controllers.byId(controllerId) === undefined)
+    return refused('CONTROLLER_ID_NOT_REGISTERED', `Controller ID ${controllerId} is not currently registered.`)
+  out.add('unregisterController', { controllerId })
   return done
 }

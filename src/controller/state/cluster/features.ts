@@ -1,4 +1,7 @@
+import type { ControllerImage } from '../../../metadata/brokers-image.ts'
 import {
+  hasControllerRegistration,
+  hasControllerUnregistration,
   hasEligibleLeaderReplicas,
   METADATA_VERSION_MIN,
   metadataVersionName,
@@ -24,7 +27,7 @@ export function updateFeatures(state: ControllerState, request: Request, context
   const named = request.featureUpdates.map((update) => update.feature)
   if (new Set(named).size !== named.length) return failed(refused('INVALID_REQUEST', 'A feature is named more than once.'))
   for (const update of request.featureUpdates) {
-    const outcome = check(state, update, upgradeTypeOf(update, context))
+    const outcome = check(state, update, context)
     if (isRefused(outcome)) {
       const message = `The update failed for all features since the following feature had an error: ${outcome.errorMessage}`
       return failed({ ...outcome, errorMessage: message })
@@ -55,7 +58,9 @@ function levelOf(state: ControllerState, feature: string): number {
   return feature === METADATA_VERSION ? state.image.metadataVersion : state.image.features.level(feature)
 }
 
-function check(state: ControllerState, { feature, maxVersionLevel: wanted }: Update, upgradeType: number): Outcome {
+function check(state: ControllerState, update: Update, context: RequestContext): Outcome {
+  const { feature, maxVersionLevel: wanted } = update
+  const upgradeType = upgradeTypeOf(update, context)
   const invalid = (why: string): Outcome =>
     refused('INVALID_UPDATE_VERSION', `Invalid update version ${wanted} for feature ${feature}. ${why}`)
   if (![UPGRADE, SAFE_DOWNGRADE, UNSAFE_DOWNGRADE].includes(upgradeType)) {
@@ -63,7 +68,7 @@ function check(state: ControllerState, { feature, maxVersionLevel: wanted }: Upd
   }
   if (wanted < 0) return invalid('A feature version cannot be less than 0.')
   const current = levelOf(state, feature)
-  const unsupported = unsupportedReason(state, feature, wanted)
+  const unsupported = unsupportedReason(state, context, feature, wanted)
   if (unsupported !== null) return invalid(unsupported)
   if (wanted < current && upgradeType === UPGRADE) {
     return invalid("Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade.")
@@ -109,13 +114,13 @@ function checkMetadataDowngrade(current: number, wanted: number, upgradeType: nu
 }
 
 /** Returns a message about the first node that does not support the level, or null if all do. */
-function unsupportedReason(state: ControllerState, feature: string, wanted: number): string | null {
+function unsupportedReason(state: ControllerState, context: RequestContext, feature: string, wanted: number): string | null {
   const own = state.settings.supportedFeatures.find(({ name }) => name === feature)
   const mine = problemWith(`Local controller ${state.settings.nodeId}`, own === undefined ? undefined : [own.min, own.max], feature, wanted)
   if (mine !== null) return mine
   for (const [kind, nodes] of [
     ['Broker', state.image.brokers.all()],
-    ['Controller', state.image.controllers.all()],
+    ['Controller', controllersToCheck(state, context)],
   ] as const) {
     for (const { id, features } of nodes) {
       const found = features.find(({ name }) => name === feature)
@@ -124,7 +129,24 @@ function unsupportedReason(state: ControllerState, feature: string, wanted: numb
       if (problem !== null) return problem
     }
   }
-  return null
+  return feature !== KRAFT_VERSION && wanted > levelOf(state, feature) ? unregisteredVoterReason(state, context) : null
+}
+
+/**
+ * Kafka checks every registration. A retired controller of an older release then blocks the very level that is needed to unregister it.
+ * Below that level, only the voters and the controllers that follow the log count.
+ */
+function controllersToCheck({ image }: ControllerState, { controllerIds }: RequestContext): readonly ControllerImage[] {
+  const registered = [...image.controllers.all()]
+  if (controllerIds === undefined || hasControllerUnregistration(image.metadataVersion)) return registered
+  return registered.filter(({ id }) => controllerIds.includes(id))
+}
+
+/** A combined node has also declared its levels as a broker. */
+function unregisteredVoterReason({ image, settings }: ControllerState, { controllerIds = [] }: RequestContext): string | null {
+  if (!hasControllerRegistration(image.metadataVersion)) return null
+  const unknown = controllerIds.find((id) => id !== settings.nodeId && (image.controllers.byId(id) ?? image.brokers.byId(id)) === undefined)
+  return unknown === undefined ? null : `Controller ${unknown} has not registered, and may not support this feature.`
 }
 
 type Range = readonly [min: number, max: number]

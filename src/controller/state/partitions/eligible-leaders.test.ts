@@ -156,7 +156,7 @@ test('a broker that never learned its last epoch proves by its lineage that it l
 test('before BrokerRegistration v3, every restart is unclean', () => {
   const controller = cluster()
   dies(controller, 1, 2, 3)
-  const features = [{ name: 'metadata.version', minSupportedVersion: 7, maxSupportedVersion: 30 }].concat(
+  const features = [{ name: 'metadata.version', minSupportedVersion: 7, maxSupportedVersion: 33 }].concat(
     ['group.version', 'eligible.leader.replicas.version'].map((name) => ({ name, minSupportedVersion: 0, maxSupportedVersion: 1 })),
   )
   const listeners = [{ name: 'PLAINTEXT', host: 'broker3', port: 9092, securityProtocol: 0 }]

@@ -9,14 +9,14 @@ import {
   MATCH,
   matchesFilter,
 } from '../../../network/security/acls/acl-filter.ts'
+import { hasHostRanges } from '../../../metadata/metadata-version.ts'
 import { hostProblem, isHostRange } from '../../../network/security/acls/acl-host.ts'
 import { CLUSTER_NAME } from '../../../network/security/acls/acl.ts'
 import { AclResource } from '../../../protocol/access-rules.ts'
-import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
-import { done, isRefused, type Outcome, refused } from '../outcome.ts'
+import type { ControllerRequest, ControllerResponse } from '../commands.ts'
+import { done, type Outcome, refused } from '../outcome.ts'
 import { aclComparisonsPerRequestMax, aclMatchesPerRequestMax, recordsPerRequestMax } from '../settings.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
-import { hostRangeRefusal } from './host-range-support.ts'
 import { exceedsOneBatch, tooLarge } from './request-size.ts'
 
 const securityDisabled = refused('SECURITY_DISABLED', 'No Authorizer is configured.')
@@ -24,24 +24,25 @@ const tooManyAcls = refused('INVALID_REQUEST', `Cannot remove more than ${record
 const tooManyFilters = refused('INVALID_REQUEST', 'The request has too many broad filters. Send fewer filters in each request.')
 /** Kafka leaves the message of a created ACL at the field's default. */
 const created: Outcome = { ...done, errorMessage: '' }
+const rangesUnsupported = refused(
+  'UNSUPPORTED_VERSION',
+  "CIDR-based ACL host patterns require metadata.version 4.4-IV1. Run 'kafka-features upgrade' first.",
+)
 
 /** CreateAcls (30) v1–3, AclApis and AclControlManager. Creating an ACL that exists succeeds and changes nothing. */
 export function createAcls(
-  state: ControllerState,
+  { settings, image, entropy }: ControllerState,
   request: ControllerRequest<'createAcls'>,
-  context: RequestContext,
   out: RecordBatch,
 ): ControllerResponse<'createAcls'> {
-  const { settings, image, entropy } = state
   if (!settings.hasAuthorizer) return createAclsFailed(request, securityDisabled)
-  const rangeOutcome = hostRangeRefusal(state, context.controllerIds ?? [])
   const missing = new Map<string, AclBinding>()
   const results = request.creations.map((creation) => {
     const { resourceType, resourceName, resourcePatternType: patternType, principal, host, operation, permissionType } = creation
     const acl = { resourceType, resourceName, patternType, principal, host, operation, permissionType }
     const problem = aclProblem(acl)
     if (problem !== null) return refused('INVALID_REQUEST', problem)
-    if (isHostRange(host) && isRefused(rangeOutcome)) return rangeOutcome
+    if (isHostRange(host) && !hasHostRanges(image.metadataVersion)) return rangesUnsupported
     missing.set(keyOf(acl), acl)
     return created
   })

@@ -21,9 +21,11 @@ export function planBroker(plan: ZnodePlan, image: ClusterImage, id: NodeId): vo
 }
 
 export function planControllers(plan: ZnodePlan, image: ClusterImage): void {
-  for (const record of image.controllers.toRecords(METADATA_VERSION_LATEST)) {
-    if (record.type === 'registerController') plan.put(`${paths.controllers}/${record.message.controllerId}`, recordText(record))
-  }
+  const records = [...image.controllers.toRecords(METADATA_VERSION_LATEST)].filter((it) => it.type === 'registerController')
+  plan.replaceBelow(
+    paths.controllers,
+    records.map((it) => [`${paths.controllers}/${it.message.controllerId}`, recordText(it)]),
+  )
 }
 
 /** FeatureZNode version 1, because Kafka cannot decode its own version 2. Status 1 means enabled. */

@@ -129,6 +129,7 @@ export class RandomLog {
   }
 
   private controller(): MetadataRecord {
+    if (this.prng.chance(0.3)) return record('unregisterController', { controllerId: this.prng.below(4) })
     const endPoints = [{ name: 'CONTROLLER', host: this.name(), port: 9093, securityProtocol: 0 }]
     return record('registerController', {
       controllerId: this.prng.below(4),
