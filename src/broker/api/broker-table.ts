@@ -209,12 +209,10 @@ export function brokerHandlers(broker: GroupHandlersContext, table: () => Handle
   const topicCreator = new AutoTopicCreator(broker)
   const forwarded = controllerRequests(broker)
   return {
-    apiVersions: apiVersionsHandler(
-      'broker',
-      table,
-      () => featureVersions(broker, kraftVersion()),
-      (ranges) => forwardableVersions(ranges, forwarded, broker.controllerVersions?.() ?? null),
-    ),
+    apiVersions: apiVersionsHandler('broker', table, () => featureVersions(broker, kraftVersion()), {
+      identity: broker,
+      narrow: (ranges) => forwardableVersions(ranges, forwarded, broker.controllerVersions?.() ?? null),
+    }),
     ...saslHandlers,
     ...forwarded,
     ...groupHandlers(broker, topicCreator),

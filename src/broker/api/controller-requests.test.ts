@@ -118,6 +118,23 @@ describe('requests forwarded to the controller', () => {
 })
 
 describe('ApiVersions', () => {
+  const request = { clientSoftwareName: 'a', clientSoftwareVersion: '1', clusterId: null, nodeId: -1 }
+
+  test('sends a client that expects another cluster or broker back to its bootstrap servers', async () => {
+    const { broker, handlers } = setUp()
+    for (const [clusterId, nodeId, error] of [
+      [null, -1, 'NONE'],
+      [broker.clusterId, broker.brokerId, 'NONE'],
+      [broker.clusterId, broker.brokerId + 1, 'REBOOTSTRAP_REQUIRED'],
+      ['other', broker.brokerId, 'REBOOTSTRAP_REQUIRED'],
+      [broker.clusterId, -1, 'INVALID_REQUEST'],
+      [null, broker.brokerId, 'INVALID_REQUEST'],
+    ] as const) {
+      const response = roundTrip(apis.apiVersions, 5, await handlers.apiVersions?.({ ...request, clusterId, nodeId }, contextOf(5)))
+      assert.deepEqual([response.errorCode, response.apiKeys.length > 0], [ErrorCode[error], error === 'NONE'], `${clusterId} ${nodeId}`)
+    }
+  })
+
   test('advertises a forwarded API only up to the version of an older controller', async () => {
     const { broker, table } = setUp()
     const older = new PeerVersions([apis.updateFeatures, apis.fetch].map(({ key }) => ({ apiKey: key, minVersion: 0, maxVersion: 1 })))
@@ -126,7 +143,6 @@ describe('ApiVersions', () => {
       () => table,
       () => 0,
     )
-    const request = { clientSoftwareName: 'a', clientSoftwareVersion: '1' }
     const { apiKeys } = roundTrip(apis.apiVersions, 4, await handlers.apiVersions?.(request, contextOf(4)))
     const expected = apiVersionsFor('broker', table).map((it) => (it.apiKey === apis.updateFeatures.key ? { ...it, maxVersion: 1 } : it))
     assert.deepEqual(apiKeys, expected)
@@ -134,7 +150,6 @@ describe('ApiVersions', () => {
 
   test("advertises every API that has a handler, and the cluster's features", async () => {
     const { handlers, table } = setUp()
-    const request = { clientSoftwareName: 'a', clientSoftwareVersion: '1' }
     const response = roundTrip(apis.apiVersions, 4, await handlers.apiVersions?.(request, contextOf(4)))
     assert.deepEqual(
       response.apiKeys.map((it) => it.apiKey),

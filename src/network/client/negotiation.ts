@@ -34,19 +34,23 @@ export class PeerVersions {
 /** In every version, the response header is only a correlation id, and the body starts with the error code. */
 const errorCodeAt = 4
 export const software = { clientSoftwareName: 'odradek', clientSoftwareVersion: odradekVersion }
+/**
+ * The version of ApiVersions to send to an unknown peer. Version 5 adds only the expected cluster and node, which these clients do not
+ * send, and it would cost a second round trip to every peer older than Kafka 4.4.
+ */
+export const apiVersionsVersion = 4
 
-/** Requests the peer's versions with the latest ApiVersions version, and falls back to version 0 (KIP-511). Rejects with PeerError. */
+/** Requests the peer's versions, and falls back to ApiVersions version 0 (KIP-511). Rejects with PeerError. */
 export async function negotiate(peer: Peer, options: RequestOptions): Promise<PeerVersions> {
-  const newest = await requestLatestVersion(peer, options)
-  const response = newest ?? (await peer.request(apis.apiVersions, 0, {}, options))
+  const preferred = await requestPreferredVersion(peer, options)
+  const response = preferred ?? (await peer.request(apis.apiVersions, 0, {}, options))
   if (response.errorCode !== ErrorCode.NONE) throw new PeerError('EUNSUPPORTED', `ApiVersions failed with ${errorName(response.errorCode)}`)
   return new PeerVersions(response.apiKeys)
 }
 
-/** Null if the peer does not support the latest version. It then responds in version 0. */
-async function requestLatestVersion(peer: Peer, options: RequestOptions) {
-  const version = apis.apiVersions.versionMax
-  const frame = await peer.requestFrame(apis.apiVersions, version, software, options)
+/** Null if the peer does not support `apiVersionsVersion`. It then responds in version 0. */
+async function requestPreferredVersion(peer: Peer, options: RequestOptions) {
+  const frame = await peer.requestFrame(apis.apiVersions, apiVersionsVersion, software, options)
   if (frame.length >= errorCodeAt + 2 && frame.readInt16BE(errorCodeAt) === ErrorCode.UNSUPPORTED_VERSION) return null
-  return readResponse(apis.apiVersions, version, frame).body
+  return readResponse(apis.apiVersions, apiVersionsVersion, frame).body
 }

@@ -1,6 +1,7 @@
+import { NO_NODE, type NodeId } from '../../base/units.ts'
 import { type Api, apis, type ListenerKind } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import type { Handler, HandlerTable, ResponseDraftOf } from './handlers.ts'
+import type { Handler, HandlerTable, RequestOf, ResponseDraftOf } from './handlers.ts'
 
 export interface ApiVersionRange {
   readonly apiKey: number
@@ -29,20 +30,29 @@ function advertisedMin(api: Api): number {
 /** The rule of ApiVersionsRequest.isValid for the names and versions of client software. */
 const softwareText = /^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$/
 
-/**
- * Handles ApiVersions. `table` is a function, because this handler is itself part of the table. `narrow` may lower the versions of each
- * response.
- */
+interface BrokerIdentity {
+  readonly clusterId: string
+  readonly brokerId: NodeId
+}
+
+interface ApiVersionsOptions {
+  /** Compared with the cluster and node that the client expects (KIP-1242). As in Kafka, controllers do not compare. */
+  readonly identity?: BrokerIdentity
+  /** May lower the versions of each response. */
+  readonly narrow?: (ranges: readonly ApiVersionRange[]) => readonly ApiVersionRange[]
+}
+
+/** ApiVersions (18), versions 0–5. `table` is a function, because this handler is itself part of the table. */
 export function apiVersionsHandler(
   kind: ListenerKind,
   table: () => HandlerTable,
   features: () => FeatureVersions,
-  narrow = (ranges: readonly ApiVersionRange[]) => ranges,
+  { identity, narrow = (ranges) => ranges }: ApiVersionsOptions = {},
 ): Handler<'apiVersions'> {
   let apiKeys: readonly ApiVersionRange[] | undefined
   return (request, context) => {
-    const named = softwareText.test(request.clientSoftwareName) && softwareText.test(request.clientSoftwareVersion)
-    if (context.apiVersion >= 3 && !named) return { errorCode: ErrorCode.INVALID_REQUEST, apiKeys: [] }
+    const errorCode = requestError(request, context.apiVersion, identity)
+    if (errorCode !== ErrorCode.NONE) return { errorCode, apiKeys: [] }
     if (context.apiVersion >= 3) context.connection.setClientSoftware(request.clientSoftwareName, request.clientSoftwareVersion)
     apiKeys ??= apiVersionsFor(kind, table())
     const known = features()
@@ -50,4 +60,14 @@ export function apiVersionsHandler(
     const supported = known.supportedFeatures?.filter((it) => context.apiVersion >= 4 || (it.minVersion ?? 0) > 0) ?? []
     return { errorCode: ErrorCode.NONE, apiKeys: narrow(apiKeys), ...known, supportedFeatures: supported }
   }
+}
+
+function requestError(request: RequestOf<'apiVersions'>, version: number, identity: BrokerIdentity | undefined): ErrorCode {
+  const { clientSoftwareName, clientSoftwareVersion, clusterId, nodeId } = request
+  const isNamed = softwareText.test(clientSoftwareName) && softwareText.test(clientSoftwareVersion)
+  if (version >= 3 && !isNamed) return ErrorCode.INVALID_REQUEST
+  // A client sends both ids or, to a bootstrap server, neither.
+  if ((clusterId === null) !== (nodeId === NO_NODE)) return ErrorCode.INVALID_REQUEST
+  if (clusterId === null || identity === undefined) return ErrorCode.NONE
+  return clusterId === identity.clusterId && nodeId === identity.brokerId ? ErrorCode.NONE : ErrorCode.REBOOTSTRAP_REQUIRED
 }

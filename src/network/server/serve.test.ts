@@ -169,7 +169,7 @@ test('an ApiVersions request that is too new gets a version 0 response with erro
   assert.equal(body.errorCode, 35)
   assert.deepEqual(
     body.apiKeys.map((it) => [it.apiKey, it.minVersion, it.maxVersion]),
-    [[18, 0, 4]],
+    [[18, 0, 5]],
   )
   assert.equal(client.closed, undefined)
 })
@@ -187,10 +187,23 @@ test('ApiVersions lists the APIs with a handler for this listener kind, and Prod
     [
       [0, 0, 13],
       [1, 4, 18],
-      [18, 0, 4],
+      [18, 0, 5],
     ],
   )
   assert.equal(bodies[1]?.errorCode, 42)
+})
+
+test('a controller does not compare the cluster and node in ApiVersions, but needs both or neither', async () => {
+  const world = new World()
+  await world.serve({}, { listenerKind: 'controller' })
+  const client = await world.client()
+  const request = { clientSoftwareName: 'x', clientSoftwareVersion: '1.0', clusterId: 'other' }
+  for (const nodeId of [77, -1]) client.connection.write(writeRequest(apis.apiVersions, 5, 1, 'c', { ...request, nodeId }))
+  await world.clock.settle()
+  assert.deepEqual(
+    client.frames.map((frame) => readResponse(apis.apiVersions, 5, frame).body.errorCode),
+    [0, 42],
+  )
 })
 
 test('a handler that throws closes the connection with one log line', async () => {

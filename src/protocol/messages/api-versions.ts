@@ -3,17 +3,19 @@ import { bool, int16, int32, int64, message, string, structs } from '../schema.t
 export const apiVersionsRequest = message(
   'ApiVersionsRequest',
   18,
-  { versions: '0-4', flexible: '3+' },
+  { versions: '0-5', flexible: '3+' },
   {
     clientSoftwareName: string('3+', { ignorable: true }),
     clientSoftwareVersion: string('3+', { ignorable: true }),
+    clusterId: string('5+', { nullable: '5+', default: null, ignorable: true }),
+    nodeId: int32('5+', { default: -1, ignorable: true }),
   },
 )
 
 export const apiVersionsResponse = message(
   'ApiVersionsResponse',
   18,
-  { versions: '0-4', flexible: '3+' },
+  { versions: '0-5', flexible: '3+' },
   {
     errorCode: int16('0+'),
     apiKeys: structs('0+', {

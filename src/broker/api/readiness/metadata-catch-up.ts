@@ -1,5 +1,5 @@
 import type { Millis } from '../../../base/units.ts'
-import { software } from '../../../network/client/negotiation.ts'
+import { apiVersionsVersion, software } from '../../../network/client/negotiation.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { NoControllerError } from '../../metadata/controller-channel.ts'
 import { waitAtMost } from '../bounded-waits.ts'
@@ -30,7 +30,7 @@ export class MetadataCatchUp {
     const { broker } = this
     const timeoutMs = broker.config.requestTimeoutMs
     try {
-      const { finalizedFeaturesEpoch } = await broker.controller.request(apis.apiVersions, apis.apiVersions.versionMax, software, {
+      const { finalizedFeaturesEpoch } = await broker.controller.request(apis.apiVersions, apiVersionsVersion, software, {
         timeoutMs,
         errorOf: (response) => response.errorCode,
       })
