@@ -23,8 +23,8 @@ export async function deleteGroup(client: AdminClient, groupId: string, { valida
   const response = await client.toCoordinator(groupId, apis.deleteGroups, body, {
     errorCodes: (it) => it.results.map(({ errorCode }) => errorCode),
   })
-  const { errorCode } = onlyResult(response.results, action)
+  const { errorCode, errorMessage } = onlyResult(response.results, action)
   // An earlier attempt whose response was lost may have deleted it.
   if (attempts > 1 && errorCode === ErrorCode.GROUP_ID_NOT_FOUND) return
-  check(errorCode, action, errorCode === ErrorCode.NON_EMPTY_GROUP ? activeReason : null)
+  check(errorCode, action, errorCode === ErrorCode.NON_EMPTY_GROUP ? activeReason : errorMessage)
 }

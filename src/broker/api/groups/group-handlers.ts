@@ -80,7 +80,7 @@ function consumerGroupHeartbeatHandler(broker: GroupHandlersContext): Handler<'c
   }
 }
 
-/** DeleteGroups (42), versions 0–2. A duplicate group id gets one result. */
+/** DeleteGroups (42), versions 0–3. A duplicate group id gets one result. */
 function deleteGroupsHandler(broker: GroupHandlersContext): Handler<'deleteGroups'> {
   return async (request, context) => {
     const results = await byPartition(broker.groups, [...new Set(request.groupsNames)], async (first, groupsNames) => {

@@ -55,11 +55,13 @@ describe('DeleteGroups', () => {
     const harness = new OffsetsHarness({ recordBatchBytesMax: 800 })
     const some = [0, 1, 2, 3, 4, 5, 6, 7]
     for (const name of ['a', 'b', 'c']) for (const topic of ['orders', 'clicks']) harness.commit(name, topic, some, 5)
-    const results = remove(harness, 'a', 'b', 'c')
+    const { results } = harness.call('deleteGroups', { groupsNames: ['a', 'b', 'c'] })
     assert.deepEqual(
-      results.map(([, error]) => error),
+      results.map((it) => it.errorCode),
       [0, ErrorCode.UNKNOWN_SERVER_ERROR, ErrorCode.UNKNOWN_SERVER_ERROR],
     )
+    assert.equal(results[0]?.errorMessage, undefined)
+    assert.match(results[1]?.errorMessage ?? '', /raise max\.message\.bytes/)
     assert.equal(harness.state.offsets.size, 32)
     assert.deepEqual(remove(harness, 'b'), [['b', 0]])
   })

@@ -6,8 +6,11 @@ import type { GroupsState } from '../state.ts'
 import { BatchSpace } from './record-size.ts'
 import { offsetTombstonesOf } from './tombstones.ts'
 
+const batchFullMessage =
+  'The records that delete this group do not fit in one batch. Delete fewer groups per request, or raise max.message.bytes of __consumer_offsets.'
+
 /**
- * DeleteGroups 0 to 2. Each group is deleted atomically with its offsets, in one batch for the whole request. As in Kafka, the empty group
+ * DeleteGroups 0 to 3. Each group is deleted atomically with its offsets, in one batch for the whole request. As in Kafka, the empty group
  * id is valid. Errors per group: GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP, and UNKNOWN_SERVER_ERROR if its tombstones do not fit in the rest of
  * the batch (Kafka fails all groups of such a request). A share group is deleted in a second step, after its state.
  */
@@ -16,6 +19,7 @@ export function deleteGroups(state: GroupsState, result: ResultBuilder, { ticket
   const stateChanges: ShareStateChange[] = []
   const results = [...new Set(request.groupsNames)].map((groupId) => {
     const outcome = deleteGroup(state, result, space, groupId)
+    if (outcome === ErrorCode.UNKNOWN_SERVER_ERROR) return { groupId, errorCode: outcome, errorMessage: batchFullMessage }
     if (typeof outcome === 'number') return { groupId, errorCode: outcome }
     stateChanges.push(outcome)
     return { groupId, errorCode: ErrorCode.NONE }
