@@ -34,7 +34,7 @@ function apisPage() {
 
 ${generatedNote}
 
-Odradek serves these APIs, in the versions that Apache Kafka 4.3.1 accepts. Clients discover them through ApiVersions. Other APIs are not advertised,
+Odradek serves these APIs, in the versions that Apache Kafka 4.4.0 accepts. Clients discover them through ApiVersions. Other APIs are not advertised,
 and a request for one closes the connection.
 
 | Key | API | Versions | Listeners |

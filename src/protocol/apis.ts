@@ -108,7 +108,7 @@ export interface Api<Request extends Schema = Schema, Response extends Schema = 
   readonly response: Response
   readonly route: R
   readonly listeners: readonly ListenerKind[]
-  /** The supported versions: those of the schema, except any that Kafka 4.3.1 marks as unstable. */
+  /** The supported versions: those of the schema, except any that Kafka 4.4.0 marks as unstable. */
   readonly versionMin: number
   readonly versionMax: number
   readonly rules: Rules

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { NodeId } from '../../base/units.ts'
+import type { NodeId, Uuid } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { errorName } from '../../protocol/errors.ts'
 import { ask, createTopic } from '../../sim/cluster-requests.ts'
@@ -168,12 +168,34 @@ test('unknown partitions and the empty group id are rejected', async () => {
   const partitions = [0, 2].map((partitionIndex) => ({ partitionIndex, committedOffset: 1, committedMetadata: null }))
   const errorsOf = async (group: string) => {
     const request = { ...producer, groupId: group, topics: ['t', 'missing'].map((name) => ({ name, partitions })) }
-    const { topics } = await ask(world, groupCoordinator, apis.txnOffsetCommit, request)
+    const { topics } = await ask(world, groupCoordinator, apis.txnOffsetCommit, request, 5)
     return topics.map((topic) => topic.partitions.map((it) => `${topic.name}-${it.partitionIndex} ${errorName(it.errorCode)}`))
   }
   const missing = ['missing-0 UNKNOWN_TOPIC_OR_PARTITION', 'missing-2 UNKNOWN_TOPIC_OR_PARTITION']
   assert.deepEqual(await errorsOf(groupId), [['t-2 UNKNOWN_TOPIC_OR_PARTITION', 't-0 NONE'], missing])
   assert.deepEqual(await errorsOf(''), [['t-2 UNKNOWN_TOPIC_OR_PARTITION', 't-0 INVALID_GROUP_ID'], missing])
+})
+
+test('version 6 commits by topic id, so an offset of a deleted topic does not reach a new topic of the same name', async () => {
+  const client = await Client.start(4)
+  const { world } = client
+  const commit = async (topicId: Uuid, committedOffset: number) => {
+    const partitions = [0, 2].map((partitionIndex) => ({ partitionIndex, committedOffset, committedMetadata: null }))
+    const request = { ...client.producer, groupId, topics: [{ topicId, partitions }] }
+    const { topics } = await ask(world, client.groupCoordinator, apis.txnOffsetCommit, request, 6)
+    assert.deepEqual(
+      topics.map((it) => it.topicId),
+      [topicId],
+    )
+    return topics[0]?.partitions.map((it) => `${it.partitionIndex} ${errorName(it.errorCode)}`)
+  }
+  const deletedId = world.image().topics.byName('t')?.id ?? assert.fail('no topic')
+  await ask(world, 1, apis.deleteTopics, { topicNames: ['t'], timeoutMs: 1_000 }, 5)
+  const currentId = await createTopic(world, 't', 3, {}, 2)
+  assert.deepEqual(await commit(currentId, 1), ['2 UNKNOWN_TOPIC_OR_PARTITION', '0 NONE'])
+  assert.deepEqual(await commit(deletedId, 99), ['0 UNKNOWN_TOPIC_ID', '2 UNKNOWN_TOPIC_ID'])
+  await client.end(true)
+  assert.equal(await client.fetch(), 1)
 })
 
 test('compaction of the offsets topic keeps the committed offset that an aborted one follows', async () => {

@@ -201,7 +201,7 @@ export class RawProducer {
     const body = {
       ...this.identity(overrides),
       groupId: group,
-      generationId: generation,
+      generationIdOrMemberEpoch: generation,
       memberId: member,
       groupInstanceId: instance,
       topics: Object.entries(topics).map(([name, all]) => ({ name, partitions: all.map((it) => ({ partitionIndex: it, ...committed })) })),

@@ -1,4 +1,3 @@
-import { NO_UUID } from '../../../base/units.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
@@ -6,7 +5,8 @@ import { groupCommand } from './group-command.ts'
 import type { GroupHandlersContext } from './context.ts'
 
 type RequestTopic = RequestOf<'offsetCommit'>['topics'][number]
-type ResponseTopic = NonNullable<ResponseDraftOf<'offsetCommit'>['topics']>[number]
+type CommitResponse = Pick<ResponseDraftOf<'offsetCommit'>, 'topics'>
+type ResponseTopic = CommitResponse['topics'][number]
 
 interface ValidatedTopic {
   readonly topic: RequestTopic
@@ -17,24 +17,33 @@ interface ValidatedTopic {
 
 const firstVersionWithTopicIds = 10
 
-/**
- * OffsetCommit (8), versions 2–10. Unknown topics and partitions are rejected individually and come first in the response. The rest, if
- * any, go to the coordinator (KafkaApis.handleOffsetCommitRequest). The empty group id is allowed, for clients that only store offsets.
- */
+/** OffsetCommit (8), versions 2–10. The empty group id is allowed, for clients that only store offsets. */
 export function offsetCommitHandler(broker: GroupHandlersContext): Handler<'offsetCommit'> {
-  return async (request, context) => {
-    const byId = context.apiVersion >= firstVersionWithTopicIds
-    const validated = request.topics.map((topic) =>
-      validate(topic, byId ? broker.image.topics.byId(topic.topicId) : broker.image.topics.byName(topic.name)),
+  return (request, context) =>
+    commitKnownPartitions(broker, request.topics, context.apiVersion >= firstVersionWithTopicIds, (topics) =>
+      broker.groups.submit(request.groupId, groupCommand('offsetCommit', { ...request, topics }, context)),
     )
-    const refused = validated.filter((it) => it.image === undefined || it.unknown.length > 0).map((it) => refusal(it, byId))
-    const topics = validated.flatMap(({ image, known: partitions }) =>
-      image === undefined || partitions.length === 0 ? [] : [{ name: image.name, topicId: image.id, partitions }],
-    )
-    if (topics.length === 0) return { topics: refused }
-    const response = await broker.groups.submit(request.groupId, groupCommand('offsetCommit', { ...request, topics }, context))
-    return { topics: mergedByTopic([...refused, ...withIds(response.topics, topics)], (it) => (byId ? it.topicId : it.name) ?? '') }
-  }
+}
+
+/**
+ * Rejects unknown topics and partitions individually, and puts them first in the response (KafkaApis.handleOffsetCommitRequest). `commit`
+ * gets the rest, if any, with both the name and the id of each topic.
+ */
+export async function commitKnownPartitions(
+  broker: GroupHandlersContext,
+  requested: readonly RequestTopic[],
+  byId: boolean,
+  commit: (topics: readonly RequestTopic[]) => Promise<CommitResponse>,
+): Promise<CommitResponse> {
+  const { topics } = broker.image
+  const validated = requested.map((topic) => validate(topic, byId ? topics.byId(topic.topicId) : topics.byName(topic.name)))
+  const refused = validated.filter((it) => it.image === undefined || it.unknown.length > 0).map((it) => refusal(it, byId))
+  const known = validated.flatMap(({ image, known: partitions }) =>
+    image === undefined || partitions.length === 0 ? [] : [{ name: image.name, topicId: image.id, partitions }],
+  )
+  if (known.length === 0) return { topics: refused }
+  const response = await commit(known)
+  return { topics: mergedByTopic([...refused, ...response.topics], (it) => (byId ? it.topicId : it.name) ?? '') }
 }
 
 function validate(topic: RequestTopic, image: TopicImage | undefined): ValidatedTopic {
@@ -45,12 +54,6 @@ function validate(topic: RequestTopic, image: TopicImage | undefined): Validated
 function refusal({ topic, image, unknown }: ValidatedTopic, byId: boolean): ResponseTopic {
   const errorCode = byId && image === undefined ? ErrorCode.UNKNOWN_TOPIC_ID : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
   return { name: topic.name, topicId: topic.topicId, partitions: unknown.map(({ partitionIndex }) => ({ partitionIndex, errorCode })) }
-}
-
-/** Restores the topic ids, because the coordinator uses names. */
-function withIds(results: readonly ResponseTopic[], topics: readonly RequestTopic[]): readonly ResponseTopic[] {
-  const ids = new Map(topics.map((it) => [it.name, it.topicId]))
-  return results.map((topic) => ({ ...topic, topicId: ids.get(topic.name ?? '') ?? NO_UUID }))
 }
 
 /** Merges results into one entry per topic, keeping the order of topics and partitions. */

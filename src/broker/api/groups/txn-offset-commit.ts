@@ -5,7 +5,7 @@ import { OFFSETS_TOPIC } from '../../../protocol/internal-topics.ts'
 import type { VerificationOperation } from '../../transactions/partition-verifier.ts'
 import type { GroupHandlersContext } from './context.ts'
 import { groupCommand, isGroupId } from './group-command.ts'
-import { mergedByTopic } from './offset-commit.ts'
+import { commitKnownPartitions } from './offset-commit.ts'
 
 type Request = RequestOf<'txnOffsetCommit'>
 type Response = ResponseDraftOf<'txnOffsetCommit'>
@@ -15,6 +15,7 @@ type TopicResult = Response['topics'][number]
 const firstVersionWithLoadInProgress = 2
 const firstVersionWithAbortableError = 4
 const firstVersionThatAddsPartition = 5
+const firstVersionWithTopicIds = 6
 
 /** Maps errors of the verification to errors that a client of a group coordinator retries (CoordinatorOperationExceptionHelper). */
 const coordinatorErrors: ReadonlyMap<ErrorCode, ErrorCode> = new Map<ErrorCode, ErrorCode>([
@@ -27,27 +28,15 @@ const coordinatorErrors: ReadonlyMap<ErrorCode, ErrorCode> = new Map<ErrorCode, 
 ])
 
 /**
- * TxnOffsetCommit (28), versions 0–5. Unknown topics and partitions are rejected individually and come first in the response
- * (KafkaApis.handleTxnOffsetCommitRequest). The rest go to the group coordinator, once the transaction coordinator has confirmed that the
+ * TxnOffsetCommit (28), versions 0–6. Known partitions go to the group coordinator, once the transaction coordinator has confirmed that the
  * group's partition of `__consumer_offsets` is in the transaction. From version 5 on, that step adds the partition (KIP-890).
  */
 export function txnOffsetCommitHandler(broker: GroupHandlersContext): Handler<'txnOffsetCommit'> {
-  const withPartitions = (request: Request, exist: boolean): Request => {
-    const topics = request.topics.flatMap(({ name, partitions: all }) => {
-      const image = broker.image.topics.byName(name)
-      const partitions = all.filter((it) => (image?.partitions[it.partitionIndex] !== undefined) === exist)
-      return partitions.length > 0 || (image === undefined && !exist) ? [{ name, partitions }] : []
+  return (request, context) =>
+    commitKnownPartitions(broker, request.topics, context.apiVersion >= firstVersionWithTopicIds, async (topics) => {
+      const response = await commit(broker, { ...request, topics }, context)
+      return context.apiVersion < firstVersionWithLoadInProgress ? { topics: response.topics.map(withoutLoadInProgress) } : response
     })
-    return { ...request, topics }
-  }
-  return async (request, context) => {
-    const refused = txnOffsetCommitResponse(withPartitions(request, false), () => ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
-    const known = withPartitions(request, true)
-    if (known.topics.length === 0) return refused
-    const { topics } = await commit(broker, known, context)
-    const results = context.apiVersion < firstVersionWithLoadInProgress ? topics.map(withoutLoadInProgress) : topics
-    return { topics: mergedByTopic([...refused.topics, ...results], (it) => it.name) }
-  }
 }
 
 async function commit(broker: GroupHandlersContext, request: Request, context: RequestContext): Promise<Response> {
@@ -70,7 +59,7 @@ function operationOf(version: number): VerificationOperation {
   return version >= firstVersionWithAbortableError ? 'verify-abortable' : 'verify'
 }
 
-function withoutLoadInProgress({ name, partitions }: TopicResult): TopicResult {
+function withoutLoadInProgress(topic: TopicResult): TopicResult {
   const { COORDINATOR_LOAD_IN_PROGRESS: loading, COORDINATOR_NOT_AVAILABLE: errorCode } = ErrorCode
-  return { name, partitions: partitions.map((it) => (it.errorCode === loading ? { ...it, errorCode } : it)) }
+  return { ...topic, partitions: topic.partitions.map((it) => (it.errorCode === loading ? { ...it, errorCode } : it)) }
 }

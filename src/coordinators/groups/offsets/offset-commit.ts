@@ -15,8 +15,10 @@ type Partition = Topic['partitions'][number]
 type OffsetRecord = GroupRecordOf<'offsetCommit'>
 type ErrorOf = (partition: Partition) => ErrorCode
 
-/** The first version that returns GROUP_ID_NOT_FOUND for an unknown group. */
+/** The first version of OffsetCommit that returns GROUP_ID_NOT_FOUND for an unknown group. */
 const versionThatNamesUnknownGroups = 9
+/** The first version of TxnOffsetCommit that returns GROUP_ID_NOT_FOUND and STALE_MEMBER_EPOCH (KIP-1319). */
+const txnVersionWithGroupErrors = 6
 const noTimestamp: Timestamp = -1
 
 /**
@@ -40,24 +42,23 @@ export function offsetCommit(state: GroupsState, result: ResultBuilder, command:
 }
 
 /**
- * TxnOffsetCommit 0 to 5 (OffsetMetadataManager.commitTransactionalOffset). The offsets stay pending until the producer's marker. The rules
+ * TxnOffsetCommit 0 to 6 (OffsetMetadataManager.commitTransactionalOffset). The offsets stay pending until the producer's marker. The rules
  * are those of OffsetCommit, except that the member's session is not refreshed, and that a stale member epoch or an unknown group is
- * ILLEGAL_GENERATION. The handler has verified the transaction, and the log checks the producer epoch.
+ * ILLEGAL_GENERATION before version 6. The handler has verified the transaction, and the log checks the producer epoch.
  */
 export function txnOffsetCommit(
   state: GroupsState,
   command: TicketedCommand<'txnOffsetCommit'>,
 ): Decision<PendingOffsetRecord, GroupReply> {
   const { ticket, request, context } = command
-  const { groupId, producerId, producerEpoch, generationId } = request
-  const caller: OffsetsCaller = { ...request, generationIdOrMemberEpoch: generationId, version: context.version, isTransactional: true }
+  const { groupId, producerId, producerEpoch, topics } = request
+  const caller: OffsetsCaller = { ...request, version: context.version, isTransactional: true }
   const refusal = state.groups.get(groupId)?.commitError(caller, null) ?? errorWithoutGroup(caller)
-  const topics = request.topics.map((topic) => ({ ...topic, topicId: NO_UUID }))
   const { records, errorOf } =
     refusal === ErrorCode.NONE ? planCommit(state, caller, { groupId, retentionTimeMs: -1, topics }) : rejected(refusal)
   const response = txnOffsetCommitResponse(request, (partition) => {
     const error = errorOf(partition)
-    return error === ErrorCode.STALE_MEMBER_EPOCH ? ErrorCode.ILLEGAL_GENERATION : error
+    return error === ErrorCode.STALE_MEMBER_EPOCH && context.version < txnVersionWithGroupErrors ? ErrorCode.ILLEGAL_GENERATION : error
   })
   return {
     records: records.map(({ key, value }) => ({ type: 'pendingOffset', producerId, producerEpoch, key, value })),
@@ -66,7 +67,7 @@ export function txnOffsetCommit(
 }
 
 export function txnOffsetCommitResponse({ topics }: GroupRequest<'txnOffsetCommit'>, errorOf: ErrorOf): GroupResponse<'txnOffsetCommit'> {
-  return { topics: topics.map(({ name, partitions }) => ({ name, partitions: resultsOf(partitions, errorOf) })) }
+  return { topics: resultsOf(topics, errorOf) }
 }
 
 interface CommitPlan {
@@ -104,10 +105,11 @@ interface TopicCommit {
 
 function errorWithoutGroup({ generationIdOrMemberEpoch, version, isTransactional = false }: OffsetsCaller): ErrorCode {
   if (generationIdOrMemberEpoch < 0) return ErrorCode.NONE
-  return !isTransactional && version >= versionThatNamesUnknownGroups ? ErrorCode.GROUP_ID_NOT_FOUND : ErrorCode.ILLEGAL_GENERATION
+  const firstVersion = isTransactional ? txnVersionWithGroupErrors : versionThatNamesUnknownGroups
+  return version >= firstVersion ? ErrorCode.GROUP_ID_NOT_FOUND : ErrorCode.ILLEGAL_GENERATION
 }
 
-/** Requests before version 10 have no topic id. The topic's current id is used, so that the offset does not outlive the topic. */
+/** Older request versions have no topic id. The topic's current id is used, so that the offset does not outlive the topic. */
 function topicIdOf({ deps }: GroupsState, { name, topicId }: Topic): Uuid {
   return topicId === NO_UUID ? (deps.topics.byName(name)?.id ?? NO_UUID) : topicId
 }
@@ -138,10 +140,13 @@ function recordsOf({ groupId, retentionTimeMs }: Commit, topics: readonly TopicC
 }
 
 function respond(result: ResultBuilder, { ticket, request }: TicketedCommand<'offsetCommit'>, errorOf: ErrorOf): void {
-  const topics = request.topics.map(({ name, topicId, partitions }) => ({ name, topicId, partitions: resultsOf(partitions, errorOf) }))
-  result.respond(ticket, { api: 'offsetCommit', response: { topics } })
+  result.respond(ticket, { api: 'offsetCommit', response: { topics: resultsOf(request.topics, errorOf) } })
 }
 
-function resultsOf(partitions: readonly Partition[], errorOf: ErrorOf) {
-  return partitions.map((partition) => ({ partitionIndex: partition.partitionIndex, errorCode: errorOf(partition) }))
+function resultsOf(topics: readonly Topic[], errorOf: ErrorOf) {
+  return topics.map(({ name, topicId, partitions }) => ({
+    name,
+    topicId,
+    partitions: partitions.map((partition) => ({ partitionIndex: partition.partitionIndex, errorCode: errorOf(partition) })),
+  }))
 }

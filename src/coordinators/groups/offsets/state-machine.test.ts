@@ -60,14 +60,15 @@ class Groups {
   }
 
   /** Sends TxnOffsetCommit for partition 0 of `orders` in group `g`, as producer 7 unless `changes` says otherwise. */
-  txnCommit(committedOffset: number, changes: Partial<Draft<typeof apis.txnOffsetCommit.request>> = {}): readonly number[] {
+  txnCommit(committedOffset: number, changes: Partial<Draft<typeof apis.txnOffsetCommit.request>> = {}, version = 5): readonly number[] {
     const topics = [{ name: 'orders', partitions: [{ partitionIndex: 0, committedOffset, committedMetadata: null }] }]
     const schema = apis.txnOffsetCommit.request
     const draft = { transactionalId: 't', groupId: 'g', producerId: 7, producerEpoch: 3, topics, ...changes }
     const reply = this.call({
       api: 'txnOffsetCommit',
+      // The coordinator gets topic names in every version.
       request: decode(schema, 5, encode(schema, 5, draft)),
-      context: { ...context, version: 5 },
+      context: { ...context, version },
     })
     assert.ok(reply.api === 'txnOffsetCommit')
     return reply.response.topics.flatMap((topic) => topic.partitions.map(({ errorCode }) => errorCode))
@@ -136,7 +137,8 @@ describe('TxnOffsetCommit', () => {
 
   test('rejects a generation for an unknown group, and too much metadata for that partition only', () => {
     const groups = new Groups()
-    assert.deepEqual(groups.txnCommit(9, { generationId: 1, memberId: 'm' }), [ErrorCode.ILLEGAL_GENERATION])
+    assert.deepEqual(groups.txnCommit(9, { generationIdOrMemberEpoch: 1, memberId: 'm' }), [ErrorCode.ILLEGAL_GENERATION])
+    assert.deepEqual(groups.txnCommit(9, { generationIdOrMemberEpoch: 1, memberId: 'm' }, 6), [ErrorCode.GROUP_ID_NOT_FOUND])
     assert.deepEqual(groups.list(), [])
     const partitions = [4097, 4096].map((size, partitionIndex) => ({
       partitionIndex,
@@ -154,10 +156,12 @@ describe('TxnOffsetCommit', () => {
   test('in a consumer group, needs the member epoch or no member at all', () => {
     const groups = new Groups()
     groups.heartbeat('g', 0)
-    const errorOf = (memberId: string, generationId: number) => groups.txnCommit(9, { memberId, generationId })[0]
+    const errorOf = (memberId: string, epoch: number, version = 5) =>
+      groups.txnCommit(9, { memberId, generationIdOrMemberEpoch: epoch }, version)[0]
     const before = groups.log.length
     assert.equal(errorOf('m', 3), ErrorCode.ILLEGAL_GENERATION)
     assert.equal(errorOf('m', 1), ErrorCode.ILLEGAL_GENERATION, 'the member got the partition in epoch 2')
+    for (const epoch of [1, 3]) assert.equal(errorOf('m', epoch, 6), ErrorCode.STALE_MEMBER_EPOCH)
     assert.equal(errorOf('other', 2), ErrorCode.UNKNOWN_MEMBER_ID)
     assert.equal(groups.log.length, before)
     assert.deepEqual([errorOf('m', 2), errorOf('', -1)], [ErrorCode.NONE, ErrorCode.NONE])

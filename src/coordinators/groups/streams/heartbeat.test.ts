@@ -216,7 +216,7 @@ function commit(h: StreamsHarness, memberId: string, epoch: number, partitionInd
   const response =
     api === 'offsetCommit'
       ? h.ask(api, { ...request, generationIdOrMemberEpoch: epoch }, 9)
-      : h.ask(api, { ...request, generationId: epoch, transactionalId: 't', producerId: 1, producerEpoch: 0 }, 5)
+      : h.ask(api, { ...request, generationIdOrMemberEpoch: epoch, transactionalId: 't', producerId: 1, producerEpoch: 0 }, 5)
   return errorName(response.topics[0]?.partitions[0]?.errorCode ?? -1)
 }
 

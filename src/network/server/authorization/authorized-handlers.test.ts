@@ -113,6 +113,21 @@ test("SEC-15: the table's rights let a request pass unchanged, and each uncondit
   }
 })
 
+test('TxnOffsetCommit 6 authorizes a topic id by its name, and never passes on an unknown id', async () => {
+  const authorizer = authorizerWith([allow('WRITE', 'TransactionalId', 't'), allow('READ', 'Group', 't')])
+  const unknownId = 'BBBBBBBBBBBBBBBBBBBBBA'
+  const topics = [topicId, unknownId].map((id) => ({ name: '', topicId: id, partitions: [{ partitionIndex: 0 }] }))
+  const { handled, response } = await send('txnOffsetCommit', authorizer, { version: 6, changes: { topics } })
+  assert.deepEqual(handled?.['topics'], [])
+  assert.deepEqual(
+    entriesOf(response, 'topics').map((it) => [it['topicId'], ...errorsIn(it)]),
+    [
+      [topicId, 'TOPIC_AUTHORIZATION_FAILED'],
+      [unknownId, 'UNKNOWN_TOPIC_ID'],
+    ],
+  )
+})
+
 test('SEC-2: a Fetch with a replica id, or to a controller, needs CLUSTER_ACTION', async () => {
   const reader = authorizerWith([allow('ALL', 'Topic', '*')])
   const replica = { replicaId: 2, replicaState: { replicaId: 2, replicaEpoch: 0 } }
