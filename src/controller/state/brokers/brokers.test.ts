@@ -48,7 +48,7 @@ test('invalid registrations are rejected', () => {
   const features = (max: number) => [{ name: 'metadata.version', minSupportedVersion: 7, maxSupportedVersion: max }]
   assert.equal(controller.call('brokerRegistration', { ...request, features: [] }).errorCode, ErrorCode.INVALID_REGISTRATION)
   assert.equal(controller.call('brokerRegistration', { ...request, features: features(29) }).errorCode, ErrorCode.UNSUPPORTED_VERSION)
-  assert.equal(controller.call('brokerRegistration', { ...request, features: features(31) }).errorCode, ErrorCode.NONE)
+  assert.equal(controller.call('brokerRegistration', { ...request, features: features(34) }).errorCode, ErrorCode.NONE)
 })
 
 test('a broker with an epoch from a longer metadata log is rejected, even after this log grows', () => {
