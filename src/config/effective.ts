@@ -90,12 +90,17 @@ export function describeDefaultBroker(dynamicDefault: ConfigLayer): readonly Des
   })
 }
 
-const groupPrefix = 'group.'
+/** The broker key that supplies a group key's default, if there is one. */
+function groupSynonym(name: string): string | undefined {
+  const synonym = name === 'streams.assignor.name' ? 'group.streams.assignors' : `group.${name}`
+  return brokerConfigs.has(synonym) ? synonym : undefined
+}
 
 export function describeGroup(group: ConfigLayer, layers: BrokerLayers): readonly DescribedConfig[] {
   const broker = mergeLayers(layers)
-  return [...groupConfigs.values()].map((key) => {
-    const server = brokerConfigs.has(groupPrefix + key.name) ? groupPrefix + key.name : undefined
+  const keys = [...groupConfigs.values()].filter((key) => isPublic(key) || group.has(key.name))
+  return keys.map((key) => {
+    const server = groupSynonym(key.name)
     const fallback = server === undefined ? (key.default ?? null) : brokerText(broker, server)
     const text = currentText(key, group.get(key.name) ?? fallback)
     const inherited = server === undefined ? defaultSynonym(key.name, key) : brokerLayerSynonyms(server, layers)

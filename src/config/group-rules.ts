@@ -3,12 +3,15 @@ import { deadLetterTopicProblem } from './dead-letter-configs.ts'
 import { brokerText } from './layers.ts'
 import type { ConfigLayer } from './primitives.ts'
 import { groupConfigs } from './topic-configs.ts'
-import { asNumber, parseValue, validateValue } from './values.ts'
+import { asList, asNumber, type ConfigValue, parseValue, validateValue } from './values.ts'
 
 /** The group types that have a session timeout and a heartbeat interval. */
 const groupTypes = ['consumer', 'share', 'streams']
-/** The upper bound of this key does not follow the naming pattern of the others. */
-const standbyReplicas = { name: 'streams.num.standby.replicas', max: 'group.streams.max.standby.replicas' }
+/** The upper bounds of these keys do not follow the naming pattern of the others. */
+const irregularMaxima = new Map([
+  ['streams.num.standby.replicas', 'group.streams.max.standby.replicas'],
+  ['streams.num.warmup.replicas', 'group.streams.max.warmup.replicas'],
+])
 
 /**
  * Validates the full set of a group's overrides (GroupConfig.validate). `broker` supplies the bounds, such as `group.consumer.min.…`.
@@ -25,7 +28,7 @@ export function validateGroupConfigs(configs: ConfigLayer, broker: ConfigLayer):
     const problem = boundsProblem(configs, broker, name)
     if (problem !== null) return problem
   }
-  return sessionProblem(configs, broker) ?? deadLetterTopicProblem(configs)
+  return streamsProblem(configs) ?? sessionProblem(configs, broker) ?? deadLetterTopicProblem(configs)
 }
 
 function boundsProblem(configs: ConfigLayer, broker: ConfigLayer, name: string): string | null {
@@ -41,9 +44,18 @@ function boundsProblem(configs: ConfigLayer, broker: ConfigLayer, name: string):
 
 /** The names of the broker keys that bound a group key. The broker keys may not exist. */
 function boundsOf(name: string): { readonly min: string; readonly max: string } {
-  if (name === standbyReplicas.name) return { min: '', max: standbyReplicas.max }
+  const max = irregularMaxima.get(name)
+  if (max !== undefined) return { min: '', max }
   const [type = '', ...rest] = name.split('.')
   return { min: `group.${type}.min.${rest.join('.')}`, max: `group.${type}.max.${rest.join('.')}` }
+}
+
+function streamsProblem(configs: ConfigLayer): string | null {
+  const tags = (configs.get('streams.rack.aware.assignment.tags') ?? '').split(',').map((tag) => tag.trim())
+  if (new Set(tags).size < tags.length) return 'streams.rack.aware.assignment.tags must not contain duplicate tag keys.'
+  const assignor = configs.get('streams.assignor.name')?.trim()
+  if (assignor === undefined || assignor === 'sticky') return null
+  return `streams.assignor.name '${assignor}' is not a registered task assignor. Registered assignors are: [sticky].`
 }
 
 /** The session timeout must be longer than the heartbeat interval. */
@@ -61,11 +73,22 @@ function sessionProblem(configs: ConfigLayer, broker: ConfigLayer): string | nul
 
 /** A group's integer override, or undefined if it is not set or cannot be parsed. */
 export function groupOverride(configs: ConfigLayer, name: string): number | undefined {
+  const value = parsedOverride(configs, name)
+  return typeof value === 'number' || typeof value === 'bigint' ? asNumber(value) : undefined
+}
+
+/** Like `groupOverride`, for a list. */
+export function groupListOverride(configs: ConfigLayer, name: string): readonly string[] | undefined {
+  const value = parsedOverride(configs, name)
+  return value === undefined ? undefined : asList(value)
+}
+
+function parsedOverride(configs: ConfigLayer, name: string): ConfigValue | undefined {
   const key = groupConfigs.get(name)
   const text = configs.get(name)
-  if (key === undefined || text === undefined || key.type !== 'int') return undefined
+  if (key === undefined || text === undefined) return undefined
   const parsed = parseValue(key, text)
-  return 'value' in parsed ? asNumber(parsed.value) : undefined
+  return 'value' in parsed ? parsed.value : undefined
 }
 
 function brokerNumber(broker: ConfigLayer, name: string): number | undefined {

@@ -49,6 +49,10 @@ export function unusedKeyWarning(name: string, value: string): string | undefine
       return 'has no effect: delegation tokens are not supported, so none can be created or used to log in; use SCRAM users'
     case 'client.quota.callback.class':
       return `names ${value}, but Java classes cannot be loaded; only the quotas that are set with kafka-configs are enforced`
+    case 'group.streams.topology.description.plugin.class':
+      return `names ${value}, but Java classes cannot be loaded; topology descriptions are not stored`
+    case 'group.share.dlq.manager.class.name':
+      return `names ${value}, but Java classes cannot be loaded; the broker itself writes to dead-letter topics`
     case 'log.local.retention.ms':
     case 'log.local.retention.bytes':
       return value === '-2' ? undefined : `has no effect without tiered storage; ${name.replace('local.', '')} limits the local log`

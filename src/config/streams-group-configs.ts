@@ -17,6 +17,10 @@ export interface StreamsGroupConfigs {
   readonly groupStreamsInitialRebalanceDelayMs: Millis
   readonly groupStreamsNumStandbyReplicas: number
   readonly groupStreamsMaxStandbyReplicas: number
+  readonly groupStreamsTaskOffsetIntervalMs: Millis
+  readonly groupStreamsMinTaskOffsetIntervalMs: Millis
+  readonly groupStreamsAcceptableRecoveryLag: number
+  readonly groupStreamsRackAwareAssignmentTags: readonly string[]
 }
 
 export function streamsGroupConfigsOf(values: ServerValues): StreamsGroupConfigs {
@@ -34,6 +38,10 @@ export function streamsGroupConfigsOf(values: ServerValues): StreamsGroupConfigs
     groupStreamsInitialRebalanceDelayMs: values.number('group.streams.initial.rebalance.delay.ms'),
     groupStreamsNumStandbyReplicas: values.number('group.streams.num.standby.replicas'),
     groupStreamsMaxStandbyReplicas: values.number('group.streams.max.standby.replicas'),
+    groupStreamsTaskOffsetIntervalMs: values.number('group.streams.task.offset.interval.ms'),
+    groupStreamsMinTaskOffsetIntervalMs: values.number('group.streams.min.task.offset.interval.ms'),
+    groupStreamsAcceptableRecoveryLag: values.number('group.streams.acceptable.recovery.lag'),
+    groupStreamsRackAwareAssignmentTags: values.list('group.streams.rack.aware.assignment.tags'),
   }
 }
 
@@ -41,5 +49,10 @@ export function streamsGroupConfigsOf(values: ServerValues): StreamsGroupConfigs
 export function warnAboutStreamsGroups(values: ServerValues, warn: ReportProblem): void {
   if (values.number('group.streams.heartbeat.interval.ms') >= values.number('group.streams.session.timeout.ms')) {
     warn('group.streams.heartbeat.interval.ms', "is not less than group.streams.session.timeout.ms, so every member's session expires")
+  }
+  const sticky = ['sticky', 'org.apache.kafka.coordinator.group.streams.assignor.StickyTaskAssignor']
+  const unknown = values.list('group.streams.assignors').filter((it) => !sticky.includes(it))
+  if (unknown.length > 0) {
+    warn('group.streams.assignors', `lists ${unknown.join(', ')}, but custom assignor classes are not supported; streams groups use sticky`)
   }
 }

@@ -50,7 +50,14 @@ describe('coordinator settings', () => {
 })
 
 test("a streams group's overrides are clamped to the broker's bounds, and the rest comes from the broker", () => {
-  const own = layer({ 'streams.num.standby.replicas': '9', 'streams.session.timeout.ms': '1', 'streams.initial.rebalance.delay.ms': '0' })
+  const own = layer({
+    'streams.num.standby.replicas': '9',
+    'streams.session.timeout.ms': '1',
+    'streams.initial.rebalance.delay.ms': '0',
+    'streams.task.offset.interval.ms': '1',
+    'streams.acceptable.recovery.lag': '7',
+    'streams.rack.aware.assignment.tags': 'zone, rack',
+  })
   assert.deepEqual(streamsGroupConfigOf(own, fakeConfig({ 'group.streams.max.size': '7' })), {
     maxSize: 7,
     sessionTimeoutMs: 45_000,
@@ -58,6 +65,9 @@ test("a streams group's overrides are clamped to the broker's bounds, and the re
     assignmentIntervalMs: 1_000,
     initialRebalanceDelayMs: 0,
     numStandbyReplicas: 2,
+    taskOffsetIntervalMs: 15_000,
+    acceptableRecoveryLag: 7,
+    rackAwareAssignmentTags: ['zone', 'rack'],
   })
 })
 

@@ -1,5 +1,5 @@
 import type { GroupConfigs } from '../../config/group-configs.ts'
-import { groupOverride } from '../../config/group-rules.ts'
+import { groupListOverride, groupOverride } from '../../config/group-rules.ts'
 import { noLayer } from '../../config/layers.ts'
 import type { ConfigLayer } from '../../config/primitives.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
@@ -104,6 +104,15 @@ export function streamsGroupConfigOf(layer: ConfigLayer | undefined, config: Str
     ),
     initialRebalanceDelayMs: setting('initial.rebalance.delay.ms', config.groupStreamsInitialRebalanceDelayMs, 0, Infinity),
     numStandbyReplicas: setting('num.standby.replicas', config.groupStreamsNumStandbyReplicas, 0, config.groupStreamsMaxStandbyReplicas),
+    taskOffsetIntervalMs: setting(
+      'task.offset.interval.ms',
+      config.groupStreamsTaskOffsetIntervalMs,
+      config.groupStreamsMinTaskOffsetIntervalMs,
+      Infinity,
+    ),
+    acceptableRecoveryLag: setting('acceptable.recovery.lag', config.groupStreamsAcceptableRecoveryLag, 0, Infinity),
+    rackAwareAssignmentTags:
+      groupListOverride(layer ?? noLayer, 'streams.rack.aware.assignment.tags') ?? config.groupStreamsRackAwareAssignmentTags,
   }
 }
 

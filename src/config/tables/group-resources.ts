@@ -1,4 +1,4 @@
-import { atLeast, boolean, int, oneOf, string } from '../config-key.ts'
+import { anyList, atLeast, boolean, int, list, long, oneOf, string } from '../config-key.ts'
 import type { ConfigKey } from '../config-key.ts'
 
 /** Per-group configs (resource type GROUP). */
@@ -7,6 +7,7 @@ export const groupResourcesRows: readonly ConfigKey[] = [
     valid: atLeast(0),
     does: 'Minimum interval between assignment updates for the group.',
   }),
+  boolean('consumer.assignor.offload.enable', true, 'medium', { internal: true }),
   int('consumer.heartbeat.interval.ms', 5000, 'medium', {
     valid: atLeast(1),
     does: 'Heartbeat interval given to the members of the group.',
@@ -19,6 +20,7 @@ export const groupResourcesRows: readonly ConfigKey[] = [
     valid: atLeast(0),
     does: 'Minimum interval between assignment updates for this share group.',
   }),
+  boolean('share.assignor.offload.enable', true, 'medium', { internal: true }),
   string('share.auto.offset.reset', 'latest', 'medium', {
     valid: { kind: 'offsetReset' },
     does: 'The offset at which the group starts to read a partition: `latest`, `earliest` or `by_duration:<PnDTnHnMn.nS>`.',
@@ -48,10 +50,17 @@ export const groupResourcesRows: readonly ConfigKey[] = [
     valid: atLeast(1),
     does: 'Time without a heartbeat after which a member is removed from this share group.',
   }),
+  long('streams.acceptable.recovery.lag', 10000, 'medium', {
+    valid: atLeast(0),
+    internal: true,
+    does: 'Changelog lag, in offsets, up to which a Streams client treats a warm-up task as caught up. Sent to the members.',
+  }),
   int('streams.assignment.interval.ms', 1000, 'medium', {
     valid: atLeast(0),
     does: 'Minimum interval between assignment updates for the group.',
   }),
+  string('streams.assignor.name', null, 'medium'),
+  boolean('streams.assignor.offload.enable', true, 'medium', { internal: true }),
   int('streams.heartbeat.interval.ms', 5000, 'medium', {
     valid: atLeast(1),
     does: 'Heartbeat interval given to the members of the group.',
@@ -64,8 +73,18 @@ export const groupResourcesRows: readonly ConfigKey[] = [
     valid: atLeast(0),
     does: 'Number of standby copies of each stateful task of the group.',
   }),
+  int('streams.num.warmup.replicas', 2, 'medium', { valid: atLeast(0), internal: true }),
+  list('streams.rack.aware.assignment.tags', '', 'low', {
+    valid: anyList({ empty: true }),
+    does: 'Client tags without which a member gets the status `MISSING_CLIENT_TAGS`. The `sticky` assignor does not place tasks by tag.',
+  }),
   int('streams.session.timeout.ms', 45000, 'medium', {
     valid: atLeast(1),
     does: 'Time without a heartbeat after which a member is removed from the group.',
+  }),
+  int('streams.task.offset.interval.ms', 60000, 'medium', {
+    valid: atLeast(1),
+    internal: true,
+    does: 'Interval at which the members of a streams group report the offsets of their local state.',
   }),
 ]

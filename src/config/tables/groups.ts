@@ -1,4 +1,4 @@
-import { listOf, anyList, atLeast, int, intMax, list, long, oneOfAnyCase, short, string } from '../config-key.ts'
+import { listOf, anyList, atLeast, boolean, className, int, intMax, list, long, oneOfAnyCase, short, string } from '../config-key.ts'
 import type { ConfigKey } from '../config-key.ts'
 
 /** Consumer and streams groups, and their offsets. */
@@ -8,6 +8,7 @@ export const groupsRows: readonly ConfigKey[] = [
     valid: atLeast(0),
     does: 'Minimum interval between assignment updates for a consumer group. A group can override it.',
   }),
+  boolean('group.consumer.assignor.offload.enable', true, 'medium', { mode: 'cluster-wide', internal: true }),
   list('group.consumer.assignors', 'uniform,range', 'medium', {
     valid: anyList({ empty: false }),
     does: 'Server-side assignors for consumer groups: `uniform`, `range` or both. The first is the default. Custom classes are not supported.',
@@ -73,10 +74,20 @@ export const groupsRows: readonly ConfigKey[] = [
   }),
   int('group.max.size', intMax, 'medium', { valid: atLeast(1), does: 'Maximum number of members in a classic group.' }),
   int('group.min.session.timeout.ms', 6000, 'medium', { does: 'Minimum session timeout that a member of a classic group can request.' }),
+  long('group.streams.acceptable.recovery.lag', 10000, 'medium', {
+    valid: atLeast(0),
+    internal: true,
+    does: 'Changelog lag, in offsets, up to which a Streams client treats a warm-up task as caught up. Sent to the members.',
+  }),
   int('group.streams.assignment.interval.ms', 1000, 'medium', {
     mode: 'cluster-wide',
     valid: atLeast(0),
     does: 'Minimum interval between assignment updates for a streams group.',
+  }),
+  boolean('group.streams.assignor.offload.enable', true, 'medium', { mode: 'cluster-wide', internal: true }),
+  list('group.streams.assignors', 'sticky', 'medium', {
+    valid: anyList({ empty: false }),
+    does: 'The task assignors of streams groups. Only `sticky` is supported.',
   }),
   int('group.streams.heartbeat.interval.ms', 5000, 'medium', {
     valid: atLeast(1),
@@ -103,6 +114,11 @@ export const groupsRows: readonly ConfigKey[] = [
     valid: atLeast(0),
     does: 'Maximum value of `streams.num.standby.replicas` for a group.',
   }),
+  int('group.streams.max.warmup.replicas', 20, 'medium', {
+    valid: atLeast(0),
+    internal: true,
+    does: 'Maximum value of `streams.num.warmup.replicas` for a group.',
+  }),
   int('group.streams.min.assignment.interval.ms', 0, 'medium', {
     valid: atLeast(0),
     does: 'Minimum value of `streams.assignment.interval.ms` for a group.',
@@ -115,14 +131,30 @@ export const groupsRows: readonly ConfigKey[] = [
     valid: atLeast(1),
     does: 'Minimum value of `streams.session.timeout.ms` for a group.',
   }),
+  int('group.streams.min.task.offset.interval.ms', 15000, 'medium', {
+    valid: atLeast(1),
+    internal: true,
+    does: 'Minimum value of `streams.task.offset.interval.ms` for a group.',
+  }),
   int('group.streams.num.standby.replicas', 0, 'medium', {
     valid: atLeast(0),
     does: 'Number of standby copies of each stateful task of a streams group.',
+  }),
+  int('group.streams.num.warmup.replicas', 2, 'medium', { valid: atLeast(0), internal: true }),
+  list('group.streams.rack.aware.assignment.tags', '', 'low', {
+    valid: anyList({ empty: true }),
+    does: 'Client tags without which a member gets the status `MISSING_CLIENT_TAGS`. The `sticky` assignor does not place tasks by tag.',
   }),
   int('group.streams.session.timeout.ms', 45000, 'medium', {
     valid: atLeast(1),
     does: 'Time without a heartbeat after which a member is removed from a streams group.',
   }),
+  int('group.streams.task.offset.interval.ms', 60000, 'medium', {
+    valid: atLeast(1),
+    internal: true,
+    does: 'Interval at which the members of a streams group report the offsets of their local state.',
+  }),
+  className('group.streams.topology.description.plugin.class', null, 'medium'),
   int('offset.metadata.max.bytes', 4096, 'high', { does: 'Maximum size of the metadata in an offset commit.' }),
   int('offsets.commit.timeout.ms', 5000, 'high', {
     valid: atLeast(1),

@@ -1,4 +1,4 @@
-import { anyList, atLeast, between, int, list, short, string } from '../config-key.ts'
+import { anyList, atLeast, between, boolean, int, list, short, string } from '../config-key.ts'
 import type { ConfigKey } from '../config-key.ts'
 
 /** Share groups. */
@@ -8,6 +8,7 @@ export const shareGroupsRows: readonly ConfigKey[] = [
     valid: atLeast(0),
     does: 'Minimum interval between assignment updates for a share group. A group can override it.',
   }),
+  boolean('group.share.assignor.offload.enable', true, 'medium', { mode: 'cluster-wide', internal: true }),
   list('group.share.assignors', 'simple', 'medium', {
     valid: anyList({ empty: false }),
     does: 'The assignor of share groups. Only `simple` is supported.',
@@ -15,6 +16,9 @@ export const shareGroupsRows: readonly ConfigKey[] = [
   int('group.share.delivery.count.limit', 5, 'medium', {
     valid: between(2, 10),
     does: 'Number of deliveries after which a record that was not accepted is archived.',
+  }),
+  string('group.share.dlq.manager.class.name', 'org.apache.kafka.server.share.dlq.DefaultShareGroupDLQManager', 'medium', {
+    internal: true,
   }),
   int('group.share.heartbeat.interval.ms', 5000, 'medium', {
     valid: atLeast(1),

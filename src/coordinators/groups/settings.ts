@@ -54,6 +54,9 @@ export interface StreamsGroupConfig extends ConsumerGroupConfig {
   readonly maxSize: number
   readonly initialRebalanceDelayMs: Millis
   readonly numStandbyReplicas: number
+  readonly taskOffsetIntervalMs: Millis
+  readonly acceptableRecoveryLag: number
+  readonly rackAwareAssignmentTags: readonly string[]
 }
 
 /** Kafka's defaults, for simulations and tests. */
@@ -64,4 +67,7 @@ export const defaultStreamsGroupConfig: StreamsGroupConfig = {
   assignmentIntervalMs: 1_000,
   initialRebalanceDelayMs: 3_000,
   numStandbyReplicas: 0,
+  taskOffsetIntervalMs: 60_000,
+  acceptableRecoveryLag: 10_000,
+  rackAwareAssignmentTags: [],
 }

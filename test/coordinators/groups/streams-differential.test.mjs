@@ -2,7 +2,6 @@
 // Kafka's responses:
 //   CLUSTER=kafka node test/coordinators/groups/streams-differential.test.mjs --record
 import { join } from 'node:path'
-import { underTest } from '../../rig/cluster.mjs'
 import { root } from '../../rig/peers.mjs'
 import { compareWithKafka } from './recorded-responses.mjs'
 import { properties } from './replay.mjs'
@@ -20,6 +19,6 @@ compareWithKafka("streams group responses match Kafka's", {
     'group.streams.min.session.timeout.ms': 1000,
     'group.streams.min.heartbeat.interval.ms': 200,
     // An internal Kafka setting that makes it compute assignments synchronously, as Odradek does
-    ...(underTest === 'kafka' ? { 'group.streams.assignor.offload.enable': 'false' } : {}),
+    'group.streams.assignor.offload.enable': 'false',
   },
 })

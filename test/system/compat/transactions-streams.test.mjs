@@ -127,6 +127,23 @@ describe('Kafka Streams', { skip: without('java', 'streams') }, () => {
     assert.match(await tool('--describe', '--group', 'streams', '--offsets'), /^streams streams-counts-repartition 2 \d+/m)
   })
 
+  test('a static member keeps its tasks during a restart', async () => {
+    const instance = { protocol: 'streams', instance: 1 }
+    const staticMember = ({ members }) => members.find(({ instanceId }) => instanceId !== null)
+    const tasksByInstance = ({ members }) => new Map(members.map(({ instanceId, assignment }) => [instanceId, assignment]))
+    const running = await waitForGroup('Stable', 2)
+
+    await wordCount.run('stop', instance)
+    const stopped = await waitForGroup('Reconciling', 2)
+    assert.deepEqual([staticMember(stopped).memberEpoch, stopped.groupEpoch], [-2, running.groupEpoch])
+
+    await wordCount.run('start', instance)
+    const restarted = await waitForGroup('Stable', 2)
+    assert.notEqual(staticMember(restarted).memberId, staticMember(running).memberId)
+    assert.deepEqual(tasksByInstance(restarted), tasksByInstance(running))
+    await catchUp('after the restart of the static member')
+  })
+
   test('the counts stay exact when an instance leaves and its standbys take over', async (t) => {
     await wordCount.run('close', { protocol: 'streams', instance: 0 })
     await waitForGroup('Stable', 1)

@@ -15,10 +15,11 @@ import {
   usesClassicProtocol,
 } from './consumer-member.ts'
 import { heartbeatRefusal } from './heartbeat-validation.ts'
-import { fenceMembers, leaveTemporarily, notConsumerGroup, resolveSender, staticMember, unknownMember } from './membership.ts'
+import { fenceMembers, leaveTemporarily, notConsumerGroup, resolveSender } from './membership.ts'
 import { isSamePartitions, maybeReconcile } from './reconcile.ts'
 import { isRefusal, type Refusal, refusal } from './refusal.ts'
 import { renewSession } from './sessions.ts'
+import { existingMember } from './static-members.ts'
 import { maybeBumpGroupEpoch, saveMember } from './subscriptions.ts'
 import { maybeAssign } from './target-assignment.ts'
 
@@ -138,8 +139,7 @@ function leave(state: GroupsState, result: ResultBuilder, request: GroupRequest<
   const group = state.groups.get(groupId)
   if (group === undefined) return refusal('GROUP_ID_NOT_FOUND', `Group ${groupId} not found.`)
   if (group.type !== 'consumer') return notConsumerGroup(groupId)
-  const member =
-    instanceId === null ? (group.members.get(memberId) ?? unknownMember(groupId, memberId)) : staticMember(group, instanceId, memberId)
+  const member = existingMember(group, memberId, instanceId)
   if (isRefusal(member)) return member
   if (memberEpoch !== staticLeaveEpoch) reportRemoval(state, groupId, member.memberId, 'left')
   if (memberEpoch === staticLeaveEpoch) leaveTemporarily(state, result, group, member)

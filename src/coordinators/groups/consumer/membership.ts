@@ -22,6 +22,7 @@ import { ownsOnly } from './reconcile.ts'
 import { isRefusal, type Refusal, refusal } from './refusal.ts'
 import { removeUnusedRegexes } from './regular-expressions.ts'
 import { cancelMemberDeadlines } from './sessions.ts'
+import { existingMember, instanceOwner, unreleasedInstance } from './static-members.ts'
 import { metadataHash } from './subscriptions.ts'
 
 type Heartbeat = GroupRequest<'consumerGroupHeartbeat'>
@@ -89,45 +90,19 @@ export function maxSizeRefusal(
 
 function memberRefusal(group: ConsumerGroup, request: Heartbeat, memberId: string): Refusal | null {
   const { instanceId, memberEpoch } = request
-  if (instanceId !== null && memberEpoch === joinEpoch) return unreleasedRefusal(group, instanceId, memberId)
-  const member = instanceId === null ? dynamicMember(group, request, memberId) : staticMember(group, instanceId, memberId)
-  if (member === null) return null
+  if (memberEpoch === joinEpoch) return instanceId === null ? null : unreleasedRefusal(group, instanceId, memberId)
+  const member = existingMember(group, memberId, instanceId)
   return isRefusal(member) ? member : epochRefusal(member, request)
-}
-
-/** Returns null for a new member. */
-function dynamicMember(group: ConsumerGroup, { memberEpoch }: Heartbeat, memberId: string): ConsumerMember | Refusal | null {
-  const member = group.members.get(memberId)
-  if (member !== undefined) return member
-  return memberEpoch === joinEpoch ? null : unknownMember(group.groupId, memberId)
-}
-
-export function unknownMember(groupId: string, memberId: string): Refusal {
-  return refusal('UNKNOWN_MEMBER_ID', `Member ${memberId} is not a member of group ${groupId}.`)
-}
-
-/** Returns the owner of the instance id if its member id matches, and otherwise an error. */
-export function staticMember(group: ConsumerGroup, instanceId: string, memberId: string): ConsumerMember | Refusal {
-  const owner = group.staticMemberId(instanceId)
-  const member = owner === undefined ? undefined : group.members.get(owner)
-  if (member === undefined) return refusal('UNKNOWN_MEMBER_ID', `Instance id ${instanceId} is unknown.`)
-  if (member.memberId === memberId) return member
-  const message = `Static member ${memberId} with instance id ${instanceId} was fenced by member ${member.memberId}.`
-  return refusal('FENCED_INSTANCE_ID', message)
 }
 
 /**
  * An instance id stays taken until its owner leaves temporarily. Classic members cannot signal that, so they can be replaced at any time.
  */
 function unreleasedRefusal(group: ConsumerGroup, instanceId: string, memberId: string): Refusal | null {
-  const owner = group.members.get(group.staticMemberId(instanceId) ?? '')
+  const owner = instanceOwner(group, instanceId)
   if (owner === undefined || owner.memberId === memberId || owner.memberEpoch === staticLeaveEpoch || usesClassicProtocol(owner))
     return null
-  const whose = `the instance id is owned by ${owner.memberId} member`
-  return refusal(
-    'UNRELEASED_INSTANCE_ID',
-    `Static member ${memberId} with instance id ${instanceId} cannot join the group because ${whose}.`,
-  )
+  return unreleasedInstance(memberId, instanceId, owner.memberId)
 }
 
 /**
@@ -135,7 +110,6 @@ function unreleasedRefusal(group: ConsumerGroup, instanceId: string, memberId: s
  * partitions, because the response with the new epoch may have been lost.
  */
 function epochRefusal(member: ConsumerMember, { memberEpoch, topicPartitions }: Heartbeat): Refusal | null {
-  if (memberEpoch === joinEpoch) return null
   if (memberEpoch > member.memberEpoch) return fenced('greater', memberEpoch, member)
   const isPrevious = memberEpoch === member.previousMemberEpoch && ownsOnly(topicPartitions, member.assigned)
   if (memberEpoch < member.memberEpoch && !isPrevious) return fenced('smaller', memberEpoch, member)

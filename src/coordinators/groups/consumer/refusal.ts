@@ -14,3 +14,7 @@ export function refusal(error: ErrorName, message: string | null = null): Refusa
 export function isRefusal(outcome: object): outcome is Refusal {
   return 'error' in outcome
 }
+
+export function unknownMember(groupId: string, memberId: string): Refusal {
+  return refusal('UNKNOWN_MEMBER_ID', `Member ${memberId} is not a member of group ${groupId}.`)
+}

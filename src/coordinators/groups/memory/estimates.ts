@@ -13,6 +13,7 @@ const bytesPer = {
   pendingOffset: 600,
   assignedPartition: 150,
   subtopology: 2000,
+  taskOffset: 100,
   /** Includes the share coordinator's entry, which has no limit of its own. */
   sharePartition: 800,
   string: 32,
@@ -41,6 +42,7 @@ function membershipBytes(group: Group): number {
       return (
         sum(group.members.values(), (it) => memberBytes(it.memberId, it.metadata.clientId)) +
         sum(group.targets.values(), (tasks) => tasks.size * bytesPer.topic) +
+        sum(group.transient.offsetsByMember.values(), (it) => (it.taskOffsets.length + it.taskEndOffsets.length) * bytesPer.taskOffset) +
         (group.topology?.subtopologies.length ?? 0) * bytesPer.subtopology
       )
   }
@@ -112,7 +114,7 @@ function hasMember(group: Group | undefined, memberId: string, instanceId: strin
   if (group?.members.has(memberId) === true) return true
   if (instanceId === null) return false
   if (group?.type === 'classic') return group.members.byInstance(instanceId) !== undefined
-  return group?.type === 'consumer' && group.staticMemberId(instanceId) !== undefined
+  return (group?.type === 'consumer' || group?.type === 'streams') && group.staticMemberId(instanceId) !== undefined
 }
 
 function addedOffsetBytes(

@@ -5,8 +5,8 @@ import { type GroupsState, type RemovalReason, reportRemoval } from '../state.ts
 import { configurationOf } from './configuration.ts'
 import { assignmentEpochRecord, memberTombstones } from './records.ts'
 import type { StreamsGroup } from './streams-group.ts'
-import type { StreamsMember } from './streams-member.ts'
-import { computeTargets } from './target-assignment.ts'
+import { isAway, type StreamsMember } from './streams-member.ts'
+import { assigneesOf, computeTargets } from './target-assignment.ts'
 
 /** Leaves half of the int32 range for increments. */
 const firstEndpointEpochMax = 2 ** 30
@@ -22,7 +22,8 @@ export function resetRevocationDeadline({ deadlines }: GroupsState, result: Resu
   const { memberId, metadata, current } = member
   const kind = 'streamsRevocation'
   const key = deadlineKey(kind, groupId, memberId)
-  if (current.state === 'unrevoked') deadlines.set(key, result.now + Math.max(metadata.rebalanceTimeoutMs, 0), { kind, groupId, memberId })
+  if (current.state === 'unrevoked' && !isAway(member))
+    deadlines.set(key, result.now + Math.max(metadata.rebalanceTimeoutMs, 0), { kind, groupId, memberId })
   else deadlines.cancel(key)
 }
 
@@ -71,7 +72,7 @@ function assignAfterDelay(state: GroupsState, result: ResultBuilder, group: Stre
   if (group.isEmpty || topology === null || group.assignmentEpoch >= metadata.epoch) return
   const configuration = configurationOf(state, group, topology)
   if (configuration.metadataHash !== metadata.metadataHash) return
-  const { records } = computeTargets(state, group, metadata.epoch, group.members.values(), configuration)
+  const { records } = computeTargets(state, group, metadata.epoch, assigneesOf(group), configuration)
   if (fitInOneBatch(records, state.deps.settings.recordBatchBytesMax)) for (const record of records) result.write(record)
 }
 
@@ -84,6 +85,10 @@ export function fenceMember(state: GroupsState, result: ResultBuilder, group: St
   result.write({ type: 'streamsGroupMetadata', key: { groupId }, value: { ...metadata, epoch: metadata.epoch + 1 } })
   // The retention of the group's offsets starts at this timestamp
   if (group.members.size === 1) result.write(assignmentEpochRecord(groupId, metadata.epoch + 1, state.deps.wallTime()))
+  cancelMemberDeadlines(state, groupId, memberId)
+}
+
+export function cancelMemberDeadlines(state: GroupsState, groupId: string, memberId: string): void {
   state.deadlines.cancel(deadlineKey('streamsSession', groupId, memberId))
   state.deadlines.cancel(deadlineKey('streamsRevocation', groupId, memberId))
 }

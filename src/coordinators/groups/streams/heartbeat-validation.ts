@@ -1,4 +1,5 @@
 import type { GroupRequest } from '../commands.ts'
+import { joinEpoch, staticLeaveEpoch } from '../consumer/consumer-member.ts'
 import { isBlank } from '../consumer/heartbeat-validation.ts'
 import { type Refusal, refusal } from '../consumer/refusal.ts'
 import type { Configuration, StoredTopology } from './streams-group.ts'
@@ -9,10 +10,6 @@ import { validateTopology } from './topology/validate.ts'
 
 type Request = GroupRequest<'streamsGroupHeartbeat'>
 
-export const joinEpoch = 0
-export const leaveEpoch = -1
-const staticLeaveEpoch = -2
-
 /** The checks that need no group, with Kafka's messages and in its order (GroupCoordinatorService). */
 export function requestRefusal(request: Request): Refusal | null {
   const problem = unsupportedProblem(request) ?? idProblem(request) ?? epochProblem(request) ?? fieldsProblem(request)
@@ -20,24 +17,21 @@ export function requestRefusal(request: Request): Refusal | null {
   return request.topology === null ? null : validateTopology(request.topology)
 }
 
-function unsupportedProblem({ instanceId, taskOffsets, taskEndOffsets, warmupTasks, topology }: Request): string | null {
-  if (instanceId !== null) return 'Static membership is not yet supported.'
-  if (taskOffsets !== null) return 'TaskOffsets are not supported yet.'
-  if (taskEndOffsets !== null) return 'TaskEndOffsets are not supported yet.'
-  if (warmupTasks !== null && warmupTasks.length > 0) return 'WarmupTasks are not supported yet.'
+function unsupportedProblem({ topology }: Request): string | null {
   const hasRegex = topology?.subtopologies.some((it) => it.sourceTopicRegex.length > 0) === true
   return hasRegex ? 'Regular expressions for source topics are not supported yet.' : null
 }
 
-function idProblem({ memberId, groupId, rackId }: Request): string | null {
+function idProblem({ memberId, groupId, instanceId, rackId }: Request): string | null {
   if (isBlank(memberId)) return "MemberId can't be empty."
   if (isBlank(groupId)) return "GroupId can't be empty."
+  if (instanceId !== null && isBlank(instanceId)) return "InstanceId can't be empty."
   return rackId !== null && isBlank(rackId) ? "RackId can't be empty." : null
 }
 
 function epochProblem(request: Request): string | null {
   const { memberEpoch } = request
-  if (memberEpoch === staticLeaveEpoch) return "InstanceId can't be null."
+  if (memberEpoch === staticLeaveEpoch && request.instanceId === null) return "InstanceId can't be null."
   if (memberEpoch < staticLeaveEpoch) return `MemberEpoch is ${memberEpoch}, but must be greater than or equal to -2.`
   if (memberEpoch !== joinEpoch) return null
   if (request.rebalanceTimeoutMs === -1) return 'RebalanceTimeoutMs must be provided in first request.'
@@ -63,7 +57,7 @@ export function epochRefusal(current: CurrentAssignment, received: number, owned
   }
   const { memberEpoch, previousMemberEpoch, assigned } = current
   if (received === joinEpoch || received === memberEpoch) return null
-  if (received === previousMemberEpoch && owned !== null && containsAll(assigned, owned)) return null
+  if (received === previousMemberEpoch && received < memberEpoch && owned !== null && containsAll(assigned, owned)) return null
   return refusal(
     'FENCED_MEMBER_EPOCH',
     `The streams group member has a ${received > memberEpoch ? 'greater' : 'smaller'} member epoch (${received}) than the one known by ` +
@@ -112,9 +106,12 @@ function fingerprint(topology: StoredTopology): string {
 }
 
 /** Refuses reported tasks that a ready topology does not have. */
-export function tasksRefusal({ status, subtopologies }: Configuration, { activeTasks, standbyTasks }: Request): Refusal | null {
+export function tasksRefusal(
+  { status, subtopologies }: Configuration,
+  { activeTasks, standbyTasks, warmupTasks }: Request,
+): Refusal | null {
   if (status !== null || subtopologies === null) return null
-  for (const { subtopologyId, partitions } of [...(activeTasks ?? []), ...(standbyTasks ?? [])]) {
+  for (const { subtopologyId, partitions } of [...(activeTasks ?? []), ...(standbyTasks ?? []), ...(warmupTasks ?? [])]) {
     const count = subtopologies.get(subtopologyId)?.taskCount
     if (count === undefined) return refusal('INVALID_REQUEST', `Subtopology ${subtopologyId} does not exist in the topology.`)
     const invalid = partitions.find((partition) => partition < 0 || partition >= count)

@@ -193,7 +193,7 @@ test('refused heartbeats write nothing', () => {
   const written = h.log.length
   const refused = [
     [h.join(' '), /MemberId can't be empty/],
-    [h.join('b', { instanceId: 'i' }), /Static membership/],
+    [h.join('b', { instanceId: ' ' }), /InstanceId can't be empty/],
     [h.join('b', { topology: null }), /Topology must be non-null/],
     [h.join('b', { topology: { ...topology, epoch: 2 } }), /Topology updates/],
     [h.join('b', { topology: { ...topology, epoch: -1 } }), /non-negative/],
@@ -274,4 +274,99 @@ test("ListGroups finds a group that is not ready by Kafka's name for that state"
     const { groups } = h.ask('listGroups', { statesFilter: [state], typesFilter: ['Streams'] })
     assert.deepEqual(groups, [{ groupId, protocolType: 'streams', groupState: 'NotReady', groupType: 'streams' }])
   }
+})
+
+const one = { instanceId: 'one', processId: 'process' }
+
+for (const isCompacted of [false, true]) {
+  test(`a static member returns to a full group without a rebalance, across failovers (compacted: ${isCompacted})`, () => {
+    const h = new StreamsHarness({ maxSize: 1 })
+    h.join('old', one)
+    h.failOver(isCompacted)
+    assert.equal(h.join('new', one).error, 'UNRELEASED_INSTANCE_ID')
+    h.heartbeat('old', -2, one)
+    h.failOver(isCompacted)
+    const userEndpoint = { host: 'another', port: 1 }
+    const { active, memberEpoch, partitionsByUserEndpoint } = h.join('new', { ...one, userEndpoint })
+    assert.deepEqual([active, memberEpoch, h.group.stateName], [all, 2, 'Stable'])
+    assert.deepEqual(
+      partitionsByUserEndpoint?.map((it) => it.userEndpoint),
+      [userEndpoint],
+    )
+    h.failOver(isCompacted)
+    assert.equal(h.heartbeat('old', 2, one).error, 'FENCED_INSTANCE_ID')
+    assert.deepEqual([...h.group.targets.keys()], ['new'])
+  })
+}
+
+test('a static member may repeat its join, but a late heartbeat does not undo its leave', () => {
+  const h = new StreamsHarness()
+  h.join('a', one)
+  assert.deepEqual(h.join('a', one).active, all)
+  assert.equal(h.heartbeat('a', 2, { rackId: 'rack' }).memberEpoch, 3)
+  h.heartbeat('a', -2, one)
+  for (const epoch of [2, 3]) assert.equal(h.heartbeat('a', epoch, { ...one, ...running(all) }).error, 'FENCED_MEMBER_EPOCH')
+  assert.deepEqual(h.join('a', one).active, all)
+})
+
+test('a temporary leave frees revoked tasks at once, and the others when the session ends', () => {
+  for (const failsOver of [false, true]) {
+    const h = new StreamsHarness()
+    h.join('a', one)
+    h.join('b')
+    h.heartbeat('a', 2, running(all))
+    h.heartbeat('a', -2, one)
+    if (failsOver) h.failOver()
+    h.advance(h.config.sessionTimeoutMs - 1)
+    assert.deepEqual(h.heartbeat('b', 3).active, [2, 3])
+    h.advance(1)
+    assert.deepEqual(h.heartbeat('b', 3).active, all)
+    assert.equal(h.heartbeat('a', 2, one).error, 'UNKNOWN_MEMBER_ID')
+  }
+})
+
+test('a shutdown request ends when all static members have stopped', () => {
+  const h = new StreamsHarness()
+  h.join('a', one)
+  h.join('b', { instanceId: 'two' })
+  h.heartbeat('a', -2, { ...one, shutdownApplication: true })
+  assert.deepEqual(h.heartbeat('b', 3).statuses, [StatusCode.SHUTDOWN_APPLICATION])
+  h.heartbeat('b', -2, { instanceId: 'two' })
+  assert.deepEqual(h.join('c', one).statuses, [])
+})
+
+const offsetsAt = (offset: number, ...partitions: number[]) => partitions.map((partition) => ({ subtopologyId: '0', partition, offset }))
+
+test('tasks go to the members that report the most recent local state', () => {
+  const h = new StreamsHarness({ initialRebalanceDelayMs: 1_000 })
+  h.join('a')
+  h.heartbeat('a', 1, { taskOffsets: offsetsAt(5, ...all) })
+  h.join('b', { taskOffsets: offsetsAt(9, 0, 3) })
+  h.advance(1_000)
+  assert.deepEqual(
+    [h.heartbeat('a', 1).active, h.heartbeat('b', 1).active],
+    [
+      [1, 2],
+      [0, 3],
+    ],
+  )
+})
+
+test('task offsets write no records, are limited to known tasks, and are dropped with their member', () => {
+  const h = new StreamsHarness()
+  h.join('a')
+  const written = h.log.length
+  h.heartbeat('a', 2, { taskOffsets: offsetsAt(5, -1, 1, 1, 4) })
+  assert.deepEqual([h.describe().members[0]?.taskOffsets, h.log.length], [offsetsAt(5, 1), written])
+  h.heartbeat('a', -1)
+  assert.equal(h.group.transient.offsetsByMember.size, 0)
+})
+
+test("a new group epoch keeps the epochs of Kafka's topology description plug-in", () => {
+  const h = new StreamsHarness()
+  h.join('a')
+  const value = { ...h.group.metadata, storedDescriptionTopologyEpoch: 4, failedDescriptionTopologyEpoch: 5 }
+  h.append([{ type: 'streamsGroupMetadata', key: { groupId }, value }])
+  h.join('b')
+  assert.deepEqual(h.group.metadata, { ...value, epoch: 3 })
 })

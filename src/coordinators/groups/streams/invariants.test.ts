@@ -10,8 +10,9 @@ const stepsPerSeed = 150
 
 /** A stream thread as it sees itself. It starts and promotes tasks at once, and stops revoked ones at some later step. */
 interface Client {
-  readonly memberId: string
-  readonly processId: string
+  readonly instanceId: string | null
+  memberId: string
+  processId: string
   epoch: number
   runs: { active: number[]; standby: number[] }
   assigned: { active: number[]; standby: number[] }
@@ -22,8 +23,9 @@ function reset(client: Client): void {
 }
 
 function beat(h: StreamsHarness, client: Client, isResponseLost: boolean): void {
-  const { memberId, processId, epoch, runs } = client
-  const response = epoch === 0 ? h.join(memberId, { processId }) : h.heartbeat(memberId, epoch, running(runs.active, runs.standby))
+  const { memberId, instanceId, processId, epoch, runs } = client
+  const response =
+    epoch === 0 ? h.join(memberId, { processId, instanceId }) : h.heartbeat(memberId, epoch, running(runs.active, runs.standby))
   if (isResponseLost) return
   if (response.error === 'FENCED_MEMBER_EPOCH' || response.error === 'UNKNOWN_MEMBER_ID') return reset(client)
   assert.equal(response.error, 'NONE', response.errorMessage ?? '')
@@ -65,10 +67,20 @@ function snapshot({ group }: StreamsHarness) {
   return [members, new Map(group.targets), group.metadata, group.topology, group.assignmentEpoch, group.stateName]
 }
 
+/** A static member returns under a new id, possibly in another process. */
+function restart(h: StreamsHarness, random: Prng, client: Client): void {
+  const { memberId, instanceId } = client
+  h.heartbeat(memberId, -2, { instanceId })
+  reset(client)
+  client.memberId = `${memberId}+`
+  client.processId = `p${random.below(3)}`
+}
+
 function step(h: StreamsHarness, random: Prng, clients: readonly Client[]): void {
   const client = random.pick(clients)
   const roll = random.below(100)
   if (roll < 55) beat(h, client, roll < 8)
+  else if (roll < 62 && client.instanceId !== null) restart(h, random, client)
   else if (roll < 75) client.runs = client.assigned
   else if (roll < 86) h.advance(random.below(6_000))
   else if (roll < 90) {
@@ -85,13 +97,13 @@ function step(h: StreamsHarness, random: Prng, clients: readonly Client[]): void
   }
 }
 
-test('under lost responses, expiry and failover, no task has two owners, replay gives the same state, and the group converges', () => {
+test('under lost responses, restarts, expiry and failover, no task has two owners, replay gives the same state, and the group converges', () => {
   for (let seed = 1; seed <= seeds; seed++) {
     const random = new Prng(seed)
     const h = new StreamsHarness({ initialRebalanceDelayMs: random.pick([0, 3_000]), assignmentIntervalMs: random.pick([0, 1_000]) })
     const clients = Array.from({ length: 5 }, (_, i): Client => {
       const none = { active: [], standby: [] }
-      return { memberId: `m${i}`, processId: `p${i % 3}`, epoch: 0, runs: none, assigned: none }
+      return { memberId: `m${i}`, instanceId: i < 3 ? `i${i}` : null, processId: `p${i % 3}`, epoch: 0, runs: none, assigned: none }
     })
     try {
       beat(h, random.pick(clients), false)

@@ -2,7 +2,8 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import type { AnyGroup, ExpiryBasis, OffsetsCaller, OffsetsTarget } from '../group.ts'
 import type { GroupRecord, GroupValue } from '../records/group-record.ts'
 import { groupTombstones } from './records.ts'
-import { isReconciledTo, type StreamsMember } from './streams-member.ts'
+import { isAway, isReconciledTo, type StreamsMember } from './streams-member.ts'
+import { noOffsets, type ReportedOffsets } from './task-offsets.ts'
 import { noTasks, type Task, taskKey, taskRoles, type Tasks } from './tasks.ts'
 import type { ConfiguredTopology } from './topology/configure.ts'
 
@@ -37,10 +38,11 @@ const initialMetadata: GroupMetadata = {
 export interface TransientState {
   /** Null until it is needed, and after one of the topology's topics has changed. */
   configuration: Configuration | null
-  /** The first member that asked the whole application to shut down. Cleared when the group becomes empty. */
+  /** The first member that asked the whole application to shut down. Cleared when every member has left, even temporarily. */
   shutdownRequestedBy: string | null
   /** Increases when the endpoints or their partitions change. */
   endpointInformationEpoch: number
+  readonly offsetsByMember: Map<string, ReportedOffsets>
 }
 
 /**
@@ -56,15 +58,22 @@ export interface TransientState {
  *
  *  1. An active task belongs to at most one member. It is free only after that member confirmed the revocation or was removed.
  *  2. A member gets a task only while no other member of its process has that task in any role, because they share one state directory.
- *  3. Group epoch ≥ assignment epoch ≥ member epoch. None decreases while the group exists.
+ *  3. Group epoch ≥ assignment epoch ≥ member epoch. None decreases while the group exists, except as in 5.
  *  4. The topology is that of the first member, until the group is deleted.
+ *  5. An instance id belongs to one member. After a temporary leave, it keeps its tasks at epoch -2 until it is replaced or its session ends.
  */
 export class StreamsGroup implements AnyGroup {
   readonly groupId: string
   readonly type = 'streams'
   readonly protocolType = 'streams'
-  readonly transient: TransientState = { configuration: null, shutdownRequestedBy: null, endpointInformationEpoch: 0 }
+  readonly transient: TransientState = {
+    configuration: null,
+    shutdownRequestedBy: null,
+    endpointInformationEpoch: 0,
+    offsetsByMember: new Map(),
+  }
   private readonly memberById = new Map<string, StreamsMember>()
+  private readonly memberIdByInstance = new Map<string, string>()
   private readonly targetById = new Map<string, Tasks>()
   /** Member ids by task key. While a compacted log is replayed, an active task can have two. */
   private readonly holders = new Map<string, Set<string>>()
@@ -102,6 +111,19 @@ export class StreamsGroup implements AnyGroup {
     return this.memberById
   }
 
+  staticMemberId(instanceId: string): string | undefined {
+    return this.memberIdByInstance.get(instanceId)
+  }
+
+  get hasRunningMembers(): boolean {
+    for (const member of this.memberById.values()) if (!isAway(member)) return true
+    return false
+  }
+
+  reportedOffsets(memberId: string): ReportedOffsets {
+    return this.transient.offsetsByMember.get(memberId) ?? noOffsets
+  }
+
   get targets(): ReadonlyMap<string, Tasks> {
     return this.targetById
   }
@@ -116,11 +138,15 @@ export class StreamsGroup implements AnyGroup {
   }
 
   /** Whether giving the task to the member would break invariant 1 or 2. */
-  isHeld({ role, subtopologyId, partition }: Task, memberId: string, processId: string): boolean {
+  isHeld(task: Task, memberId: string, processId: string): boolean {
+    if (task.role === 'active' && this.holders.has(taskKey('active', task.subtopologyId, task.partition))) return true
+    return this.isHeldInProcess(task, memberId, processId)
+  }
+
+  /** Whether giving the task to the member would break invariant 2. */
+  isHeldInProcess({ subtopologyId, partition }: Task, memberId: string, processId: string): boolean {
     return taskRoles.some((heldAs) => {
-      const memberIds = this.holders.get(taskKey(heldAs, subtopologyId, partition))
-      if (memberIds === undefined) return false
-      if (role === 'active' && heldAs === 'active') return true
+      const memberIds = this.holders.get(taskKey(heldAs, subtopologyId, partition)) ?? []
       return [...memberIds].some((id) => id !== memberId && this.memberById.get(id)?.metadata.processId === processId)
     })
   }
@@ -189,15 +215,18 @@ export class StreamsGroup implements AnyGroup {
   /** This method and those below mutate the group. Only replay may call them. */
   putMember(member: StreamsMember): void {
     const { memberId } = member
-    this.releaseTasks(memberId)
+    this.unindex(memberId)
     this.memberById.set(memberId, member)
     for (const key of heldKeys(member)) this.holders.set(key, (this.holders.get(key) ?? new Set<string>()).add(memberId))
+    if (member.metadata.instanceId !== null) this.memberIdByInstance.set(member.metadata.instanceId, memberId)
+    this.maybeEndShutdown()
   }
 
   removeMember(memberId: string): void {
-    this.releaseTasks(memberId)
+    this.unindex(memberId)
     this.memberById.delete(memberId)
-    if (this.isEmpty) this.transient.shutdownRequestedBy = null
+    this.transient.offsetsByMember.delete(memberId)
+    this.maybeEndShutdown()
   }
 
   putTarget(memberId: string, target: Tasks | null): void {
@@ -222,9 +251,17 @@ export class StreamsGroup implements AnyGroup {
     }
   }
 
-  private releaseTasks(memberId: string): void {
+  /** Kafka waits for an empty group, so static members that restart within their sessions are shut down again each time. */
+  private maybeEndShutdown(): void {
+    if (this.transient.shutdownRequestedBy !== null && !this.hasRunningMembers) this.transient.shutdownRequestedBy = null
+  }
+
+  private unindex(memberId: string): void {
     const member = this.memberById.get(memberId)
-    for (const key of member === undefined ? [] : heldKeys(member)) {
+    if (member === undefined) return
+    const { instanceId } = member.metadata
+    if (instanceId !== null && this.memberIdByInstance.get(instanceId) === memberId) this.memberIdByInstance.delete(instanceId)
+    for (const key of heldKeys(member)) {
       const memberIds = this.holders.get(key)
       memberIds?.delete(memberId)
       if (memberIds?.size === 0) this.holders.delete(key)

@@ -1,4 +1,5 @@
 import type { GroupRequest, RequestContext } from '../commands.ts'
+import { staticLeaveEpoch } from '../consumer/consumer-member.ts'
 import type { GroupValue } from '../records/group-record.ts'
 import { compareText, noTasks, type Tasks } from './tasks.ts'
 
@@ -49,6 +50,11 @@ export function newMember(memberId: string): StreamsMember {
   return { memberId, metadata: noMetadata, current: noAssignment }
 }
 
+/** Whether this is a static member that has left temporarily. */
+export function isAway({ current }: StreamsMember): boolean {
+  return current.memberEpoch === staticLeaveEpoch
+}
+
 export function isReconciledTo({ state, memberEpoch }: CurrentAssignment, assignmentEpoch: number): boolean {
   return state === 'stable' && memberEpoch === assignmentEpoch
 }
@@ -64,7 +70,7 @@ export function updatedMetadata(
   // Kafka cannot load a record that repeats a tag
   const tags = new Map((request.clientTags ?? before.clientTags).map(({ key, value }) => [key, value]))
   const after: MemberMetadata = {
-    instanceId: before.instanceId,
+    instanceId: request.instanceId ?? before.instanceId,
     rackId: request.rackId ?? before.rackId,
     clientId,
     clientHost,
@@ -77,8 +83,19 @@ export function updatedMetadata(
   return fingerprint(after) === fingerprint(before) ? before : after
 }
 
-function fingerprint({ rackId, clientId, clientHost, rebalanceTimeoutMs, topologyEpoch, processId, ...rest }: MemberMetadata): string {
-  const endpoint = [rest.userEndpoint?.host, rest.userEndpoint?.port]
-  const tags = rest.clientTags.map(({ key, value }) => [key, value])
-  return JSON.stringify([rackId, clientId, clientHost, rebalanceTimeoutMs, topologyEpoch, processId, endpoint, tags])
+/** Any change of a dynamic member starts a rebalance. A static member may return on another host or endpoint without one. */
+export function needsRebalance(before: MemberMetadata, after: MemberMetadata): boolean {
+  if (before === after) return false
+  return before.instanceId === null || placementFingerprint(before) !== placementFingerprint(after)
+}
+
+function placementFingerprint({ rackId, topologyEpoch, processId, clientTags }: MemberMetadata): string {
+  const tags = clientTags.map(({ key, value }) => [key, value])
+  return JSON.stringify([rackId, topologyEpoch, processId, tags])
+}
+
+function fingerprint(metadata: MemberMetadata): string {
+  const { instanceId, clientId, clientHost, rebalanceTimeoutMs, userEndpoint } = metadata
+  const fields = [instanceId, clientId, clientHost, rebalanceTimeoutMs, userEndpoint?.host, userEndpoint?.port]
+  return JSON.stringify(fields) + placementFingerprint(metadata)
 }

@@ -4,7 +4,7 @@ import type { GroupsState } from '../state.ts'
 import { assignTasks } from './assignor/sticky.ts'
 import { assignmentEpochRecord, targetRecord } from './records.ts'
 import type { Configuration, StreamsGroup } from './streams-group.ts'
-import type { StreamsMember } from './streams-member.ts'
+import type { TaskOffset } from './task-offsets.ts'
 import { isSameTasks, noTasks, type TaskIds, taskIdsOf, type TaskRole, type Tasks, tasksOf } from './tasks.ts'
 
 export interface Targets {
@@ -13,37 +13,54 @@ export interface Targets {
   readonly records: readonly GroupRecord[]
 }
 
+/** The assignor's input about one member. */
+export interface Assignee {
+  readonly processId: string
+  /** Undefined if the member has no target record yet. */
+  readonly target: Tasks | undefined
+  readonly taskOffsets: readonly TaskOffset[]
+}
+
+/** By member id. */
+export function assigneesOf(group: StreamsGroup): Map<string, Assignee> {
+  const assignees = new Map<string, Assignee>()
+  for (const { memberId, metadata } of group.members.values()) {
+    const { taskOffsets } = group.reportedOffsets(memberId)
+    assignees.set(memberId, { processId: metadata.processId, target: group.targets.get(memberId), taskOffsets })
+  }
+  return assignees
+}
+
 /** Computes the target assignment for `groupEpoch` (TargetAssignmentBuilder). Every target is empty while the topology is not ready. */
 export function computeTargets(
   { deps }: GroupsState,
   group: StreamsGroup,
   groupEpoch: number,
-  members: Iterable<StreamsMember>,
+  assignees: ReadonlyMap<string, Assignee>,
   { status, subtopologies }: Configuration,
 ): Targets {
   const { groupId } = group
-  const specs = new Map(Array.from(members, (member) => [member.memberId, specOf(member, group.target(member.memberId))]))
+  const specs = new Map(Array.from(assignees, ([memberId, assignee]) => [memberId, specOf(assignee)]))
   const { numStandbyReplicas } = deps.streamsConfig(groupId)
   const assigned = status === null && subtopologies !== null ? assignTasks({ members: specs, subtopologies, numStandbyReplicas }) : null
   const byMember = new Map<string, Tasks>()
   const records: GroupRecord[] = []
-  for (const memberId of specs.keys()) {
+  for (const [memberId, { target: before }] of assignees) {
     const own = assigned?.get(memberId)
     const tasks =
       own === undefined
         ? noTasks
         : tasksOf({ activeTasks: listOf(own.activeTasks), standbyTasks: listOf(own.standbyTasks), warmupTasks: [] })
     byMember.set(memberId, tasks)
-    const before = group.targets.get(memberId)
     if (before === undefined || !isSameTasks(before, tasks)) records.push(targetRecord(groupId, memberId, tasks))
   }
   records.push(assignmentEpochRecord(groupId, groupEpoch, deps.wallTime()))
   return { byMember, records }
 }
 
-function specOf({ metadata }: StreamsMember, target: Tasks) {
+function specOf({ processId, target = noTasks, taskOffsets }: Assignee) {
   const mapOf = (role: TaskRole) => new Map(taskIdsOf(target, role).map((it) => [it.subtopologyId, it.partitions]))
-  return { processId: metadata.processId, activeTasks: mapOf('active'), standbyTasks: mapOf('standby') }
+  return { processId, taskOffsets, activeTasks: mapOf('active'), standbyTasks: mapOf('standby') }
 }
 
 function listOf(tasks: ReadonlyMap<string, readonly number[]>): TaskIds[] {

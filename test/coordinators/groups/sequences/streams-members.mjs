@@ -3,6 +3,8 @@ import { advance, configure, internal, owning, reportsOtherTasks, sbeat, sdescri
 
 const all = [0, 1, 2, 3]
 const b = { memberId: 'b' }
+const one = { instanceId: 'one', processId: 'process' }
+const v1 = { version: 1 }
 const offsets = [{ subtopologyId: '0', partition: 0, offset: 1 }]
 /** One stateful task, whose changelog topic exists. */
 const stateful = { topology: topology([{ sourceTopics: ['t1'], stateChangelogTopics: [internal('other')] }]) }
@@ -20,7 +22,6 @@ export const streamsMembers = [
       sjoin({ groupId: ' ' }),
       sjoin({ memberId: '' }),
       sjoin({ instanceId: '' }),
-      sjoin({ instanceId: 'static' }),
       sjoin({ rackId: '' }),
       sjoin({ rebalanceTimeoutMs: -1 }),
       sjoin({ topology: null }),
@@ -30,8 +31,6 @@ export const streamsMembers = [
       sjoin({ activeTasks: null }),
       sjoin({ standbyTasks: null }),
       sjoin({ warmupTasks: null }),
-      sjoin({ taskOffsets: offsets }),
-      sjoin({ taskEndOffsets: [] }),
       sjoin({ memberEpoch: 1 }),
       sjoin({ memberId: '', rackId: '', instanceId: 'static', topology: null }),
       ...[-3, -2, -1, 1].map((memberEpoch) => sbeat({ memberEpoch })),
@@ -264,5 +263,66 @@ export const streamsMembers = [
   {
     name: "a streams member cannot use a consumer group's id",
     steps: [cjoin(), sjoin(), sdescribe(), cjoin({ memberEpoch: -1 }), sjoin()],
+  },
+  {
+    name: 'a static member leaves temporarily and is replaced',
+    steps: [
+      sjoin(one),
+      sjoin({ ...b, ...one }),
+      sbeat({ instanceId: 'unknown' }),
+      sbeat({ ...one, memberEpoch: -2 }),
+      sbeat(one),
+      sdescribe(),
+      sjoin({ ...b, ...one, rebalanceTimeoutMs: 20_000 }),
+      sdescribe(),
+      ...['$a', -1, -2].map((memberEpoch) => sbeat({ ...one, memberEpoch })),
+      sbeat({ ...b, ...one, memberEpoch: -2 }),
+      sjoin({ ...one, memberId: 'c', processId: 'another' }),
+      sdescribe(),
+      sbeat({ ...one, memberId: 'c', memberEpoch: -1 }),
+      sdescribe(),
+    ],
+  },
+  {
+    name: 'task offsets, warm-up tasks and topology descriptions',
+    steps: [
+      sjoin({}, v1),
+      sbeat({ taskOffsets: offsets }, v1),
+      sbeat({ taskEndOffsets: offsets }),
+      sdescribe(['@'], v1),
+      sbeat({ ...owning(all), warmupTasks: owning([0]).activeTasks, taskOffsets: [] }, reportsOtherTasks),
+      sbeat({ ...owning(all), warmupTasks: owning([9]).activeTasks }, v1),
+      sdescribe([], { ...v1, body: { groupIds: ['@', '@-none'], includeTopologyDescription: true } }),
+      {
+        call: 'streamsGroupTopologyDescriptionUpdate',
+        version: 0,
+        body: { groupId: '@', memberId: 'a', topologyEpoch: 0, topologyDescription: { subtopologies: [], globalStores: [] } },
+      },
+    ],
+  },
+  {
+    name: 'client tags, the assignor and the settings for task offsets',
+    steps: [
+      sjoin({ clientTags: [{ key: 'zone', value: 'one' }] }),
+      {
+        call: 'describeConfigs',
+        version: 4,
+        body: {
+          includeSynonyms: true,
+          resources: [{ resourceType: 32, resourceName: '@', configurationKeys: ['streams.assignor.name', 'streams.num.warmup.replicas'] }],
+        },
+      },
+      setConfig('streams.assignor.name', 'other'),
+      setConfig('streams.rack.aware.assignment.tags', 'zone, zone'),
+      setConfig('streams.num.warmup.replicas', '21'),
+      setConfig('streams.task.offset.interval.ms', '14999'),
+      setConfig('streams.task.offset.interval.ms', '15000'),
+      setConfig('streams.assignor.offload.enable', 'false'),
+      ...configure('streams.acceptable.recovery.lag', '5000000000'),
+      ...configure('streams.assignor.name', 'sticky'),
+      ...configure('streams.rack.aware.assignment.tags', 'zone,rack,host'),
+      advance({}, v1),
+      sbeat(),
+    ],
   },
 ]

@@ -2,11 +2,13 @@
  * The `sticky` task assignor of streams groups. Invariants, for a group with members:
  *
  * 1. Every task is active on exactly one member, and the members' counts of active tasks differ by at most one.
- * 2. As many active tasks stay in place as (1) allows. A task that moves prefers a member that has its standby.
+ * 2. As many active tasks stay in place as (1) allows. A task that moves prefers a member that has its standby, and then the member
+ *    that reports the most recent local state.
  * 3. Every stateful task has min(numStandbyReplicas, processes - 1) standbys, and no process holds two copies of a task.
  * 4. A standby prefers a member that has the task's state. It moves only to a member with at least two tasks fewer.
  * 5. The result does not depend on the order of the input.
  */
+import type { TaskOffset } from '../task-offsets.ts'
 import { type Member, MemberLoads } from './member-loads.ts'
 
 /** Sorted partitions by subtopology id. No list is empty. */
@@ -17,6 +19,8 @@ export interface AssignmentMember {
   /** The previous target assignment. Tasks that no longer exist are ignored. */
   readonly activeTasks: ReadonlyMap<string, Iterable<number>>
   readonly standbyTasks: ReadonlyMap<string, Iterable<number>>
+  /** The member's local state, which can remain from before a restart. */
+  readonly taskOffsets?: readonly TaskOffset[]
 }
 
 export interface AssignmentSpec {
@@ -39,6 +43,8 @@ interface Task {
   readonly isStateful: boolean
   previousActive: Member | null
   readonly previousStandbys: Member[]
+  /** Sorted by offset, the highest first. */
+  readonly localStates: { readonly member: Member; readonly offset: number }[]
   active: Member | null
   readonly standbys: Member[]
 }
@@ -62,7 +68,16 @@ function listTasks(spec: AssignmentSpec, members: readonly Member[]): Task[] {
   const bySubtopology = new Map<string, Task[]>()
   for (const [subtopologyId, { taskCount, isStateful }] of [...spec.subtopologies].sort(([a], [b]) => (a < b ? -1 : 1))) {
     const tasks = Array.from({ length: taskCount }, (_, partition): Task => {
-      return { subtopologyId, partition, isStateful, previousActive: null, previousStandbys: [], active: null, standbys: [] }
+      return {
+        subtopologyId,
+        partition,
+        isStateful,
+        previousActive: null,
+        previousStandbys: [],
+        localStates: [],
+        active: null,
+        standbys: [],
+      }
     })
     bySubtopology.set(subtopologyId, tasks)
   }
@@ -72,8 +87,13 @@ function listTasks(spec: AssignmentSpec, members: readonly Member[]): Task[] {
     const previous = spec.members.get(member.id)
     for (const task of existing(previous?.activeTasks)) task.previousActive = member
     for (const task of existing(previous?.standbyTasks)) task.previousStandbys.push(member)
+    for (const { subtopologyId, partition, offset } of previous?.taskOffsets ?? []) {
+      bySubtopology.get(subtopologyId)?.[partition]?.localStates.push({ member, offset })
+    }
   }
-  return [...bySubtopology.values()].flat()
+  const tasks = [...bySubtopology.values()].flat()
+  for (const { localStates } of tasks) localStates.sort((a, b) => b.offset - a.offset)
+  return tasks
 }
 
 function assignActive(tasks: readonly Task[], loads: MemberLoads): void {
@@ -92,6 +112,7 @@ function assignActive(tasks: readonly Task[], loads: MemberLoads): void {
   const byPartition = [...tasks].sort((a, b) => a.partition - b.partition)
   for (const task of byPartition) offer(task, task.previousActive)
   for (const task of byPartition) if (task.active === null) offer(task, byLoad(task.previousStandbys)[0] ?? null)
+  for (const task of byPartition) if (task.active === null) offer(task, membersWithState(task).find(hasCapacity) ?? null)
   for (const task of tasks) if (task.active === null) offer(task, loads.leastLoaded())
 }
 
@@ -101,7 +122,7 @@ function assignStandbys(tasks: readonly Task[], replicas: number, loads: MemberL
     loads.add(member, 1)
   }
   for (const task of tasks) {
-    for (const member of [task.previousActive, ...byLoad(task.previousStandbys)]) {
+    for (const member of [task.previousActive, ...byLoad(task.previousStandbys), ...membersWithState(task)]) {
       if (member !== null && task.standbys.length < replicas && !holds(member.process, task)) add(task, member)
     }
   }
@@ -133,6 +154,10 @@ function balanceStandbys(tasks: readonly Task[], loads: MemberLoads): boolean {
 
 function holds(process: Member['process'], task: Task): boolean {
   return task.active?.process === process || task.standbys.some((member) => member.process === process)
+}
+
+function membersWithState({ localStates }: Task): Member[] {
+  return localStates.map(({ member }) => member)
 }
 
 function byLoad(members: readonly Member[]): Member[] {

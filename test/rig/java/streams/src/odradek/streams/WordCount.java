@@ -4,13 +4,13 @@ import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Properties;
 import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
-import java.util.stream.Stream;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
@@ -33,10 +33,10 @@ import org.apache.kafka.streams.state.Stores;
  * output with read_committed. The store has no cache, so the output of each word must be 1, 2, 3, … without a gap or a repeat.
  *
  * <p>Each PROTOCOL is a value of {@code group.protocol}, and runs as its own application: its id is PROTOCOL and its output topic is
- * PROTOCOL-output. An application has two instances, so that standby tasks are possible.
+ * PROTOCOL-output. An application has two instances, so that standby tasks are possible. Instance 1 of a streams group is a static member.
  *
  * <p>Arguments: BOOTSTRAP INPUT STATE_DIRECTORY PROTOCOL…. Commands, as in test/rig/command-process.mjs: {@code status}, {@code stopInput},
- * and {@code close} with {@code protocol} and {@code instance}.
+ * and {@code close}, {@code stop} and {@code start} with {@code protocol} and {@code instance}. Only {@code close} leaves the group for good.
  */
 public final class WordCount {
   private static final ObjectMapper JSON = new ObjectMapper();
@@ -61,7 +61,7 @@ public final class WordCount {
     Thread.setDefaultUncaughtExceptionHandler((thread, e) -> ERRORS.add(thread.getName() + ": " + e));
     var applications = new TreeMap<String, Application>();
     for (String protocol : List.of(args).subList(3, args.length)) {
-      var instances = Stream.of("/first", "/second").map(name -> instance(bootstrap, protocol, args[1], args[2] + name)).toList();
+      var instances = new ArrayList<>(List.of(instance(args, protocol, 0), instance(args, protocol, 1)));
       var application = new Application(instances, new ConcurrentHashMap<>());
       applications.put(protocol, application);
       instances.forEach(KafkaStreams::start);
@@ -72,13 +72,21 @@ public final class WordCount {
     try (var in = new BufferedReader(new InputStreamReader(System.in))) {
       for (String line = in.readLine(); line != null; line = in.readLine()) {
         var command = JSON.readTree(line);
+        String protocol = command.path("protocol").asText();
+        int index = command.path("instance").asInt();
         switch (command.get("do").asText()) {
           case "stopInput" -> {
             inputStopped = true;
             input.join();
           }
-          case "close" -> applications.get(command.get("protocol").asText()).instances().get(command.get("instance").asInt())
+          case "close" -> applications.get(protocol).instances().get(index)
               .close(CloseOptions.groupMembershipOperation(CloseOptions.GroupMembershipOperation.LEAVE_GROUP));
+          case "stop" -> applications.get(protocol).instances().get(index).close();
+          case "start" -> {
+            var restarted = instance(args, protocol, index);
+            applications.get(protocol).instances().set(index, restarted);
+            restarted.start();
+          }
           default -> { }
         }
         var statuses = applications.values().stream().map(Application::status).toList();
@@ -89,7 +97,10 @@ public final class WordCount {
     Runtime.getRuntime().halt(0);
   }
 
-  private static KafkaStreams instance(String bootstrap, String protocol, String input, String stateDirectory) {
+  private static KafkaStreams instance(String[] args, String protocol, int index) {
+    String bootstrap = args[0];
+    String input = args[1];
+    String stateDirectory = args[2] + "/" + index;
     var builder = new StreamsBuilder();
     builder.stream(input, Consumed.with(Serdes.String(), Serdes.String()))
         .flatMapValues(line -> List.of(line.split(" ")))
@@ -100,6 +111,7 @@ public final class WordCount {
     var properties = new Properties();
     properties.putAll(Map.of("bootstrap.servers", bootstrap, "application.id", protocol, "group.protocol", protocol,
         "processing.guarantee", "exactly_once_v2", "replication.factor", 3, "state.dir", stateDirectory));
+    if (protocol.equals("streams") && index == 1) properties.put("group.instance.id", "static");
     // There is no exception handler that replaces threads, so an error that is fatal to a thread ends in the state ERROR.
     return new KafkaStreams(builder.build(), properties);
   }
