@@ -90,7 +90,3 @@ describe('alterations', () => {
     assert.match(validateClientMetricsConfigs(layer({ 'interval.ms': '99' })) ?? '', /between 100 and 3600000/)
   })
 })
-
-test("Kafka 4.4's limit on decompressed records is refused, unlike other unknown broker keys", () => {
-  assert.match(validateBrokerConfigs(layer({ 'max.decompressed.message.bytes': '1000' }), false) ?? '', /is not supported/)
-})

@@ -7,7 +7,6 @@ import { isDynamicSaslKey, saslUpdateProblem } from './sasl-settings.ts'
 import { securityRows } from './tables/security.ts'
 import { clientMetricsConfigs, groupConfigs, topicConfigs } from './topic-configs.ts'
 import { parseValue, validateValue } from './values.ts'
-import { isUnenforcedLimit, unenforcedLimitProblem } from './unenforced-limit.ts'
 
 /** The ids of Kafka's ConfigResource.Type. All but BROKER_LOGGER are stored in the cluster metadata. */
 export const ResourceType = { TOPIC: 2, BROKER: 4, BROKER_LOGGER: 8, CLIENT_METRICS: 16, GROUP: 32 } as const
@@ -160,7 +159,6 @@ export function validateBrokerConfigs(configs: ConfigLayer, perBroker: boolean, 
   if (unprefixed.length > 0)
     return `These security configs can be dynamically updated only per-listener using the listener prefix: ${formatNames(unprefixed)}`
   for (const [name, value] of configs) {
-    if (isUnenforcedLimit(name, value)) return `${name} ${unenforcedLimitProblem}`
     const key = brokerKey(name)
     const problem =
       key === undefined ? null : (validateValue(key, value) ?? (isDynamicSaslKey(name) ? saslUpdateProblem(name, value) : null))

@@ -23,7 +23,7 @@ export interface ConfigKey {
   readonly type: ConfigType
   /** Odradek's default; undefined if the key is required. */
   readonly default: string | null | undefined
-  /** The default of Kafka 4.3.1. If it differs from `default`, `because` gives the reason. */
+  /** The default of Kafka 4.4.0. If it differs from `default`, `because` gives the reason. */
   readonly kafkaDefault: string | null | undefined
   readonly importance: Importance
   readonly mode: UpdateMode
@@ -91,6 +91,8 @@ export const className = row('class')
 export const longMax = '9223372036854775807'
 /** Java's Integer.MAX_VALUE. */
 export const intMax = 2147483647
+/** The size of the largest Java array. */
+export const javaArrayBytesMax = 2_147_483_639
 
 export function atLeast(min: number): Validator {
   return { kind: 'range', min }

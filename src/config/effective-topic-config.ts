@@ -27,6 +27,7 @@ export function topicConfigOf(topic: ConfigLayer, broker: ConfigLayer): TopicCon
     indexIntervalBytes: number('index.interval.bytes'),
     leaderThrottledReplicas: asList(value('leader.replication.throttled.replicas')),
     maxCompactionLagMs: number('max.compaction.lag.ms'),
+    maxDecompressedMessageBytes: number('max.decompressed.message.bytes'),
     maxMessageBytes: number('max.message.bytes'),
     // Not clamped to the safe integers: record timestamps can be any int64, so a limit above 2^53 makes a difference.
     messageTimestampAfterMaxMs: Number(value('message.timestamp.after.max.ms')),

@@ -182,6 +182,7 @@ export interface TopicConfig {
   readonly indexIntervalBytes: number
   readonly leaderThrottledReplicas: readonly string[]
   readonly maxCompactionLagMs: Millis
+  readonly maxDecompressedMessageBytes: number
   readonly maxMessageBytes: number
   readonly messageTimestampAfterMaxMs: Millis
   readonly messageTimestampBeforeMaxMs: Millis

@@ -37,6 +37,7 @@ export const topicSynonyms: ReadonlyMap<string, readonly TopicSynonym[]> = new M
   ['local.retention.bytes', same('log.local.retention.bytes')],
   ['local.retention.ms', same('log.local.retention.ms')],
   ['max.compaction.lag.ms', same('log.cleaner.max.compaction.lag.ms')],
+  ['max.decompressed.message.bytes', same('max.decompressed.message.bytes')],
   ['max.message.bytes', same('message.max.bytes')],
   ['message.timestamp.after.max.ms', same('log.message.timestamp.after.max.ms')],
   ['message.timestamp.before.max.ms', same('log.message.timestamp.before.max.ms')],
@@ -45,6 +46,8 @@ export const topicSynonyms: ReadonlyMap<string, readonly TopicSynonym[]> = new M
   ['min.compaction.lag.ms', same('log.cleaner.min.compaction.lag.ms')],
   ['min.insync.replicas', same('min.insync.replicas')],
   ['preallocate', same('log.preallocate')],
+  ['remote.copy.lag.bytes', same('log.remote.copy.lag.bytes')],
+  ['remote.copy.lag.ms', same('log.remote.copy.lag.ms')],
   ['retention.bytes', same('log.retention.bytes')],
   [
     'retention.ms',

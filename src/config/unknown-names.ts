@@ -4,7 +4,6 @@ import { brokerConfigs } from './broker-configs.ts'
 import { brokerKey } from './layers.ts'
 import { withoutLookAlikes } from './look-alikes.ts'
 import { serverSynonym, topicConfigs } from './topic-configs.ts'
-import { isUnenforcedLimit, unenforcedLimitProblem } from './unenforced-limit.ts'
 
 export interface Advice {
   /** False if ignoring the key would drop protection, so the node must not start. */
@@ -70,7 +69,6 @@ const protectiveValues: ReadonlyMap<string, RegExp> = new Map([
 
 /** The message for an unknown key. It never includes the value, which may be a secret. */
 export function adviceFor(name: string, value: string): Advice {
-  if (isUnenforcedLimit(name, value)) return { harmless: false, message: `${unenforcedLimitProblem}; remove it to run without the limit` }
   const known = knownPurpose(name)
   if (known !== undefined) return { harmless: true, message: known }
   const close = intendedKey(name)

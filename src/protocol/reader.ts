@@ -48,6 +48,10 @@ export class Reader {
     return this.end - this.at
   }
 
+  skip(length: number): void {
+    this.take(length)
+  }
+
   private take(length: number): number {
     const from = this.at
     if (length < 0 || length > this.end - from) {

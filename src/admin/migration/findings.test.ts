@@ -148,11 +148,8 @@ test('equal findings of several nodes become one', () => {
   assert.deepEqual(merged([3, 1, 3].map((id) => ({ ...same, nodeIds: [id] }))), [{ ...same, nodeIds: [1, 3] }])
 })
 
-test("Kafka 4.4's limit on decompressed records is a blocker, wherever it is set", () => {
-  const key = 'max.decompressed.message.bytes'
-  const limit = { [key]: '1000' }
-  for (const found of [ofNode(limit), ofNode({}, { dynamicDefault: limit })]) assert.equal(found[0], `blocker setting ${key}`)
-  assert.deepEqual(ofNode({ [key]: '2147483639' }), [`warning setting ${key}`])
+test('a limit on decompressed records is no finding, wherever it is set', () => {
+  const limit = { 'max.decompressed.message.bytes': '1000' }
   const settings = new Map([['t', { overrides: layer(limit), effective: layer(limit) }]])
-  assert.deepEqual(summary(topicFindings([], settings)), ['blocker unenforced-limit t'])
+  assert.deepEqual([...ofNode(limit), ...ofNode({}, { dynamicDefault: limit }), ...summary(topicFindings([], settings))], [])
 })

@@ -2,7 +2,6 @@ import { addTo } from '../../base/grouped.ts'
 import { partitionName } from '../../base/units.ts'
 import { ResourceType } from '../../config/alter.ts'
 import { takesEffect } from '../../config/ineffective-configs.ts'
-import { isUnenforcedLimit, unenforcedLimitProblem } from '../../config/unenforced-limit.ts'
 import { abbreviated } from '../abbreviated.ts'
 import type { TopicDescription } from '../topics.ts'
 import { finding, type MigrationFinding } from './findings.ts'
@@ -70,15 +69,11 @@ export function* overrideFindings(
 ): Iterable<MigrationFinding> {
   const noun = type === ResourceType.TOPIC ? 'topics' : 'groups'
   const namesByKey = new Map<string, string[]>()
-  const namesByLimit = new Map<string, string[]>()
   for (const [name, own] of settings) {
-    for (const [key, value] of own?.overrides ?? []) {
-      if (isUnenforcedLimit(key, value)) addTo(namesByLimit, key, name)
-      else if (key !== 'remote.storage.enable' && !takesEffect({ type, name }, key)) addTo(namesByKey, key, name)
+    for (const key of own?.overrides.keys() ?? []) {
+      if (key !== 'remote.storage.enable' && !takesEffect({ type, name }, key)) addTo(namesByKey, key, name)
     }
   }
-  for (const [key, names] of namesByLimit)
-    yield* listing('blocker', 'unenforced-limit', names, `${key} ${unenforcedLimitProblem} in these ${noun}`, 'Delete the setting.')
   for (const [key, names] of namesByKey)
     yield* listing(
       'note',

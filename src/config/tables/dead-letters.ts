@@ -1,7 +1,7 @@
 import { boolean, string } from '../config-key.ts'
 import type { ConfigKey } from '../config-key.ts'
 
-/** Dead-letter topics of share groups (KIP-1191). These keys come from Kafka 4.4.0; Kafka 4.3.1 does not have them. */
+/** Dead-letter topics of share groups (KIP-1191). */
 export const deadLetterBrokerRows: readonly ConfigKey[] = [
   boolean('errors.deadletterqueue.auto.create.topics.enable', false, 'medium', {
     mode: 'cluster-wide',

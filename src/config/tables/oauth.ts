@@ -1,7 +1,7 @@
 import { anyList, between, boolean, className, int, list, long, oneOfAnyCase, password, string } from '../config-key.ts'
 import type { ConfigKey } from '../config-key.ts'
 
-/** SASL/OAUTHBEARER. The `allow.unverified` keys come from Kafka 4.4.0. */
+/** SASL/OAUTHBEARER. */
 export const oauthRows: readonly ConfigKey[] = [
   boolean('sasl.oauthbearer.allow.unverified.audience', false, 'medium', {
     does: 'Makes `sasl.oauthbearer.expected.audience` optional. Without that key, tokens issued for other services are accepted.',

@@ -1,4 +1,4 @@
-import { listOf, anyList, atLeast, between, boolean, int, list, long, longMax, oneOf, string } from '../config-key.ts'
+import { listOf, anyList, atLeast, between, boolean, int, javaArrayBytesMax, list, long, longMax, oneOf, string } from '../config-key.ts'
 import type { ConfigKey } from '../config-key.ts'
 
 /** Logs on disk. */
@@ -96,6 +96,8 @@ export const storageRows: readonly ConfigKey[] = [
     does: 'Whether record timestamps are set by the producer (`CreateTime`) or the broker (`LogAppendTime`).',
   }),
   boolean('log.preallocate', false, 'medium', { mode: 'cluster-wide' }),
+  long('log.remote.copy.lag.bytes', -1, 'medium', { mode: 'cluster-wide', valid: atLeast(-1) }),
+  long('log.remote.copy.lag.ms', 0, 'medium', { mode: 'cluster-wide', valid: atLeast(-1) }),
   long('log.retention.bytes', -1, 'high', {
     mode: 'cluster-wide',
     does: 'Maximum size of a partition before old segments are deleted. -1 means no limit.',
@@ -128,6 +130,8 @@ export const storageRows: readonly ConfigKey[] = [
   long('log.roll.ms', null, 'high', { mode: 'cluster-wide', does: 'Maximum time before a new segment is rolled.' }),
   int('log.segment.bytes', 1073741824, 'high', { mode: 'cluster-wide', valid: atLeast(1048576), does: 'Maximum size of a log segment.' }),
   long('log.segment.delete.delay.ms', 60000, 'high', { mode: 'cluster-wide', valid: atLeast(0) }),
+  int('max.decompressed.message.bytes', javaArrayBytesMax, 'medium', {
+mode: 'cluster-wide', valid: between(1, javaArrayBytesMax), does: 'Maximum decompressed size of one record in a compressed batch that a producer sends. Stored records are not affected.' }),
   int('message.max.bytes', 1048588, 'high', {
     mode: 'cluster-wide',
     valid: atLeast(0),

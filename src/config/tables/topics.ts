@@ -1,4 +1,4 @@
-import { listOf, atLeast, between, boolean, double, int, list, long, longMax, oneOf, string } from '../config-key.ts'
+import { listOf, atLeast, between, boolean, double, int, javaArrayBytesMax, list, long, longMax, oneOf, string } from '../config-key.ts'
 import type { ConfigKey } from '../config-key.ts'
 
 /** Topic-level configs. */
@@ -46,6 +46,8 @@ export const topicRows: readonly ConfigKey[] = [
     valid: atLeast(1),
     does: 'Maximum time a record stays ineligible for compaction, regardless of the dirty ratio. The active segment is rolled if necessary.',
   }),
+  int('max.decompressed.message.bytes', javaArrayBytesMax, 'medium', {
+valid: between(1, javaArrayBytesMax), does: 'Maximum decompressed size of one record in a compressed batch that a producer sends. Stored records are not affected.' }),
   int('max.message.bytes', 1048588, 'medium', { valid: atLeast(0), does: 'Maximum size of a record batch.' }),
   long('message.timestamp.after.max.ms', 3600000, 'medium', {
     valid: atLeast(0),
@@ -69,6 +71,8 @@ export const topicRows: readonly ConfigKey[] = [
   }),
   int('min.insync.replicas', 1, 'medium', { valid: atLeast(1), does: 'Minimum ISR size for a write with acks=all to succeed.' }),
   boolean('preallocate', false, 'medium'),
+  long('remote.copy.lag.bytes', -1, 'medium', { valid: atLeast(-1) }),
+  long('remote.copy.lag.ms', 0, 'medium', { valid: atLeast(-1) }),
   boolean('remote.log.copy.disable', false, 'medium'),
   boolean('remote.log.delete.on.disable', false, 'medium'),
   boolean('remote.storage.enable', false, 'medium'),

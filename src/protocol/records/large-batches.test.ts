@@ -25,6 +25,7 @@ const timestamp = 1_700_000_000_000
 const rules: ProduceRules = {
   apiVersion: 13,
   maxMessageBytes: 2 * mebibyte,
+  maxDecompressedMessageBytes: Infinity,
   segmentBytes: 2 ** 30,
   compressionType: 'producer',
   compacted: false,

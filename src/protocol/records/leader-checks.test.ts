@@ -29,6 +29,7 @@ const now = 1_700_000_000_000
 const rules: ProduceRules = {
   apiVersion: 13,
   maxMessageBytes: 1_048_588,
+  maxDecompressedMessageBytes: Infinity,
   segmentBytes: 1_073_741_824,
   compacted: false,
   timestampType: 'CreateTime',
@@ -275,6 +276,20 @@ test('the size limit applies to the batch as the topic stores it', () => {
   const batch = buildBatch({ codec: 'gzip' }, [{ value: Buffer.alloc(10_000), timestamp: now }])
   refused(batch, 'MESSAGE_TOO_LARGE', { compressionType: 'uncompressed', maxMessageBytes: 5_000 })
   accepted(batch, { compressionType: 'uncompressed', maxMessageBytes: 20_000 })
+})
+
+test('max.decompressed.message.bytes limits each record of a compressed batch', () => {
+  const limit = { maxDecompressedMessageBytes: 1000 }
+  // The other fields of such a record take 7 bytes.
+  const sized = (...sizes: number[]) => sizes.map((bytes) => ({ value: Buffer.alloc(bytes - 7), timestamp: now }))
+  for (const codec of ['gzip', 'snappy', 'lz4', 'zstd'] as const) {
+    accepted(buildBatch({ codec }, sized(1000, 1000, 1000)), limit)
+    refused(buildBatch({ codec }, sized(1001)), 'INVALID_RECORD', limit)
+    const { message, recordErrors } = refusal(buildBatch({ codec }, sized(100, 1000, 1001)), limit)
+    assert.match(message, /1001 bytes .* max.decompressed.message.bytes \(1000\)/)
+    assert.equal(recordErrors?.[0]?.batchIndex, 2)
+  }
+  accepted(buildBatch({}, sized(1001)), limit)
 })
 
 test('a zstd topic stores batches of every codec as zstd', () => {

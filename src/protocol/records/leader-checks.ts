@@ -31,6 +31,8 @@ export interface ProduceRules extends RecordRules {
   /** The version of the Produce request. */
   readonly apiVersion: number
   readonly maxMessageBytes: number
+  /** Limits each record of a compressed batch, without its length prefix. */
+  readonly maxDecompressedMessageBytes: number
   readonly segmentBytes: number
   readonly compressionType: 'producer' | 'uncompressed' | Exclude<Codec, 'none'>
   /** For gzip or zstd, where the topic's compression type makes the broker compress. */
@@ -210,6 +212,10 @@ function* checkContent(
     }
     const found = yield* checkRecords(header, plain, rules, pieceBytes)
     if ('error' in found) return found
+    if (header.codec !== 'none' && plain.length > rules.maxDecompressedMessageBytes) {
+      const refusal = yield* checkRecordSizes(plain, rules.maxDecompressedMessageBytes, pieceBytes)
+      if (refusal !== null) return refusal
+    }
     const codec = wantedCodec(header, rules)
     if (found.offsetsAreConsecutive && codec === header.codec) return { records, header: correctHeader(records, header, found, rules) }
     return yield* rewrite(records, plain, found, codec, rules, budget)
@@ -224,6 +230,25 @@ function checkFirstRecordLength(prefix: Buffer, codec: Codec, maxBytes: number):
   const length = new Reader(prefix).varint()
   if (length <= 0) throw new MalformedError(`the first record has a length of ${length} bytes`)
   if (length > maxBytes) throw new DecompressedTooLargeError(codec, maxBytes)
+}
+
+/** Applies `max.decompressed.message.bytes` to well-formed records. It is a pass of its own, so batches below the limit pay nothing. */
+function* checkRecordSizes(plain: Buffer, maxBytes: number, pieceBytes: number): Sliced<BatchRefused | null> {
+  const reader = new Reader(plain)
+  let until = pieceBytes
+  for (let batchIndex = 0; reader.remaining > maxBytes; batchIndex += 1) {
+    const length = reader.varint()
+    if (length > maxBytes) {
+      const message = `Record ${batchIndex} has ${length} bytes after decompression, which exceeds max.decompressed.message.bytes (${maxBytes})`
+      return { ...refuse('INVALID_RECORD', message), recordErrors: [{ batchIndex, batchIndexErrorMessage: message }] }
+    }
+    reader.skip(length)
+    if (reader.position >= until) {
+      until = reader.position + pieceBytes
+      yield
+    }
+  }
+  return null
 }
 
 function wantedCodec(header: BatchHeader, rules: ProduceRules): Codec {

@@ -14,6 +14,7 @@ const noLimitMs = 2 ** 63
 const defaults: ProduceRules = {
   apiVersion: 13,
   maxMessageBytes: 1_048_588,
+  maxDecompressedMessageBytes: Infinity,
   segmentBytes: 1_073_741_824,
   compacted: false,
   timestampType: 'CreateTime',

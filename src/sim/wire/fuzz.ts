@@ -58,6 +58,7 @@ const pairs: readonly { readonly api: Api; readonly version: number }[] = Object
 const rules: ProduceRules = {
   apiVersion: 12,
   maxMessageBytes: 1_048_588,
+  maxDecompressedMessageBytes: Infinity,
   segmentBytes: 1_073_741_824,
   compacted: true,
   timestampType: 'CreateTime',

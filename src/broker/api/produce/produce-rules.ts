@@ -3,10 +3,11 @@ import type { ProduceRules } from '../../../protocol/records/leader-checks.ts'
 import type { TopicSettings } from '../../replicas/topic-settings.ts'
 
 /** The rules by which a leader validates a batch for a topic. */
-export function produceRulesOf({ log, compressionLevel }: TopicSettings, apiVersion: number, now: Timestamp): ProduceRules {
+export function produceRulesOf({ topic, log, compressionLevel }: TopicSettings, apiVersion: number, now: Timestamp): ProduceRules {
   return {
     apiVersion,
     maxMessageBytes: log.maxMessageBytes,
+    maxDecompressedMessageBytes: topic.maxDecompressedMessageBytes,
     segmentBytes: log.segmentBytes,
     compacted: log.cleanupCompact,
     timestampType: log.timestampType,
