@@ -82,7 +82,10 @@ describe('alterations', () => {
       assert.deepEqual(levels(`listener.name.a.${name}`), [true, false], name)
     assert.deepEqual(levels('log.retention.hours'), [false, false])
     assert.deepEqual(levels('zookeeper.session.timeout.ms'), [true, true])
-    assert.match(validateBrokerConfigs(layer({ 'zookeeper.session.timeout.ms': '1' }), true, true) ?? '', /^Cannot update/)
+    assert.match(
+      validateBrokerConfigs(layer({ 'zookeeper.session.timeout.ms': '1' }), true, { usesZooKeeper: true }) ?? '',
+      /^Cannot update/,
+    )
   })
 
   test('client metrics have their own names and bounds', () => {

@@ -1,6 +1,6 @@
 import { brokerConfigs, listenerOverride } from './broker-configs.ts'
 import type { ConfigKey } from './config-key.ts'
-import { brokerKey } from './layers.ts'
+import { brokerKey, noLayer } from './layers.ts'
 import { connectionsProblem } from './listeners.ts'
 import type { ConfigLayer } from './primitives.ts'
 import { isDynamicSaslKey, saslUpdateProblem } from './sasl-settings.ts'
@@ -148,17 +148,23 @@ export const boundAtStart: ReadonlySet<string> = new Set(['listeners', 'listener
 
 /**
  * Validates the full dynamic config of one broker or, if `perBroker` is false, the cluster-wide default
- * (DynamicBrokerConfig.validateConfigs). Returns null, or the message for INVALID_REQUEST.
+ * (DynamicBrokerConfig.validateConfigs). Returns null, or the message for INVALID_REQUEST. Values that are already `stored` pass: another
+ * version may have accepted them, and they must not block other changes.
  */
-export function validateBrokerConfigs(configs: ConfigLayer, perBroker: boolean, usesZooKeeper = false): string | null {
+export function validateBrokerConfigs(
+  configs: ConfigLayer,
+  perBroker: boolean,
+  { usesZooKeeper = false, stored = noLayer } = {},
+): string | null {
+  const changed = new Map([...configs].filter(([name, value]) => stored.get(name) !== value))
   // Kafka 4 does not know the ZooKeeper keys, so it stores them like any unknown key.
-  const names = [...configs.keys()].filter((name) => usesZooKeeper || !name.startsWith('zookeeper.'))
+  const names = [...changed.keys()].filter((name) => usesZooKeeper || !name.startsWith('zookeeper.'))
   const readOnly = names.filter((name) => brokerConfigs.get(name)?.mode === 'read-only' || boundAtStart.has(name))
   if (readOnly.length > 0) return `Cannot update these configs dynamically: ${formatNames(readOnly)}`
   const unprefixed = names.filter((name) => perListenerOnly.has(name))
   if (unprefixed.length > 0)
     return `These security configs can be dynamically updated only per-listener using the listener prefix: ${formatNames(unprefixed)}`
-  for (const [name, value] of configs) {
+  for (const [name, value] of changed) {
     const key = brokerKey(name)
     const problem =
       key === undefined ? null : (validateValue(key, value) ?? (isDynamicSaslKey(name) ? saslUpdateProblem(name, value) : null))

@@ -34,14 +34,15 @@ export function configRules(staticConfig: ConfigLayer) {
       return applyAlterOp(type, name, current, operation, operand)
     },
 
-    problem(resource: { readonly type: number; readonly name: string }, values: ConfigLayer): Problem | null {
+    problem(resource: { readonly type: number; readonly name: string }, values: ConfigLayer, stored = noLayer): Problem | null {
       const { type, name } = resource
       switch (type) {
         case ResourceType.TOPIC:
           return name === '' ? invalidRequest('Default topic resources are not allowed.') : invalidConfig(validateTopicConfigs(values))
         case ResourceType.BROKER:
           return invalidRequest(
-            brokerNameProblem(name) ?? validateBrokerConfigs(values, name !== '', staticConfig.has('zookeeper.connect')),
+            brokerNameProblem(name) ??
+              validateBrokerConfigs(values, name !== '', { usesZooKeeper: staticConfig.has('zookeeper.connect'), stored }),
           )
         case ResourceType.CLIENT_METRICS:
           return name === '' ? invalidRequest("Subscription name can't be empty") : invalidConfig(validateClientMetricsConfigs(values))

@@ -61,13 +61,11 @@ describe('configurations', { skip: without('java') }, () => {
     }
   })
 
-  test("the tables have exactly Kafka's keys, plus odradek.*, zookeeper.* and some of Kafka 4.4.0", () => {
+  test("the tables have exactly Kafka's keys, plus odradek.* and zookeeper.*", () => {
     for (const [scope, table] of Object.entries(tables)) {
       const theirs = keys.filter((it) => it.scope === scope).map((it) => it.name)
-      // The ZooKeeper keys come from Kafka 3.9, the last release that had them. The dead-letter and OAuth keys come from Kafka 4.4.0.
-      const rows = [...table.keys()].filter(
-        (name) => !/^(odradek|zookeeper|errors\.deadletterqueue|sasl\.oauthbearer\.allow\.unverified)\./.test(name),
-      )
+      // The ZooKeeper keys come from Kafka 3.9, the last release that had them.
+      const rows = [...table.keys()].filter((name) => !/^(odradek|zookeeper)\./.test(name))
       assert.deepEqual(new Set(rows), new Set(theirs), scope)
     }
   })

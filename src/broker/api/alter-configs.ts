@@ -1,5 +1,6 @@
 import { applyAlterOp, AlterOp, isAlterOp, isResourceType, ResourceType, validateBrokerConfigs } from '../../config/alter.ts'
 import { CORDONED_LOG_DIRS, cordonedLogDirsProblem } from '../../config/cordoned-log-dirs.ts'
+import { reconfigurationProblem } from '../../config/reconfiguration.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { withBrokerLoggers } from '../../network/server/broker-loggers.ts'
@@ -137,15 +138,17 @@ function legacyRefusal(broker: BrokerContext, resource: Resource): Refusal | nul
 }
 
 function brokerRefusal(broker: BrokerContext, after: ReadonlyMap<string, string>, { resourceName, configs }: Resource): Refusal | null {
-  const problem = validateBrokerConfigs(after, resourceName !== '')
+  const { layers } = broker
+  const level = resourceName === '' ? 'dynamicDefault' : 'dynamicBroker'
+  const problem =
+    validateBrokerConfigs(after, resourceName !== '', { stored: layers[level] }) ?? reconfigurationProblem(layers, level, after)
   if (problem !== null) return invalidRequest(problem)
   const altered = configs.map((it) => it.name)
-  const tlsProblem =
-    resourceName === '' ? null : tlsChangeProblem(broker.tlsStores, broker.config, broker.layers.dynamicBroker, after, altered)
+  const tlsProblem = resourceName === '' ? null : tlsChangeProblem(broker.tlsStores, broker.config, layers.dynamicBroker, after, altered)
   if (tlsProblem !== null) return invalidRequest(tlsProblem)
   // A stored value that names a directory since removed from `log.dirs` must not block changes to other keys.
   const cordoned = after.get(CORDONED_LOG_DIRS)
-  if (cordoned === broker.layers.dynamicBroker.get(CORDONED_LOG_DIRS)) return null
+  if (cordoned === layers.dynamicBroker.get(CORDONED_LOG_DIRS)) return null
   const cordonProblem = cordonedLogDirsProblem(cordoned, broker.config.logDirs)
   return cordonProblem === null ? null : invalidRequest(`${CORDONED_LOG_DIRS} ${cordonProblem}`)
 }

@@ -174,6 +174,7 @@ describe('IncrementalAlterConfigs', () => {
     ]
     for (const response of await alter(fake, ...refused)) assert.equal(response[2], ErrorCode.INVALID_REQUEST, String(response[1]))
     assert.equal((await alter(fake, resource(broker, '', ['message.max.bytes', 2, '5'])))[0]?.[2], ErrorCode.INVALID_CONFIG)
+    assert.match(String((await alter(fake, resource(broker, '1', ['num.io.threads', 0, '17'])))[0]?.[3]), /double the current value 8/)
     const same = resource(topic, 't', ['retention.ms', 0, '6'])
     assert.deepEqual(
       (await alter(fake, same, same)).map((it) => it[3]),

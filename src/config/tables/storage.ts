@@ -131,7 +131,10 @@ export const storageRows: readonly ConfigKey[] = [
   int('log.segment.bytes', 1073741824, 'high', { mode: 'cluster-wide', valid: atLeast(1048576), does: 'Maximum size of a log segment.' }),
   long('log.segment.delete.delay.ms', 60000, 'high', { mode: 'cluster-wide', valid: atLeast(0) }),
   int('max.decompressed.message.bytes', javaArrayBytesMax, 'medium', {
-mode: 'cluster-wide', valid: between(1, javaArrayBytesMax), does: 'Maximum decompressed size of one record in a compressed batch that a producer sends. Stored records are not affected.' }),
+    mode: 'cluster-wide',
+    valid: between(1, javaArrayBytesMax),
+    does: 'Maximum decompressed size of one record in a compressed batch that a producer sends. Stored records are not affected.',
+  }),
   int('message.max.bytes', 1048588, 'high', {
     mode: 'cluster-wide',
     valid: atLeast(0),

@@ -47,7 +47,9 @@ export const topicRows: readonly ConfigKey[] = [
     does: 'Maximum time a record stays ineligible for compaction, regardless of the dirty ratio. The active segment is rolled if necessary.',
   }),
   int('max.decompressed.message.bytes', javaArrayBytesMax, 'medium', {
-valid: between(1, javaArrayBytesMax), does: 'Maximum decompressed size of one record in a compressed batch that a producer sends. Stored records are not affected.' }),
+    valid: between(1, javaArrayBytesMax),
+    does: 'Maximum decompressed size of one record in a compressed batch that a producer sends. Stored records are not affected.',
+  }),
   int('max.message.bytes', 1048588, 'medium', { valid: atLeast(0), does: 'Maximum size of a record batch.' }),
   long('message.timestamp.after.max.ms', 3600000, 'medium', {
     valid: atLeast(0),

@@ -82,7 +82,7 @@ function alter(
   const before = state.image.configs.of(resource.type, resource.name)
   const after = next(before)
   if ('errorCode' in after) return after
-  const problem = state.rules.problem(resource, after)
+  const problem = state.rules.problem(resource, after, before)
   if (problem !== null) return refused(problem.error, problem.message)
   const reserved = repairStateKey.name
   if (after.has(reserved) && after.get(reserved) !== before.get(reserved))

@@ -26,8 +26,8 @@ export interface ConfigRules {
    * override. A problem maps to INVALID_CONFIG.
    */
   applyAlterOp(type: ResourceType, name: string, current: string | undefined, operation: number, operand: string | null): AlteredValue
-  /** Validates the full set of a resource's overrides. Returns null if they are valid. */
-  problem(resource: ConfigResource, values: ReadonlyMap<string, string>): ConfigProblem | null
+  /** Validates the full set of a resource's overrides, which replace `stored`. Returns null if they are valid. */
+  problem(resource: ConfigResource, values: ReadonlyMap<string, string>, stored?: ReadonlyMap<string, string>): ConfigProblem | null
   /**
    * The effective value of a topic config. Precedence: topic override, cluster-wide default (under the broker synonym), the controller's
    * static config, default.
