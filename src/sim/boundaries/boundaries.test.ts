@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict'
+import { createHash } from 'node:crypto'
 import { test } from 'node:test'
 import fc from 'fast-check'
+import { Prng } from '../../base/prng.ts'
 import { brokerConfigs, dynamicOnlyBrokerConfigs } from '../../config/broker-configs.ts'
-import type { ConfigKey } from '../../config/config-key.ts'
+import { type ConfigKey, intMax } from '../../config/config-key.ts'
 import { groupConfigs, topicConfigs } from '../../config/topic-configs.ts'
 import { clientApis } from './requests.ts'
 import { runScenario, type Scenario, type Settings } from './scenario.ts'
@@ -10,6 +12,17 @@ import { boundaryValues, integerBoundaries, integerRange } from './settings.ts'
 
 const numRuns = Number(process.env['ODRADEK_PROPERTY_RUNS'] ?? 30)
 const seed = Number(process.env['ODRADEK_PROPERTY_SEED'] ?? 1)
+
+const draws = fc.noShrink(fc.nat())
+
+/** Rendezvous hashing: a new item changes only the draws that select it, so the other cases of a seed stay the same. */
+function stableChoice<T extends { readonly name: string }>(items: readonly T[]): fc.Arbitrary<T> {
+  const hashed = items.map((item) => ({ item, hash: createHash('sha256').update(item.name).digest().readUInt32BE() }))
+  return draws.map((draw) => {
+    const scored = hashed.map(({ item, hash }) => ({ item, score: new Prng((hash ^ draw) >>> 0).between(0, intMax) }))
+    return scored.reduce((best, it) => (it.score > best.score ? it : best)).item
+  })
+}
 
 function valuesOf(key: ConfigKey): fc.Arbitrary<string> {
   const boundaries = fc.constantFrom(...boundaryValues(key))
@@ -21,12 +34,16 @@ function valuesOf(key: ConfigKey): fc.Arbitrary<string> {
 
 function settingsOf(keys: Iterable<ConfigKey>, maxLength: number): fc.Arbitrary<Settings> {
   const drawable = [...keys].filter((key) => key.acted && boundaryValues(key).length > 0)
-  const entry = fc.oneof(...drawable.map((key) => fc.tuple(fc.constant(key.name), valuesOf(key))))
+  // The value has its own seed, because keys differ in how many random numbers a value takes.
+  const entry = fc.tuple(stableChoice(drawable), draws).map(([key, draw]) => {
+    const [value = ''] = fc.sample(fc.noBias(valuesOf(key)), { seed: draw, numRuns: 1 })
+    return [key.name, value] as const
+  })
   return fc.array(entry, { maxLength, size: 'max' }).map((entries) => Object.fromEntries(entries))
 }
 
-/** The simulated cluster assigns the node ids. */
-const brokerKeys = [...brokerConfigs.values()].filter(({ name }) => name !== 'node.id' && name !== 'broker.id')
+/** All nodes get the same settings, but their ids must differ. */
+const brokerKeys = [...brokerConfigs.values()].filter(({ name }) => !['node.id', 'broker.id', 'odradek.host.id'].includes(name))
 const dynamicKeys = [...brokerKeys.filter(({ mode }) => mode === 'cluster-wide'), ...dynamicOnlyBrokerConfigs.values()]
 const timestamps = fc.constantFrom(...integerBoundaries.filter((value) => BigInt.asIntN(64, value) === value))
 /** Group and produce requests build on each other, so they are drawn more often than the others. */
@@ -50,8 +67,11 @@ const scenarios: fc.Arbitrary<Scenario> = fc.record({
   ),
   requests: fc.array(
     fc.record({
-      api: fc.oneof(fc.constantFrom(...clientApis.map(({ name }) => name)), fc.constantFrom(...statefulApis)),
-      seed: fc.noShrink(fc.nat()),
+      api: fc.oneof(
+        stableChoice(clientApis).map(({ name }) => name),
+        fc.constantFrom(...statefulApis),
+      ),
+      seed: draws,
     }),
     { maxLength: 50, size: 'max' },
   ),
@@ -81,7 +101,6 @@ const plain: Scenario = {
   restart: 'kill',
 }
 
-// The drawn cases change with every new key or API, so a fixed case shows what a scenario reaches.
 test('a scenario reaches rolling, compaction, retention, scrubbing and the group coordinator', async () => {
   const coverage = await runScenario({ ...plain, cleanupPolicy: 'compact,delete', alteredTopic: { 'retention.ms': '1' } })
   for (const event of ['log-rolled', 'log-cleaned', 'segments-deleted', 'logs-scrubbed', 'coordinator-loaded'])
