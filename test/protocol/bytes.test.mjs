@@ -1,5 +1,6 @@
 // Compares the encoding of every message version with Kafka's generated classes, in both directions. Kafka must encode the same JSON to the
 // same bytes, and must decode and re-encode Odradek's bytes unchanged. Messages are random; WIRE_SEED=n selects another seed.
+// Also compares the error table.
 import assert from 'node:assert/strict'
 import { before, describe, test } from 'node:test'
 import { without } from '../rig/peers.mjs'
@@ -95,4 +96,10 @@ describe('bytes on the wire', { skip }, () => {
       assert.equal(kafkaOutput.split('\t')[1], hex, what)
     }
   })
+})
+
+test("the error table has Kafka's names, codes and retriable errors", { skip }, async () => {
+  const { ErrorCode, isRetriable } = await load('protocol', 'errors.js')
+  const ours = Object.entries(ErrorCode).map(([name, code]) => `${name} ${code} ${isRetriable(code)}`)
+  assert.deepEqual(ours, runJava('ErrorTable', [], []))
 })

@@ -23,6 +23,7 @@ const list = (/** @type {unknown[] | null} */ items) => (items === null ? 'null'
 const time = (/** @type {number | bigint} */ timestamp) => (timestamp > 1e12 ? 'set' : String(timestamp))
 const partitionsText = (topics) => list(topics?.flatMap(({ topic, partitions }) => partitions.map((it) => `${topic}-${it}`)) ?? null)
 const polling = { timeoutMs: 20_000, everyMs: 5 }
+const unknownTopicId = 'BBBBBBBBBBBBBBBBBBBBBA'
 
 let unknownProducerIds = 8_000_000_000
 
@@ -198,16 +199,22 @@ export class RawProducer {
     const { version = this.versions.txnOffsetCommit, group = this.name, topics = { [this.topic]: [0] } } = overrides
     const { offset = 10, metadata = 'm', generation = -1, member = '', instance = null } = overrides
     const committed = { committedOffset: offset, committedMetadata: metadata, ...(version >= 2 ? { committedLeaderEpoch: 0 } : {}) }
+    const idOf = (name) => (name === this.topic ? this.topicId : unknownTopicId)
+    const named = (topic) => ({ ...topic, name: topic.name || Object.keys(topics).find((name) => idOf(name) === topic.topicId) })
     const body = {
       ...this.identity(overrides),
       groupId: group,
       generationIdOrMemberEpoch: generation,
       memberId: member,
       groupInstanceId: instance,
-      topics: Object.entries(topics).map(([name, all]) => ({ name, partitions: all.map((it) => ({ partitionIndex: it, ...committed })) })),
+      topics: Object.entries(topics).map(([name, all]) => ({
+        name,
+        topicId: idOf(name),
+        partitions: all.map((it) => ({ partitionIndex: it, ...committed })),
+      })),
     }
     const shown = member.length > 36 ? { ...overrides, member: 'generated' } : overrides
-    return this.request('txnOffsetCommit', version, body, this.producerText(body), shown, (it) => partitionErrors(it.topics))
+    return this.request('txnOffsetCommit', version, body, this.producerText(body), shown, (it) => partitionErrors(it.topics.map(named)))
   }
 
   /** Commits an offset in the transaction as a correct client does. */

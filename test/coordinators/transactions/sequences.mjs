@@ -522,7 +522,8 @@ forEachProtocol('TxnOffsetCommit in a classic group', async (p) => {
   await commitAsMembers(p, memberId, generationId)
 })
 
-forEachProtocol('TxnOffsetCommit in a consumer group', async (p) => {
+/** Returns the member epoch. */
+async function joinConsumerGroup(p) {
   const { memberEpoch } = await p.call('consumerGroupHeartbeat', 1, {
     groupId: p.name,
     instanceId: 'static',
@@ -532,8 +533,10 @@ forEachProtocol('TxnOffsetCommit in a consumer group', async (p) => {
     subscribedTopicNames: [p.topic],
     topicPartitions: [],
   })
-  await commitAsMembers(p, 'member', memberEpoch)
-})
+  return memberEpoch
+}
+
+forEachProtocol('TxnOffsetCommit in a consumer group', async (p) => commitAsMembers(p, 'member', await joinConsumerGroup(p)))
 
 sequence('a topic is deleted during a transaction', async (p) => {
   await p.init()
@@ -601,4 +604,49 @@ sequence('the longest transactional id', async (p) => {
   await p.addPartitions({ id })
   await p.produce({ id })
   await p.describe({ ids: [id] })
+})
+
+sequence(
+  'TxnOffsetCommit with topic ids',
+  async (p) => {
+    const version = 6
+    await p.init()
+    await p.txnOffsetCommit({ version, topics: { missing: [0] } })
+    await p.txnOffsetCommit({ version, generation: 1, member: 'nobody' })
+    await p.txnOffsetCommit({ version, group: '' })
+    await p.txnOffsetCommit({ version, epoch: p.epoch + 1 })
+    const generation = await joinConsumerGroup(p)
+    for (const overrides of [
+      { generation: generation + 1 },
+      { generation: generation - 1 },
+      { member: 'nobody' },
+      { topics: { [p.topic]: [0, 2], missing: [0] } },
+    ])
+      await p.txnOffsetCommit({ version, member: 'member', generation, ...overrides })
+    await p.end('commit')
+    await p.offsetFetch()
+    await p.request('deleteGroups', 3, { groupsNames: [p.name, 'missing'] }, '', {}, ({ results }) =>
+      results
+        .map((it) => `error ${it.errorCode} ${it.errorMessage}`)
+        .sort()
+        .join(', '),
+    )
+  },
+  { protocol: 'KIP-890' },
+)
+
+sequence('ApiVersions with an expected cluster and node', async (p) => {
+  const own = (await p.call('metadata', 12, { topics: [] })).clusterId
+  for (const [cluster, clusterId] of Object.entries({ none: null, own, other: 'other', empty: '' }))
+    for (const nodeId of [-2, -1, 1, 2]) {
+      const body = { clientSoftwareName: 'test', clientSoftwareVersion: '1', clusterId, nodeId }
+      await p.request(
+        'apiVersions',
+        5,
+        body,
+        '',
+        { cluster, nodeId },
+        (it) => `error ${it.errorCode}, ${it.apiKeys.length > 0 ? 'with' : 'no'} APIs`,
+      )
+    }
 })
