@@ -347,10 +347,11 @@ export function replicaStates(core: RaftCore, now: Millis, role: Leader): { vote
     lastFetchAt: progress.lastFetchEnd < 0 ? -1 : progress.lastFetchAt,
     lastCaughtUpAt: progress.lastCaughtUpAt,
   })
-  const self = { replica: core.local, logEndOffset: core.log.endOffset, lastFetchAt: now, lastCaughtUpAt: now }
-  const voters = core.voters.voters.map((voter) => {
-    const progress = role.voters.get(voter.id)
-    return progress === undefined ? self : stateOf(progress)
+  const self = { logEndOffset: core.log.endOffset, lastFetchAt: now, lastCaughtUpAt: now }
+  const voters = core.voters.voters.map(({ id, directoryId }) => {
+    const progress = role.voters.get(id)
+    // The voter set of a static quorum has no directory ids, not even the leader's.
+    return progress === undefined ? { ...self, replica: { id, directoryId } } : stateOf(progress)
   })
   return { voters, observers: [...role.observers.values()].map(stateOf) }
 }

@@ -39,7 +39,9 @@ test('a cluster that lost two of three controllers keeps its records and grows b
   await cluster.ask('createTopics', 7, { topics: [{ name: 'orders', numPartitions: partitions, replicationFactor: 3 }], timeoutMs: 30_000 })
   await cluster.waitInSync('orders')
   await produce('before')
-  assert.equal((await cli.json('quorum status')).type, 'static')
+  const initial = await cli.json('quorum status')
+  assert.deepEqual([initial.type, ...initial.voters.map((it) => it.directoryId)], ['static', null, null, null])
+  assert.match((await cli.run('quorum unregister 3')).stderr, /is still a voter|is the active controller/)
   assert.match((await cli.run('quorum remove 3')).stderr, /The quorum is static/)
   assert.match((await recover(['-y'])).stderr, /is in use by another process/)
 
@@ -85,6 +87,7 @@ test('a cluster that lost two of three controllers keeps its records and grows b
   survivor.kill('SIGTERM')
   await survivor.waitDown()
   assert.deepEqual((await cliFor(cluster.bootstrap).json('quorum remove 1')).votersAfter, [2, 3])
+  assert.deepEqual(await cliFor(cluster.bootstrap).json('quorum unregister 1'), { id: 1, unregistered: true })
   const consumer = kafka.consumer({ groupId: 'verify', maxWaitTimeInMs: 100 })
   const read = []
   try {
