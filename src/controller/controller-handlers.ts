@@ -1,4 +1,5 @@
 import type { Log, TlsStores } from '../base/ports.ts'
+import { replyTo } from '../base/reply-to.ts'
 import type { Epoch, NodeId } from '../base/units.ts'
 import { hasAuthorizer } from '../config/authorizer-configs.ts'
 import type { ServerConfig } from '../config/server-config.ts'
@@ -87,7 +88,7 @@ function submitCommand<K extends ControllerApi>(
   deps: ControllerHandlerDeps,
   command: Extract<ControllerCommand, { api: K }>,
 ): Promise<ControllerResponse<K>> {
-  return new Promise((resolve) => {
+  return replyTo((resolve) => {
     deps.submit(command, (reply) => resolve((reply as Extract<ApiReply, { api: K }>).response as ControllerResponse<K>))
   })
 }

@@ -4,6 +4,7 @@ import { assert, AssertionError } from '../../base/assert.ts'
 import type { ContainedErrors } from '../../base/containment.ts'
 import { type Clock, DiskError, type Log } from '../../base/ports.ts'
 import { yieldToEventLoop } from '../../base/time-slices.ts'
+import { replyTo } from '../../base/reply-to.ts'
 import { type Epoch, type Millis, NEVER, NO_EPOCH, type Offset, type Timestamp } from '../../base/units.ts'
 import { type HostedStateMachine, StateMachineHost, type StateMachineLog } from '../../base/state-machine/state-machine-host.ts'
 import type { AppendOutcome } from '../../log/outcomes.ts'
@@ -360,7 +361,7 @@ export class CoordinatedPartition<Command, Rec, Reply> implements Sleeper {
   /** Submits a command, and waits for its response and for the deadlines that are due after it. */
   async runToCompletion(command: Command): Promise<void> {
     const { clock } = this.options
-    await new Promise((resolve) => this.submit(command, resolve))
+    await replyTo((resolve) => this.submit(command, resolve))
     while (this.canWrite() && this.wakeAt() <= clock.mono()) await yieldToEventLoop(clock)
   }
 

@@ -1,6 +1,7 @@
 import { assert } from '../../base/assert.ts'
 import type { ContainedErrors } from '../../base/containment.ts'
 import type { DiskError, Log } from '../../base/ports.ts'
+import { replyTo } from '../../base/reply-to.ts'
 import { type Millis, NEVER } from '../../base/units.ts'
 import type {
   ApiCommandOf,
@@ -202,7 +203,7 @@ export class GroupCoordinator implements GroupCoordinatorPort {
   private submitTo(groupId: string, command: GroupCommand): Promise<GroupReply> {
     const coordinated = this.partitions.get(this.partitionFor(groupId))
     if (coordinated === undefined) return Promise.resolve(refusedReply(command, 'NOT_COORDINATOR'))
-    return new Promise((resolve) => coordinated.submit(command, resolve))
+    return replyTo((resolve) => coordinated.submit(command, resolve))
   }
 
   async submitToAll(command: ApiCommandOf<'listGroups'>): Promise<readonly GroupResponse<'listGroups'>[]> {
@@ -218,7 +219,7 @@ export class GroupCoordinator implements GroupCoordinatorPort {
   async completeTransaction(partition: number, marker: TransactionMarker): Promise<ErrorCode> {
     const coordinated = this.partitions.get(partition)
     if (coordinated === undefined) return ErrorCode.NOT_LEADER_OR_FOLLOWER
-    const reply = await new Promise<GroupReply>((resolve) => coordinated.submit({ api: 'completeTransaction', marker }, resolve))
+    const reply = await replyTo<GroupReply>((resolve) => coordinated.submit({ api: 'completeTransaction', marker }, resolve))
     assert(reply.api === 'completeTransaction', `completeTransaction got a response for ${reply.api}`)
     return unavailableErrors.has(reply.response) ? ErrorCode.NOT_LEADER_OR_FOLLOWER : reply.response
   }
@@ -272,7 +273,7 @@ export class GroupCoordinator implements GroupCoordinatorPort {
 }
 
 function submit<K extends GroupApi>(partition: Coordinated, command: ApiCommandOf<K>): Promise<GroupResponse<K>> {
-  return new Promise((resolve) => partition.submit(asCommand(command), (reply) => resolve(responseOf(command, reply))))
+  return replyTo((resolve) => partition.submit(asCommand(command), (reply) => resolve(responseOf(command, reply))))
 }
 
 /** The groups whose share state an admin request may change. */

@@ -1,4 +1,5 @@
 import { DiskError } from '../../base/ports.ts'
+import { replyTo } from '../../base/reply-to.ts'
 import { type Millis, NEVER, type Offset } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { SHARE_STATE_TOPIC } from '../../protocol/internal-topics.ts'
@@ -76,7 +77,7 @@ export class ShareCoordinator implements ShareCoordinatorPort {
     const topic = this.context.view.image.topics.byName(SHARE_STATE_TOPIC)
     const coordinated = topic && this.partitions.get(partitionOfKey(coordinatorKeyOf(request.key), topic.partitions.length))
     if (coordinated === undefined) return Promise.resolve(refusal('NOT_COORDINATOR'))
-    return new Promise((resolve) => coordinated.submit(request, resolve))
+    return replyTo((resolve) => coordinated.submit(request, resolve))
   }
 
   wakeAt(): Millis {
@@ -204,9 +205,7 @@ async function moveLogStart(hosted: HostedPartition, coordinated: Coordinated): 
   const epoch = hosted.replica.leaderEpoch
   const isDue = (offset: Offset): boolean =>
     coordinated.isActive && hosted.replica.leaderEpoch === epoch && offset > hosted.log.logStartOffset
-  const { errorCode, pruneOffset } = await new Promise<ShareStateReply>((resolve) =>
-    coordinated.submit({ api: 'findPruneOffset' }, resolve),
-  )
+  const { errorCode, pruneOffset } = await replyTo<ShareStateReply>((resolve) => coordinated.submit({ api: 'findPruneOffset' }, resolve))
   if (errorCode !== ErrorCode.NONE || !isDue(pruneOffset)) return
   await hosted.flush()
   if (isDue(pruneOffset)) hosted.moveLogStart(pruneOffset)

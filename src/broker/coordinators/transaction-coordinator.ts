@@ -1,5 +1,6 @@
 import { assert } from '../../base/assert.ts'
 import type { DiskError } from '../../base/ports.ts'
+import { replyTo } from '../../base/reply-to.ts'
 import { type Epoch, type Millis, NEVER, type NodeId } from '../../base/units.ts'
 import { printable } from '../../config/look-alikes.ts'
 import { TRANSACTION_VERSION } from '../../metadata/supported-features.ts'
@@ -297,7 +298,7 @@ function stateMachineDeps(
 
 function submit<Command extends TransactionCommand>(coordinated: Coordinated | undefined, command: Command): Promise<ResponseTo<Command>> {
   if (coordinated === undefined) return Promise.resolve(responseOf(command, errorReply(command, ErrorCode.NOT_COORDINATOR)))
-  return new Promise((resolve) => coordinated.submit(command, (reply) => resolve(responseOf(command, reply))))
+  return replyTo((resolve) => coordinated.submit(command, (reply) => resolve(responseOf(command, reply))))
 }
 
 function responseOf<Command extends TransactionCommand>(command: Command, reply: TransactionReply): ResponseTo<Command> {

@@ -1,6 +1,7 @@
 import { type Backoff, backoffMs } from '../../base/backoff.ts'
 import type { Ticket } from '../../base/machine.ts'
 import { sleep } from '../../base/time-slices.ts'
+import { replyTo } from '../../base/reply-to.ts'
 import { type Epoch, type Millis, NO_NODE, type NodeId } from '../../base/units.ts'
 import { Peer, PeerError, type PeerPorts } from '../../network/client/peer.ts'
 import type { Log } from '../../base/ports.ts'
@@ -127,7 +128,7 @@ export class VoterChanges {
     if (this.isClosed) return Promise.resolve(notRunning)
     this.lastTicket += 1
     const ticket = this.lastTicket
-    return new Promise((resolve) => {
+    return replyTo((resolve) => {
       this.pending.set(ticket, resolve)
       this.input({ kind: 'changeVoters', ticket, change })
     })
