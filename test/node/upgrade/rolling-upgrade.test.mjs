@@ -7,7 +7,7 @@ import { releases, withoutHistory } from '../../rig/released.mjs'
 import { assertTransactions, loadProperties, startLoad } from '../../rig/steady-load.mjs'
 import { ask } from '../../rig/wire.mjs'
 
-const newLevels = { 'transaction.version': 2, 'share.version': 1, 'streams.version': 1 }
+const newLevels = { 'metadata.version': 33, 'transaction.version': 2, 'share.version': 2, 'streams.version': 1 }
 
 async function upgradeFeatures(node) {
   const featureUpdates = Object.entries(newLevels).map(([feature, maxVersionLevel]) => ({ feature, maxVersionLevel, upgradeType: 1 }))
@@ -43,10 +43,10 @@ async function upgradeFrom(release, t) {
     // Restarting the old node transfers the quorum leadership, so that an old broker runs under a new controller.
     await swap(active, release)
     t.diagnostic(`the active controller of the last mixed step: ${(await cluster.activeController()).kind}`)
-    if (release === '0.1.0')
-      assert.equal(await upgradeFeatures(first), ErrorCode.INVALID_UPDATE_VERSION, 'an old node prevents the feature upgrade')
-    else await assertTransactions(cluster, 'mixed-transactions')
+    assert.equal(await upgradeFeatures(first), ErrorCode.INVALID_UPDATE_VERSION, 'an old node prevents the feature upgrade')
+    if (release !== '0.1.0') await assertTransactions(cluster, 'mixed-transactions')
     await swap(active, 'odradek')
+    assert.equal(await hasNewLevels(first), false, 'only an operator upgrades the levels')
 
     await until('the feature upgrade succeeds', async () => (await upgradeFeatures(first)) === ErrorCode.NONE)
     for (const node of cluster.nodes) await until(`node ${node.id} reports the new levels`, () => hasNewLevels(node))
