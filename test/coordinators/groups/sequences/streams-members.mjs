@@ -111,7 +111,7 @@ export const streamsMembers = [
       ...['a', 'b', 'c', 'd'].map((memberId) => sjoin({ memberId })),
       sbeat({ ...b, memberEpoch: -1 }),
       sjoin({ memberId: 'd' }),
-      sjoin({}, { differs: 'Odradek lets a known member rejoin a full group' }),
+      sjoin(),
     ],
   },
   {
@@ -125,10 +125,9 @@ export const streamsMembers = [
       advance(owning([0])),
       sdescribe(),
       sbeat({ memberEpoch: -1 }),
-      ...[advance({ ...b, ...owning([], [0]) }), advance({ ...b, ...owning([]) }), sdescribe()].map((step) => ({
-        ...step,
-        differs: 'Odradek promotes a standby in one step, as Kafka 4.4 does',
-      })),
+      advance({ ...b, ...owning([], [0]) }),
+      advance({ ...b, ...owning([]) }, { differs: 'Odradek repeats the assignment to a member that reports other tasks' }),
+      sdescribe(),
     ],
   },
   {
