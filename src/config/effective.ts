@@ -98,7 +98,8 @@ function groupSynonym(name: string): string | undefined {
 
 export function describeGroup(group: ConfigLayer, layers: BrokerLayers): readonly DescribedConfig[] {
   const broker = mergeLayers(layers)
-  const keys = [...groupConfigs.values()].filter((key) => isPublic(key) || group.has(key.name))
+  const isSet = (name: string): boolean => group.has(name) || broker.has(`group.${name}`)
+  const keys = [...groupConfigs.values()].filter((key) => isPublic(key) || isSet(key.name))
   return keys.map((key) => {
     const server = groupSynonym(key.name)
     const fallback = server === undefined ? (key.default ?? null) : brokerText(broker, server)

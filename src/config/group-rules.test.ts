@@ -22,15 +22,15 @@ describe('group configs', () => {
 
   test("a value out of bounds is rejected with Kafka's message", () => {
     const cases: readonly (readonly [string, string, string])[] = [
-      ['consumer.heartbeat.interval.ms', '4999', 'must be greater than or equal to group.consumer.min.heartbeat.interval.ms'],
-      ['consumer.heartbeat.interval.ms', '15001', 'must be less than or equal to group.consumer.max.heartbeat.interval.ms'],
-      ['consumer.session.timeout.ms', '44999', 'must be greater than or equal to group.consumer.min.session.timeout.ms'],
-      ['consumer.session.timeout.ms', '60001', 'must be less than or equal to group.consumer.max.session.timeout.ms'],
-      ['consumer.assignment.interval.ms', '15001', 'must be less than or equal to group.consumer.max.assignment.interval.ms'],
-      ['share.record.lock.duration.ms', '14999', 'must be greater than or equal to group.share.min.record.lock.duration.ms'],
-      ['share.partition.max.record.locks', '10001', 'must be less than or equal to group.share.max.partition.max.record.locks'],
-      ['share.delivery.count.limit', '11', 'must be less than or equal to group.share.max.delivery.count.limit'],
-      ['streams.num.standby.replicas', '3', 'must be less than or equal to group.streams.max.standby.replicas'],
+      ['consumer.heartbeat.interval.ms', '4999', 'must be in the range 5000 to 15000 inclusive.'],
+      ['consumer.heartbeat.interval.ms', '15001', 'must be in the range 5000 to 15000 inclusive.'],
+      ['consumer.session.timeout.ms', '44999', 'must be in the range 45000 to 60000 inclusive.'],
+      ['consumer.session.timeout.ms', '60001', 'must be in the range 45000 to 60000 inclusive.'],
+      ['consumer.assignment.interval.ms', '15001', 'must be in the range 0 to 15000 inclusive.'],
+      ['share.record.lock.duration.ms', '14999', 'must be in the range 15000 to 60000 inclusive.'],
+      ['share.partition.max.record.locks', '10001', 'must be in the range 100 to 4000 inclusive.'],
+      ['share.delivery.count.limit', '11', 'must be in the range 2 to 10 inclusive.'],
+      ['streams.num.standby.replicas', '3', 'must be less than or equal to 2'],
     ]
     for (const [name, value, expected] of cases) assert.equal(problem({ [name]: value }), `${name} ${expected}`)
   })

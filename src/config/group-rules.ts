@@ -36,10 +36,11 @@ function boundsProblem(configs: ConfigLayer, broker: ConfigLayer, name: string):
   if (value === undefined) return null
   const { min, max } = boundsOf(name)
   const lowest = brokerNumber(broker, min)
-  if (lowest !== undefined && value < lowest) return `${name} must be greater than or equal to ${min}`
   const highest = brokerNumber(broker, max)
-  if (highest !== undefined && value > highest) return `${name} must be less than or equal to ${max}`
-  return null
+  if (value >= (lowest ?? value) && value <= (highest ?? value)) return null
+  if (lowest === undefined) return `${name} must be less than or equal to ${highest}`
+  if (highest === undefined) return `${name} must be greater than or equal to ${lowest}`
+  return `${name} must be in the range ${lowest} to ${highest} inclusive.`
 }
 
 /** The names of the broker keys that bound a group key. The broker keys may not exist. */

@@ -49,12 +49,6 @@ function compare(steps, actual, wanted) {
   assert.equal(text.length, 0, `${text.length} responses differ from Kafka's:\n${text.join('\n')}`)
 }
 
-/** Since 4.4, an empty group's assignment epoch is its group epoch (KAFKA-20442). The recordings are from Kafka 4.3.1. */
-function withKafkaFixes(_key, value) {
-  const isAffected = underTest !== 'kafka' && value?.groupState === 'Empty' && 'assignmentEpoch' in value
-  return isAffected ? { ...value, assignmentEpoch: value.groupEpoch } : value
-}
-
 /** The steps that produce a response to compare. @param {readonly any[]} steps */
 const comparedSteps = (steps) => steps.filter((step) => step.pauseMs === undefined && step.disconnect === undefined && step.park !== true)
 
@@ -83,7 +77,7 @@ async function createOffsetsTopic(port) {
  * @param {number} [options.concurrency] how many sequences run at the same time
  */
 export function compareWithKafka(title, { file, subjects, properties, prepare, concurrency = 6 }) {
-  const known = existsSync(file) ? JSON.parse(readFileSync(file, 'utf8'), withKafkaFixes) : {}
+  const known = existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : {}
   /** @type {Recording} */
   const recorded = Object.fromEntries(Object.keys(subjects).map((subject) => [subject, {}]))
   for (const [subject, sequences] of Object.entries(subjects)) for (const { name } of sequences) recorded[subject][name] = []

@@ -42,7 +42,7 @@ export const properties = {
   'group.consumer.min.heartbeat.interval.ms': 200,
   'group.consumer.assignment.interval.ms': 0,
   // An internal Kafka setting that makes it compute assignments synchronously, as Odradek does
-  ...(underTest === 'kafka' ? { 'group.consumer.assignor.offload.enable': 'false' } : {}),
+  'group.consumer.assignor.offload.enable': 'false',
   'offsets.topic.num.partitions': 5,
   'offsets.topic.replication.factor': 1,
 }

@@ -1,7 +1,7 @@
 // Compares the dead-letter settings, their errors and the written records with kafka-responses.json, which Kafka 4.4.0 produced.
-// After changing a scenario, record it again with the jars of that release:
+// After changing a scenario, record it again:
 //
-//   KAFKA_JARS=DIRECTORY CLUSTER=kafka node test/coordinators/share/dead-letters-differential.test.mjs --record
+//   CLUSTER=kafka node test/coordinators/share/dead-letters-differential.test.mjs --record
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { after, before, test } from 'node:test'
@@ -48,7 +48,7 @@ after(async () => {
 })
 
 function scenario(name, run) {
-  test(name, { skip: underTest === 'kafka' && !isRecording && 'Kafka 4.3.1 has no dead-letter topics' }, async () => {
+  test(name, async () => {
     const found = await run()
     if (isRecording) responses[name] = found
     else assert.deepEqual(found, responses[name])

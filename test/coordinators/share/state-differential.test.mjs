@@ -8,6 +8,7 @@ import { load } from '../../protocol/schemas.mjs'
 
 const { Prng } = await load('base', 'prng.js')
 const [available, acknowledged, archived] = [0, 2, 4]
+const acceptsNoEpoch = { differs: 'Odradek accepts the epoch -1, as Kafka 4.3 does' }
 
 const request = (call, version, entry, { topicId = '#t2', groupId = '@', ...step } = {}) => ({
   call,
@@ -25,7 +26,7 @@ const batch = (firstOffset, lastOffset, deliveryState, deliveryCount) => ({ firs
 const everyApi = (entry, options) => [read, write, summary, remove, initialize].map((step) => step(entry, options))
 const find = (coordinatorKeys, step) => ({ call: 'findCoordinator', version: 6, body: { keyType: 2, coordinatorKeys }, ...step })
 
-/** Overlapping batches, which the coordinator combines. The start offset only rises, because Odradek ignores a lower one. */
+/** Overlapping batches, which the coordinator combines. */
 function randomWrites(seed) {
   const prng = new Prng(seed)
   const randomBatch = (from) => {
@@ -34,7 +35,7 @@ function randomWrites(seed) {
   }
   const writes = [0, 3, 6, 9].flatMap((startOffset) => [
     write({ startOffset, stateBatches: [0, 1, 2].map(() => randomBatch(startOffset)) }),
-    read({}, seed === 5 && startOffset === 6 ? { differs: 'Kafka returns two adjacent batches with the same state unmerged' } : {}),
+    read(),
   ])
   return { name: `random writes with seed ${seed}`, steps: [initialize(), ...writes] }
 }
@@ -48,18 +49,32 @@ const sequences = Object.entries({
     write({ startOffset: 5, deliveryCompleteCount: 0 }),
     summary(),
   ],
-  'a write of version 0 has no count': [initialize(), write({ deliveryCompleteCount: 4 }), summary(), write({}, {}, 0), summary()],
+  'a write of version 0 has no count': [
+    initialize(),
+    write({ startOffset: 0, deliveryCompleteCount: 4 }),
+    summary(),
+    write({ startOffset: 1 }, {}, 0),
+    summary(),
+  ],
+  'a delayed write lowers neither the start offset nor the count': [
+    initialize(),
+    write({ startOffset: 5, deliveryCompleteCount: 4 }),
+    ...[5, 3, -1].flatMap((startOffset) => [write({ startOffset, deliveryCompleteCount: 2 }), summary()]),
+  ],
   'a read raises the leader epoch, and a write does not': [
     initialize(),
     write({ leaderEpoch: 7 }),
     summary(),
     read({ leaderEpoch: 3 }),
     summary(),
-    ...[2, -1].flatMap((leaderEpoch) => [read({ leaderEpoch }), write({ leaderEpoch }), summary({ leaderEpoch })]),
+    ...[read, write, summary].map((step) => step({ leaderEpoch: 2 })),
+    ...[read, write].map((step) => step({ leaderEpoch: -1 }, acceptsNoEpoch)),
+    summary({ leaderEpoch: -1 }),
   ],
   'state epochs': [
     initialize({ stateEpoch: 5 }),
-    ...[4, -1].map((stateEpoch) => write({ stateEpoch, stateBatches: [batch(1, 2, acknowledged, 1)] })),
+    write({ stateEpoch: 4, stateBatches: [batch(1, 2, acknowledged, 1)] }),
+    write({ stateEpoch: -1, stateBatches: [batch(1, 2, acknowledged, 1)] }, acceptsNoEpoch),
     write({ stateEpoch: 6, stateBatches: [batch(1, 2, acknowledged, 1)] }, { differs: 'Kafka accepts a higher state epoch' }),
     read(),
     ...[4, 5, 6].flatMap((stateEpoch) => [initialize({ stateEpoch, startOffset: stateEpoch }), read(), summary()]),

@@ -146,8 +146,8 @@ test("group configs must be within the broker's bounds, and the group need not e
   assert.deepEqual(own(), { 'consumer.session.timeout.ms': '50000', 'consumer.heartbeat.interval.ms': '10000' })
   const before = controller.log.length
   const cases: readonly (readonly [Change, string])[] = [
-    [['consumer.session.timeout.ms', SET, '44999'], 'must be greater than or equal to group.consumer.min.session.timeout.ms'],
-    [['consumer.heartbeat.interval.ms', SET, '15001'], 'must be less than or equal to group.consumer.max.heartbeat.interval.ms'],
+    [['consumer.session.timeout.ms', SET, '44999'], 'must be in the range 45000 to 60000 inclusive.'],
+    [['consumer.heartbeat.interval.ms', SET, '15001'], 'must be in the range 5000 to 15000 inclusive.'],
   ]
   for (const [change, why] of cases) assert.equal(alter(controller, GROUP, 'g', [change]), `INVALID_CONFIG: ${change[0]} ${why}`)
   assert.match(alter(controller, GROUP, 'g', [['retention.ms', SET, '1']]), /^INVALID_CONFIG: Unknown group config name: retention.ms/)

@@ -45,10 +45,7 @@ const groupIdBytesMax = 0x7fff
 
 const unknownPartition = refusal(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, 'This server does not host this topic-partition.')
 const fencedLeader = refusal(ErrorCode.FENCED_LEADER_EPOCH, 'The leader epoch in the request is older than the epoch on the broker.')
-const fencedState = refusal(
-  ErrorCode.FENCED_STATE_EPOCH,
-  'The share coordinator rejected the request because the share-group state epoch did not match.',
-)
+const fencedState = refusal(ErrorCode.FENCED_STATE_EPOCH, 'The coordinator rejected the request because the state epoch did not match.')
 const invalidOffsets = refusal(ErrorCode.INVALID_REQUEST, 'An offset is out of range, or a state batch ends before its first offset.')
 
 /**
@@ -213,7 +210,7 @@ export class ShareStateMachine implements HostedStateMachine<ShareStateCommand, 
     if (!this.exists(key)) return unknownPartition
     if (!hasValidOffsets(write)) return invalidOffsets
     const progress = write.startOffset - state.startOffset || write.deliveryCompleteCount - state.deliveryCompleteCount
-    const isOutdated = write.startOffset !== NO_OFFSET && progress < 0
+    const isOutdated = progress < 0
     const { startOffset, deliveryCompleteCount } = isOutdated ? state : write
     const stateBatches = normalizeBatches(write.stateBatches, Math.max(startOffset, state.startOffset))
     const update = { snapshotEpoch: state.snapshotEpoch, leaderEpoch: state.leaderEpoch, startOffset, deliveryCompleteCount, stateBatches }

@@ -63,8 +63,8 @@ export const consumerMembers = [
       cjoin({ serverAssignor: 'uniform' }, { save: { epoch: 'memberEpoch' } }),
       cbeat({ serverAssignor: 'nonsense' }),
       cbeat({ serverAssignor: '' }),
-      cbeat({ serverAssignor: 'range' }, { differs: 'a new assignor bumps the group epoch (KAFKA-20434)' }),
-      cdescribe(['@'], { differs: 'the epochs are one higher' }),
+      cbeat({ serverAssignor: 'range' }),
+      cdescribe(['@']),
     ],
   },
   {

@@ -81,8 +81,7 @@ export const groupConfigs = [
       alter([[session, '2000']], { group: '' }),
       alter([['no.such.config', null, unset]]),
       alter([]),
-      // The dead-letter settings come from Kafka 4.4.0.
-      describeConfigs('@-none', null, { omit: ['documentation'], drop: ({ name }) => name?.startsWith('errors.deadletterqueue.') }),
+      describeConfigs('@-none', null, { omit: ['documentation'] }),
       describeConfigs('@-none', ['no.such.config']),
       describeConfigs('', [session]),
       {

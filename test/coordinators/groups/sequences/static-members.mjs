@@ -1,6 +1,6 @@
 import { assignment, beat, both, commit, describe, join, leave, range, sync, versions } from './steps.mjs'
 
-const rebalancesForOtherTopics = 'Kafka 4.3.1 starts no rebalance when a static member returns with other topics (KAFKA-12759)'
+const rebalancesForOtherTopics = 'Kafka starts no rebalance when a static member returns with other topics (KAFKA-12759)'
 const share = [{ memberId: '$m1', assignment: assignment({ t4: [0, 1] }) }]
 const first = [
   join({ groupInstanceId: 'one' }, { save: { m1: 'memberId', generation: 'generationId' } }),

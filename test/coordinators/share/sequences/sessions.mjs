@@ -1,9 +1,5 @@
 import { accept, briefly, deleteTopic, partition, produce, queue, release, sequence, Session } from './steps.mjs'
 
-const unknownTopic = {
-  differs: 'Kafka fails the whole request with UNKNOWN_SERVER_ERROR; Odradek reports UNKNOWN_TOPIC_ID for the partition',
-}
-
 export const sessions = [
   sequence('a session remembers its partitions', (a) => [
     ...queue([2]),
@@ -78,7 +74,7 @@ export const sessions = [
   ]),
   sequence('unknown topics and partitions', (a, b) => [
     ...queue([1]),
-    a.open({ ...briefly, topics: partition([], 0, '#none') }, unknownTopic),
+    a.open({ ...briefly, topics: partition([], 0, '#none') }),
     a.acknowledge([], { topics: partition([[0, 0, accept]], 0, '#none') }),
     b.open({ ...briefly, topics: partition([], 7) }),
     b.acknowledge([], { topics: partition([[0, 0, accept]], 7) }),
@@ -120,6 +116,6 @@ export const sessions = [
     a.open(),
     ...deleteTopic(),
     a.acknowledge([[0, 0, accept]]),
-    a.fetch(briefly, unknownTopic),
+    a.fetch(briefly, { differs: 'Kafka reports UNKNOWN_TOPIC_OR_PARTITION, and Odradek UNKNOWN_TOPIC_ID' }),
   ]),
 ]
