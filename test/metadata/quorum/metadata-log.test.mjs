@@ -13,7 +13,7 @@ const built = process.env.ODRADEK_BUILT ?? join(root, 'dist')
 /** @param {string} module */
 const load = (module) => import(pathToFileURL(join(built, `${module}.js`)).href)
 
-const metadataVersion = 29
+const metadataVersion = 33
 const topicId = 'kBYLVjxSSpyvDvgUvO8PPQ'
 
 async function records() {
@@ -24,6 +24,7 @@ async function records() {
     encode('featureLevel', { name: 'metadata.version', featureLevel: metadataVersion }),
     encode('topic', { name: 'orders', topicId }),
     encode('config', { resourceType: 2, resourceName: 'orders', name: 'retention.ms', value: '1000' }),
+    encode('unregisterController', { controllerId: 7 }),
     encode('noOp', {}),
   ]
 }
@@ -96,6 +97,8 @@ for (const expected of [
         count(read.out, /"type":"TOPIC_RECORD","version":0,"data":\{"name":"orders","topicId":"kBYLVjxSSpyvDvgUvO8PPQ"\}/g),
         expected.batches,
       )
+      assert.equal(count(read.out, /"name":"metadata.version","featureLevel":33/g), expected.batches)
+      assert.equal(count(read.out, /"type":"UNREGISTER_CONTROLLER_RECORD","version":0,"data":\{"controllerId":7\}/g), expected.batches)
       const indexes = dumpLog('--index-sanity-check', '--files', paths('.index', '.timeindex').join(','))
       assert.equal(indexes.status, 0, indexes.err)
       assert.equal(count(indexes.out + indexes.err, /exception|corrupt|mismatch/gi), 0)

@@ -84,7 +84,7 @@ describe("Kafka's tools with dedicated controllers", { skip: without('java') }, 
   test('--bootstrap-controller works at every controller', async () => {
     for (const id of controllerIds) {
       assert.match(await run('metadata-quorum', ...atController(id), 'describe', '--status'), /LeaderId:\s+[123]\n/)
-      assert.match(await run('features', ...atController(id), 'describe'), /metadata\.version.*FinalizedVersionLevel: 4\.3-IV0/)
+      assert.match(await run('features', ...atController(id), 'describe'), /metadata\.version.*FinalizedVersionLevel: 4\.4-IV2/)
       assert.ok((await run('cluster', 'cluster-id', ...atController(id))).includes(clusterId))
       const endpoints = await run('cluster', 'list-endpoints', ...atController(id))
       for (const listed of controllerIds) assert.match(endpoints, new RegExp(`^${listed}\\s+127\\.0\\.0\\.1\\s+${portOf(listed)}\\s`, 'm'))
@@ -120,16 +120,16 @@ describe("Kafka's tools with dedicated controllers", { skip: without('java') }, 
     )
   })
 
-  test('features upgrade --release-version 4.3 enables every feature of the release', async () => {
+  test('features upgrade --release-version 4.4 enables every feature of the release', async () => {
     const isFinalized = async (feature, level) =>
       new RegExp(`Feature: ${feature}\\s.*FinalizedVersionLevel: ${level}\\s`).test(await run('features', ...atController(1), 'describe'))
     for (const bootstrap of [atBroker(), atController(2)]) {
       await run('features', ...bootstrap, 'disable', '--feature', 'group.version')
       await until('group.version is disabled', () => isFinalized('group.version', 0), slow)
-      await run('features', ...bootstrap, 'upgrade', '--release-version', '4.3')
+      await run('features', ...bootstrap, 'upgrade', '--release-version', '4.4')
       await until('group.version is enabled', () => isFinalized('group.version', 1), slow)
     }
-    assert.ok(await isFinalized('transaction.version', 2))
-    for (const feature of ['share.version', 'streams.version']) assert.ok(await isFinalized(feature, 1), feature)
+    assert.ok(await isFinalized('streams.version', 1))
+    for (const feature of ['share.version', 'transaction.version']) assert.ok(await isFinalized(feature, 2), feature)
   })
 })
