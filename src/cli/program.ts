@@ -133,7 +133,7 @@ function addStorageCommands(program: Command): void {
   storage
     .command('version-mapping')
     .description("show Kafka's default feature levels for a release")
-    .option('-r, --release-version <version>', 'a release, such as 4.3 (default: the latest)')
+    .option('-r, --release-version <version>', 'a release, such as 4.4 (default: the latest)')
     .action(async (options: { readonly releaseVersion?: string }) => {
       const { printVersionMapping } = await import('./storage-command.ts')
       printVersionMapping(options.releaseVersion)
@@ -175,7 +175,7 @@ function addFormatCommand(storage: Command): void {
     .requiredOption('-t, --cluster-id <id>', 'cluster id; must be the same on all nodes')
     .requiredOption('-c, --config <server.properties>', "the node's configuration file")
     .option('-g, --ignore-formatted', 'skip directories that are already formatted', false)
-    .option('-r, --release-version <version>', 'release that sets the initial metadata.version, such as 4.3 (default: the latest)')
+    .option('-r, --release-version <version>', 'release that sets the initial metadata.version, such as 4.4 (default: the latest)')
     .addOption(
       listOption('-f, --feature <name=level>', "initial level of a feature, instead of the release's default (repeatable)").default(
         [],

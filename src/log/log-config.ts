@@ -35,7 +35,7 @@ export type CompressionSetting = 'producer' | 'uncompressed' | 'gzip' | 'snappy'
 
 const hourMs = 3_600_000
 
-/** Kafka 4.3.1's defaults (org.apache.kafka.storage.internals.log.LogConfig). */
+/** Kafka 4.4.0's defaults (org.apache.kafka.storage.internals.log.LogConfig). */
 export const defaultLogConfig: LogConfig = {
   segmentBytes: 1024 * 1024 * 1024,
   segmentMs: 7 * 24 * hourMs,

@@ -149,7 +149,7 @@ function* changedDefaults({ defaults }: NodeSettings, adapted: ConfigLayer): Ite
     if (isZooKeeperKey(name) || name === 'group.consumer.assignors') continue
     const ours = adapted.get(name) ?? key.default ?? ''
     if (normalized(key, ours) === normalized(key, theirs)) continue
-    const message = `The default of ${name} changes from ${theirs || 'empty'} to ${ours || 'empty'}. ${key.because ?? 'Odradek follows Kafka 4.3.'}`
+    const message = `The default of ${name} changes from ${theirs || 'empty'} to ${ours || 'empty'}. ${key.because ?? 'Odradek follows Kafka 4.4.'}`
     const remedy =
       key.because === undefined
         ? `To keep the current value, set ${name}=${theirs}.`

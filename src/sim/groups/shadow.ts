@@ -45,7 +45,7 @@ export interface ShadowMember {
   target: ReadonlySet<PartitionKey>
 }
 
-/** The epoch of a consumer group before its first epoch record, as in Kafka 4.3. Members can exist before that record. */
+/** The epoch of a consumer group before its first epoch record, as in Kafka 4.4. Members can exist before that record. */
 const initialEpoch = 1
 
 export interface ShadowConsumer {

@@ -15,7 +15,7 @@ export const noTarget: MemberAssignment = new Map()
 /** The first OffsetCommit version with member epochs, which consumer-protocol members must use (KIP-848). */
 const commitVersionMin = 9
 
-/** The group and assignment epoch of a group without records, as in Kafka 4.3. */
+/** The group and assignment epoch of a group without records, as in Kafka 4.4. */
 export const initialEpoch = 1
 
 /** In-memory flags for the work that the next heartbeat must do. */

@@ -23,7 +23,7 @@ export interface Configuration extends ConfiguredTopology {
 /** The first OffsetCommit version with member epochs. */
 const commitVersionMin = 9
 
-/** The epochs of a group without records are 1, as in Kafka 4.3. */
+/** The epochs of a group without records are 1, as in Kafka 4.4. */
 export const initialAssignment: AssignmentMetadata = { assignmentEpoch: 1, assignmentTimestamp: 0 }
 const initialMetadata: GroupMetadata = {
   epoch: 1,

@@ -111,7 +111,7 @@ export const sensitivePaths: readonly string[] = [
 export const DEFAULT_ENTITY = '<default>'
 
 /**
- * Encodes a name as a path component, with the percent encoding of org.apache.kafka.common.utils.Sanitizer. It also handles names that are
+ * Encodes a name as a path component, with the percent encoding of org.apache.kafka.common.utils.internals.Sanitizer. It also handles names that are
  * illegal in a path: `.` and `..` are encoded, and the empty name becomes `+`, which the sanitizer never produces.
  */
 export function partOf(name: string): string {
