@@ -132,8 +132,16 @@ test('a thread count is compared with its current value', () => {
   assert.deepEqual(accepted('num.io.threads=7', 'num.io.threads=16'), [false, false])
 })
 
-test('unlike in Kafka, log.cleaner.threads changes by any step, and tiered storage keys do not limit retention', () => {
-  for (const count of [0, 8]) assert.deepEqual(accepted(`log.cleaner.threads=${count}`), [true, true])
+test('log.cleaner.threads at most halves or doubles, except to and from 0', () => {
+  const step = (from: number, to: number) => accepted(`log.cleaner.threads=${to}`, `log.cleaner.threads=${from}`)
+  for (const count of [0, 4, 16]) assert.deepEqual(step(8, count), [true, true], `to ${count}`)
+  for (const count of [3, 17]) assert.deepEqual(step(8, count), [false, false], `to ${count}`)
+  assert.deepEqual(step(0, 8), [true, true])
+  assert.deepEqual(step(0, 1000), [false, false], 'the dedupe buffer still limits the count')
+  assert.deepEqual(accepted('listener.name.plaintext.ssl.keystore.password=x log.cleaner.threads=3'), [false, false])
+})
+
+test('unlike in Kafka, tiered storage keys do not limit retention', () => {
   assert.deepEqual(accepted('log.local.retention.ms=10 log.retention.ms=5', 'log.local.retention.ms=10'), [true, true])
 })
 

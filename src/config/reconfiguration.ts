@@ -3,7 +3,6 @@ import { listenerOverride } from './broker-configs.ts'
 import { type BrokerLayers, brokerText, mergeLayers, noLayer, topicText } from './layers.ts'
 import type { ConfigLayer } from './primitives.ts'
 
-/** Kafka also limits the steps of `log.cleaner.threads`. Here that key sizes no thread pool: any step works, and 0 pauses compaction. */
 const threadPoolKeys: ReadonlySet<string> = new Set([
   'background.threads',
   'num.io.threads',
@@ -47,6 +46,7 @@ function valueProblem(name: string, before: ConfigLayer, after: ConfigLayer): st
     case 'max.connection.creation.rate':
       return rangeProblem(value, 1, Infinity)
     case 'log.cleaner.threads':
+      return cleanerThreadsProblem(value, numberOf(before, key)) ?? dedupeBufferProblem(after)
     case 'log.cleaner.dedupe.buffer.size':
       return dedupeBufferProblem(after)
     case 'group.consumer.assignment.interval.ms':
@@ -80,6 +80,11 @@ function rangeProblem(value: number, min: number, max: number): string | null {
 function threadCountProblem(count: number, current: number): string | null {
   if (count < Math.floor(current / 2)) return `Value should be at least half the current value ${current}`
   return count > current * 2 ? `Value should not be greater than double the current value ${current}` : null
+}
+
+/** Unlike in Kafka, a step to or from 0 is allowed, because 0 pauses compaction. */
+function cleanerThreadsProblem(count: number, current: number): string | null {
+  return count === 0 || current === 0 ? null : threadCountProblem(count, current)
 }
 
 function dedupeBufferProblem(layer: ConfigLayer): string | null {
