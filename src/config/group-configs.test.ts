@@ -101,10 +101,29 @@ describe('group coordinator configuration', () => {
 })
 
 test('a streams heartbeat interval that reaches the session timeout produces a warning', () => {
-  const result = parsed({ 'group.streams.heartbeat.interval.ms': '45000' })
+  const result = parsed({ 'group.streams.heartbeat.interval.ms': '45000', 'group.streams.max.heartbeat.interval.ms': '45000' })
   assert.ok('config' in result)
   assert.deepEqual(
     result.warnings.map((it) => it.name),
     ['group.streams.heartbeat.interval.ms'],
   )
+})
+
+test('a streams default outside its bounds produces a warning, and one at a bound does not', () => {
+  const warned = (name: string, value: number) => {
+    const result = parsed({ [name]: String(value) })
+    assert.ok('config' in result)
+    return result.warnings.filter((it) => /than group\.streams\.m(in|ax)\./.test(it.message)).map((it) => it.name)
+  }
+  for (const [name, bound, outside] of [
+    ['group.streams.session.timeout.ms', 45_000, 44_999],
+    ['group.streams.heartbeat.interval.ms', 15_000, 15_001],
+    ['group.streams.assignment.interval.ms', 15_000, 15_001],
+    ['group.streams.task.offset.interval.ms', 15_000, 14_999],
+    ['group.streams.num.standby.replicas', 2, 3],
+    ['group.streams.num.warmup.replicas', 20, 21],
+  ] as const) {
+    assert.deepEqual(warned(name, bound), [])
+    assert.deepEqual(warned(name, outside), [name])
+  }
 })

@@ -45,11 +45,32 @@ export function streamsGroupConfigsOf(values: ServerValues): StreamsGroupConfigs
   }
 }
 
+/** The broker defaults that have bounds. All names follow `group.streams.`. */
+const boundedDefaults: readonly { readonly setting: string; readonly min?: string; readonly max?: string }[] = [
+  { setting: 'session.timeout.ms', min: 'min.session.timeout.ms', max: 'max.session.timeout.ms' },
+  { setting: 'heartbeat.interval.ms', min: 'min.heartbeat.interval.ms', max: 'max.heartbeat.interval.ms' },
+  { setting: 'assignment.interval.ms', min: 'min.assignment.interval.ms', max: 'max.assignment.interval.ms' },
+  { setting: 'task.offset.interval.ms', min: 'min.task.offset.interval.ms' },
+  { setting: 'num.standby.replicas', max: 'max.standby.replicas' },
+  { setting: 'num.warmup.replicas', max: 'max.warmup.replicas' },
+]
+
+function warnAboutBounds(values: ServerValues, warn: ReportProblem): void {
+  const valueOf = (setting: string): number => values.number(`group.streams.${setting}`)
+  const boundText = (bound: string): string => `group.streams.${bound} (${valueOf(bound)}), which limits only a group's own setting`
+  for (const { setting, min, max } of boundedDefaults) {
+    const name = `group.streams.${setting}`
+    if (min !== undefined && valueOf(setting) < valueOf(min)) warn(name, `is less than ${boundText(min)}; change one of the two`)
+    if (max !== undefined && valueOf(setting) > valueOf(max)) warn(name, `is greater than ${boundText(max)}; change one of the two`)
+  }
+}
+
 /** Kafka refuses to start with these values. Here they only warn, because releases without streams groups accepted them. */
 export function warnAboutStreamsGroups(values: ServerValues, warn: ReportProblem): void {
   if (values.number('group.streams.heartbeat.interval.ms') >= values.number('group.streams.session.timeout.ms')) {
     warn('group.streams.heartbeat.interval.ms', "is not less than group.streams.session.timeout.ms, so every member's session expires")
   }
+  warnAboutBounds(values, warn)
   const sticky = ['sticky', 'org.apache.kafka.coordinator.group.streams.assignor.StickyTaskAssignor']
   const unknown = values.list('group.streams.assignors').filter((it) => !sticky.includes(it))
   if (unknown.length > 0) {
