@@ -309,6 +309,16 @@ test('a static member may repeat its join, but a late heartbeat does not undo it
   assert.deepEqual(h.join('a', one).active, all)
 })
 
+test('a member of the group cannot replace a static member, which would leave its own tasks unassigned', () => {
+  const h = new StreamsHarness()
+  h.join('a', one)
+  h.join('b')
+  h.heartbeat('a', -2, one)
+  const { error } = h.join('b', { ...one, processId: h.group.members.get('a')?.metadata.processId ?? null })
+  const targetCount = [...h.group.targets.values()].reduce((count, tasks) => count + tasks.size, 0)
+  assert.deepEqual([error, targetCount], ['INVALID_REQUEST', all.length])
+})
+
 test('a temporary leave frees revoked tasks at once, and the others when the session ends', () => {
   for (const failsOver of [false, true]) {
     const h = new StreamsHarness()

@@ -32,6 +32,10 @@ export function resolveMember({ deps }: GroupsState, group: StreamsGroup, reques
     if (group.members.size < maxSize) return { member: newMember(memberId), storedId: memberId }
     return refusal('GROUP_MAX_SIZE_REACHED', `The streams group has reached its maximum capacity of ${maxSize} members.`)
   }
+  // The replacement would overwrite the sender's own target, and no member would get those tasks
+  if (isAway(known) && known.memberId !== memberId && group.members.has(memberId)) {
+    return refusal('INVALID_REQUEST', `Member ${memberId} is already in the group, so it cannot take over instance id ${instanceId}.`)
+  }
   if (isAway(known)) return { member: successorOf(group, known, request), storedId: known.memberId }
   if (instanceId !== null && known.memberId !== memberId) return unreleasedInstance(memberId, instanceId, known.memberId)
   // The owner of an instance id may join again, after a lost response or a fenced epoch. Kafka refuses that, which stops the client.
