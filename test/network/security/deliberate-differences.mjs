@@ -26,13 +26,9 @@ const differences = [
   [/createAcls \[\{"resourcePatternType":2\}/, /.+/, '[INVALID_REQUEST]'],
   [/describeAcls \{"\w+":0\}/, /.+/, 'INVALID_REQUEST []'],
   [/deleteAcls \[\{"\w+":0\}/, /.+/, '[INVALID_REQUEST []]'],
-  // An empty host is refused, as in Kafka 4.4.
-  [/createAcls \[\{"host":"",/, 'NONE', 'INVALID_REQUEST'],
-  [/describeAcls/, 'User:adm "" 3 3, ', ''],
   [/"no-password"/, 'UNKNOWN_SERVER_ERROR', 'UNACCEPTABLE_CREDENTIAL'],
-  // A quota that is not a number is refused, and a refused change stores nothing.
-  [/producer_byte_rate=NaN/, 'NONE', 'INVALID_REQUEST'],
-  [/describeClientQuotas/, /, \[user (twice|value)\] \[.*?\]/g, ''],
+  // A refused change stores nothing.
+  [/describeClientQuotas/, /, \[user twice\] \[.*?\]/g, ''],
   [/(create|renew|expire)DelegationToken/, / 0(?! bytes)/g, ' -1'],
 ]
 

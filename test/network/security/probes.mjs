@@ -224,6 +224,12 @@ const streamsProbes = [
     groupIds: [`${user}-f`, `${user}-missing`, 'foreign'],
     includeAuthorizedOperations: true,
   })),
+  request('streamsGroupTopologyDescriptionUpdate', 0, '', ({ user }) => ({
+    groupId: `${user}-f`,
+    memberId: 'member',
+    topologyEpoch: 0,
+    topologyDescription: { subtopologies: [], globalStores: [] },
+  })),
 ]
 
 const transactionProbes = [
@@ -251,6 +257,12 @@ const transactionProbes = [
     groupId: c.user,
     ...unknownProducer,
     topics: byName(c, { partitions: offsets }),
+  })),
+  request('txnOffsetCommit', 6, '', (c) => ({
+    transactionalId: c.user,
+    groupId: c.user,
+    ...unknownProducer,
+    topics: topicIds(c).map((topicId) => ({ topicId, partitions: offsets })),
   })),
   request('endTxn', 4, '', ({ user }) => ({ transactionalId: user, ...unknownProducer, committed: true })),
   request('writeTxnMarkers', 1, '', ({ user }) => ({
@@ -299,6 +311,8 @@ const adminProbes = [
     validateOnly: true,
   })),
   request('unregisterBroker', 0, '', () => ({ brokerId: 77 })),
+  // Another probe registers controller 77.
+  request('unregisterController', 0, '', () => ({ controllerId: 78 })),
   request('addRaftVoter', 0, '', () => ({ ...otherCluster, timeoutMs, voterId: 77, voterDirectoryId: unknownId, listeners })),
   request('removeRaftVoter', 0, '', () => ({ ...otherCluster, voterId: 77, voterDirectoryId: unknownId })),
   request('describeAcls', 3, '', () => anyAcl),
