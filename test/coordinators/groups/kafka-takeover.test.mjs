@@ -112,9 +112,14 @@ describe('groups of all four types move from Kafka to Odradek and back', { skip:
     const offsets = []
     for (const group of ['classic', 'consumer', 'streams']) offsets.push((await readOffsets(cluster, group, 'events', partitions)).offsets)
     assert.deepEqual(offsets, Array(3).fill(Object.fromEntries(partitions.map((it) => [it, round]))))
-    const topics = [{ topicId: queueId, partitions: [{ partition: 0, leaderEpoch: -1 }] }]
+    const stateRequest = (leaderEpoch) => ({
+      groupId: 'share',
+      topics: [{ topicId: queueId, partitions: [{ partition: 0, leaderEpoch }] }],
+    })
     const shareState = await until('the share coordinator has loaded', async () => {
-      const [result] = (await ask('readShareGroupState', 0, { groupId: 'share', topics })).results[0].partitions
+      // A read in the stored leader epoch changes nothing.
+      const [{ leaderEpoch }] = (await ask('readShareGroupStateSummary', 1, stateRequest(0))).results[0].partitions
+      const [result] = (await ask('readShareGroupState', 0, stateRequest(leaderEpoch))).results[0].partitions
       return result.errorCode === 0 && result
     })
     const listed = await until('all groups are listed', async () => {
@@ -170,7 +175,9 @@ describe('groups of all four types move from Kafka to Odradek and back', { skip:
       await workers[0].acknowledge(types)
     prunedTo = await untilShareStateIsPruned(0)
     const levels = new Map((await describeAll()).finalizedFeatures.map((it) => [it.name, it.maxVersionLevel]))
-    for (const name of ['share', 'streams', 'group', 'eligible.leader.replicas']) assert.equal(levels.get(`${name}.version`), 1)
+    assert.equal(levels.get('metadata.version'), 33)
+    assert.equal(levels.get('share.version'), 2)
+    for (const name of ['streams', 'group', 'eligible.leader.replicas']) assert.equal(levels.get(`${name}.version`), 1)
   })
 
   test('Odradek takes over after a clean shutdown', () => takeOver('odradek', 'SIGTERM'))

@@ -210,8 +210,7 @@ describe('transactions move between Kafka and Odradek', { skip: without('java') 
     )
     for (const { raw } of [producers.classic, producers.modern]) {
       const [, last] = decoded.findLast(([key]) => key.transactionalId === raw.name)
-      const completeAbort = 5
-      assert.deepEqual([last.producerId, last.producerEpoch, last.transactionStatus], [raw.pid, raw.epoch, completeAbort])
+      assert.deepEqual([last.producerId, last.producerEpoch, last.transactionStatus], [raw.pid, raw.epoch, 'CompleteAbort'])
     }
   })
 
