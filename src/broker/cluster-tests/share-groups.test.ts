@@ -62,7 +62,7 @@ test('the offsets of a share group are altered, described with their lag, and de
 
   await ask(world, coordinator(world), apis.shareGroupHeartbeat, { ...join, memberEpoch: -1 })
   const deleted = await ask(world, coordinator(world), apis.deleteGroups, { groupsNames: [groupId] })
-  assert.deepEqual(deleted.results, [{ groupId, errorCode: 0 }])
+  assert.deepEqual(deleted.results, [{ groupId, errorCode: 0, errorMessage: null }])
   assert.deepEqual(
     await offsets(world, partitions),
     partitions.map(() => [0, -1, -1]),
