@@ -7,6 +7,7 @@ import type { Millis, NodeId, Offset } from '../base/units.ts'
 import { BrokerNode } from '../broker/broker-node.ts'
 import type { LongAppendOptions } from '../broker/api/produce/long-appends.ts'
 import { BatchClient } from './batch-client.ts'
+import { AdminClient } from '../network/client/admin-client.ts'
 import type { Endpoint } from '../network/client/connections.ts'
 import { Peer } from '../network/client/peer.ts'
 import { configRules } from '../config/config-rules.ts'
@@ -34,11 +35,9 @@ import { delayedObserver, type MetadataTap, tappedObserver } from './observer-wr
 import { SkewedClock } from './skewed-clock.ts'
 import { ModelEnsemble, type ModelOptions } from './zookeeper/model-ensemble.ts'
 
-const host = '127.0.0.1'
 const brokerPort = 9_000
 const controllerPort = 9_100
 const internalPort = 9_200
-const clusterId = 'simulated-cluster'
 const step: Millis = 1
 const zookeeperSessionMs: Millis = 1_500
 const linesKept = 60
@@ -76,7 +75,16 @@ export interface LogLine {
   readonly message: string
 }
 
+/** One of several clusters that share a clock and a network. */
+export interface Site {
+  /** Also the host name of its nodes. */
+  readonly name: string
+  readonly clock: ManualClock
+  readonly network: MemoryNetwork
+}
+
 export interface ClusterWorldOptions {
+  readonly site?: Site
   readonly network?: MemoryNetworkOptions
   /** The speed of a node's clock relative to simulated time. */
   readonly rateOf?: (id: NodeId) => number
@@ -116,7 +124,8 @@ export function placeOf(id: NodeId): Place {
 
 /** A cluster of combined broker and controller nodes on one simulated network, each with its own disk. */
 export class ClusterWorld {
-  readonly clock = new ManualClock()
+  readonly clusterId: string
+  readonly clock: ManualClock
   readonly network: MemoryNetwork
   readonly prng: Prng
   readonly nodes = new Map<NodeId, WorldNode>()
@@ -126,17 +135,21 @@ export class ClusterWorld {
   /** Receives the committed metadata of each broker that starts from now on. */
   metadataTap: MetadataTap | null = null
   private readonly options: ClusterWorldOptions
+  private readonly host: string
 
   /** `properties` override the defaults of every node. `%id` in a value expands to the node id. */
   constructor(count: number, seed: number, properties: Readonly<Record<string, string>> = {}, options: ClusterWorldOptions = {}) {
     this.options = options
-    this.network = new MemoryNetwork(this.clock, options.network ?? { latencyMs: 1 })
+    this.host = options.site?.name ?? '127.0.0.1'
+    this.clusterId = `${options.site?.name ?? 'simulated'}-cluster`
+    this.clock = options.site?.clock ?? new ManualClock()
+    this.network = options.site?.network ?? new MemoryNetwork(this.clock, options.network ?? { latencyMs: 1 })
     this.prng = new Prng(seed)
     const ids = Array.from({ length: count }, (_unused, at) => at + 1)
     const quorum = options.quorum ?? (process.env['ODRADEK_QUORUM'] === 'zookeeper' ? 'zookeeper' : 'kraft')
     this.ensemble = quorum === 'kraft' ? null : this.createEnsemble(seed)
     const controllers = ids.slice(0, options.controllers)
-    const voters = controllers.map((id) => `${id}@${host}:${controllerPort + id}`).join(',')
+    const voters = controllers.map((id) => `${id}@${this.host}:${controllerPort + id}`).join(',')
     const quorumProperties = {
       ...(this.ensemble === null
         ? { 'process.roles': 'broker,controller', 'controller.quorum.voters': voters }
@@ -153,11 +166,11 @@ export class ClusterWorld {
   }
 
   private listenerProperties(id: NodeId): Record<string, string> {
-    const controller = this.hasController(id) ? `,CONTROLLER://${host}:${controllerPort + id}` : ''
-    const listeners = `PLAINTEXT://${host}:${brokerPort + id}${controller}`
+    const controller = this.hasController(id) ? `,CONTROLLER://${this.host}:${controllerPort + id}` : ''
+    const listeners = `PLAINTEXT://${this.host}:${brokerPort + id}${controller}`
     if (this.options.hasInternalListener !== true) return { listeners }
     return {
-      listeners: `${listeners},INTERNAL://${host}:${internalPort + id}`,
+      listeners: `${listeners},INTERNAL://${this.host}:${internalPort + id}`,
       'inter.broker.listener.name': 'INTERNAL',
       'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,INTERNAL:PLAINTEXT',
     }
@@ -177,7 +190,7 @@ export class ClusterWorld {
 
   private formatDirectory(disk: MemoryDisk, config: ServerConfig, directory: string): void {
     disk.makeDirectory(directory)
-    const identity = { clusterId, nodeId: config.nodeId, directoryId: this.prng.uuid() }
+    const identity = { clusterId: this.clusterId, nodeId: config.nodeId, directoryId: this.prng.uuid() }
     disk.replaceSmallSync(`${directory}/meta.properties`, formatMetaProperties(identity))
   }
 
@@ -221,6 +234,10 @@ export class ClusterWorld {
     return found
   }
 
+  placeOf(id: NodeId): Place {
+    return this.options.site === undefined ? placeOf(id) : `${this.options.site.name} ${placeOf(id)}`
+  }
+
   hasController(id: NodeId): boolean {
     return id <= (this.options.controllers ?? Infinity)
   }
@@ -230,7 +247,7 @@ export class ClusterWorld {
     const node = this.node(id)
     assert(node.incarnation === null, `node ${id} is already running`)
     const process: SimulatedProcess = new SimulatedProcess(
-      { clock: node.clock, network: this.network.from(placeOf(id)) },
+      { clock: node.clock, network: this.network.from(this.placeOf(id)) },
       this.options.survivesCrashes === true ? (error) => (incarnation.failure ??= reasonOf(error)) : null,
     )
     node.disk.completion = () => {
@@ -250,7 +267,7 @@ export class ClusterWorld {
         identity: this.identityOf(node),
         rules: configRules(node.config.staticConfig),
         ...(this.options.metadataPerSlice === undefined ? {} : { recordsPerSlice: this.options.metadataPerSlice }),
-        ...(zookeeper === null ? {} : { quorum: quorumFor(ports, node.config, zookeeper, clusterId) }),
+        ...(zookeeper === null ? {} : { quorum: quorumFor(ports, node.config, zookeeper, this.clusterId) }),
       }),
       broker: new BrokerNode(ports, node.config, {
         onFatal: (reason) => (incarnation.failure ??= reason),
@@ -282,7 +299,7 @@ export class ClusterWorld {
   private identityOf({ disk, config }: WorldNode) {
     const directoryId = /directory\.id=(\S+)/.exec(disk.readSmall(`${config.metadataLogDir}/meta.properties`).toString())?.[1]
     assert(directoryId !== undefined, 'the directory is formatted')
-    return { clusterId, nodeId: config.nodeId, directoryId }
+    return { clusterId: this.clusterId, nodeId: config.nodeId, directoryId }
   }
 
   /** Starts all nodes and waits until they are serving. */
@@ -327,15 +344,19 @@ export class ClusterWorld {
   }
 
   endpoint(id: NodeId): Endpoint {
-    return { host, port: brokerPort + id }
+    return { host: this.host, port: brokerPort + id }
+  }
+
+  get endpoints(): Endpoint[] {
+    return [...this.nodes.keys()].map((id) => this.endpoint(id))
   }
 
   interBrokerEndpoint(id: NodeId): Endpoint {
-    return this.options.hasInternalListener === true ? { host, port: internalPort + id } : this.endpoint(id)
+    return this.options.hasInternalListener === true ? { host: this.host, port: internalPort + id } : this.endpoint(id)
   }
 
   controllerEndpoint(id: NodeId): Endpoint {
-    return { host, port: controllerPort + id }
+    return { host: this.host, port: controllerPort + id }
   }
 
   /** The ports for a client at the given network location. */
@@ -344,7 +365,11 @@ export class ClusterWorld {
   }
 
   client(clientId = 'client', place: Place = ''): BatchClient {
-    return new BatchClient(this.clientPorts(place), { bootstrap: [...this.nodes.keys()].map((id) => this.endpoint(id)), clientId })
+    return new BatchClient(this.clientPorts(place), { bootstrap: this.endpoints, clientId })
+  }
+
+  admin(place: Place = '', timeoutMs: Millis = 10_000): AdminClient {
+    return new AdminClient(this.clientPorts(place), { bootstrap: this.endpoints, timeoutMs })
   }
 
   /** A raw connection to one broker. */

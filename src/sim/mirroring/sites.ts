@@ -1,0 +1,56 @@
+import { ClusterWorld, type ClusterWorldOptions } from '../cluster-world.ts'
+import { ManualClock } from '../manual-clock.ts'
+import { MemoryNetwork } from '../memory-network.ts'
+import type { Place } from '../network-links.ts'
+
+export interface SiteOptions extends Omit<ClusterWorldOptions, 'site' | 'network'> {
+  /** Default: 1. */
+  readonly nodes?: number
+  readonly properties?: Readonly<Record<string, string>>
+}
+
+/** Simulated clusters on one clock and one network. `run` and `until` of any cluster advance all of them. */
+export class Sites {
+  readonly clock = new ManualClock()
+  readonly network: MemoryNetwork
+  private nextSeed: number
+
+  constructor(seed = 1) {
+    this.network = new MemoryNetwork(this.clock, { latencyMs: 1, seed })
+    this.nextSeed = seed * 16
+  }
+
+  /** The cluster's nodes have the host name `name`, and are not yet started. */
+  add(name: string, { nodes = 1, properties, ...options }: SiteOptions = {}): ClusterWorld {
+    const replicas = Math.min(nodes, 3)
+    const internalTopics = {
+      'offsets.topic.num.partitions': '1',
+      'offsets.topic.replication.factor': String(replicas),
+      'transaction.state.log.num.partitions': '1',
+      'transaction.state.log.replication.factor': String(replicas),
+      'transaction.state.log.min.isr': String(Math.min(replicas, 2)),
+    }
+    const site = { name, clock: this.clock, network: this.network }
+    const ensemble = { name: `${name}-zk`, ...options.ensemble }
+    this.nextSeed += 1
+    return new ClusterWorld(nodes, this.nextSeed, { ...internalTopics, ...properties }, { ...options, site, ensemble })
+  }
+}
+
+/** Starts two clusters, and waits until they are serving. */
+export async function startSites(options: { readonly seed?: number; readonly east?: SiteOptions; readonly west?: SiteOptions } = {}) {
+  const sites = new Sites(options.seed)
+  const [east, west] = [sites.add('east', options.east), sites.add('west', options.west)]
+  for (const id of west.nodes.keys()) west.start(id)
+  await east.startAll()
+  await west.untilAllServe()
+  return { sites, east, west }
+}
+
+export function bootstrapServersOf(world: ClusterWorld): string[] {
+  return world.endpoints.map(({ host, port }) => `${host}:${port}`)
+}
+
+export function placesOf(world: ClusterWorld): Place[] {
+  return [...world.nodes.keys()].map((id) => world.placeOf(id))
+}
