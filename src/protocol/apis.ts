@@ -61,6 +61,16 @@ import { listOffsetsRequest, listOffsetsResponse } from './messages/list-offsets
 import { listPartitionReassignmentsRequest, listPartitionReassignmentsResponse } from './messages/list-partition-reassignments.ts'
 import { listTransactionsRequest, listTransactionsResponse } from './messages/list-transactions.ts'
 import { metadataRequest, metadataResponse } from './messages/metadata.ts'
+import {
+  alterMirrorRequest,
+  alterMirrorResponse,
+  describeMirrorsRequest,
+  describeMirrorsResponse,
+  inspectMirrorSourceRequest,
+  inspectMirrorSourceResponse,
+  updateMirrorTopicsRequest,
+  updateMirrorTopicsResponse,
+} from './messages/mirrors.ts'
 import { offsetCommitRequest, offsetCommitResponse } from './messages/offset-commit.ts'
 import { offsetDeleteRequest, offsetDeleteResponse } from './messages/offset-delete.ts'
 import { offsetFetchRequest, offsetFetchResponse } from './messages/offset-fetch.ts'
@@ -375,7 +385,16 @@ export const apis = {
     { group: onGroup('READ') },
   ),
   unregisterController: api(unregisterControllerRequest, unregisterControllerResponse, 'forwarded', altersCluster),
+  alterMirror: api(alterMirrorRequest, alterMirrorResponse, 'forwarded', altersCluster),
+  updateMirrorTopics: api(updateMirrorTopicsRequest, updateMirrorTopicsResponse, 'controller', betweenNodes),
+  describeMirrors: api(describeMirrorsRequest, describeMirrorsResponse, 'broker', { cluster: onCluster('DESCRIBE') }),
+  inspectMirrorSource: api(inspectMirrorSourceRequest, inspectMirrorSourceResponse, 'broker', altersCluster),
 } as const
+
+/** False for Odradek's own APIs, whose keys are far above Kafka's. */
+export function isKafkaApi(key: number): boolean {
+  return key < apis.alterMirror.key
+}
 
 export type ApiName = keyof typeof apis
 export type ApiWithRoute<R extends Route> = { [Name in ApiName]: (typeof apis)[Name]['route'] extends R ? Name : never }[ApiName]

@@ -45,6 +45,8 @@ export function failedReply(command: ApiCommand, error: ErrorName, message: stri
     case 'alterPartitionReassignments':
       return { api: command.api, response: { ...outcome, responses: [] } }
     case 'listPartitionReassignments':
+    case 'alterMirror':
+    case 'updateMirrorTopics':
       return { api: command.api, response: { ...outcome, topics: [] } }
     case 'alterPartition':
       return { api: command.api, response: { ...code, topics: [] } }

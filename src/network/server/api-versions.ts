@@ -1,5 +1,5 @@
 import { NO_NODE, type NodeId } from '../../base/units.ts'
-import { type Api, apis, type ListenerKind } from '../../protocol/apis.ts'
+import { type Api, apis, isKafkaApi, type ListenerKind } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Handler, HandlerTable, RequestOf, ResponseDraftOf } from './handlers.ts'
 
@@ -58,7 +58,9 @@ export function apiVersionsHandler(
     const known = features()
     // A feature that starts at 0 breaks clients that know versions up to 3 (KAFKA-17492).
     const supported = known.supportedFeatures?.filter((it) => context.apiVersion >= 4 || (it.minVersion ?? 0) > 0) ?? []
-    return { errorCode: ErrorCode.NONE, apiKeys: narrow(apiKeys), ...known, supportedFeatures: supported }
+    // Some clients index an array by API key, and Kafka's tools would list the others as unknown.
+    const advertised = request.clientSoftwareName === 'odradek' ? apiKeys : apiKeys.filter((it) => isKafkaApi(it.apiKey))
+    return { errorCode: ErrorCode.NONE, apiKeys: narrow(advertised), ...known, supportedFeatures: supported }
   }
 }
 
