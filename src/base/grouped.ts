@@ -11,3 +11,8 @@ export function addTo<T, K>(lists: Map<K, T[]>, key: K, item: T): void {
   if (list === undefined) lists.set(key, [item])
   else list.push(item)
 }
+
+/** Consecutive slices of at most `sizeMax` items. */
+export function* chunked<T>(items: readonly T[], sizeMax: number): Generator<T[]> {
+  for (let at = 0; at < items.length; at += sizeMax) yield items.slice(at, at + sizeMax)
+}

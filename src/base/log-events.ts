@@ -106,6 +106,11 @@ export const logEvents = {
     'partition-lost':
       'The directory of an in-sync replica is missing from `log.dirs`. Restore the directory, or let another replica become leader.',
   },
+  Mirroring: {
+    'mirror-sync-failed':
+      'A link cannot copy topics, group offsets or ACLs, or complete a switch. It retries. Apply the remedy in the message.',
+    'mirror-group-skipped': "A link does not change a group's offsets, because the group has members on this cluster.",
+  },
   'Log directories': {
     'log-directory-formatted': 'An empty directory was formatted at start-up. If it should hold data, check its mount.',
     'log-directory-failed': 'A log directory went offline. See [a failed disk](../operations/recovery.md#a-failed-disk).',

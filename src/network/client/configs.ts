@@ -1,4 +1,4 @@
-import { grouped } from '../../base/grouped.ts'
+import { chunked, grouped } from '../../base/grouped.ts'
 import type { NodeId } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -118,7 +118,7 @@ async function inBatches<R extends ConfigResource>(
 ): Promise<void> {
   const outcomes = await Promise.allSettled(
     [...grouped(resources, brokerOf)].map(async ([broker, own]) => {
-      for (let at = 0; at < own.length; at += resourcesPerRequestMax) await send(broker, own.slice(at, at + resourcesPerRequestMax))
+      for (const batch of chunked(own, resourcesPerRequestMax)) await send(broker, batch)
     }),
   )
   for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason

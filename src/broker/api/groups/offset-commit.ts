@@ -1,5 +1,7 @@
+import { mirrorOf } from '../../../metadata/mirrors.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { mirroredOffsetsField } from '../../../protocol/mirrored-offsets.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
 import { groupCommand } from './group-command.ts'
 import type { GroupHandlersContext } from './context.ts'
@@ -21,8 +23,16 @@ const firstVersionWithTopicIds = 10
 export function offsetCommitHandler(broker: GroupHandlersContext): Handler<'offsetCommit'> {
   return (request, context) =>
     commitKnownPartitions(broker, request.topics, context.apiVersion >= firstVersionWithTopicIds, (topics) =>
-      broker.groups.submit(request.groupId, groupCommand('offsetCommit', { ...request, topics }, context)),
+      isStaleCopy(broker, request)
+        ? Promise.resolve({ topics: topics.map((it) => refusal(it, it.partitions, ErrorCode.INVALID_UPDATE_VERSION)) })
+        : broker.groups.submit(request.groupId, groupCommand('offsetCommit', { ...request, topics }, context)),
     )
+}
+
+/** A mirror link's commit that arrives after a switch must not overwrite the progress of local consumers. */
+function isStaleCopy({ image }: GroupHandlersContext, request: RequestOf<'offsetCommit'>): boolean {
+  const copied = mirroredOffsetsField.read(request)
+  return copied !== null && request.topics.some((it, index) => mirrorOf(image, it.name)?.version !== copied.versions[index])
 }
 
 /**
@@ -37,7 +47,7 @@ export async function commitKnownPartitions(
 ): Promise<CommitResponse> {
   const { topics } = broker.image
   const validated = requested.map((topic) => validate(topic, byId ? topics.byId(topic.topicId) : topics.byName(topic.name)))
-  const refused = validated.filter((it) => it.image === undefined || it.unknown.length > 0).map((it) => refusal(it, byId))
+  const refused = validated.filter((it) => it.image === undefined || it.unknown.length > 0).map((it) => unknownRefusal(it, byId))
   const known = validated.flatMap(({ image, known: partitions }) =>
     image === undefined || partitions.length === 0 ? [] : [{ name: image.name, topicId: image.id, partitions }],
   )
@@ -51,9 +61,13 @@ function validate(topic: RequestTopic, image: TopicImage | undefined): Validated
   return { topic, image, known: topic.partitions.filter(exists), unknown: topic.partitions.filter((it) => !exists(it)) }
 }
 
-function refusal({ topic, image, unknown }: ValidatedTopic, byId: boolean): ResponseTopic {
+function unknownRefusal({ topic, image, unknown }: ValidatedTopic, byId: boolean): ResponseTopic {
   const errorCode = byId && image === undefined ? ErrorCode.UNKNOWN_TOPIC_ID : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-  return { name: topic.name, topicId: topic.topicId, partitions: unknown.map(({ partitionIndex }) => ({ partitionIndex, errorCode })) }
+  return refusal(topic, unknown, errorCode)
+}
+
+function refusal({ name, topicId }: RequestTopic, partitions: RequestTopic['partitions'], errorCode: ErrorCode): ResponseTopic {
+  return { name, topicId, partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode })) }
 }
 
 /** Merges results into one entry per topic, keeping the order of topics and partitions. */

@@ -1,0 +1,194 @@
+import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
+import type { Timer } from '../../base/ports.ts'
+import type { Millis } from '../../base/units.ts'
+import { linksOf, type MirrorLink, type MirrorState } from '../../metadata/mirrors.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { hasCode } from '../../network/client/admin-error.ts'
+import type { LinkCoordinatorStatus } from '../../protocol/messages/mirrors.ts'
+import type { MirrorContext } from './context.ts'
+import { isExpected, problemOf } from './source-error.ts'
+import { syncAcls } from './sync/acl-sync.ts'
+import { checkClusterId, readSource } from './sync/cluster-state.ts'
+import { topicsOfLink } from './sync/link-topics.ts'
+import { OffsetSync } from './sync/offset-sync.ts'
+import type { LinkProblem } from './sync/problems.ts'
+import { liftAbandonedFences, Promotion } from './sync/promotion.ts'
+import type { Round, SourceRound } from './sync/round.ts'
+import { syncTopics } from './sync/topic-sync.ts'
+import { completeTruncations } from './sync/truncation.ts'
+
+const syncPauseMs: Millis = 2_000
+const aclPauseMs: Millis = 4_000
+/** Short, because clients cannot write during a switch. */
+const switchPauseMs: Millis = 200
+const bugPauseMs: Millis = 30_000
+const problemsMax = 1_000
+const logIntervalMs: Millis = 300_000
+const logLinesMax = 20
+
+interface Job {
+  readonly pauseMs: Millis
+  readonly states: readonly MirrorState[]
+  /** By default, a job runs while a topic is in one of its states. */
+  readonly hasWork?: (round: Round) => boolean
+  readonly run: (round: Round) => Promise<readonly LinkProblem[]>
+}
+
+interface SourceConnection {
+  readonly address: string
+  readonly client: Promise<AdminClient>
+}
+
+/**
+ * Runs a link's periodic jobs, each at its own rate. Every round derives its work from the current state of both clusters, so another
+ * broker can take over at any time. A job without work sleeps until the metadata changes.
+ */
+export class LinkCoordinator {
+  private readonly context: MirrorContext
+  private readonly linkName: string
+  private readonly offsets = new OffsetSync()
+  private readonly problems = new Map<Job, readonly LinkProblem[]>()
+  private readonly timers = new Map<Job, Timer>()
+  private readonly idleJobs = new Set<Job>()
+  private readonly problemLog = new LogRateLimiter(logIntervalMs, logLinesMax)
+  private readonly unsubscribe: () => void
+  private connection: SourceConnection | null = null
+  private contactAt: Millis | null = null
+  private isStopped = false
+
+  constructor(context: MirrorContext, linkName: string) {
+    this.context = context
+    this.linkName = linkName
+    for (const job of this.jobs()) this.schedule(job, 0)
+    this.unsubscribe = context.view.subscribe(() => {
+      for (const job of this.idleJobs) this.schedule(job, switchPauseMs)
+    })
+  }
+
+  status(): LinkCoordinatorStatus {
+    const ageOf = (at: Millis | null): Millis => (at === null ? -1 : Math.round(this.context.ports.clock.mono() - at))
+    const distinct = new Map([...this.problems.values()].flat().map((it) => [keyOf(it), it]))
+    const problems = [...distinct.values()].sort((a, b) => Number(a.topic !== '') - Number(b.topic !== '')).slice(0, problemsMax)
+    return { contactAgeMs: ageOf(this.contactAt), offsetsAgeMs: ageOf(this.offsets.copiedAt), problems }
+  }
+
+  stop(): void {
+    this.isStopped = true
+    this.unsubscribe()
+    for (const timer of this.timers.values()) timer.cancel()
+    this.disconnect()
+  }
+
+  private jobs(): Job[] {
+    const promotion = new Promotion(this.offsets)
+    const fetching = ['mirroring', 'promoting'] as const
+    return [
+      {
+        pauseMs: syncPauseMs,
+        states: [...fetching, 'paused', 'failed'],
+        hasWork: ({ link, topics }) => link.state === 'active' || topics.length > 0,
+        run: async (round) => {
+          const withSource = await this.withSource(round, null)
+          return [...(await syncTopics(withSource)), ...(await liftAbandonedFences(withSource))]
+        },
+      },
+      { pauseMs: syncPauseMs, states: fetching, run: async (round) => this.offsets.copy(await this.withSource(round)).then(() => []) },
+      {
+        pauseMs: aclPauseMs,
+        states: fetching,
+        hasWork: ({ link, topics }) => link.syncsAcls && topics.length > 0,
+        run: async (round) => syncAcls(await this.withSource(round, [])).then(() => []),
+      },
+      { pauseMs: switchPauseMs, states: ['promoting'], run: async (round) => promotion.advance(await this.withSource(round)) },
+      { pauseMs: switchPauseMs, states: ['truncating'], run: completeTruncations },
+    ]
+  }
+
+  private schedule(job: Job, delayMs: Millis): void {
+    this.idleJobs.delete(job)
+    if (!this.isStopped)
+      this.timers.set(
+        job,
+        this.context.ports.clock.after(delayMs, () => void this.runRound(job)),
+      )
+  }
+
+  private async runRound(job: Job): Promise<void> {
+    try {
+      const round = this.roundOf(job)
+      if (round === null) {
+        this.problems.delete(job)
+        this.idleJobs.add(job)
+        return
+      }
+      this.report(job, await job.run(round))
+    } catch (error) {
+      if (this.isStopped) return
+      if (!isExpected(error)) {
+        this.context.ports.containedErrors.report('task', `Failed to synchronize link ${this.linkName}; retrying`, error)
+        this.report(job, [{ topic: '', problem: 'local-error', detail: "An unexpected error occurred. See the broker's log." }])
+        return this.schedule(job, bugPauseMs)
+      }
+      // CANCELLED means that another job has closed the connection, and reports the reason.
+      if (!hasCode(error, 'CANCELLED')) this.report(job, [{ topic: '', ...problemOf(error) }])
+    }
+    this.schedule(job, job.pauseMs)
+  }
+
+  /** Null if the job has no work. */
+  private roundOf(job: Job): Round | null {
+    const { context, linkName } = this
+    const link = linksOf(context.view.image).find((it) => it.name === linkName)
+    if (link === undefined) return null
+    const round = { context, link, topics: topicsOfLink(context.view.image, linkName).filter((it) => job.states.includes(it.mirror.state)) }
+    return (job.hasWork?.(round) ?? round.topics.length > 0) ? round : null
+  }
+
+  /** Logs a problem only if it lasts for two rounds, because every leader change causes brief ones. */
+  private report(job: Job, problems: readonly LinkProblem[]): void {
+    const { clock, log } = this.context.ports
+    const earlier = new Set(this.problems.get(job)?.map(keyOf))
+    this.problems.set(job, problems)
+    for (const it of problems) {
+      if (it.problem === 'waiting' || !earlier.has(keyOf(it)) || !this.problemLog.admit(clock.mono(), keyOf(it))) continue
+      const subject = it.topic === '' ? '' : ` topic ${it.topic}`
+      const message = `Link ${this.linkName} cannot synchronize${subject} (${it.problem}): ${it.detail}`
+      log.write('warn', 'mirror-sync-failed', message, { link: this.linkName, topic: it.topic, problem: it.problem })
+    }
+  }
+
+  /** After a refusal, the next round reads the credentials again. */
+  private async withSource(round: Round, names: readonly string[] | null = round.topics.map((it) => it.name)): Promise<SourceRound> {
+    const connection = this.connect(round.link)
+    try {
+      const client = await connection.client
+      const source = await readSource(client, names)
+      checkClusterId(round.link, source)
+      this.contactAt = this.context.ports.clock.mono()
+      return { ...round, client, source }
+    } catch (error) {
+      // An unreachable source keeps its client, which knows brokers beyond the bootstrap servers.
+      if (this.connection === connection && !hasCode(error, 'UNREACHABLE', 'REQUEST_TIMED_OUT')) this.disconnect()
+      throw error
+    }
+  }
+
+  private connect(link: MirrorLink): SourceConnection {
+    const address = JSON.stringify([link.bootstrapServers, link.credentials])
+    if (this.connection?.address !== address) this.disconnect()
+    return (this.connection ??= { address, client: this.context.connect(link) })
+  }
+
+  private disconnect(): void {
+    // The round that awaits the client reports a failure to connect.
+    this.connection?.client.then(
+      (it) => it.close(),
+      () => {},
+    )
+    this.connection = null
+  }
+}
+
+function keyOf({ topic, problem }: LinkProblem): string {
+  return `${topic} ${problem}`
+}
