@@ -38,6 +38,7 @@ import { MetadataManager } from './metadata/metadata-manager.ts'
 import { MetadataView } from './metadata/metadata-view.ts'
 import { collectBroker } from './metrics/collect-broker.ts'
 import { BrokerTraffic, type TrafficSnapshot } from './metrics/traffic.ts'
+import { MirrorService } from './mirroring/mirror-service.ts'
 import type { HostedPartition } from './replicas/hosted-partition.ts'
 import { ReplicaManager } from './replicas/replica-manager.ts'
 import { TopicSettingsCache } from './replicas/topic-settings.ts'
@@ -84,6 +85,7 @@ export class BrokerNode {
   private readonly markerWriter: MarkerWriter
   private readonly exporterMetrics: ExporterMetrics
   private readonly isolation: IsolationMonitor
+  private readonly mirrors: MirrorService
   private hasStarted = false
   private stopping: Promise<void> | null = null
 
@@ -103,6 +105,7 @@ export class BrokerNode {
         this.groups.onTouched(partition)
         this.transactions.onTouched(partition)
         this.shareState.coordinator.onTouched(partition)
+        this.mirrors.onPartitionChanged(partition)
         this.shares.onPartitionChanged(partition)
       },
       onDiskError: (partition, error) => this.logDirs.onDiskError(partition, error),
@@ -130,6 +133,7 @@ export class BrokerNode {
       for (const partition of this.replicas.hosted.all()) partition.expireProduces()
       this.listeners.disconnectClients()
     })
+    this.mirrors = this.createMirrorService()
     this.exporterMetrics = new ExporterMetrics(this.context, this.replicas.hosted, this.groups, this.shareState.persister)
   }
 
@@ -148,6 +152,7 @@ export class BrokerNode {
     this.transactions.start()
     this.shareState.coordinator.start()
     this.isolation.start()
+    this.mirrors.start()
     this.hasStarted = true
     const ms = Math.round(clock.mono() - startedAt)
     log.write('info', 'broker-ready', `Broker ${nodeId} started in ${ms} ms`, { nodeId, ms })
@@ -161,6 +166,7 @@ export class BrokerNode {
 
   private async shutDown(): Promise<void> {
     await this.metadataManager.beginShutdown()
+    this.mirrors.stop()
     this.isolation.stop()
     await this.logDirs.stop()
     this.context.links.stop()
@@ -204,6 +210,7 @@ export class BrokerNode {
     this.shares.collectMetrics(writer)
     this.kafkajsRejoin.collectMetrics(writer)
     this.deadLetters.collectMetrics(writer)
+    this.mirrors.collectMetrics(writer)
     await collectBroker(writer, { context, replicas, logDirs, hasStarted, lifecycle: this.metadataManager.lifecycle.state })
     await this.exporterMetrics.collect(writer)
   }
@@ -403,6 +410,14 @@ export class BrokerNode {
     })
   }
 
+  private createMirrorService(): MirrorService {
+    return new MirrorService(this.context, {
+      hosted: this.replicas.hosted,
+      controller: this.metadataManager.channel,
+      onDiskError: (partition, error) => this.logDirs.onDiskError(partition, error),
+    })
+  }
+
   private createHandlers(): HandlerTable {
     const { ports, options, identity, directories, view, settings, wakeQueue } = this.context
     const { hosted, sessions, leaderThrottle, moves, longAppends, appendQueues } = this.replicas
@@ -432,6 +447,7 @@ export class BrokerNode {
       groups: this.groups,
       kafkajsRejoin: this.kafkajsRejoin,
       transactions: this.transactions,
+      mirrors: this.mirrors,
       shares: this.shares,
       shareCoordinator: this.shareState.coordinator,
       shareOffsets: { persister: this.shareState.persister, endOffsets: this.exporterMetrics.endOffsets },

@@ -1,8 +1,10 @@
 import type { OnBurst } from '../base/ports.ts'
+import type { ClientProperties } from '../config/client-security.ts'
 import type { MetadataObserver, ObservedCluster } from '../metadata/quorum/metadata-observer.ts'
 import type { QuorumEndpoint } from '../metadata/quorum/metadata-quorum.ts'
 import type { Handlers } from '../network/server/handlers.ts'
 import type { LongAppendOptions } from './api/produce/long-appends.ts'
+import type { MirrorManager } from './mirroring/mirror-manager.ts'
 
 /** Broker options that come from the embedding process rather than from the configuration. */
 export interface BrokerNodeOptions {
@@ -12,6 +14,10 @@ export interface BrokerNodeOptions {
   readonly createObserver?: (cluster: ObservedCluster) => MetadataObserver
   /** The backup heartbeat sender (see `BackupHeartbeat`). It is notified of each heartbeat, so that it can detect a missed one. */
   readonly backupHeartbeat?: { onHeartbeat(brokerEpoch: number, controller: QuorumEndpoint | null): void }
+  /** Reads the credentials of a mirror link. */
+  readonly readClientProperties?: (path: string) => Promise<ClientProperties>
+  /** Replaces the import on first use, whose duration a simulation cannot control. */
+  readonly mirroring?: { readonly MirrorManager: typeof MirrorManager }
   readonly onBurst?: OnBurst
   readonly longAppends?: LongAppendOptions
   /** Maximum number of metadata records decoded per time slice. */

@@ -119,6 +119,7 @@ export function buildServerConfig(
     httpListener: parseHostPort(values.text('odradek.http.listener') ?? '') ?? null,
     httpSslEnable: values.boolean('odradek.http.ssl.enable'),
     console: consoleConfigOf(values),
+    mirrorCredentialsDir: values.text('odradek.mirror.credentials.dir') || null,
     kafkajsRejoinEnable: values.boolean('odradek.kafkajs.rejoin.enable'),
     transactionPartitionVerificationEnable: values.boolean('transaction.partition.verification.enable'),
     addPartitionsToTxnRetryBackoffMs: values.number('add.partitions.to.txn.retry.backoff.ms'),

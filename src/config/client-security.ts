@@ -22,6 +22,12 @@ export interface ClientSecurity {
   readonly sasl: SaslClientSettings | null
 }
 
+/** The connection settings in a client's properties file. */
+export interface ClientProperties {
+  readonly security: ClientSecurity
+  readonly bootstrapServers: PropertyEntry | null
+}
+
 export { plaintext }
 
 /** For replica fetchers, transaction markers and other requests to brokers. */

@@ -148,6 +148,7 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs, ShareCoordina
   /** Null if the node serves no HTTP. */
   readonly httpListener: HostPort | null
   readonly httpSslEnable: boolean
+  readonly mirrorCredentialsDir: string | null
   readonly kafkajsRejoinEnable: boolean
   readonly console: ConsoleConfig
   /** 0 disables scrubbing. */

@@ -51,6 +51,7 @@ export async function createBroker(ports: NodePorts, config: ServerConfig, onFat
     onFatal,
     backupHeartbeat: new BackupHeartbeatWorker(ports, config),
     onBurst: suspendOptimizer,
+    readClientProperties: async (path: string) => (await import('./client-properties.ts')).readClientProperties(path, process.env),
     heapBytes: heapLimitBytes(),
     openFilesMax: () => ports.connectionBudget.logFilesMax,
   }

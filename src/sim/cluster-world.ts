@@ -5,6 +5,7 @@ import { Prng } from '../base/prng.ts'
 import { SimulatedProcess } from '../base/simulated-process.ts'
 import type { Millis, NodeId, Offset } from '../base/units.ts'
 import { BrokerNode } from '../broker/broker-node.ts'
+import { MirrorManager } from '../broker/mirroring/mirror-manager.ts'
 import type { LongAppendOptions } from '../broker/api/produce/long-appends.ts'
 import { BatchClient } from './batch-client.ts'
 import { AdminClient } from '../network/client/admin-client.ts'
@@ -275,6 +276,7 @@ export class ClusterWorld {
         ...(this.options.metadataPerSlice === undefined ? {} : { metadataPerSlice: this.options.metadataPerSlice }),
         ...(this.options.wrapHandlers === undefined ? {} : { wrapHandlers: this.options.wrapHandlers }),
         ...(this.options.responseBytesMax === undefined ? {} : { responseBytesMax: this.options.responseBytesMax }),
+        mirroring: { MirrorManager },
         createObserver: (cluster) => {
           const source =
             zookeeper === null

@@ -2,6 +2,7 @@ import { brokerFamilies, clientStateFamilies, transactionFamilies } from './fami
 import { controllerFamilies, quorumFamilies } from './families/controller.ts'
 import { groupFamilies, topicFamilies } from './families/kafka-exporter.ts'
 import { logFamilies } from './families/logs.ts'
+import { mirrorFamilies } from './families/mirrors.ts'
 import { replicaFamilies } from './families/replicas.ts'
 import { connectionFamilies, requestFamilies } from './families/requests.ts'
 import { scrapeFamilies } from './families/scrape.ts'
@@ -26,6 +27,7 @@ export const catalogue: readonly FamilyGroup[] = [
   familyGroup('Share and streams groups', shareGroupFamilies),
   familyGroup('Share-partitions and share sessions', shareFamilies),
   familyGroup('Dead-letter topics', deadLetterFamilies),
+  familyGroup('Mirroring', mirrorFamilies),
   familyGroup('The scrape', scrapeFamilies),
 ]
 

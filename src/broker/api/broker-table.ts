@@ -24,6 +24,7 @@ import type { ReplicaMoves } from '../log-dirs/moves/replica-moves.ts'
 import type { ControllerChannel } from '../metadata/controller-channel.ts'
 import type { BrokerLifecycle } from '../metadata/lifecycle.ts'
 import type { MetadataView } from '../metadata/metadata-view.ts'
+import type { MirrorService } from '../mirroring/mirror-service.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
 import type { LeaderThrottle } from '../replicas/leader-throttle.ts'
@@ -80,6 +81,7 @@ export interface BrokerParts {
   readonly controllerVersions: () => PeerVersions | null
   readonly lifecycle: BrokerLifecycle
   readonly groups: GroupCoordinator
+  readonly mirrors: MirrorService
   readonly kafkajsRejoin: KafkajsRejoin
   readonly transactions: TransactionCoordinatorPort
   readonly shareCoordinator: ShareCoordinatorPort
@@ -141,6 +143,8 @@ export function brokerTable(parts: BrokerParts): HandlerTable {
     describeShareGroupOffsets: describeShareGroupOffsetsHandler(context, parts.shareOffsets),
     shareFetch: shareFetchHandler(shareDeps),
     shareAcknowledge: shareAcknowledgeHandler(shareDeps),
+    describeMirrors: (request) => parts.mirrors.describe(request),
+    inspectMirrorSource: (request) => parts.mirrors.inspect(request),
     writeTxnMarkers: (request) => parts.markerWriter.write(request),
   }
   const handlers = readyHandlers(context, readinessRules(parts), all)

@@ -53,6 +53,9 @@ export const odradekRows: readonly ConfigKey[] = [
     valid: atLeast(-1),
     does: 'Number of partitions in all fetch sessions above which consumers fetch without a session. -1 [derives it from the heap](limits.md#client-state); 0 means no limit.',
   }),
+  string('odradek.mirror.credentials.dir', null, 'medium', {
+    does: 'The directory with the TLS and SASL settings of mirror links: one file of client properties, `NAME.properties`, for each `--credentials NAME`.',
+  }),
   boolean('odradek.kafkajs.rejoin.enable', true, 'low', {
     does: 'Whether a broker fails one fetch of a kafkajs consumer whose group coordinator has moved, so that the consumer finds the new one.',
   }),

@@ -1,0 +1,65 @@
+// DescribeMirrors: this broker's view of the links, the topics' states and its own replicas.
+import { NO_UUID } from '../../base/units.ts'
+import type { ClusterImage } from '../../metadata/image.ts'
+import { linksOf, mirrorOf } from '../../metadata/mirrors.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import type { describeMirrorsRequest, describeMirrorsResponse, MirrorReplicaStatus } from '../../protocol/messages/mirrors.ts'
+import type { Draft, Message } from '../../protocol/schema.ts'
+import type { HostedPartition } from '../replicas/hosted-partition.ts'
+import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
+import type { MirrorManager } from './mirror-manager.ts'
+
+const notFetched = { sourceLogStartOffset: -1, sourceHighWatermark: -1, lagMs: -1, problem: '', detail: '' }
+export type FetchStatus = Readonly<typeof notFetched>
+
+/** An ordinary topic is described only if the request names it. */
+const ordinaryTopic = {
+  link: '',
+  state: '',
+  version: -1,
+  sourceClusterId: '',
+  sourceTopicId: NO_UUID,
+  promotionEpoch: -1,
+  problem: '',
+  detail: '',
+  isSourceStopped: false,
+  fencedBy: '',
+  truncateTo: [],
+  gaps: [],
+}
+
+export function describeMirrors(
+  request: Message<typeof describeMirrorsRequest>,
+  image: ClusterImage,
+  hosted: HostedPartitions,
+  manager: MirrorManager | null,
+): Omit<Draft<typeof describeMirrorsResponse>, 'throttleTimeMs'> {
+  const topics = [...new Set(request.topics ?? image.topics.names())].flatMap((name) => {
+    const topic = image.topics.byName(name)
+    const mirror = mirrorOf(image, name)
+    if (topic === undefined || (mirror === null && request.topics === null)) return []
+    const own = request.includeReplicas ? topic.partitions.flatMap((_, index) => hosted.get(topic.id, index) ?? []) : []
+    const replicas = own.map((it) => describeReplica(it, manager?.fetchStatus(it) ?? notFetched, request.includeEpochs))
+    return [{ ...(mirror ?? ordinaryTopic), name, topicId: topic.id, partitionCount: topic.partitions.length, replicas }]
+  })
+  const links = linksOf(image).map((link) => ({ ...link, coordinator: manager?.coordinatorStatus(link.name) ?? null }))
+  return { errorCode: ErrorCode.NONE, nextProducerId: image.nextProducerId, links, topics }
+}
+
+function describeReplica(hosted: HostedPartition, fetched: FetchStatus, includeEpochs: boolean): MirrorReplicaStatus {
+  const { partition, isLeader, log, replica } = hosted
+  const { isReady, aborted, epochs } = hosted.mirrorStatus()
+  return {
+    ...fetched,
+    partition,
+    isLeader,
+    leaderEpoch: replica.leaderEpoch,
+    logStartOffset: log.logStartOffset,
+    logEndOffset: log.logEndOffset,
+    highWatermark: replica.highWatermark,
+    lastStableOffset: log.lastStableOffset(replica.highWatermark),
+    isReady,
+    aborted,
+    epochs: includeEpochs ? epochs : [],
+  }
+}

@@ -1,0 +1,87 @@
+import { grouped } from '../../../base/grouped.ts'
+import { type Millis, NEVER } from '../../../base/units.ts'
+import { ErrorCode, errorName } from '../../../protocol/errors.ts'
+import type { updateMirrorTopicsRequest } from '../../../protocol/messages/mirrors.ts'
+import type { Draft } from '../../../protocol/schema.ts'
+import { NoControllerError } from '../../metadata/controller-channel.ts'
+import type { MirrorContext } from '../context.ts'
+import type { MirrorPartition } from './mirror-partition.ts'
+import { RepeatingTask } from './repeating-task.ts'
+
+type TopicUpdate = Draft<typeof updateMirrorTopicsRequest>['topics'][number]
+
+const repeatMs: Millis = 250
+
+/** Sends the failures, gaps and epochs of one link's partitions to the controller, in batches, until they are recorded. */
+export class ControllerReporter {
+  missedOffsets = 0
+  private readonly context: MirrorContext
+  private readonly link: string
+  private readonly task: RepeatingTask
+  private readonly pending = new Set<MirrorPartition>()
+
+  constructor(context: MirrorContext, link: string) {
+    this.context = context
+    this.link = link
+    this.task = new RepeatingTask(context.ports, `A report of mirror link ${link}`, () => this.send())
+  }
+
+  maybeReport(partition: MirrorPartition): void {
+    if (!partition.needsController || this.pending.has(partition)) return
+    this.pending.add(partition)
+    this.task.wake()
+  }
+
+  stop(): void {
+    this.task.stop()
+  }
+
+  private async send(): Promise<Millis> {
+    for (const it of this.pending) if (!it.isActive || !it.needsController) this.pending.delete(it)
+    if (this.pending.size === 0) return NEVER
+    const byTopic = grouped(this.pending, (it) => it.hosted.topic)
+    const topics = [...byTopic].flatMap(([name, partitions]) => updateOf(name, partitions) ?? [])
+    try {
+      const response = await this.context.updateTopics({ link: this.link, topics })
+      const outcomes = new Map(response.topics.map((it) => [it.name, it]))
+      for (const update of topics) this.onOutcome(update, byTopic.get(update.name) ?? [], outcomes.get(update.name) ?? response)
+    } catch (error) {
+      if (!(error instanceof NoControllerError)) throw error
+    }
+    return repeatMs
+  }
+
+  private onOutcome(
+    update: TopicUpdate,
+    partitions: readonly MirrorPartition[],
+    outcome: { readonly errorCode: number; readonly errorMessage: string | null },
+  ): void {
+    const gaps = new Map(update.gaps.map((it) => [it.partition, it]))
+    for (const partition of partitions) {
+      const gap = gaps.get(partition.hosted.partition)
+      if (outcome.errorCode !== ErrorCode.NONE) {
+        const detail = `The controller refused the update "${update.update}": ${outcome.errorMessage ?? errorName(outcome.errorCode)}`
+        partition.problem = { problem: 'local-error', detail }
+      } else if (gap !== undefined) {
+        this.missedOffsets += Math.max(0, gap.to - partition.fetchOffset)
+        partition.onGapRecorded(gap)
+      }
+    }
+  }
+}
+
+/** A request has one update per topic, so the most urgent kind goes first. */
+function updateOf(name: string, partitions: readonly MirrorPartition[]): TopicUpdate | null {
+  const mirror = partitions[0]?.hosted.mirror ?? null
+  if (mirror === null) return null
+  const topic = { name, sourceTopicId: mirror.sourceTopicId, version: mirror.version, configs: [], epochs: [], gaps: [] }
+  const [failure] = partitions.flatMap((it) => it.failure ?? [])
+  if (failure !== undefined) return { ...topic, update: 'fail', problem: failure.problem, detail: failure.detail }
+  const gaps = partitions.flatMap((it) => (it.unrecordedGap === null ? [] : [{ partition: it.hosted.partition, ...it.unrecordedGap }]))
+  if (gaps.length > 0) return { ...topic, update: 'gaps', gaps }
+  return {
+    ...topic,
+    update: 'raise-epochs',
+    epochs: partitions.map((it) => ({ partition: it.hosted.partition, leaderEpoch: it.sourceEpoch })),
+  }
+}

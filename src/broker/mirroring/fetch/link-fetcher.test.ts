@@ -1,0 +1,215 @@
+// The source is a simulated cluster. The destination is one log, whose replica state and controller the tests script.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { ContainedErrors } from '../../../base/containment.ts'
+import type { LogConfig } from '../../../log/log-config.ts'
+import type { MirrorLink, TopicMirror } from '../../../metadata/mirrors.ts'
+import { AdminClient } from '../../../network/client/admin-client.ts'
+import { PeerVersions } from '../../../network/client/negotiation.ts'
+import { type Api, apis } from '../../../protocol/apis.ts'
+import { attributesAtByte, stampCrc, transactionalBit } from '../../../protocol/records/batch-header.ts'
+import { ask, batchOf, createTopic, produceRaw } from '../../../sim/cluster-requests.ts'
+import { ClusterWorld } from '../../../sim/cluster-world.ts'
+import { buildTestBatch, LogWorld, readAll, silentLog } from '../../../sim/log-world.ts'
+import { oldFormatMessage } from '../../../sim/old-format-messages.ts'
+import type { HostedPartition } from '../../replicas/hosted-partition.ts'
+import type { MirrorContext } from '../context.ts'
+import { LinkFetcher } from './link-fetcher.ts'
+import { MirrorPartition } from './mirror-partition.ts'
+
+type Update = Parameters<MirrorContext['updateTopics']>[0]['topics'][number]
+
+async function setUp({ brokers = 1, config = {} as Partial<LogConfig>, pinnedId = '' } = {}) {
+  const world = new ClusterWorld(brokers, 1)
+  await world.startAll()
+  const topicId = await createTopic(world, 't', brokers)
+  const log = await new LogWorld({ segmentBytes: 1 << 22, ...config }).open()
+  const mirror = { link: 'east', state: 'mirroring', version: 0, sourceTopicId: pinnedId || topicId } as TopicMirror
+  const replica = { leaderEpoch: 0, highWatermark: Infinity }
+  const hosted = {
+    topic: 't',
+    partition: 0,
+    name: 't-0',
+    topicId: log.topicId,
+    isLeader: true,
+    directory: { isFull: false },
+    log,
+    mirror,
+    replica,
+    appendMirrored: (records: Buffer) => log.appendAsFollower(records, replica.leaderEpoch),
+    startMirrorAt: (offset: number) => log.truncateFullyAndStartAt(offset),
+  }
+  const partition = new MirrorPartition(hosted as unknown as HostedPartition, mirror, world.clock, (_, error) => assert.fail(error))
+  const updates: Update[] = []
+  const ports = {
+    ...world.clientPorts(),
+    log: silentLog,
+    containedErrors: new ContainedErrors({ write: (_level, _event, text) => assert.fail(text) }),
+  }
+  const context = {
+    ports,
+    connect: () =>
+      Promise.resolve(new AdminClient(ports, { bootstrap: [...world.nodes.keys()].map((id) => world.endpoint(id)), timeoutMs: 10_000 })),
+    updateTopics: ({ topics }: { topics: Update[] }) => {
+      updates.push(...topics)
+      replica.leaderEpoch = topics[0]?.epochs[0]?.leaderEpoch ?? replica.leaderEpoch
+      return Promise.resolve({ errorCode: 0, topics: [] })
+    },
+  }
+  return {
+    world,
+    log,
+    hosted,
+    partition,
+    updates,
+    start: (settings: Partial<MirrorLink> = {}) => {
+      const link = { name: 'east', sourceClusterId: world.node(1).incarnation?.broker.clusterId, bytesPerSecond: 0, ...settings }
+      const fetcher = new LinkFetcher(context as unknown as MirrorContext, link as MirrorLink)
+      fetcher.assign([partition])
+      return fetcher
+    },
+    produce: async (batches: number, bytes = 10) => {
+      for (let count = 0; count < batches; count += 1)
+        assert.equal((await produceRaw(world, world.leaderOf('t', 0), hosted, batchOf('x'.repeat(bytes)))).errorCode, 0)
+    },
+    deleteBelow: (offset: number) =>
+      ask(world, 1, apis.deleteRecords, { topics: [{ name: 't', partitions: [{ partitionIndex: 0, offset }] }], timeoutMs: 1_000 }),
+    untilEnd: (offset: number) => world.until(() => log.logEndOffset === offset, 20_000),
+    untilProblem: (problem: string) => world.until(() => partition.status().problem === problem, 20_000),
+  }
+}
+
+for (const fault of ['kill', 'freeze'] as const) {
+  test(`batches are copied unchanged across a ${fault} of the source's leader`, async () => {
+    const { world, log, updates, start, produce, untilEnd } = await setUp({ brokers: 3 })
+    start()
+    await produce(3)
+    await untilEnd(3)
+    const leader = world.leaderOf('t', 0)
+    world[fault](leader)
+    await world.until(() => world.activeController() !== null && ![leader, -1].includes(world.leaderOf('t', 0)), 20_000)
+    await world.clock.advance(50)
+    await produce(2)
+    assert.ok((await untilEnd(5)) < 1_000)
+    assert.deepEqual(await readAll(log), world.bytesOf(world.leaderOf('t', 0), 't', 0))
+    assert.deepEqual(
+      updates.map((it) => it.update),
+      ['raise-epochs'],
+    )
+  })
+}
+
+for (const version of [10, 12, apis.fetch.versionMax]) {
+  test(`with Fetch ${version}, a mirror continues its log, and fails if the source has lost records`, async (t) => {
+    const { world, log, updates, start, produce, untilEnd } = await setUp()
+    t.mock.method(PeerVersions.prototype, 'require', (api: Api) => (api.key === apis.fetch.key ? version : api.versionMax))
+    for (const end of [2, 4]) {
+      const fetcher = start()
+      await produce(2)
+      await untilEnd(end)
+      fetcher.stop()
+    }
+    log.appendAsFollower(buildTestBatch({ baseOffset: 4, leaderEpoch: 0 }), 0)
+    start()
+    await world.until(() => updates.length > 0, 2_000)
+    assert.deepEqual([updates[0]?.problem, log.logEndOffset], ['source-truncated', 5])
+  })
+}
+
+test("a new mirror starts at the source's log start, and a later gap is recorded without deleting records", async () => {
+  const { log, updates, start, produce, deleteBelow, untilEnd } = await setUp()
+  await produce(3)
+  await deleteBelow(1)
+  const first = start()
+  await untilEnd(3)
+  first.stop()
+  await produce(4)
+  await deleteBelow(5)
+  const { reporter } = start()
+  await untilEnd(7)
+  assert.deepEqual(
+    updates.flatMap((it) => it.gaps),
+    [{ partition: 0, from: 3, to: 5 }],
+  )
+  assert.deepEqual([log.logStartOffset, reporter.missedOffsets], [1, 2])
+})
+
+test('another cluster or topic at the same address is not copied', async () => {
+  const { log, start, produce, untilProblem } = await setUp({ pinnedId: 'BBBBBBBBBBBBBBBBBBBBBA' })
+  await produce(1)
+  const first = start({ sourceClusterId: 'other' })
+  await untilProblem('source-cluster-changed')
+  first.stop()
+  start()
+  await untilProblem('source-topic-recreated')
+  assert.equal(log.logEndOffset, 0)
+})
+
+test('the lag of an idle mirror stays low, and grows while the source hangs', async () => {
+  const { world, partition, start, untilProblem } = await setUp()
+  start()
+  await world.clock.advance(5_000)
+  assert.ok(partition.lagMsAtLeast < 500)
+  world.freeze(1)
+  const elapsedMs = await untilProblem('source-unreachable')
+  assert.ok(partition.status().lagMs >= elapsedMs)
+  world.thaw(1)
+  await untilProblem('')
+  assert.ok(partition.lagMsAtLeast < 500)
+})
+
+test('the throttle holds its rate', async () => {
+  const { start, produce, untilEnd } = await setUp()
+  await produce(20, 5_000)
+  start({ bytesPerSecond: 10_000 })
+  const elapsedMs = await untilEnd(20)
+  assert.ok(elapsedMs > 9_000 && elapsedMs < 11_000, `${elapsedMs} ms`)
+})
+
+test('a leader waits for its followers', async () => {
+  const { log, hosted, start, produce, untilEnd, untilProblem } = await setUp()
+  hosted.replica.highWatermark = 0
+  await produce(9, 900_000)
+  start()
+  await untilProblem('waiting')
+  assert.equal(log.logEndOffset, 8)
+  hosted.replica.highWatermark = 8
+  await untilEnd(9)
+})
+
+test('a response for an outdated log end creates no gap', async () => {
+  const { world, log, start, produce, untilEnd } = await setUp()
+  start()
+  await produce(3)
+  await untilEnd(3)
+  await world.clock.advance(20)
+  log.truncateTo(1)
+  await produce(1)
+  await untilEnd(4)
+  assert.deepEqual(await readAll(log), world.bytesOf(1, 't', 0))
+})
+
+test('unsafe data fails the topic until its state changes', async () => {
+  const { world, log, hosted, partition } = await setUp({ config: { cleanupCompact: true, deleteRetentionMs: 1_000 } })
+  world.kill(1)
+  const takeFailure = () => {
+    const { failure } = partition
+    hosted.mirror = { ...hosted.mirror, version: hosted.mirror.version + 1 }
+    return failure?.problem
+  }
+  partition.append(oldFormatMessage(1, 0, Buffer.from('old')))
+  assert.equal(takeFailure(), 'unsupported-format')
+
+  partition.append(buildTestBatch({ baseOffset: 5, leaderEpoch: 0 }))
+  await world.clock.advance(61_000)
+  const open = buildTestBatch({ baseOffset: 6, leaderEpoch: 0, producerId: 1 })
+  open.writeInt16BE(transactionalBit, attributesAtByte)
+  stampCrc(open, 0, open.length)
+  partition.append(open)
+  assert.equal(takeFailure(), undefined)
+  partition.append(buildTestBatch({ baseOffset: 9, leaderEpoch: 0 }))
+  assert.equal(takeFailure(), 'missed-tombstones')
+  partition.onOvertaken(9)
+  assert.equal(takeFailure(), 'gap-in-transaction')
+  assert.equal(log.logEndOffset, 7)
+})

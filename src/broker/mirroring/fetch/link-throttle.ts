@@ -1,0 +1,32 @@
+import type { Millis } from '../../../base/units.ts'
+
+/** A response is appended in one event-loop iteration. With its headers, this size fits a pooled block of 4 MiB. */
+export const fetchBytesMax = 4_000_000
+/** For the concurrent fetches of one link together. */
+const linkBytesMax = 4 * fetchBytesMax
+/** A throttled fetch covers this much time, and unused quota is kept as long. Round trips up to this time reach the rate. */
+const burstMs: Millis = 500
+
+/** Limits the memory and the byte rate of one link's fetches on this broker. */
+export class LinkThrottle {
+  totalBytes = 0
+  private readonly bytesPerMs: number
+  private paidAt: Millis = -Infinity
+
+  /** 0 means no rate limit. */
+  constructor(bytesPerSecond: number) {
+    this.bytesPerMs = bytesPerSecond > 0 ? bytesPerSecond / 1000 : Infinity
+  }
+
+  /** The size of a fetch. The source exceeds it only for a single larger batch. */
+  fetchBytes(fetchers: number): number {
+    return Math.ceil(Math.min(fetchBytesMax, Math.min(linkBytesMax, burstMs * this.bytesPerMs) / fetchers))
+  }
+
+  /** Returns the time at which the fetcher that received the bytes may continue. Fetchers therefore take turns. */
+  charge(now: Millis, bytes: number): Millis {
+    this.totalBytes += bytes
+    this.paidAt = Math.max(this.paidAt, now - burstMs) + bytes / this.bytesPerMs
+    return bytes === 0 ? now : this.paidAt
+  }
+}

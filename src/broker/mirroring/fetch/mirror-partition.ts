@@ -1,0 +1,245 @@
+import { type Clock, DiskError } from '../../../base/ports.ts'
+import { type Epoch, type Millis, NO_EPOCH, type Offset, type Timestamp, type Uuid } from '../../../base/units.ts'
+import { CorruptLogError, type FollowerAppended, type Refused } from '../../../log/outcomes.ts'
+import { isFetching, type MirrorProblem, type TopicMirror } from '../../../metadata/mirrors.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { MalformedError } from '../../../protocol/reader.ts'
+import { batchHeaders, readBatchHeader } from '../../../protocol/records/batch-header.ts'
+import type { HostedPartition } from '../../replicas/hosted-partition.ts'
+import type { LogPosition } from '../../replication/replica-fetcher.ts'
+import type { FetchStatus } from '../describe-mirrors.ts'
+import { type Problem, SourceError } from '../source-error.ts'
+
+export type OnDiskError = (partition: HostedPartition, error: DiskError) => void
+
+/** `to` is exclusive. */
+export interface Gap {
+  readonly from: Offset
+  readonly to: Offset
+}
+
+/** A leader runs at most two such windows ahead of its high watermark, so that catching up does not shrink the ISR. */
+const windowBytes = 2 * 1024 * 1024
+/** Without this minimum, a topic with a very short `delete.retention.ms` could never be copied. */
+const tombstoneLagMsMin: Millis = 60_000
+
+/** The position and lag of one mirror partition, and the rules for the data that the source returns. */
+export class MirrorPartition {
+  readonly hosted: HostedPartition
+  readonly link: string
+  readonly sourceTopicId: Uuid
+  /** The cause of the latest retry; null after a successful fetch. */
+  problem: Problem | null = null
+  /** Retries since the last successful fetch. */
+  retries = 0
+  retryAt: Millis = -Infinity
+  /** The local leader epoch must reach this one before fetching continues. */
+  sourceEpoch: Epoch = NO_EPOCH
+  /** The controller must record this gap before it is skipped. */
+  unrecordedGap: Gap | null = null
+  private readonly clock: Clock
+  private readonly onDiskError: OnDiskError
+  private readonly promotionEpoch: Epoch
+  private skipped: Gap | null = null
+  private failed: (Problem & { readonly version: number | undefined }) | null = null
+  private source = { logStartOffset: -1, highWatermark: -1 }
+  /** The log has every record that the source committed before this time; -1 if unknown. */
+  private copiedUpTo: Timestamp = -1
+  /** When the log was last seen empty. Tombstones that expired earlier cannot affect it. */
+  private emptyAt: Timestamp = -1
+  private window = { previousStart: 0, start: 0, bytes: 0 }
+  private leaderSince: Timestamp | null = null
+
+  constructor(hosted: HostedPartition, mirror: TopicMirror, clock: Clock, onDiskError: OnDiskError) {
+    this.hosted = hosted
+    this.link = mirror.link
+    this.sourceTopicId = mirror.sourceTopicId
+    this.promotionEpoch = mirror.promotionEpoch
+    this.clock = clock
+    this.onDiskError = onDiskError
+    if (this.isEmpty) this.emptyAt = clock.wall()
+  }
+
+  /** False once the topic follows another source or is being truncated, which invalidates the position and the lag. */
+  get isCurrent(): boolean {
+    const { mirror } = this.hosted
+    if (mirror?.link !== this.link || mirror.sourceTopicId !== this.sourceTopicId) return false
+    return mirror.state === 'stopped' || (mirror.state !== 'truncating' && mirror.promotionEpoch === this.promotionEpoch)
+  }
+
+  get isActive(): boolean {
+    return this.hosted.isLeader && isFetching(this.hosted.mirror) && this.isCurrent
+  }
+
+  /** A permanent problem that the controller has yet to record. */
+  get failure(): Problem | null {
+    return this.failed?.version === this.hosted.mirror?.version ? this.failed : null
+  }
+
+  get needsEpoch(): boolean {
+    return this.sourceEpoch > this.hosted.replica.leaderEpoch
+  }
+
+  get needsController(): boolean {
+    return this.failure !== null || this.unrecordedGap !== null || this.needsEpoch
+  }
+
+  /** Why the partition must not fetch now, or null. */
+  get waitsFor(): string | null {
+    const { log, replica, directory } = this.hosted
+    if (this.needsController) return 'the controller'
+    if (directory.isFull) return 'free disk space'
+    return replica.highWatermark < Math.min(this.window.previousStart, log.logEndOffset) ? 'its followers' : null
+  }
+
+  get fetchOffset(): Offset {
+    const { logEndOffset } = this.hosted.log
+    return this.skipped?.from === logEndOffset ? this.skipped.to : logEndOffset
+  }
+
+  get position(): LogPosition {
+    const { fetchOffset, hosted } = this
+    const followsRecord = !this.isEmpty && fetchOffset === hosted.log.logEndOffset
+    return {
+      logEndOffset: fetchOffset,
+      logStartOffset: -1,
+      lastEpoch: followsRecord ? hosted.log.epochForOffset(fetchOffset - 1) : NO_EPOCH,
+    }
+  }
+
+  get lagRecords(): number {
+    return Math.max(0, this.source.highWatermark - this.fetchOffset)
+  }
+
+  /** An unknown lag counts from the election, so that an alert also fires for a leader that never reaches the source. */
+  get lagMsAtLeast(): Millis {
+    const now = this.clock.wall()
+    return Math.max(0, Math.round(now - (this.copiedUpTo < 0 ? (this.leaderSince ?? now) : this.copiedUpTo)))
+  }
+
+  private get isEmpty(): boolean {
+    return this.hosted.log.logStartOffset === this.hosted.log.logEndOffset
+  }
+
+  status(): FetchStatus {
+    const { problem = '', detail = '' } = (this.isActive ? (this.failure ?? this.problem) : null) ?? {}
+    const lagMs = this.copiedUpTo < 0 ? -1 : this.lagMsAtLeast
+    return { sourceLogStartOffset: this.source.logStartOffset, sourceHighWatermark: this.source.highWatermark, lagMs, problem, detail }
+  }
+
+  /** A follower forgets the source's offsets, because they would understate the lag after its next election. */
+  onMetadataChanged(): void {
+    this.leaderSince = this.hosted.isLeader ? (this.leaderSince ?? this.clock.wall()) : null
+    if (this.hosted.isLeader) return
+    this.source = { logStartOffset: -1, highWatermark: -1 }
+    this.copiedUpTo = -1
+    this.unrecordedGap = null
+    this.problem = null
+  }
+
+  /** A new leader of a compacted topic estimates its lag from the newest record, to detect missed tombstones. Rejects with SourceError. */
+  async estimateLag(): Promise<void> {
+    const { log } = this.hosted
+    if (this.copiedUpTo >= 0 || !log.config.cleanupCompact) return
+    const newest = await log.offsetOfMaxTimestamp().catch((error: unknown) => this.rethrow(error))
+    this.onCopied(Number(newest?.timestamp ?? -1))
+  }
+
+  /** A fetch has succeeded. An incremental response omits offsets that have not changed. */
+  onFetched({ logStartOffset, highWatermark } = this.source): void {
+    this.source = { logStartOffset, highWatermark }
+    this.problem = null
+    this.retries = 0
+    if (highWatermark >= 0 && this.lagRecords === 0) this.copiedUpTo = this.clock.wall()
+  }
+
+  /** Appends the records that the source returned for `fetchOffset`. @throws SourceError if the fetch is to be retried */
+  append(records: Buffer): void {
+    try {
+      if (this.isEmpty) this.emptyAt = this.clock.wall()
+      if (this.mayMissTombstones() && hasMissingOffsets(records, this.fetchOffset))
+        return this.fail(
+          'missed-tombstones',
+          'the mirror is behind by more than delete.retention.ms, and the source has compacted records that were not copied',
+        )
+      const outcome = this.hosted.appendMirrored(records)
+      if (outcome.kind === 'refused') return this.onRefused(outcome)
+      if (outcome.batches > 0) this.onAppended(outcome)
+      if (outcome.skippedBatches > 0) this.sourceEpoch = readBatchHeader(records, outcome.bytes).leaderEpoch
+    } catch (error) {
+      this.rethrow(error)
+    }
+  }
+
+  /** The source's log starts above `fetchOffset`. @throws SourceError */
+  onOvertaken(to: Offset): void {
+    const { log } = this.hosted
+    const from = log.logEndOffset
+    if (log.describeProducers().some((it) => it.currentTxnStartOffset >= 0))
+      return this.fail(
+        'gap-in-transaction',
+        `the source deleted offsets ${from} to ${to - 1}, which may hold the outcome of an open transaction`,
+      )
+    try {
+      if (from === 0) this.hosted.startMirrorAt(to)
+      else this.unrecordedGap = { from, to }
+    } catch (error) {
+      this.rethrow(error)
+    }
+  }
+
+  onGapRecorded(gap: Gap): void {
+    this.skipped = gap
+    this.unrecordedGap = null
+  }
+
+  onDiverged(sourceEndOffset: Offset): void {
+    const end = this.fetchOffset
+    this.fail(
+      'source-truncated',
+      `the source has lost mirrored records. The mirror ends at offset ${end}, and the logs agree at most up to ${Math.min(end, sourceEndOffset)}`,
+    )
+  }
+
+  private fail(problem: MirrorProblem, reason: string): void {
+    this.failed = { problem, detail: `${this.hosted.name}: ${reason}.`, version: this.hosted.mirror?.version }
+  }
+
+  private onAppended({ bytes, lastOffset, maxTimestamp }: FollowerAppended): void {
+    this.onCopied(maxTimestamp)
+    this.window.bytes += bytes
+    if (this.window.bytes >= windowBytes) this.window = { previousStart: this.window.start, start: lastOffset + 1, bytes: 0 }
+  }
+
+  private onRefused({ error, message }: Refused): void {
+    if (error === ErrorCode.UNSUPPORTED_FOR_MESSAGE_FORMAT) this.fail('unsupported-format', message)
+    else if (error === ErrorCode.OFFSET_OUT_OF_RANGE)
+      this.fail('source-truncated', `the source's batches do not continue the mirror: ${message}`)
+    else throw new SourceError('source-error', `Cannot append the source's records: ${message}.`)
+  }
+
+  /** Producers choose timestamps, so one in the future says nothing about the lag. */
+  private onCopied(timestamp: Timestamp): void {
+    if (timestamp <= this.clock.wall()) this.copiedUpTo = Math.max(this.copiedUpTo, timestamp)
+  }
+
+  private mayMissTombstones(): boolean {
+    const { cleanupCompact, deleteRetentionMs } = this.hosted.log.config
+    return cleanupCompact && this.clock.wall() - Math.max(this.copiedUpTo, this.emptyAt) > Math.max(deleteRetentionMs, tombstoneLagMsMin)
+  }
+
+  private rethrow(error: unknown): never {
+    if (error instanceof MalformedError) throw new SourceError('source-error', `The source sent malformed records: ${error.message}.`)
+    if (error instanceof DiskError) this.onDiskError(this.hosted, error)
+    throw error instanceof DiskError || error instanceof CorruptLogError ? new SourceError('local-error', error.message) : error
+  }
+}
+
+function hasMissingOffsets(records: Buffer, fetchOffset: Offset): boolean {
+  let next = fetchOffset
+  for (const { header } of batchHeaders(records)) {
+    if (header.baseOffset > next || header.recordCount <= header.lastOffsetDelta) return true
+    next = header.lastOffset + 1
+  }
+  return false
+}

@@ -1,0 +1,67 @@
+import type { MetricWriter } from '../../base/metrics/writer.ts'
+import { linksOf } from '../../metadata/mirrors.ts'
+import type { describeMirrorsRequest, inspectMirrorSourceRequest } from '../../protocol/messages/mirrors.ts'
+import type { Message } from '../../protocol/schema.ts'
+import type { BrokerContext } from '../broker-context.ts'
+import type { HostedPartition } from '../replicas/hosted-partition.ts'
+import { describeMirrors } from './describe-mirrors.ts'
+import type { MirrorDeps, MirrorManager } from './mirror-manager.ts'
+
+/** The part of mirroring that every broker has. It loads the rest when a link exists or a source is inspected. */
+export class MirrorService {
+  private readonly context: BrokerContext
+  private readonly deps: MirrorDeps
+  private manager: MirrorManager | null = null
+  private loading: Promise<MirrorManager> | null = null
+  private isStopped = false
+
+  constructor(context: BrokerContext, deps: MirrorDeps) {
+    this.context = context
+    this.deps = deps
+  }
+
+  start(): void {
+    this.context.view.subscribe(() => this.onMetadataChanged())
+    this.onMetadataChanged()
+  }
+
+  stop(): void {
+    this.isStopped = true
+    this.manager?.stop()
+  }
+
+  onPartitionChanged(partition: HostedPartition): void {
+    this.manager?.onPartitionChanged(partition)
+  }
+
+  describe(request: Message<typeof describeMirrorsRequest>): ReturnType<typeof describeMirrors> {
+    return describeMirrors(request, this.context.view.image, this.deps.hosted, this.manager)
+  }
+
+  async inspect(request: Message<typeof inspectMirrorSourceRequest>): Promise<Awaited<ReturnType<MirrorManager['inspect']>>> {
+    return (await (this.loading ??= this.load())).inspect(request)
+  }
+
+  collectMetrics(writer: MetricWriter): void {
+    this.manager?.collectMetrics(writer)
+  }
+
+  private onMetadataChanged(): void {
+    const { view, ports } = this.context
+    this.manager?.scheduleReconcile()
+    if (this.loading !== null || linksOf(view.image).length === 0) return
+    this.loading = this.load()
+    this.loading.catch((error: unknown) => {
+      this.loading = null
+      ports.containedErrors.report('task', 'Mirroring did not start; the next metadata change retries it', error)
+    })
+  }
+
+  private async load(): Promise<MirrorManager> {
+    const { MirrorManager } = this.context.options.mirroring ?? (await import('./mirror-manager.ts'))
+    this.manager = new MirrorManager(this.context, this.deps)
+    if (this.isStopped) this.manager.stop()
+    this.manager.scheduleReconcile()
+    return this.manager
+  }
+}

@@ -1,0 +1,64 @@
+import { addressOf } from '../../base/address.ts'
+import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
+import type { Millis } from '../../base/units.ts'
+import { type ClientSecurity, plaintext } from '../../config/client-security.ts'
+import { parseHostPort } from '../../config/listeners.ts'
+import { AdminClient, type Endpoint } from '../../network/client/admin-client.ts'
+import type { SourceAddress } from '../../protocol/messages/mirrors.ts'
+import type { BrokerContext } from '../broker-context.ts'
+import { problemOf, SourceError } from './source-error.ts'
+
+const timeoutMs: Millis = 10_000
+const logIntervalMs: Millis = 60_000
+const logLinesMax = 10
+/** A name cannot leave the credentials directory. */
+const credentialsName = /^\w[\w.-]*$/
+
+type Deps = Pick<BrokerContext, 'ports' | 'config' | 'options'>
+
+/** Creates clients of source clusters. Each reads its credentials again, so a changed password needs no restart. */
+export class SourceClients {
+  private readonly deps: Deps
+  private readonly limiter = new LogRateLimiter(logIntervalMs, logLinesMax)
+
+  constructor(deps: Deps) {
+    this.deps = deps
+  }
+
+  /** Rejects with SourceError. */
+  async connect({ bootstrapServers, credentials }: SourceAddress): Promise<AdminClient> {
+    const { ports, config } = this.deps
+    const bootstrap = bootstrapServers.flatMap((it) => parseHostPort(it) ?? []).filter((it) => it.host !== '' && it.port > 0)
+    if (bootstrap.length === 0 || bootstrap.length < bootstrapServers.length)
+      throw new SourceError('source-unreachable', "The source's addresses must have the form host:port.")
+    const security = credentials === '' ? plaintext : await this.securityOf(credentials, bootstrap)
+    return new AdminClient(ports, { bootstrap, security, timeoutMs, clientId: `odradek-mirror-${config.nodeId}` })
+  }
+
+  private async securityOf(name: string, bootstrap: readonly Endpoint[]): Promise<ClientSecurity> {
+    const { ports, config, options } = this.deps
+    const refusal = (reason: string) =>
+      new SourceError('invalid-credentials', `Broker ${config.nodeId} cannot use the credentials ${name}: ${reason}.`)
+    if (!credentialsName.test(name))
+      throw new SourceError('invalid-credentials', 'The name of the credentials may contain only letters, digits, ".", "_" and "-".')
+    if (config.mirrorCredentialsDir === null) throw refusal('odradek.mirror.credentials.dir is not set')
+    if (options.readClientProperties === undefined) throw refusal('an embedded broker reads no credential files')
+    const path = `${config.mirrorCredentialsDir}/${name}.properties`
+    if (!ports.disk.exists(path)) throw refusal(`${path} does not exist`)
+    const { security, bootstrapServers } = await options.readClientProperties(path).catch((error: unknown) => {
+      // The cause can quote parts of the file, which clients must not see.
+      if (this.limiter.admit(ports.clock.mono(), name)) ports.log.write('warn', 'mirror-credentials-invalid', problemOf(error).detail)
+      throw refusal(`${path} is unreadable or invalid; the broker's log has the cause`)
+    })
+    const allowed = bootstrapServers?.value.split(',').map((it) =>
+      it
+        .trim()
+        .replace(/^\w+:\/\//, '')
+        .toLowerCase(),
+    )
+    const foreign = bootstrap.map(addressOf).find((it) => allowed?.includes(it.toLowerCase()) === false)
+    if (foreign !== undefined) throw refusal(`their bootstrap.servers does not list ${foreign}`)
+    const owner = `mirror credentials ${name}`
+    return { ...security, owner, tls: security.tls && { ...security.tls, owner } }
+  }
+}

@@ -1,0 +1,84 @@
+import type { Environment } from '../config/environment.ts'
+import type { ConfigProblem, PropertyEntry } from '../config/primitives.ts'
+import { type ClientProperties, parseClientProperties } from '../config/client-security.ts'
+import { librdkafkaEntries, librdkafkaWarnings, withJavaNames } from '../config/librdkafka-properties.ts'
+import { resolveClientReferences } from '../config/references.ts'
+import { systemProviders } from './config-providers.ts'
+import { jaasFileOf } from './jaas-file.ts'
+import { parsePropertiesFile, type PropertiesFile } from './properties-file.ts'
+import { decodeText, readUserFile } from './text-encoding.ts'
+
+interface Reporting {
+  readonly warn: (message: string) => void
+  readonly errorOf: (message: string) => Error
+}
+
+const quiet: Reporting = { warn: () => {}, errorOf: (message) => new Error(message) }
+const connectionKey = /^(?:ssl\.|sasl\.|config\.providers|security\.pro|bootstrap\.servers$|metadata\.broker\.list$)/
+
+/** Reads the properties of a Java or librdkafka client. `refusal` creates the error for a problem that the caller finds. */
+export function readClientProperties(
+  path: string,
+  env: Environment,
+  { warn, errorOf } = quiet,
+): ClientProperties & { readonly refusal: (problems: readonly ConfigProblem[]) => Error } {
+  const file = readClientFile(path)
+  const describe = ({ line, name, message }: ConfigProblem): string => {
+    const written = file.entries.find((it) => it.line === line)?.name ?? name
+    return `${path}${line > 0 ? `:${line}` : ''}: ${written === name ? name : `${written} (read as ${name})`} ${message}.`
+  }
+  const refusal = (problems: readonly ConfigProblem[]): Error => errorOf(problems.map(describe).join(' '))
+  if (file.problems.length > 0) throw refusal(file.problems)
+
+  const resolved = resolveClientReferences(
+    file.entries.filter((it) => connectionKey.test(it.name)),
+    systemProviders(env),
+  )
+  for (const it of [
+    ...file.warnings,
+    ...misspelledKeys(file.entries),
+    ...literalValues(file.entries),
+    ...librdkafkaWarnings(file.entries),
+    ...resolved.warnings,
+  ])
+    warn(describe(it))
+  if (/^[{<]|^---$/.test(file.entries[0]?.name ?? '')) warn(`${path} is not a properties file. Write one name=value per line.`)
+  const entries = withJavaNames(resolved.entries, ({ name, value }) => decodeText(value, readUserFile(value, `${name} of ${path}`)))
+  const parsed = parseClientProperties(entries, jaasFileOf(env))
+  if ('problems' in parsed) throw refusal(parsed.problems.map(resolved.redact))
+
+  const servers = entries.findLast((it) => it.name === 'bootstrap.servers')
+  return { security: parsed.security, bootstrapServers: servers === undefined || servers.value === '' ? null : servers, refusal }
+}
+
+/** The file is read once, because it may be a pipe. */
+function readClientFile(path: string): PropertiesFile {
+  const bytes = readUserFile(path, 'the configuration')
+  const entries = librdkafkaEntries(decodeText(path, bytes))
+  return entries === null ? parsePropertiesFile(path, bytes) : { entries, problems: [], warnings: [] }
+}
+
+/** Without one of these keys, a command silently uses another cluster or no TLS. */
+function misspelledKeys(entries: readonly PropertyEntry[]): ConfigProblem[] {
+  const lettersOf = (name: string): string =>
+    name
+      .toLowerCase()
+      .replace(/[^a-z]/g, '')
+      .replace(/s$/, '')
+  return ['bootstrap.servers', 'security.protocol'].flatMap((key) => {
+    const close = entries.find((it) => lettersOf(it.name).endsWith(lettersOf(key)))
+    if (close === undefined || entries.some((it) => it.name === key)) return []
+    const cause = /[^ -~]/.test(close.name) ? ', because it contains invisible characters or has another encoding' : ''
+    return [{ line: close.line, name: close.name, message: `is ignored${cause}; write ${key}` }]
+  })
+}
+
+/** Quotes and comments are habits from shell and .env files. */
+function literalValues(entries: readonly PropertyEntry[]): ConfigProblem[] {
+  return entries.flatMap(({ line, name, value }) => {
+    const kept = /^(["']).*\1$/.test(value) ? 'quotes' : /\s#\s/.test(value) ? 'an inline comment' : null
+    return kept !== null && connectionKey.test(name)
+      ? [{ line, name, message: `has ${kept}, which a properties file keeps in the value` }]
+      : []
+  })
+}
