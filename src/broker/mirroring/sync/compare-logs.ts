@@ -2,7 +2,7 @@ import { grouped } from '../../../base/grouped.ts'
 import { type Epoch, type Offset, partitionName, type TopicPartition } from '../../../base/units.ts'
 import { mirrorOf } from '../../../metadata/mirrors.ts'
 import type { AdminClient } from '../../../network/client/admin-client.ts'
-import { brokerError, check } from '../../../network/client/admin-error.ts'
+import { check } from '../../../network/client/admin-error.ts'
 import { earliestTimestamp, listOffsets } from '../../../network/client/offsets.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
@@ -93,9 +93,8 @@ async function advanceSearches(client: AdminClient, logs: readonly ComparedLog[]
     return response.topics.flatMap(({ topic, partitions }) => partitions.map((it) => ({ ...it, topic })))
   })
   for (const [index, { compared, leaderEpoch }] of pending.entries()) {
-    const found = results[index]
-    if (found?.errorCode !== ErrorCode.NONE || !('endOffset' in found))
-      throw brokerError(found?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR, `read the source's leader epochs of ${nameOf(compared)}`)
+    const found = { errorCode: ErrorCode.UNKNOWN_SERVER_ERROR, leaderEpoch: -1, endOffset: -1, ...results[index] }
+    check(found.errorCode, `read the source's leader epochs of ${nameOf(compared)}`)
     compared.search = continueSearch(compared.log, compared.sourceStart, leaderEpoch, found)
   }
 }
