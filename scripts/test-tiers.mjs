@@ -24,7 +24,7 @@ const integration = [
   /^test\/system\/mixed\/swap-short\./,
   /^test\/node\/upgrade\//,
   /^dist\/broker\/log-dirs\/moves\/replica-moves\./,
-  /^dist\/broker\/mirroring\/fetch\/link-fetcher\./,
+  /^dist\/broker\/mirroring\/(fetch\/link-fetcher|mirror-service)\./,
   /^dist\/broker\/cluster-tests\/(broken-links|empty-disks|exporter-metrics|isolation|maintenance|metrics|replica-repair|restore|topic-restore)\./,
   /^dist\/broker\/log-dirs\/corruption\./,
   /^dist\/log\/compaction\/crash\./,

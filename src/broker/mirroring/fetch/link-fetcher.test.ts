@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ContainedErrors } from '../../../base/containment.ts'
-import type { LogConfig } from '../../../log/log-config.ts'
 import type { MirrorLink, TopicMirror } from '../../../metadata/mirrors.ts'
 import { AdminClient } from '../../../network/client/admin-client.ts'
 import { PeerVersions } from '../../../network/client/negotiation.ts'
@@ -19,7 +18,7 @@ import { MirrorPartition } from './mirror-partition.ts'
 
 type Update = Parameters<MirrorContext['updateTopics']>[0]['topics'][number]
 
-async function setUp({ brokers = 1, config = {} as Partial<LogConfig>, pinnedId = '' } = {}) {
+async function setUp({ brokers = 1, config = {}, pinnedId = '' } = {}) {
   const world = new ClusterWorld(brokers, 1)
   await world.startAll()
   const topicId = await createTopic(world, 't', brokers)

@@ -99,7 +99,7 @@ export class SourceConnection {
     return indexed(results, "read the source's leader epochs")
   }
 
-  private toSource({ replicaState: _, ...request }: FetchRequestDraft, version: number): FetchRequestDraft {
+  private toSource(request: FetchRequestDraft, version: number): FetchRequestDraft {
     const topics = request.topics.map(({ topicId = NO_UUID, partitions }) => ({
       ...this.sourceTopics.get(topicId),
       partitions: version >= epochsAndNamesVersion ? partitions : partitions.map((it) => ({ ...it, lastFetchedEpoch: -1 })),

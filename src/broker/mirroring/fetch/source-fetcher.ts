@@ -1,6 +1,6 @@
 import { type Borrowed, viewBytes } from '../../../base/borrowed.ts'
 import { type Millis, type Offset, partitionName } from '../../../base/units.ts'
-import { brokerError } from '../../../network/client/admin-error.ts'
+import { brokerError, check } from '../../../network/client/admin-error.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { FetchResponse } from '../../../protocol/messages/fetch.ts'
 import { type FetchAction, ReplicaFetcher } from '../../replication/replica-fetcher.ts'
@@ -133,7 +133,11 @@ export class SourceFetcher {
       const request = this.fetcher.nextRequest(this.now, -1)
       if (request === null) return waitMs
       const maxBytes = this.deps.throttle.fetchBytes(this.deps.fetchers.size)
-      const outOfRange = await this.connection.fetch({ ...request, maxWaitMs: waitMs, maxBytes }, (it) => this.onResponse(it))
+      const { errorCode, outOfRange } = await this.connection.fetch({ ...request, maxWaitMs: waitMs, maxBytes }, (it) => ({
+        errorCode: it.errorCode,
+        outOfRange: this.onResponse(it),
+      }))
+      if (errorCode !== ErrorCode.FETCH_SESSION_ID_NOT_FOUND) check(errorCode, 'fetch from the source')
       if (outOfRange.length > 0) await this.resolveOutOfRange(outOfRange)
     } catch (error) {
       this.deps.retry(
@@ -168,7 +172,8 @@ export class SourceFetcher {
       }
       this.deps.reporter.maybeReport(mirror)
       checkInMs = Math.min(checkInMs, 2 + Math.floor((now - since) / 2))
-      if (now - since > quietWaitMs) mirror.problem ??= { problem: 'waiting', detail: `The partition's leader is waiting for ${cause}.` }
+      if (now - since > quietWaitMs && mirror.problem?.problem !== 'local-error')
+        mirror.problem = { problem: 'waiting', detail: `The partition's leader is waiting for ${cause}.` }
     }
     return checkInMs
   }
