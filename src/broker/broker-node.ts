@@ -391,7 +391,7 @@ export class BrokerNode {
   }
 
   private createTransactionCoordinator(): TransactionCoordinator {
-    const { ports, config } = this.context
+    const { ports, config, view } = this.context
     const { lifecycle, channel } = this.metadataManager
     const producerIds = new ProducerIds({
       ...ports,
@@ -399,6 +399,9 @@ export class BrokerNode {
       brokerId: config.nodeId,
       get brokerEpoch() {
         return lifecycle.brokerEpoch
+      },
+      get image() {
+        return view.image
       },
       controller: channel,
     })

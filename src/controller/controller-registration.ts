@@ -9,6 +9,7 @@ import { apis } from '../protocol/apis.ts'
 import { ErrorCode, errorName } from '../protocol/errors.ts'
 import { superUsersRemedy } from '../network/security/acls/acl.ts'
 import type { QuorumEndpoint, QuorumLeader } from '../metadata/quorum/metadata-quorum.ts'
+import { mirroringFeature } from '../metadata/mirrors.ts'
 
 const retryMs: Millis = 200
 /** The retry interval while metadata.version does not support controller registration. */
@@ -111,7 +112,10 @@ export class ControllerRegistration {
       incarnationId: this.incarnationId,
       zkMigrationReady: false,
       listeners: this.config.controllerAdvertisedListeners.map(registeredEndpoint),
-      features: supportedFeatures.map((it) => ({ name: it.name, minSupportedVersion: it.min, maxSupportedVersion: it.max })),
+      features: [
+        ...supportedFeatures.map((it) => ({ name: it.name, minSupportedVersion: it.min, maxSupportedVersion: it.max })),
+        mirroringFeature,
+      ],
     }
   }
 }

@@ -1,5 +1,7 @@
 // Links and the mirror states of topics, which the controller stores as configs with JSON values. See docs/internals/mirroring.md.
-import type { linkFields, topicMirrorFields } from '../protocol/messages/mirrors.ts'
+import { NO_UUID } from '../base/units.ts'
+import { parseStruct } from '../protocol/json-struct.ts'
+import { linkFields, topicMirrorFields } from '../protocol/messages/mirrors.ts'
 import type { StructOf } from '../protocol/schema.ts'
 import type { ClusterImage } from './image.ts'
 
@@ -36,16 +38,92 @@ export type MirrorProblem =
 export type MirrorLink = StructOf<typeof linkFields> & { readonly state: LinkState }
 export type TopicMirror = StructOf<typeof topicMirrorFields> & { readonly state: MirrorState }
 
-export function linksOf(image: ClusterImage): MirrorLink[] {
-  return [...image.configs.clusterDefaults()].flatMap(([key, text]) =>
-    key.startsWith(linkKeyPrefix) ? [JSON.parse(text) as MirrorLink] : [],
-  )
+/** Nodes register this feature, which is never finalized. */
+export const mirroringFeature = { name: 'odradek.mirroring', minSupportedVersion: 0, maxSupportedVersion: 1 } as const
+
+/** Also replaces an unreadable state: the topic then refuses writes until an operator unfences it. */
+export const blankMirror: TopicMirror = {
+  link: '',
+  state: 'fenced',
+  version: 0,
+  sourceClusterId: '',
+  sourceTopicId: NO_UUID,
+  promotionEpoch: -1,
+  problem: '',
+  detail: '',
+  isSourceStopped: false,
+  fencedBy: '',
+  truncateTo: [],
+  gaps: [],
 }
 
-/** Null for an ordinary topic. */
+type Configs = ReadonlyMap<string, string>
+
+/** A config value has at most 32,767 bytes, so further offsets of `truncateTo` go to `odradek.mirror.state.1000`, and so on. */
+const offsetsPerValue = 1000
+const parsed = new WeakMap<Configs, Map<string, { readonly text: string; readonly value: unknown }>>()
+
+/** Only the controller writes these keys, and the config APIs do not show them. */
+export function isMirrorKey(name: string): boolean {
+  return name.startsWith(topicMirrorKey) || name.startsWith(linkKeyPrefix)
+}
+
+export function withoutMirrorKeys(configs: Configs): Configs {
+  return new Map([...configs].filter(([name]) => !isMirrorKey(name)))
+}
+
+export function linksOf(image: ClusterImage): MirrorLink[] {
+  const keys = [...image.configs.clusterDefaults().keys()].filter((key) => key.startsWith(linkKeyPrefix))
+  return keys.flatMap((key) => linkOf(image, key.slice(linkKeyPrefix.length)) ?? [])
+}
+
+/** Null if the link is missing or unreadable. */
+export function linkOf(image: ClusterImage, name: string): MirrorLink | null {
+  return readCached(image.configs.clusterDefaults(), linkKeyPrefix + name, parseLink)
+}
+
+/** Null for an ordinary topic. An unchanged state is the same object. */
 export function mirrorOf(image: ClusterImage, topic: string): TopicMirror | null {
-  const text = image.configs.ofTopic(topic).get(topicMirrorKey)
-  return text === undefined ? null : (JSON.parse(text) as TopicMirror)
+  return readCached(image.configs.ofTopic(topic), topicMirrorKey, parseMirror)
+}
+
+function readCached<T>(configs: Configs, key: string, parse: (text: string, configs: Configs) => T): T | null {
+  const text = configs.get(key)
+  if (text === undefined) return null
+  let entries = parsed.get(configs)
+  if (entries === undefined) parsed.set(configs, (entries = new Map<string, never>()))
+  let entry = entries.get(key)
+  if (entry?.text !== text) entries.set(key, (entry = { text, value: parse(text, configs) }))
+  return entry.value as T
+}
+
+export function parseLink(text: string): MirrorLink | null {
+  return parseStruct(linkFields, text) as MirrorLink | null
+}
+
+export function parseMirror(text: string, configs?: Configs): TopicMirror {
+  const mirror = (parseStruct(topicMirrorFields, text) as TopicMirror | null) ?? blankMirror
+  if (mirror.truncateTo.length < offsetsPerValue) return mirror
+  const truncateTo = [...mirror.truncateTo]
+  for (;;) {
+    const more = configs?.get(`${topicMirrorKey}.${truncateTo.length}`)
+    if (more === undefined) return { ...mirror, truncateTo }
+    if (!/^\d+(,\d+)*$/.test(more)) return blankMirror
+    truncateTo.push(...more.split(',').map(Number))
+  }
+}
+
+export function linkText(link: MirrorLink): string {
+  return JSON.stringify(link, Object.keys(linkFields))
+}
+
+/** The configs that store a state. The main key is last, so that a reader never finds it without the others. */
+export function mirrorConfigs(mirror: TopicMirror): [name: string, value: string][] {
+  const offsetsFrom = (at: number): number[] => mirror.truncateTo.slice(at, at + offsetsPerValue)
+  const configs: [string, string][] = []
+  for (let at = offsetsPerValue; at < mirror.truncateTo.length; at += offsetsPerValue)
+    configs.push([`${topicMirrorKey}.${at}`, offsetsFrom(at).join()])
+  return [...configs, [topicMirrorKey, JSON.stringify({ ...mirror, truncateTo: offsetsFrom(0) })]]
 }
 
 export function isFetching(mirror: TopicMirror | null): boolean {

@@ -1,11 +1,12 @@
 import { assert } from '../../base/assert.ts'
 import type { Millis } from '../../base/units.ts'
+import { producerIdRangeStart } from '../../metadata/producer-id-ranges.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { NoControllerError } from '../metadata/controller-channel.ts'
 import type { BrokerContext } from './context.ts'
 
-export type ProducerIdsContext = Pick<BrokerContext, 'brokerId' | 'brokerEpoch' | 'config' | 'clock' | 'log' | 'controller'>
+export type ProducerIdsContext = Pick<BrokerContext, 'brokerId' | 'brokerEpoch' | 'config' | 'clock' | 'log' | 'controller' | 'image'>
 
 interface Block {
   next: number
@@ -28,7 +29,7 @@ export class ProducerIds {
   private block: Block | null = null
   private nextBlock: Block | null = null
   /** Ids that `reserve` has set aside for `take`. */
-  private readonly reserved: number[] = []
+  private reserved: number[] = []
   private isFetching = false
   private waiting: ((id: number) => void)[] = []
 
@@ -63,6 +64,7 @@ export class ProducerIds {
 
   /** Returns null if no id is available now. */
   take(): number | null {
+    this.discardEarlierRanges()
     const reserved = this.reserved.shift()
     if (reserved !== undefined) return reserved
     if (this.block === null || this.block.next >= this.block.end) {
@@ -74,6 +76,14 @@ export class ProducerIds {
     if (block !== null) block.next += 1
     this.prefetch()
     return id
+  }
+
+  /** A new link moves the cluster to another range, because its source uses the earlier ids too. */
+  private discardEarlierRanges(): void {
+    const start = producerIdRangeStart(this.broker.image.nextProducerId)
+    this.reserved = this.reserved.filter((id) => id >= start)
+    if (this.block !== null && this.block.next < start) this.block = null
+    if (this.nextBlock !== null && this.nextBlock.next < start) this.nextBlock = null
   }
 
   private prefetch(): void {

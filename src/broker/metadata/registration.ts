@@ -15,6 +15,7 @@ import { storedTopicsField } from '../../protocol/metadata-loss-fields.ts'
 import type { Tagged } from '../../protocol/schema.ts'
 import type { BrokerView } from '../replication/partition-replica.ts'
 import type { AliveBroker } from '../../metadata/zookeeper/znodes/registration.ts'
+import { mirroringFeature } from '../../metadata/mirrors.ts'
 
 /** This broker's heartbeat interval and lease. */
 export function sessionTimesOf(config: ServerConfig): SessionTimes {
@@ -25,7 +26,7 @@ export function sessionTimesOf(config: ServerConfig): SessionTimes {
 export function registrationOf(config: ServerConfig) {
   return {
     listeners: config.advertisedListeners.map(registeredEndpoint),
-    features: [...features(), ...sessionFeatures(sessionTimesOf(config)), ...hostFeatures(config.hostId)],
+    features: [...features(), mirroringFeature, ...sessionFeatures(sessionTimesOf(config)), ...hostFeatures(config.hostId)],
     rack: config.brokerRack,
   }
 }

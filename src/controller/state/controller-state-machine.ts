@@ -20,6 +20,8 @@ import { allocateProducerIds } from './cluster/producer-ids.ts'
 import type { ApiCommand, ApiReply, ControllerCommand, ControllerReply, FenceCommand, InternalCommand } from './commands.ts'
 import { alterConfigs, incrementalAlterConfigs } from './configs/alter-configs.ts'
 import type { ConfigRules } from './configs/config-rules.ts'
+import { alterMirror } from './mirrors/alter-mirror.ts'
+import { updateMirrorTopics } from './mirrors/update-mirror-topics.ts'
 import { assignReplicasToDirs } from './partitions/assign-directories.ts'
 import { alterPartition } from './partitions/alter-partition.ts'
 import { avoidBrokenLinks } from './partitions/avoid-broken-links.ts'
@@ -291,6 +293,8 @@ function handle(state: ControllerState, now: Millis, command: ApiCommand, out: R
       return { api, response: registerController(state, command.request, out) }
     case 'unregisterController':
       return { api, response: unregisterController(state, command.request, out) }
+    case 'updateMirrorTopics':
+      return { api, response: updateMirrorTopics(state, command.request, out) }
     default:
       return handleAdmin(state, command, out)
   }
@@ -305,6 +309,7 @@ type NodeApi =
   | 'controllerRegistration'
   | 'unregisterController'
   | 'assignReplicasToDirs'
+  | 'updateMirrorTopics'
 
 function handleAdmin(state: ControllerState, command: Exclude<ApiCommand, { readonly api: NodeApi }>, out: RecordBatch): ApiReply {
   const { api } = command
@@ -333,6 +338,8 @@ function handleAdmin(state: ControllerState, command: Exclude<ApiCommand, { read
       return { api, response: alterClientQuotas(state, command.request, out) }
     case 'alterUserScramCredentials':
       return { api, response: alterUserScramCredentials(state, command.request, out) }
+    case 'alterMirror':
+      return { api, response: alterMirror(state, command.request, out) }
     case 'updateFeatures':
       return { api, response: updateFeatures(state, command.request, command.context, out) }
     default:

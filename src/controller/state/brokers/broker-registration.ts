@@ -12,6 +12,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { storedTopicsField } from '../../../protocol/metadata-loss-fields.ts'
 import { skipProducerIds } from '../cluster/producer-ids.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
+import { supportsMirroring, usesMirroring } from '../mirrors/node-support.ts'
 import type { PartitionKey } from '../partitions/partition-index.ts'
 import { type ControllerState, isDurable, type RecordBatch } from '../state.ts'
 import { removeFromIsrs, removeAfterDataLoss, isrOrElrPartitions } from './fencing.ts'
@@ -123,7 +124,7 @@ function refusal(state: ControllerState, now: Millis, request: Request, existing
   if (hasDirectories(state.image.metadataVersion) && !directoriesAreValid(state, request.brokerId, request.logDirs))
     return 'INVALID_REGISTRATION'
   if (!request.features.some((feature) => feature.name === METADATA_VERSION)) return 'INVALID_REGISTRATION'
-  return supportsFinalized(state, request) ? null : 'UNSUPPORTED_VERSION'
+  return supportsFeatures(state, request) ? null : 'UNSUPPORTED_VERSION'
 }
 
 /**
@@ -148,11 +149,11 @@ function directoriesAreValid(state: ControllerState, brokerId: number, directori
 }
 
 /** A feature that the broker does not list is supported only at level 0. */
-function supportsFinalized(state: ControllerState, request: Request): boolean {
+function supportsFeatures(state: ControllerState, request: Request): boolean {
   const levels = new Map(state.image.features.finalized).set(METADATA_VERSION, state.image.metadataVersion)
   for (const [name, level] of levels) {
     const range = request.features.find((feature) => feature.name === name) ?? { minSupportedVersion: 0, maxSupportedVersion: 0 }
     if (level < range.minSupportedVersion || level > range.maxSupportedVersion) return false
   }
-  return true
+  return supportsMirroring(request) || !usesMirroring(state.image)
 }

@@ -1,4 +1,5 @@
-import type { NodeId, Offset } from '../../../base/units.ts'
+import { NO_NODE, NO_OFFSET, type NodeId, type Offset } from '../../../base/units.ts'
+import { producerIdRangeSize, producerIdRangeStart } from '../../../metadata/producer-id-ranges.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { ControllerRequest, ControllerResponse } from '../commands.ts'
 import { producerIdBlockSize } from '../settings.ts'
@@ -13,6 +14,17 @@ const producerIdsSkipped = 10_000_000
 export function skipProducerIds({ image }: ControllerState, brokerId: NodeId, brokerEpoch: Offset, out: RecordBatch): void {
   const nextProducerId = image.nextProducerId + producerIdsSkipped
   if (image.topics.size > 0 && Number.isSafeInteger(nextProducerId)) out.add('producerIds', { brokerId, brokerEpoch, nextProducerId })
+}
+
+/** Moves the next producer id to a range above that of a link's source. False if there is none. */
+export function leaveProducerIdRange({ image, entropy }: ControllerState, sourceNextId: number, out: RecordBatch): boolean {
+  const start = producerIdRangeStart(Math.max(0, sourceNextId)) + producerIdRangeSize
+  if (!Number.isSafeInteger(start + producerIdRangeSize)) return false
+  if (image.nextProducerId >= start) return true
+  // The source can later enter the same range through a link of its own. A random place in the lower half makes an overlap unlikely.
+  const fraction = Buffer.from(entropy.uuid(), 'base64url').readUInt32BE(12) / 2 ** 33
+  out.add('producerIds', { brokerId: NO_NODE, brokerEpoch: NO_OFFSET, nextProducerId: start + fraction * producerIdRangeSize })
+  return true
 }
 
 /** AllocateProducerIds (67) v0 gives a broker a block of producer ids. Blocks are never reused. */

@@ -2,6 +2,7 @@ import { CORDONED_LOG_DIRS, cordonedEntries } from '../../../config/cordoned-log
 import { maintenanceKey } from '../../../config/tables/maintenance.ts'
 import { type ConfigResource, ResourceType } from '../../../metadata/configs-image.ts'
 import { hasCordonedDirectories } from '../../../metadata/metadata-version.ts'
+import { isMirrorKey, withoutMirrorKeys } from '../../../metadata/mirrors.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
 import { done, isRefused, type Outcome, refused } from '../outcome.ts'
 import { configValueBytesMax, recordsPerRequestMax } from '../settings.ts'
@@ -28,7 +29,7 @@ export function incrementalAlterConfigs(
   out: RecordBatch,
 ): IncrementalResponse {
   const responses = eachResource(request.resources, ({ resource, configs }) =>
-    alter(state, resource, (before) => applyOperations(state, resource, before, configs), request.validateOnly, context, out),
+    alterResource(state, resource, (before) => applyOperations(state, resource, before, configs), request.validateOnly, context, out),
   )
   return { responses }
 }
@@ -36,7 +37,7 @@ export function incrementalAlterConfigs(
 /** AlterConfigs (33) v0–2 replaces a resource's configs: keys missing from the request are removed. */
 export function alterConfigs(state: ControllerState, request: LegacyRequest, context: RequestContext, out: RecordBatch): LegacyResponse {
   const responses = eachResource(request.resources, ({ resource, configs }) =>
-    alter(state, resource, (before) => replaceAll(before, configs), request.validateOnly, context, out),
+    alterResource(state, resource, (before) => replaceAll(before, configs), request.validateOnly, context, out),
   )
   return { responses }
 }
@@ -69,7 +70,7 @@ function eachResource<C>(
   })
 }
 
-function alter(
+export function alterResource(
   state: ControllerState,
   resource: ConfigResource,
   next: (before: Values) => Values | Outcome,
@@ -79,14 +80,14 @@ function alter(
 ): Outcome {
   const missing = checkExists(state, resource)
   if (isRefused(missing)) return missing
-  const before = state.image.configs.of(resource.type, resource.name)
+  const before = withoutMirrorKeys(state.image.configs.of(resource.type, resource.name))
   const after = next(before)
   if ('errorCode' in after) return after
   const problem = state.rules.problem(resource, after, before)
   if (problem !== null) return refused(problem.error, problem.message)
   const reserved = repairStateKey.name
-  if (after.has(reserved) && after.get(reserved) !== before.get(reserved))
-    return refused('INVALID_REQUEST', `Only the controller sets ${reserved}.`)
+  const forbidden = [...after.keys()].find((name) => isMirrorKey(name) || (name === reserved && after.get(name) !== before.get(name)))
+  if (forbidden !== undefined) return refused('INVALID_REQUEST', `Only the controller sets ${forbidden}.`)
   // AlterConfigs removes every key that the request omits, but the controller's own key must stay.
   const changed = [...new Set([...before.keys(), ...after.keys()])].filter(
     (name) => name !== reserved && before.get(name) !== after.get(name),

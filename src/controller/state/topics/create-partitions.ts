@@ -1,3 +1,4 @@
+import { isWritable, mirrorOf } from '../../../metadata/mirrors.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
 import { done, type Outcome, refused } from '../outcome.ts'
@@ -18,8 +19,13 @@ export function createPartitions(state: ControllerState, request: Request, conte
   let left = partitionsPerRequestMax
   const results = [...new Map(request.topics.map((topic) => [topic.name, topic])).values()].map((topic) => {
     if ((timesNamed.get(topic.name) ?? 0) > 1) return { name: topic.name, ...refused('INVALID_REQUEST', 'Duplicate topic name.') }
+    if (!isWritable(mirrorOf(state.image, topic.name)))
+      return {
+        name: topic.name,
+        ...refused('POLICY_VIOLATION', 'The topic is a mirror or is fenced. Add partitions on the cluster that accepts its writes.'),
+      }
     const before = out.size
-    const outcome = grow(state, topic, left, context, request.validateOnly ? null : out)
+    const outcome = growTopic(state, topic, left, context, request.validateOnly ? null : out)
     left -= out.size - before
     return { name: topic.name, ...outcome }
   })
@@ -27,7 +33,13 @@ export function createPartitions(state: ControllerState, request: Request, conte
 }
 
 /** A null `out` only validates. */
-function grow(state: ControllerState, requested: Topic, partitionsLeft: number, context: RequestContext, out: RecordBatch | null): Outcome {
+export function growTopic(
+  state: ControllerState,
+  requested: Topic,
+  partitionsLeft: number,
+  context: RequestContext,
+  out: RecordBatch | null,
+): Outcome {
   const topic = state.image.topics.byName(requested.name)
   if (topic === undefined) return refused('UNKNOWN_TOPIC_OR_PARTITION', 'This server does not host this topic-partition.')
   const has = topic.partitions.length
@@ -47,7 +59,11 @@ function grow(state: ControllerState, requested: Topic, partitionsLeft: number, 
   if (out === null) return done
   const { configs } = state.image
   const minIsr = Number(state.rules.topicValue(MIN_ISR, configs.ofTopic(topic.name), configs.clusterDefaults()))
-  partitions.forEach((partition, at) => addPartition(state, { name: topic.name, topicId: topic.id, minIsr }, has + at, partition, out))
+  // Lower epochs mark the records that were mirrored.
+  const firstEpoch = Math.max(0, mirrorOf(state.image, topic.name)?.promotionEpoch ?? 0)
+  partitions.forEach((partition, at) =>
+    addPartition(state, { name: topic.name, topicId: topic.id, minIsr, firstEpoch }, has + at, partition, out),
+  )
   return done
 }
 

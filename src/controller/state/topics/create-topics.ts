@@ -242,7 +242,7 @@ export function placePartitions(state: ControllerState, partitions: number, repl
  */
 export function addPartition(
   state: ControllerState,
-  { name, topicId, minIsr }: { readonly name: string; readonly topicId: Uuid; readonly minIsr: number },
+  { name, topicId, minIsr, firstEpoch = 0 }: Readonly<{ name: string; topicId: Uuid; minIsr: number; firstEpoch?: Epoch }>,
   partitionId: number,
   { replicas, isr: active, leaderEpoch }: NewPartition,
   out: RecordBatch,
@@ -259,7 +259,7 @@ export function addPartition(
     addingReplicas: [],
     leader: chooseLeader(state, name, isr, replicas, minIsr) ?? -1,
     leaderRecoveryState: 0,
-    leaderEpoch: leaderEpoch ?? 0,
+    leaderEpoch: leaderEpoch ?? firstEpoch,
     partitionEpoch: 0,
     directories: hasDirectories(state.image.metadataVersion) ? replicas.map((broker) => directoryFor(state, broker)) : [],
     eligibleLeaderReplicas: isEligible ? replicas.filter((broker) => !isr.includes(broker)) : null,

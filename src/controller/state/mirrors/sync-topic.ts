@@ -1,0 +1,48 @@
+// Gives a mirror topic the source's partition count and settings, under the same rules as a client's request.
+import { ResourceType } from '../../../metadata/configs-image.ts'
+import { matchesTopic } from '../../../metadata/mirror-patterns.ts'
+import { blankMirror, type MirrorLink } from '../../../metadata/mirrors.ts'
+import type { TopicImage } from '../../../metadata/topics-image.ts'
+import type { ControllerRequest, RequestContext } from '../commands.ts'
+import { alterResource } from '../configs/alter-configs.ts'
+import { done, isRefused, type Outcome, refused } from '../outcome.ts'
+import { partitionsPerRequestMax } from '../settings.ts'
+import type { ControllerState, RecordBatch } from '../state.ts'
+import { growTopic } from '../topics/create-partitions.ts'
+import { createTopics } from '../topics/create-topics.ts'
+import { usableBrokers } from '../topics/placement.ts'
+import { writeMirror } from './mirror-writer.ts'
+import { enter, staleVersion } from './transitions.ts'
+
+export type TopicUpdate = ControllerRequest<'updateMirrorTopics'>['topics'][number]
+
+const context: RequestContext = { version: 0 }
+const safeReplicationFactor = 3
+
+export function createMirrorTopic(state: ControllerState, link: MirrorLink, update: TopicUpdate, out: RecordBatch): Outcome {
+  const { name, sourceTopicId, partitionCount, configs } = update
+  if (link.state !== 'active' || !matchesTopic(link, name)) return staleVersion
+  if (partitionCount < 1 || partitionCount > partitionsPerRequestMax) return invalidPartitionCount
+  writeMirror(state, name, enter(blankMirror, 'mirroring', { link: link.name, sourceClusterId: link.sourceClusterId, sourceTopicId }), out)
+  const topic = { name, numPartitions: partitionCount, replicationFactor: replicationFactor(state), assignments: [], configs }
+  const [result] = createTopics(state, { topics: [topic], timeoutMs: 0, validateOnly: false }, context, out).topics
+  return { errorCode: result?.errorCode ?? done.errorCode, errorMessage: result?.errorMessage ?? null }
+}
+
+/** A switch rewrites all partitions of a topic in one batch. */
+const invalidPartitionCount = refused('INVALID_PARTITIONS', `A mirror topic has 1 to ${partitionsPerRequestMax} partitions.`)
+
+/** Nobody chooses a mirror's replication factor, and `default.replication.factor` is often left at 1. */
+function replicationFactor({ image, settings }: ControllerState): number {
+  const hosts = new Set(usableBrokers(image.brokers.all()).map((it) => it.host))
+  return Math.max(settings.defaultReplicationFactor, Math.min(safeReplicationFactor, hosts.size))
+}
+
+export function syncMirrorTopic(state: ControllerState, topic: TopicImage, update: TopicUpdate, out: RecordBatch): Outcome {
+  const { name, partitionCount: count } = update
+  if (count > partitionsPerRequestMax) return invalidPartitionCount
+  const copied = update.configs.map((it) => [it.name, it.value] as const)
+  const outcome = alterResource(state, { type: ResourceType.TOPIC, name }, (before) => new Map([...before, ...copied]), false, context, out)
+  if (isRefused(outcome) || count <= topic.partitions.length) return outcome
+  return growTopic(state, { name, count, assignments: null }, partitionsPerRequestMax, context, out)
+}

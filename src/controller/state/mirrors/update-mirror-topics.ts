@@ -1,0 +1,79 @@
+import { isFetching, linkOf, type MirrorLink, mirrorOf, type TopicMirror } from '../../../metadata/mirrors.ts'
+import type { TopicImage } from '../../../metadata/topics-image.ts'
+import type { ControllerRequest, ControllerResponse } from '../commands.ts'
+import { done, isRefused, type Outcome, refused } from '../outcome.ts'
+import type { ControllerState, RecordBatch } from '../state.ts'
+import { stopPromotedLink, unknownLink } from './links.ts'
+import { applyTransition, MirrorWriter, raiseEpoch, sourceEpochMax } from './mirror-writer.ts'
+import { createMirrorTopic, syncMirrorTopic, type TopicUpdate } from './sync-topic.ts'
+import { enter, staleVersion, type Transition } from './transitions.ts'
+
+/** These keep a state within one config value. */
+const gapsMax = 150
+const problemLengthMax = 64
+const detailLengthMax = 500
+
+/** UpdateMirrorTopics (20001). An update that is based on an earlier state gets INVALID_UPDATE_VERSION. */
+export function updateMirrorTopics(
+  state: ControllerState,
+  request: ControllerRequest<'updateMirrorTopics'>,
+  out: RecordBatch,
+): ControllerResponse<'updateMirrorTopics'> {
+  const link = linkOf(state.image, request.link)
+  if (link === null) return { ...unknownLink(request.link), topics: [] }
+  const writer = new MirrorWriter(state, out)
+  const topics = request.topics.map((it) => writer.change(it.name, (batch) => updateTopic(state, link, it, batch)))
+  const promoted = topics.filter((it, at) => !isRefused(it) && request.topics[at]?.update === 'promoted')
+  stopPromotedLink(state.image, link, new Set(promoted.map((it) => it.name)), out)
+  return { ...done, topics }
+}
+
+function updateTopic(state: ControllerState, link: MirrorLink, update: TopicUpdate, out: RecordBatch): Outcome {
+  const topic = state.image.topics.byName(update.name)
+  const mirror = mirrorOf(state.image, update.name)
+  if (update.update === 'sync' && update.version === -1 && mirror?.link !== link.name) return createMirrorTopic(state, link, update, out)
+  if (topic === undefined || mirror?.link !== link.name) return staleVersion
+  if (mirror.version !== update.version || mirror.sourceTopicId !== update.sourceTopicId) return staleVersion
+  if (update.update === 'truncated' ? mirror.state !== 'truncating' : !isFetching(mirror)) return staleVersion
+  if (update.update === 'sync') return syncMirrorTopic(state, topic, update, out)
+  if (update.update === 'raise-epochs') return raiseEpochs(state, topic, update, out)
+  return applyTransition(state, topic, afterUpdate(link, mirror, update), out)
+}
+
+function afterUpdate(link: MirrorLink, mirror: TopicMirror, { update, gaps, problem, detail }: TopicUpdate): Transition {
+  switch (update) {
+    case 'gaps':
+      return withGaps(mirror, gaps)
+    case 'fail':
+      return enter(mirror, 'failed', { problem: problem.slice(0, problemLengthMax), detail: detail.slice(0, detailLengthMax) })
+    case 'promoted':
+      return mirror.state === 'promoting' ? enter(mirror, 'stopped') : staleVersion
+    case 'truncated':
+      return enter(mirror, link.state === 'paused' ? 'paused' : 'mirroring')
+    default:
+      return refused('INVALID_REQUEST', `Unknown mirror update '${update}'.`)
+  }
+}
+
+/** Merges gaps that touch, because a new leader reports a gap again. The version stays, so other leaders' updates remain valid. */
+function withGaps(mirror: TopicMirror, reported: TopicMirror['gaps']): Transition {
+  let { gaps } = mirror
+  for (const { partition, from, to } of reported) {
+    if (from < 0 || to <= from || !Number.isSafeInteger(to)) return refused('INVALID_REQUEST', `Invalid gap from offset ${from} to ${to}.`)
+    const touching = gaps.filter((it) => it.partition === partition && it.from <= to && from <= it.to)
+    if (touching.some((it) => it.from <= from && to <= it.to)) continue
+    const merged = { partition, from: Math.min(from, ...touching.map((it) => it.from)), to: Math.max(to, ...touching.map((it) => it.to)) }
+    gaps = [...gaps.filter((it) => !touching.includes(it)), merged].slice(-gapsMax)
+  }
+  return gaps === mirror.gaps ? done : { ...mirror, gaps }
+}
+
+function raiseEpochs(state: ControllerState, topic: TopicImage, { epochs }: TopicUpdate, out: RecordBatch): Outcome {
+  for (const [index, epoch] of new Map(epochs.map((it) => [it.partition, it.leaderEpoch]))) {
+    const partition = topic.partitions[index]
+    if (partition === undefined) return refused('UNKNOWN_TOPIC_OR_PARTITION', `The topic has no partition ${index}.`)
+    if (epoch > sourceEpochMax) return refused('POLICY_VIOLATION', `The source's leader epoch ${epoch} exceeds ${sourceEpochMax}.`)
+    if (epoch > partition.leaderEpoch) raiseEpoch(state, partition, epoch, out)
+  }
+  return done
+}

@@ -1,0 +1,30 @@
+import type { Primitive, Schema, Shape } from './schema.ts'
+
+type Fields = Schema['fields']
+
+/** Parses a struct that was stored as JSON. Null unless every field is present with its type. Unknown fields are kept. */
+export function parseStruct(fields: Fields, text: string): object | null {
+  try {
+    const value: unknown = JSON.parse(text)
+    return isStruct(fields, value) ? value : null
+  } catch (error) {
+    if (error instanceof SyntaxError) return null
+    throw error
+  }
+}
+
+function isStruct(fields: Fields, value: unknown): value is object {
+  if (typeof value !== 'object' || value === null) return false
+  return Object.entries(fields).every(([name, { shape }]) => hasShape(shape, (value as Record<string, unknown>)[name]))
+}
+
+function hasShape(shape: Shape, value: unknown): boolean {
+  if (shape.kind === 'primitive') return hasType(shape.type, value)
+  if (shape.kind === 'struct') return isStruct(shape.fields, value)
+  return Array.isArray(value) && value.every((it) => (shape.kind === 'array' ? hasType(shape.element, it) : isStruct(shape.fields, it)))
+}
+
+function hasType(type: Primitive, value: unknown): boolean {
+  if (type === 'string' || type === 'uuid') return typeof value === 'string'
+  return type === 'bool' ? typeof value === 'boolean' : Number.isSafeInteger(value)
+}
