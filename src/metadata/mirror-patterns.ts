@@ -2,9 +2,17 @@
 import { compileRegex, isInvalid } from '../base/regex.ts'
 import type { MirrorLink } from './mirrors.ts'
 
-/** Internal topics, such as `__consumer_offsets`, belong to one cluster. */
+const topicNameLengthMax = 249
+
+/** The topic for the diverging records of another. `id` is an unsigned 32-bit integer. */
+export function divergedTopicName(topic: string, id: number): string {
+  const suffix = `.diverged-${id.toString(16).padStart(8, '0')}`
+  return topic.slice(0, topicNameLengthMax - suffix.length) + suffix
+}
+
+/** Internal topics, such as `__consumer_offsets`, and the topics for diverging records belong to one cluster. */
 export function isMirrorable(topic: string): boolean {
-  return !topic.startsWith('__')
+  return !topic.startsWith('__') && !/\.diverged-[0-9a-f]{8}$/.test(topic)
 }
 
 export function matchesTopic(link: Pick<MirrorLink, 'topics' | 'excludedTopics'>, name: string): boolean {

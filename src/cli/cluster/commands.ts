@@ -3,6 +3,7 @@ import { addAclCommands } from './acl.ts'
 import { clusterCommand, type Run } from './command.ts'
 import { addConfigCommands } from './config.ts'
 import { addHealthCommand } from './health.ts'
+import { addMirrorCommands } from './mirror.ts'
 import { addNodeCommands } from './node.ts'
 import { addQuorumCommands } from './quorum.ts'
 import { addRebalanceCommands } from './rebalance.ts'
@@ -32,6 +33,7 @@ export function addClusterCommands(program: Command, terminal: Terminal): void {
   addNodeCommands(program, run)
   addRebalanceCommands(program, run)
   addQuorumCommands(program, run)
+  addMirrorCommands(program, run)
   addDoctorCommand(program, run)
   addCompletionCommands(program, terminal)
 }

@@ -9,7 +9,7 @@ const lookupMsMax: Millis = 1_500
 /** bash and zsh insert a candidate unquoted, so a name with other characters could run a command. Any client can choose a group's name. */
 const safeName = /^[\w.@+][\w.@+/-]*$/
 
-type Kind = 'topic' | 'group' | 'file'
+type Kind = 'topic' | 'group' | 'link' | 'file'
 
 /** The library's handlers are synchronous. One that lacks its candidates throws this before anything is printed. */
 class CandidatesNeeded extends Error {
@@ -80,17 +80,19 @@ function declare(root: RootCommand, target: TabCommand, command: Command, names:
 }
 
 function kindOf(name: string): Kind | null {
+  if (name === 'link') return name
   if (/^(?:topic|group)s?$/.test(name)) return name.startsWith('topic') ? 'topic' : 'group'
   return /^(?:file|directory|.*\.(?:properties|json))$/.test(name) ? 'file' : null
 }
 
 /** Uses the connection options among the words. Any failure gives no names. */
-async function namesInCluster(kind: 'topic' | 'group', words: readonly string[], terminal: Terminal): Promise<string[]> {
+async function namesInCluster(kind: Exclude<Kind, 'file'>, words: readonly string[], terminal: Terminal): Promise<string[]> {
   const [{ openContext }, { apis }] = await Promise.all([import('./run.ts'), import('../../protocol/apis.ts')])
   const abort = new AbortController()
   const timer = setTimeout(() => abort.abort(), lookupMsMax)
   try {
     const { client } = await openContext(terminal, connectionFlags(words.map((it) => shellValue(it, terminal.env))), abort.signal)
+    if (kind === 'link') return (await client.toAny(apis.describeMirrors, { topics: [] })).links.map((it) => it.name).sort()
     const { topics, brokers } = await client.metadata(kind === 'topic' ? null : [])
     if (kind === 'topic') return topics.flatMap((it) => it.name ?? []).sort()
     const lists = await Promise.allSettled(brokers.map((it) => client.toBroker(it.nodeId, apis.listGroups, {}, { retry: false })))

@@ -8,7 +8,7 @@ import type { Pause } from '../../../protocol/compression/work-budget.ts'
 import { ErrorCode, isRetriable } from '../../../protocol/errors.ts'
 import type { FetchResponse } from '../../../protocol/messages/fetch.ts'
 import { MalformedError } from '../../../protocol/reader.ts'
-import { type BatchAt, batchHeaders } from '../../../protocol/records/batch-header.ts'
+import { type BatchAt, type BatchHeader, batchHeaders } from '../../../protocol/records/batch-header.ts'
 import type { AdminClient } from '../admin-client.ts'
 import { AdminError, brokerError } from '../admin-error.ts'
 import { batchRecords } from './batch-records.ts'
@@ -25,6 +25,8 @@ export interface FetcherOptions {
   /** False continues beyond the end offsets, without end. */
   readonly toEnd: boolean
   readonly readCommitted?: boolean | undefined
+  /** Skips the other batches without decoding them. */
+  readonly selectsBatch?: (at: TopicPartition, header: BatchHeader) => boolean
   /** Takes one record from each range. */
   readonly firstOnly?: boolean
   /** Without it, a partition that cannot be read rejects the iteration. */
@@ -270,11 +272,12 @@ export class Fetcher {
     { records: bytes, abortedTransactions }: PartitionData,
   ): Generator<ConsumedRecord | Pause, void, undefined> {
     if (bytes === null) return
-    const { toEnd, firstOnly = false } = this.options
+    const { toEnd, firstOnly = false, selectsBatch } = this.options
     const visible = new VisibleBatches(bytes, abortedTransactions ?? [])
     for (const batch of batchHeaders(bytes)) {
       if (this.isFinished(cursor)) return
-      for (const record of visible.admit(batch) ? this.recordsOf(cursor, bytes, batch) : []) {
+      const isWanted = visible.admit(batch) && selectsBatch?.(cursor, batch.header) !== false
+      for (const record of isWanted ? this.recordsOf(cursor, bytes, batch) : []) {
         if (typeof record !== 'object' || record.offset < cursor.offset) yield
         else if (toEnd && record.offset >= cursor.endOffset) break
         else {

@@ -1,0 +1,150 @@
+// Makes diverged topics follow a source. See "Failback" in docs/internals/mirroring.md.
+import { partitionName } from '../../base/units.ts'
+import { matchesTopic } from '../../metadata/mirror-patterns.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { AdminError } from '../../network/client/admin-error.ts'
+import { describeCluster } from '../cluster.ts'
+import { awaitMirrors, type WaitOptions } from './await-mirrors.ts'
+import { describeMirrors, type MirrorTopic, selectLink } from './describe-mirrors.ts'
+import { findDivergence, type TopicDivergence } from './divergence.ts'
+import { changeLink, checkSameSource, createLink, type Link, type LinkChanges, linkSettings, updateLink } from './links.ts'
+import { alterMirror, inspectSource, named } from './requests.ts'
+import { setAside, type SetAsideTopic } from './set-aside.ts'
+import { pendingReason } from './switch-over.ts'
+
+export interface TruncationPlan {
+  readonly link: Link
+  /** The topics that do not follow yet. Their offsets are a preview, because clients can still write. */
+  readonly topics: readonly TopicDivergence[]
+}
+
+export interface TruncationOptions extends WaitOptions {
+  /** Deletes the diverging records without a copy. */
+  readonly discard?: boolean | undefined
+  readonly onSetAside?: (topic: SetAsideTopic) => void
+}
+
+/** In these states, a topic follows no source. */
+const independentStates: readonly string[] = ['', 'stopped', 'fenced']
+
+/** Changes nothing. Without patterns, it selects every topic that was switched from this cluster to the source. */
+export async function planFailback(
+  client: AdminClient,
+  name: string,
+  changes: LinkChanges,
+  options: WaitOptions = {},
+): Promise<TruncationPlan> {
+  const existing = (await describeMirrors(client)).links.find((it) => it.name === name)
+  const settings = linkSettings(changes, existing)
+  const [source, { clusterId }] = await Promise.all([inspectSource(client, settings), describeCluster(client)])
+  if (existing !== undefined) checkSameSource(existing, source)
+  const filter = { ...settings, topics: changes.topics ?? ['.*'] }
+  const switched = source.topics.filter(
+    (it) => it.mirror?.state === 'stopped' && it.mirror.sourceClusterId === clusterId && matchesTopic(filter, it.name),
+  )
+  if (switched.length === 0)
+    throw new AdminError(
+      'INVALID_REQUEST',
+      `No matching topic was switched from this cluster to ${settings.bootstrapServers.join()}. Run failback on the old source, after a promotion or a failover.`,
+    )
+  const epochs = new Map(switched.map((it) => [it.name, it.mirror?.promotionEpoch ?? -1]))
+  const names = [...epochs.keys()].sort()
+  const local = await awaitMirrors(client, { ...options, topics: names }, (all) => all.topics.flatMap(leaderlessPartitions))
+  for (const topic of local.topics) checkCanFollow(topic, name, epochs.get(topic.name) ?? -1)
+  const patterns = { ...settings, topics: [...new Set([...(existing?.topics ?? []), ...settings.topics])] }
+  const literals = names.filter((it) => !matchesTopic(patterns, it)).map((it) => it.replaceAll('.', '\\.'))
+  const link = { name, ...settings, topics: [...patterns.topics, ...literals], sourceClusterId: source.clusterId, state: 'active' }
+  return {
+    link,
+    topics: await findDivergence(
+      client,
+      link,
+      local.topics.filter((it) => independentStates.includes(it.state)),
+    ),
+  }
+}
+
+export function checkCanFollow(
+  topic: Pick<MirrorTopic, 'name' | 'state' | 'link' | 'promotionEpoch'>,
+  link: string,
+  sourcePromotionEpoch: number,
+): void {
+  const refusal = (reason: string) =>
+    new AdminError('INVALID_REQUEST', `Cannot fail back topic ${topic.name}: ${reason}, or exclude the topic.`)
+  if (!independentStates.includes(topic.state)) {
+    if (topic.link !== link) throw refusal(`it is a mirror of link ${topic.link}. Use that link`)
+  } else if (topic.promotionEpoch > sourcePromotionEpoch)
+    throw refusal('its latest switch was to this cluster. Run failback on the other cluster')
+}
+
+export async function failback(client: AdminClient, plan: TruncationPlan, options: TruncationOptions = {}): Promise<SetAsideTopic[]> {
+  const { link } = plan
+  const { links, topics } = await describeMirrors(client, { topics: plan.topics.map((it) => it.name) })
+  // The link comes first, so that refused settings leave no topic fenced.
+  const { state } = await (links.some((it) => it.name === link.name) ? updateLink : createLink)(client, link.name, link)
+  if (state === 'stopped') await changeLink(client, 'resume', link.name)
+  const unfenced = topics.filter((it) => it.state !== 'fenced').map((it) => it.name)
+  if (unfenced.length > 0)
+    await alterMirror(client, { operation: 'fence', link: '', fencedBy: `failback:${link.name}`, topics: named(unfenced) })
+  return truncate(client, plan, 'fenced', options)
+}
+
+/** Changes nothing. It selects the failed ones among the named topics, or among all of the link. */
+export async function planTruncation(client: AdminClient, name: string, names: readonly string[] = []): Promise<TruncationPlan> {
+  const { link, topics } = selectLink(await describeMirrors(client), name, names)
+  const failed = topics.filter((it) => it.state === 'failed')
+  return { link, topics: await findDivergence(client, link, failed) }
+}
+
+export function truncateFailed(client: AdminClient, plan: TruncationPlan, options: TruncationOptions = {}): Promise<SetAsideTopic[]> {
+  return truncate(client, plan, 'failed', options)
+}
+
+/** The controller refuses the truncation of a topic whose state has changed since its offsets were read. */
+async function truncate(
+  client: AdminClient,
+  plan: TruncationPlan,
+  state: 'fenced' | 'failed',
+  options: TruncationOptions,
+): Promise<SetAsideTopic[]> {
+  const { link } = plan
+  const local = await awaitMirrors(client, { ...options, topics: plan.topics.map((it) => it.name) }, (all) =>
+    all.topics.flatMap((it) => unfinishedWrites(it, state)),
+  )
+  const diverged = await findDivergence(client, link, local.topics)
+  const results: SetAsideTopic[] = []
+  for (const topic of diverged) {
+    const result = options.discard === true ? { name: topic.name, records: 0, savedTo: null } : await setAside(client, topic, options)
+    if (result.savedTo !== null) options.onSetAside?.(result)
+    results.push(result)
+  }
+  const topics = diverged.map(({ name, version, sourceTopicId, partitions }) => ({
+    name,
+    version,
+    source: { topicId: sourceTopicId, truncateTo: partitions.map((it) => it.truncateTo) },
+  }))
+  if (topics.length > 0) await alterMirror(client, { operation: 'truncate', link: link.name, topics })
+  const versions = new Map(diverged.map((it) => [it.name, it.version]))
+  const isPending = (it: MirrorTopic) => it.version <= (versions.get(it.name) ?? -1) || (it.link === link.name && it.state === 'truncating')
+  await awaitMirrors(client, { ...options, topics: null }, (all) => {
+    const current = selectLink(all, link.name).link
+    return all.topics.filter(isPending).map((it) => pendingReason(current, it))
+  })
+  return results
+}
+
+function leaderlessPartitions({ name, partitions }: MirrorTopic): string[] {
+  return partitions.filter((it) => it.leader === null).map((it) => `Partition ${partitionName(name, it.partition)} has no leader.`)
+}
+
+export function unfinishedWrites(topic: MirrorTopic, state: 'fenced' | 'failed'): string[] {
+  if (topic.state !== state) return [`Topic ${topic.name} is not ${state}.`]
+  const unfinished = topic.partitions.flatMap(({ partition, logEndOffset, highWatermark, lastStableOffset }) => {
+    const name = partitionName(topic.name, partition)
+    if (highWatermark !== logEndOffset) return `Partition ${name} has records that are not replicated yet.`
+    return state === 'fenced' && lastStableOffset !== logEndOffset
+      ? `Partition ${name} has an open transaction at offset ${lastStableOffset}.`
+      : []
+  })
+  return [...leaderlessPartitions(topic), ...unfinished]
+}

@@ -1,0 +1,110 @@
+// Copies diverging records to the same partitions of another topic. Each copy names its original offset, so a repeated run can continue.
+import type { Offset } from '../../base/units.ts'
+import { divergedTopicName } from '../../metadata/mirror-patterns.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { AdminError, hasCode } from '../../network/client/admin-error.ts'
+import { Fetcher } from '../../network/client/records/fetcher.ts'
+import { Producer } from '../../network/client/records/producer.ts'
+import type { ConsumedRecord, RecordToProduce } from '../../network/client/records/topic-record.ts'
+import { crc32c } from '../../protocol/records/crc32c.ts'
+import { createTopic } from '../topic-changes.ts'
+import { describeTopics } from '../topics.ts'
+import { awaitMirrors, type WaitOptions } from './await-mirrors.ts'
+import { isDiverging, type TopicDivergence } from './divergence.ts'
+
+export const offsetHeader = 'odradek.mirror.offset'
+const offsetHeaderKey = Buffer.from(offsetHeader)
+const int64Max = String(2n ** 63n - 1n)
+
+/** The cluster's defaults must neither refuse nor remove a copy. Copies are uncompressed, and so can exceed the original's size limit. */
+const configs = Object.entries({
+  'cleanup.policy': 'delete',
+  'retention.ms': '-1',
+  'retention.bytes': '-1',
+  'max.message.bytes': String(100 * 1024 * 1024),
+  'message.timestamp.type': 'CreateTime',
+  'message.timestamp.before.max.ms': int64Max,
+  'message.timestamp.after.max.ms': int64Max,
+}).map(([name, value]) => ({ name, value }))
+
+export interface SetAsideTopic {
+  readonly name: string
+  readonly records: number
+  /** Null if no record was copied. */
+  readonly savedTo: string | null
+}
+
+export async function setAside(client: AdminClient, topic: TopicDivergence, options: WaitOptions): Promise<SetAsideTopic> {
+  const { name, topicId, version, partitions } = topic
+  // A run continues an earlier copy only if both select the same records.
+  const selection = JSON.stringify([topicId, version, partitions.map((it) => [it.divergesAt, it.aborted])])
+  const savedTo = divergedTopicName(name, crc32c(Buffer.from(selection)))
+  let target: { producer: Producer; lastOffsets: Map<number, Offset> } | undefined
+  let records = 0
+  for await (const page of divergingRecords(client, topic)) {
+    if (target === undefined) {
+      await createTarget(client, topic, savedTo)
+      target = { lastOffsets: await lastCopiedOffsets(client, savedTo, options), producer: await Producer.open(client, { topic: savedTo }) }
+    }
+    for (const record of page) {
+      records += 1
+      if (record.offset > (target.lastOffsets.get(record.partition) ?? -1)) target.producer.append(copyOf(record), records)
+    }
+    await target.producer.send()
+    options.onProgress?.(`Copying the diverging records of ${name} to ${savedTo}: ${records} so far.`)
+  }
+  await target?.producer.flush()
+  return { name, records, savedTo: records === 0 ? null : savedTo }
+}
+
+/** An open transaction of a failed mirror never ends, so all records from the last stable offset on are kept, whatever their outcome. */
+async function* divergingRecords(
+  client: AdminClient,
+  { name: topic, partitions }: TopicDivergence,
+): AsyncGenerator<readonly ConsumedRecord[]> {
+  const stable = partitions.map((it) => ({ ...it, topic, endOffset: it.lastStableOffset }))
+  const unstable = partitions.map((it) => ({ ...it, topic, offset: Math.max(it.offset, it.lastStableOffset) }))
+  for (const ranges of [stable, unstable]) {
+    const fetcher = new Fetcher(client, ranges, {
+      toEnd: true,
+      readCommitted: ranges === stable,
+      selectsBatch: ({ partition }, header) => partitions[partition] !== undefined && isDiverging(partitions[partition], header),
+    })
+    for await (const { records } of fetcher.pages()) if (records.length > 0) yield records
+  }
+}
+
+function copyOf({ partition, offset, timestamp, key, value, headers }: ConsumedRecord): RecordToProduce {
+  const origin = { key: offsetHeaderKey, value: Buffer.from(String(offset)) }
+  return { partition, key, value, headers: [...headers, origin], timestamp: typeof timestamp === 'number' ? timestamp : undefined }
+}
+
+async function createTarget(client: AdminClient, original: TopicDivergence, name: string): Promise<void> {
+  const [described] = await describeTopics(client, [original.name])
+  const replicationFactor = described?.partitions[0]?.replicas.length
+  await createTopic(client, { name, partitions: original.partitions.length, replicationFactor, configs }).catch((error: unknown) => {
+    if (!hasCode(error, 'TOPIC_ALREADY_EXISTS')) throw error
+  })
+}
+
+/** The original offsets by partition. It first waits for the writes of an interrupted run to commit. */
+async function lastCopiedOffsets(client: AdminClient, topic: string, options: WaitOptions): Promise<Map<number, Offset>> {
+  const { topics } = await awaitMirrors(client, { ...options, topics: [topic] }, ({ topics: [found] }) =>
+    found?.partitions.every((it) => it.leader !== null && it.highWatermark === it.logEndOffset) === true
+      ? []
+      : [`Topic ${topic} lacks a leader or in-sync replicas.`],
+  )
+  const ranges = topics
+    .flatMap((it) => it.partitions)
+    .flatMap(({ partition, highWatermark: endOffset }) => (endOffset ? [{ topic, partition, offset: endOffset - 1, endOffset }] : []))
+  const offsets = new Map<number, Offset>()
+  for await (const { records } of new Fetcher(client, ranges, { toEnd: true }).pages()) {
+    for (const { partition, headers } of records) {
+      const offset = Number(headers.findLast((it) => it.key.equals(offsetHeaderKey))?.value?.toString())
+      if (!Number.isSafeInteger(offset))
+        throw new AdminError('INVALID_RECORD', `Another producer has written to topic ${topic}. Delete that topic, and repeat the command.`)
+      offsets.set(partition, offset)
+    }
+  }
+  return offsets
+}

@@ -1,0 +1,193 @@
+import { abbreviated } from '../../admin/abbreviated.ts'
+import { describeMirrors, type MirrorsDescription, selectLink } from '../../admin/mirrors/describe-mirrors.ts'
+import * as truncation from '../../admin/mirrors/failback.ts'
+import { changeLink, createLink, type LinkChanges, type SavedLink, unfenceTopics, updateLink } from '../../admin/mirrors/links.ts'
+import * as switchOver from '../../admin/mirrors/switch-over.ts'
+import type { Millis } from '../../base/units.ts'
+import { type Context, usageError } from './context.ts'
+import {
+  divergenceLines,
+  failoverLines,
+  linkLines,
+  linkTable,
+  partitionTable,
+  seconds,
+  setAsideLines,
+  topicTable,
+} from './mirror-output.ts'
+import { counted } from './output.ts'
+
+export interface MirrorFlags {
+  readonly from?: readonly string[]
+  readonly topics?: readonly string[]
+  readonly excludeTopics?: readonly string[]
+  readonly groups?: readonly string[]
+  readonly acls?: boolean
+  readonly throttle?: number
+  readonly credentials?: string
+  readonly topic?: readonly string[]
+  readonly partitions?: boolean
+  readonly sourceStopped?: boolean
+  readonly truncate?: boolean
+  readonly discard?: boolean
+  readonly dryRun?: boolean
+  readonly wait?: Millis
+}
+
+/** A source that responded this recently is probably running. */
+const recentContactMs: Millis = 10_000
+
+export async function create(context: Context, name: string, flags: MirrorFlags): Promise<void> {
+  printSaved(context, 'Created', await createLink(context.client, name, changesOf(flags)))
+}
+
+export async function update(context: Context, name: string, flags: MirrorFlags): Promise<void> {
+  const changes = changesOf(flags)
+  if (Object.values(changes).every((it) => it === undefined)) throw usageError('Pass a setting to change, such as --topics or --throttle.')
+  printSaved(context, 'Updated', await updateLink(context.client, name, changes))
+}
+
+export async function list(context: Context): Promise<void> {
+  const { links, topics } = await read(context)
+  const fenced = topics.filter((it) => it.state === 'fenced').map((it) => it.name)
+  if (fenced.length > 0) context.note(`Fenced topics, which refuse writes until a failback or "mirror unfence": ${abbreviated(fenced)}.`)
+  context.print(links, () => linkTable(links, topics))
+}
+
+export async function describe(context: Context, name: string, flags: MirrorFlags): Promise<void> {
+  const { link, topics } = selectLink(await read(context), name, flags.topic)
+  context.print({ link, topics }, () => [...linkLines(link, topics), ...(flags.partitions === true ? ['', ...partitionTable(topics)] : [])])
+}
+
+export function pause(context: Context, name: string, flags: MirrorFlags): Promise<void> {
+  return change(context, 'pause', name, flags)
+}
+
+export async function resume(context: Context, name: string, flags: MirrorFlags): Promise<void> {
+  if (flags.truncate === true)
+    return applyPlan(context, await truncation.planTruncation(context.client, name, flags.topic), flags, truncation.truncateFailed)
+  if (flags.discard === true || flags.dryRun === true) throw usageError('--discard and --dry-run require --truncate.')
+  return change(context, 'resume', name, flags)
+}
+
+export async function promote(context: Context, name: string, flags: MirrorFlags): Promise<void> {
+  const { topics } = selectLink(await read(context), name, flags.topic)
+  const effect = flags.sourceStopped === true ? 'Later writes to the source will not be copied.' : 'The source will refuse writes.'
+  await context.confirm(`${effect} Promote ${counted(topics.length, 'topic')} of link ${name}?`, { preview: topicTable(topics) })
+  context.signal.addEventListener('abort', () =>
+    context.note(`A started promotion continues. To cancel it: ${context.commandLine('mirror resume', name)}`),
+  )
+  const result = await switchOver.promote(context.client, name, {
+    ...waitOptions(context, flags),
+    topics: flags.topic,
+    isSourceStopped: flags.sourceStopped,
+  })
+  context.print({ link: name, ...result }, () => [
+    `Promoted ${counted(result.topics.length, 'topic')} of link ${name}. Restart the clients with this cluster's address.`,
+  ])
+}
+
+export async function failover(context: Context, name: string, flags: MirrorFlags): Promise<void> {
+  const { link, topics } = selectLink(await read(context), name, flags.topic)
+  if (link.state !== 'stopped' && (link.contactAgeMs ?? Infinity) < recentContactMs)
+    context.note(`The source responded ${seconds(link.contactAgeMs)} s ago. A failover does not stop its writes; "mirror promote" does.`)
+  await context.confirm(
+    `Records that are not mirrored yet will be missing. Fail over ${counted(topics.length, 'topic')} of link ${name}?`,
+    { preview: topicTable(topics) },
+  )
+  const report = await switchOver.failover(context.client, name, { ...waitOptions(context, flags), topics: flags.topic })
+  context.print({ link: name, ...report }, () => failoverLines(name, report))
+}
+
+export async function failback(context: Context, name: string, flags: MirrorFlags): Promise<void> {
+  const plan = await truncation.planFailback(context.client, name, changesOf(flags), waitOptions(context, flags))
+  if (flags.topics === undefined)
+    context.note(`New topics follow only if they match ${abbreviated(plan.link.topics)}. Pass --topics to add a pattern.`)
+  await applyPlan(context, plan, flags, truncation.failback)
+}
+
+export async function unfence(context: Context, names: readonly string[]): Promise<void> {
+  const fenced = (await read(context)).topics.filter((it) => it.state === 'fenced').map((it) => it.name)
+  const topics = names.length > 0 ? names : fenced
+  if (topics.length > 0)
+    await context.confirm(`If the other site accepts writes too, the sites will diverge. Unfence ${abbreviated(topics)}?`)
+  await unfenceTopics(context.client, topics)
+  const unfenced = topics.filter((it) => fenced.includes(it))
+  context.print({ topics: unfenced }, () => [`Unfenced ${counted(unfenced.length, 'topic')}.`])
+}
+
+export async function remove(context: Context, name: string): Promise<void> {
+  const exists = (await read(context)).links.some((it) => it.name === name)
+  if (exists) {
+    await context.confirm(`Delete link ${name}?`, { optional: true })
+    await changeLink(context.client, 'delete', name)
+  }
+  context.print({ link: name, deleted: exists }, () => [
+    exists ? `Deleted link ${name}. Its topics remain.` : `Link ${name} does not exist.`,
+  ])
+}
+
+async function change(context: Context, operation: 'pause' | 'resume', name: string, flags: MirrorFlags): Promise<void> {
+  await changeLink(context.client, operation, name, flags.topic)
+  const { link, topics } = selectLink(await read(context), name, flags.topic)
+  context.print({ link, topics }, () => [`Link ${name} is ${link.state}.`, '', ...topicTable(topics)])
+}
+
+async function applyPlan(
+  context: Context,
+  plan: truncation.TruncationPlan,
+  flags: MirrorFlags,
+  apply: typeof truncation.failback,
+): Promise<void> {
+  const { name, bootstrapServers } = plan.link
+  if (flags.dryRun === true) return context.print({ link: name, divergence: plan.topics }, () => divergenceLines(plan.topics))
+  if (plan.topics.length > 0) {
+    for (const line of divergenceLines(plan.topics)) context.note(line)
+    const effect = flags.discard === true ? 'deleted without a copy' : 'moved to other topics'
+    await context.confirm(
+      `Diverging records will be ${effect}. Make ${abbreviated(plan.topics.map((it) => it.name))} read-only, and mirror ${bootstrapServers.join()}?`,
+    )
+  }
+  const topics = await apply(context.client, plan, {
+    ...waitOptions(context, flags),
+    discard: flags.discard,
+    onSetAside: (it) => context.note(`Copied ${counted(it.records, 'record')} of ${it.name} to ${it.savedTo}.`),
+  })
+  context.print({ link: name, topics }, () => setAsideLines(name, topics))
+}
+
+async function read(context: Context): Promise<MirrorsDescription> {
+  const mirrors = await describeMirrors(context.client, { includeEpochs: true })
+  if (mirrors.unavailableBrokers.length > 0)
+    context.note(`Unavailable brokers, whose lag is not included: ${mirrors.unavailableBrokers.join(', ')}.`)
+  return mirrors
+}
+
+function printSaved(context: Context, verb: string, link: SavedLink): void {
+  const { name, matchedTopics, conflictingTopics } = link
+  if (matchedTopics.length === 0)
+    context.note("No topic matches yet. --topics takes a regular expression for the whole name, such as 'orders.*'.")
+  if (conflictingTopics.length > 0)
+    context.note(`These topics exist on this cluster, and are not mirrored (topic-exists): ${abbreviated(conflictingTopics)}.`)
+  context.print(link, () => [
+    `${verb} link ${name}, which matches ${counted(matchedTopics.length, 'topic')} of cluster ${link.sourceClusterId}.`,
+    `Show its lag with: ${context.commandLine('mirror describe', name)}`,
+  ])
+}
+
+function changesOf(flags: MirrorFlags): LinkChanges {
+  const patterns = (texts: readonly string[] | undefined) => texts?.filter((it) => it !== '')
+  return {
+    bootstrapServers: flags.from,
+    credentials: flags.credentials,
+    topics: patterns(flags.topics),
+    excludedTopics: patterns(flags.excludeTopics),
+    groups: patterns(flags.groups),
+    syncsAcls: flags.acls,
+    bytesPerSecond: flags.throttle,
+  }
+}
+
+function waitOptions(context: Context, { wait }: MirrorFlags) {
+  return { waitMs: wait, onProgress: (line: string) => context.progress(line) }
+}

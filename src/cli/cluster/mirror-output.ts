@@ -1,0 +1,117 @@
+import type { LinkDescription, MirrorTopic } from '../../admin/mirrors/describe-mirrors.ts'
+import type { TopicDivergence } from '../../admin/mirrors/divergence.ts'
+import { offsetHeader, type SetAsideTopic } from '../../admin/mirrors/set-aside.ts'
+import type { FailoverReport } from '../../admin/mirrors/switch-over.ts'
+import type { Millis } from '../../base/units.ts'
+import { type Cell, counted, formatBytes, table } from './output.ts'
+
+export function seconds(ms: Millis | null): string | null {
+  return ms === null ? null : (ms / 1000).toFixed(1)
+}
+
+export function linkTable(links: readonly LinkDescription[], allTopics: readonly MirrorTopic[]): string[] {
+  const rows = links.map((link) => {
+    const topics = allTopics.filter((it) => it.link === link.name)
+    const problems = new Set(problemsOf(link, topics).map((it) => it.problem))
+    return [link.name, link.bootstrapServers, link.state, topics.length, link.lagRecords, seconds(link.lagMs), [...problems]]
+  })
+  return table(['LINK', 'SOURCE', 'STATE', 'TOPICS', 'LAG', 'LAG-SECONDS', 'PROBLEMS'], rows)
+}
+
+export function linkLines(link: LinkDescription, topics: readonly MirrorTopic[]): string[] {
+  const ago = (ms: Millis | null) => (ms === null ? null : `${seconds(ms)} s ago`)
+  const settings = [
+    ['Link', link.name],
+    ['State', link.state],
+    ['Source', `${link.bootstrapServers.join()} (cluster ${link.sourceClusterId})`],
+    ['Credentials', link.credentials || null],
+    ['Topics', link.topics],
+    ['Excluded topics', link.excludedTopics],
+    ['Groups', link.groups],
+    ['ACLs', link.syncsAcls ? 'copied' : 'not copied'],
+    ['Throttle', link.bytesPerSecond === 0 ? null : `${formatBytes(link.bytesPerSecond)}/s per broker`],
+    ['Last contact', ago(link.contactAgeMs)],
+    ['Group offsets copied', ago(link.offsetsAgeMs)],
+  ]
+  const problems = problemsOf(link, topics).map((it) => [it.topic || null, it.problem, it.detail])
+  const gaps = topics.flatMap((topic) => topic.gaps.map((it) => [topic.name, it.partition, it.from, it.to - 1]))
+  return [
+    ...table([], settings),
+    '',
+    ...topicTable(topics),
+    ...section('Problems:', ['TOPIC', 'PROBLEM', 'DETAIL'], problems),
+    ...section('The source deleted these offsets before they were mirrored:', ['TOPIC', 'PARTITION', 'FIRST', 'LAST'], gaps),
+  ]
+}
+
+export function topicTable(topics: readonly MirrorTopic[]): string[] {
+  const rows = topics.map((it) => [it.name, it.state, it.partitionCount, it.lagRecords, seconds(it.lagMs)])
+  return table(['TOPIC', 'STATE', 'PARTITIONS', 'LAG', 'LAG-SECONDS'], rows)
+}
+
+export function partitionTable(topics: readonly MirrorTopic[]): string[] {
+  const rows = topics.flatMap(({ name, partitions }) =>
+    partitions.map((it) => [name, it.partition, it.leader, it.highWatermark, it.sourceHighWatermark, it.lagRecords, seconds(it.lagMs)]),
+  )
+  return table(['TOPIC', 'PARTITION', 'LEADER', 'END-OFFSET', 'SOURCE-END-OFFSET', 'LAG', 'LAG-SECONDS'], rows)
+}
+
+export function failoverLines(link: string, { topics, partitions, offsetsAgeMs }: FailoverReport): string[] {
+  const losses = partitions.map((it) => [it.topic, it.partition, it.switchOffset, it.missingRecords ?? 'unknown', seconds(it.lagMs)])
+  const aborts = partitions.flatMap(({ topic, partition, aborted }) =>
+    aborted.map((it) => [topic, partition, it.producerId, it.firstOffset]),
+  )
+  return [
+    `Failed over ${counted(topics.length, 'topic')} of link ${link}. Restart the clients with this cluster's address.`,
+    ...section(
+      'Any records that the source has from these offsets on are missing here:',
+      ['TOPIC', 'PARTITION', 'OFFSET', 'MISSING-AT-LEAST', 'LAG-SECONDS'],
+      losses,
+    ),
+    ...section(
+      'Aborted these open transactions, which may be committed in other partitions:',
+      ['TOPIC', 'PARTITION', 'PRODUCER-ID', 'FIRST-OFFSET'],
+      aborts,
+    ),
+    '',
+    ...(offsetsAgeMs === null ? [] : [`The group offsets were ${seconds(offsetsAgeMs)} s old, so consumers may read records again.`]),
+    'When an Odradek source returns, run "odradek mirror failback" on it to recover the missing records.',
+  ]
+}
+
+export function divergenceLines(topics: readonly TopicDivergence[]): string[] {
+  const rows = topics.flatMap(({ name, partitions }) =>
+    partitions
+      .filter((it) => it.offset < it.endOffset)
+      .map((it) => [name, it.partition, it.offset, it.endOffset - 1, it.aborted.length, it.truncateTo]),
+  )
+  if (rows.length === 0) return [`Compared ${counted(topics.length, 'topic')}. No record diverges at present.`]
+  return [
+    'These offset ranges contain the diverging records, which "odradek consume" can show:',
+    ...table(['TOPIC', 'PARTITION', 'FIRST', 'LAST', 'TRANSACTIONS-ABORTED-AT-SOURCE', 'TRUNCATE-TO'], rows),
+  ]
+}
+
+export function setAsideLines(link: string, topics: readonly SetAsideTopic[]): string[] {
+  if (topics.length === 0) return [`Link ${link} has no topic left to truncate.`]
+  const rows = topics.filter((it) => it.savedTo !== null).map((it) => [it.name, it.records, it.savedTo])
+  return [
+    `Link ${link} has started to mirror ${counted(topics.length, 'topic')}.`,
+    ...section(
+      `The diverging records are set aside, with their original offsets in the header ${offsetHeader}:`,
+      ['TOPIC', 'RECORDS', 'SAVED-TO'],
+      rows,
+    ),
+  ]
+}
+
+/** One entry per topic and problem. */
+function problemsOf(link: LinkDescription, topics: readonly MirrorTopic[]): LinkDescription['problems'] {
+  const own = topics.flatMap((it) => [it, ...it.partitions].map(({ problem, detail }) => ({ topic: it.name, problem, detail })))
+  const all = [...link.problems, ...own].filter((it) => it.problem !== '')
+  return [...new Map(all.map((it) => [`${it.topic} ${it.problem}`, it])).values()]
+}
+
+function section(title: string, header: readonly string[], rows: readonly (readonly Cell[])[]): string[] {
+  return rows.length === 0 ? [] : ['', title, ...table(header, rows)]
+}

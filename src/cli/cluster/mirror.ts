@@ -1,0 +1,99 @@
+import { type Command, Option } from 'commander'
+import { addressOf } from '../../base/address.ts'
+import { listOption, parseDuration } from '../option-parsers.ts'
+import { clusterCommand, dryRunOption, parseEndpoints, type Run, yesOption } from './command.ts'
+import type { MirrorFlags } from './mirror-actions.ts'
+import { parseRate } from './rebalance.ts'
+
+const actions = () => import('./mirror-actions.ts')
+
+const fromOption = () =>
+  new Option('--from <host:port,…>', 'brokers of the source cluster').argParser((text) => parseEndpoints(text).map(addressOf))
+const topicsOption = (more = '') => listOption('--topics <regex>', `mirror the topics whose whole name matches; repeatable${more}`)
+const topicOption = () => listOption('--topic <topic>', 'only this topic of the link; repeatable')
+const waitOption = () =>
+  new Option('--wait <duration>', 'fail if a step waits longer; by default there is no limit').argParser(parseDuration)
+const truncationOptions = () => [
+  new Option('--discard', 'delete the diverging records without copying them'),
+  dryRunOption(),
+  waitOption(),
+  yesOption(),
+]
+
+function settingOptions(): Option[] {
+  return [
+    listOption('--exclude-topics <regex>', "skip the matching topics; repeatable; '' for none"),
+    listOption('--groups <regex>', "copy the offsets of only the matching groups; repeatable; '' for none"),
+    new Option('--acls', 'copy the ACLs of the topics and groups'),
+    new Option('--throttle <rate>', 'limit each broker to this many bytes per second, such as 10MB; 0 for no limit').argParser((text) =>
+      text === '0' ? 0 : parseRate(text),
+    ),
+    new Option(
+      '--credentials <name>',
+      'use the TLS and SASL settings of <name>.properties in odradek.mirror.credentials.dir on the brokers',
+    ),
+  ]
+}
+
+type LinkAction = 'create' | 'update' | 'describe' | 'pause' | 'resume' | 'promote' | 'failover' | 'failback' | 'delete'
+
+export function addMirrorCommands(program: Command, run: Run): void {
+  const mirror = program.command('mirror').description('copy topics from another cluster with the same offsets, and switch between sites')
+  const linkCommand = (action: LinkAction, description: string, options: readonly Option[]): void => {
+    const added = clusterCommand(mirror, action, description)
+      .argument('<link>', 'name of the link, usually that of the source site')
+      .action((name: string, flags: MirrorFlags, command: Command) =>
+        run(command, async (context) => (await actions())[action === 'delete' ? 'remove' : action](context, name, flags)),
+      )
+    for (const option of options) added.addOption(option)
+  }
+
+  linkCommand('create', 'start mirroring from a source cluster', [
+    fromOption().makeOptionMandatory(),
+    topicsOption().makeOptionMandatory(),
+    ...settingOptions(),
+  ])
+  linkCommand('update', 'replace the given settings of a link', [
+    fromOption(),
+    topicsOption(),
+    ...settingOptions(),
+    new Option('--no-acls', 'stop copying ACLs'),
+  ])
+  clusterCommand(mirror, 'list', 'show each link with its state and lag').action((_flags: unknown, command: Command) =>
+    run(command, async (context) => (await actions()).list(context)),
+  )
+  linkCommand('describe', "show a link's settings, and the state, lag and problems of its topics", [
+    topicOption(),
+    new Option('--partitions', 'show each partition'),
+  ])
+  linkCommand('pause', 'stop copying; the topics stay read-only', [topicOption()])
+  linkCommand('resume', 'continue after a pause, retry failed topics, or cancel a promotion', [
+    topicOption(),
+    new Option('--truncate', 'only for failed topics: set aside the records that the source lacks, and follow it again'),
+    ...truncationOptions(),
+  ])
+  linkCommand('promote', 'switch to this cluster without loss; the source topics become read-only', [
+    topicOption(),
+    new Option('--source-stopped', "confirm that the source's producers are stopped; required for Apache Kafka"),
+    waitOption(),
+    yesOption(),
+  ])
+  linkCommand('failover', 'switch to this cluster without the source, and report the possible loss', [
+    topicOption(),
+    waitOption(),
+    yesOption(),
+  ])
+  linkCommand('failback', 'on the old source: set aside the diverging records, and mirror the new source', [
+    fromOption().makeOptionMandatory(),
+    topicsOption(' (default: the switched topics)'),
+    ...settingOptions(),
+    ...truncationOptions(),
+  ])
+  clusterCommand(mirror, 'unfence', 'on a source: accept writes again after an abandoned promotion or failback')
+    .argument('[topic...]', 'default: all fenced topics')
+    .addOption(yesOption())
+    .action((topics: string[], _flags: unknown, command: Command) =>
+      run(command, async (context) => (await actions()).unfence(context, topics)),
+    )
+  linkCommand('delete', 'delete a link whose topics are switched or deleted; no records are deleted', [yesOption()])
+}
