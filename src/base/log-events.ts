@@ -107,6 +107,9 @@ export const logEvents = {
       'The directory of an in-sync replica is missing from `log.dirs`. Restore the directory, or let another replica become leader.',
   },
   Mirroring: {
+    'mirror-log-truncated': 'A replica was truncated, so that it can follow the source of a link.',
+    'mirror-transaction-aborted': 'A mirrored transaction was open at a switch, and was aborted.',
+    'mirror-seal-failed': 'A partition stays read-only after a switch, because its topic settings reject a transaction marker.',
     'mirror-fetch-failed': 'A leader cannot fetch from the source of a link. The line names the problem; retries continue.',
     'mirror-credentials-invalid': 'A file in `odradek.mirror.credentials.dir` cannot be used. Correct it; no restart is needed.',
     'mirror-sync-failed':

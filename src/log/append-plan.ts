@@ -9,6 +9,7 @@ import type { LogConfig } from './log-config.ts'
 import type { Duplicate, Refused } from './outcomes.ts'
 import type { AppendOrigin, ProducerEntry, ProducerState } from './producers/producer-state.ts'
 import { nextEntry } from './producers/producer-state.ts'
+import { relativeOffsetMax } from './segments/segment.ts'
 
 export { type AppendOrigin, fromClient } from './producers/producer-state.ts'
 
@@ -134,6 +135,22 @@ export function planFollowerAppend(records: Buffer, logEndOffset: Offset, maxEpo
   // A message of an old format can be shorter than a batch header.
   const refusal = at === 0 ? oldFormatRefusal(records, at) : null
   return refusal ?? { kind: 'plan', batches, bytes: at, recordCount, skippedBatches }
+}
+
+/** Like `planFollowerAppend`, for batches from another cluster. It also refuses batches that recovery would take for corruption. */
+export function planMirroredAppend(records: Buffer, logEndOffset: Offset, latestEpoch: Epoch, maxEpoch: Epoch): FollowerPlan | Refused {
+  const plan = planFollowerAppend(records, logEndOffset, maxEpoch)
+  if (plan.kind === 'refused') return plan
+  const firstOffset = plan.batches[0]?.baseOffset ?? logEndOffset
+  let epoch = latestEpoch
+  for (const { leaderEpoch, baseOffset, lastOffset } of plan.batches) {
+    if (leaderEpoch < epoch)
+      return refused(ErrorCode.OFFSET_OUT_OF_RANGE, `found leader epoch ${leaderEpoch} at offset ${baseOffset}, expected ${epoch} or later`)
+    if (lastOffset - firstOffset > relativeOffsetMax)
+      return refused(ErrorCode.CORRUPT_MESSAGE, `offsets ${firstOffset} to ${lastOffset} cannot come from one segment`)
+    epoch = leaderEpoch
+  }
+  return plan
 }
 
 function oldFormatRefusal(records: Buffer, at: number): Refused | null {

@@ -4,11 +4,20 @@ import type { Int64 } from '../base/int64.ts'
 import type { DiskError } from '../base/ports.ts'
 import { type Epoch, type Millis, type Offset, partitionName, type Timestamp, type Uuid } from '../base/units.ts'
 import { IncrementalCrcCheck } from '../protocol/records/incremental-crc.ts'
-import { fromClient, maxTimestampOf, planFollowerAppend, planLeaderAppend, assignOffsets } from './append-plan.ts'
+import {
+  type FollowerPlan,
+  fromClient,
+  maxTimestampOf,
+  planFollowerAppend,
+  planLeaderAppend,
+  planMirroredAppend,
+  assignOffsets,
+} from './append-plan.ts'
 import { type CleaningPlan, planCleaning } from './compaction/cleaning-plan.ts'
 import type { CleanerOptions } from './compaction/cleaning-run.ts'
 import { type CleaningOutcome, cleanLog } from './compaction/cleaner.ts'
 import { renamedPath, renameAside } from './directory-names.ts'
+import type { EpochStart } from './leader-epoch-cache.ts'
 import { LocalLog } from './local-log.ts'
 import type { LogConfig } from './log-config.ts'
 import type { LogPorts, PartitionLogOptions } from './options.ts'
@@ -127,6 +136,10 @@ export class PartitionLog {
     return this.local.epochs.latestEpoch
   }
 
+  get epochs(): readonly EpochStart[] {
+    return this.local.epochs.list()
+  }
+
   /** The error that made the log unusable, or null. */
   get failure(): DiskError | null {
     return this.local.failure
@@ -189,16 +202,34 @@ export class PartitionLog {
       const plan = planFollowerAppend(records, local.logEndOffset, maxEpoch, local.verifyChunkedCrcs(records))
       if (plan.kind === 'refused') return plan
       local.appendAsFollower(records, plan, now)
-      return {
-        kind: 'appended',
-        batches: plan.batches.length,
-        bytes: plan.bytes,
-        baseOffset: plan.batches[0]?.baseOffset ?? local.logEndOffset,
-        lastOffset: local.logEndOffset - 1,
-        maxTimestamp: maxTimestampOf(plan),
-        skippedBatches: plan.skippedBatches,
-      }
+      return this.outcomeOf(plan)
     })
+  }
+
+  /** Like `appendAsFollower`, on the leader of a mirror. Batches without offset gaps are copied to the tail, for the followers. */
+  appendMirrored(records: Buffer, maxEpoch: Epoch): FollowerOutcome {
+    const { local } = this
+    return local.guarded(() => {
+      const now = local.ports.clock.wall()
+      const plan = planMirroredAppend(records, local.logEndOffset, this.latestEpoch, maxEpoch)
+      if (plan.kind === 'refused') return plan
+      const isContiguous = plan.batches.at(-1)?.lastOffset === local.logEndOffset + plan.recordCount - 1
+      if (isContiguous) local.appendAsLeader(records.subarray(0, plan.bytes), plan, now, false)
+      else local.appendAsFollower(records, plan, now)
+      return this.outcomeOf(plan)
+    })
+  }
+
+  private outcomeOf(plan: FollowerPlan): FollowerOutcome {
+    return {
+      kind: 'appended',
+      batches: plan.batches.length,
+      bytes: plan.bytes,
+      baseOffset: plan.batches[0]?.baseOffset ?? this.logEndOffset,
+      lastOffset: this.logEndOffset - 1,
+      maxTimestamp: maxTimestampOf(plan),
+      skippedBatches: plan.skippedBatches,
+    }
   }
 
   /**

@@ -11,6 +11,7 @@ import type { ErrorCode } from '../../protocol/errors.ts'
 import type { Draft, Message, Schema } from '../../protocol/schema.ts'
 import type { UnreachableBroker } from '../../protocol/unreachable-brokers.ts'
 import type { DeletedLogs } from '../log-dirs/deleted-logs.ts'
+import type { TopicMirror } from '../../metadata/mirrors.ts'
 
 /** The handlers' view of a local replica. `HostedPartition` implements it. */
 export interface ServedPartition {
@@ -18,6 +19,7 @@ export interface ServedPartition {
   readonly partition: number
   readonly topicId: Uuid
   readonly isLeader: boolean
+  readonly mirror: TopicMirror | null
   readonly log: {
     readonly logStartOffset: Offset
     readonly logEndOffset: Offset

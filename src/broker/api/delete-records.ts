@@ -1,5 +1,6 @@
 import { DiskError } from '../../base/ports.ts'
 import type { Millis, Offset } from '../../base/units.ts'
+import { isWritable } from '../../metadata/mirrors.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../network/server/handlers.ts'
 import type { BrokerContext, ServedPartition } from './context.ts'
@@ -37,6 +38,7 @@ function deleteFrom(broker: BrokerContext, topic: string, request: PartitionRequ
   const access = leaderPartition(broker, topic, request.partitionIndex, -1)
   if ('error' in access) return failed(request, access.error)
   const { partition } = access
+  if (!isWritable(partition.mirror)) return failed(request, ErrorCode.POLICY_VIOLATION)
   const { cleanupCompact, cleanupDelete } = partition.log.config
   if (cleanupCompact && !cleanupDelete) return failed(request, ErrorCode.POLICY_VIOLATION)
   const { highWatermark } = partition.replica

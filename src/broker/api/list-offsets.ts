@@ -7,6 +7,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../network/server/handlers.ts'
 import type { BrokerContext, ServedPartition } from './context.ts'
 import { leaderPartition } from './partition-access.ts'
+import { followsSource } from '../replicas/mirror-rules.ts'
 
 type TopicRequest = RequestOf<'listOffsets'>['topics'][number]
 type PartitionRequest = TopicRequest['partitions'][number]
@@ -112,11 +113,11 @@ class OffsetLookup {
   }
 
   private async offsetOf(partition: ServedPartition, request: PartitionRequest): Promise<Result> {
-    const { log, replica } = partition
+    const { log } = partition
     switch (request.timestamp) {
       case latest:
         if (this.isBehind(partition)) return failed(request, this.notAvailable())
-        return this.found(request, this.visibleEnd(partition), replica.leaderEpoch)
+        return this.found(request, this.visibleEnd(partition), this.epochAtEnd(partition))
       case earliest:
       case earliestLocal:
         return this.found(request, log.logStartOffset, log.epochForOffset(log.logStartOffset))
@@ -147,6 +148,11 @@ class OffsetLookup {
   private visibleEnd({ log, replica }: ServedPartition): Offset {
     if (this.replicaId !== consumerReplicaId) return log.logEndOffset
     return this.readCommitted ? log.lastStableOffset(replica.highWatermark) : replica.highWatermark
+  }
+
+  /** A consumer validates its position with this epoch, and the log of a mirror has only the source's epochs. */
+  private epochAtEnd(partition: ServedPartition): number {
+    return followsSource(partition.mirror) ? partition.log.epochForOffset(this.visibleEnd(partition) - 1) : partition.replica.leaderEpoch
   }
 
   private isBehind(partition: ServedPartition): boolean {

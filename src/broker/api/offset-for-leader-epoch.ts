@@ -1,7 +1,10 @@
+import { type Epoch, NO_EPOCH } from '../../base/units.ts'
+import type { EpochEnd } from '../../log/outcomes.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../network/server/handlers.ts'
-import type { BrokerContext } from './context.ts'
+import type { BrokerContext, ServedPartition } from './context.ts'
 import { leaderPartition } from './partition-access.ts'
+import { followsSource } from '../replicas/mirror-rules.ts'
 
 type PartitionRequest = RequestOf<'offsetForLeaderEpoch'>['topics'][number]['partitions'][number]
 type TopicResult = NonNullable<ResponseDraftOf<'offsetForLeaderEpoch'>['topics']>[number]
@@ -14,9 +17,17 @@ export function offsetForLeaderEpochHandler(broker: BrokerContext): Handler<'off
   })
 }
 
+/** The leader of a mirror records no epoch start, so an epoch above those of its log ends at the log end. */
+function epochEnd({ log, mirror }: ServedPartition, epoch: Epoch): EpochEnd {
+  const end = log.endOffsetForEpoch(epoch)
+  if (end.epoch !== NO_EPOCH || epoch < 0 || !followsSource(mirror)) return end
+  const latest = log.epochForOffset(log.logEndOffset)
+  return { epoch: latest === NO_EPOCH ? epoch : latest, endOffset: log.logEndOffset }
+}
+
 function endOf(broker: BrokerContext, topic: string, request: PartitionRequest): Result {
   const access = leaderPartition(broker, topic, request.partition, request.currentLeaderEpoch)
   if ('error' in access) return { errorCode: access.error, partition: request.partition, leaderEpoch: -1, endOffset: -1 }
-  const end = access.partition.log.endOffsetForEpoch(request.leaderEpoch)
+  const end = epochEnd(access.partition, request.leaderEpoch)
   return { errorCode: ErrorCode.NONE, partition: request.partition, leaderEpoch: end.epoch, endOffset: end.endOffset }
 }

@@ -1,13 +1,15 @@
 import { assert } from '../../base/assert.ts'
 import { asFatal } from '../../base/containment.ts'
-import { type Clock, DiskError } from '../../base/ports.ts'
+import { type Clock, DiskError, type Log } from '../../base/ports.ts'
 import { TurnoverMap } from '../../base/turnover-map.ts'
 import { type Epoch, type Millis, type NodeId, type Offset, type Timestamp, type Uuid } from '../../base/units.ts'
-import { fromClient } from '../../log/append-plan.ts'
+import { fromClient, refused } from '../../log/append-plan.ts'
+import type { EpochStart } from '../../log/leader-epoch-cache.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import type { LogConfig } from '../../log/log-config.ts'
-import type { AppendOutcome, FollowerOutcome } from '../../log/outcomes.ts'
+import type { AppendOutcome, FollowerOutcome, Refused } from '../../log/outcomes.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
+import { isFetching, type TopicMirror } from '../../metadata/mirrors.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { baseOffsetAt, batchHeaderBytes, lastOffsetAt } from '../../protocol/records/batch-header.ts'
 import { endTransactionBatch } from '../../protocol/records/control-batches.ts'
@@ -21,12 +23,15 @@ import {
 } from '../replication/partition-replica.ts'
 import type { BrokerTraffic, Traffic } from '../metrics/traffic.ts'
 import { type DurableCallback, GroupCommit } from './group-commit.ts'
+import { type AbortedBySeal, MirrorReplica } from './mirror-replica.ts'
+import { followsSource } from './mirror-rules.ts'
 import { type TransactionMarker, VerificationGuards } from './verification-guard.ts'
 import type { Sleeper, WakeQueue } from './wake-queue.ts'
 
 /** Handles the effects that reach beyond one partition. */
 export interface PartitionDeps {
   readonly clock: Clock
+  readonly log: Log
   readonly wakeQueue: WakeQueue
   readonly traffic: BrokerTraffic
   proposeIsr(partition: HostedPartition, effect: Extract<PartitionEffect, { type: 'proposeIsr' }>): void
@@ -39,6 +44,7 @@ export interface PartitionDeps {
   touched(partition: HostedPartition, kind: TouchKind): void
   /** Makes the fetches that include the partition validate it again. */
   wakeFetches(partition: HostedPartition): void
+  onDiskError(partition: HostedPartition, error: DiskError): void
 }
 
 /**
@@ -74,6 +80,7 @@ export class HostedPartition implements Sleeper {
   private readonly produces = new TurnoverMap<number, ProduceDone>()
   private readonly lowWatermarkWaiters = new Set<() => void>()
   private verificationGuards: VerificationGuards | null = null
+  private mirrorReplica: MirrorReplica | null = null
   private nextTicket = 1
   /** The leader to fetch from. It stays set while fetching is paused. */
   private following: { readonly leader: NodeId; readonly epoch: Epoch } | null = null
@@ -107,6 +114,24 @@ export class HostedPartition implements Sleeper {
 
   get isLeader(): boolean {
     return this.replica.role === 'leader'
+  }
+
+  /** Null for an ordinary topic. */
+  get mirror(): TopicMirror | null {
+    return this.mirrorReplica?.mirror ?? null
+  }
+
+  mirrorStatus(): { readonly isReady: boolean; readonly aborted: readonly AbortedBySeal[]; readonly epochs: readonly EpochStart[] } {
+    return {
+      isReady: this.mirrorReplica?.isReady ?? this.isLeader,
+      aborted: this.mirrorReplica?.aborted ?? [],
+      epochs: [...this.log.epochs],
+    }
+  }
+
+  /** Null unless the mirror state forbids client writes. */
+  writeRefusal(): Refused | null {
+    return this.mirrorReplica?.writeRefusal() ?? null
   }
 
   /** How far the log is behind `leaderHighWatermark`. Null unless the replica follows a leader. */
@@ -175,11 +200,18 @@ export class HostedPartition implements Sleeper {
   }
 
   /** Applies the partition's metadata. Consumers that fetch from this follower are notified of a new epoch or of its leaving the ISR. */
-  assign(assignment: PartitionAssignment): void {
+  assign(assignment: PartitionAssignment, mirror: TopicMirror | null): void {
     const { replica } = this
     const { isInSyncFollower, leaderEpoch } = replica
     this.addingReplicas = assignment.addingReplicas
-    this.step({ type: 'assigned', assignment })
+    if (mirror === null) {
+      this.mirrorReplica?.close()
+      this.mirrorReplica = null
+      this.step({ type: 'assigned', assignment })
+    } else {
+      this.mirrorReplica ??= new MirrorReplica(this, mirror, this.deps)
+      this.mirrorReplica.assign(assignment, mirror)
+    }
     if (isInSyncFollower && (!replica.isInSyncFollower || replica.leaderEpoch !== leaderEpoch)) this.deps.wakeFetches(this)
   }
 
@@ -207,6 +239,8 @@ export class HostedPartition implements Sleeper {
    */
   appendAsLeader(records: Buffer, now: Timestamp, isLent = false, origin = fromClient): AppendOutcome {
     assert(this.isLeader, `this broker is not the leader of ${this.name}`)
+    const refusal = origin.kind === 'client' ? this.writeRefusal() : null
+    if (refusal !== null) return refusal
     this.requireFreeSpace()
     const outcome = this.log.appendAsLeader(records, this.replica.leaderEpoch, now, isLent, origin)
     if (outcome.kind !== 'appended') return outcome
@@ -229,7 +263,7 @@ export class HostedPartition implements Sleeper {
    * @throws DiskError, with nothing changed
    */
   writeAheadAsLeader(records: Buffer, now: Timestamp, pieceBytes: number): boolean {
-    if (!this.isLeader || this.directory.isFull) return true
+    if (!this.isLeader || this.directory.isFull || this.writeRefusal() !== null) return true
     return this.log.writeChunkAsLeader(records, this.replica.leaderEpoch, now, pieceBytes)
   }
 
@@ -240,17 +274,51 @@ export class HostedPartition implements Sleeper {
 
   /** Appends the records of a fetch response from leader epoch `epoch`. @throws DiskError, with nothing changed */
   appendAsFollower(records: Buffer, epoch: Epoch): FollowerOutcome {
-    this.requireFreeSpace()
-    const start = this.startInsideBatch(records)
-    if (start !== null) this.directory.requireFreeSpace(records.length + truncationBytes)
-    if (start !== null) this.log.truncateFullyAndStartAt(baseOffsetAt(records, 0))
-    if (start !== null) this.move?.truncated()
-    const outcome = this.log.appendAsFollower(records, epoch)
-    if (start !== null) this.log.advanceLogStartOffset(Math.min(start, this.log.logEndOffset))
+    const outcome = this.appendFetched(records, () => this.log.appendAsFollower(records, epoch))
     if (outcome.kind !== 'appended' || outcome.batches === 0) return outcome
     this.traffic.onFollowerAppend(outcome.bytes, this.addingReplicas.includes(this.replica.options.brokerId))
     this.stepAppended()
     return outcome
+  }
+
+  /** Appends a source's batches unchanged, up to the first one above the leader epoch. @throws DiskError, with nothing changed */
+  appendMirrored(records: Buffer): FollowerOutcome {
+    if (!this.isLeader || !isFetching(this.mirror))
+      return refused(ErrorCode.NOT_LEADER_OR_FOLLOWER, `this broker does not mirror ${this.name}`)
+    const outcome = this.appendFetched(records, () => this.log.appendMirrored(records, this.replica.leaderEpoch))
+    if (outcome.kind === 'appended' && outcome.batches > 0) this.onAppended()
+    return outcome
+  }
+
+  /** Moves the empty log of a mirror's leader forward to the source's log start offset. @throws DiskError: ENOSPC with nothing changed */
+  startMirrorAt(offset: Offset): void {
+    const { logStartOffset, logEndOffset } = this.log
+    assert(logStartOffset === logEndOffset, `${this.name} is not empty`)
+    if (!this.isLeader || !isFetching(this.mirror) || offset <= logEndOffset) return
+    this.directory.requireFreeSpace(truncationBytes)
+    this.restartLogAt(offset)
+    this.stepAppended()
+    this.logStartMoved()
+  }
+
+  private appendFetched(records: Buffer, append: () => FollowerOutcome): FollowerOutcome {
+    this.requireFreeSpace()
+    const start = this.startInsideBatch(records)
+    if (start === null) return append()
+    this.directory.requireFreeSpace(records.length + truncationBytes)
+    this.restartLogAt(baseOffsetAt(records, 0))
+    try {
+      return append()
+    } finally {
+      // If the batch was not appended, the log must end where the state machine knows it to end.
+      if (this.log.logEndOffset < start) this.restartLogAt(start)
+      else this.log.advanceLogStartOffset(start)
+    }
+  }
+
+  private restartLogAt(offset: Offset): void {
+    this.log.truncateFullyAndStartAt(offset)
+    this.move?.truncated()
   }
 
   /**
@@ -315,8 +383,7 @@ export class HostedPartition implements Sleeper {
   /** @throws DiskError: ENOSPC with nothing changed */
   truncateFullyAndStartAt(offset: Offset): void {
     this.directory.requireFreeSpace(truncationBytes)
-    this.log.truncateFullyAndStartAt(offset)
-    this.move?.truncated()
+    this.restartLogAt(offset)
     this.groupCommit.update()
     this.step({ type: 'truncated', logEndOffset: this.log.logEndOffset })
     this.step({ type: 'logStartMoved', logStartOffset: this.log.logStartOffset })
@@ -383,7 +450,7 @@ export class HostedPartition implements Sleeper {
         return this.deps.isrChanged(this, effect.isr)
       case 'becameLeader':
         this.following = null
-        this.log.assignEpochStart(effect.epoch, effect.epochStartOffset)
+        if (!followsSource(this.mirror)) this.log.assignEpochStart(effect.epoch, effect.epochStartOffset)
         this.deps.unfollow(this)
         this.deps.touched(this, 'state')
         return this.deps.becameLeader(this)
@@ -398,13 +465,19 @@ export class HostedPartition implements Sleeper {
     }
   }
 
-  /** Takes the replica offline: completes all waiting requests and stops fetching. The caller deletes or abandons the log. */
-  close(): void {
-    this.groupCommit.stop()
+  /** Stops leading or following until the next `assign`. */
+  unassign(): void {
     this.step({ type: 'unassigned' })
     this.deps.wakeFetches(this)
     this.following = null
     this.deps.unfollow(this)
+  }
+
+  /** Takes the replica offline: completes all waiting requests and stops fetching. The caller deletes or abandons the log. */
+  close(): void {
+    this.groupCommit.stop()
+    this.mirrorReplica?.close()
+    this.unassign()
     this.deps.wakeQueue.cancel(this)
     this.deps.traffic.removeReplica(this)
     assert(this.produces.size === 0, `${this.name} still has ${this.produces.size} pending produces`)

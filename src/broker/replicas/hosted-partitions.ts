@@ -8,6 +8,7 @@ import type { PartitionLog } from '../../log/partition-log.ts'
 import { changedPartitions, type ClusterChanges } from '../../metadata/changes.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
+import { mirrorOf } from '../../metadata/mirrors.ts'
 import { DIRECTORY_LOST, directoryOf, isInIsrOrElr, type PartitionImage } from '../../metadata/partition-image.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
 import type { LeaderRecoveryState, PartitionReplicaOptions } from '../replication/partition-replica.ts'
@@ -117,6 +118,7 @@ export class HostedPartitions {
     for (const topic of changes.topicsDeleted.values()) this.onTopicDeleted(topic)
     this.options.deletedLogs.onMetadataApplied()
     for (const change of changedPartitions(changes)) this.onPartition(change.topic, change.after)
+    for (const { type, name } of changes.configs) if (type === ResourceType.TOPIC) this.applyMirrorState(name)
     if (changes.brokers.size > 0) this.onBrokersChanged()
   }
 
@@ -158,6 +160,18 @@ export class HostedPartitions {
       settings.invalidate(name)
       const topic = image.topics.byName(name)
       for (const partition of (topic === undefined ? undefined : this.byTopic.get(topic.id))?.values() ?? []) this.configure(partition)
+    }
+  }
+
+  /** A mirror state can change without a change of the partitions. */
+  private applyMirrorState(name: string): void {
+    const { image } = this.options
+    const topic = image.topics.byName(name)
+    if (topic === undefined) return
+    const mirror = mirrorOf(image, name)
+    for (const hosted of this.byTopic.get(topic.id)?.values() ?? []) {
+      const state = this.assignedState(topic.id, hosted.partition)
+      if (state !== undefined && (mirror !== null || hosted.mirror !== null)) this.assign(hosted, state)
     }
   }
 
@@ -213,7 +227,7 @@ export class HostedPartitions {
   private assign(hosted: HostedPartition, state: PartitionImage): void {
     if (this.quarantineStep(hosted, state) === 'quarantine') return this.replaceLog(hosted, state)
     this.reportDirectory(hosted, state)
-    hosted.assign({
+    const assignment = {
       topicId: state.topicId,
       replicas: state.replicas,
       isr: state.isr,
@@ -229,7 +243,8 @@ export class HostedPartitions {
       durableOffset: hosted.durableOffset,
       logStartOffset: hosted.log.logStartOffset,
       storedHighWatermark: hosted.directory.checkpointedHighWatermark(hosted.topic, hosted.partition),
-    })
+    }
+    hosted.assign(assignment, mirrorOf(this.options.image, hosted.topic))
   }
 
   /** Opens the replicas that could not be opened while a directory was full. */

@@ -154,8 +154,10 @@ export class ReplicaManager {
     const highWatermarkTouch = replicaSelectorOf(config.staticConfig) === null ? 'highWatermark' : 'state'
     return {
       clock: ports.clock,
+      log: ports.log,
       wakeQueue,
       traffic,
+      onDiskError: (partition, error) => events.onDiskError(partition, error),
       proposeIsr: (partition, effect) => proposals.propose(partition, effect),
       follow: (partition, leader, epoch) => {
         ports.log.write('debug', 'became-follower', `${partition.name}: became follower of broker ${leader} at leader epoch ${epoch}`)

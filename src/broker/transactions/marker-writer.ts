@@ -1,11 +1,14 @@
 import type { Clock } from '../../base/ports.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
+import { refused } from '../../log/append-plan.ts'
+import { resetProducerId } from '../../log/producers/reset-marker.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { WriteTxnMarkersRequest, WriteTxnMarkersResponse } from '../../protocol/messages/write-txn-markers.ts'
 import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
 import { appendAndCommit, type AppendDeps } from '../replicas/append-and-commit.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
 import type { TransactionMarker } from '../replicas/verification-guard.ts'
+import { followsSource } from '../replicas/mirror-rules.ts'
 
 export interface MarkerWriterDeps extends AppendDeps {
   readonly clock: Clock
@@ -47,10 +50,15 @@ export class MarkerWriter {
     // As in Kafka, also for a partition that only other brokers host.
     if (partition === undefined) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     if (marker.producerId < 0 || !Number.isSafeInteger(marker.producerId) || marker.producerEpoch < 0) return ErrorCode.INVALID_REQUEST
+    if (marker.producerId === resetProducerId) return ErrorCode.INVALID_REQUEST
     if (topic === OFFSETS_TOPIC) return this.deps.completeOffsets(index, marker)
     // A client can add such a partition to its transaction, but cannot write to it.
-    if (topic === TRANSACTIONS_TOPIC) return ErrorCode.NONE
+    if (topic === TRANSACTIONS_TOPIC || (partition.isLeader && followsSource(partition.mirror))) return ErrorCode.NONE
     const deadline = clock.mono() + view.config.requestTimeoutMs
-    return appendAndCommit(this.deps, partition, deadline, () => partition.appendMarker(marker, clock.wall()))
+    return appendAndCommit(this.deps, partition, deadline, () => {
+      // Before the seal, the marker could end a mirrored transaction that has the same producer id.
+      const isUnsealed = partition.mirror !== null && !partition.mirrorStatus().isReady
+      return isUnsealed ? refused(ErrorCode.NOT_LEADER_OR_FOLLOWER, 'the log is not sealed') : partition.appendMarker(marker, clock.wall())
+    })
   }
 }

@@ -15,6 +15,8 @@ export class CleanerCheckpoint {
   private readonly hasLog: (name: string) => boolean
   private readonly entries = new Map<string, CheckpointedOffset>()
   private writing: Promise<void> = Promise.resolve()
+  /** The write that has not started yet. It covers every entry that is raised until then. */
+  private queued: Promise<void> | null = null
   private changes = 0
 
   /** `hasLog` reports whether the directory holds a log of that name, open or not. Other entries are left out of the file. */
@@ -50,9 +52,9 @@ export class CleanerCheckpoint {
   /** Records the result of a cleaning pass. The entry is durable when the promise resolves. Rejects with DiskError. */
   raise(entry: CheckpointedOffset): Promise<void> {
     this.entries.set(partitionName(entry.topic, entry.partition), entry)
-    const written = this.writing.then(() => this.write())
-    this.writing = written.catch(() => undefined)
-    return written
+    this.queued ??= this.writing.then(() => this.write())
+    this.writing = this.queued.catch(() => undefined)
+    return this.queued
   }
 
   /** Call this before a truncation. Throws DiskError. */
@@ -70,6 +72,7 @@ export class CleanerCheckpoint {
 
   private async write(): Promise<void> {
     const { changes } = this
+    this.queued = null
     await this.ports.disk.replaceSmall(this.path, this.text())
     // This write may have overwritten an entry that was lowered in the meantime.
     if (this.changes !== changes) this.writeNow()

@@ -12,6 +12,7 @@ import type { CleaningRun } from './cleaning-run.ts'
 import { readBatches, type BatchInSegment, recordsPerTimeCheck } from './build-offset-map.ts'
 import type { OffsetMap } from './offset-map.ts'
 import type { TransactionEnds } from './transactions.ts'
+import { isResetMarker } from '../producers/reset-marker.ts'
 
 /** The counters of one cleaning pass. */
 export interface CleanerStats {
@@ -155,6 +156,7 @@ export class SegmentRewriter {
     const completed = append === null ? null : this.open.apply(append)
     if (header.isTransactional) cleaned.txnIndex.add(completed)
     if (!header.isControl) return this.ends.isAborted(header)
+    if (append !== null && isResetMarker(append)) return false
     const isMarker = append !== null && append.control?.type !== 'other'
     return header.recordCount === 0 || (isMarker && completed === null)
   }

@@ -7,6 +7,7 @@ import { selectForEviction } from './eviction.ts'
 import type { ProducerAppend } from './producer-append.ts'
 import type { ProducerBudget } from './producer-budget.ts'
 import { UnreplicatedChanges } from './unreplicated-changes.ts'
+import { isResetMarker, resetProducerId } from './reset-marker.ts'
 
 /** The number of recent batches per producer that are retained to detect duplicates (ProducerStateEntry.NUM_BATCHES_TO_RETAIN). */
 export const producerBatchesMax = 5
@@ -137,6 +138,8 @@ export class ProducerState {
 
   /** Validates a leader's batch. `before` is the producer's entry, including the effect of earlier batches of the same append. */
   check(append: ProducerAppend, before: ProducerEntry | undefined, origin = fromClient): ProducerVerdict {
+    if (append.producerId === resetProducerId)
+      return isResetMarker(append) ? accept : refuse(ErrorCode.INVALID_RECORD, `producer id ${resetProducerId} is reserved`)
     if (before === undefined) return accept
     const { control } = append
     const hasSequence = control === null && origin.kind === 'client'
@@ -162,6 +165,10 @@ export class ProducerState {
     const before = this.entries.get(producerId)
     const after = nextEntry(before, append)
     if (after === undefined) return null
+    if (isResetMarker(append)) {
+      this.load([after], append.baseOffset + 1, Number(append.maxTimestamp))
+      return null
+    }
     this.entries.set(producerId, after)
     if (before === undefined) this.budget?.onNewEntry(this)
     if (append.control === null && !isTransactional(after)) return null
@@ -202,14 +209,14 @@ export class ProducerState {
 
   /** Removes some idle producers as if they had expired, and returns their number. */
   evict(): number {
-    const evicted = selectForEviction(this.list())
+    const evicted = selectForEviction(this.listProducers())
     for (const { producerId } of evicted) this.entries.delete(producerId)
     this.budget?.recount(this)
     return evicted.length
   }
 
   describe(): readonly ProducerDescription[] {
-    return this.list().map((entry) => ({
+    return this.listProducers().map((entry) => ({
       producerId: entry.producerId,
       producerEpoch: entry.epoch,
       lastSequence: lastEntrySequence(entry),
@@ -217,6 +224,10 @@ export class ProducerState {
       coordinatorEpoch: entry.coordinatorEpoch,
       currentTxnStartOffset: entry.currentTxnFirstOffset,
     }))
+  }
+
+  private listProducers(): readonly ProducerEntry[] {
+    return this.list().filter((entry) => entry.producerId !== resetProducerId)
   }
 
   private undoTransactionsFrom(offset: Offset): boolean {
@@ -232,6 +243,7 @@ export class ProducerState {
   }
 
   private isExpired(entry: ProducerEntry, now: Timestamp): boolean {
+    if (entry.producerId === resetProducerId) return false
     return entry.currentTxnFirstOffset < 0 && now - Number(entry.lastTimestamp) >= this.expirationMs
   }
 }

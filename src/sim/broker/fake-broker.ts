@@ -170,6 +170,7 @@ export interface FakePartitionOptions {
 
 /** A partition with one record at each offset. Each timestamp is ten times the offset, and each leader epoch is 7. */
 export class FakePartition implements ServedPartition {
+  readonly mirror = null
   readonly topic: string
   readonly partition: number
   readonly topicId = topicId

@@ -8,6 +8,7 @@ import type { ResponseDraftOf, ResponseMemory } from '../../../network/server/ha
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'
 import type { LeaderHints } from '../leader-hints.ts'
 import type { CommittedRead } from './committed-read.ts'
+import { followsSource } from '../../replicas/mirror-rules.ts'
 
 export type FetchedPartition = NonNullable<NonNullable<ResponseDraftOf<'fetch'>['responses']>[number]['partitions']>[number]
 
@@ -107,6 +108,8 @@ function checkDivergence(hosted: HostedPartition, requested: PartitionFetch, isF
   const { log } = hosted
   // Fast path: the fetcher's last record is in the leader's latest epoch.
   if (requested.lastFetchedEpoch === log.latestEpoch && requested.fetchOffset <= log.logEndOffset) return null
+  // An empty mirror has no epochs, so only the offsets can be compared.
+  if (log.latestEpoch < 0 && followsSource(hosted.mirror)) return null
   const end = log.endOffsetForEpoch(requested.lastFetchedEpoch)
   const latest = isFollower ? log.endOffsetForEpoch(log.latestEpoch) : noEpoch
   const divergingEpoch = divergence(requested.lastFetchedEpoch, requested.fetchOffset, end, latest)

@@ -349,6 +349,8 @@ class ProduceOperation implements BatchSource {
     if (partition === undefined) return this.notHosted(name, index)
     const leadership = partition.replica.appendError(this.request.acks)
     if (leadership !== ErrorCode.NONE) return this.refusedWithHint(partition, leadership)
+    const readOnly = partition.writeRefusal()
+    if (readOnly !== null) return refused(index, readOnly.error, readOnly.message)
     return { partition, rules: produceRulesOf(this.deps.settings.of(name), this.context.apiVersion, this.deps.clock.wall()) }
   }
 
