@@ -89,7 +89,7 @@ export class LinkCoordinator {
         hasWork: ({ link, topics }) => link.state === 'active' || topics.length > 0,
         run: async (round) => {
           const withSource = await this.withSource(round, null)
-          return [...(await syncTopics(withSource)), ...(await liftAbandonedFences(withSource))]
+          return [...(await liftAbandonedFences(withSource)), ...(await syncTopics(withSource))]
         },
       },
       { pauseMs: syncPauseMs, states: fetching, run: async (round) => this.offsets.copy(await this.withSource(round)).then(() => []) },
