@@ -375,6 +375,9 @@ export type KafkaApiName =
   | 'DeleteShareGroupOffsets'
   | 'StreamsGroupTopologyDescriptionUpdate'
   | 'UnregisterController'
+  | 'AlterMirror'
+  | 'DescribeMirrors'
+  | 'InspectMirrorSource'
 
 /** The errors of Kafka's protocol. */
 export type KafkaErrorName =
