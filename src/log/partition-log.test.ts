@@ -326,3 +326,10 @@ test('a log that has always been empty writes no leader-epoch-checkpoint', async
   await again.close()
   assert.match(world.disk.readSmall('logs/t-0/leader-epoch-checkpoint').toString(), /\n4 0\n$/)
 })
+
+test('a mirrored append refuses a decreasing leader epoch', async () => {
+  const log = await new LogWorld().open()
+  log.appendMirrored(buildTestBatch({ records: 1, leaderEpoch: 4 }), 5)
+  const outcome = log.appendMirrored(buildTestBatch({ baseOffset: 1, leaderEpoch: 3 }), 5)
+  assert.deepEqual([outcome.kind === 'refused' && outcome.error, log.logEndOffset], [ErrorCode.OFFSET_OUT_OF_RANGE, 1])
+})

@@ -103,7 +103,6 @@ export class MirrorReplica {
     hosted.unassign()
     if (offset < logStartOffset) hosted.truncateFullyAndStartAt(offset)
     else hosted.truncateTo(offset)
-    hosted.log.saveEpochs()
     if (offset === logEndOffset) return
     const message = `${hosted.name}: truncated from offset ${logEndOffset} to ${offset} to follow link ${this.mirror.link}`
     this.deps.log.write('warn', 'mirror-log-truncated', message)
