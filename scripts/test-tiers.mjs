@@ -24,6 +24,7 @@ const integration = [
   /^test\/system\/mixed\/swap-short\./,
   /^test\/node\/upgrade\//,
   /^dist\/broker\/log-dirs\/moves\/replica-moves\./,
+  /^dist\/broker\/replicas\/mirror-replica\./,
   /^dist\/broker\/mirroring\/(fetch\/link-fetcher|mirror-service)\./,
   /^dist\/broker\/cluster-tests\/(broken-links|empty-disks|exporter-metrics|isolation|maintenance|metrics|mirror-sync|replica-repair|restore|topic-restore)\./,
   /^dist\/broker\/log-dirs\/corruption\./,
