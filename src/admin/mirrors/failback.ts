@@ -1,4 +1,5 @@
 // Makes diverged topics follow a source. See "Failback" in docs/internals/mirroring.md.
+import { chunked } from '../../base/grouped.ts'
 import { partitionName } from '../../base/units.ts'
 import { matchesTopic } from '../../metadata/mirror-patterns.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
@@ -24,6 +25,8 @@ export interface TruncationOptions extends WaitOptions {
   readonly onSetAside?: (topic: SetAsideTopic) => void
 }
 
+/** A link has a limited number of patterns. */
+const namesPerPattern = 16
 /** In these states, a topic follows no source. */
 const independentStates: readonly string[] = ['', 'stopped', 'fenced']
 
@@ -53,7 +56,8 @@ export async function planFailback(
   for (const topic of local.topics) checkCanFollow(topic, name, epochs.get(topic.name) ?? -1)
   const patterns = { ...settings, topics: [...new Set([...(existing?.topics ?? []), ...settings.topics])] }
   const literals = names.filter((it) => !matchesTopic(patterns, it)).map((it) => it.replaceAll('.', '\\.'))
-  const link = { name, ...settings, topics: [...patterns.topics, ...literals], sourceClusterId: source.clusterId, state: 'active' }
+  const alternatives = [...chunked(literals, namesPerPattern)].map((it) => it.join('|'))
+  const link = { name, ...settings, topics: [...patterns.topics, ...alternatives], sourceClusterId: source.clusterId, state: 'active' }
   return {
     link,
     topics: await findDivergence(
@@ -64,7 +68,7 @@ export async function planFailback(
   }
 }
 
-export function checkCanFollow(
+function checkCanFollow(
   topic: Pick<MirrorTopic, 'name' | 'state' | 'link' | 'promotionEpoch'>,
   link: string,
   sourcePromotionEpoch: number,

@@ -10,7 +10,10 @@ export type InspectedSource = Message<typeof inspectMirrorSourceResponse>
 
 /** Rejects if any topic was refused. The other topics have changed nevertheless. */
 export async function alterMirror(client: AdminClient, request: Draft<typeof alterMirrorRequest>): Promise<void> {
-  const { errorCode, errorMessage, topics } = await client.toController(apis.alterMirror, request, { errorCodes: (it) => [it.errorCode] })
+  // The controller defers the topics that do not fit into one metadata batch with a transient error.
+  const { errorCode, errorMessage, topics } = await client.toController(apis.alterMirror, request, {
+    errorCodes: (it) => [it.errorCode, ...it.topics.map((topic) => topic.errorCode)],
+  })
   const verb = request.operation === 'failover' ? 'fail over' : request.operation
   check(errorCode, request.link === '' ? `${verb} the topics` : `${verb} link ${request.link}`, errorMessage)
   const [first, ...others] = topics.filter((it) => it.errorCode !== ErrorCode.NONE)

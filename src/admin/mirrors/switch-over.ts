@@ -34,7 +34,14 @@ export async function promote(
 ): Promise<{ topics: string[] }> {
   const { topics: names = [], isSourceStopped = false } = options
   const { link, topics } = selectLink(await describeMirrors(client), name, names)
-  if (topics.some((it) => it.state === 'mirroring' || it.state === 'paused')) {
+  // The controller would promote the other topics, and so split an application between the sites.
+  const blocked = topics.find((it) => ['paused', 'failed', 'truncating'].includes(it.state))
+  if (blocked !== undefined)
+    throw new AdminError(
+      'INVALID_REQUEST',
+      `Cannot promote: topic ${blocked.name} is in the state ${blocked.state}. Resume it first, or select other topics.`,
+    )
+  if (topics.some((it) => it.state === 'mirroring')) {
     const source = await inspectSource(client, link)
     checkSameSource(link, source)
     if (!source.supportsMirroring && !isSourceStopped)
