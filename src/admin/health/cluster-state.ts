@@ -5,6 +5,7 @@ import type { HealthReport } from '../../protocol/health-fields.ts'
 import type { UnreachableBroker } from '../../protocol/unreachable-brokers.ts'
 import type { QuorumReplica } from '../quorum.ts'
 import type { BlockedRepair } from '../../protocol/repair-fields.ts'
+import type { MirrorHealth } from './mirror-findings.ts'
 
 export interface LogDirectoryState {
   readonly path: string
@@ -63,6 +64,7 @@ export interface HealthState extends ClusterState {
   /** Null if the active controller runs Kafka or an older release; missing if it was not asked. */
   readonly controllerReport?: HealthReport | null
   readonly blockedRepairs?: readonly BlockedRepair[]
+  readonly mirrors?: MirrorHealth
   /** `min.insync.replicas` by topic. */
   readonly minIsr: ReadonlyMap<string, number>
 }

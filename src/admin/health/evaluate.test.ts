@@ -85,3 +85,35 @@ test('a stop is safe exactly if every partition of the broker stays writable', (
     assert.equal(safe, offline + underMinIsr === 0, `seed ${seed}`)
   }
 })
+
+test('mirroring gives one warning for each cause, and leaves the cluster healthy', () => {
+  const none = { problem: '', detail: '' }
+  const denied = { problem: 'not-authorized', detail: 'No Read.' }
+  const topic = { ...none, link: 'east', state: 'mirroring', lagMs: 60_000, partitions: [none] }
+  const links = [
+    { name: 'east', state: 'active', problems: [] },
+    { name: 'north', state: 'active', problems: [{ topic: '', problem: 'source-unreachable', detail: 'Refused.' }] },
+  ]
+  const topics = [
+    { ...topic, name: 'current' },
+    { ...topic, name: 'switched', state: 'stopped', lagMs: 900_000, partitions: [denied] },
+    { ...topic, name: 'a', state: 'failed', problem: 'source-topic-deleted', detail: 'Gone.' },
+    { ...topic, name: 'b', partitions: [denied, denied], lagMs: null },
+    { ...topic, name: 'c', partitions: [none, denied], lagMs: 90_000 },
+    { ...topic, name: 'd', state: 'paused', lagMs: 900_000 },
+    { ...topic, name: 'e', state: 'fenced', link: '' },
+  ]
+  const { healthy, warnings } = evaluateHealth(cluster({ mirrors: { links, topics } }))
+  assert.equal(healthy, true)
+  assert.deepEqual(
+    warnings.map((it) => it.message),
+    [
+      'Link east has failed with source-topic-deleted for a: Gone.',
+      'Link east reports not-authorized for b, c: No Read.',
+      'Link east is paused for d. Continue with "odradek mirror resume east".',
+      'Link east is up to 90 s behind for c.',
+      'Link north reports source-unreachable: Refused.',
+      'A switch of sites has stopped writes to e. Follow the other site with "odradek mirror failback".',
+    ],
+  )
+})

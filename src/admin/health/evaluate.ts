@@ -5,6 +5,7 @@ import { abbreviated } from '../abbreviated.ts'
 import { brokersText, capitalized } from '../history/wording.ts'
 import { type BrokerState, type HealthState, isReassigning, isUp, type PartitionState, type VoterState } from './cluster-state.ts'
 import { diskFindings } from './disk-findings.ts'
+import { mirrorWarnings } from './mirror-findings.ts'
 import { certificateFindings, maintenanceWarnings } from './report-findings.ts'
 
 export const problemKinds = [
@@ -24,6 +25,11 @@ export const problemKinds = [
   'certificate-expired',
   'certificate-expiring',
   'maintenance',
+  'mirror-failed',
+  'mirror-problem',
+  'mirror-paused',
+  'mirror-lag',
+  'mirror-fenced',
 ] as const
 export type ProblemKind = (typeof problemKinds)[number]
 
@@ -103,6 +109,7 @@ export function evaluateHealth(state: HealthState): Health {
       ...maintenanceWarnings(state),
       ...certificates.filter((it) => it.kind === 'certificate-expiring'),
       ...disks.filter((it) => it.kind === 'disk-nearly-full'),
+      ...(state.mirrors === undefined ? [] : mirrorWarnings(state.mirrors)),
     ],
   }
 }

@@ -11,6 +11,7 @@ import { type HealthReport, healthReportField, healthRequestField } from '../../
 import { describeCluster } from '../cluster.ts'
 import { describeConfigs } from '../../network/client/configs.ts'
 import { type BrokerLogs, describeLogs } from '../log-dirs.ts'
+import { describeMirrors, type MirrorsDescription } from '../mirrors/describe-mirrors.ts'
 import { describeQuorum, quorumType } from '../quorum.ts'
 import { listReassignments, nameOf, type Reassignment } from '../rebalance/reassignments.ts'
 import { describeTopics } from '../topics.ts'
@@ -58,6 +59,16 @@ export async function readHealthState(client: AdminClient, { sizes = false } = {
   const { reassignments, ...controller } = await askController(client)
   const state = await readWith(client, reassignments, sizes, controller.controllerReport)
   return { ...state, ...controller, minIsr: await readMinIsr(client, state.partitions) }
+}
+
+/** Empty if the cluster does not support mirroring, or after a broker failure that the probes of the brokers report. */
+export async function readMirrors(client: AdminClient): Promise<Pick<MirrorsDescription, 'links' | 'topics'>> {
+  try {
+    return await describeMirrors(client)
+  } catch (error) {
+    if (!hasCode(error, 'UNSUPPORTED_VERSION', 'UNREACHABLE', 'REQUEST_TIMED_OUT', 'AUTHENTICATION_FAILED')) throw error
+    return { links: [], topics: [] }
+  }
 }
 
 /** `min.insync.replicas` by topic. */

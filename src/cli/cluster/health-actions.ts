@@ -1,12 +1,17 @@
 import type { QuorumState } from '../../admin/health/cluster-state.ts'
 import { evaluateHealth, type Health } from '../../admin/health/evaluate.ts'
-import { readHealthState } from '../../admin/health/read-state.ts'
+import { readHealthState, readMirrors } from '../../admin/health/read-state.ts'
+import type { LinkDescription } from '../../admin/mirrors/describe-mirrors.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
 import type { Context } from './context.ts'
+import { counted } from './output.ts'
 import { waitFor, type WaitFlags } from './wait.ts'
 
+type LinkSummary = Pick<LinkDescription, 'name' | 'state' | 'lagRecords' | 'lagMs'>
+
 export async function health(context: Context, flags: WaitFlags): Promise<number> {
-  const read = async (): Promise<Health> => evaluateHealth(await readHealthState(context.client))
+  const read = () => readHealth(context.client)
   const result = await waitFor(context, flags, read, (it) => it.problems[0]?.message ?? null)
   const { healthy, clusterId, quorum, brokers, partitions: counts, problems, warnings } = result
   context.print(result, () => [
@@ -15,10 +20,26 @@ export async function health(context: Context, flags: WaitFlags): Promise<number
     `Brokers     ${brokers.up} up, ${brokers.fenced} fenced, ${brokers.unreachable} unreachable`,
     `Partitions  ${counts.total} in total, ${counts.offline} offline, ${counts.underMinIsr} under min ISR, ` +
       `${counts.underReplicated} under-replicated, ${counts.reassigning} reassigning, ${counts.nonPreferredLeader} without the preferred leader`,
+    ...result.mirrorLinks.map((it) => `Mirroring   ${linkText(it)}`),
     ...(healthy ? [] : ['', ...problems.map((it) => `- ${it.message}`)]),
     ...(warnings.length === 0 ? [] : ['', ...warnings.map((it) => `Warning: ${it.message}`)]),
   ])
   return healthy ? exitCodes.ok : exitCodes.unhealthy
+}
+
+async function readHealth(client: AdminClient): Promise<Health & { mirrorLinks: LinkSummary[] }> {
+  const cluster = await readHealthState(client)
+  const mirrors = await readMirrors(client)
+  const mirrorLinks = mirrors.links.map(({ name, state, lagRecords, lagMs }) => ({ name, state, lagRecords, lagMs }))
+  return { ...evaluateHealth({ ...cluster, mirrors }), mirrorLinks }
+}
+
+function linkText({ name, state, lagRecords, lagMs }: LinkSummary): string {
+  const lag = [
+    ...(lagRecords === null ? [] : [counted(lagRecords, 'record')]),
+    ...(lagMs === null ? [] : [`${(lagMs / 1000).toFixed(1)} s`]),
+  ]
+  return `link ${name} is ${state}${lag.length === 0 ? '' : `, ${lag.join(' and ')} behind`}`
 }
 
 function quorumText(quorum: QuorumState): string {

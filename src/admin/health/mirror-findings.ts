@@ -1,0 +1,81 @@
+// The warnings about mirroring. They leave the cluster healthy, so that a dead source does not hold up a rolling restart. Pure.
+import { grouped } from '../../base/grouped.ts'
+import type { Millis } from '../../base/units.ts'
+import { abbreviated } from '../abbreviated.ts'
+import type { Problem, ProblemKind } from './evaluate.ts'
+
+/** The threshold of the alert KafkaMirrorLag. */
+const lagWarningMs: Millis = 60_000
+
+/** `problem` is empty if there is none. */
+interface Cause {
+  readonly problem: string
+  readonly detail: string
+}
+
+interface LinkHealth {
+  readonly name: string
+  readonly state: string
+  readonly problems: readonly (Cause & { readonly topic: string })[]
+}
+
+interface MirrorTopicHealth extends Cause {
+  readonly name: string
+  readonly link: string
+  readonly state: string
+  readonly lagMs: Millis | null
+  readonly partitions: readonly Cause[]
+}
+
+export interface MirrorHealth {
+  readonly links: readonly LinkHealth[]
+  readonly topics: readonly MirrorTopicHealth[]
+}
+
+export function mirrorWarnings({ links, topics }: MirrorHealth): Problem[] {
+  const byLink = grouped(topics, (it) => it.link)
+  const fenced = topics.filter((it) => it.state === 'fenced').map((it) => it.name)
+  const remedy = 'Follow the other site with "odradek mirror failback".'
+  return [
+    ...links.flatMap((link) => linkWarnings(link, byLink.get(link.name) ?? [])),
+    ...(fenced.length === 0 ? [] : [warning('mirror-fenced', `A switch of sites has stopped writes to ${abbreviated(fenced)}. ${remedy}`)]),
+  ]
+}
+
+function linkWarnings(link: LinkHealth, topics: readonly MirrorTopicHealth[]): Problem[] {
+  const inState = (...states: string[]) => topics.filter((it) => states.includes(it.state))
+  const fetching = inState('mirroring', 'promoting')
+  const failures = inState('failed').map((it) => ({ ...it, topic: it.name }))
+  const retried = [...link.problems, ...fetching.flatMap(({ name, partitions }) => partitions.map((it) => ({ ...it, topic: name })))]
+  const warnings = [
+    ...causeTexts(failures).map((it) => warning('mirror-failed', `Link ${link.name} has failed with ${it}`)),
+    ...causeTexts(retried).map((it) => warning('mirror-problem', `Link ${link.name} reports ${it}`)),
+  ]
+  const paused = inState('paused').map((it) => it.name)
+  if (link.state === 'paused' || paused.length > 0) {
+    const remedy = `Continue with "odradek mirror resume ${link.name}".`
+    warnings.push(warning('mirror-paused', `Link ${link.name} is paused${forTopics(paused)}. ${remedy}`))
+  }
+  const behind = fetching.filter((it) => (it.lagMs ?? 0) > lagWarningMs)
+  if (behind.length > 0) {
+    const seconds = Math.round(behind.reduce((max, it) => Math.max(max, it.lagMs ?? 0), 0) / 1000)
+    warnings.push(warning('mirror-lag', `Link ${link.name} is up to ${seconds} s behind${forTopics(behind.map((it) => it.name))}.`))
+  }
+  return warnings
+}
+
+/** One text for each kind of problem, with the detail of its first occurrence. */
+function causeTexts(causes: LinkHealth['problems']): string[] {
+  return [...grouped(causes, (it) => it.problem)]
+    .filter(([problem]) => problem !== '')
+    .map(([problem, same]) => `${problem}${forTopics(same.map((it) => it.topic))}: ${same[0]?.detail}`)
+}
+
+/** An empty name stands for the whole link. */
+function forTopics(names: readonly string[]): string {
+  return names.length === 0 || names.includes('') ? '' : ` for ${abbreviated([...new Set(names)])}`
+}
+
+function warning(kind: ProblemKind, message: string): Problem {
+  return { kind, message, nodes: [], partitions: [] }
+}
