@@ -7,6 +7,7 @@ import { TopicView } from './views/topic.tsx'
 import { TopicsView } from './views/topics.tsx'
 import { Overview } from './views/overview.tsx'
 import { MaintenanceView } from './views/maintenance.tsx'
+import { MirrorsView } from './views/mirrors.tsx'
 
 export const routes: readonly Route[] = [
   // Overview
@@ -27,6 +28,9 @@ export const routes: readonly Route[] = [
   // Groups
   { path: '/groups', view: GroupsView, nav: 'Groups' },
   { path: '/groups/:groupId', view: GroupView },
+
+  // Mirroring
+  { path: '/mirrors', view: MirrorsView, nav: 'Mirroring' },
 
   // Maintenance
   { path: '/maintenance', view: MaintenanceView, nav: 'Maintenance' },

@@ -154,7 +154,7 @@ test('DESCRIBE on the cluster shows no topic, and READ on a topic shows its reco
   const acl = { principal: 'User:viewer', host: '*', permission: 'ALLOW', patternType: 'LITERAL' }
   await createAcls(admin, [{ ...acl, operation: 'DESCRIBE', resourceType: 'CLUSTER', resourceName: 'kafka-cluster' }])
   await until('the ACL applies', async () => (await api.request('GET', '/cluster')).status === 200)
-  for (const path of ['/cluster', '/incidents', '/topics', '/brokers'])
+  for (const path of ['/cluster', '/incidents', '/mirrors', '/topics', '/brokers'])
     assert.ok(!JSON.stringify(await api.get(path)).includes(topic), path)
   await createAcls(admin, [{ ...acl, operation: 'READ', resourceType: 'TOPIC', resourceName: topic }])
   const read = () => api.request('GET', `/topics/${topic}/partitions/1/records/0`)

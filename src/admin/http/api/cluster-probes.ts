@@ -1,6 +1,7 @@
 import type { AdminClient } from '../../../network/client/admin-client.ts'
 import { AdminError, hasCode } from '../../../network/client/admin-error.ts'
-import { type ControllerHealth, probeBroker, readControllerHealth } from '../../health/read-state.ts'
+import type { MirrorHealth } from '../../health/mirror-findings.ts'
+import { type ControllerHealth, probeBroker, readControllerHealth, readMirrors } from '../../health/read-state.ts'
 import type { BrokerLogs } from '../../log-dirs.ts'
 import { describeQuorum, type QuorumDescription, spareVoters } from '../../quorum.ts'
 import { assert } from '../../../base/assert.ts'
@@ -22,6 +23,7 @@ export interface ProbeResults {
   /** Empty if the active controller did not respond. */
   readonly controller: ControllerHealth
   readonly brokers: ReadonlyMap<NodeId, BrokerLogs>
+  readonly mirrors: MirrorHealth
 }
 
 /**
@@ -36,6 +38,7 @@ export class ClusterProbes {
   private readonly node: ConsoleNode
   private readonly quorum: RefreshedValue<QuorumDescription | null>
   private readonly controller: RefreshedValue<ControllerHealth>
+  private readonly mirrors: RefreshedValue<MirrorHealth>
   /** A registration is replaced when its broker restarts or is fenced, which discards the result. */
   private readonly brokers = new WeakMap<BrokerImage, RefreshedValue<BrokerLogs>>()
   /** Set only while `read` starts probes, so that no credentials stay here. */
@@ -46,19 +49,21 @@ export class ClusterProbes {
     this.voters = node.config.zookeeper === null ? node.config.controllerQuorumVoters.map((it) => it.id) : []
     this.quorum = this.probe((admin) => this.describeQuorum(admin))
     this.controller = this.probe(probeController)
+    this.mirrors = this.probe<MirrorHealth>(readMirrors)
   }
 
   /** The caller must have DESCRIBE on the cluster. */
-  async read(caller: Caller, brokers: readonly BrokerImage[]): Promise<ProbeResults> {
+  async read(caller: Caller, brokers: readonly BrokerImage[], hasMirrors: boolean): Promise<ProbeResults> {
     this.caller = caller
     const pending = [
       this.quorum.get(),
       this.controller.get(),
       Promise.all(brokers.map(async (it) => [it.id, await this.probeOf(it).get()] as const)),
+      hasMirrors ? this.mirrors.get() : Promise.resolve({ links: [], topics: [] }),
     ] as const
     this.caller = null
-    const [quorum, controller, logs] = await Promise.all(pending)
-    return { quorum, controller, brokers: new Map(logs) }
+    const [quorum, controller, logs, mirrors] = await Promise.all(pending)
+    return { quorum, controller, brokers: new Map(logs), mirrors }
   }
 
   private probeOf(broker: BrokerImage): RefreshedValue<BrokerLogs> {

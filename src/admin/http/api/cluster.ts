@@ -2,6 +2,7 @@
 import * as v from 'valibot'
 import { addressOf } from '../../../base/address.ts'
 import { isInMaintenance } from '../../../metadata/maintenance.ts'
+import { linksOf, mirrorOf } from '../../../metadata/mirrors.ts'
 import type { BrokerState, HealthState, PartitionState, QuorumState } from '../../health/cluster-state.ts'
 import { evaluateHealth, minIsrOf, outOfSync, type Problem, problemKinds } from '../../health/evaluate.ts'
 import type { NodeId } from '../../../base/units.ts'
@@ -10,6 +11,7 @@ import { internalTopics } from '../../../protocol/internal-topics.ts'
 import { ClusterProbes, type ProbeResults } from './cluster-probes.ts'
 import { perNode, type RequestContext } from './context.ts'
 import { ApiError } from './errors.ts'
+import { visibleMirrors } from './mirrors.ts'
 import { described, route, type Shape } from './route.ts'
 import { visiblePartitions } from './visible-partitions.ts'
 
@@ -98,8 +100,10 @@ export const clusterRoute = route({
     if (!caller.mayDescribeCluster())
       throw new ApiError(403, 'CLUSTER_AUTHORIZATION_FAILED', 'Cannot describe the cluster: this user lacks DESCRIBE on the cluster.')
     const probes = probesOf(node)
-    const unfenced = [...broker.metadata.image.brokers.all()].filter((it) => !it.fenced)
-    const state = healthStateOf(context, await probes.read(caller, unfenced))
+    const { image } = broker.metadata
+    const hasMirrors = linksOf(image).length > 0 || [...image.topics.names()].some((it) => mirrorOf(image, it)?.state === 'fenced')
+    const unfenced = [...image.brokers.all()].filter((it) => !it.fenced)
+    const state = healthStateOf(context, await probes.read(caller, unfenced, hasMirrors))
     const { clusterId, healthy, problems, warnings, partitions } = evaluateHealth(state)
     const external = state.partitions.filter((it) => !internalTopics.has(it.topic))
     return {
@@ -146,6 +150,7 @@ function healthStateOf({ node, broker, caller }: RequestContext, probed: ProbeRe
     brokers: [...ids].sort((a, b) => a - b).map(brokerOf),
     partitions,
     quorum: quorumStateOf(probed, node.config.zookeeper !== null),
+    mirrors: visibleMirrors(probed.mirrors, caller),
     minIsr: new Map([...topics].map((topic) => [topic, broker.minIsrOf(topic)])),
   }
 }

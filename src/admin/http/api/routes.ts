@@ -3,6 +3,7 @@ import { clusterRoute } from './cluster.ts'
 import { brokerRoutes } from './brokers.ts'
 import { eventsRoute } from './events.ts'
 import { groupRoutes } from './groups.ts'
+import { mirrorsRoute } from './mirrors.ts'
 import { openApiRoute } from './openapi.ts'
 import { recordRoutes } from './records.ts'
 import { reassignmentRoutes } from './reassignments.ts'
@@ -24,6 +25,7 @@ export const apiRoutes: readonly Route[] = [
   clusterRoute,
   ...brokerRoutes,
   ...reassignmentRoutes,
+  mirrorsRoute,
   eventsRoute,
   ...devRoutes,
   openApiRoute((node) => servedRoutes(apiRoutes, node)),

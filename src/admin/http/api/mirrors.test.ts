@@ -1,0 +1,13 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { visibleMirrors } from './mirrors.ts'
+
+test('a topic that the caller may not describe is omitted with its problems', () => {
+  const cause = { problem: 'source-error', detail: '' }
+  const mirrorsOf = (...names: string[]) => ({
+    links: [{ name: 'east', state: 'active', problems: ['', ...names].map((topic) => ({ ...cause, topic })) }],
+    topics: names.map((name) => ({ ...cause, name, link: 'east', state: 'failed', lagMs: null, partitions: [] })),
+  })
+  const visible = visibleMirrors(mirrorsOf('orders', 'salaries'), { may: (_operation, _type, name) => name === 'orders' })
+  assert.deepEqual(visible, mirrorsOf('orders'))
+})
