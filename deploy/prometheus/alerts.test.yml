@@ -579,3 +579,50 @@ tests:
             exp_annotations:
               summary: The certificate of CN=a for listener SSL on n1 has expired
               runbook: docs/operations/alerts.md#kafkacertificateexpired
+
+  - name: KafkaMirrorLag reports the slowest topic
+    interval: 1m
+    input_series:
+      - series: 'odradek_mirror_lag_seconds{job="odradek",instance="n1",link="east",topic="a"}'
+        values: 0x5 120x20
+      - series: 'odradek_mirror_lag_seconds{job="odradek",instance="n1",link="east",topic="b"}'
+        values: 1x25
+    alert_rule_test:
+      - { eval_time: 8m, alertname: KafkaMirrorLag, exp_alerts: [] }
+      - eval_time: 12m
+        alertname: KafkaMirrorLag
+        exp_alerts:
+          - exp_labels: { severity: warning, job: odradek, link: east }
+            exp_annotations:
+              summary: Link east is 2m 0s behind its source
+              runbook: docs/operations/alerts.md#kafkamirrorlag
+
+  - name: KafkaMirrorProblem names the problem
+    interval: 1m
+    input_series:
+      - series: 'odradek_mirror_problems{job="odradek",instance="n1",link="east",problem="topic-exists"}'
+        values: _x5 1x20
+    alert_rule_test:
+      - { eval_time: 8m, alertname: KafkaMirrorProblem, exp_alerts: [] }
+      - eval_time: 12m
+        alertname: KafkaMirrorProblem
+        exp_alerts:
+          - exp_labels: { severity: warning, job: odradek, link: east, problem: topic-exists }
+            exp_annotations:
+              summary: Link east reports topic-exists
+              runbook: docs/operations/alerts.md#kafkamirrorproblem
+
+  - name: KafkaMirrorMissedRecords fires on a new gap
+    interval: 1m
+    input_series:
+      - series: 'odradek_mirror_missed_offsets_total{job="odradek",instance="n1",link="east"}'
+        values: 0x9 50x20
+    alert_rule_test:
+      - { eval_time: 8m, alertname: KafkaMirrorMissedRecords, exp_alerts: [] }
+      - eval_time: 12m
+        alertname: KafkaMirrorMissedRecords
+        exp_alerts:
+          - exp_labels: { severity: warning, job: odradek, link: east }
+            exp_annotations:
+              summary: The source of link east deleted records before they were copied
+              runbook: docs/operations/alerts.md#kafkamirrormissedrecords

@@ -271,3 +271,26 @@ groups:
         annotations:
           summary: 'The certificate of {{ $labels.subject }} for {{ $labels.owner }} on {{ $labels.instance }} has expired'
           runbook: docs/operations/alerts.md#kafkacertificateexpired
+
+  - name: kafka-mirroring
+    rules:
+      - alert: KafkaMirrorLag
+        expr: max by (job, namespace, kafka_cluster, link) (odradek_mirror_lag_seconds) > 60
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Link {{ $labels.link }} is {{ $value | humanizeDuration }} behind its source'
+          runbook: docs/operations/alerts.md#kafkamirrorlag
+      - alert: KafkaMirrorProblem
+        expr: sum by (job, namespace, kafka_cluster, link, problem) (odradek_mirror_problems) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Link {{ $labels.link }} reports {{ $labels.problem }}'
+          runbook: docs/operations/alerts.md#kafkamirrorproblem
+      - alert: KafkaMirrorMissedRecords
+        expr: sum by (job, namespace, kafka_cluster, link) (increase(odradek_mirror_missed_offsets_total[1h])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: 'The source of link {{ $labels.link }} deleted records before they were copied'
+          runbook: docs/operations/alerts.md#kafkamirrormissedrecords
