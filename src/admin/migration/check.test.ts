@@ -8,6 +8,7 @@ import { checkMigration } from './check.ts'
 async function checked(world: ClusterWorld) {
   const client = new AdminClient(world.clientPorts(), { bootstrap: [world.endpoint(1)], timeoutMs: 5_000 })
   const { inspectedNodeIds, findings } = await world.run(checkMigration(client)).finally(client.close)
+  assert.equal(findings.at(-1)?.code, 'mirroring')
   const serious = findings.filter(({ level }) => level === 'blocker' || level === 'unchecked')
   return { inspectedNodeIds, serious: serious.map(({ level, code, nodeIds }) => [level, code, ...nodeIds].join(' ')) }
 }

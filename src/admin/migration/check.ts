@@ -9,7 +9,7 @@ import { AdminError, check, hasCode } from '../../network/client/admin-error.ts'
 import { describeCluster } from '../cluster.ts'
 import { describeQuorum, type QuorumDescription, spareVoters } from '../quorum.ts'
 import { describeTopics } from '../topics.ts'
-import { featureFindings, releaseFindings, zooKeeperMode } from './feature-findings.ts'
+import { featureFindings, mirroringAlternative, releaseFindings, zooKeeperMode } from './feature-findings.ts'
 import { finding, merged, type MigrationFinding } from './findings.ts'
 import { nodeFindings } from './node-findings.ts'
 import { oldFormatFindings } from './old-formats.ts'
@@ -46,7 +46,7 @@ export async function checkMigration(client: AdminClient, controllerClient: Admi
   return {
     clusterId: clusterId ?? '',
     inspectedNodeIds: [...inspection.nodes.keys()].sort((a, b) => a - b),
-    findings: merged(inspection.findings),
+    findings: merged([...inspection.findings, mirroringAlternative]),
   }
 }
 

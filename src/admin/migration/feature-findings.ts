@@ -5,7 +5,16 @@ import { finding, type MigrationFinding } from './findings.ts'
 /** 3.9-IV0, the highest `metadata.version` of the oldest release that is tested in a mixed cluster. */
 const oldestReleaseLevel = 21
 
-const mirror = 'Copy the data to a new cluster instead, for example with MirrorMaker.'
+const mirror = "Copy the data to a new cluster with 'odradek mirror create'."
+
+/** The protocol does not show whether a cluster is hosted, so every report has this note. */
+export const mirroringAlternative = finding(
+  'note',
+  'mirroring',
+  [],
+  'If you cannot replace the nodes, as with hosted Kafka, or cannot remove a blocker, mirror this cluster. Offsets stay the same.',
+  "On a new Odradek cluster, run 'odradek mirror create', and switch with 'odradek mirror promote'. See docs/operations/mirroring.md.",
+)
 
 export const zooKeeperMode = finding(
   'blocker',
