@@ -44,7 +44,7 @@ const integration = [
 /** Too slow for CI, or tests the project's tools instead of the product. */
 const full = [
   /^test\/(performance\/bench|system\/sabotage)\//,
-  /^test\/cli\/brokers-secure\./,
+  /^test\/cli\/(brokers-secure|demo-sites)\./,
   /^test\/network\/abuse\/client-state\./,
   /^test\/node\/deploy\/image\./,
   /^test\/broker\/failover\/(oauthbearer|repair|secured)\./,
