@@ -257,6 +257,8 @@ export const logEvents = {
     'topic-deleted': 'A topic was deleted.',
     'partitions-created': 'A topic got more partitions.',
     'config-changed': 'A dynamic config was set or removed. The values of passwords and unknown keys are hidden.',
+    'mirror-link-changed': 'A link was created, updated, paused, resumed, switched or deleted.',
+    'mirror-state-changed': 'A topic entered another mirror state.',
     'reassignment-started': 'A partition started moving to other replicas.',
     'reassignment-completed': 'A partition has its new replicas.',
     'reassignment-cancelled': 'A partition returned to the replicas that it had before its reassignment.',

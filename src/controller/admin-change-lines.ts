@@ -10,6 +10,8 @@ import { isReassigning, targetReplicas } from '../metadata/partition-image.ts'
 import type { MetadataRecord } from '../metadata/record-types.ts'
 import type { PartitionChangeRecord } from '../metadata/records/topics.ts'
 import { repairStateKey } from '../config/tables/repair.ts'
+import { isMirrorKey } from '../metadata/mirrors.ts'
+import { mirrorChangeLine } from './mirror-change-lines.ts'
 
 export interface ChangeLine {
   readonly event: LogEvent
@@ -50,6 +52,9 @@ export function adminChangeLines(records: readonly MetadataRecord[], image: Clus
       const { topicId } = message
       const topic = image.topics.byId(topicId)?.name ?? topicId
       lines.add('topic-deleted', () => ({ message: `Deleted topic ${topic} with topic ID ${topicId}`, fields: { topic, topicId } }))
+    } else if (type === 'config' && isMirrorKey(message.name)) {
+      const line = mirrorChangeLine(message, image)
+      if (line !== null) lines.add(line.event, () => line)
     } else if (type === 'config' && message.name !== repairStateKey.name) {
       lines.add('config-changed', () => configLine(message.resourceType, message.resourceName, message.name, message.value))
     } else if (type === 'partitionChange') addReassignment(lines, message, image)

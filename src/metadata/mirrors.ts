@@ -61,6 +61,7 @@ type Configs = ReadonlyMap<string, string>
 
 /** A config value has at most 32,767 bytes, so further offsets of `truncateTo` go to `odradek.mirror.state.1000`, and so on. */
 const offsetsPerValue = 1000
+const storedFields = [...Object.keys(topicMirrorFields), 'partition', 'from', 'to']
 const parsed = new WeakMap<Configs, Map<string, { readonly text: string; readonly value: unknown }>>()
 
 /** Only the controller writes these keys, and the config APIs do not show them. */
@@ -123,7 +124,7 @@ export function mirrorConfigs(mirror: TopicMirror): [name: string, value: string
   const configs: [string, string][] = []
   for (let at = offsetsPerValue; at < mirror.truncateTo.length; at += offsetsPerValue)
     configs.push([`${topicMirrorKey}.${at}`, offsetsFrom(at).join()])
-  return [...configs, [topicMirrorKey, JSON.stringify({ ...mirror, truncateTo: offsetsFrom(0) })]]
+  return [...configs, [topicMirrorKey, JSON.stringify({ ...mirror, truncateTo: offsetsFrom(0) }, storedFields)]]
 }
 
 export function isFetching(mirror: TopicMirror | null): boolean {

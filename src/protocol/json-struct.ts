@@ -26,5 +26,6 @@ function hasShape(shape: Shape, value: unknown): boolean {
 
 function hasType(type: Primitive, value: unknown): boolean {
   if (type === 'string' || type === 'uuid') return typeof value === 'string'
+  if (type === 'int32') return typeof value === 'number' && value === (value | 0)
   return type === 'bool' ? typeof value === 'boolean' : Number.isSafeInteger(value)
 }

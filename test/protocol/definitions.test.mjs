@@ -103,9 +103,9 @@ test("every schema matches Kafka's definition", { skip }, async (context) => {
 })
 
 test("the API table has Kafka's keys, listeners and stable versions", { skip }, async () => {
-  const { apis } = await load('protocol', 'apis.js')
+  const { apis, isKafkaApi } = await load('protocol', 'apis.js')
   const theirs = definitions()
-  for (const [name, api] of Object.entries(apis)) {
+  for (const [name, api] of Object.entries(apis).filter(([, { key }]) => isKafkaApi(key))) {
     const request = theirs.get(`${api.name}Request`)
     const response = theirs.get(`${api.name}Response`)
     assert.equal(name, ourName(api.name))

@@ -25,7 +25,8 @@ const javaName = (name) => (/(Request|Response|Header)$/.test(name) ? `${name}Da
 
 /** Every schema, with the name of the class that Kafka generates for it. */
 export async function allSchemas() {
-  const messages = await schemasIn('protocol', 'messages')
+  const { isKafkaApi } = await load('protocol', 'apis.js')
+  const messages = (await schemasIn('protocol', 'messages')).filter((it) => isKafkaApi(it.apiKey))
   const records = await schemasIn('metadata', 'records')
   return [
     ...messages.map((schema) => ({ schema, javaClass: `org.apache.kafka.common.message.${javaName(schema.name)}` })),

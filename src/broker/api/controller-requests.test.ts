@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { NO_UUID } from '../../base/units.ts'
+import { newRecord } from '../../metadata/new-record.ts'
 import { type Api, apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MalformedError } from '../../protocol/reader.ts'
@@ -78,6 +79,7 @@ describe('requests forwarded to the controller', () => {
       updateFeatures: { timeoutMs: 1, featureUpdates: [], validateOnly: false },
       unregisterBroker: { brokerId: 1 },
       unregisterController: { controllerId: 1 },
+      alterMirror: { operation: 'pause', link: 'east', topics: [] },
       addRaftVoter: { clusterId: null, timeoutMs: 1, voterId: 4, voterDirectoryId: NO_UUID, listeners: [], ackWhenCommitted: true },
       removeRaftVoter: { clusterId: null, voterId: 4, voterDirectoryId: NO_UUID },
     }
@@ -118,7 +120,7 @@ describe('requests forwarded to the controller', () => {
 })
 
 describe('ApiVersions', () => {
-  const request = { clientSoftwareName: 'a', clientSoftwareVersion: '1', clusterId: null, nodeId: -1 }
+  const request = { clientSoftwareName: 'odradek', clientSoftwareVersion: '1', clusterId: null, nodeId: -1 }
 
   test('sends a client that expects another cluster or broker back to its bootstrap servers', async () => {
     const { broker, handlers } = setUp()
@@ -133,6 +135,11 @@ describe('ApiVersions', () => {
       const response = roundTrip(apis.apiVersions, 5, await handlers.apiVersions?.({ ...request, clusterId, nodeId }, contextOf(5)))
       assert.deepEqual([response.errorCode, response.apiKeys.length > 0], [ErrorCode[error], error === 'NONE'], `${clusterId} ${nodeId}`)
     }
+  })
+
+  test("does not advertise Odradek's own APIs to other clients", async () => {
+    const response = await setUp().handlers.apiVersions?.({ ...request, clientSoftwareName: 'librdkafka' }, contextOf(4))
+    assert.equal(roundTrip(apis.apiVersions, 4, response).apiKeys.at(-1)?.apiKey, apis.unregisterController.key)
   })
 
   test('advertises a forwarded API only up to the version of an older controller', async () => {
@@ -195,6 +202,15 @@ describe('InitProducerId', () => {
     enable2Pc: false,
     keepPreparedTxn: false,
   }
+
+  test('a new range of ids discards the blocks and reservations of the earlier one', async () => {
+    const { broker, ids } = blocks(10)
+    await ids.reserve(1000)
+    const nextProducerId = 2 ** 40
+    broker.image.apply(newRecord('producerIds', broker.image.metadataVersion, { brokerId: -1, brokerEpoch: -1, nextProducerId }))
+    broker.stub = () => ({ errorCode: 0, producerIdStart: nextProducerId, producerIdLen: 10 })
+    assert.equal(await ids.next(1000), nextProducerId)
+  })
 
   test('ids are unique across blocks, and the next block is prefetched', async () => {
     const { clock, broker, ids } = blocks(10)

@@ -216,7 +216,7 @@ export function compareWithRecording(kind, isRecording) {
     ])
     const served = Object.entries(apis).flatMap(([api, { listeners }]) => listeners.map((listener) => `${listener} ${api}`))
     assert.deepEqual(
-      served.filter((it) => !covered.has(it) && !/ sasl|DelegationToken/.test(it)),
+      served.filter((it) => !covered.has(it) && !/ sasl|DelegationToken|Mirror/.test(it)),
       [],
     )
   })

@@ -28,7 +28,7 @@ for (const listener of /** @type {const} */ (['broker', 'controller'])) {
   test(`a ${listener} advertises exactly the documented APIs and versions`, async () => {
     const node = cluster.nodes[0]
     const port = (listener === 'broker' ? node?.port : node?.controllerPort) ?? 0
-    const { errorCode, apiKeys } = await ask(port, 'apiVersions', 4, { clientSoftwareName: 'odradek-rig', clientSoftwareVersion: '1' })
+    const { errorCode, apiKeys } = await ask(port, 'apiVersions', 4, { clientSoftwareName: 'odradek', clientSoftwareVersion: '1' })
     assert.equal(errorCode, 0)
     const advertised = apiKeys
       // Produce is advertised from version 0 (KAFKA-18659), but served only from version 3.

@@ -6,10 +6,9 @@ import type { ControllerState, RecordBatch } from '../state.ts'
 import { stopPromotedLink, unknownLink } from './links.ts'
 import { applyTransition, MirrorWriter, raiseEpoch, sourceEpochMax } from './mirror-writer.ts'
 import { createMirrorTopic, syncMirrorTopic, type TopicUpdate } from './sync-topic.ts'
-import { enter, staleVersion, type Transition } from './transitions.ts'
+import { enter, gapsMax, staleVersion, type Transition } from './transitions.ts'
 
 /** These keep a state within one config value. */
-const gapsMax = 150
 const problemLengthMax = 64
 const detailLengthMax = 500
 

@@ -2,6 +2,8 @@ import { type Epoch, type NodeId, NO_UUID, type Uuid } from '../../../base/units
 import { needsExcludedReplica } from '../../../config/stall-exclusion.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
 import { hasDirectories } from '../../../metadata/metadata-version.ts'
+import { isMirrorKey } from '../../../metadata/mirrors.ts'
+import { restoredMirror } from '../mirrors/restored-mirror.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
 import { isRefused, type Outcome, refused } from '../outcome.ts'
 import { partitionsPerRequestMax } from '../settings.ts'
@@ -99,22 +101,24 @@ type TopicResult = Omit<Result, 'name'>
 
 /** A null `out` only validates. */
 function createTopic(state: ControllerState, topic: Topic, context: RequestContext, out: RecordBatch | null): TopicResult {
-  const configs = configsOf(state, topic)
-  if ('errorCode' in configs) return configs
   const restore = restoreTopicField.read(topic)
+  const configs = configsOf(state, { ...topic, configs: topic.configs.filter((it) => restore === null || !isMirrorKey(it.name)) })
+  if ('errorCode' in configs) return configs
   const partitions =
     restore !== null ? restored(state, restore) : topic.assignments.length > 0 ? assigned(state, topic) : placed(state, topic)
   if ('errorCode' in partitions) return partitions
+  const mirror = restoredMirror(state, topic, partitions)
+  if ('errorCode' in mirror) return mirror
   const throttled = chargeMutations(context, partitions.length)
   if (throttled !== null) return throttled
   const topicId = restore?.topicId ?? newTopicId(state)
   if (out !== null) {
     const replaced = state.image.topics.byName(topic.name)
     if (replaced !== undefined) out.add('removeTopic', { topicId: replaced.id })
-    for (const [name, value] of configs) out.add('config', { resourceType: ResourceType.TOPIC, resourceName: topic.name, name, value })
+    for (const [name, value] of [...configs, ...mirror.configs]) out.add('config', { resourceType: ResourceType.TOPIC, resourceName: topic.name, name, value })
     out.add('topic', { name: topic.name, topicId })
     const minIsr = Number(state.rules.topicValue(MIN_ISR, configs, state.image.configs.clusterDefaults()))
-    partitions.forEach((partition, at) => addPartition(state, { name: topic.name, topicId, minIsr }, at, partition, out))
+    partitions.forEach((partition, at) => addPartition(state, { name: topic.name, topicId, minIsr, firstEpoch: mirror.firstEpoch }, at, partition, out))
   }
   return {
     topicId: out === null ? NO_UUID : topicId,
@@ -259,7 +263,7 @@ export function addPartition(
     addingReplicas: [],
     leader: chooseLeader(state, name, isr, replicas, minIsr) ?? -1,
     leaderRecoveryState: 0,
-    leaderEpoch: leaderEpoch ?? firstEpoch,
+    leaderEpoch: Math.max(leaderEpoch ?? 0, firstEpoch),
     partitionEpoch: 0,
     directories: hasDirectories(state.image.metadataVersion) ? replicas.map((broker) => directoryFor(state, broker)) : [],
     eligibleLeaderReplicas: isEligible ? replicas.filter((broker) => !isr.includes(broker)) : null,

@@ -1,0 +1,48 @@
+import type { Epoch } from '../../../base/units.ts'
+import type { ClusterImage } from '../../../metadata/image.ts'
+import { isMirrorable, matchesTopic } from '../../../metadata/mirror-patterns.ts'
+import { linkOf, mirrorConfigs, parseMirror, type TopicMirror, topicMirrorKey } from '../../../metadata/mirrors.ts'
+import { type Outcome, refused } from '../outcome.ts'
+import type { ControllerRequest } from '../commands.ts'
+import type { ControllerState } from '../state.ts'
+import { firstVersion, promotionEpochGap, sourceEpochMax } from './mirror-writer.ts'
+import { enter, gapsMax, isSwitched } from './transitions.ts'
+
+/** Leaves room in the config value for the gaps. */
+const storedBytesMax = 4000
+
+/** The mirror configs and the lowest leader epoch of a new topic. Only a restored topic brings a state, which it had when it was deleted. */
+export function restoredMirror(
+  state: ControllerState,
+  topic: ControllerRequest<'createTopics'>['topics'][number],
+  partitions: readonly { readonly leaderEpoch?: Epoch }[],
+): { readonly configs: readonly [string, string][]; readonly firstEpoch: Epoch } | Outcome {
+  const text = topic.configs.find((it) => it.name === topicMirrorKey)?.value ?? null
+  if (text === null) return { configs: [], firstEpoch: 0 }
+  const stored = parseMirror(text)
+  if (!isMirrorable(topic.name) || !isWithinLimits(stored)) return refused('INVALID_CONFIG', 'The mirror state of the restored topic is invalid.')
+  const highestEpoch = partitions.reduce((max, it) => Math.max(max, it.leaderEpoch ?? 0), 0)
+  const mirror = restoredState(state.image, topic.name, stored, highestEpoch)
+  return { configs: mirrorConfigs({ ...mirror, version: firstVersion(state) }), firstEpoch: Math.max(0, mirror.promotionEpoch) }
+}
+
+/** The state comes from a client. */
+function isWithinLimits(mirror: TopicMirror): boolean {
+  const { gaps, promotionEpoch, sourceTopicId } = mirror
+  return (
+    Buffer.byteLength(JSON.stringify({ ...mirror, truncateTo: [], gaps: [] })) <= storedBytesMax &&
+    /^[\w-]{22}$/.test(sourceTopicId) &&
+    gaps.length <= gapsMax &&
+    promotionEpoch <= sourceEpochMax
+  )
+}
+
+/** A mirror returns paused. Without its link it returns stopped, so that its logs are sealed before the first write. */
+function restoredState(image: ClusterImage, topic: string, stored: TopicMirror, highestEpoch: Epoch): TopicMirror {
+  if (isSwitched(stored)) return enter(stored, stored.state, { fencedBy: stored.fencedBy })
+  // Some replicas may still have the diverging records, so the failback must be repeated.
+  if (stored.state === 'truncating') return enter(stored, 'fenced', { fencedBy: 'restore' })
+  const link = linkOf(image, stored.link)
+  if (link?.sourceClusterId === stored.sourceClusterId && matchesTopic(link, topic)) return enter(stored, 'paused')
+  return enter(stored, 'stopped', { promotionEpoch: highestEpoch + promotionEpochGap })
+}
