@@ -21,7 +21,9 @@ function linkMessage(name: string, text: string | null, image: ClusterImage): st
   const [before, after] = [linkOf(image, name), text === null ? null : parseLink(text)]
   if (after === null) return `Deleted link ${name}`
   if (before === null) return `Created link ${name} from cluster ${quoted(after.sourceClusterId)}`
-  return before.state === after.state ? `Changed the settings of link ${name}` : `Changed link ${name} from ${before.state} to ${after.state}`
+  return before.state === after.state
+    ? `Changed the settings of link ${name}`
+    : `Changed link ${name} from ${before.state} to ${after.state}`
 }
 
 function detailOf(mirror: TopicMirror | null): string {

@@ -131,6 +131,11 @@ export function isFetching(mirror: TopicMirror | null): boolean {
   return mirror?.state === 'mirroring' || mirror?.state === 'promoting'
 }
 
+/** Whether the topic no longer depends on its link. */
+export function isSwitched({ state }: TopicMirror): boolean {
+  return state === 'stopped' || state === 'fenced'
+}
+
 export function isWritable(mirror: TopicMirror | null): boolean {
   return mirror === null || mirror.state === 'stopped'
 }

@@ -9,6 +9,7 @@ import { createTopic } from '../topic-changes.ts'
 import { alterDeletedReplicas, type DeletedTopic, listDeletedTopics } from './deleted-topics.ts'
 import { endIfHanging, missingMarkers } from './open-transactions.ts'
 import { type Copy, type PartitionPlan, planPartition } from './partition-plan.ts'
+import { isSwitched, parseMirror, topicMirrorKey } from '../../metadata/mirrors.ts'
 
 type Configs = Copy['configs']
 
@@ -73,10 +74,11 @@ export async function restoreTopic(client: AdminClient, deletedName: string, opt
   const configs = merged(stored ?? unlimitedRetention, options.configs ?? [])
   await restore.create(plans, configs, replacedTopicId, true)
   if (!dryRun) {
-    for (const [at, plan] of plans.entries()) plans[at] = await restore.endTransactions(plan)
+    const endsTransactions = !isMirror(configs)
+    if (endsTransactions) for (const [at, plan] of plans.entries()) plans[at] = await restore.endTransactions(plan)
     await restore.create(plans, configs, replacedTopicId, false)
     await restore.awaitReadable(plans)
-    for (const plan of plans) await restore.endHangingTransactions(plan)
+    if (endsTransactions) for (const plan of plans) await restore.endHangingTransactions(plan)
   }
   return {
     name,
@@ -92,6 +94,11 @@ export async function restoreTopic(client: AdminClient, deletedName: string, opt
       mayLoseRecords,
     })),
   }
+}
+
+/** The source or the seal ends a mirror's open transactions. A local marker would take the offset of a source record. */
+function isMirror(configs: Configs): boolean {
+  return configs.some(({ name, value }) => name === topicMirrorKey && !isSwitched(parseMirror(value)))
 }
 
 function refuseDataLoss(name: string, plans: readonly PartitionPlan[], hint: string): void {

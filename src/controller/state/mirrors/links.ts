@@ -2,13 +2,12 @@
 import { compileRegex, isInvalid } from '../../../base/regex.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
-import { linkKeyPrefix, linkOf, linksOf, linkText, type MirrorLink, mirrorOf } from '../../../metadata/mirrors.ts'
+import { isSwitched, linkKeyPrefix, linkOf, linksOf, linkText, type MirrorLink, mirrorOf } from '../../../metadata/mirrors.ts'
 import { leaveProducerIdRange } from '../cluster/producer-ids.ts'
 import type { ControllerRequest } from '../commands.ts'
 import { done, type Outcome, refused } from '../outcome.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
 import { unsupportedNodeRefusal } from './node-support.ts'
-import { isSwitched } from './transitions.ts'
 
 /** Together these keep the cluster defaults within one znode. */
 const linksMax = 32

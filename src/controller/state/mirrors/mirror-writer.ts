@@ -1,12 +1,12 @@
 import type { Epoch } from '../../../base/units.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
-import { mirrorConfigs, mirrorOf, type TopicMirror, topicMirrorKey } from '../../../metadata/mirrors.ts'
+import { isSwitched, mirrorConfigs, mirrorOf, type TopicMirror, topicMirrorKey } from '../../../metadata/mirrors.ts'
 import type { PartitionImage } from '../../../metadata/partition-image.ts'
 import { partitionToRecord, type TopicImage } from '../../../metadata/topics-image.ts'
 import { done, isRefused, type Outcome, refused } from '../outcome.ts'
 import { recordBytesPerRequestMax } from '../settings.ts'
 import { type ControllerState, RecordBatch } from '../state.ts'
-import { isSwitched, type Transition } from './transitions.ts'
+import type { Transition } from './transitions.ts'
 
 /** More than the elections that a source can have had since its last mirrored batch. */
 export const promotionEpochGap = 1_000_000

@@ -3,7 +3,16 @@ import { test } from 'node:test'
 import { NO_UUID } from '../../../base/units.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
 import { ClusterImage } from '../../../metadata/image.ts'
-import { blankMirror, linkKeyPrefix, linkOf, mirroringFeature, mirrorOf, parseLink, parseMirror, topicMirrorKey } from '../../../metadata/mirrors.ts'
+import {
+  blankMirror,
+  linkKeyPrefix,
+  linkOf,
+  mirroringFeature,
+  mirrorOf,
+  parseLink,
+  parseMirror,
+  topicMirrorKey,
+} from '../../../metadata/mirrors.ts'
 import { restoreTopicField } from '../../../protocol/deleted-topics.ts'
 import { errorName } from '../../../protocol/errors.ts'
 import { adminChangeLines } from '../../admin-change-lines.ts'
@@ -13,7 +22,18 @@ import type { TopicUpdate } from './sync-topic.ts'
 
 type Alteration = Partial<ControllerRequest<'alterMirror'>>
 
-const settings = { name: 'east', bootstrapServers: ['east1:9092'], credentials: '', sourceClusterId: 'source', topics: ['.*'], excludedTopics: ['private'], groups: [], syncsAcls: false, bytesPerSecond: 0, state: '' }
+const settings = {
+  name: 'east',
+  bootstrapServers: ['east1:9092'],
+  credentials: '',
+  sourceClusterId: 'source',
+  topics: ['.*'],
+  excludedTopics: ['private'],
+  groups: [],
+  syncsAcls: false,
+  bytesPerSecond: 0,
+  state: '',
+}
 const only = (name: string): Alteration => ({ topics: [{ name, version: -1, source: null }] })
 
 /** Three brokers, the link `east`, and its mirror `t` with two partitions. */
@@ -54,7 +74,11 @@ class Destination extends TestController {
   }
 
   grow(count: number): string {
-    const { results } = this.call('createPartitions', { topics: [{ name: 't', count, assignments: null }], timeoutMs: 0, validateOnly: false })
+    const { results } = this.call('createPartitions', {
+      topics: [{ name: 't', count, assignments: null }],
+      timeoutMs: 0,
+      validateOnly: false,
+    })
     return errorName(results[0]?.errorCode ?? -1)
   }
 }
@@ -91,7 +115,8 @@ test('a mirror is replicated, follows the source, and never replaces a local top
   site.createTopic('local', [[1]])
   const { length } = site.log
   assert.equal(site.update('sync', { name: 'local', partitionCount: 1 }), 'TOPIC_ALREADY_EXISTS')
-  for (const name of ['private', '__consumer_offsets']) assert.equal(site.update('sync', { name, partitionCount: 1 }), 'INVALID_UPDATE_VERSION')
+  for (const name of ['private', '__consumer_offsets'])
+    assert.equal(site.update('sync', { name, partitionCount: 1 }), 'INVALID_UPDATE_VERSION')
   assert.equal(site.log.length, length)
 })
 
@@ -163,10 +188,14 @@ test('repeated reports of a gap are merged', () => {
 
 test('AlterConfigs can neither set nor remove a state', () => {
   const site = new Destination()
-  for (const [resourceType, resourceName, name] of [[ResourceType.TOPIC, 't', topicMirrorKey], [ResourceType.BROKER, '', `${linkKeyPrefix}east`]] as const) {
+  for (const [resourceType, resourceName, name] of [
+    [ResourceType.TOPIC, 't', topicMirrorKey],
+    [ResourceType.BROKER, '', `${linkKeyPrefix}east`],
+  ] as const) {
     const replace = (...others: { name: string; value: string }[]) => {
       const configs = [{ name: 'min.insync.replicas', value: '2' }, ...others]
-      return site.call('alterConfigs', { resources: [{ resourceType, resourceName, configs }], validateOnly: false }).responses[0]?.errorCode
+      return site.call('alterConfigs', { resources: [{ resourceType, resourceName, configs }], validateOnly: false }).responses[0]
+        ?.errorCode
     }
     assert.equal(replace(), 0)
     assert.notEqual(replace({ name, value: '{}' }), 0)
@@ -206,6 +235,9 @@ test('an unreadable state fences its topic, and an unreadable link is ignored', 
 
 test('the log names changes of links and states', () => {
   const lines = adminChangeLines(new Destination().log, new ClusterImage()).filter((it) => /mirror|link/.test(it.message))
-  assert.deepEqual(lines.map((it) => it.event), ['mirror-link-changed', 'mirror-state-changed'])
+  assert.deepEqual(
+    lines.map((it) => it.event),
+    ['mirror-link-changed', 'mirror-state-changed'],
+  )
   assert.equal(lines[1]?.message, 'Changed the mirror state of topic t from none to mirroring')
 })

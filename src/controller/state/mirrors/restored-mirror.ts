@@ -1,12 +1,12 @@
 import type { Epoch } from '../../../base/units.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
 import { isMirrorable, matchesTopic } from '../../../metadata/mirror-patterns.ts'
-import { linkOf, mirrorConfigs, parseMirror, type TopicMirror, topicMirrorKey } from '../../../metadata/mirrors.ts'
+import { isSwitched, linkOf, mirrorConfigs, parseMirror, type TopicMirror, topicMirrorKey } from '../../../metadata/mirrors.ts'
 import { type Outcome, refused } from '../outcome.ts'
 import type { ControllerRequest } from '../commands.ts'
 import type { ControllerState } from '../state.ts'
 import { firstVersion, promotionEpochGap, sourceEpochMax } from './mirror-writer.ts'
-import { enter, gapsMax, isSwitched } from './transitions.ts'
+import { enter, gapsMax } from './transitions.ts'
 
 /** Leaves room in the config value for the gaps. */
 const storedBytesMax = 4000
@@ -20,7 +20,8 @@ export function restoredMirror(
   const text = topic.configs.find((it) => it.name === topicMirrorKey)?.value ?? null
   if (text === null) return { configs: [], firstEpoch: 0 }
   const stored = parseMirror(text)
-  if (!isMirrorable(topic.name) || !isWithinLimits(stored)) return refused('INVALID_CONFIG', 'The mirror state of the restored topic is invalid.')
+  if (!isMirrorable(topic.name) || !isWithinLimits(stored))
+    return refused('INVALID_CONFIG', 'The mirror state of the restored topic is invalid.')
   const highestEpoch = partitions.reduce((max, it) => Math.max(max, it.leaderEpoch ?? 0), 0)
   const mirror = restoredState(state.image, topic.name, stored, highestEpoch)
   return { configs: mirrorConfigs({ ...mirror, version: firstVersion(state) }), firstEpoch: Math.max(0, mirror.promotionEpoch) }

@@ -1,5 +1,5 @@
 // The state that an operator's request gives a topic. See "States of a topic" in docs/internals/mirroring.md.
-import { blankMirror, type MirrorLink, type MirrorState, type TopicMirror } from '../../../metadata/mirrors.ts'
+import { isSwitched, blankMirror, type MirrorLink, type MirrorState, type TopicMirror } from '../../../metadata/mirrors.ts'
 import type { ControllerRequest } from '../commands.ts'
 import { done, type Outcome, refused } from '../outcome.ts'
 
@@ -37,11 +37,6 @@ function refusedIn({ state }: TopicMirror): Outcome {
 export function enter(mirror: TopicMirror, state: MirrorState, fields: Partial<TopicMirror> = {}): TopicMirror {
   const cleared = { problem: '', detail: '', isSourceStopped: false, fencedBy: '', truncateTo: [] }
   return { ...mirror, ...cleared, ...fields, state, version: mirror.version + 1 }
-}
-
-/** Whether the topic no longer depends on its link. */
-export function isSwitched({ state }: TopicMirror): boolean {
-  return state === 'stopped' || state === 'fenced'
 }
 
 export function afterOperation(operation: LinkOperation, mirror: TopicMirror, isSourceStopped: boolean): Transition {

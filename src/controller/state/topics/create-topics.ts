@@ -115,10 +115,13 @@ function createTopic(state: ControllerState, topic: Topic, context: RequestConte
   if (out !== null) {
     const replaced = state.image.topics.byName(topic.name)
     if (replaced !== undefined) out.add('removeTopic', { topicId: replaced.id })
-    for (const [name, value] of [...configs, ...mirror.configs]) out.add('config', { resourceType: ResourceType.TOPIC, resourceName: topic.name, name, value })
+    for (const [name, value] of [...configs, ...mirror.configs])
+      out.add('config', { resourceType: ResourceType.TOPIC, resourceName: topic.name, name, value })
     out.add('topic', { name: topic.name, topicId })
     const minIsr = Number(state.rules.topicValue(MIN_ISR, configs, state.image.configs.clusterDefaults()))
-    partitions.forEach((partition, at) => addPartition(state, { name: topic.name, topicId, minIsr, firstEpoch: mirror.firstEpoch }, at, partition, out))
+    partitions.forEach((partition, at) =>
+      addPartition(state, { name: topic.name, topicId, minIsr, firstEpoch: mirror.firstEpoch }, at, partition, out),
+    )
   }
   return {
     topicId: out === null ? NO_UUID : topicId,
