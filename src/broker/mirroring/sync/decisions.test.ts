@@ -11,7 +11,9 @@ import { awaitedCondition } from './promotion.ts'
 describe('the comparison of logs', () => {
   /** One digit per record: its leader epoch. A dot is a deleted record. */
   function logOf(records: string): LocalLog {
-    const epochs = [...records].flatMap((it, at) => (it === '.' || it === records[at - 1] ? [] : [{ epoch: Number(it), startOffset: at }]))
+    const epochs = records
+      .split('')
+      .flatMap((it, at) => (it === '.' || it === records[at - 1] ? [] : [{ epoch: Number(it), startOffset: at }]))
     return { epochs, logStartOffset: records.lastIndexOf('.') + 1, logEndOffset: records.length }
   }
 
