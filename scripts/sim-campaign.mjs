@@ -11,8 +11,15 @@ const progressMs = 10_000
 /** Each worker repeats one in this many seeds, to check determinism. */
 const repeatEvery = 100
 
-function load(dist, name) {
-  return import(pathToFileURL(join(dist, 'sim', 'campaign', `${name}.js`)).href)
+function load(dist, name, directory = 'campaign') {
+  return import(pathToFileURL(join(dist, 'sim', directory, `${name}.js`)).href)
+}
+
+/** The functions that run one seed of a workload, and describe its failure. */
+export async function loadRunner(dist, workload) {
+  const { describeFailure } = await load(dist, 'run-seed')
+  const { runSeed } = await load(dist, 'run-seed', workload === 'mirroring' ? 'mirroring' : 'campaign')
+  return { runSeed, describeFailure }
 }
 
 /** Runs `count` seeds starting at `from`, or as many as fit into `minutes`. Resolves with the exit status. */
@@ -51,9 +58,10 @@ export async function runCampaign({ dist, quorum, workload, from, count, minutes
 function onResult({ seed, report, failure }, { quorum, workload }, totals, addReport) {
   if (failure === null) return addReport(totals, report)
   totals.findings.push({ seed, rule: failure.rule })
+  const hint = workload === 'mirroring' ? '' : '   (--shrink minimizes the faults)'
   const again = (quorum === 'kraft' ? '' : ` --quorum ${quorum}`) + (workload === 'mixed' ? '' : ` --workload ${workload}`)
   process.stdout.write(
-    `${failure.description}\nTo reproduce: npm run sim -- --kind cluster${again} --seed ${seed} --explain   (--shrink minimizes the faults)\n\n`,
+    `${failure.description}\nTo reproduce: npm run sim -- --kind cluster${again} --seed ${seed} --explain${hint}\n\n`,
   )
 }
 
@@ -115,7 +123,7 @@ function progressOf(totals) {
 
 /** Runs one seed, and optionally prints its timeline or shrinks its faults. Resolves with the exit status. */
 export async function runOne({ dist, quorum, workload, seed, explain, shrinks }) {
-  const { runSeed, describeFailure } = await load(dist, 'run-seed')
+  const { runSeed, describeFailure } = await loadRunner(dist, workload)
   const overrides = { quorum, workload }
   if (shrinks) return shrinkOne(dist, overrides, seed, describeFailure)
   const { report, failure, options, explained, timeline } = await runSeed(seed, { overrides })

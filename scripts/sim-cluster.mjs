@@ -1,9 +1,8 @@
 // A campaign worker (scripts/sim-campaign.mjs): runs each seed that its parent sends, and sends back the result.
-import { pathToFileURL } from 'node:url'
-import { join } from 'node:path'
+import { loadRunner } from './sim-campaign.mjs'
 
 const [dist, quorum, workload] = process.argv.slice(2)
-const { runSeed, describeFailure } = await import(pathToFileURL(join(dist, 'sim', 'campaign', 'run-seed.js')).href)
+const { runSeed, describeFailure } = await loadRunner(dist, workload)
 
 async function runAndReport(seed) {
   const { report, failure } = await runSeed(seed, { overrides: { quorum, workload } })

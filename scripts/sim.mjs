@@ -10,6 +10,7 @@
 //   … --workload share                                               run a share group in place of the other groups and the transactions
 //   … --workload partial                                             run default clients through one lasting partial network fault
 //   … --workload repair                                              lose brokers for good, with replica repair and balancing on
+//   … --workload mirroring                                           run two clusters through mirroring, switches and failbacks
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { optionsOf } from './options.mjs'
@@ -39,8 +40,12 @@ if (quorum !== 'kraft' && quorum !== 'zookeeper') {
   process.stderr.write('--quorum takes kraft or zookeeper\n')
   process.exit(64)
 }
-if (!['mixed', 'share', 'partial', 'repair'].includes(workload)) {
-  process.stderr.write('--workload takes mixed, share, partial or repair\n')
+if (!['mixed', 'share', 'partial', 'repair', 'mirroring'].includes(workload)) {
+  process.stderr.write('--workload takes mixed, share, partial, repair or mirroring\n')
+  process.exit(64)
+}
+if (workload === 'mirroring' && values.shrink) {
+  process.stderr.write('--shrink needs a fault plan, which the mirroring workload does not have\n')
   process.exit(64)
 }
 const seeds = Number(seedsGiven ?? '1000')

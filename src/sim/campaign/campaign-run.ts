@@ -13,7 +13,7 @@ import { CorruptionTracker } from './corruption-tracker.ts'
 import { Digest } from './digest.ts'
 import { EnsembleChecker } from './ensemble-checker.ts'
 import type { EnsembleOptions } from './ensemble-options.ts'
-import type { FaultKind, PlannedFault } from './fault-kinds.ts'
+import type { PlannedFault } from './fault-kinds.ts'
 import { Faults } from './faults.ts'
 import { Nodes } from './nodes.ts'
 import { type CampaignOptions, hasSilentFaults } from './options.ts'
@@ -56,7 +56,7 @@ export interface RunReport {
   readonly digest: string
   readonly simulatedMs: Millis
   readonly events: number
-  readonly faults: ReadonlyMap<FaultKind | 'partial', number>
+  readonly faults: ReadonlyMap<string, number>
   readonly acknowledged: number
   /** The number of acknowledged transaction commits. */
   readonly commits: number

@@ -1,5 +1,5 @@
 import type { Millis, NodeId } from '../../base/units.ts'
-import { type ClusterWorld, type NodeIncarnation, placeOf } from '../cluster-world.ts'
+import type { ClusterWorld, NodeIncarnation } from '../cluster-world.ts'
 import type { Place } from '../network-links.ts'
 import { checkRule } from '../violation.ts'
 import type { CorruptionTracker } from './corruption-tracker.ts'
@@ -50,7 +50,7 @@ export class Nodes {
   }
 
   get places(): readonly Place[] {
-    return this.ids.map(placeOf)
+    return this.ids.map((id) => this.world.placeOf(id))
   }
 
   incarnationOf(id: NodeId): NodeIncarnation | null {
@@ -89,8 +89,8 @@ export class Nodes {
 
   /** Peers get no signal: connection attempts are not refused, and open connections are not reset until the machine is back. */
   cutPower(id: NodeId): void {
-    const others = [...this.places.filter((it) => it !== placeOf(id)), ...this.clients, ...(this.world.ensemble?.places ?? [])]
-    this.powerless.set(id, this.networkFaults.begin(between([placeOf(id)], others, { blocked: true })))
+    const others = [...this.places.filter((it) => it !== this.world.placeOf(id)), ...this.clients, ...(this.world.ensemble?.places ?? [])]
+    this.powerless.set(id, this.networkFaults.begin(between([this.world.placeOf(id)], others, { blocked: true })))
     this.restartAt.delete(id)
     this.frozen.delete(id)
     this.world.kill(id, true)

@@ -33,11 +33,15 @@ export interface SeedOptions {
   readonly plan?: readonly PlannedFault[]
 }
 
-/** Runs one seed to completion. An unhandled rejection in the simulated code fails the seed. */
+/** Runs one seed to completion. */
 export async function runSeed(seed: number, { overrides = {}, plan }: SeedOptions = {}): Promise<SeedResult> {
   const options = drawOptions(seed, overrides)
   const run = new CampaignRun(options, plan ?? drawPlan(options))
-  const description = { options: describeOptions(options), explained: explainOptions(options) }
+  return resultOf(seed, run, { options: describeOptions(options), explained: explainOptions(options) })
+}
+
+/** An unhandled rejection in the simulated code fails the seed. */
+export async function resultOf(seed: number, run: Pick<CampaignRun, 'run' | 'onUncaught' | 'eventLog'>, description: Pick<SeedResult, 'options' | 'explained'>): Promise<SeedResult> {
   const onUncaught = (error: unknown): void => run.onUncaught(error)
   process.on('unhandledRejection', onUncaught)
   try {

@@ -15,6 +15,10 @@ const delaysMsMax: readonly Millis[] = [5, 20, 60, 200, 3_000]
 const oldVersions = { produce: 11, txnOffsetCommit: 4, endTxn: 4 }
 const newVersions = { produce: 12, txnOffsetCommit: 5, endTxn: 5 }
 
+interface ProducerContext extends Pick<TransactionContext, 'world' | 'eventLog' | 'journal' | 'lateRequests'> {
+  readonly options: Pick<TransactionContext['options'], 'timeoutMs' | 'duplicateProbability'>
+}
+
 /**
  * One producer instance: the client side of both transaction protocols.
  *
@@ -24,7 +28,7 @@ const newVersions = { produce: 12, txnOffsetCommit: 5, endTxn: 5 }
  */
 export class TransactionalProducer {
   readonly process: string
-  private readonly context: TransactionContext
+  private readonly context: ProducerContext
   private readonly router: Router
   private readonly prng: Prng
   private readonly transactionalId: string
@@ -36,7 +40,7 @@ export class TransactionalProducer {
   /** The partitions that the current transaction has added explicitly. */
   private readonly added = new Set<number>()
 
-  constructor(context: TransactionContext, router: Router, prng: Prng, transactionalId: string, process: string) {
+  constructor(context: ProducerContext, router: Router, prng: Prng, transactionalId: string, process: string) {
     this.context = context
     this.router = router
     this.prng = prng

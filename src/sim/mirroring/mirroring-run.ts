@@ -1,0 +1,227 @@
+import { failback, planFailback } from '../../admin/mirrors/failback.ts'
+import { changeLink, createLink } from '../../admin/mirrors/links.ts'
+import { failover, promote } from '../../admin/mirrors/switch-over.ts'
+import type { Prng } from '../../base/prng.ts'
+import type { Millis } from '../../base/units.ts'
+import type { RunReport } from '../campaign/campaign-run.ts'
+import { prngFor, sleep } from '../campaign/clients/client.ts'
+import type { EventLog } from '../campaign/event-log.ts'
+import { allPartitions, transactionalTopic } from '../campaign/transactions/context.ts'
+import type { ProducerIdentity } from '../campaign/transactions/journal.ts'
+import { createTopic } from '../cluster-requests.ts'
+import { checkRule } from '../violation.ts'
+import type { LoggedRecord } from './committed-log.ts'
+import { Consumer } from './consumer.ts'
+import type { ObservedSite } from './observed-site.ts'
+import type { MirroringOptions, SwitchKind } from './options.ts'
+import { Pair } from './pair.ts'
+import { Producers } from './producers.ts'
+import { checkAgreement, checkSameRecords, checkSwitch, checkWrites, divergingRecords } from './rules.ts'
+import { bootstrapServersOf } from './sites.ts'
+
+/** A short phase lets a command meet the unfinished work of the previous one. */
+const phasesMsMax: readonly Millis[] = [20, 1_000, 3_000]
+const pauseProbability = 0.2
+const offsetPollMs: Millis = 200
+const wait = { waitMs: 30_000 }
+
+interface Side {
+  readonly site: ObservedSite
+  readonly producers: Producers
+  readonly consumer: Consumer
+  /** The records that each partition's failbacks had to set aside. */
+  readonly diverged: Map<number, LoggedRecord[]>
+}
+
+/** One seed's scenario: link two clusters, switch and fail back several times, and compare them. */
+export class MirroringRun {
+  readonly eventLog: EventLog
+  private readonly options: MirroringOptions
+  private readonly pair: Pair
+  private readonly prng: Prng
+
+  constructor(options: MirroringOptions) {
+    this.options = options
+    this.pair = new Pair(options)
+    this.eventLog = this.pair.eventLog
+    this.prng = prngFor(options.seed, 'scenario')
+  }
+
+  onUncaught(error: unknown): void {
+    this.pair.onUncaught(error)
+  }
+
+  /** @throws Violation */
+  async run(): Promise<RunReport> {
+    const { pair, options } = this
+    let [source, destination] = [this.sideOf(pair.east), this.sideOf(pair.west)]
+    const earlyProducer = await this.start(source, destination)
+    await this.link(source.site, destination.site)
+    for (const [round, kind] of options.switches.entries()) {
+      await this.mirror(source.site, destination.site)
+      const restoreSource = await this.switchOver(kind, source, destination)
+      if (round === 0) await pair.run('M-6', 'the first writes', this.startWriting(destination.producers, earlyProducer))
+      await this.runPhase()
+      restoreSource()
+      await this.failBack(source, destination.site, kind)
+      ;[source, destination] = [destination, source]
+    }
+    await this.runPhase()
+    const { clock } = pair.east.world
+    const faultsEndedAt = clock.mono()
+    await this.finish(source, destination)
+    return {
+      seed: options.seed,
+      digest: pair.digest.text,
+      simulatedMs: clock.mono(),
+      events: clock.events,
+      faults: pair.faults.counts,
+      acknowledged: source.producers.acknowledged + destination.producers.acknowledged,
+      commits: source.producers.journal.committed.length + destination.producers.journal.committed.length,
+      moves: 0,
+      operations: pair.commands,
+      healedMs: clock.mono() - faultsEndedAt,
+    }
+  }
+
+  private sideOf(site: ObservedSite): Side {
+    const { seed } = this.options
+    return { site, producers: new Producers(site, this.eventLog, seed), consumer: new Consumer(site, seed), diverged: new Map() }
+  }
+
+  /** Returns a producer that has its id before the link exists, and first writes to west after the switch. */
+  private async start(east: Side, west: Side): Promise<ProducerIdentity> {
+    const { pair, options } = this
+    for (const { nodes } of [east.site, west.site]) for (const id of nodes.ids) nodes.start(id)
+    await pair.heal()
+    await createTopic(east.site.world, transactionalTopic, options.east.nodes, {}, allPartitions.length)
+    east.site.becomePrimary()
+    let early = await pair.run('REP-15', 'a producer id', east.producers.newIdentity())
+    if (options.isWestUsed) {
+      await pair.run('REP-15', 'the first write', east.producers.send(early, 0, 0))
+      early = await pair.run('REP-15', 'a producer id', west.producers.newIdentity())
+      west.producers.start()
+    }
+    for (const client of [east.producers, east.consumer, west.consumer]) client.start()
+    return early
+  }
+
+  /** Each cluster's first producer id is 0, so either record can look like a duplicate. */
+  private async startWriting(producers: Producers, early: ProducerIdentity): Promise<void> {
+    await producers.send(early, 0, 0)
+    await producers.send(await producers.newIdentity(), 0, 0)
+    producers.start()
+  }
+
+  private async link(source: ObservedSite, destination: ObservedSite): Promise<void> {
+    const settings = { bootstrapServers: bootstrapServersOf(source.world), topics: ['.*'] }
+    await this.runPhase()
+    await this.pair.command(destination, 'create', (client) => createLink(client, source.name, settings))
+    await this.pair.until('M-10', 'the mirror topic', () => destination.replicas().length > 0)
+  }
+
+  private async mirror(source: ObservedSite, destination: ObservedSite): Promise<void> {
+    await this.runPhase()
+    if (!this.prng.chance(pauseProbability)) return
+    for (const operation of ['pause', 'resume'] as const) {
+      await this.pair.command(destination, operation, (client) => changeLink(client, operation, source.name))
+      await this.runPhase()
+    }
+  }
+
+  /** Returns a function that ends the source's outage. */
+  private async switchOver(kind: SwitchKind, source: Side, { site, consumer }: Side): Promise<() => void> {
+    const { pair } = this
+    const { name: link, highestEpoch } = source.site
+    const { lastCommit } = source.consumer
+    const restoreSource = this.beginOutage(kind, source.site)
+    site.role = 'switching'
+    if (kind === 'promote') {
+      await pair.command(site, 'promote', (client) => promote(client, link, wait))
+      const commit = lastCommit !== null && lastCommit.sentAt >= source.site.primarySince ? lastCommit : null
+      const isCopied = await pair.run('M-5', 'the group offset', consumer.resumesAt(commit))
+      checkRule(isCopied, 'M-5', () => `the promotion lost the commit ${JSON.stringify(commit)}`)
+    } else await pair.command(site, 'failover', (client) => failover(client, link, wait))
+    source.site.role = 'replaced'
+    site.becomePrimary()
+    const { promotionEpoch } = site
+    // A running consumer ignores metadata with a lower epoch than it has seen.
+    checkRule(promotionEpoch > highestEpoch, 'M-3', () => `${site.name} leads in epoch ${promotionEpoch}, after ${link} in ${highestEpoch}`)
+    await pair.until('M-7', `the last stable offsets of ${site.name} to pass the mirrored records`, () => isSealed(site))
+    return restoreSource
+  }
+
+  private beginOutage(kind: SwitchKind, source: ObservedSite): () => void {
+    if (kind !== 'killed' && kind !== 'partitioned') return () => {}
+    this.eventLog.record('fault', `${source.name} is ${kind}`)
+    return kind === 'killed' ? this.pair.faults.killSite(source) : this.pair.faults.partitionSites()
+  }
+
+  private async failBack({ site, diverged }: Side, primary: ObservedSite, kind: SwitchKind): Promise<void> {
+    const address = { bootstrapServers: bootstrapServersOf(primary.world) }
+    await this.pair.until('REP-15', `${site.name} to start`, () => site.replicas().length > 0)
+    site.role = 'failing-back'
+    await this.pair.command(site, 'failback', async (client) => failback(client, await planFailback(client, primary.name, address), wait))
+    checkWrites(site)
+    checkSwitch(site, primary, kind === 'promote')
+    for (const it of allPartitions) diverged.set(it, [...(diverged.get(it) ?? []), ...divergingRecords(site, primary, it)])
+    site.becomeMirrorOf(primary)
+  }
+
+  private async finish(source: Side, destination: Side): Promise<void> {
+    const { pair } = this
+    const sides = [source, destination]
+    const stopped = Promise.all(sides.flatMap((it) => [it.producers.stop(), it.consumer.stop()]))
+    await pair.heal()
+    await pair.run('REP-15', 'the clients to stop', stopped)
+    await pair.run('M-9', 'the group offsets to agree', this.untilOffsetIsCopied(source, destination))
+    await pair.until('M-9', 'the sites to agree', () => sides.every(({ site }) => isIdleAtEndOf(site, source.site)))
+    checkWrites(source.site)
+    checkAgreement(source.site, destination.site)
+    for (const { site, consumer, diverged } of sides) {
+      for (const partition of allPartitions) {
+        await pair.run('M-7', 'the final read', consumer.read(partition, 0))
+        const subject = `the records set aside from ${site.log(partition).name}`
+        checkSameRecords('M-9', subject, savedRecords(site, partition).sort(byValue), (diverged.get(partition) ?? []).sort(byValue))
+      }
+    }
+  }
+
+  private async untilOffsetIsCopied({ site, consumer: { lastCommit } }: Side, destination: Side): Promise<void> {
+    if (lastCommit === null || lastCommit.sentAt < site.primarySince) return
+    while (!(await destination.consumer.resumesAt(lastCommit))) await sleep(site.world, offsetPollMs)
+  }
+
+  private async runPhase(): Promise<void> {
+    this.pair.faults.resume()
+    await this.pair.advance(this.prng.below(this.prng.pick(phasesMsMax)))
+  }
+}
+
+function isSealed(site: ObservedSite): boolean {
+  const leaders = site.replicas().flatMap(({ hosted }) => (hosted.isLeader ? [hosted] : []))
+  return allPartitions.every((partition) => {
+    const last = site.log(partition).batches.findLast((it) => it.header.leaderEpoch < site.promotionEpoch)?.header.lastOffset ?? -1
+    return leaders.some((it) => it.partition === partition && it.log.lastStableOffset(it.replica.highWatermark) > last)
+  })
+}
+
+function isIdleAtEndOf(site: ObservedSite, source: ObservedSite): boolean {
+  return site.replicas().every(({ hosted: { partition, log, replica, isLeader, mirror } }) => {
+    const { end } = source.log(partition)
+    const isStable = !isLeader || log.lastStableOffset(replica.highWatermark) === end
+    return log.logEndOffset === end && isStable && mirror?.state === (site === source ? 'stopped' : 'mirroring')
+  })
+}
+
+/** With their original offsets. */
+function savedRecords({ world }: ObservedSite, partition: number): LoggedRecord[] {
+  return [...world.image().topics.all()]
+    .filter(({ name }) => name.startsWith(`${transactionalTopic}.diverged-`))
+    .flatMap(({ name }) => world.recordsOf(world.leaderOf(name, partition), name, partition))
+    .map(({ headers, value }) => ({ offset: Number(String(headers.at(-1)?.value)), value: String(value) }))
+}
+
+function byValue(one: LoggedRecord, other: LoggedRecord): number {
+  return one.value.localeCompare(other.value)
+}

@@ -1,0 +1,60 @@
+import { Prng } from '../../base/prng.ts'
+import type { Millis } from '../../base/units.ts'
+
+const faultKinds = ['kill', 'powerCut', 'freeze', 'stop', 'isolate', 'partitionSites', 'delaySites', 'resetSites'] as const
+export type MirroringFaultKind = (typeof faultKinds)[number]
+
+/** All but `promote` are failovers, named after the condition of the source. */
+const switchKinds = ['promote', 'killed', 'partitioned', 'reachable'] as const
+export type SwitchKind = (typeof switchKinds)[number]
+
+type Quorum = 'kraft' | 'zookeeper'
+
+export interface ClusterOptions {
+  readonly nodes: number
+  readonly quorum: Quorum
+}
+
+export interface MirroringOptions {
+  readonly seed: number
+  /** The first source. */
+  readonly east: ClusterOptions
+  readonly west: ClusterOptions
+  /** A failback follows each switch. */
+  readonly switches: readonly SwitchKind[]
+  /** West issues producer ids before the link exists. Otherwise producers bring their ids from east. */
+  readonly isWestUsed: boolean
+  readonly faults: readonly MirroringFaultKind[]
+  /** The longest time between two faults. */
+  readonly pauseMsMax: Millis
+  readonly faultMsMax: Millis
+  /** One way, between the sites. */
+  readonly latencyMs: Millis
+  /** The probability that the operator interrupts a command. */
+  readonly interruptProbability: number
+  /** `replica.fetch.response.max.bytes`. A small value lets followers copy a part of a seal. */
+  readonly replicaFetchBytes: number
+}
+
+/** With `quorum: 'zookeeper'`, one site or both use ZooKeeper. */
+export type MirroringOverrides = Partial<MirroringOptions> & { readonly quorum?: Quorum }
+
+export function drawOptions(seed: number, { quorum = 'kraft', ...overrides }: MirroringOverrides = {}): MirroringOptions {
+  const prng = new Prng(seed + 29_000_039)
+  const kraftSite = prng.pick(['east', 'west', null])
+  const cluster = (name: string): ClusterOptions => ({ nodes: prng.pick([1, 3, 3]), quorum: name === kraftSite ? 'kraft' : quorum })
+  return {
+    seed,
+    east: cluster('east'),
+    west: cluster('west'),
+    switches: Array.from({ length: prng.pick([1, 2, 2, 3]) }, () => prng.pick(switchKinds)),
+    isWestUsed: prng.chance(0.5),
+    faults: faultKinds.filter(() => prng.chance(0.5)),
+    pauseMsMax: prng.pick([800, 2_000, 4_000]),
+    faultMsMax: prng.pick([300, 1_000, 3_000]),
+    latencyMs: prng.pick([0, 5, 25]),
+    interruptProbability: prng.pick([0, 0.3, 0.7]),
+    replicaFetchBytes: prng.pick([10_485_760, 10_485_760, 100]),
+    ...overrides,
+  }
+}
