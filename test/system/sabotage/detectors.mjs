@@ -4,6 +4,7 @@ import { violatedRule, simulateGroups } from '../../../src/sim/groups/simulate-g
 import { drawOptions as drawGroups } from '../../../src/sim/groups/options.ts'
 import { runSeed } from '../../../src/sim/campaign/run-seed.ts'
 import { simulateLogCrash } from '../../../src/sim/log-crash.ts'
+import { runSeed as runPair } from '../../../src/sim/mirroring/run-seed.ts'
 import { simulateQuorumPowerLoss } from '../../../src/sim/quorum-power-loss.ts'
 import { drawVoterChanges, oneFollowerIsolated } from '../../../src/sim/raft-simulation-options.ts'
 import { simulate } from '../../../src/sim/raft-simulation.ts'
@@ -23,6 +24,10 @@ function findingOf(error, rule = null) {
     rule: rule ?? ruleNames.exec(output)?.[0] ?? (name === 'Error' || name === 'SimulationFailure' ? 'assertion' : name),
     line: output,
   }
+}
+
+function findingOfSeed({ failure }) {
+  return failure === null ? null : { rule: failure.rule, line: failure.message.split('\n')[0] ?? '' }
 }
 
 /** The seed's options, restricted to groups of the given kinds; null if the seed has no such group. */
@@ -50,12 +55,13 @@ const simulations = {
     if (options !== null) simulateGroups(seed, undefined, options)
   },
   cluster: async (seed, { plan, ...overrides }) => {
-    const { failure } = await runSeed(seed, {
+    const result = await runSeed(seed, {
       overrides: { hasBoundarySettings: false, transactions: null, ...overrides },
       ...(plan === undefined ? {} : { plan }),
     })
-    return failure === null ? null : { rule: failure.rule, line: failure.message.split('\n')[0] ?? '' }
+    return findingOfSeed(result)
   },
+  mirroring: async (seed, overrides) => findingOfSeed(await runPair(seed, { overrides })),
 }
 
 /** @returns {Promise<Finding | null>} */

@@ -4,6 +4,7 @@ import { durableMutants } from './mutants/durable.mjs'
 import { eligibleMutants } from './mutants/eligible.mjs'
 import { ensembleMutants } from './mutants/ensemble.mjs'
 import { groupsMutants } from './mutants/groups.mjs'
+import { mirroringMutants } from './mutants/mirroring.mjs'
 import { quorumMutants } from './mutants/quorum.mjs'
 import { repairMutants } from './mutants/repair.mjs'
 import { replicationMutants } from './mutants/replication.mjs'
@@ -37,5 +38,6 @@ export const mutants = [
   ...of('Share groups', shareMutants),
   ...of('Brokers', clusterMutants),
   ...of('Replica repair', repairMutants),
+  ...of('Mirroring', mirroringMutants),
   ...of('ZooKeeper', ensembleMutants),
 ]

@@ -1,0 +1,52 @@
+// Bugs that lose records or stall consumers after a switch to a mirror.
+const oneNode = { nodes: 1, quorum: 'kraft' }
+const pair = (overrides) => ({
+  simulation: 'mirroring',
+  seeds: 20,
+  overrides: { east: oneNode, west: oneNode, switches: ['killed'], ...overrides },
+})
+
+/** @type {readonly import('../mutants.mjs').Mutant[]} */
+export const mirroringMutants = [
+  {
+    name: 'a switch keeps the mirrored producer state',
+    history: 'Both clusters allocate producer ids from 0, so a local record can look like a duplicate of a mirrored one',
+    rule: 'M-6',
+    edits: [{ file: 'log/producers/producer-state.ts', find: 'if (isResetMarker(append)) {', replace: 'if (false) {' }],
+    detectors: [pair({ isWestUsed: true })],
+  },
+  {
+    name: "a destination allocates producer ids in its source's range",
+    history: 'A running producer brings its id from the source, and a new producer gets the same id',
+    rule: 'M-6',
+    edits: [
+      {
+        file: 'controller/state/mirrors/links.ts',
+        find: '!leaveProducerIdRange(state, request.sourceNextProducerId, out)',
+        replace: 'false',
+      },
+    ],
+    detectors: [pair({ isWestUsed: false })],
+  },
+  {
+    name: 'a switch does not abort the open transactions',
+    history: 'Their coordinator is in the source cluster, so no marker ever arrives',
+    rule: 'M-7',
+    edits: [{ file: 'log/seal.ts', find: '(it) => it.currentTxnStartOffset >= 0', replace: '() => false' }],
+    detectors: [pair()],
+  },
+  {
+    name: 'a switch raises the leader epochs by only one',
+    history: 'A running consumer ignores metadata below a source epoch that was never mirrored',
+    rule: 'M-3',
+    edits: [{ file: 'controller/state/mirrors/mirror-writer.ts', find: 'promotionEpochGap = 1_000_000', replace: 'promotionEpochGap = 1' }],
+    detectors: [pair({ faults: ['kill'], pauseMsMax: 800, switches: ['reachable'] })],
+  },
+  {
+    name: 'a mirror lists its end offset with its own leader epoch',
+    history: "Its log has only the source's epochs, so a consumer cannot validate that position (KIP-320)",
+    rule: 'M-3',
+    edits: [{ file: 'broker/api/list-offsets.ts', find: 'this.epochAtEnd(partition)', replace: 'partition.replica.leaderEpoch' }],
+    detectors: [pair({ faults: ['kill'], pauseMsMax: 800, faultMsMax: 300 })],
+  },
+]
