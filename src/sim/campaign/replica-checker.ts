@@ -49,8 +49,11 @@ export class ReplicaChecker {
   private readonly checked = new Map<string, { readonly bytes: Buffer; readonly epoch: Epoch; readonly next: Offset }>()
 
   private readonly corruption: CorruptionTracker
+  private readonly prunedTopic: string
 
-  constructor(world: ClusterWorld, corruption: CorruptionTracker) {
+  /** The log start offset of `prunedTopic` advances, and each replica deletes its segments on its own schedule. */
+  constructor(world: ClusterWorld, corruption: CorruptionTracker, prunedTopic = shareStateTopic) {
+    this.prunedTopic = prunedTopic
     this.world = world
     this.corruption = corruption
   }
@@ -77,7 +80,7 @@ export class ReplicaChecker {
       if (first === undefined) continue
       const sizes = replicas.map(({ node, bytes }) => `node ${node} has ${bytes.length} bytes`).join(', ')
       for (const other of others) {
-        const found = differenceOf(first, other, Infinity)
+        const found = differenceOf(first, other, Infinity, this.prunedTopic)
         checkRule(found === null, 'REP-15', () => `the replicas of ${key} differ at ${found}: ${sizes}`)
       }
     }
@@ -166,7 +169,7 @@ export class ReplicaChecker {
       if (member.isCorrupt || member === leader || !electable.members.includes(member.node)) continue
       // The common case, and much cheaper than a comparison by batch.
       if (member.bytes.subarray(0, whole.length).equals(whole)) continue
-      const found = member.hosted.log.logEndOffset < end ? 'its end' : differenceOf(leader, member, end)
+      const found = member.hosted.log.logEndOffset < end ? 'its end' : differenceOf(leader, member, end, this.prunedTopic)
       checkRule(
         found === null,
         'REP-2',
@@ -193,9 +196,9 @@ export class ReplicaChecker {
   }
 }
 
-/** Compares two replicas below `end`. The share coordinator prunes its log, and each replica deletes the pruned segments on its own schedule. */
-function differenceOf(one: ReplicaState, other: ReplicaState, end: Offset): string | null {
-  const start = one.hosted.topic === shareStateTopic ? Math.max(one.hosted.log.logStartOffset, other.hosted.log.logStartOffset) : 0
+/** Compares two replicas below `end`. */
+function differenceOf(one: ReplicaState, other: ReplicaState, end: Offset, prunedTopic: string): string | null {
+  const start = one.hosted.topic === prunedTopic ? Math.max(one.hosted.log.logStartOffset, other.hosted.log.logStartOffset) : 0
   const compared = ({ bytes }: ReplicaState): Buffer => before(bytes, end).subarray(before(bytes, start).length)
   return difference(compared(one), compared(other), one.hosted.log.config.cleanupCompact)
 }

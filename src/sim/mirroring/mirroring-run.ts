@@ -10,6 +10,7 @@ import { allPartitions, transactionalTopic } from '../campaign/transactions/cont
 import type { ProducerIdentity } from '../campaign/transactions/journal.ts'
 import { createTopic } from '../cluster-requests.ts'
 import { checkRule } from '../violation.ts'
+import { CleanedTopic } from './cleaned-topic.ts'
 import type { LoggedRecord } from './committed-log.ts'
 import { Consumer } from './consumer.ts'
 import type { ObservedSite } from './observed-site.ts'
@@ -19,8 +20,6 @@ import { Producers } from './producers.ts'
 import { checkAgreement, checkSameRecords, checkSwitch, checkWrites, divergingRecords } from './rules.ts'
 import { bootstrapServersOf } from './sites.ts'
 
-/** A short phase lets a command meet the unfinished work of the previous one. */
-const phasesMsMax: readonly Millis[] = [20, 1_000, 3_000]
 const pauseProbability = 0.2
 const offsetPollMs: Millis = 200
 const wait = { waitMs: 30_000 }
@@ -39,12 +38,14 @@ export class MirroringRun {
   private readonly options: MirroringOptions
   private readonly pair: Pair
   private readonly prng: Prng
+  private readonly cleaned: CleanedTopic | null
 
   constructor(options: MirroringOptions) {
     this.options = options
     this.pair = new Pair(options)
     this.eventLog = this.pair.eventLog
     this.prng = prngFor(options.seed, 'scenario')
+    this.cleaned = options.cleanupPolicy === null ? null : new CleanedTopic(options.cleanupPolicy, options.seed)
   }
 
   onUncaught(error: unknown): void {
@@ -102,6 +103,7 @@ export class MirroringRun {
       early = await pair.run('REP-15', 'a producer id', west.producers.newIdentity())
       west.producers.start()
     }
+    await this.cleaned?.start(east.site, west.site)
     for (const client of [east.producers, east.consumer, west.consumer]) client.start()
     return early
   }
@@ -173,6 +175,7 @@ export class MirroringRun {
     const sides = [source, destination]
     const stopped = Promise.all(sides.flatMap((it) => [it.producers.stop(), it.consumer.stop()]))
     await pair.heal()
+    if (this.cleaned !== null) await pair.run('M-9', 'the cleaned topic to agree', this.cleaned.finish(source.site, destination.site))
     await pair.run('REP-15', 'the clients to stop', stopped)
     await pair.run('M-9', 'the group offsets to agree', this.untilOffsetIsCopied(source, destination))
     await pair.until('M-9', 'the sites to agree', () => sides.every(({ site }) => isIdleAtEndOf(site, source.site)))
@@ -194,7 +197,7 @@ export class MirroringRun {
 
   private async runPhase(): Promise<void> {
     this.pair.faults.resume()
-    await this.pair.advance(this.prng.below(this.prng.pick(phasesMsMax)))
+    await this.pair.advance(this.prng.below(this.prng.pick(this.options.phasesMsMax)))
   }
 }
 

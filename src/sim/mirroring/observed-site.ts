@@ -11,6 +11,7 @@ import { allPartitions, keyOf, transactionalTopic } from '../campaign/transactio
 import type { ClientTransaction } from '../campaign/transactions/journal.ts'
 import type { ClusterWorld } from '../cluster-world.ts'
 import { checkRule } from '../violation.ts'
+import { cleanedTopic } from './cleaned-topic.ts'
 import { CommittedLog, type LoggedRecord } from './committed-log.ts'
 
 /** mirror → switching → primary → replaced → failing-back → mirror. A site is `switching` or `failing-back` while that command runs. */
@@ -50,11 +51,11 @@ export class ObservedSite {
     return log
   }
 
-  /** The live replicas of the mirrored topic. */
-  replicas(): { readonly node: NodeId; readonly hosted: HostedPartition }[] {
+  /** The live replicas of a topic. */
+  replicas(topic = transactionalTopic): { readonly node: NodeId; readonly hosted: HostedPartition }[] {
     return [...this.world.nodes.values()].flatMap(({ id: node, incarnation }) => {
       const all = incarnation?.started === true ? [...incarnation.broker.partitions] : []
-      return all.filter((it) => it.topic === transactionalTopic && it.replica.role !== 'none').map((hosted) => ({ node, hosted }))
+      return all.filter((it) => it.topic === topic && it.replica.role !== 'none').map((hosted) => ({ node, hosted }))
     })
   }
 
@@ -83,7 +84,7 @@ export class ObservedSite {
   /** Checks replication inside the site, except during a failback, which removes committed records on purpose. @throws Violation */
   checkReplicas(): void {
     if (this.role === 'failing-back') return
-    this.replicaChecker ??= new ReplicaChecker(this.world, new CorruptionTracker(this.world))
+    this.replicaChecker ??= new ReplicaChecker(this.world, new CorruptionTracker(this.world), cleanedTopic)
     this.replicaChecker.check()
   }
 

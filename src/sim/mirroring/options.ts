@@ -1,5 +1,6 @@
 import { Prng } from '../../base/prng.ts'
 import type { Millis } from '../../base/units.ts'
+import type { CleanupPolicy } from './cleaned-topic.ts'
 
 const faultKinds = ['kill', 'powerCut', 'freeze', 'stop', 'isolate', 'partitionSites', 'delaySites', 'resetSites'] as const
 export type MirroringFaultKind = (typeof faultKinds)[number]
@@ -34,6 +35,10 @@ export interface MirroringOptions {
   readonly interruptProbability: number
   /** `replica.fetch.response.max.bytes`. A small value lets followers copy a part of a seal. */
   readonly replicaFetchBytes: number
+  /** Of the second topic; null if there is none. */
+  readonly cleanupPolicy: CleanupPolicy | null
+  /** The time between two commands is below one of these. A short time lets a command meet the unfinished work of the previous one. */
+  readonly phasesMsMax: readonly Millis[]
 }
 
 /** With `quorum: 'zookeeper'`, one site or both use ZooKeeper. */
@@ -52,9 +57,11 @@ export function drawOptions(seed: number, { quorum = 'kraft', ...overrides }: Mi
     faults: faultKinds.filter(() => prng.chance(0.5)),
     pauseMsMax: prng.pick([800, 2_000, 4_000]),
     faultMsMax: prng.pick([300, 1_000, 3_000]),
-    latencyMs: prng.pick([0, 5, 25]),
+    latencyMs: prng.pick([0, 10, 60]),
     interruptProbability: prng.pick([0, 0.3, 0.7]),
     replicaFetchBytes: prng.pick([10_485_760, 10_485_760, 100]),
+    cleanupPolicy: prng.pick([null, null, 'compact', 'delete']),
+    phasesMsMax: [20, 1_000, 3_000],
     ...overrides,
   }
 }

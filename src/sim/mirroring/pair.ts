@@ -8,6 +8,7 @@ import { EventLog } from '../campaign/event-log.ts'
 import { between, NetworkFaults } from '../campaign/network-faults.ts'
 import type { LogLine } from '../cluster-world.ts'
 import { checkRule } from '../violation.ts'
+import { cleanedTopic, cleanupProperties } from './cleaned-topic.ts'
 import { PairFaults } from './faults.ts'
 import { ObservedSite } from './observed-site.ts'
 import type { MirroringOptions } from './options.ts'
@@ -132,6 +133,7 @@ export class Pair {
       'min.insync.replicas': String(Math.min(cluster.nodes, 2)),
       'replica.fetch.response.max.bytes': String(this.options.replicaFetchBytes),
       'odradek.broker.stall.exclusion.max.ms': '5000',
+      ...(this.options.cleanupPolicy === null ? {} : cleanupProperties),
     }
     const onLine = (line: LogLine) => this.eventLog.onLine({ ...line, message: `(${name}) ${line.message}` })
     const world = this.sites.add(name, { ...cluster, properties, onLine, survivesCrashes: true })
@@ -140,7 +142,7 @@ export class Pair {
 
   private describeReplicas(): string {
     const lines = [this.east, this.west].flatMap((site) =>
-      site.replicas().map(({ node, hosted: { name, replica, log, mirror } }) => {
+      [...site.replicas(), ...site.replicas(cleanedTopic)].map(({ node, hosted: { name, replica, log, mirror } }) => {
         const state = `${replica.role} in epoch ${replica.leaderEpoch}, ${mirror?.state ?? 'no mirror'}`
         const offsets = `stable ${log.lastStableOffset(replica.highWatermark)}, committed ${replica.highWatermark}, end ${log.logEndOffset}`
         return `  ${name} on ${site.world.placeOf(node)}: ${state}, ${offsets} ${mirror?.detail ?? ''}`
