@@ -1,5 +1,5 @@
 // The records that this cluster has and its source lacks.
-import type { Offset, Uuid } from '../../base/units.ts'
+import type { Epoch, Offset, Uuid } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { describeConfigs } from '../../network/client/configs.ts'
@@ -20,7 +20,7 @@ export interface PartitionDivergence extends Comparison {
 }
 
 export interface TopicDivergence extends Pick<MirrorTopic, 'name' | 'topicId' | 'version'> {
-  readonly sourceTopicId: Uuid
+  readonly source: { readonly topicId: Uuid; readonly promotionEpoch: Epoch }
   readonly partitions: readonly PartitionDivergence[]
 }
 
@@ -46,7 +46,7 @@ export async function findDivergence(client: AdminClient, link: Link, topics: re
     // The source has deleted records that such a mirror needs, so no local record can stay.
     const whole = problem === 'missed-tombstones' || problem === 'gap-in-transaction' ? { divergesAt: 0, aborted: [] } : undefined
     const compared = partitions.map((it) => divergenceOf(name, it, whole ?? remote.comparison[it.partition], isCompacted))
-    return { name, topicId, version, sourceTopicId: remote.topicId, partitions: compared }
+    return { name, topicId, version, source: { topicId: remote.topicId, promotionEpoch: remote.mirror?.promotionEpoch ?? -1 }, partitions: compared }
   })
 }
 

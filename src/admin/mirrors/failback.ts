@@ -122,10 +122,10 @@ async function truncate(
     if (result.savedTo !== null) options.onSetAside?.(result)
     results.push(result)
   }
-  const topics = diverged.map(({ name, version, sourceTopicId, partitions }) => ({
+  const topics = diverged.map(({ name, version, source, partitions }) => ({
     name,
     version,
-    source: { topicId: sourceTopicId, truncateTo: partitions.map((it) => it.truncateTo) },
+    source: { ...source, truncateTo: partitions.map((it) => it.truncateTo) },
   }))
   if (topics.length > 0) await alterMirror(client, { operation: 'truncate', link: link.name, topics })
   const versions = new Map(diverged.map((it) => [it.name, it.version]))

@@ -54,6 +54,13 @@ export const topicMirrorFields = {
   gaps: structs('0+', gapFields),
 }
 
+const followedTopicFields = {
+  topicId: uuid('0+'),
+  /** The source's. The local leader epochs rise to it, so that the next switch exceeds it even if nothing was mirrored. */
+  promotionEpoch: int32('0+', { default: -1 }),
+  truncateTo: array('0+', 'int64'),
+}
+
 /** An operator's change. Repeating it has no further effect. */
 export const alterMirrorRequest = message('AlterMirrorRequest', 20_000, firstVersion, {
   /** A `MirrorOperation`. */
@@ -72,7 +79,7 @@ export const alterMirrorRequest = message('AlterMirrorRequest', 20_000, firstVer
     name: string('0+'),
     /** For `truncate`: the version for which the offsets were computed, and the topic to follow. */
     version: int32('0+', { default: -1 }),
-    source: struct('0+', { topicId: uuid('0+'), truncateTo: array('0+', 'int64') }, { nullable: '0+', default: null }),
+    source: struct('0+', followedTopicFields, { nullable: '0+', default: null }),
   }),
 })
 export const alterMirrorResponse = message('AlterMirrorResponse', 20_000, firstVersion, topicOutcomes)

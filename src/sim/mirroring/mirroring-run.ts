@@ -164,6 +164,8 @@ export class MirroringRun {
     await this.pair.until('REP-15', `${site.name} to start`, () => site.replicas().length > 0)
     site.role = 'failing-back'
     await this.pair.command(site, 'failback', async (client) => failback(client, await planFailback(client, primary.name, address), wait))
+    // Otherwise the next promotion epoch could be one that the primary has used.
+    checkRule(site.highestEpoch >= primary.promotionEpoch, 'M-3', () => `the failback left ${site.name} in epoch ${site.highestEpoch}`)
     checkWrites(site)
     checkSwitch(site, primary, kind === 'promote')
     for (const it of allPartitions) diverged.set(it, [...(diverged.get(it) ?? []), ...divergingRecords(site, primary, it)])

@@ -76,7 +76,7 @@ function operate(state: ControllerState, link: MirrorLink, operation: LinkOperat
   return result
 }
 
-function changeTopics<Topic extends { readonly name: string }>(
+function changeTopics<Topic extends { readonly name: string } & Partial<Request['topics'][number]>>(
   state: ControllerState,
   requested: readonly Topic[],
   transition: (mirror: TopicMirror | null, topic: Topic, partitionCount: number) => Transition,
@@ -88,7 +88,8 @@ function changeTopics<Topic extends { readonly name: string }>(
       const topic = state.image.topics.byName(it.name)
       if (topic === undefined) return refused('UNKNOWN_TOPIC_OR_PARTITION', 'The topic does not exist.')
       if (!isMirrorable(it.name)) return refused('INVALID_TOPIC_EXCEPTION', 'Internal topics cannot be mirrored or fenced.')
-      return applyTransition(state, topic, transition(mirrorOf(state.image, it.name), it, topic.partitions.length), batch)
+      const next = transition(mirrorOf(state.image, it.name), it, topic.partitions.length)
+      return applyTransition(state, topic, next, batch, it.source?.promotionEpoch)
     }),
   )
   return { ...done, topics }

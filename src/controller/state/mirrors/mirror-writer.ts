@@ -54,8 +54,9 @@ function encodedBytesMax({ records }: RecordBatch): number {
 }
 
 /** Writes the new state, with the leader epochs that it needs. */
-export function applyTransition(state: ControllerState, topic: TopicImage, next: Transition, out: RecordBatch): Outcome {
+export function applyTransition(state: ControllerState, topic: TopicImage, next: Transition, out: RecordBatch, sourceEpoch: Epoch = -1): Outcome {
   if (next !== null && 'errorCode' in next) return next
+  if (sourceEpoch > sourceEpochMax) return sourceEpochRefusal(sourceEpoch)
   const before = mirrorOf(state.image, topic.name)
   const partitions = topic.partitions.filter((it) => it !== undefined)
   if (next?.state === 'stopped' && before !== null && !isSwitched(before)) {
@@ -67,8 +68,12 @@ export function applyTransition(state: ControllerState, topic: TopicImage, next:
   }
   writeMirror(state, topic.name, next, out)
   if (next === null || isSwitched(next) || next.state === 'truncating')
-    for (const partition of partitions) raiseEpoch(state, partition, partition.leaderEpoch + 1, out)
+    for (const partition of partitions) raiseEpoch(state, partition, Math.max(partition.leaderEpoch + 1, sourceEpoch), out)
   return done
+}
+
+export function sourceEpochRefusal(epoch: Epoch): Outcome {
+  return refused('POLICY_VIOLATION', `The source's leader epoch ${epoch} exceeds ${sourceEpochMax}.`)
 }
 
 export function writeMirror(state: ControllerState, topic: string, mirror: TopicMirror | null, out: RecordBatch): void {

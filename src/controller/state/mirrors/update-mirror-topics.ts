@@ -4,7 +4,7 @@ import type { ControllerRequest, ControllerResponse } from '../commands.ts'
 import { done, isRefused, type Outcome, refused } from '../outcome.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
 import { stopPromotedLink, unknownLink } from './links.ts'
-import { applyTransition, MirrorWriter, raiseEpoch, sourceEpochMax } from './mirror-writer.ts'
+import { applyTransition, MirrorWriter, raiseEpoch, sourceEpochMax, sourceEpochRefusal } from './mirror-writer.ts'
 import { createMirrorTopic, syncMirrorTopic, type TopicUpdate } from './sync-topic.ts'
 import { enter, gapsMax, staleVersion, type Transition } from './transitions.ts'
 
@@ -71,7 +71,7 @@ function raiseEpochs(state: ControllerState, topic: TopicImage, { epochs }: Topi
   for (const [index, epoch] of new Map(epochs.map((it) => [it.partition, it.leaderEpoch]))) {
     const partition = topic.partitions[index]
     if (partition === undefined) return refused('UNKNOWN_TOPIC_OR_PARTITION', `The topic has no partition ${index}.`)
-    if (epoch > sourceEpochMax) return refused('POLICY_VIOLATION', `The source's leader epoch ${epoch} exceeds ${sourceEpochMax}.`)
+    if (epoch > sourceEpochMax) return sourceEpochRefusal(epoch)
     if (epoch > partition.leaderEpoch) raiseEpoch(state, partition, epoch, out)
   }
   return done

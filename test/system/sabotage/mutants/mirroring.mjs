@@ -43,6 +43,13 @@ export const mirroringMutants = [
     detectors: [pair({ faults: ['kill'], pauseMsMax: 800, switches: ['reachable'] })],
   },
   {
+    name: "a failback leaves the leader epochs below the new source's",
+    history: 'A failover before the first fetch then chooses a promotion epoch that the source may have used',
+    rule: 'M-3',
+    edits: [{ file: 'admin/mirrors/divergence.ts', find: 'remote.mirror?.promotionEpoch ?? -1', replace: '-1' }],
+    detectors: [pair({ latencyMs: 60 })],
+  },
+  {
     name: 'a mirror lists its end offset with its own leader epoch',
     history: "Its log has only the source's epochs, so a consumer cannot validate that position (KIP-320)",
     rule: 'M-3',
