@@ -1,0 +1,28 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { describeFailure } from '../campaign/run-seed.ts'
+import type { MirroringOverrides } from './options.ts'
+import { runSeed } from './run-seed.ts'
+
+async function reportOf(overrides: MirroringOverrides) {
+  const { report, failure } = await runSeed(1, { overrides })
+  if (failure !== null) assert.fail(describeFailure(failure))
+  assert.ok(report !== null && report.commits > 0 && report.faults.size > 0)
+  return report
+}
+
+test('two sites keep the invariants through a failover and a promotion, one over ZooKeeper', async () => {
+  await reportOf({
+    east: { nodes: 3, quorum: 'kraft' },
+    west: { nodes: 3, quorum: 'zookeeper' },
+    switches: ['killed', 'promote'],
+    cleanupPolicy: 'compact',
+    latencyMs: 60,
+  })
+})
+
+test('a seed determines every byte that the two sites send', async () => {
+  const cluster = { nodes: 1, quorum: 'kraft' } as const
+  const overrides = { east: cluster, west: cluster, switches: ['partitioned'], cleanupPolicy: 'delete' } as const
+  assert.equal((await reportOf(overrides)).digest, (await reportOf(overrides)).digest)
+})
