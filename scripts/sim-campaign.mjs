@@ -60,9 +60,7 @@ function onResult({ seed, report, failure }, { quorum, workload }, totals, addRe
   totals.findings.push({ seed, rule: failure.rule })
   const hint = workload === 'mirroring' ? '' : '   (--shrink minimizes the faults)'
   const again = (quorum === 'kraft' ? '' : ` --quorum ${quorum}`) + (workload === 'mixed' ? '' : ` --workload ${workload}`)
-  process.stdout.write(
-    `${failure.description}\nTo reproduce: npm run sim -- --kind cluster${again} --seed ${seed} --explain${hint}\n\n`,
-  )
+  process.stdout.write(`${failure.description}\nTo reproduce: npm run sim -- --kind cluster${again} --seed ${seed} --explain${hint}\n\n`)
 }
 
 /** Workers are processes and not threads, so they do not contend for memory. */

@@ -46,7 +46,13 @@ export async function findDivergence(client: AdminClient, link: Link, topics: re
     // The source has deleted records that such a mirror needs, so no local record can stay.
     const whole = problem === 'missed-tombstones' || problem === 'gap-in-transaction' ? { divergesAt: 0, aborted: [] } : undefined
     const compared = partitions.map((it) => divergenceOf(name, it, whole ?? remote.comparison[it.partition], isCompacted))
-    return { name, topicId, version, source: { topicId: remote.topicId, promotionEpoch: remote.mirror?.promotionEpoch ?? -1 }, partitions: compared }
+    return {
+      name,
+      topicId,
+      version,
+      source: { topicId: remote.topicId, promotionEpoch: remote.mirror?.promotionEpoch ?? -1 },
+      partitions: compared,
+    }
   })
 }
 

@@ -41,7 +41,11 @@ export async function runSeed(seed: number, { overrides = {}, plan }: SeedOption
 }
 
 /** An unhandled rejection in the simulated code fails the seed. */
-export async function resultOf(seed: number, run: Pick<CampaignRun, 'run' | 'onUncaught' | 'eventLog'>, description: Pick<SeedResult, 'options' | 'explained'>): Promise<SeedResult> {
+export async function resultOf(
+  seed: number,
+  run: Pick<CampaignRun, 'run' | 'onUncaught' | 'eventLog'>,
+  description: Pick<SeedResult, 'options' | 'explained'>,
+): Promise<SeedResult> {
   const onUncaught = (error: unknown): void => run.onUncaught(error)
   process.on('unhandledRejection', onUncaught)
   try {

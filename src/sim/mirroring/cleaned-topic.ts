@@ -47,7 +47,7 @@ export class CleanedTopic {
     await this.running
     const client = source.world.client()
     const replicas = () => [source, destination].flatMap((site) => site.replicas(cleanedTopic).map((it) => ({ site, ...it })))
-    for (let isCopied = false; !isCopied; ) {
+    for (let isCopied = false; !isCopied;) {
       const offset = await this.write(source, client)
       await sleep(source.world, pauseMsMax)
       isCopied = replicas().every(({ hosted }) => hosted.log.logEndOffset - 1 === offset)

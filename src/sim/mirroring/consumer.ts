@@ -89,7 +89,11 @@ export class Consumer {
       to: coordinator,
       api: apis.offsetCommit,
       version: 9,
-      body: { groupId, memberId: '', topics: [{ name: transactionalTopic, partitions: [{ partitionIndex: groupPartition, ...position }] }] },
+      body: {
+        groupId,
+        memberId: '',
+        topics: [{ name: transactionalTopic, partitions: [{ partitionIndex: groupPartition, ...position }] }],
+      },
       errorOf: (it) => it.topics[0]?.partitions[0]?.errorCode,
     })
     if (response === null) return
@@ -125,7 +129,10 @@ export class Consumer {
       to: partition,
       api: apis.listOffsets,
       version: 7,
-      body: { replicaId: -1, topics: [{ name: transactionalTopic, partitions: [{ partitionIndex: partition, timestamp: latestTimestamp }] }] },
+      body: {
+        replicaId: -1,
+        topics: [{ name: transactionalTopic, partitions: [{ partitionIndex: partition, timestamp: latestTimestamp }] }],
+      },
       errorOf: (it) => it.topics[0]?.partitions[0]?.errorCode,
     })
     const { offset = -1, leaderEpoch = -1 } = listed.response?.topics[0]?.partitions[0] ?? {}

@@ -62,7 +62,10 @@ export class ObservedSite {
   /** Every node is serving, and sees every partition with a leader and a full ISR. */
   get isHealthy(): boolean {
     const topics = () => this.nodes.ids.flatMap((id) => [...(this.nodes.incarnationOf(id)?.broker.metadata.image.topics.all() ?? [])])
-    return this.nodes.allServe && topics().every((topic) => topic.partitions.every((it) => it.leader >= 0 && it.isr.length === it.replicas.length))
+    return (
+      this.nodes.allServe &&
+      topics().every((topic) => topic.partitions.every((it) => it !== undefined && it.leader >= 0 && it.isr.length === it.replicas.length))
+    )
   }
 
   /** Copies the newly committed batches. During a failback, the copies keep the logs from before the truncation. @throws Violation */

@@ -89,7 +89,8 @@ export class Producers {
   private async runTransactional(isVersion2: boolean): Promise<void> {
     const { site, prng, journal, eventLog } = this
     const id = isVersion2 ? 'new-protocol' : 'old-protocol'
-    const context = { world: site.world, eventLog, journal, options: transactionOptions, lateRequests: [] }
+    const lateRequests: Promise<void>[] = []
+    const context = { world: site.world, eventLog, journal, options: transactionOptions, lateRequests }
     const producer = new TransactionalProducer(context, new Router(site.world, id, 0), prng, id, `${site.name} ${id}`)
     while (!this.isStopped) {
       if (site.role === 'mirror') await sleep(site.world, prng.between(1, 4 * pauseMsMax))
@@ -106,7 +107,7 @@ export class Producers {
       }
       await producer.end(transaction, !hasFailed && !prng.chance(abortProbability))
     }
-    await Promise.all(context.lateRequests)
+    await Promise.all(lateRequests)
   }
 
   private onAcknowledged(write: AcknowledgedWrite): void {

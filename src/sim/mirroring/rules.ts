@@ -15,7 +15,8 @@ export function checkSwitch(source: ObservedSite, destination: ObservedSite, isP
       const isLocal = records.every((it) => it.value.startsWith(destination.name))
       checkRule(isLocal, 'M-4', () => `${batch} was mirrored after the switch`)
     }
-    if (isPromotion) checkSameRecords('M-5', `the promotion of ${log.name} lost records`, divergingRecords(source, destination, partition), [])
+    if (isPromotion)
+      checkSameRecords('M-5', `the promotion of ${log.name} lost records`, divergingRecords(source, destination, partition), [])
   }
 }
 
@@ -42,7 +43,9 @@ export function checkAgreement(source: ObservedSite, destination: ObservedSite):
   for (const site of [source, destination]) {
     for (const { node, hosted } of site.replicas()) {
       const log = source.log(hosted.partition)
-      const isEqual = site.world.bytesOf(node, transactionalTopic, hosted.partition).equals(Buffer.concat(log.batches.map((it) => it.bytes)))
+      const isEqual = site.world
+        .bytesOf(node, transactionalTopic, hosted.partition)
+        .equals(Buffer.concat(log.batches.map((it) => it.bytes)))
       checkRule(isEqual, 'M-9', () => `the replica on ${site.world.placeOf(node)} differs from ${log.name}`)
     }
   }

@@ -54,7 +54,13 @@ function encodedBytesMax({ records }: RecordBatch): number {
 }
 
 /** Writes the new state, with the leader epochs that it needs. */
-export function applyTransition(state: ControllerState, topic: TopicImage, next: Transition, out: RecordBatch, sourceEpoch: Epoch = -1): Outcome {
+export function applyTransition(
+  state: ControllerState,
+  topic: TopicImage,
+  next: Transition,
+  out: RecordBatch,
+  sourceEpoch: Epoch = -1,
+): Outcome {
   if (next !== null && 'errorCode' in next) return next
   if (sourceEpoch > sourceEpochMax) return sourceEpochRefusal(sourceEpoch)
   const before = mirrorOf(state.image, topic.name)
