@@ -169,7 +169,9 @@ test('a truncation stores more offsets than fit in one config value', () => {
   const site = new Destination()
   const truncateTo = Array.from({ length: 2100 }, (_, at) => 2 ** 52 + at)
   site.update('sync', { partitionCount: truncateTo.length })
-  const truncation = (): Alteration => ({ topics: [{ name: 't', version: site.version(), source: { topicId: NO_UUID, truncateTo } }] })
+  const truncation = (): Alteration => ({
+    topics: [{ name: 't', version: site.version(), source: { topicId: NO_UUID, promotionEpoch: -1, truncateTo } }],
+  })
   const early = truncation()
   assert.equal(site.alter('truncate', early), 'INVALID_REQUEST')
   site.update('fail', { problem: 'source-truncated' })
