@@ -1,5 +1,6 @@
 import { failback, planFailback } from '../../admin/mirrors/failback.ts'
 import { changeLink, createLink } from '../../admin/mirrors/links.ts'
+import { alterMirror } from '../../admin/mirrors/requests.ts'
 import { failover, promote } from '../../admin/mirrors/switch-over.ts'
 import type { Prng } from '../../base/prng.ts'
 import type { Millis } from '../../base/units.ts'
@@ -21,6 +22,10 @@ import { checkAgreement, checkSameRecords, checkSwitch, checkWrites, divergingRe
 import { bootstrapServersOf } from './sites.ts'
 
 const pauseProbability = 0.2
+/** Long enough for the source's retention to overtake a paused mirror. */
+const overtakingPauseMs: Millis = 2_000
+/** The probability that a failover ends an unfinished promotion. */
+const abandonProbability = 0.25
 const offsetPollMs: Millis = 200
 const wait = { waitMs: 30_000 }
 
@@ -124,11 +129,12 @@ export class MirroringRun {
 
   private async mirror(source: ObservedSite, destination: ObservedSite): Promise<void> {
     await this.runPhase()
-    if (!this.prng.chance(pauseProbability)) return
-    for (const operation of ['pause', 'resume'] as const) {
-      await this.pair.command(destination, operation, (client) => changeLink(client, operation, source.name))
-      await this.runPhase()
-    }
+    const leavesGap = this.options.cleanupPolicy === 'delete' && this.prng.chance(0.5)
+    if (!leavesGap && !this.prng.chance(pauseProbability)) return
+    await this.pair.command(destination, 'pause', (client) => changeLink(client, 'pause', source.name))
+    await (leavesGap ? this.pair.advance(overtakingPauseMs) : this.runPhase())
+    await this.pair.command(destination, 'resume', (client) => changeLink(client, 'resume', source.name))
+    await this.runPhase()
   }
 
   /** Returns a function that ends the source's outage. */
@@ -136,8 +142,12 @@ export class MirroringRun {
     const { pair } = this
     const { name: link, highestEpoch } = source.site
     const { lastCommit } = source.consumer
-    const restoreSource = this.beginOutage(kind, source.site)
     site.role = 'switching'
+    if (kind !== 'promote' && this.prng.chance(abandonProbability)) {
+      await pair.command(site, 'begin a promotion', (client) => alterMirror(client, { operation: 'promote', link, topics: [] }))
+      await this.runPhase()
+    }
+    const restoreSource = this.beginOutage(kind, source.site)
     if (kind === 'promote') {
       await pair.command(site, 'promote', (client) => promote(client, link, wait))
       const commit = lastCommit !== null && lastCommit.sentAt >= source.site.primarySince ? lastCommit : null
