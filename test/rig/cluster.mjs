@@ -4,7 +4,7 @@
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { dist } from './build.mjs'
-import { clusterId, Node } from './node.mjs'
+import { clusterId as defaultClusterId, Node } from './node.mjs'
 import { freePorts, removeDirectory, temporaryDirectory, until } from './processes.mjs'
 import { secureSetup, securityMode } from './secured-cluster.mjs'
 import { ask, securedDialers } from './wire.mjs'
@@ -37,7 +37,7 @@ class Cluster {
     this.ownsDataDir = ownsDataDir
     this.bootstrap = nodes.map(({ port }) => `127.0.0.1:${port}`).join(',')
     this.bootstrapList = this.bootstrap.split(',')
-    this.clusterId = clusterId
+    this.clusterId = this.node(1).clusterId
     /** @type {Record<string, string>} the security settings of a Java client that logs in as the super user */
     this.clientProperties = {}
     /** @type {Set<Node>} nodes paused by SIGSTOP; requests skip them */
@@ -203,6 +203,7 @@ class Cluster {
       'log.dirs': join(this.dataDir, `data-${id}`),
     }
     const node = new Node({ kind, id, port, controllerPort: 0, dataDir: this.dataDir, properties })
+    node.clusterId = this.clusterId
     await node.format()
     await node.restart().finally(() => this.nodes.push(node))
     await this.waitReady()
@@ -290,6 +291,8 @@ function initialVoterFlags(addresses) {
  * @param {(node: Node) => void} [options.prepare] called for each node before it starts
  * @param {boolean} [options.dynamicQuorum] formats a KRaft quorum with kraft.version 1, whatever ODRADEK_QUORUM says
  * @param {'plaintext' | 'sasl_ssl'} [options.security] overrides ODRADEK_SECURITY
+ * @param {'kraft' | 'zookeeper'} [options.quorum] overrides ODRADEK_QUORUM
+ * @param {string} [options.clusterId]
  * @param {readonly string[]} [options.formatFlags] extra flags of `storage format`
  * @param {boolean} [options.http] gives each Odradek node an HTTP listener, at `node.httpUrl`
  * @param {boolean} [options.start] if false, the nodes are only formatted and the caller calls `node.spawn()`
@@ -307,9 +310,11 @@ export async function startCluster({
   formatFlags: extraFlags = [],
   kind = underTest,
   security = securityMode,
+  quorum: quorumKind = quorumMode,
+  clusterId = defaultClusterId,
 } = {}) {
   const needsEnsemble =
-    kind !== 'kafka' && kinds === undefined && !dynamicQuorum && quorumMode === 'zookeeper' && !('zookeeper.connect' in properties)
+    kind !== 'kafka' && kinds === undefined && !dynamicQuorum && quorumKind === 'zookeeper' && !('zookeeper.connect' in properties)
   const ensemble = needsEnsemble ? await startOwnEnsemble() : undefined
   if (kind !== 'kafka' && !existsSync(join(dist, 'cli', 'main.js'))) {
     throw new Error('the project is not compiled; run npm run build')
@@ -353,6 +358,7 @@ export async function startCluster({
       properties: { ...common, ...secured?.nodeProperties, ...properties, ...nodeProperties[id - 1] },
     })
   })
+  for (const node of nodes) node.clusterId = clusterId
   const cluster = new Cluster(nodes, dataDir, dir === undefined, ensemble)
   if (secured !== undefined) {
     cluster.clientProperties = secured.clientProperties

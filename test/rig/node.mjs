@@ -41,7 +41,15 @@ export function addBuild(directory) {
 function kafka(classPath, serverLogging = 'log4j2-server.yaml', toolLogging = 'log4j2.yaml') {
   return {
     server: (file) => [...java(process.env.KAFKA_SERVER_HEAP ?? '1g', serverLogging, classPath()), 'kafka.Kafka', file],
-    format: (file) => [...java('128m', toolLogging, classPath()), 'kafka.tools.StorageTool', 'format', '-t', clusterId, '-c', file],
+    format: (file, id = clusterId) => [
+      ...java('128m', toolLogging, classPath()),
+      'kafka.tools.StorageTool',
+      'format',
+      '-t',
+      id,
+      '-c',
+      file,
+    ],
   }
 }
 
@@ -51,7 +59,7 @@ function odradek(main) {
     /** @param {string} file */
     server: (file) => [process.execPath, main(), 'server', file],
     /** @param {string} file */
-    format: (file) => [process.execPath, main(), 'storage', 'format', '-t', clusterId, '-c', file],
+    format: (file, id = clusterId) => [process.execPath, main(), 'storage', 'format', '-t', id, '-c', file],
   }
 }
 
@@ -71,6 +79,8 @@ export class Node {
   constructor({ kind, id, port, controllerPort, dataDir, properties }) {
     this.kind = kind
     this.id = id
+    /** The id that `format` writes. */
+    this.clusterId = clusterId
     this.port = port
     this.controllerPort = controllerPort
     /** Valid if `odradek.http.listener` is set. */
@@ -124,7 +134,7 @@ export class Node {
 
   /** @param {...string} flags */
   async format(...flags) {
-    const { child, gone } = this.run([...programs[this.kind].format(this.file), ...flags])
+    const { child, gone } = this.run([...programs[this.kind].format(this.file, this.clusterId), ...flags])
     await gone
     if (child.exitCode !== 0) throw new Error(`storage format of node ${this.id} failed:\n${this.logTail()}`)
   }

@@ -75,6 +75,13 @@ export const kafka43JarsComplete = () => process.env.KAFKA43_JARS !== undefined 
 
 export const fetchKafka43Jars = () => fetchWithMaven(join(javaDirectory, 'kafka43', 'pom.xml'), kafka43Jars())
 
+/** The class path of MirrorMaker 2. Only a benchmark needs its jars, so the first call fetches them. */
+export function mirrorMakerClassPath() {
+  const directory = join(cache, 'mirror-maker-jars-4.3.1')
+  if (!existsSync(join(directory, '.complete'))) fetchWithMaven(join(javaDirectory, 'mirror-maker', 'pom.xml'), directory)
+  return join(directory, '*')
+}
+
 /** The class path of a Kafka 3.9 server. Its jars have no logging backend, so it uses the baseline's. */
 export function kafka39ClassPath() {
   const logging = readdirSync(jarsDirectory()).filter((name) => /^log4j-(api|core|slf4j-impl)-/.test(name))

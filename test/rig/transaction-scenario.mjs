@@ -1,5 +1,6 @@
 // The transaction tests that every client library runs. A driver executes these steps with its library:
 //   init {producer, transactionalId}           creates a producer with that name, and initializes its transactions
+//     With a null id the producer is only idempotent (Java, Python and kafkajs).
 //   begin, commit, abort, close {producer}
 //   send {producer, topic, records}            waits for the acknowledgements
 //   read {topic, partitions, isolation, count} returns at least `count` records from the start of the topic, and any that follow at once

@@ -19,7 +19,8 @@ class Confluent:
         self.bootstrap = bootstrap
 
     def producer(self, transactional_id):
-        return self.kafka.Producer({"bootstrap.servers": self.bootstrap, "transactional.id": transactional_id})
+        mode = {"enable.idempotence": True} if transactional_id is None else {"transactional.id": transactional_id}
+        return self.kafka.Producer({"bootstrap.servers": self.bootstrap, **mode})
 
     def send(self, producer, topic, records):
         errors = []
@@ -104,7 +105,8 @@ def poll(consumer, count):
 
 def open_producer(command):
     producer = client.producer(command["transactionalId"])
-    producer.init_transactions()
+    if command["transactionalId"] is not None:
+        producer.init_transactions()
     return producer
 
 

@@ -10,14 +10,13 @@
 //                        direction soon stalls for lack of acknowledgements, and new connections cannot be established. With `isAcked`,
 //                        both keep working, as behind a middlebox that acknowledges data without delivering it
 //   resetAfterBytes      resets a connection after this many bytes in this direction, even in the middle of a message
+//   windowBytes          the bytes in flight before backpressure applies
 // Other faults: `reset()` sends RST to both ends of all connections. `freeze()` silently stalls existing connections. `halfOpen()` closes
 // the target's end without notifying the client. `isClosedToNew` accepts connections but does not connect them to the target.
 //
 // The proxy listens only while its target listens, so that a dead process still refuses connections.
 import { createConnection, createServer } from 'node:net'
 
-/** The bytes buffered per direction before backpressure applies. */
-const heldBytesMax = 262_144
 const probeIntervalMs = 10
 const dialTimeoutMs = 2000
 /** After this time without an acknowledgement, TCP retransmits (Linux: at least 200 ms) and sends no new data. */
@@ -25,7 +24,7 @@ const ackTimeoutMs = 250
 
 /**
  * The traffic shaping of one direction.
- * @typedef {{ delayMs: number, jitterMs: number, spreadMs: number, bytesPerSecond: number, pieceBytes: number, pieceMs: number, isBlocked: boolean, isAcked: boolean, resetAfterBytes: number }} Shape
+ * @typedef {{ delayMs: number, jitterMs: number, spreadMs: number, bytesPerSecond: number, pieceBytes: number, pieceMs: number, isBlocked: boolean, isAcked: boolean, resetAfterBytes: number, windowBytes: number }} Shape
  */
 
 /** @type {Readonly<Shape>} */
@@ -39,6 +38,7 @@ export const clear = Object.freeze({
   isBlocked: false,
   isAcked: false,
   resetAfterBytes: Infinity,
+  windowBytes: 262_144,
 })
 
 /** A seeded random number generator (mulberry32). @param {number} seed @returns {() => number} values in [0, 1) */
@@ -100,7 +100,7 @@ class Flow {
       const piece = chunk.subarray(at, Math.min(chunk.length, at + pieceBytes))
       this.push(piece, (piece.length / bytesPerSecond) * 1000 + pieceMs)
     }
-    if (this.held >= heldBytesMax) this.from.pause()
+    if (this.held >= this.link.shape.windowBytes) this.from.pause()
   }
 
   /** @param {Buffer | 'end' | 'reset'} bytes @param {number} transmitMs the transmission time */
@@ -136,7 +136,7 @@ class Flow {
       this.queue.shift()
       this.pass(next.bytes)
     }
-    if (this.held < heldBytesMax && this.from.isPaused()) this.from.resume()
+    if (this.held < this.link.shape.windowBytes && this.from.isPaused()) this.from.resume()
   }
 
   /** @param {Buffer | 'end' | 'reset'} bytes */

@@ -1,91 +1,23 @@
 // Transactions with kafkajs.
 import { after, before, describe } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
-import kafkajs from 'kafkajs'
 import { startClientCluster } from '../../rig/client-cluster.mjs'
-import { until } from '../../rig/cluster.mjs'
+import { kafkajsDriver } from '../../rig/kafkajs-driver.mjs'
 import { transactionTests } from '../../rig/transaction-scenario.mjs'
-
-const fetchWaitMs = 20
 
 describe('kafkajs transactions', { concurrency: true }, () => {
   /** @type {import('../../rig/client-cluster.mjs').ClientCluster} */
   let cluster
-  /** @type {import('kafkajs').Kafka} */
-  let kafka
-  /** @type {Map<string, { client: import('kafkajs').Producer, transaction?: import('kafkajs').Transaction }>} */
-  const producers = new Map()
-  let readers = 0
+  /** @type {ReturnType<typeof kafkajsDriver>} */
+  let client
 
   before(async () => {
     cluster = await startClientCluster()
-    const retry = { initialRetryTime: 50, retries: 12 }
-    kafka = new kafkajs.Kafka({ brokers: cluster.bootstrapList, logLevel: kafkajs.logLevel.NOTHING, retry })
+    client = kafkajsDriver(cluster.bootstrapList)
   })
   after(async () => {
-    for (const { client } of producers.values()) await client.disconnect()
+    await client?.close()
     await cluster?.stop()
   })
 
-  async function openProducer(transactionalId) {
-    const createPartitioner = kafkajs.Partitioners.DefaultPartitioner
-    const client = kafka.producer({ transactionalId, idempotent: true, maxInFlightRequests: 1, createPartitioner })
-    await client.connect()
-    return client
-  }
-
-  /** Calls `use` with at least `count` records, while the consumer is in its group. */
-  async function consume({ groupId, topic, count, readUncommitted = false }, use) {
-    const consumer = kafka.consumer({ groupId, readUncommitted, maxWaitTimeInMs: fetchWaitMs })
-    const records = []
-    try {
-      await consumer.connect()
-      await consumer.subscribe({ topics: [topic], fromBeginning: true })
-      const eachMessage = async ({ partition, message }) =>
-        void records.push({ partition, offset: Number(message.offset), value: String(message.value) })
-      await consumer.run({ autoCommit: false, eachMessage })
-      await until(`${count} records of ${topic} have arrived`, () => records.length >= count)
-      await sleep(2 * fetchWaitMs)
-      return await use(records)
-    } finally {
-      await consumer.disconnect()
-    }
-  }
-
-  const steps = {
-    // kafkajs sends InitProducerId in the first call of `transaction`.
-    init: async ({ producer, transactionalId }) => producers.set(producer, { client: await openProducer(transactionalId) }),
-    async begin(_, producer) {
-      producer.transaction = await producer.client.transaction()
-    },
-    send: ({ topic, records }, { transaction }) =>
-      transaction.send({ topic, messages: records.map(([partition, value]) => ({ partition, value })) }),
-    commit: (_, { transaction }) => transaction.commit(),
-    abort: (_, { transaction }) => transaction.abort(),
-    close: (_, { client }) => client.disconnect(),
-    read: ({ topic, isolation, count }) =>
-      consume({ groupId: `reader-${(readers += 1)}`, topic, count, readUncommitted: isolation === 'read_uncommitted' }, (records) =>
-        records.map(({ partition, value }) => [partition, value]),
-      ),
-    async transform({ transactionalId, group, from, to, count, commit }) {
-      const client = await openProducer(transactionalId)
-      try {
-        const transaction = await client.transaction()
-        await consume({ groupId: group, topic: from, count }, async (records) => {
-          await transaction.send({
-            topic: to,
-            messages: records.map(({ partition, value }) => ({ partition, value: value.toUpperCase() })),
-          })
-          const next = new Map(records.map(({ partition, offset }) => [partition, { partition, offset: String(offset + 1) }]))
-          await transaction.sendOffsets({ consumerGroupId: group, topics: [{ topic: from, partitions: [...next.values()] }] })
-          await (commit ? transaction.commit() : transaction.abort())
-        })
-      } finally {
-        await client.disconnect()
-      }
-    },
-  }
-
-  const driver = (step, options) => steps[step](options, producers.get(options.producer))
-  transactionTests('kafkajs', () => ({ cluster, driver }), /old epoch/)
+  transactionTests('kafkajs', () => ({ cluster, driver: client.driver }), /old epoch/)
 })

@@ -27,9 +27,9 @@ final class Transactions {
 
   static KafkaProducer<String, String> open(JsonNode c, String transactionalId) {
     var settings = settings(c, "producerSettings");
-    settings.put("transactional.id", transactionalId);
+    if (transactionalId != null) settings.put("transactional.id", transactionalId);
     var producer = new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer());
-    producer.initTransactions();
+    if (transactionalId != null) producer.initTransactions();
     return producer;
   }
 
@@ -50,7 +50,7 @@ final class Transactions {
     String name = c.path("producer").asText();
     var producer = PRODUCERS.get(name);
     switch (c.get("step").asText()) {
-      case "init" -> PRODUCERS.put(name, open(c, c.get("transactionalId").asText()));
+      case "init" -> PRODUCERS.put(name, open(c, c.get("transactionalId").textValue()));
       case "begin" -> producer.beginTransaction();
       case "send" -> send(producer, c);
       case "commit" -> producer.commitTransaction();
