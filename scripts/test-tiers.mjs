@@ -23,6 +23,7 @@ const integration = [
   /^test\/testing\/secure\./,
   /^test\/system\/mixed\/swap-short\./,
   /^test\/node\/upgrade\//,
+  /^test\/system\/mirroring\//,
   /^dist\/broker\/log-dirs\/moves\/replica-moves\./,
   /^dist\/broker\/replicas\/mirror-replica\./,
   /^dist\/broker\/mirroring\/(fetch\/link-fetcher|mirror-service)\./,
@@ -45,6 +46,7 @@ const integration = [
 const full = [
   /^test\/(performance\/bench|system\/sabotage)\//,
   /^test\/cli\/(brokers-secure|demo-sites)\./,
+  /^test\/system\/mirroring\/(from-kafka|to-zookeeper)\./,
   /^test\/network\/abuse\/client-state\./,
   /^test\/node\/deploy\/image\./,
   /^test\/broker\/failover\/(oauthbearer|repair|secured)\./,
@@ -87,6 +89,7 @@ const paired = [
   /^test\/network\/security\/(clients|differential)\./,
   /^test\/testing\/secure\./,
   /^test\/metadata\/quorum\/(metadata-log|standalone-directory)\./,
+  /^test\/system\/mirroring\/commands\./,
   /^test\/log\/(busy|descriptors|dump-log|kafka-format|kafka-takeover|lock|lock-java|produce-differential)\./,
 ]
 
