@@ -23,6 +23,12 @@ test('a read is repeated in the current log if its segments are replaced during 
   assert.deepEqual(await outcome, { ...read, aborted })
 })
 
+test('a transaction that began first and was aborted last is listed first', () => {
+  const inner = { producerId: 7, firstOffset: 1, lastOffset: 2, lastStableOffset: 0 }
+  const outer = { producerId: 8, firstOffset: 0, lastOffset: 3, lastStableOffset: 4 }
+  assert.deepEqual(readCommitted({ log: logWith(() => [inner, outer]) }, fetch), { ...read, aborted: [outer, inner] })
+})
+
 test('no records are returned if the lookup fails', async () => {
   const hosted = { log: logWith(() => Promise.reject(new Error('unreadable index'))) }
   await assert.rejects(async () => readCommitted(hosted, fetch), /unreadable index/)

@@ -28,5 +28,6 @@ function withAborted(hosted: Hosted, fetch: ConsumerFetch, read: ReadOutcome): O
 function combined(hosted: Hosted, fetch: ConsumerFetch, read: Read, aborted: AbortedLookup): Outcome | Promise<Outcome> {
   // Retention, compaction or a move has replaced segments since the read.
   if (aborted === null) return readCommitted(hosted, fetch)
-  return aborted.length === 0 ? read : { ...read, aborted }
+  // The index is in the order of the markers. kafkajs delivers aborted records unless the list is in the order of the first offsets.
+  return aborted.length === 0 ? read : { ...read, aborted: aborted.toSorted((a, b) => a.firstOffset - b.firstOffset) }
 }
