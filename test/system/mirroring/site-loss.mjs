@@ -132,6 +132,8 @@ class SiteLoss {
     east.shape({ isBlocked: false })
     await Promise.all(east.cluster.nodes.map((node) => node.restart()))
     await east.cluster.waitInSync(...topics)
+    // The failback would otherwise wait a minute for the timeout of the killed producers' transactions.
+    await this.forAll((it) => it.abortLoadTransaction(east))
     await east.cli.ok(`mirror failback west ${west.from} --yes`)
     await waitForEqualLogs(west, east, ...topics)
     await this.forAll((it) => waitForEqualOffsets(west, east, it.name))
