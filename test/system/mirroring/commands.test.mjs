@@ -160,7 +160,8 @@ test('no command, route or log shows a password', async () => {
   const { httpUrl, logFile } = west.cluster.node(1)
   await mirror(west, 'describe east -o json')
   const texts = { commands: printed, log: readFileSync(logFile, 'utf8'), configs: await west.cli.ok('config describe --broker 1 --all') }
-  for (const route of ['/metrics', '/api/v1/mirrors']) texts[route] = await (await fetch(httpUrl + route)).text()
+  const headers = { authorization: `Basic ${btoa(`link:${linkPassword}`)}` }
+  for (const route of ['/metrics', '/api/v1/mirrors']) texts[route] = await (await fetch(httpUrl + route, { headers })).text()
   for (const [name, text] of Object.entries(texts)) {
     assert.match(text, /east|mirror/, name)
     for (const password of [linkPassword, wrongPassword]) assert.ok(!text.includes(password), name)
