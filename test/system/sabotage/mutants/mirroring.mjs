@@ -50,10 +50,13 @@ export const mirroringMutants = [
     detectors: [pair({ latencyMs: 60 })],
   },
   {
-    name: 'a mirror lists its end offset with its own leader epoch',
+    name: 'a mirror reports and validates epochs like an ordinary leader',
     history: "Its log has only the source's epochs, so a consumer cannot validate that position (KIP-320)",
     rule: 'M-3',
-    edits: [{ file: 'broker/api/list-offsets.ts', find: 'this.epochAtEnd(partition)', replace: 'partition.replica.leaderEpoch' }],
+    edits: [
+      { file: 'broker/api/list-offsets.ts', find: 'this.epochAtEnd(partition)', replace: 'partition.replica.leaderEpoch' },
+      { file: 'broker/api/offset-for-leader-epoch.ts', find: '!followsSource(mirror)', replace: 'true' },
+    ],
     detectors: [pair({ faults: ['kill'], pauseMsMax: 800, faultMsMax: 300 })],
   },
 ]
