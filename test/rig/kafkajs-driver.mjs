@@ -5,6 +5,13 @@ import { until } from './processes.mjs'
 
 const fetchWaitMs = 20
 
+/** Sends one partition per call, because kafkajs can drop or duplicate records when it retries a call for several partitions. */
+async function send(sender, topic, records) {
+  const messages = records.map(([partition, value]) => ({ partition, value }))
+  for (const partition of new Set(messages.map((it) => it.partition)))
+    await sender.send({ topic, messages: messages.filter((it) => it.partition === partition) })
+}
+
 /** @param {string[]} brokers */
 export function kafkajsDriver(brokers) {
   const kafka = new kafkajs.Kafka({ brokers, logLevel: kafkajs.logLevel.NOTHING, retry: { initialRetryTime: 50, retries: 12 } })
@@ -43,8 +50,7 @@ export function kafkajsDriver(brokers) {
     async begin(_, producer) {
       producer.transaction = await producer.client.transaction()
     },
-    send: ({ topic, records }, { client, transaction }) =>
-      (transaction ?? client).send({ topic, messages: records.map(([partition, value]) => ({ partition, value })) }),
+    send: ({ topic, records }, { client, transaction }) => send(transaction ?? client, topic, records),
     commit: (_, { transaction }) => transaction.commit(),
     abort: (_, { transaction }) => transaction.abort(),
     close: (_, { client }) => client.disconnect(),
@@ -57,10 +63,8 @@ export function kafkajsDriver(brokers) {
       try {
         const transaction = await client.transaction()
         await consume({ groupId: group, topic: from, count }, async (records) => {
-          await transaction.send({
-            topic: to,
-            messages: records.map(({ partition, value }) => ({ partition, value: value.toUpperCase() })),
-          })
+          const output = records.map(({ partition, value }) => [partition, value.toUpperCase()])
+          await send(transaction, to, output)
           const next = new Map(records.map(({ partition, offset }) => [partition, { partition, offset: String(offset + 1) }]))
           await transaction.sendOffsets({ consumerGroupId: group, topics: [{ topic: from, partitions: [...next.values()] }] })
           await (commit ? transaction.commit() : transaction.abort())
