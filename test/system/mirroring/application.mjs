@@ -61,7 +61,11 @@ export class Application {
       const [record, transaction] = [`${this.name} record ${this.round}`, `${this.name} transaction ${this.round}`]
       await idempotent.send(record)
       this.acknowledged.idempotent.push(record)
-      await transactional.begin(isAborted ? 'aborted' : transaction)
+      await transactional.begin(isAborted ? 'aborted' : transaction).catch(async (error) => {
+        // A promotion waits for this transaction.
+        await transactional.abort()
+        throw error
+      })
       await (isAborted ? transactional.abort() : transactional.commit())
       if (!isAborted) this.acknowledged.transactional.push(transaction)
       await sleep(roundPauseMs)
