@@ -62,8 +62,8 @@ export class Application {
       await idempotent.send(record)
       this.acknowledged.idempotent.push(record)
       await transactional.begin(isAborted ? 'aborted' : transaction).catch(async (error) => {
-        // A promotion waits for this transaction.
-        await transactional.abort()
+        // A promotion waits for this transaction. A killed client would never respond.
+        if (this.isLoading) await transactional.abort()
         throw error
       })
       await (isAborted ? transactional.abort() : transactional.commit())
