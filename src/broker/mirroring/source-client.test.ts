@@ -1,13 +1,14 @@
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { mock, test } from 'node:test'
 import { plaintext } from '../../config/plaintext.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
 import type { BrokerContext } from '../broker-context.ts'
 import { SourceClients } from './source-client.ts'
 
 const pinned = { security: plaintext, bootstrapServers: { value: 'SSL://East1:9092, east2:9092' } }
+const write = mock.fn()
 const clients = new SourceClients({
-  ports: { clock: new ManualClock(), log: { write: () => {} }, disk: { exists: (path: string) => !path.includes('missing') } },
+  ports: { clock: new ManualClock(), log: { write }, disk: { exists: (path: string) => !path.includes('missing') } },
   config: { nodeId: 1, mirrorCredentialsDir: '/links' },
   options: {
     readClientProperties: (path: string) =>
@@ -26,4 +27,5 @@ test('bad addresses and credentials give a named problem that does not quote the
   await assert.rejects(connect('../east', 'east1:9092'), { problem: 'invalid-credentials', message: /only letters/ })
   await assert.rejects(connect('missing', 'east1:9092'), { message: /missing.properties does not exist/ })
   await assert.rejects(connect('broken', 'east1:9092'), { problem: 'invalid-credentials', message: /^(?!.*secret)/ })
+  assert.doesNotMatch(write.mock.calls.flatMap((it) => it.arguments).join(), /secret/)
 })

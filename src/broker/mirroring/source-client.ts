@@ -1,16 +1,13 @@
 import { addressOf } from '../../base/address.ts'
-import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
 import type { Millis } from '../../base/units.ts'
 import { type ClientSecurity, plaintext } from '../../config/client-security.ts'
 import { parseHostPort } from '../../config/listeners.ts'
 import { AdminClient, type Endpoint } from '../../network/client/admin-client.ts'
 import type { SourceAddress } from '../../protocol/messages/mirrors.ts'
 import type { BrokerContext } from '../broker-context.ts'
-import { problemOf, SourceError } from './source-error.ts'
+import { SourceError } from './source-error.ts'
 
 const timeoutMs: Millis = 10_000
-const logIntervalMs: Millis = 60_000
-const logLinesMax = 10
 /** A name cannot leave the credentials directory. */
 const credentialsName = /^\w[\w.-]*$/
 
@@ -19,7 +16,6 @@ type Deps = Pick<BrokerContext, 'ports' | 'config' | 'options'>
 /** Creates clients of source clusters. Each reads its credentials again, so a changed password needs no restart. */
 export class SourceClients {
   private readonly deps: Deps
-  private readonly limiter = new LogRateLimiter(logIntervalMs, logLinesMax)
 
   constructor(deps: Deps) {
     this.deps = deps
@@ -45,10 +41,9 @@ export class SourceClients {
     if (options.readClientProperties === undefined) throw refusal('an embedded broker reads no credential files')
     const path = `${config.mirrorCredentialsDir}/${name}.properties`
     if (!ports.disk.exists(path)) throw refusal(`${path} does not exist`)
-    const { security, bootstrapServers } = await options.readClientProperties(path).catch((error: unknown) => {
-      // The cause can quote parts of the file, which clients must not see.
-      if (this.limiter.admit(ports.clock.mono(), name)) ports.log.write('warn', 'mirror-credentials-invalid', problemOf(error).detail)
-      throw refusal(`${path} is unreadable or invalid; the broker's log has the cause`)
+    const { security, bootstrapServers } = await options.readClientProperties(path).catch(() => {
+      // The cause can quote a password, so neither clients nor the log may get it.
+      throw refusal(`${path} is unreadable or invalid; pass it to a command as --command-config to see why`)
     })
     const allowed = bootstrapServers?.value.split(',').map((it) =>
       it
