@@ -111,6 +111,7 @@ export const logEvents = {
     'mirror-transaction-aborted': 'A mirrored transaction was open at a switch, and was aborted.',
     'mirror-seal-failed': 'A partition stays read-only after a switch, because its topic settings reject a transaction marker.',
     'mirror-fetch-failed': 'A leader cannot fetch from the source of a link. The line names the problem; retries continue.',
+    'mirror-offsets-skipped': "The source deleted records before a link copied them. Raise the source's retention or the link's rate.",
     'mirror-sync-failed':
       'A link cannot copy topics, group offsets or ACLs, or complete a switch. It retries. Apply the remedy in the message.',
     'mirror-group-skipped': "A link does not change a group's offsets, because the group has members on this cluster.",

@@ -150,6 +150,14 @@ export class ReplicaFetcher {
     this.count -= 1
   }
 
+  /** Lists the topic last in full requests. A leader that grants no session fills each response in the order of the request. */
+  moveToEnd(topicId: Uuid): void {
+    const ofTopic = this.topics.get(topicId)
+    if (ofTopic === undefined) return
+    this.topics.delete(topicId)
+    this.topics.set(topicId, ofTopic)
+  }
+
   /** The earliest time at which `nextRequest` can return a request: -Infinity if at once, NEVER while the fetcher waits for the driver. */
   wakeAt(): Millis {
     if (this.busy > 0 || !this.session.canSend || (this.isLeaderKafka && this.session.isWaiting)) return NEVER

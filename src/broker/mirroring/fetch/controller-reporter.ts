@@ -1,16 +1,19 @@
 import { grouped } from '../../../base/grouped.ts'
+import { LogRateLimiter } from '../../../base/log-rate-limiter.ts'
 import { type Millis, NEVER } from '../../../base/units.ts'
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import type { updateMirrorTopicsRequest } from '../../../protocol/messages/mirrors.ts'
 import type { Draft } from '../../../protocol/schema.ts'
 import { NoControllerError } from '../../metadata/controller-channel.ts'
 import type { MirrorContext } from '../context.ts'
-import type { MirrorPartition } from './mirror-partition.ts'
+import type { Gap, MirrorPartition } from './mirror-partition.ts'
 import { RepeatingTask } from './repeating-task.ts'
 
 type TopicUpdate = Draft<typeof updateMirrorTopicsRequest>['topics'][number]
 
 const repeatMs: Millis = 250
+const logIntervalMs: Millis = 60_000
+const logLinesMax = 20
 
 /** Sends the failures, gaps and epochs of one link's partitions to the controller, in batches, until they are recorded. */
 export class ControllerReporter {
@@ -19,6 +22,7 @@ export class ControllerReporter {
   private readonly link: string
   private readonly task: RepeatingTask
   private readonly pending = new Set<MirrorPartition>()
+  private readonly limiter = new LogRateLimiter(logIntervalMs, logLinesMax)
 
   constructor(context: MirrorContext, link: string) {
     this.context = context
@@ -63,10 +67,20 @@ export class ControllerReporter {
         const detail = `The controller refused the update "${update.update}": ${outcome.errorMessage ?? errorName(outcome.errorCode)}`
         partition.problem = { problem: 'local-error', detail }
       } else if (gap !== undefined) {
-        this.missedOffsets += Math.max(0, gap.to - partition.fetchOffset)
-        partition.onGapRecorded(gap)
+        this.onGapRecorded(partition, gap)
       }
     }
+  }
+
+  private onGapRecorded(partition: MirrorPartition, gap: Gap): void {
+    const { link } = this
+    const { clock, log } = this.context.ports
+    const { name } = partition.hosted
+    this.missedOffsets += Math.max(0, gap.to - partition.fetchOffset)
+    partition.onGapRecorded(gap)
+    if (!this.limiter.admit(clock.mono(), name)) return
+    const message = `Link ${link} skips offsets ${gap.from} to ${gap.to - 1} of ${name}, which the source deleted before they were copied`
+    log.write('warn', 'mirror-offsets-skipped', message, { link })
   }
 }
 

@@ -9,12 +9,14 @@ import { type Api, apis } from '../../../protocol/apis.ts'
 import { attributesAtByte, stampCrc, transactionalBit } from '../../../protocol/records/batch-header.ts'
 import { ask, batchOf, createTopic, produceRaw } from '../../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../../sim/cluster-world.ts'
-import { buildTestBatch, LogWorld, readAll, silentLog } from '../../../sim/log-world.ts'
+import { buildTestBatch, LogWorld, readAll } from '../../../sim/log-world.ts'
 import { oldFormatMessage } from '../../../sim/old-format-messages.ts'
+import { toResponse } from '../../../sim/replication/fetch-messages.ts'
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'
 import type { MirrorContext } from '../context.ts'
 import { LinkFetcher } from './link-fetcher.ts'
 import { MirrorPartition } from './mirror-partition.ts'
+import { SourceConnection } from './source-connection.ts'
 
 type Update = Parameters<MirrorContext['updateTopics']>[0]['topics'][number]
 
@@ -40,9 +42,10 @@ async function setUp({ brokers = 1, config = {}, pinnedId = '' } = {}) {
   }
   const partition = new MirrorPartition(hosted as unknown as HostedPartition, mirror, world.clock, (_, error) => assert.fail(error))
   const updates: Update[] = []
+  const logged: string[] = []
   const ports = {
     ...world.clientPorts(),
-    log: silentLog,
+    log: { write: (_level: string, event: string, text: string) => void logged.push(`${event}: ${text}`) },
     containedErrors: new ContainedErrors({ write: (_level, _event, text) => assert.fail(text) }),
   }
   const context = {
@@ -61,6 +64,7 @@ async function setUp({ brokers = 1, config = {}, pinnedId = '' } = {}) {
     hosted,
     partition,
     updates,
+    logged,
     start: (settings: Partial<MirrorLink> = {}) => {
       const link = { name: 'east', sourceClusterId: world.node(1).incarnation?.broker.clusterId, bytesPerSecond: 0, ...settings }
       const fetcher = new LinkFetcher(context as unknown as MirrorContext, link as MirrorLink)
@@ -116,7 +120,7 @@ for (const version of [10, 12, apis.fetch.versionMax]) {
 }
 
 test("a new mirror starts at the source's log start, and a later gap is recorded without deleting records", async () => {
-  const { log, updates, start, produce, deleteBelow, untilEnd } = await setUp()
+  const { log, updates, logged, start, produce, deleteBelow, untilEnd } = await setUp()
   await produce(3)
   await deleteBelow(1)
   const first = start()
@@ -131,6 +135,7 @@ test("a new mirror starts at the source's log start, and a later gap is recorded
     [{ partition: 0, from: 3, to: 5 }],
   )
   assert.deepEqual([log.logStartOffset, reporter.missedOffsets], [1, 2])
+  assert.match(logged.join(), /mirror-offsets-skipped: Link east skips offsets 3 to 4 of t-0/)
 })
 
 test('another cluster or topic at the same address is not copied', async () => {
@@ -163,6 +168,32 @@ test('the throttle holds its rate', async () => {
   start({ bytesPerSecond: 10_000 })
   const elapsedMs = await untilEnd(20)
   assert.ok(elapsedMs > 9_000 && elapsedMs < 11_000, `${elapsedMs} ms`)
+})
+
+test('without a fetch session, topics with a backlog are served alternately', async (t) => {
+  const { world, hosted, start } = await setUp()
+  const partitions: MirrorPartition[] = []
+  const served: string[] = []
+  for (const topic of ['a', 'b']) {
+    const topicId = await createTopic(world, topic, 1, {}, 2)
+    const mirror = { ...hosted.mirror, sourceTopicId: topicId }
+    for (const partition of [0, 1]) {
+      const replica = { ...hosted, topic, topicId, partition, mirror } as unknown as HostedPartition
+      const copy = new MirrorPartition(replica, mirror, world.clock, (_, error) => assert.fail(error))
+      t.mock.method(copy, 'append', () => void served.push(`${topic}-${partition}`))
+      partitions.push(copy)
+    }
+  }
+  const serveFirstPartition: SourceConnection['fetch'] = async ({ topics: [first] }, take) => {
+    await new Promise<void>((resolve) => world.clock.after(10, resolve))
+    const partitionIndex = first?.partitions[0]?.partition ?? -1
+    const data = { partitionIndex, errorCode: 0, highWatermark: 9, logStartOffset: 0, abortedTransactions: null, records: batchOf('x') }
+    return take(toResponse({ errorCode: 0, sessionId: 0, responses: [{ topicId: first?.topicId ?? '', partitions: [data] }] }))
+  }
+  t.mock.method(SourceConnection.prototype, 'fetch', serveFirstPartition)
+  start().assign(partitions)
+  await world.until(() => served.length >= 4, 2_000)
+  assert.deepEqual(served.slice(0, 4), ['a-0', 'b-0', 'a-1', 'b-1'])
 })
 
 test('a leader waits for its followers', async () => {

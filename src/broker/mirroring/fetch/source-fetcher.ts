@@ -185,7 +185,10 @@ export class SourceFetcher {
     for (const action of this.fetcher.onResponse(this.now, response)) {
       const entry = this.entries.get(keyOf(action))
       if (entry === undefined) continue
-      if (action.type === 'append') bytes += action.records.length
+      if (action.type === 'append') {
+        if (bytes === 0) this.fetcher.moveToEnd(action.topicId)
+        bytes += action.records.length
+      }
       if (action.type === 'askLeaderOffsets') outOfRange.push(entry)
       this.ifCurrent(entry, () => {
         apply(entry.mirror, action)
