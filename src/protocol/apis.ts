@@ -387,7 +387,12 @@ export const apis = {
   unregisterController: api(unregisterControllerRequest, unregisterControllerResponse, 'forwarded', altersCluster),
   alterMirror: api(alterMirrorRequest, alterMirrorResponse, 'forwarded', altersCluster),
   updateMirrorTopics: api(updateMirrorTopicsRequest, updateMirrorTopicsResponse, 'controller', betweenNodes),
-  describeMirrors: api(describeMirrorsRequest, describeMirrorsResponse, 'broker', { cluster: onCluster('DESCRIBE') }),
+  describeMirrors: api(describeMirrorsRequest, describeMirrorsResponse, 'broker', {
+    cluster: onCluster('DESCRIBE'),
+    topic: conditional('DESCRIBE', 'Topic', 'For each topic. The response omits the others, and their problems.'),
+    operator: conditional('ALTER', 'Cluster', 'Instead, to see all topics.'),
+    node: conditional('CLUSTER_ACTION', 'Cluster', 'Instead, to see all topics.'),
+  }),
   inspectMirrorSource: api(inspectMirrorSourceRequest, inspectMirrorSourceResponse, 'broker', altersCluster),
 } as const
 

@@ -143,7 +143,7 @@ export function brokerTable(parts: BrokerParts): HandlerTable {
     describeShareGroupOffsets: describeShareGroupOffsetsHandler(context, parts.shareOffsets),
     shareFetch: shareFetchHandler(shareDeps),
     shareAcknowledge: shareAcknowledgeHandler(shareDeps),
-    describeMirrors: (request) => parts.mirrors.describe(request),
+    describeMirrors: (request, sender) => parts.mirrors.describe(request, sender),
     inspectMirrorSource: (request) => parts.mirrors.inspect(request),
     writeTxnMarkers: (request) => parts.markerWriter.write(request),
   }

@@ -2,6 +2,8 @@
 import { NO_UUID } from '../../base/units.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { linksOf, mirrorOf } from '../../metadata/mirrors.ts'
+import type { Access } from '../../network/server/authorization/access.ts'
+import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { describeMirrorsRequest, describeMirrorsResponse, MirrorReplicaStatus } from '../../protocol/messages/mirrors.ts'
 import type { Draft, Message } from '../../protocol/schema.ts'
@@ -30,19 +32,30 @@ const ordinaryTopic = {
 
 export function describeMirrors(
   request: Message<typeof describeMirrorsRequest>,
+  access: Access,
   image: ClusterImage,
-  hosted: HostedPartitions,
+  hosted: Pick<HostedPartitions, 'get'>,
   manager: MirrorManager | null,
 ): Omit<Draft<typeof describeMirrorsResponse>, 'throttleTimeMs'> {
+  const { rules } = apis.describeMirrors
+  // A switch changes every topic of a link, so its operator and its coordinator must see them all.
+  const seesAll = access.has(rules.operator) || access.has(rules.node)
+  const isVisible = (topic: string): boolean => seesAll || access.has(rules.topic, topic)
   const topics = [...new Set(request.topics ?? image.topics.names())].flatMap((name) => {
     const topic = image.topics.byName(name)
     const mirror = mirrorOf(image, name)
-    if (topic === undefined || (mirror === null && request.topics === null)) return []
+    if (topic === undefined || (mirror === null && request.topics === null) || !isVisible(name)) return []
     const own = request.includeReplicas ? topic.partitions.flatMap((_, index) => hosted.get(topic.id, index) ?? []) : []
     const replicas = own.map((it) => describeReplica(it, manager?.fetchStatus(it) ?? notFetched, request.includeEpochs))
     return [{ ...(mirror ?? ordinaryTopic), name, topicId: topic.id, partitionCount: topic.partitions.length, replicas }]
   })
-  const links = linksOf(image).map((link) => ({ ...link, coordinator: manager?.coordinatorStatus(link.name) ?? null }))
+  const links = linksOf(image).map((link) => {
+    const status = manager?.coordinatorStatus(link.name) ?? null
+    return {
+      ...link,
+      coordinator: status && { ...status, problems: status.problems.filter((it) => it.topic === '' || isVisible(it.topic)) },
+    }
+  })
   return { errorCode: ErrorCode.NONE, nextProducerId: image.nextProducerId, links, topics }
 }
 

@@ -2,9 +2,11 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { changeLink, createLink } from '../../admin/mirrors/links.ts'
 import { MetricWriter } from '../../base/metrics/writer.ts'
+import { type Access, accessOf } from '../../network/server/authorization/access.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ask, batchOf, createTopic, produceRaw } from '../../sim/cluster-requests.ts'
 import { bootstrapServersOf, startSites } from '../../sim/mirroring/sites.ts'
+import { describeMirrors } from './describe-mirrors.ts'
 
 test('mirroring survives a gap and a leader change on both sides, and reports its state', async () => {
   const { east, west } = await startSites({ east: { nodes: 3 }, west: { nodes: 3 } })
@@ -54,6 +56,12 @@ test('mirroring survives a gap and a leader change on both sides, and reports it
     topic.replicas.map((it) => [it.sourceHighWatermark, it.problem]),
     [[5, '']],
   )
+  const visibleWith = (granted: string) => {
+    const access: Access = { ...accessOf({}), has: (right, name = 'cluster') => `${right.operation} ${name}` === granted }
+    const request = { topics: ['t'], includeReplicas: false, includeEpochs: false }
+    return describeMirrors(request, access, west.image(), { get: () => undefined }, null).topics?.length
+  }
+  assert.deepEqual(['DESCRIBE other', 'DESCRIBE t', 'ALTER cluster', 'CLUSTER_ACTION cluster'].map(visibleWith), [0, 1, 1, 1])
   const writer = new MetricWriter()
   await west.run(leader().collectMetrics(writer))
   const metrics = writer.finish()

@@ -1,5 +1,7 @@
 import type { MetricWriter } from '../../base/metrics/writer.ts'
 import { linksOf } from '../../metadata/mirrors.ts'
+import { accessOf } from '../../network/server/authorization/access.ts'
+import type { RequestContext } from '../../network/server/handlers.ts'
 import type { describeMirrorsRequest, inspectMirrorSourceRequest } from '../../protocol/messages/mirrors.ts'
 import type { Message } from '../../protocol/schema.ts'
 import type { BrokerContext } from '../broker-context.ts'
@@ -34,8 +36,8 @@ export class MirrorService {
     this.manager?.onPartitionChanged(partition)
   }
 
-  describe(request: Message<typeof describeMirrorsRequest>): ReturnType<typeof describeMirrors> {
-    return describeMirrors(request, this.context.view.image, this.deps.hosted, this.manager)
+  describe(request: Message<typeof describeMirrorsRequest>, sender: RequestContext): ReturnType<typeof describeMirrors> {
+    return describeMirrors(request, accessOf(sender), this.context.view.image, this.deps.hosted, this.manager)
   }
 
   async inspect(request: Message<typeof inspectMirrorSourceRequest>): Promise<Awaited<ReturnType<MirrorManager['inspect']>>> {
