@@ -61,14 +61,21 @@ export async function readHealthState(client: AdminClient, { sizes = false } = {
   return { ...state, ...controller, minIsr: await readMinIsr(client, state.partitions) }
 }
 
-/** Empty if the cluster does not support mirroring, or after a broker failure that the probes of the brokers report. */
+/** Empty if the cluster does not support mirroring, if the user may not describe it, or after a failure that the broker probes report. */
 export async function readMirrors(client: AdminClient): Promise<Pick<MirrorsDescription, 'links' | 'topics'>> {
   try {
-    return await describeMirrors(client)
+    if (await usesMirroring(client)) return await describeMirrors(client)
   } catch (error) {
     if (!hasCode(error, 'UNSUPPORTED_VERSION', 'UNREACHABLE', 'REQUEST_TIMED_OUT', 'AUTHENTICATION_FAILED')) throw error
-    return { links: [], topics: [] }
   }
+  return { links: [], topics: [] }
+}
+
+/** Asks one broker, so that a hung one does not delay a cluster without mirrors. A refusal lists nothing. */
+async function usesMirroring(client: AdminClient): Promise<boolean> {
+  if ((await client.version(apis.describeMirrors)) === undefined) return false
+  const { links, topics } = await client.toAny(apis.describeMirrors, { topics: null }, { timeoutMs: probeTimeoutMs(client) })
+  return links.length > 0 || topics.length > 0
 }
 
 /** `min.insync.replicas` by topic. */

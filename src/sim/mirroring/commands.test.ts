@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { readMirrors } from '../../admin/health/read-state.ts'
 import { awaitMirrors } from '../../admin/mirrors/await-mirrors.ts'
 import { describeMirrors } from '../../admin/mirrors/describe-mirrors.ts'
 import { failback, planFailback, planTruncation, truncateFailed } from '../../admin/mirrors/failback.ts'
@@ -56,6 +57,15 @@ test('an interrupted failback sets each diverging record aside once, and the sit
   await west.run(promote(west.admin(), 'east'))
   assert.deepEqual(valuesOf(west), ['shared', 'new', 'back'])
   await west.run(changeLink(west.admin(), 'delete', 'east'))
+})
+
+test('health asks every broker only if the cluster has mirrors', async (t) => {
+  const { east, west } = await mirroredSites()
+  const client = east.admin()
+  const toBroker = t.mock.method(client, 'toBroker')
+  assert.deepEqual(await east.run(readMirrors(client)), { links: [], topics: [] })
+  assert.equal(toBroker.mock.callCount(), 0)
+  assert.equal((await west.run(readMirrors(west.admin()))).topics[0]?.name, 'orders')
 })
 
 test('a mirror follows a re-created source topic after its records are set aside', async () => {
