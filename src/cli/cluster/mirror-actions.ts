@@ -140,9 +140,9 @@ async function applyPlan(
   apply: typeof truncation.failback,
 ): Promise<void> {
   const { name, bootstrapServers } = plan.link
-  if (flags.dryRun === true) return context.print({ link: name, divergence: plan.topics }, () => divergenceLines(plan.topics))
+  if (flags.dryRun === true) return context.print({ link: name, divergence: plan.topics }, () => divergenceLines(context, plan.topics))
   if (plan.topics.length > 0) {
-    for (const line of divergenceLines(plan.topics)) context.note(line)
+    for (const line of divergenceLines(context, plan.topics)) context.note(line)
     const effect = flags.discard === true ? 'deleted without a copy' : 'moved to other topics'
     await context.confirm(
       `Diverging records will be ${effect}. Make ${abbreviated(plan.topics.map((it) => it.name))} read-only, and mirror ${bootstrapServers.join()}?`,

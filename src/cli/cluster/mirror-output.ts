@@ -3,7 +3,10 @@ import type { TopicDivergence } from '../../admin/mirrors/divergence.ts'
 import { offsetHeader, type SetAsideTopic } from '../../admin/mirrors/set-aside.ts'
 import type { FailoverReport } from '../../admin/mirrors/switch-over.ts'
 import type { Millis } from '../../base/units.ts'
+import type { Context } from './context.ts'
 import { type Cell, counted, formatBytes, table } from './output.ts'
+
+const consumeCommandsMax = 10
 
 export function seconds(ms: Millis | null): string | null {
   return ms === null ? null : (ms / 1000).toFixed(1)
@@ -79,16 +82,20 @@ export function failoverLines(link: string, { topics, partitions, offsetsAgeMs }
   ]
 }
 
-export function divergenceLines(topics: readonly TopicDivergence[]): string[] {
-  const rows = topics.flatMap(({ name, partitions }) =>
-    partitions
-      .filter((it) => it.offset < it.endOffset)
-      .map((it) => [name, it.partition, it.offset, it.endOffset - 1, it.aborted.length, it.truncateTo]),
+export function divergenceLines(context: Pick<Context, 'commandLine'>, topics: readonly TopicDivergence[]): string[] {
+  const ranges = topics.flatMap(({ name, partitions }) =>
+    partitions.filter((it) => it.offset < it.endOffset).map((it) => ({ ...it, name })),
   )
-  if (rows.length === 0) return [`Compared ${counted(topics.length, 'topic')}. No record diverges at present.`]
+  if (ranges.length === 0) return [`Compared ${counted(topics.length, 'topic')}. No record diverges at present.`]
+  const rows = ranges.map((it) => [it.name, it.partition, it.offset, it.endOffset - 1, it.aborted.length, it.truncateTo])
+  const commands = ranges
+    .slice(0, consumeCommandsMax)
+    .map((it) => context.commandLine('consume', it.name, '--partition', it.partition, '--from', it.offset, '--to-end'))
   return [
-    'These offset ranges contain the diverging records, which "odradek consume" can show:',
+    'These offset ranges contain the diverging records:',
     ...table(['TOPIC', 'PARTITION', 'FIRST', 'LAST', 'TRANSACTIONS-ABORTED-AT-SOURCE', 'TRUNCATE-TO'], rows),
+    commands.length < ranges.length ? `Show the records of the first ${commands.length} ranges with:` : 'Show the records with:',
+    ...commands.map((it) => `  ${it}`),
   ]
 }
 
