@@ -9,7 +9,6 @@ import type { ClusterImage } from './image.ts'
 export const linkKeyPrefix = 'odradek.mirror.link.'
 export const topicMirrorKey = 'odradek.mirror.state'
 
-/** Only an `active` link creates mirror topics. */
 export type LinkState = 'active' | 'paused' | 'promoting' | 'stopped'
 export type MirrorState = 'mirroring' | 'paused' | 'failed' | 'promoting' | 'stopped' | 'fenced' | 'truncating'
 export type MirrorOperation =
@@ -138,4 +137,9 @@ export function isSwitched({ state }: TopicMirror): boolean {
 
 export function isWritable(mirror: TopicMirror | null): boolean {
   return mirror === null || mirror.state === 'stopped'
+}
+
+/** A link that is being promoted still adds topics, so that it leaves none behind on the source. */
+export function addsTopics({ state }: MirrorLink): boolean {
+  return state === 'active' || state === 'promoting'
 }

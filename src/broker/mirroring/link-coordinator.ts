@@ -99,7 +99,7 @@ export class LinkCoordinator {
         hasWork: ({ link, topics }) => link.syncsAcls && topics.length > 0,
         run: async (round) => syncAcls(await this.withSource(round, [])).then(() => []),
       },
-      { pauseMs: switchPauseMs, states: ['promoting'], run: async (round) => promotion.advance(await this.withSource(round)) },
+      { pauseMs: switchPauseMs, states: ['promoting'], run: async (round) => promotion.advance(await this.withSource(round, null)) },
       { pauseMs: switchPauseMs, states: ['truncating'], run: completeTruncations },
     ]
   }

@@ -1,12 +1,15 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
+import { ClusterImage } from '../../../metadata/image.ts'
+import { blankMirror } from '../../../metadata/mirrors.ts'
 import { PatternType, PermissionType } from '../../../network/security/acls/acl.ts'
 import type { AclBinding } from '../../../network/security/acls/acl-filter.ts'
 import { AclOperation, AclResource } from '../../../protocol/access-rules.ts'
 import { planAcls } from './acl-plan.ts'
 import { continueSearch, type LocalLog, searchBelow, sharedEpochLimit, type SiteTopic } from './divergence.ts'
-import { offsetsToCommit } from './offset-sync.ts'
-import { awaitedCondition } from './promotion.ts'
+import { offsetsToCommit, OffsetSync } from './offset-sync.ts'
+import { afterGaps, awaitedCondition, Promotion } from './promotion.ts'
+import type { SourceRound } from './round.ts'
 
 describe('the comparison of logs', () => {
   /** One digit per record: its leader epoch. A dot is a deleted record. */
@@ -71,6 +74,25 @@ test('a promotion needs a stopped source without open transactions, and an equal
   assert.match(awaitedCondition({ ...end, isStopped: false }, 9) ?? '', /writes/)
   assert.match(awaitedCondition({ ...end, lastStableOffset: 4 }, 9) ?? '', /open transaction/)
   assert.match(awaitedCondition(end, 8) ?? '', /reach offset 9/)
+})
+
+test('a promotion skips a trailing gap only after the records before it are committed', () => {
+  const topic = { mirror: { ...blankMirror, gaps: [{ partition: 0, from: 4, to: 9 }] } }
+  assert.deepEqual(
+    [undefined, 3, 4, 12].map((highWatermark) => afterGaps(topic, 0, highWatermark)),
+    [undefined, 3, 9, 12],
+  )
+  assert.equal(afterGaps(topic, 1, 4), 4)
+})
+
+test("a link's promotion waits for the mirror of a new source topic", async () => {
+  const round = {
+    context: { identity: { clusterId: 'west' }, view: { image: new ClusterImage() } },
+    link: { name: 'east', state: 'promoting', topics: ['.*'], excludedTopics: ['private'] },
+    source: { topics: new Map(['private', 'late'].map((name) => [name, { name, mirror: null }])) },
+  } as unknown as SourceRound
+  const [problem] = await new Promotion(new OffsetSync()).advance(round)
+  assert.match(problem?.detail ?? '', /waits until topic late is mirrored/)
 })
 
 describe('ACLs', () => {

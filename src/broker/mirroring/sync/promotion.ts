@@ -11,6 +11,7 @@ import { type LinkTopic, partitionsOf, sendUpdates, updateOf } from './link-topi
 import type { OffsetSync } from './offset-sync.ts'
 import { locally, type LinkProblem } from './problems.ts'
 import type { Round, SourceRound } from './round.ts'
+import { planTopic } from './topic-plan.ts'
 
 /** A source that is not fenced counts as stopped once its end offsets have not changed for this long. */
 const quietMs: Millis = 3_000
@@ -33,9 +34,16 @@ export function awaitedCondition(source: SourceEnd | undefined, highWatermark: O
 }
 
 /** A log ends before a reported gap until a record follows the gap. */
-function afterGaps({ mirror }: LinkTopic, partition: number, highWatermark: Offset | undefined): Offset | undefined {
+export function afterGaps({ mirror }: Pick<LinkTopic, 'mirror'>, partition: number, highWatermark: Offset | undefined): Offset | undefined {
   if (highWatermark === undefined) return undefined
   return mirror.gaps.reduce((end, gap) => (gap.partition === partition && gap.from <= end ? Math.max(end, gap.to) : end), highWatermark)
+}
+
+/** A source topic whose mirror the link has yet to create. */
+function missingTopic({ context, link, source }: SourceRound): string | undefined {
+  const absent = { clusterId: context.identity.clusterId, exists: false, mirror: null }
+  const unknown = [...source.topics.values()].filter((it) => context.view.image.topics.byName(it.name) === undefined)
+  return unknown.find((it) => planTopic(link, it, absent) === 'sync')?.name
 }
 
 export class Promotion {
@@ -49,6 +57,9 @@ export class Promotion {
 
   async advance(round: SourceRound): Promise<LinkProblem[]> {
     const { context, link, source } = round
+    const missing = link.state === 'promoting' ? missingTopic(round) : undefined
+    if (missing !== undefined)
+      return [{ topic: '', problem: 'waiting', detail: `The promotion waits until topic ${missing} is mirrored or excluded.` }]
     const topics = round.topics.filter((it) => isSourceOf(it, source.topics.get(it.name)))
     const toFence = topics.filter((it) => !it.mirror.isSourceStopped)
     const problems = await fence(round, toFence)

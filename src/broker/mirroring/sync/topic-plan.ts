@@ -1,4 +1,4 @@
-import { isFetching, type MirrorLink, type MirrorProblem, type TopicMirror } from '../../../metadata/mirrors.ts'
+import { addsTopics, isFetching, type MirrorLink, type MirrorProblem, type TopicMirror } from '../../../metadata/mirrors.ts'
 import { matchesTopic } from '../../../metadata/mirror-patterns.ts'
 import { isSourceOf, type SourceTopic } from './cluster-state.ts'
 
@@ -15,7 +15,7 @@ export interface LocalSide {
 export function planTopic(link: MirrorLink, source: SourceTopic, { clusterId, exists, mirror }: LocalSide): TopicPlan {
   const isOwn = mirror?.link === link.name
   if (isOwn ? !isFetching(mirror) || !isSourceOf({ mirror }, source) : !matchesTopic(link, source.name)) return 'ignore'
-  if (!isOwn && link.state !== 'active') return 'ignore'
+  if (!isOwn && !addsTopics(link)) return 'ignore'
   const origin = source.mirror === null || ['stopped', 'fenced'].includes(source.mirror.state) ? null : source.mirror.sourceClusterId
   if (origin === clusterId)
     return { problem: 'loop', detail: 'The source mirrors this topic from this cluster. Exclude it from one of the links.' }

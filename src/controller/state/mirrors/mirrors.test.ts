@@ -243,3 +243,24 @@ test('the log names changes of links and states', () => {
   )
   assert.equal(lines[1]?.message, 'Changed the mirror state of topic t from none to mirroring')
 })
+
+test("new source topics and partitions join a link's promotion", () => {
+  for (const isSourceStopped of [false, true]) {
+    const site = new Destination()
+    site.apply('promote', { isSourceStopped })
+    for (const name of ['t', 'late']) assert.equal(site.update('sync', { name, partitionCount: 3 }), 'NONE')
+    assert.equal(mirrorOf(site.image, 'late')?.isSourceStopped, isSourceStopped)
+    site.update('promoted')
+    assert.equal(site.states('late'), 'promoting promoting')
+    site.update('promoted', { name: 'late' })
+    assert.equal(site.states('late'), 'stopped stopped')
+  }
+})
+
+test('CreateTopics refuses a mirror state unless it restores a topic', () => {
+  const site = new Destination()
+  const configs = [{ name: topicMirrorKey, value: site.image.configs.ofTopic('t').get(topicMirrorKey) ?? '' }]
+  const topic = { name: 'copy', numPartitions: 1, replicationFactor: 1, assignments: [], configs }
+  const { topics } = site.call('createTopics', { topics: [topic], timeoutMs: 0, validateOnly: false })
+  assert.deepEqual([firstError({ errorCode: 0, topics }), site.states('copy')], ['INVALID_CONFIG', 'active none'])
+})

@@ -1,7 +1,7 @@
 // Gives a mirror topic the source's partition count and settings, under the same rules as a client's request.
 import { ResourceType } from '../../../metadata/configs-image.ts'
 import { matchesTopic } from '../../../metadata/mirror-patterns.ts'
-import { blankMirror, type MirrorLink } from '../../../metadata/mirrors.ts'
+import { addsTopics, blankMirror, type MirrorLink, mirrorOf } from '../../../metadata/mirrors.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import type { ControllerRequest, RequestContext } from '../commands.ts'
 import { alterResource } from '../configs/alter-configs.ts'
@@ -11,6 +11,7 @@ import type { ControllerState, RecordBatch } from '../state.ts'
 import { growTopic } from '../topics/create-partitions.ts'
 import { createTopics } from '../topics/create-topics.ts'
 import { usableBrokers } from '../topics/placement.ts'
+import { dependentTopics } from './links.ts'
 import { writeMirror } from './mirror-writer.ts'
 import { enter, staleVersion } from './transitions.ts'
 
@@ -21,9 +22,12 @@ const safeReplicationFactor = 3
 
 export function createMirrorTopic(state: ControllerState, link: MirrorLink, update: TopicUpdate, out: RecordBatch): Outcome {
   const { name, sourceTopicId, partitionCount, configs } = update
-  if (link.state !== 'active' || !matchesTopic(link, name)) return staleVersion
+  if (!addsTopics(link) || !matchesTopic(link, name)) return staleVersion
   if (partitionCount < 1 || partitionCount > partitionsPerRequestMax) return invalidPartitionCount
-  writeMirror(state, name, enter(blankMirror, 'mirroring', { link: link.name, sourceClusterId: link.sourceClusterId, sourceTopicId }), out)
+  const isPromoting = link.state === 'promoting'
+  const isSourceStopped = isPromoting && dependentTopics(state.image, link.name).some((it) => mirrorOf(state.image, it)?.isSourceStopped)
+  const fields = { link: link.name, sourceClusterId: link.sourceClusterId, sourceTopicId, isSourceStopped }
+  writeMirror(state, name, enter(blankMirror, isPromoting ? 'promoting' : 'mirroring', fields), out)
   const topic = { name, numPartitions: partitionCount, replicationFactor: replicationFactor(state), assignments: [], configs }
   const [result] = createTopics(state, { topics: [topic], timeoutMs: 0, validateOnly: false }, context, out).topics
   return { errorCode: result?.errorCode ?? done.errorCode, errorMessage: result?.errorMessage ?? null }
