@@ -49,11 +49,15 @@ export class Consumer {
     await this.running
   }
 
-  /** Whether the group resumes exactly at this commit or at a later one. */
-  async resumesAt(wanted: Commit | null): Promise<boolean> {
+  /** Whether the group resumes at this commit or at a later one. A fenced source still appends markers, which the mirror may lack. */
+  async resumesAt(wanted: Commit | null, source: ObservedSite): Promise<boolean> {
     if (wanted === null) return true
     const { commit, offset } = await this.fetchOffset()
-    return commit !== null && commit.sentAt >= wanted.sentAt && offset === commit.offset
+    if (commit === null || commit.sentAt < wanted.sentAt || offset > commit.offset) return false
+    const repeated = source
+      .log(groupPartition)
+      .batches.filter(({ header }) => header.lastOffset >= offset && header.baseOffset < commit.offset)
+    return repeated.every(({ header }) => header.isControl)
   }
 
   /** M-7: a `read_committed` fetch returns exactly the visible records. */

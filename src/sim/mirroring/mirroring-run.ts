@@ -151,7 +151,7 @@ export class MirroringRun {
     if (kind === 'promote') {
       await pair.command(site, 'promote', (client) => promote(client, link, wait))
       const commit = lastCommit !== null && lastCommit.sentAt >= source.site.primarySince ? lastCommit : null
-      const isCopied = await pair.run('M-5', 'the group offset', consumer.resumesAt(commit))
+      const isCopied = await pair.run('M-5', 'the group offset', consumer.resumesAt(commit, source.site))
       checkRule(isCopied, 'M-5', () => `the promotion lost the commit ${JSON.stringify(commit)}`)
     } else await pair.command(site, 'failover', (client) => failover(client, link, wait))
     source.site.role = 'replaced'
@@ -204,7 +204,7 @@ export class MirroringRun {
 
   private async untilOffsetIsCopied({ site, consumer: { lastCommit } }: Side, destination: Side): Promise<void> {
     if (lastCommit === null || lastCommit.sentAt < site.primarySince) return
-    while (!(await destination.consumer.resumesAt(lastCommit))) await sleep(site.world, offsetPollMs)
+    while (!(await destination.consumer.resumesAt(lastCommit, site))) await sleep(site.world, offsetPollMs)
   }
 
   private async runPhase(): Promise<void> {
