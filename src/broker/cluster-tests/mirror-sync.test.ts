@@ -227,6 +227,24 @@ test("a failback finds the divergence and the seal's aborts after a restart, and
   assert.equal((await committed(east, 'local'))?.committedOffset, 4)
 })
 
+test("a comparison survives the source's retention", async (t) => {
+  const { east, west } = await mirrored()
+  await alter(west, 'failover')
+  await untilState(west, 'stopped')
+  await write(west, 'new')
+  const hosted = [...(west.node(1).incarnation?.broker?.partitions ?? [])].find((it) => it.topic === 't') ?? assert.fail()
+  const { log } = hosted
+  const endOffsetForEpoch = log.endOffsetForEpoch.bind(log)
+  t.mock.method(log, 'endOffsetForEpoch', (epoch: number) => {
+    const end = endOffsetForEpoch(epoch)
+    hosted.moveLogStart(log.logEndOffset)
+    return end
+  })
+  const { topics, errorMessage } = await ask(east, 1, apis.inspectMirrorSource, { ...addressOf(west), compare: ['t'] })
+  assert.equal(errorMessage, null)
+  assert.equal(topics[0]?.comparison[0]?.divergesAt, 0)
+})
+
 test('ACLs follow, and a topic that the link may no longer see does not count as deleted', async () => {
   const properties = {
     'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',

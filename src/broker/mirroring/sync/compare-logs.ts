@@ -2,7 +2,7 @@ import { grouped } from '../../../base/grouped.ts'
 import { type Epoch, type Offset, partitionName, type TopicPartition } from '../../../base/units.ts'
 import { mirrorOf } from '../../../metadata/mirrors.ts'
 import type { AdminClient } from '../../../network/client/admin-client.ts'
-import { check } from '../../../network/client/admin-error.ts'
+import { check, hasCode } from '../../../network/client/admin-error.ts'
 import { earliestTimestamp, listOffsets } from '../../../network/client/offsets.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
@@ -18,6 +18,7 @@ import { locally } from './problems.ts'
 const markerFetchBytes = 1024
 const fetchByNameMax = 12
 const readCommitted = 1
+const attemptsMax = 5
 
 export interface Comparison extends TopicPartition {
   readonly divergesAt: Offset
@@ -32,6 +33,22 @@ interface ComparedLog extends TopicPartition {
 
 /** One result per local partition, in order, for the named topics that both sites have. */
 export async function compareLogs(
+  context: MirrorContext,
+  client: AdminClient,
+  source: SourceState,
+  names: readonly string[],
+): Promise<Comparison[]> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await compareOnce(context, client, source, names)
+    } catch (error) {
+      // The source's retention can pass the diverging offset during a comparison.
+      if (attempt === attemptsMax || !hasCode(error, 'OFFSET_OUT_OF_RANGE')) throw error
+    }
+  }
+}
+
+async function compareOnce(
   context: MirrorContext,
   client: AdminClient,
   source: SourceState,
