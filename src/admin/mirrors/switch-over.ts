@@ -34,6 +34,7 @@ export async function promote(
 ): Promise<{ topics: string[] }> {
   const { topics: names = [], isSourceStopped = false } = options
   const { link, topics } = selectLink(await describeMirrors(client), name, names)
+  if (topics.length === 0) throw new AdminError('INVALID_REQUEST', `Cannot promote: link ${name} has no mirror topics yet.`)
   // The controller would promote the other topics, and so split an application between the sites.
   const blocked = topics.find((it) => ['paused', 'failed', 'truncating'].includes(it.state))
   if (blocked !== undefined)

@@ -59,6 +59,12 @@ test('an interrupted failback sets each diverging record aside once, and the sit
   await west.run(changeLink(west.admin(), 'delete', 'east'))
 })
 
+test('a link without mirror topics cannot be promoted', async () => {
+  const { east, west } = await startSites()
+  await west.run(createLink(west.admin(), 'east', { bootstrapServers: bootstrapServersOf(east), topics: ['orders'] }))
+  await assert.rejects(west.run(promote(west.admin(), 'east')), /has no mirror topics/)
+})
+
 test('health asks every broker only if the cluster has mirrors', async (t) => {
   const { east, west } = await mirroredSites()
   const client = east.admin()
