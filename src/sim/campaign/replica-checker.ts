@@ -156,9 +156,11 @@ export class ReplicaChecker {
 
   private checkElection(
     name: string,
-    { isr, eligibleLeaderReplicas: elr, leader, leaderEpoch, leaderRecoveryState }: PartitionImage,
+    { replicas, isr, eligibleLeaderReplicas: elr, leader, leaderEpoch, leaderRecoveryState }: PartitionImage,
   ): void {
     checkRule(!elr.some((id) => isr.includes(id)), 'REP-11', () => `${name}: ISR ${isr.join(', ')} overlaps ELR ${elr.join(', ')}`)
+    // A sole replica returns as the last known leader after an unclean shutdown, as in Kafka.
+    if (replicas.length === 1) return
     checkRule(leaderRecoveryState === RECOVERED, 'REP-11', () => `${name}: ${leader} was elected uncleanly in epoch ${leaderEpoch}`)
   }
 
