@@ -1,7 +1,6 @@
 // DescribeMirrors: this broker's view of the links, the topics' states and its own replicas.
-import { NO_UUID } from '../../base/units.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
-import { linksOf, mirrorOf } from '../../metadata/mirrors.ts'
+import { blankMirror, linksOf, mirrorOf } from '../../metadata/mirrors.ts'
 import type { Access } from '../../network/server/authorization/access.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -15,20 +14,7 @@ const notFetched = { sourceLogStartOffset: -1, sourceHighWatermark: -1, lagMs: -
 export type FetchStatus = Readonly<typeof notFetched>
 
 /** An ordinary topic is described only if the request names it. */
-const ordinaryTopic = {
-  link: '',
-  state: '',
-  version: -1,
-  sourceClusterId: '',
-  sourceTopicId: NO_UUID,
-  promotionEpoch: -1,
-  problem: '',
-  detail: '',
-  isSourceStopped: false,
-  fencedBy: '',
-  truncateTo: [],
-  gaps: [],
-}
+const ordinaryTopic = { ...blankMirror, state: '', version: -1 }
 
 export function describeMirrors(
   request: Message<typeof describeMirrorsRequest>,
@@ -61,7 +47,7 @@ export function describeMirrors(
 
 function describeReplica(hosted: HostedPartition, fetched: FetchStatus, includeEpochs: boolean): MirrorReplicaStatus {
   const { partition, isLeader, log, replica } = hosted
-  const { isReady, aborted, epochs } = hosted.mirrorStatus()
+  const { isReady, aborted } = hosted.mirrorStatus()
   return {
     ...fetched,
     partition,
@@ -73,6 +59,6 @@ function describeReplica(hosted: HostedPartition, fetched: FetchStatus, includeE
     lastStableOffset: log.lastStableOffset(replica.highWatermark),
     isReady,
     aborted,
-    epochs: includeEpochs ? epochs : [],
+    epochs: includeEpochs ? [...log.epochs] : [],
   }
 }

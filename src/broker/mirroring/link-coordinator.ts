@@ -1,7 +1,7 @@
 import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
 import type { Timer } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
-import { linksOf, type MirrorLink, type MirrorState } from '../../metadata/mirrors.ts'
+import { linkOf, type MirrorLink, type MirrorState } from '../../metadata/mirrors.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { hasCode } from '../../network/client/admin-error.ts'
 import type { LinkCoordinatorStatus } from '../../protocol/messages/mirrors.ts'
@@ -138,8 +138,8 @@ export class LinkCoordinator {
   /** Null if the job has no work. */
   private roundOf(job: Job): Round | null {
     const { context, linkName } = this
-    const link = linksOf(context.view.image).find((it) => it.name === linkName)
-    if (link === undefined) return null
+    const link = linkOf(context.view.image, linkName)
+    if (link === null) return null
     const round = { context, link, topics: topicsOfLink(context.view.image, linkName).filter((it) => job.states.includes(it.mirror.state)) }
     return (job.hasWork?.(round) ?? round.topics.length > 0) ? round : null
   }

@@ -21,7 +21,7 @@ import { LinkFetcher } from './fetch/link-fetcher.ts'
 import { MirrorPartition, type OnDiskError } from './fetch/mirror-partition.ts'
 import { inspectSource } from './inspect-source.ts'
 import { LinkCoordinator } from './link-coordinator.ts'
-import { SourceClients } from './source-client.ts'
+import { connectToSource } from './source-client.ts'
 
 export interface MirrorDeps {
   readonly hosted: HostedPartitions
@@ -141,7 +141,6 @@ function stopUnless<T extends { stop(): void }>(running: Map<string, T>, isNeede
 
 function createContext(broker: BrokerContext, controller: ControllerChannel): MirrorContext {
   const { ports, view, identity, config } = broker
-  const sources = new SourceClients(broker)
   const own = view.interBrokerEndpoint(config.nodeId)
   const api = apis.updateMirrorTopics
   return {
@@ -154,7 +153,7 @@ function createContext(broker: BrokerContext, controller: ControllerChannel): Mi
       clientId: `broker-${config.nodeId}-mirror`,
       timeoutMs: localTimeoutMs,
     }),
-    connect: (source) => sources.connect(source),
+    connect: (source) => connectToSource(broker, source),
     updateTopics: (request) =>
       controller.request(api, api.versionMax, request, { timeoutMs: localTimeoutMs, errorOf: (it) => it.errorCode }),
   }

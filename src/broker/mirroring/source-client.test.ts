@@ -3,19 +3,19 @@ import { mock, test } from 'node:test'
 import { plaintext } from '../../config/plaintext.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
 import type { BrokerContext } from '../broker-context.ts'
-import { SourceClients } from './source-client.ts'
+import { connectToSource } from './source-client.ts'
 
 const pinned = { security: plaintext, bootstrapServers: { value: 'SSL://East1:9092, east2:9092' } }
 const write = mock.fn()
-const clients = new SourceClients({
+const broker = {
   ports: { clock: new ManualClock(), log: { write }, disk: { exists: (path: string) => !path.includes('missing') } },
   config: { nodeId: 1, mirrorCredentialsDir: '/links' },
   options: {
     readClientProperties: (path: string) =>
       path === '/links/east.properties' ? Promise.resolve(pinned) : Promise.reject(new Error('secret')),
   },
-} as unknown as BrokerContext)
-const connect = (credentials: string, ...bootstrapServers: string[]) => clients.connect({ credentials, bootstrapServers })
+} as unknown as BrokerContext
+const connect = (credentials: string, ...bootstrapServers: string[]) => connectToSource(broker, { credentials, bootstrapServers })
 
 test('credentials are used only for the addresses that their file lists', async () => {
   assert.equal((await connect('east', 'east1:9092')).options.security?.owner, 'mirror credentials east')

@@ -13,47 +13,37 @@ const credentialsName = /^\w[\w.-]*$/
 
 type Deps = Pick<BrokerContext, 'ports' | 'config' | 'options'>
 
-/** Creates clients of source clusters. Each reads its credentials again, so a changed password needs no restart. */
-export class SourceClients {
-  private readonly deps: Deps
+/** Reads the credentials on every call, so a changed password needs no restart. Rejects with SourceError. */
+export async function connectToSource(deps: Deps, { bootstrapServers, credentials }: SourceAddress): Promise<AdminClient> {
+  const { ports, config } = deps
+  const bootstrap = bootstrapServers.flatMap((it) => parseHostPort(it) ?? []).filter((it) => it.host !== '' && it.port > 0)
+  if (bootstrap.length === 0 || bootstrap.length < bootstrapServers.length)
+    throw new SourceError('source-unreachable', "The source's addresses must have the form host:port.")
+  const security = credentials === '' ? plaintext : await securityOf(deps, credentials, bootstrap)
+  return new AdminClient(ports, { bootstrap, security, timeoutMs, clientId: `odradek-mirror-${config.nodeId}` })
+}
 
-  constructor(deps: Deps) {
-    this.deps = deps
-  }
-
-  /** Rejects with SourceError. */
-  async connect({ bootstrapServers, credentials }: SourceAddress): Promise<AdminClient> {
-    const { ports, config } = this.deps
-    const bootstrap = bootstrapServers.flatMap((it) => parseHostPort(it) ?? []).filter((it) => it.host !== '' && it.port > 0)
-    if (bootstrap.length === 0 || bootstrap.length < bootstrapServers.length)
-      throw new SourceError('source-unreachable', "The source's addresses must have the form host:port.")
-    const security = credentials === '' ? plaintext : await this.securityOf(credentials, bootstrap)
-    return new AdminClient(ports, { bootstrap, security, timeoutMs, clientId: `odradek-mirror-${config.nodeId}` })
-  }
-
-  private async securityOf(name: string, bootstrap: readonly Endpoint[]): Promise<ClientSecurity> {
-    const { ports, config, options } = this.deps
-    const refusal = (reason: string) =>
-      new SourceError('invalid-credentials', `Broker ${config.nodeId} cannot use the credentials ${name}: ${reason}.`)
-    if (!credentialsName.test(name))
-      throw new SourceError('invalid-credentials', 'The name of the credentials may contain only letters, digits, ".", "_" and "-".')
-    if (config.mirrorCredentialsDir === null) throw refusal('odradek.mirror.credentials.dir is not set')
-    if (options.readClientProperties === undefined) throw refusal('an embedded broker reads no credential files')
-    const path = `${config.mirrorCredentialsDir}/${name}.properties`
-    if (!ports.disk.exists(path)) throw refusal(`${path} does not exist`)
-    const { security, bootstrapServers } = await options.readClientProperties(path).catch(() => {
-      // The cause can quote a password, so neither clients nor the log may get it.
-      throw refusal(`${path} is unreadable or invalid; pass it to a command as --command-config to see why`)
-    })
-    const allowed = bootstrapServers?.value.split(',').map((it) =>
-      it
-        .trim()
-        .replace(/^\w+:\/\//, '')
-        .toLowerCase(),
-    )
-    const foreign = bootstrap.map(addressOf).find((it) => allowed?.includes(it.toLowerCase()) === false)
-    if (foreign !== undefined) throw refusal(`their bootstrap.servers does not list ${foreign}`)
-    const owner = `mirror credentials ${name}`
-    return { ...security, owner, tls: security.tls && { ...security.tls, owner } }
-  }
+async function securityOf({ ports, config, options }: Deps, name: string, bootstrap: readonly Endpoint[]): Promise<ClientSecurity> {
+  const refusal = (reason: string) =>
+    new SourceError('invalid-credentials', `Broker ${config.nodeId} cannot use the credentials ${name}: ${reason}.`)
+  if (!credentialsName.test(name))
+    throw new SourceError('invalid-credentials', 'The name of the credentials may contain only letters, digits, ".", "_" and "-".')
+  if (config.mirrorCredentialsDir === null) throw refusal('odradek.mirror.credentials.dir is not set')
+  if (options.readClientProperties === undefined) throw refusal('an embedded broker reads no credential files')
+  const path = `${config.mirrorCredentialsDir}/${name}.properties`
+  if (!ports.disk.exists(path)) throw refusal(`${path} does not exist`)
+  const { security, bootstrapServers } = await options.readClientProperties(path).catch(() => {
+    // The cause can quote a password, so neither clients nor the log may get it.
+    throw refusal(`${path} is unreadable or invalid; pass it to a command as --command-config to see why`)
+  })
+  const allowed = bootstrapServers?.value.split(',').map((it) =>
+    it
+      .trim()
+      .replace(/^\w+:\/\//, '')
+      .toLowerCase(),
+  )
+  const foreign = bootstrap.map(addressOf).find((it) => allowed?.includes(it.toLowerCase()) === false)
+  if (foreign !== undefined) throw refusal(`their bootstrap.servers does not list ${foreign}`)
+  const owner = `mirror credentials ${name}`
+  return { ...security, owner, tls: security.tls && { ...security.tls, owner } }
 }

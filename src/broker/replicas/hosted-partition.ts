@@ -4,7 +4,6 @@ import { type Clock, DiskError, type Log } from '../../base/ports.ts'
 import { TurnoverMap } from '../../base/turnover-map.ts'
 import { type Epoch, type Millis, type NodeId, type Offset, type Timestamp, type Uuid } from '../../base/units.ts'
 import { fromClient, refused } from '../../log/append-plan.ts'
-import type { EpochStart } from '../../log/leader-epoch-cache.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import type { LogConfig } from '../../log/log-config.ts'
 import type { AppendOutcome, FollowerOutcome, Refused } from '../../log/outcomes.ts'
@@ -121,11 +120,10 @@ export class HostedPartition implements Sleeper {
     return this.mirrorReplica?.mirror ?? null
   }
 
-  mirrorStatus(): { readonly isReady: boolean; readonly aborted: readonly AbortedBySeal[]; readonly epochs: readonly EpochStart[] } {
+  mirrorStatus(): { readonly isReady: boolean; readonly aborted: readonly AbortedBySeal[] } {
     return {
       isReady: this.mirrorReplica?.isReady ?? this.isLeader,
       aborted: this.mirrorReplica?.aborted ?? [],
-      epochs: [...this.log.epochs],
     }
   }
 

@@ -2,14 +2,11 @@ import { grouped } from '../../../base/grouped.ts'
 import { LogRateLimiter } from '../../../base/log-rate-limiter.ts'
 import { type Millis, NEVER } from '../../../base/units.ts'
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
-import type { updateMirrorTopicsRequest } from '../../../protocol/messages/mirrors.ts'
-import type { Draft } from '../../../protocol/schema.ts'
 import { NoControllerError } from '../../metadata/controller-channel.ts'
 import type { MirrorContext } from '../context.ts'
+import { type TopicUpdate, updateOf } from '../sync/link-topics.ts'
 import type { Gap, MirrorPartition } from './mirror-partition.ts'
 import { RepeatingTask } from './repeating-task.ts'
-
-type TopicUpdate = Draft<typeof updateMirrorTopicsRequest>['topics'][number]
 
 const repeatMs: Millis = 250
 const logIntervalMs: Millis = 60_000
@@ -44,7 +41,7 @@ export class ControllerReporter {
     for (const it of this.pending) if (!it.isActive || !it.needsController) this.pending.delete(it)
     if (this.pending.size === 0) return NEVER
     const byTopic = grouped(this.pending, (it) => it.hosted.topic)
-    const topics = [...byTopic].flatMap(([name, partitions]) => updateOf(name, partitions) ?? [])
+    const topics = [...byTopic].flatMap(([name, partitions]) => nextUpdate(name, partitions) ?? [])
     try {
       const response = await this.context.updateTopics({ link: this.link, topics })
       const outcomes = new Map(response.topics.map((it) => [it.name, it]))
@@ -85,17 +82,15 @@ export class ControllerReporter {
 }
 
 /** A request has one update per topic, so the most urgent kind goes first. */
-function updateOf(name: string, partitions: readonly MirrorPartition[]): TopicUpdate | null {
+function nextUpdate(name: string, partitions: readonly MirrorPartition[]): TopicUpdate | null {
   const mirror = partitions[0]?.hosted.mirror ?? null
   if (mirror === null) return null
-  const topic = { name, sourceTopicId: mirror.sourceTopicId, version: mirror.version, configs: [], epochs: [], gaps: [] }
   const [failure] = partitions.flatMap((it) => it.failure ?? [])
-  if (failure !== undefined) return { ...topic, update: 'fail', problem: failure.problem, detail: failure.detail }
+  if (failure !== undefined) return { ...updateOf(name, mirror, 'fail'), problem: failure.problem, detail: failure.detail }
   const gaps = partitions.flatMap((it) => (it.unrecordedGap === null ? [] : [{ partition: it.hosted.partition, ...it.unrecordedGap }]))
-  if (gaps.length > 0) return { ...topic, update: 'gaps', gaps }
+  if (gaps.length > 0) return { ...updateOf(name, mirror, 'gaps'), gaps }
   return {
-    ...topic,
-    update: 'raise-epochs',
+    ...updateOf(name, mirror, 'raise-epochs'),
     epochs: partitions.map((it) => ({ partition: it.hosted.partition, leaderEpoch: it.sourceEpoch })),
   }
 }

@@ -5,6 +5,7 @@ import { type Epoch, type Millis, NO_UUID, type Offset, partitionName, type Topi
 import type { AdminClient, Endpoint } from '../../../network/client/admin-client.ts'
 import { check, onlyResult } from '../../../network/client/admin-error.ts'
 import { requestError } from '../../../network/client/connection-errors.ts'
+import { earliestTimestamp, latestTimestamp } from '../../../network/client/offsets.ts'
 import { Peer, PeerError } from '../../../network/client/peer.ts'
 import { apis } from '../../../protocol/apis.ts'
 import type { FetchRequestDraft, FetchResponse } from '../../../protocol/messages/fetch.ts'
@@ -16,7 +17,7 @@ const responseBytesMax = 128 * 1024 * 1024
 /** Fetch has `lastFetchedEpoch` from this version on, and topic names up to it. */
 const epochsAndNamesVersion = 12
 const consumerId = -1
-const timestamps = { latest: -1, earliest: -2 }
+const timestamps = { latest: latestTimestamp, earliest: earliestTimestamp }
 
 export interface SourcePartition extends TopicPartition {
   readonly currentLeaderEpoch: Epoch
