@@ -1,0 +1,44 @@
+import type { Timestamp } from './units.ts'
+
+/**
+ * A bucket, or a directory that stands in for one. Keys are relative to the configured prefix. Every call ends within the store's own time
+ * limits, and rejects with StoreError. A failed write may still take effect, even later.
+ */
+export interface ObjectStore {
+  /** Without credentials. */
+  readonly url: string
+  /** The object appears whole and durable, or not at all. An error of `body` is passed on. */
+  put(key: string, body: Buffer | StreamedBody): Promise<void>
+  /** The whole object, or exactly the range. */
+  get(key: string, range?: { readonly start: number; readonly length: number }): Promise<Buffer>
+  /** One page, in key order. With `isShallow`, the keys below each further `/` appear as one entry that ends with it. */
+  list(prefix: string, options?: { readonly after?: string | undefined; readonly isShallow?: boolean }): Promise<ObjectPage>
+  /** Missing keys are ignored. */
+  delete(keys: readonly string[]): Promise<void>
+  /** Fails the calls in progress. */
+  close(): void
+}
+
+export interface StreamedBody {
+  readonly sizeBytes: number
+  /** Called once per attempt. */
+  chunks(): AsyncIterable<Buffer>
+}
+
+export interface ObjectPage {
+  readonly objects: readonly { readonly key: string; readonly sizeBytes: number; readonly modifiedAt: Timestamp }[]
+  /** The `after` of the next page, or null. */
+  readonly next: string | null
+}
+
+export type StoreProblem = 'no-object' | 'no-bucket' | 'access-denied' | 'bad-credentials' | 'throttled' | 'unavailable' | 'corrupt'
+
+export class StoreError extends Error {
+  override readonly name = 'StoreError'
+  readonly problem: StoreProblem
+
+  constructor(problem: StoreProblem, message: string) {
+    super(message)
+    this.problem = problem
+  }
+}
