@@ -1,4 +1,31 @@
-import type { Timestamp } from './units.ts'
+import type { Millis, Timestamp } from './units.ts'
+
+/** The time limit of one `put`, including its retries. */
+export const uploadMaxMs: Millis = 3_600_000
+export const stallTimeoutMsDefault: Millis = 15_000
+
+export interface ObjectStoreSettings {
+  /** `s3://bucket/prefix` or `file:///directory`. */
+  readonly url: string
+  readonly stallTimeoutMs?: Millis
+  /** Absent for a directory. */
+  readonly s3?: S3Settings
+}
+
+export const credentialSources = ['keys', 'environment', 'web-identity', 'container', 'instance'] as const
+
+export interface S3Settings {
+  /** Null for AWS. */
+  readonly endpoint: string | null
+  /** Null takes the region from the environment. */
+  readonly region: string | null
+  /** Null selects the style by the endpoint and the bucket's name. */
+  readonly isPathStyle: boolean | null
+  readonly caLocation: string | null
+  readonly credentials:
+    | { readonly source: 'keys'; readonly accessKeyId: string; readonly secretAccessKey: string }
+    | { readonly source: Exclude<(typeof credentialSources)[number], 'keys'> }
+}
 
 /**
  * A bucket, or a directory that stands in for one. Keys are relative to the configured prefix. Every call ends within the store's own time
@@ -21,7 +48,7 @@ export interface ObjectStore {
 
 export interface StreamedBody {
   readonly sizeBytes: number
-  /** Called once per attempt. */
+  /** Called for each attempt, and for a checksum if the store needs one in advance. It must yield the same bytes each time. */
   chunks(): AsyncIterable<Buffer>
 }
 

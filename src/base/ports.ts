@@ -1,6 +1,7 @@
 import type { BorrowedBytes } from './borrowed.ts'
 import type { LogEvent } from './log-events.ts'
 import type { LogLevels } from './log-levels.ts'
+import type { ObjectStore, ObjectStoreSettings } from './object-store.ts'
 import type { CertificateStatus, TlsChangeRules, TlsSettings } from './tls-settings.ts'
 import type { Millis, Timestamp, Uuid } from './units.ts'
 
@@ -20,6 +21,8 @@ export interface Ports {
   readonly connectionBudget?: ConnectionBudget
   /** Absent where the network has no TLS. */
   readonly tlsStores?: TlsStores
+  /** Sends no request. Absent where there is no remote storage. */
+  readonly openObjectStore?: (settings: ObjectStoreSettings) => Promise<ObjectStore>
 }
 
 /**

@@ -7,6 +7,7 @@ import { maintenanceKey } from './tables/maintenance.ts'
 import { networkRows } from './tables/network.ts'
 import { nodeRows } from './tables/node.ts'
 import { oauthRows } from './tables/oauth.ts'
+import { objectStoreKeys } from './tables/object-store.ts'
 import { odradekRows } from './tables/odradek.ts'
 import { quorumRows } from './tables/quorum.ts'
 import { quotasAndMetricsRows } from './tables/quotas-and-metrics.ts'
@@ -40,6 +41,7 @@ export const brokerConfigs: ReadonlyMap<string, ConfigKey> = byName([
   ...odradekRows,
   uncleanRecoveryKey,
   ...Object.values(repairKeys),
+  ...Object.values(objectStoreKeys),
 ])
 
 /** Broker keys that can only be set dynamically (QuotaConfig.brokerQuotaConfigs). */

@@ -12,6 +12,7 @@ import type { ServerValues } from './server-values.ts'
 import { topicConfigOf } from './effective-topic-config.ts'
 import { noLayer } from './layers.ts'
 import type { SaslSettings } from './sasl-settings.ts'
+import { objectStoreSettings } from './object-store-settings.ts'
 import { zookeeperOf } from './zookeeper-configs.ts'
 import type { ZooKeeperLogin } from './zookeeper-login.ts'
 import { streamsGroupConfigsOf } from './streams-group-configs.ts'
@@ -118,6 +119,7 @@ export function buildServerConfig(
     metadataBallastBytes: values.number('odradek.metadata.ballast.bytes'),
     httpListener: parseHostPort(values.text('odradek.http.listener') ?? '') ?? null,
     httpSslEnable: values.boolean('odradek.http.ssl.enable'),
+    remoteStorage: objectStoreSettings(values.layer),
     console: consoleConfigOf(values),
     mirrorCredentialsDir: values.text('odradek.mirror.credentials.dir') || null,
     kafkajsRejoinEnable: values.boolean('odradek.kafkajs.rejoin.enable'),

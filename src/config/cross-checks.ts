@@ -2,6 +2,7 @@ import { checkAuthorizer } from './authorizer-configs.ts'
 import { CORDONED_LOG_DIRS, cordonedLogDirsProblem } from './cordoned-log-dirs.ts'
 import { checkGroups } from './group-configs.ts'
 import { connectionsProblem, parseHostPort } from './listeners.ts'
+import { objectStoreProblems } from './object-store-settings.ts'
 import type { ReportProblem } from './primitives.ts'
 import type { ServerValues } from './server-values.ts'
 import { asNumber } from './values.ts'
@@ -14,6 +15,7 @@ export function crossCheck(values: ServerValues, report: ReportProblem): void {
   checkLimits(values, report)
   checkCordonedLogDirs(values, report)
   checkHttpListener(values, report)
+  for (const { name, message } of objectStoreProblems(values.layer)) report(name, message)
   checkGroups(values, report)
   checkZooKeeper(values, report)
   checkAuthorizer(values.layer, report)

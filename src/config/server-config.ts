@@ -1,3 +1,4 @@
+import type { ObjectStoreSettings } from '../base/object-store.ts'
 import type { TlsSettings } from '../base/tls-settings.ts'
 import type { Millis, NodeId } from '../base/units.ts'
 import type { GroupConfigs } from './group-configs.ts'
@@ -148,6 +149,8 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs, ShareCoordina
   /** Null if the node serves no HTTP. */
   readonly httpListener: HostPort | null
   readonly httpSslEnable: boolean
+  /** Null without `odradek.remote.storage.url`. */
+  readonly remoteStorage: ObjectStoreSettings | null
   readonly mirrorCredentialsDir: string | null
   readonly kafkajsRejoinEnable: boolean
   readonly console: ConsoleConfig

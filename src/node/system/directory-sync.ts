@@ -4,7 +4,7 @@ import type { Log } from '../../base/ports.ts'
 import { syncSlots } from './slots.ts'
 
 /** The file system has no fsync for directories, as with some network and virtual machine shares. None of these reports a lost write. */
-const unsupportedCodes = new Set(['EINVAL', 'ENOTSUP', 'ENOSYS', 'EPERM'])
+export const unsupportedCodes = new Set(['EINVAL', 'ENOTSUP', 'ENOSYS', 'EPERM'])
 
 /** Makes the names in a directory durable. Does nothing on Windows, which refuses the call; Kafka's `Utils.flushDir` skips it there too. */
 export class DirectorySync {

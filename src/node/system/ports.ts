@@ -3,6 +3,7 @@ import type { ServerConfig } from '../../config/server-config.ts'
 import type { DescriptorBudget } from '../../network/server/descriptor-budget.ts'
 import type { AddressCache } from '../names/address-cache.ts'
 import { sharedAddressCache } from '../names/shared-address-cache.ts'
+import { openObjectStore } from '../object-store/open.ts'
 import { SystemClock } from './clock.ts'
 import { systemDescriptors } from './descriptors.ts'
 import { SystemDisk } from './disk.ts'
@@ -31,6 +32,7 @@ export function systemPorts(log: Log): SystemPorts {
     clock: new SystemClock(),
     entropy: new SystemEntropy(),
     http: systemHttp,
+    openObjectStore,
     disk: new SystemDisk(buffers, log),
     network,
     tlsStores: network.tlsStores,
@@ -56,6 +58,7 @@ export function nodePorts(
     clock,
     entropy: new SystemEntropy(),
     http: systemHttp,
+    openObjectStore,
     disk: new SystemDisk(buffers, log, descriptors),
     network,
     tlsStores: network.tlsStores,

@@ -1,0 +1,69 @@
+import { StoreError, type StoreProblem } from '../../base/object-store.ts'
+import type { Millis } from '../../base/units.ts'
+
+const problems: Readonly<Record<string, StoreProblem>> = {
+  ENOENT: 'no-object',
+  ENOTDIR: 'no-object',
+  EACCES: 'access-denied',
+  EPERM: 'access-denied',
+  EROFS: 'access-denied',
+}
+
+/**
+ * Runs file system calls one at a time. A call on a dead network mount cannot be cancelled, so this keeps such calls from filling the
+ * thread pool, which the local logs need. While one call is overdue, all others fail.
+ */
+export class FileCalls {
+  private readonly url: string
+  private readonly stallTimeoutMs: Millis
+  private readonly waiting = new Set<(error: StoreError) => void>()
+  private tail: Promise<unknown> = Promise.resolve()
+  private isStalled = false
+  private isClosed = false
+
+  constructor(url: string, stallTimeoutMs: Millis) {
+    this.url = url
+    this.stallTimeoutMs = stallTimeoutMs
+  }
+
+  /** Rejects with StoreError. */
+  run<T>(call: () => Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      this.waiting.add(reject)
+      if (this.isStalled || this.isClosed) return this.failWaiting()
+      this.enqueue(async () => {
+        try {
+          if (this.waiting.has(reject)) resolve(await call())
+        } catch (error) {
+          const { code = '', message } = error as NodeJS.ErrnoException
+          reject(error instanceof StoreError ? error : new StoreError(problems[code] ?? 'unavailable', `Cannot use ${this.url}: ${message}.`))
+        }
+        this.waiting.delete(reject)
+      })
+    })
+  }
+
+  /** Runs `call` even after a stall or `close`, and ignores its result. */
+  enqueue(call: () => Promise<unknown>): void {
+    this.tail = this.tail.then(async () => {
+      const timer = setTimeout(() => {
+        this.isStalled = true
+        this.failWaiting()
+      }, this.stallTimeoutMs)
+      await call().catch(() => {})
+      clearTimeout(timer)
+      this.isStalled = false
+    })
+  }
+
+  close(): void {
+    this.isClosed = true
+    this.failWaiting()
+  }
+
+  private failWaiting(): void {
+    const reason = this.isClosed ? 'the store is closed' : `the file system has not responded for ${this.stallTimeoutMs} ms`
+    for (const reject of this.waiting) reject(new StoreError('unavailable', `Cannot use ${this.url}: ${reason}.`))
+    this.waiting.clear()
+  }
+}
