@@ -44,9 +44,6 @@ describe('alterations', () => {
       validateTopicConfigs(layer({ 'min.compaction.lag.ms': '10', 'max.compaction.lag.ms': '5' })) ?? '',
       /^conflict topic config setting/,
     )
-    assert.match(validateTopicConfigs(layer({ 'remote.storage.enable': 'true' })) ?? '', /^Tiered Storage functionality is disabled/)
-    assert.match(validateTopicConfigs(layer({ 'local.retention.ms': '1000' })) ?? '', /use retention.ms in place of local.retention.ms/)
-    assert.equal(validateTopicConfigs(layer({ 'local.retention.ms': '-2' })), null)
   })
 
   test('compaction lags above 2^53 are compared exactly', () => {

@@ -92,22 +92,7 @@ export function validateTopicConfigs(configs: ConfigLayer): string | null {
     const problem = validateTopicConfig(name, value)
     if (problem !== null) return problem
   }
-  if (isTrue(configs.get('remote.storage.enable'))) {
-    return 'Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage.'
-  }
-  return localRetentionProblem(configs) ?? compactionLagProblem(configs)
-}
-
-/**
- * Local retention keys of tiered storage (-2 means the total retention). Without tiered storage, other values would be silently ignored.
- */
-const localRetentionKeys = ['local.retention.ms', 'local.retention.bytes']
-
-function localRetentionProblem(configs: ConfigLayer): string | null {
-  const name = localRetentionKeys.find((it) => (configs.get(it)?.trim() ?? '-2') !== '-2')
-  return name === undefined
-    ? null
-    : `Tiered Storage functionality is disabled in the broker: use ${name.replace('local.', '')} in place of ${name}.`
+  return compactionLagProblem(configs)
 }
 
 /** Rejects values that would delete all data or block all connections. `server.properties` has the same checks. */
@@ -117,10 +102,6 @@ function unsafeValueProblem(configs: ConfigLayer): string | null {
   if (Number(configs.get('log.roll.jitter.ms') ?? 0) < 0) return 'log.roll.jitter.ms must be greater than or equal to 0'
   const perIpMax = Number(configs.get('max.connections.per.ip') ?? Infinity)
   return connectionsProblem(perIpMax, configs.get('max.connections.per.ip.overrides') ?? '')?.join(' ') ?? null
-}
-
-function isTrue(text: string | undefined): boolean {
-  return text?.trim().toLowerCase() === 'true'
 }
 
 function compactionLagProblem(configs: ConfigLayer): string | null {

@@ -17,6 +17,7 @@ import { zookeeperOf } from './zookeeper-configs.ts'
 import type { ZooKeeperLogin } from './zookeeper-login.ts'
 import { streamsGroupConfigsOf } from './streams-group-configs.ts'
 import { clientStateConfigsOf } from './client-state-configs.ts'
+import { tieredStorageConfigsOf } from './tiered-storage-configs.ts'
 
 /** Builds the typed configuration from validated values. */
 export function buildServerConfig(
@@ -57,6 +58,7 @@ export function buildServerConfig(
     maxConnectionsPerIpOverrides: overridesOf(values),
     quotas: quotaConfigsOf(values, addresses.listeners),
     topicDefaults: topicConfigOf(noLayer, values.layer),
+    tieredStorage: tieredStorageConfigsOf(values),
     sharePartitions: sharePartitionConfigsOf(values),
     ...groupConfigsOf(values),
     ...streamsGroupConfigsOf(values),

@@ -7,6 +7,7 @@ import type { ReportProblem } from './primitives.ts'
 import type { ServerValues } from './server-values.ts'
 import { asNumber } from './values.ts'
 import { checkZooKeeper } from './zookeeper-configs.ts'
+import { checkTieredStorage } from './tiered-storage-configs.ts'
 
 /** Checks constraints between keys (KafkaConfig.validateValues), and rejects unsupported settings that are unsafe to ignore. */
 export function crossCheck(values: ServerValues, report: ReportProblem): void {
@@ -19,7 +20,7 @@ export function crossCheck(values: ServerValues, report: ReportProblem): void {
   checkGroups(values, report)
   checkZooKeeper(values, report)
   checkAuthorizer(values.layer, report)
-  rejectUnsupported(values, report)
+  checkTieredStorage(values, report)
 }
 
 function checkTimes(values: ServerValues, report: ReportProblem): void {
@@ -76,13 +77,4 @@ function checkLimits(values: ServerValues, report: ReportProblem): void {
   if (problem !== null) report(...problem)
   if (values.list('log.dirs').length === 0 && values.list('log.dir').length === 0)
     report('log.dirs', 'is empty; list at least one directory')
-}
-
-/** An operator would rely on these settings for security or data retention, so the node refuses to start instead of ignoring them. */
-function rejectUnsupported(values: ServerValues, report: ReportProblem): void {
-  if (values.boolean('remote.log.storage.system.enable'))
-    report(
-      'remote.log.storage.system.enable',
-      'tiered storage is not supported, so remote segments would be unreadable; set it to false to run without them',
-    )
 }

@@ -4,6 +4,18 @@ import type { ConfigLayer } from './primitives.ts'
 import type { CleanupPolicy, CompressionType, TopicConfig } from './server-config.ts'
 import { asList, asNumber, type ConfigValue } from './values.ts'
 
+/** The controller sets this topic key when tiering is turned on. */
+export const remoteFolderKey = 'odradek.remote.folder'
+
+export function enablesTiering(topic: ConfigLayer): boolean {
+  return topic.get('remote.storage.enable')?.trim().toLowerCase() === 'true'
+}
+
+/** A topic that Kafka has tiered has no folder, and is an ordinary topic here. */
+export function isTieredTopic(topic: ConfigLayer): boolean {
+  return topic.has(remoteFolderKey) && enablesTiering(topic)
+}
+
 /**
  * The effective configuration of a topic, from its overrides and the merged broker layers. Precedence: topic, dynamic broker, dynamic
  * default, static, default.
@@ -15,8 +27,12 @@ export function topicConfigOf(topic: ConfigLayer, broker: ConfigLayer): TopicCon
     return found
   }
   const number = (name: string): number => asNumber(value(name))
+  const isTiered = isTieredTopic(topic)
+  const localRetentionMs = limitWithin(number('local.retention.ms'), number('retention.ms'))
+  const localRetentionBytes = limitWithin(number('local.retention.bytes'), number('retention.bytes'))
   return {
-    cleanupPolicy: asList(value('cleanup.policy')) as readonly CleanupPolicy[],
+    // A broker's default can change to `compact` after the controller has validated the topic.
+    cleanupPolicy: asList(value('cleanup.policy')).filter((it) => !isTiered || it !== 'compact') as readonly CleanupPolicy[],
     compressionType: value('compression.type') as CompressionType,
     compressionGzipLevel: number('compression.gzip.level'),
     compressionZstdLevel: number('compression.zstd.level'),
@@ -43,7 +59,19 @@ export function topicConfigOf(topic: ConfigLayer, broker: ConfigLayer): TopicCon
     segmentJitterMs: number('segment.jitter.ms'),
     segmentMs: number('segment.ms'),
     uncleanLeaderElectionEnable: value('unclean.leader.election.enable') === true,
+    remoteStorageEnable: isTiered,
+    remoteLogCopyDisable: value('remote.log.copy.disable') === true,
+    localRetentionMs,
+    localRetentionBytes,
+    remoteCopyLagMs: limitWithin(number('remote.copy.lag.ms'), localRetentionMs),
+    remoteCopyLagBytes: limitWithin(number('remote.copy.lag.bytes'), localRetentionBytes),
+    remoteUploadMaxDelayMs: number('odradek.remote.upload.max.delay.ms'),
   }
+}
+
+/** The lower of two limits, of which a negative one does not count. -1 if both are negative. */
+function limitWithin(inner: number, outer: number): number {
+  return inner < 0 || outer < 0 ? Math.max(inner, outer, -1) : Math.min(inner, outer)
 }
 
 /** The topic configs that apply to a partition log, under the field names of `log/`. */
@@ -69,5 +97,12 @@ export function logSettings(config: TopicConfig) {
     compressionType: config.compressionType,
     flushMessages: config.flushMessages,
     flushMs: config.flushMs,
+    remoteStorageEnable: config.remoteStorageEnable,
+    remoteLogCopyDisable: config.remoteLogCopyDisable,
+    localRetentionMs: config.localRetentionMs,
+    localRetentionBytes: config.localRetentionBytes,
+    remoteCopyLagMs: config.remoteCopyLagMs,
+    remoteCopyLagBytes: config.remoteCopyLagBytes,
+    remoteUploadMaxDelayMs: config.remoteUploadMaxDelayMs,
   }
 }

@@ -12,6 +12,7 @@ import type { SaslSettings } from './sasl-settings.ts'
 import type { StreamsGroupConfigs } from './streams-group-configs.ts'
 import type { ClientStateConfigs } from './client-state-configs.ts'
 import type { ZooKeeperLogin } from './zookeeper-login.ts'
+import type { TieredStorageConfigs } from './tiered-storage-configs.ts'
 
 /** `zookeeper.connect` and related keys. */
 export interface ZooKeeperConfig {
@@ -135,6 +136,7 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs, ShareCoordina
   readonly logDirFailureTimeoutMs: Millis
   /** -1 derives the threshold from the disk size. */
   readonly logDirLowSpaceBytes: number
+  readonly tieredStorage: TieredStorageConfigs
   readonly deletedTopicRetentionMs: number
   readonly logDirSpaceCheckIntervalMs: Millis
   /** 0 disables slow-disk detection. */
@@ -173,8 +175,19 @@ export interface TopicDefaults {
 export type CleanupPolicy = 'compact' | 'delete'
 export type CompressionType = 'producer' | 'uncompressed' | 'gzip' | 'snappy' | 'lz4' | 'zstd'
 
+/** A topic's settings for tiered storage. Values that refer to another key are resolved, and -1 means no limit. */
+export interface TopicTiering {
+  readonly remoteStorageEnable: boolean
+  readonly remoteLogCopyDisable: boolean
+  readonly localRetentionMs: Millis
+  readonly localRetentionBytes: number
+  readonly remoteCopyLagMs: Millis
+  readonly remoteCopyLagBytes: number
+  readonly remoteUploadMaxDelayMs: Millis
+}
+
 /** The effective, typed configuration of one topic. */
-export interface TopicConfig {
+export interface TopicConfig extends TopicTiering {
   readonly cleanupPolicy: readonly CleanupPolicy[]
   readonly compressionType: CompressionType
   readonly compressionGzipLevel: number

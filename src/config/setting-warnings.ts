@@ -6,6 +6,7 @@ import { replicaSelectorProblem } from './replica-selector.ts'
 import type { ServerValues } from './server-values.ts'
 import { warnAboutStreamsGroups } from './streams-group-configs.ts'
 import { unusedZooKeeperTlsKeys } from './zookeeper-configs.ts'
+import { warnAboutTieredStorage } from './tiered-storage-configs.ts'
 
 /** Warns about settings that Kafka starts with, but that do not do what an operator would expect. */
 export function warnAboutSettings(values: ServerValues, addresses: Addresses, warn: ReportProblem): void {
@@ -19,6 +20,7 @@ export function warnAboutSettings(values: ServerValues, addresses: Addresses, wa
   warnAboutGroups(values, warn)
   warnAboutStreamsGroups(values, warn)
   warnAboutSharePartitions(values, warn)
+  warnAboutTieredStorage(values, warn)
   for (const name of unusedZooKeeperTlsKeys(values)) {
     warn(name, 'has no effect: zookeeper.ssl.client.enable is false, so ZooKeeper traffic is not encrypted')
   }
@@ -53,9 +55,6 @@ export function unusedKeyWarning(name: string, value: string): string | undefine
       return `names ${value}, but Java classes cannot be loaded; topology descriptions are not stored`
     case 'group.share.dlq.manager.class.name':
       return `names ${value}, but Java classes cannot be loaded; the broker itself writes to dead-letter topics`
-    case 'log.local.retention.ms':
-    case 'log.local.retention.bytes':
-      return value === '-2' ? undefined : `has no effect without tiered storage; ${name.replace('local.', '')} limits the local log`
     default:
       return undefined
   }

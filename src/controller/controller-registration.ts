@@ -10,6 +10,7 @@ import { ErrorCode, errorName } from '../protocol/errors.ts'
 import { superUsersRemedy } from '../network/security/acls/acl.ts'
 import type { QuorumEndpoint, QuorumLeader } from '../metadata/quorum/metadata-quorum.ts'
 import { mirroringFeature } from '../metadata/mirrors.ts'
+import { tieringFeature } from '../metadata/tiered-topics.ts'
 
 const retryMs: Millis = 200
 /** The retry interval while metadata.version does not support controller registration. */
@@ -115,6 +116,7 @@ export class ControllerRegistration {
       features: [
         ...supportedFeatures.map((it) => ({ name: it.name, minSupportedVersion: it.min, maxSupportedVersion: it.max })),
         mirroringFeature,
+        tieringFeature,
       ],
     }
   }

@@ -1,7 +1,8 @@
 import type { Millis } from '../base/units.ts'
+import type { TopicTiering } from '../config/server-config.ts'
 
 /** The topic configuration of a log. It can be replaced while the log is open. */
-export interface LogConfig {
+export interface LogConfig extends TopicTiering {
   readonly segmentBytes: number
   readonly segmentMs: Millis
   readonly segmentJitterMs: Millis
@@ -57,6 +58,13 @@ export const defaultLogConfig: LogConfig = {
   compressionType: 'producer',
   flushMessages: Number.MAX_SAFE_INTEGER,
   flushMs: Number.MAX_SAFE_INTEGER,
+  remoteStorageEnable: false,
+  remoteLogCopyDisable: false,
+  localRetentionMs: 7 * 24 * hourMs,
+  localRetentionBytes: -1,
+  remoteCopyLagMs: 0,
+  remoteCopyLagBytes: -1,
+  remoteUploadMaxDelayMs: -1,
 }
 
 /**

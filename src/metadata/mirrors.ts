@@ -63,13 +63,8 @@ const offsetsPerValue = 1000
 const storedFields = [...Object.keys(topicMirrorFields), 'partition', 'from', 'to']
 const parsed = new WeakMap<Configs, Map<string, { readonly text: string; readonly value: unknown }>>()
 
-/** Only the controller writes these keys, and the config APIs do not show them. */
 export function isMirrorKey(name: string): boolean {
   return name.startsWith(topicMirrorKey) || name.startsWith(linkKeyPrefix)
-}
-
-export function withoutMirrorKeys(configs: Configs): Configs {
-  return new Map([...configs].filter(([name]) => !isMirrorKey(name)))
 }
 
 export function linksOf(image: ClusterImage): MirrorLink[] {

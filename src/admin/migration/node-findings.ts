@@ -84,7 +84,7 @@ export function* nodeFindings(settings: NodeSettings): Iterable<MigrationFinding
 }
 
 function settingFinding(level: 'blocker' | 'warning', { name, message }: ConfigProblem): MigrationFinding {
-  const text = `${name}${message.startsWith('tiered') ? ':' : ''} ${message}`
+  const text = `${name} ${message}`
   const { code, remedy } = categories.find(({ pattern }) => pattern.test(text)) ?? otherCategory
   return finding(level, code, [name], /[.?]$/.test(text) ? text : `${text}.`, remedy)
 }

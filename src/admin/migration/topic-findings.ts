@@ -71,7 +71,7 @@ export function* overrideFindings(
   const namesByKey = new Map<string, string[]>()
   for (const [name, own] of settings) {
     for (const key of own?.overrides.keys() ?? []) {
-      if (key !== 'remote.storage.enable' && !takesEffect({ type, name }, key)) addTo(namesByKey, key, name)
+      if (!takesEffect({ type, name }, key)) addTo(namesByKey, key, name)
     }
   }
   for (const [key, names] of namesByKey)

@@ -14,7 +14,7 @@ import type { BrokerLifecycle } from './lifecycle.ts'
 import { type MetadataLoaderOptions, MetadataLoader } from './metadata-loader.ts'
 import type { MetadataView } from './metadata-view.ts'
 import { hasRegistration } from './registration.ts'
-import { isMirrorKey } from '../../metadata/mirrors.ts'
+import { isControllerKey } from '../../metadata/controller-keys.ts'
 import { moveStarts } from '../../metadata/history-entry.ts'
 
 export interface MetadataSubscribers {
@@ -115,7 +115,7 @@ export class MetadataPublisher {
 function warnAboutIneffectiveConfigs(log: Log, brokerId: NodeId, records: readonly MetadataRecord[]): void {
   const resourcesByConfig = new Map<string, ConfigResource[]>()
   for (const record of records) {
-    if (record.type !== 'config' || record.message.value === null || isMirrorKey(record.message.name)) continue
+    if (record.type !== 'config' || record.message.value === null || isControllerKey(record.message.name)) continue
     const { resourceType, resourceName, name } = record.message
     const resource = { type: resourceType, name: resourceName }
     const isOtherBroker = resource.type === ResourceType.BROKER && resource.name !== '' && resource.name !== String(brokerId)

@@ -16,6 +16,7 @@ import type { Tagged } from '../../protocol/schema.ts'
 import type { BrokerView } from '../replication/partition-replica.ts'
 import type { AliveBroker } from '../../metadata/zookeeper/znodes/registration.ts'
 import { mirroringFeature } from '../../metadata/mirrors.ts'
+import { tieringFeature } from '../../metadata/tiered-topics.ts'
 
 /** This broker's heartbeat interval and lease. */
 export function sessionTimesOf(config: ServerConfig): SessionTimes {
@@ -26,7 +27,13 @@ export function sessionTimesOf(config: ServerConfig): SessionTimes {
 export function registrationOf(config: ServerConfig) {
   return {
     listeners: config.advertisedListeners.map(registeredEndpoint),
-    features: [...features(), mirroringFeature, ...sessionFeatures(sessionTimesOf(config)), ...hostFeatures(config.hostId)],
+    features: [
+      ...features(),
+      mirroringFeature,
+      ...(config.tieredStorage.isEnabled ? [tieringFeature] : []),
+      ...sessionFeatures(sessionTimesOf(config)),
+      ...hostFeatures(config.hostId),
+    ],
     rack: config.brokerRack,
   }
 }

@@ -78,8 +78,16 @@ export const storageRows: readonly ConfigKey[] = [
     valid: atLeast(1),
     does: 'Interval between the starts of two scrubber passes over all logs.',
   }),
-  long('log.local.retention.bytes', -2, 'medium', { mode: 'cluster-wide', valid: atLeast(-2) }),
-  long('log.local.retention.ms', -2, 'medium', { mode: 'cluster-wide', valid: atLeast(-2) }),
+  long('log.local.retention.bytes', -2, 'medium', {
+    mode: 'cluster-wide',
+    valid: atLeast(-2),
+    does: 'Default for the topic config `local.retention.bytes`.',
+  }),
+  long('log.local.retention.ms', -2, 'medium', {
+    mode: 'cluster-wide',
+    valid: atLeast(-2),
+    does: 'Default for the topic config `local.retention.ms`.',
+  }),
   long('log.message.timestamp.after.max.ms', 3600000, 'medium', {
     mode: 'cluster-wide',
     valid: atLeast(0),
@@ -96,8 +104,16 @@ export const storageRows: readonly ConfigKey[] = [
     does: 'Whether record timestamps are set by the producer (`CreateTime`) or the broker (`LogAppendTime`).',
   }),
   boolean('log.preallocate', false, 'medium', { mode: 'cluster-wide' }),
-  long('log.remote.copy.lag.bytes', -1, 'medium', { mode: 'cluster-wide', valid: atLeast(-1) }),
-  long('log.remote.copy.lag.ms', 0, 'medium', { mode: 'cluster-wide', valid: atLeast(-1) }),
+  long('log.remote.copy.lag.bytes', -1, 'medium', {
+    mode: 'cluster-wide',
+    valid: atLeast(-1),
+    does: 'Default for the topic config `remote.copy.lag.bytes`.',
+  }),
+  long('log.remote.copy.lag.ms', 0, 'medium', {
+    mode: 'cluster-wide',
+    valid: atLeast(-1),
+    does: 'Default for the topic config `remote.copy.lag.ms`.',
+  }),
   long('log.retention.bytes', -1, 'high', {
     mode: 'cluster-wide',
     does: 'Maximum size of a partition before old segments are deleted. -1 means no limit.',

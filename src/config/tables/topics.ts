@@ -40,8 +40,14 @@ export const topicRows: readonly ConfigKey[] = [
     valid: { kind: 'throttledReplicas' },
     does: 'Replicas to which `leader.replication.throttled.rate` applies, as `partition:broker` pairs, or `*` for all.',
   }),
-  long('local.retention.bytes', -2, 'medium', { valid: atLeast(-2) }),
-  long('local.retention.ms', -2, 'medium', { valid: atLeast(-2) }),
+  long('local.retention.bytes', -2, 'medium', {
+    valid: atLeast(-2),
+    does: 'Maximum local size of a tiered partition. Only uploaded segments are deleted. -2 means `retention.bytes`.',
+  }),
+  long('local.retention.ms', -2, 'medium', {
+    valid: atLeast(-2),
+    does: 'Time a tiered topic retains a segment locally. Only uploaded segments are deleted. -2 means `retention.ms`.',
+  }),
   long('max.compaction.lag.ms', longMax, 'medium', {
     valid: atLeast(1),
     does: 'Maximum time a record stays ineligible for compaction, regardless of the dirty ratio. The active segment is rolled if necessary.',
@@ -72,12 +78,30 @@ export const topicRows: readonly ConfigKey[] = [
     does: 'Minimum time a record stays uncompacted.',
   }),
   int('min.insync.replicas', 1, 'medium', { valid: atLeast(1), does: 'Minimum ISR size for a write with acks=all to succeed.' }),
+  // Internal, so that tools which copy every described config to a Kafka cluster keep working.
+  long('odradek.remote.upload.max.delay.ms', -1, 'medium', {
+    valid: atLeast(-1),
+    internal: true,
+    does: 'Maximum time before the segment with a record of a tiered topic is rolled and uploaded. -1 means no limit.',
+  }),
   boolean('preallocate', false, 'medium'),
-  long('remote.copy.lag.bytes', -1, 'medium', { valid: atLeast(-1) }),
-  long('remote.copy.lag.ms', 0, 'medium', { valid: atLeast(-1) }),
-  boolean('remote.log.copy.disable', false, 'medium'),
-  boolean('remote.log.delete.on.disable', false, 'medium'),
-  boolean('remote.storage.enable', false, 'medium'),
+  long('remote.copy.lag.bytes', -1, 'medium', {
+    valid: atLeast(-1),
+    does: 'A closed segment is uploaded when this many bytes follow it, or after `remote.copy.lag.ms`. -1 means `local.retention.bytes`.',
+  }),
+  long('remote.copy.lag.ms', 0, 'medium', {
+    valid: atLeast(-1),
+    does: 'A closed segment is uploaded at this age, or after `remote.copy.lag.bytes`. -1 means `local.retention.ms`.',
+  }),
+  boolean('remote.log.copy.disable', false, 'medium', {
+    does: 'Stops the uploads of a tiered topic. Its remote segments stay readable until they expire.',
+  }),
+  boolean('remote.log.delete.on.disable', false, 'medium', {
+    does: 'Allows turning `remote.storage.enable` off, which deletes the remote segments.',
+  }),
+  boolean('remote.storage.enable', false, 'medium', {
+    does: 'Uploads closed segments to tiered storage. Not for compacted, internal or mirror topics.',
+  }),
   long('retention.bytes', -1, 'medium', { does: 'Maximum size of a partition before old segments are deleted. -1 means no limit.' }),
   long('retention.ms', 604800000, 'medium', {
     valid: atLeast(-1),

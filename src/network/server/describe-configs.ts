@@ -16,7 +16,7 @@ import type { ClusterImage } from '../../metadata/image.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { describeLoggers } from './broker-loggers.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from './handlers.ts'
-import { withoutMirrorKeys } from '../../metadata/mirrors.ts'
+import { withoutControllerKeys } from '../../metadata/controller-keys.ts'
 
 /** The broker or controller that serves the request. The handler reads the fields again for each request. */
 export interface DescribedNode {
@@ -100,11 +100,11 @@ function refused(message: string): Found {
 function describeTopicResource(node: DescribedNode, name: string): Found {
   if (!isValidTopicName(name)) return { error: ErrorCode.INVALID_TOPIC_EXCEPTION, message: `Topic name is invalid: '${name}'` }
   if (node.image.topics.byName(name) === undefined) return { error: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, message: null }
-  return { configs: describeTopic(withoutMirrorKeys(node.image.configs.ofTopic(name)), node.layers) }
+  return { configs: describeTopic(withoutControllerKeys(node.image.configs.ofTopic(name)), node.layers) }
 }
 
 function describeBrokerResource(node: DescribedNode, name: string): Found {
-  const dynamicDefault = withoutMirrorKeys(node.layers.dynamicDefault)
+  const dynamicDefault = withoutControllerKeys(node.layers.dynamicDefault)
   if (name === '') return { configs: describeDefaultBroker(dynamicDefault) }
   const problem = brokerNameProblem(name, node.brokerId, ' or empty string,')
   return problem === null ? { configs: describeBroker({ ...node.layers, dynamicDefault }) } : refused(problem)

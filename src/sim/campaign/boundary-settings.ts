@@ -13,12 +13,13 @@ const limitsRecords = /^(retention\.|max\.message\.bytes|message\.timestamp\.(be
 const generousLimit = 2 ** 31 - 1
 /** Broker settings that change only when and how background work runs. */
 const backgroundWork = /^(log\.cleaner\.(backoff|threads|dedupe|io)|.*\.check\.interval\.ms$|offsets\.load\.buffer\.size)/
+const needsStore = /^(local|remote|odradek\.remote)\./
 const chancePerKey = 0.25
 
 function draw(prng: Prng, keys: Iterable<ConfigKey>, isAllowed: (name: string, value: string) => boolean): Settings {
   const settings: Settings = {}
   for (const key of keys) {
-    const values = key.acted ? boundaryValues(key).filter((value) => isAllowed(key.name, value)) : []
+    const values = key.acted && !needsStore.test(key.name) ? boundaryValues(key).filter((value) => isAllowed(key.name, value)) : []
     if (values.length > 0 && prng.chance(chancePerKey)) settings[key.name] = prng.pick(values)
   }
   // The two lags are rejected together if the minimum is above the maximum.

@@ -16,6 +16,8 @@ import { supportsMirroring, usesMirroring } from '../mirrors/node-support.ts'
 import type { PartitionKey } from '../partitions/partition-index.ts'
 import { type ControllerState, isDurable, type RecordBatch } from '../state.ts'
 import { removeFromIsrs, removeAfterDataLoss, isrOrElrPartitions } from './fencing.ts'
+import { tieredTopics } from '../../../metadata/tiered-topics.ts'
+import { supportsTiering } from '../tiering/tiering-rules.ts'
 
 type Request = ControllerRequest<'brokerRegistration'>
 type Response = ControllerResponse<'brokerRegistration'>
@@ -155,5 +157,6 @@ function supportsFeatures(state: ControllerState, request: Request): boolean {
     const range = request.features.find((feature) => feature.name === name) ?? { minSupportedVersion: 0, maxSupportedVersion: 0 }
     if (level < range.minSupportedVersion || level > range.maxSupportedVersion) return false
   }
+  if (!supportsTiering(request) && tieredTopics(state.image).length > 0) return false
   return supportsMirroring(request) || !usesMirroring(state.image)
 }

@@ -2,7 +2,7 @@ import { CORDONED_LOG_DIRS, cordonedEntries } from '../../../config/cordoned-log
 import { maintenanceKey } from '../../../config/tables/maintenance.ts'
 import { type ConfigResource, ResourceType } from '../../../metadata/configs-image.ts'
 import { hasCordonedDirectories } from '../../../metadata/metadata-version.ts'
-import { isMirrorKey, withoutMirrorKeys } from '../../../metadata/mirrors.ts'
+import { isControllerKey, withoutControllerKeys } from '../../../metadata/controller-keys.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
 import { done, isRefused, type Outcome, refused } from '../outcome.ts'
 import { configValueBytesMax, recordsPerRequestMax } from '../settings.ts'
@@ -11,6 +11,8 @@ import { deadLetterRefusal } from './dead-letter-support.ts'
 import { maintenanceRefusal } from './maintenance.ts'
 import { clearElr, MIN_ISR, minIsrRefusal } from './min-isr.ts'
 import { repairStateKey } from '../../../config/tables/repair.ts'
+import { maybeSwitchFolder } from '../tiering/remote-folders.ts'
+import { tieringProblem } from '../tiering/tiering-rules.ts'
 
 type IncrementalRequest = ControllerRequest<'incrementalAlterConfigs'>
 type IncrementalResponse = ControllerResponse<'incrementalAlterConfigs'>
@@ -80,13 +82,16 @@ export function alterResource(
 ): Outcome {
   const missing = checkExists(state, resource)
   if (isRefused(missing)) return missing
-  const before = withoutMirrorKeys(state.image.configs.of(resource.type, resource.name))
+  const before = withoutControllerKeys(state.image.configs.of(resource.type, resource.name))
   const after = next(before)
   if ('errorCode' in after) return after
   const problem = state.rules.problem(resource, after, before)
   if (problem !== null) return refused(problem.error, problem.message)
+  const isTopic = resource.type === ResourceType.TOPIC
+  const tiering = isTopic ? tieringProblem(state, resource.name, before, after) : null
+  if (tiering !== null) return refused('INVALID_CONFIG', tiering)
   const reserved = repairStateKey.name
-  const forbidden = [...after.keys()].find((name) => isMirrorKey(name) || (name === reserved && after.get(name) !== before.get(name)))
+  const forbidden = [...after.keys()].find((name) => isControllerKey(name) || (name === reserved && after.get(name) !== before.get(name)))
   if (forbidden !== undefined) return refused('INVALID_REQUEST', `Only the controller sets ${forbidden}.`)
   // AlterConfigs removes every key that the request omits, but the controller's own key must stay.
   const changed = [...new Set([...before.keys(), ...after.keys()])].filter(
@@ -105,6 +110,7 @@ export function alterResource(
   if (out.size + changed.length > recordsPerRequestMax)
     return refused('POLICY_VIOLATION', `More than ${recordsPerRequestMax} changes in one request.`)
   if (validateOnly) return done
+  if (isTopic) maybeSwitchFolder(state, resource.name, after, out)
   for (const name of changed) {
     out.add('config', { resourceType: resource.type, resourceName: resource.name, name, value: after.get(name) ?? null })
   }

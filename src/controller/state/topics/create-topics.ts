@@ -2,7 +2,7 @@ import { type Epoch, type NodeId, NO_UUID, type Uuid } from '../../../base/units
 import { needsExcludedReplica } from '../../../config/stall-exclusion.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
 import { hasDirectories } from '../../../metadata/metadata-version.ts'
-import { isMirrorKey } from '../../../metadata/mirrors.ts'
+import { isControllerKey } from '../../../metadata/controller-keys.ts'
 import { restoredMirror } from '../mirrors/restored-mirror.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
 import { isRefused, type Outcome, refused } from '../outcome.ts'
@@ -14,6 +14,9 @@ import { restoreTopicField, type TopicRestore } from '../../../protocol/deleted-
 import { manualAssignmentProblem } from './manual-assignment.ts'
 import { chargeMutations } from './mutation-quota.ts'
 import { placeReplicas, usableBrokers } from './placement.ts'
+import { assignFolder, releaseFolder, restoredFolder } from '../tiering/remote-folders.ts'
+import { tieringProblem } from '../tiering/tiering-rules.ts'
+import { enablesTiering } from '../../../config/effective-topic-config.ts'
 
 type Request = ControllerRequest<'createTopics'>
 type Response = ControllerResponse<'createTopics'>
@@ -102,19 +105,25 @@ type TopicResult = Omit<Result, 'name'>
 /** A null `out` only validates. */
 function createTopic(state: ControllerState, topic: Topic, context: RequestContext, out: RecordBatch | null): TopicResult {
   const restore = restoreTopicField.read(topic)
-  const configs = configsOf(state, { ...topic, configs: topic.configs.filter((it) => restore === null || !isMirrorKey(it.name)) })
+  const configs = configsOf(state, { ...topic, configs: topic.configs.filter((it) => restore === null || !isControllerKey(it.name)) })
   if ('errorCode' in configs) return configs
   const partitions =
     restore !== null ? restored(state, restore) : topic.assignments.length > 0 ? assigned(state, topic) : placed(state, topic)
   if ('errorCode' in partitions) return partitions
   const mirror = restoredMirror(state, topic, partitions)
   if ('errorCode' in mirror) return mirror
+  const folder = enablesTiering(configs) ? restoredFolder(state, topic) : null
+  if (folder !== null && 'errorCode' in folder) return folder
   const throttled = chargeMutations(context, partitions.length)
   if (throttled !== null) return throttled
   const topicId = restore?.topicId ?? newTopicId(state)
   if (out !== null) {
     const replaced = state.image.topics.byName(topic.name)
-    if (replaced !== undefined) out.add('removeTopic', { topicId: replaced.id })
+    if (replaced !== undefined) {
+      out.add('removeTopic', { topicId: replaced.id })
+      releaseFolder(state, replaced, { isPurged: false }, out)
+    }
+    if (enablesTiering(configs)) assignFolder(state, topic.name, folder ?? { topic: topic.name, topicId }, out)
     for (const [name, value] of [...configs, ...mirror.configs])
       out.add('config', { resourceType: ResourceType.TOPIC, resourceName: topic.name, name, value })
     out.add('topic', { name: topic.name, topicId })
@@ -150,6 +159,8 @@ function configsOf(state: ControllerState, topic: Topic): ReadonlyMap<string, st
   const resource = { type: ResourceType.TOPIC, name: topic.name }
   const problem = state.rules.problem(resource, values)
   if (problem !== null) return refused(problem.error, problem.message)
+  const tiering = tieringProblem(state, topic.name, new Map(), values)
+  if (tiering !== null) return refused('INVALID_CONFIG', tiering)
   return [...values].map(([name, value]) => deadLetterRefusal(state, resource, name, value)).find(isRefused) ?? values
 }
 

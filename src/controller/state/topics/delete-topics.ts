@@ -5,6 +5,7 @@ import { done, type Outcome, refused } from '../outcome.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
 import { purgeTopicField } from '../../../protocol/deleted-topics.ts'
 import { chargeMutations } from './mutation-quota.ts'
+import { releaseFolder } from '../tiering/remote-folders.ts'
 
 type Request = ControllerRequest<'deleteTopics'>
 type Response = ControllerResponse<'deleteTopics'>
@@ -22,7 +23,10 @@ export function deleteTopics(state: ControllerState, request: Request, context: 
   const responses = requested.map((named) => {
     const topic = find(state, named)
     const outcome = admitDeletion(state, named, topic, twice, context)
-    if (outcome === done && topic !== undefined) out.add('removeTopic', { topicId: topic.id, ...purge })
+    if (outcome === done && topic !== undefined) {
+      out.add('removeTopic', { topicId: topic.id, ...purge })
+      releaseFolder(state, topic, { isPurged: purge !== null }, out)
+    }
     return { name: named.name ?? (outcome === done ? (topic?.name ?? null) : null), topicId: idOf(named, topic, outcome), ...outcome }
   })
   return { responses }
