@@ -34,6 +34,7 @@ import { MemoryNetwork, type MemoryNetworkOptions } from './memory-network.ts'
 import type { Place } from './network-links.ts'
 import { delayedObserver, type MetadataTap, tappedObserver } from './observer-wrappers.ts'
 import { SkewedClock } from './skewed-clock.ts'
+import { MemoryBucket } from './tiered-storage/memory-bucket.ts'
 import { ModelEnsemble, type ModelOptions } from './zookeeper/model-ensemble.ts'
 
 const brokerPort = 9_000
@@ -86,6 +87,8 @@ export interface Site {
 
 export interface ClusterWorldOptions {
   readonly site?: Site
+  /** The bucket of another cluster on the same clock. */
+  readonly bucket?: MemoryBucket
   readonly network?: MemoryNetworkOptions
   /** The speed of a node's clock relative to simulated time. */
   readonly rateOf?: (id: NodeId) => number
@@ -128,6 +131,8 @@ export class ClusterWorld {
   readonly clusterId: string
   readonly clock: ManualClock
   readonly network: MemoryNetwork
+  /** Serves any `odradek.remote.storage.url`. */
+  readonly bucket: MemoryBucket
   readonly prng: Prng
   readonly nodes = new Map<NodeId, WorldNode>()
   readonly lines: string[] = []
@@ -145,6 +150,7 @@ export class ClusterWorld {
     this.clusterId = `${options.site?.name ?? 'simulated'}-cluster`
     this.clock = options.site?.clock ?? new ManualClock()
     this.network = options.site?.network ?? new MemoryNetwork(this.clock, options.network ?? { latencyMs: 1 })
+    this.bucket = options.bucket ?? new MemoryBucket(this.clock)
     this.prng = new Prng(seed)
     const ids = Array.from({ length: count }, (_unused, at) => at + 1)
     const quorum = options.quorum ?? (process.env['ODRADEK_QUORUM'] === 'zookeeper' ? 'zookeeper' : 'kraft')
@@ -259,6 +265,7 @@ export class ClusterWorld {
     const ports: Ports = {
       ...process.ports({ disk: node.disk, entropy: this.entropy(), log: this.logOf(id) }),
       ...(descriptorLimit === undefined ? {} : { connectionBudget: DescriptorBudget.create(() => descriptorLimit) }),
+      openObjectStore: ({ url }) => Promise.resolve(this.bucket.open(ports.clock, id, url)),
     }
     const { zookeeper } = node.config
     const incarnation: NodeIncarnation = {

@@ -1,0 +1,131 @@
+import { assert } from '../../base/assert.ts'
+import { type ObjectPage, type ObjectStore, StoreError, type StoreProblem, type StreamedBody } from '../../base/object-store.ts'
+import type { Clock } from '../../base/ports.ts'
+import type { Millis, NodeId, Timestamp } from '../../base/units.ts'
+
+export interface StoreRequest {
+  readonly operation: 'put' | 'get' | 'list' | 'delete'
+  /** The prefix of a listing, or the first key of a deletion. */
+  readonly key: string
+  /** Null for a client that is not a broker. */
+  readonly node: NodeId | null
+}
+
+export interface StoreFault {
+  /** The time until the response. */
+  readonly delayMs?: Millis
+  readonly problem?: StoreProblem
+  /** The request takes effect after this time, despite a `problem`: a lost response, or a late write. */
+  readonly effectAfterMs?: Millis
+  /** A download has one wrong byte, at this fraction of its length. */
+  readonly wrongByteAt?: number
+}
+
+/** A simulated bucket. A request that has been sent takes effect even if its process dies. */
+export class MemoryBucket {
+  /** Tests may remove or corrupt objects here. */
+  readonly objects = new Map<string, { readonly bytes: Buffer; readonly modifiedAt: Timestamp }>()
+  readonly requests = { put: 0, get: 0, list: 0, delete: 0 }
+  pageObjectsMax = 1_000
+  latencyMs: Millis = 2
+  fault: (request: StoreRequest) => StoreFault | null = () => null
+  /** Called before each change. `bytes` is null for a deletion. */
+  onChange: (key: string, bytes: Buffer | null, node: NodeId | null) => void = () => {}
+  private readonly clock: Clock
+
+  constructor(clock: Clock) {
+    this.clock = clock
+  }
+
+  keys(prefix = ''): string[] {
+    return [...this.objects.keys()].filter((it) => it.startsWith(prefix)).sort()
+  }
+
+  /** Responses arrive on `clientClock`, so a killed process gets none. */
+  open(clientClock: Clock = this.clock, node: NodeId | null = null, url = 'file:///bucket'): ObjectStore {
+    const pending = new Set<(error: StoreError) => void>()
+    let isClosed = false
+    const closedError = () => new StoreError('unavailable', `${url} is closed.`)
+    const call = <T>(operation: StoreRequest['operation'], key: string, effect: (fault: StoreFault) => T | StoreError) =>
+      new Promise<T>((resolve, reject) => {
+        if (isClosed) return reject(closedError())
+        pending.add(reject)
+        this.serve({ operation, key, node }, clientClock, effect, (result) => {
+          pending.delete(reject)
+          if (result instanceof StoreError) reject(result)
+          else resolve(result)
+        })
+      })
+    return {
+      url,
+      put: async (key, body) => {
+        const bytes = await copyOf(body)
+        await call('put', key, () => this.change(key, bytes, node))
+      },
+      get: (key, range) => call('get', key, (fault) => this.read(key, range, fault)),
+      list: (prefix, { after = '', isShallow = false } = {}) => call('list', prefix, () => this.page(prefix, after, isShallow)),
+      delete: async (keys) => {
+        // S3 promises no order within one request.
+        if (keys[0] !== undefined) await call('delete', keys[0], () => keys.toReversed().forEach((key) => this.change(key, null, node)))
+      },
+      close: () => {
+        isClosed = true
+        for (const reject of pending) reject(closedError())
+      },
+    }
+  }
+
+  private serve<T>(request: StoreRequest, client: Clock, effect: (fault: StoreFault) => T, respond: (result: T | StoreError) => void): void {
+    this.requests[request.operation] += 1
+    const fault = this.fault(request) ?? {}
+    const { problem, delayMs = this.latencyMs, effectAfterMs = delayMs / 2 } = fault
+    if (problem === undefined) {
+      this.clock.after(effectAfterMs, () => {
+        const result = effect(fault)
+        client.after(Math.max(0, delayMs - effectAfterMs), () => respond(result))
+      })
+      return
+    }
+    if (fault.effectAfterMs !== undefined) this.clock.after(effectAfterMs, () => void effect(fault))
+    client.after(delayMs, () => respond(new StoreError(problem, `Cannot ${request.operation} ${request.key}: ${problem}.`)))
+  }
+
+  private change(key: string, bytes: Buffer | null, node: NodeId | null): void {
+    if (bytes === null && !this.objects.has(key)) return
+    this.onChange(key, bytes, node)
+    if (bytes === null) this.objects.delete(key)
+    else this.objects.set(key, { bytes, modifiedAt: this.clock.wall() })
+  }
+
+  private read(key: string, range: Parameters<ObjectStore['get']>[1], { wrongByteAt }: StoreFault): Buffer | StoreError {
+    const stored = this.objects.get(key)?.bytes
+    if (stored === undefined) return new StoreError('no-object', `${key} does not exist.`)
+    const { start, length } = range ?? { start: 0, length: stored.length }
+    if (start + length > stored.length) return new StoreError('corrupt', `${key} is shorter than ${start + length} bytes.`)
+    const bytes = Buffer.from(stored.subarray(start, start + length))
+    if (wrongByteAt !== undefined && length > 0) {
+      const at = Math.floor(wrongByteAt * length)
+      bytes.writeUInt8(bytes.readUInt8(at) ^ 1, at)
+    }
+    return bytes
+  }
+
+  private page(prefix: string, after: string, isShallow: boolean): ObjectPage {
+    const entryOf = (key: string) => (isShallow ? key.slice(0, key.indexOf('/', prefix.length) + 1 || key.length) : key)
+    const keys = [...new Set(this.keys(prefix).map(entryOf))].filter((it) => it > after)
+    const objects = keys.slice(0, this.pageObjectsMax).map((key) => {
+      const stored = this.objects.get(key)
+      return { key, sizeBytes: stored?.bytes.length ?? 0, modifiedAt: stored?.modifiedAt ?? 0 }
+    })
+    return { objects, next: keys.length > objects.length ? (objects.at(-1)?.key ?? null) : null }
+  }
+}
+
+async function copyOf(body: Buffer | StreamedBody): Promise<Buffer> {
+  if (Buffer.isBuffer(body)) return Buffer.from(body)
+  const chunks: Buffer[] = []
+  for await (const chunk of body.chunks()) chunks.push(Buffer.from(chunk))
+  const bytes = Buffer.concat(chunks)
+  assert(bytes.length === body.sizeBytes, 'a streamed body has its declared size')
+  return bytes
+}
