@@ -61,7 +61,7 @@ function topicProblem(image: ClusterImage, topic: string): string | null {
     return 'Remote log storage cannot be enabled for a mirror topic. Promote the topic or fail over first.'
   if (!image.configs.ofTopic(topic).has(remoteFolderKey) || remoteFolderOf(image, topic) !== null) return null
   // A replica that never saw tiering turned off would keep a log start within the deleted data.
-  const replicas = image.topics.byName(topic)?.partitions.flatMap((it) => it.replicas)
+  const replicas = image.topics.byName(topic)?.partitions.flatMap((it) => it?.replicas ?? [])
   const absent = replicas?.find((id) => !image.brokers.isActive(id))
   return absent === undefined ? null : `Remote log storage cannot be enabled again while broker ${absent}, which has a replica, is offline.`
 }
