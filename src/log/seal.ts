@@ -15,7 +15,13 @@ export interface SealMarker extends EndTransactionMarker {
  */
 export function missingSealMarkers(log: PartitionLog, promotionEpoch: Epoch): readonly SealMarker[] {
   if (isSealed(log, promotionEpoch)) return []
-  const aborts = log
+  const reset = { producerId: resetProducerId, producerEpoch: 0, coordinatorEpoch: promotionEpoch, committed: false, firstOffset: -1 }
+  return [...abortMarkers(log), reset]
+}
+
+/** One for each open transaction. */
+export function abortMarkers(log: PartitionLog): SealMarker[] {
+  return log
     .describeProducers()
     .filter((it) => it.currentTxnStartOffset >= 0)
     .map(({ producerId, producerEpoch, coordinatorEpoch, currentTxnStartOffset }) => ({
@@ -25,7 +31,6 @@ export function missingSealMarkers(log: PartitionLog, promotionEpoch: Epoch): re
       committed: false,
       firstOffset: currentTxnStartOffset,
     }))
-  return [...aborts, { producerId: resetProducerId, producerEpoch: 0, coordinatorEpoch: promotionEpoch, committed: false, firstOffset: -1 }]
 }
 
 function isSealed(log: PartitionLog, promotionEpoch: Epoch): boolean {

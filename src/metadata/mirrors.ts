@@ -8,11 +8,13 @@ import type { ClusterImage } from './image.ts'
 /** Followed by the link's name, in the cluster defaults. */
 export const linkKeyPrefix = 'odradek.mirror.link.'
 export const topicMirrorKey = 'odradek.mirror.state'
+/** The link of topics that `odradek restore` fills from a bucket. No real link can have this name. */
+export const restoreLink = '(restore)'
 
 export type LinkState = 'active' | 'paused' | 'promoting' | 'stopped'
 export type MirrorState = 'mirroring' | 'paused' | 'failed' | 'promoting' | 'stopped' | 'fenced' | 'truncating'
 export type MirrorOperation =
-  'create' | 'update' | 'pause' | 'resume' | 'promote' | 'failover' | 'fence' | 'unfence' | 'truncate' | 'delete'
+  'create' | 'update' | 'pause' | 'resume' | 'promote' | 'failover' | 'fence' | 'unfence' | 'truncate' | 'delete' | 'restore'
 export type MirrorUpdate = 'sync' | 'raise-epochs' | 'gaps' | 'fail' | 'promoted' | 'truncated'
 
 export type MirrorProblem =
@@ -123,6 +125,10 @@ export function mirrorConfigs(mirror: TopicMirror): [name: string, value: string
 
 export function isFetching(mirror: TopicMirror | null): boolean {
   return mirror?.state === 'mirroring' || mirror?.state === 'promoting'
+}
+
+export function isRestoring(mirror: { readonly link: string; readonly state: string } | null): boolean {
+  return mirror?.link === restoreLink && mirror.state === 'mirroring'
 }
 
 /** Whether the topic no longer depends on its link. */

@@ -64,6 +64,8 @@ import { metadataRequest, metadataResponse } from './messages/metadata.ts'
 import {
   alterMirrorRequest,
   alterMirrorResponse,
+  appendRestoredRequest,
+  appendRestoredResponse,
   describeMirrorsRequest,
   describeMirrorsResponse,
   inspectMirrorSourceRequest,
@@ -394,6 +396,7 @@ export const apis = {
     node: conditional('CLUSTER_ACTION', 'Cluster', 'Instead, to see all topics.'),
   }),
   inspectMirrorSource: api(inspectMirrorSourceRequest, inspectMirrorSourceResponse, 'broker', altersCluster),
+  appendRestored: api(appendRestoredRequest, appendRestoredResponse, 'broker', altersCluster),
 } as const
 
 /** False for Odradek's own APIs, whose keys are far above Kafka's. */

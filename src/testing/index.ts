@@ -378,6 +378,7 @@ export type KafkaApiName =
   | 'AlterMirror'
   | 'DescribeMirrors'
   | 'InspectMirrorSource'
+  | 'AppendRestored'
 
 /** The errors of Kafka's protocol. */
 export type KafkaErrorName =

@@ -1,6 +1,7 @@
 // The warnings about mirroring. They leave the cluster healthy, so that a dead source does not hold up a rolling restart. Pure.
 import { grouped } from '../../base/grouped.ts'
 import type { Millis } from '../../base/units.ts'
+import { isRestoring } from '../../metadata/mirrors.ts'
 import { abbreviated } from '../abbreviated.ts'
 import type { Problem, ProblemKind } from './evaluate.ts'
 
@@ -38,8 +39,14 @@ export function mirrorWarnings({ links, topics }: MirrorHealth): Problem[] {
   const remedy = 'Follow the other site with "odradek mirror failback".'
   return [
     ...links.flatMap((link) => linkWarnings(link, byLink.get(link.name) ?? [])),
+    ...restoreWarnings(topics.filter(isRestoring).map((it) => it.name)),
     ...(fenced.length === 0 ? [] : [warning('mirror-fenced', `A switch of sites has stopped writes to ${abbreviated(fenced)}. ${remedy}`)]),
   ]
+}
+
+function restoreWarnings(topics: readonly string[]): Problem[] {
+  const remedy = 'If "odradek restore" is no longer running, repeat it.'
+  return topics.length === 0 ? [] : [warning('mirror-problem', `An unfinished restore keeps ${abbreviated(topics)} read-only. ${remedy}`)]
 }
 
 function linkWarnings(link: LinkHealth, topics: readonly MirrorTopicHealth[]): Problem[] {

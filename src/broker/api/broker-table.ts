@@ -145,6 +145,7 @@ export function brokerTable(parts: BrokerParts): HandlerTable {
     shareAcknowledge: shareAcknowledgeHandler(shareDeps),
     describeMirrors: (request, sender) => parts.mirrors.describe(request, sender),
     inspectMirrorSource: (request) => parts.mirrors.inspect(request),
+    appendRestored: (request) => parts.mirrors.appendRestored(request),
     writeTxnMarkers: (request) => parts.markerWriter.write(request),
   }
   const handlers = readyHandlers(context, readinessRules(parts), all)

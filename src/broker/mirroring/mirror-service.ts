@@ -2,10 +2,11 @@ import type { MetricWriter } from '../../base/metrics/writer.ts'
 import { linksOf } from '../../metadata/mirrors.ts'
 import { accessOf } from '../../network/server/authorization/access.ts'
 import type { RequestContext } from '../../network/server/handlers.ts'
-import type { describeMirrorsRequest, inspectMirrorSourceRequest } from '../../protocol/messages/mirrors.ts'
+import type { appendRestoredRequest, describeMirrorsRequest, inspectMirrorSourceRequest } from '../../protocol/messages/mirrors.ts'
 import type { Message } from '../../protocol/schema.ts'
 import type { BrokerContext } from '../broker-context.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
+import { appendRestored } from './append-restored.ts'
 import { describeMirrors } from './describe-mirrors.ts'
 import type { MirrorDeps, MirrorManager } from './mirror-manager.ts'
 
@@ -42,6 +43,10 @@ export class MirrorService {
 
   async inspect(request: Message<typeof inspectMirrorSourceRequest>): Promise<Awaited<ReturnType<MirrorManager['inspect']>>> {
     return (await (this.loading ??= this.load())).inspect(request)
+  }
+
+  appendRestored(request: Message<typeof appendRestoredRequest>): ReturnType<typeof appendRestored> {
+    return appendRestored(request, this.context.ports.clock, this.deps)
   }
 
   collectMetrics(writer: MetricWriter): void {

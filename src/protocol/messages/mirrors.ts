@@ -1,5 +1,5 @@
 // Odradek's own APIs for mirroring. See docs/internals/mirroring.md.
-import { array, bool, int16, int32, int64, message, string, struct, type StructOf, structs, uuid } from '../schema.ts'
+import { array, bool, bytes, int16, int32, int64, message, string, struct, type StructOf, structs, uuid } from '../schema.ts'
 
 const firstVersion = { versions: '0', flexible: '0+' } as const
 const outcome = { errorCode: int16('0+'), errorMessage: string('0+', { nullable: '0+', default: null }) }
@@ -61,6 +61,19 @@ const followedTopicFields = {
   truncateTo: array('0+', 'int64'),
 }
 
+const restoredTopicFields = {
+  name: string('0+'),
+  sourceClusterId: string('0+'),
+  sourceTopicId: uuid('0+'),
+  partitionCount: int32('0+'),
+  /** -1 for the default of mirror topics. */
+  replicationFactor: int16('0+'),
+  configs: structs('0+', { name: string('0+'), value: string('0+') }),
+  /** The highest in the bucket. */
+  leaderEpoch: int32('0+'),
+}
+export type RestoredTopic = StructOf<typeof restoredTopicFields>
+
 /** An operator's change. Repeating it has no further effect. */
 export const alterMirrorRequest = message('AlterMirrorRequest', 20_000, firstVersion, {
   /** A `MirrorOperation`. */
@@ -69,7 +82,9 @@ export const alterMirrorRequest = message('AlterMirrorRequest', 20_000, firstVer
   link: string('0+'),
   /** For `create` and `update`. */
   settings: struct('0+', linkFields, { nullable: '0+', default: null }),
-  /** For `create` and `update`, from InspectMirrorSource. */
+  /** For `restore`. Null only moves the producer ids. */
+  restored: struct('0+', restoredTopicFields, { nullable: '0+', default: null }),
+  /** For `create` and `update`, from InspectMirrorSource; and for `restore`. */
   sourceNextProducerId: int64('0+', { default: 0 }),
   isSourceStopped: bool('0+', { default: false }),
   /** For `fence` and `unfence`. If it is empty, `unfence` lifts any fence. */
@@ -194,4 +209,25 @@ export const inspectMirrorSourceResponse = message('InspectMirrorSourceResponse'
       aborted: structs('0+', { producerId: int64('0+'), firstOffset: int64('0+') }),
     }),
   }),
+})
+
+/** Appends batches from a bucket, unchanged, to a topic that is being restored. */
+export const appendRestoredRequest = message('AppendRestoredRequest', 20_010, firstVersion, {
+  topicId: uuid('0+'),
+  partition: int32('0+'),
+  timeoutMs: int32('0+'),
+  logStartOffset: int64('0+'),
+  /** Nothing is appended unless the log ends here, so a request can be repeated. */
+  logEndOffset: int64('0+'),
+  /** The bucket has lost the offsets before `batches`. */
+  followsHole: bool('0+'),
+  batches: bytes('0+'),
+})
+export const appendRestoredResponse = message('AppendRestoredResponse', 20_010, firstVersion, {
+  throttleTimeMs: int32('0+'),
+  ...outcome,
+  /** The log is committed up to this offset. */
+  logEndOffset: int64('0+', { default: -1 }),
+  /** The leader epoch of the last batch; -1 for an empty log. */
+  lastEpoch: int32('0+', { default: -1 }),
 })

@@ -1,29 +1,22 @@
 // Reads and writes the committed offsets of many groups, with few round trips per broker.
-import { chunked, grouped } from '../../../base/grouped.ts'
-import type { NodeId, Offset, TopicPartition } from '../../../base/units.ts'
+import { chunked } from '../../../base/grouped.ts'
+import type { NodeId } from '../../../base/units.ts'
 import type { AdminClient } from '../../../network/client/admin-client.ts'
 import { AdminError, brokerError, check } from '../../../network/client/admin-error.ts'
+import { commitCopiedOffsets, type GroupOffset } from '../../../network/client/copied-offsets.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { mirroredOffsetsField } from '../../../protocol/mirrored-offsets.ts'
 import type { MirrorContext } from '../context.ts'
 import { oneAttempt } from './cluster-state.ts'
 import type { LinkTopic } from './link-topics.ts'
 
 const groupsInFlightMax = 200
-/** Keeps a commit within one batch of `__consumer_offsets`, even with 4 KiB of metadata per partition. */
-const offsetsPerCommitMax = 200
 const stableFetchVersion = 7
 const batchedFetchVersion = 8
 /** Later versions identify topics by id. */
 const byName = { ...oneAttempt, versionMax: 9, connection: 'offsets' }
-const groupKeyType = 0
 
-export interface GroupOffset extends TopicPartition {
-  readonly group: string
-  readonly offset: Offset
-  readonly metadata: string
-}
+export type { GroupOffset }
 
 export interface ReadOffsets {
   readonly offsets: readonly GroupOffset[]
@@ -91,40 +84,10 @@ async function fetchOffsets(client: AdminClient, broker: NodeId, groupIds: reado
   )
 }
 
-/**
- * Commits on this cluster, without a leader epoch: the Java consumer ignores metadata below a committed epoch. Returns the groups that
- * refused because they have members. Rejects with the first other error, after it has tried every group.
- */
-export async function commitGroupOffsets(
+export function commitGroupOffsets(
   { local }: MirrorContext,
   topics: readonly LinkTopic[],
   offsets: readonly GroupOffset[],
 ): Promise<string[]> {
-  const versions = new Map(topics.map((it) => [it.name, it.mirror.version]))
-  const byGroup = grouped(offsets, (it) => it.group)
-  const activeGroups: string[] = []
-  const commit = async ({ key: group, nodeId, errorCode }: { key: string; nodeId: NodeId; errorCode: number }): Promise<void> => {
-    check(errorCode, `find the coordinator of group ${group}`)
-    for (const chunk of chunked(byGroup.get(group) ?? [], offsetsPerCommitMax)) {
-      const response = await local.toBroker(nodeId, apis.offsetCommit, commitRequest(group, chunk, versions), byName)
-      const code = response.topics.flatMap((it) => it.partitions).find((it) => it.errorCode !== ErrorCode.NONE)?.errorCode
-      if (code === ErrorCode.UNKNOWN_MEMBER_ID) return void activeGroups.push(group)
-      check(code ?? ErrorCode.NONE, `commit the offsets of group ${group}`)
-    }
-  }
-  const outcomes: PromiseSettledResult<void>[] = []
-  for (const coordinatorKeys of chunked([...byGroup.keys()], groupsInFlightMax)) {
-    const { coordinators } = await local.toAny(apis.findCoordinator, { keyType: groupKeyType, coordinatorKeys })
-    outcomes.push(...(await Promise.allSettled(coordinators.map(commit))))
-  }
-  for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason
-  return activeGroups
-}
-
-function commitRequest(groupId: string, offsets: readonly GroupOffset[], versions: ReadonlyMap<string, number>) {
-  const topics = [...grouped(offsets, (it) => it.topic)].map(([name, own]) => ({
-    name,
-    partitions: own.map((it) => ({ partitionIndex: it.partition, committedOffset: it.offset, committedMetadata: it.metadata })),
-  }))
-  return { groupId, memberId: '', topics, ...mirroredOffsetsField.write({ versions: topics.map((it) => versions.get(it.name) ?? -1) }) }
+  return commitCopiedOffsets(local, new Map(topics.map((it) => [it.name, it.mirror.version])), offsets, oneAttempt)
 }

@@ -1,8 +1,9 @@
 import { isMirrorable } from '../../../metadata/mirror-patterns.ts'
-import { linkOf, type LinkState, type MirrorLink, mirrorOf, type TopicMirror } from '../../../metadata/mirrors.ts'
+import { linkOf, type LinkState, type MirrorLink, mirrorOf, restoreLink, type TopicMirror } from '../../../metadata/mirrors.ts'
 import type { ControllerRequest, ControllerResponse } from '../commands.ts'
 import { done, isRefused, type Outcome, refused } from '../outcome.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
+import { afterRestore, prepareRestore } from './bucket-restore.ts'
 import { deleteLink, dependentTopics, saveLink, stopPromotedLink, unknownLink, writeLink } from './links.ts'
 import { applyTransition, MirrorWriter } from './mirror-writer.ts'
 import { unsupportedNodeRefusal } from './node-support.ts'
@@ -44,10 +45,13 @@ function decide(state: ControllerState, request: Request, out: RecordBatch): Out
     case 'truncate':
       if (link === null) return unknownLink(request.link)
       return changeTopics(state, topics, (mirror, topic, partitionCount) => afterTruncate(mirror, link, topic, partitionCount), out)
+    case 'restore':
+      return prepareRestore(state, request, out)
     case 'pause':
     case 'resume':
     case 'promote':
     case 'failover':
+      if (operation === 'failover' && request.link === restoreLink) return changeTopics(state, topics, afterRestore, out)
       return link === null ? unknownLink(request.link) : operate(state, link, operation, request, out)
     default:
       return refused('INVALID_REQUEST', `Unknown mirror operation '${operation}'.`)

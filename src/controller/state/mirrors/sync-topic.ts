@@ -1,7 +1,7 @@
 // Gives a mirror topic the source's partition count and settings, under the same rules as a client's request.
 import { ResourceType } from '../../../metadata/configs-image.ts'
 import { matchesTopic } from '../../../metadata/mirror-patterns.ts'
-import { addsTopics, blankMirror, type MirrorLink, mirrorOf } from '../../../metadata/mirrors.ts'
+import { addsTopics, blankMirror, type MirrorLink, mirrorOf, type TopicMirror } from '../../../metadata/mirrors.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import type { ControllerRequest, RequestContext } from '../commands.ts'
 import { alterResource } from '../configs/alter-configs.ts'
@@ -16,19 +16,26 @@ import { writeMirror } from './mirror-writer.ts'
 import { enter, staleVersion } from './transitions.ts'
 
 export type TopicUpdate = ControllerRequest<'updateMirrorTopics'>['topics'][number]
+type TopicShape = Pick<TopicUpdate, 'name' | 'partitionCount' | 'configs'> & { readonly replicationFactor?: number }
 
 const context: RequestContext = { version: 0 }
 const safeReplicationFactor = 3
 
 export function createMirrorTopic(state: ControllerState, link: MirrorLink, update: TopicUpdate, out: RecordBatch): Outcome {
-  const { name, sourceTopicId, partitionCount, configs } = update
+  const { name, sourceTopicId } = update
   if (!addsTopics(link) || !matchesTopic(link, name)) return staleVersion
-  if (partitionCount < 1 || partitionCount > partitionsPerRequestMax) return invalidPartitionCount
   const isPromoting = link.state === 'promoting'
   const isSourceStopped = isPromoting && dependentTopics(state.image, link.name).some((it) => mirrorOf(state.image, it)?.isSourceStopped)
   const fields = { link: link.name, sourceClusterId: link.sourceClusterId, sourceTopicId, isSourceStopped }
-  writeMirror(state, name, enter(blankMirror, isPromoting ? 'promoting' : 'mirroring', fields), out)
-  const topic = { name, numPartitions: partitionCount, replicationFactor: replicationFactor(state), assignments: [], configs }
+  return createWithState(state, update, enter(blankMirror, isPromoting ? 'promoting' : 'mirroring', fields), out)
+}
+
+export function createWithState(state: ControllerState, wanted: TopicShape, mirror: TopicMirror, out: RecordBatch): Outcome {
+  const { name, partitionCount, configs, replicationFactor: chosen = -1 } = wanted
+  if (partitionCount < 1 || partitionCount > partitionsPerRequestMax) return invalidPartitionCount
+  writeMirror(state, name, mirror, out)
+  const replicationFactor = chosen === -1 ? defaultReplicationFactor(state) : chosen
+  const topic = { name, numPartitions: partitionCount, replicationFactor, assignments: [], configs }
   const [result] = createTopics(state, { topics: [topic], timeoutMs: 0, validateOnly: false }, context, out).topics
   return { errorCode: result?.errorCode ?? done.errorCode, errorMessage: result?.errorMessage ?? null }
 }
@@ -37,12 +44,12 @@ export function createMirrorTopic(state: ControllerState, link: MirrorLink, upda
 const invalidPartitionCount = refused('INVALID_PARTITIONS', `A mirror topic has 1 to ${partitionsPerRequestMax} partitions.`)
 
 /** Nobody chooses a mirror's replication factor, and `default.replication.factor` is often left at 1. */
-function replicationFactor({ image, settings }: ControllerState): number {
+function defaultReplicationFactor({ image, settings }: ControllerState): number {
   const hosts = new Set(usableBrokers(image.brokers.all()).map((it) => it.host))
   return Math.max(settings.defaultReplicationFactor, Math.min(safeReplicationFactor, hosts.size))
 }
 
-export function syncMirrorTopic(state: ControllerState, topic: TopicImage, update: TopicUpdate, out: RecordBatch): Outcome {
+export function syncMirrorTopic(state: ControllerState, topic: TopicImage, update: TopicShape, out: RecordBatch): Outcome {
   const { name, partitionCount: count } = update
   if (count > partitionsPerRequestMax) return invalidPartitionCount
   const copied = update.configs.map((it) => [it.name, it.value] as const)
