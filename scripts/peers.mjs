@@ -1,5 +1,5 @@
 // Fetches and builds the stock clients for the integration tests: Kafka's jars (Maven), the Java programs (javac), the franz-go program
-// (Go) and the Python clients (pip). Reports each missing tool, and exits 1 if any step fails.
+// (Go), the Python clients (pip) and MinIO (micromamba). Reports each missing tool, and exits 1 if any step fails.
 //   node scripts/peers.mjs [--tier=full]     the full tier also needs the jars of Kafka 4.3.1
 //   node scripts/peers.mjs --download        leaves out the Java builds, which need no network
 import { existsSync } from 'node:fs'
@@ -7,6 +7,7 @@ import {
   classArchive,
   fetchJars,
   fetchKafka43Jars,
+  fetchMinio,
   fetchStreamsJars,
   fetchZkDataJars,
   franzBinary,
@@ -14,6 +15,7 @@ import {
   jarsComplete,
   kafka43JarsComplete,
   createPythonEnvironment,
+  minioBinary,
   oldPythonRequirements,
   onPath,
   python,
@@ -59,6 +61,9 @@ await step('Python packages of test/rig/python', () => {
 })
 await step('kafka-python 2.0.2', () => {
   if (python(oldPythonRequirements) === undefined) createPythonEnvironment(oldPythonRequirements)
+})
+await step('MinIO, an S3 server', () => {
+  if (!existsSync(minioBinary)) fetchMinio()
 })
 if (!process.argv.includes('--download')) {
   await step('Java programs of test/rig/java', () => javaClassPath())

@@ -22,7 +22,7 @@ const integration = [
   /^test\/cli\/(admin|admin-failures|brokers|demo|dev-plain|dev-secure|dev-terminal|records|records-faults|signals)\./,
   /^test\/testing\/secure\./,
   /^test\/system\/mixed\/swap-short\./,
-  /^test\/node\/upgrade\//,
+  /^test\/node\/(upgrade|object-store)\//,
   /^test\/system\/mirroring\//,
   /^dist\/broker\/log-dirs\/moves\/replica-moves\./,
   /^dist\/broker\/replicas\/mirror-replica\./,

@@ -75,6 +75,18 @@ export const kafka43JarsComplete = () => process.env.KAFKA43_JARS !== undefined 
 
 export const fetchKafka43Jars = () => fetchWithMaven(join(javaDirectory, 'kafka43', 'pom.xml'), kafka43Jars())
 
+const minioVersion = '2025.01.20'
+const minioDirectory = join(cache, `minio-${minioVersion}`)
+
+/** The S3 server: MINIO_BINARY, or the one that scripts/peers.mjs installs. */
+export const minioBinary = process.env.MINIO_BINARY ?? join(minioDirectory, 'bin', 'minio')
+
+export function fetchMinio() {
+  rmSync(minioDirectory, { recursive: true, force: true })
+  const channel = ['--override-channels', '--channel', 'conda-forge']
+  runOrThrow('micromamba', ['create', '--yes', '--quiet', '--prefix', minioDirectory, ...channel, `minio-server=${minioVersion}`])
+}
+
 /** The class path of MirrorMaker 2. Only a benchmark needs its jars, so the first call fetches them. */
 export function mirrorMakerClassPath() {
   const directory = join(cache, 'mirror-maker-jars-4.3.1')
@@ -218,6 +230,7 @@ const missing = {
   kcat() {
     return onPath('kcat') === undefined ? 'needs kcat (Debian: apt-get install kcat)' : undefined
   },
+  minio: () => (existsSync(minioBinary) ? undefined : `needs MinIO; set MINIO_BINARY, or ${FETCH} (requires micromamba)`),
   compose: () => (onPath('docker-compose') === undefined ? 'needs docker-compose (Debian: apt-get install docker-compose)' : undefined),
   systemd: () => (onPath('systemd-analyze') === undefined ? 'needs systemd-analyze (Debian: apt-get install systemd)' : undefined),
   buildah() {

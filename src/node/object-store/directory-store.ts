@@ -58,7 +58,7 @@ export class DirectoryStore implements ObjectStore {
       const { start, length } = range ?? { start: 0, length: (await file.stat()).size }
       if (range === undefined && length > wholeObjectBytesMax) throw new StoreError('corrupt', `${path} is too large: ${length} bytes.`)
       const bytes = Buffer.allocUnsafeSlow(length)
-      for (let at = 0; at < length; ) {
+      for (let at = 0; at < length;) {
         const { bytesRead } = await file.read(bytes, at, length - at, start + at)
         if (bytesRead === 0) throw new StoreError('corrupt', `${path} is shorter than ${start + length} bytes.`)
         at += bytesRead

@@ -36,7 +36,9 @@ export class FileCalls {
           if (this.waiting.has(reject)) resolve(await call())
         } catch (error) {
           const { code = '', message } = error as NodeJS.ErrnoException
-          reject(error instanceof StoreError ? error : new StoreError(problems[code] ?? 'unavailable', `Cannot use ${this.url}: ${message}.`))
+          reject(
+            error instanceof StoreError ? error : new StoreError(problems[code] ?? 'unavailable', `Cannot use ${this.url}: ${message}.`),
+          )
         }
         this.waiting.delete(reject)
       })

@@ -1,0 +1,107 @@
+import { type ClientRequest, request as httpRequest, type IncomingHttpHeaders, type IncomingMessage } from 'node:http'
+import { request as httpsRequest, type RequestOptions } from 'node:https'
+import { NetworkError } from '../../base/ports.ts'
+import type { Millis } from '../../base/units.ts'
+
+export interface Exchange {
+  readonly url: URL
+  readonly options: RequestOptions
+  readonly body?: AsyncIterable<Buffer> | undefined
+  readonly responseBytesMax: number
+  /** Excludes the time spent waiting for `body` or for a free connection. */
+  readonly stallTimeoutMs: Millis
+  readonly timeoutMs: Millis
+}
+
+export interface Reply {
+  readonly status: number
+  readonly headers: IncomingHttpHeaders
+  readonly body: Buffer
+}
+
+const errorBytesMax = 64 * 1024
+
+/** Sends one request and reads its whole response. Never follows a redirect. Rejects with NetworkError, or with the error of `body`. */
+export async function exchange({ url, options, body, responseBytesMax, stallTimeoutMs, timeoutMs }: Exchange): Promise<Reply> {
+  const request = createRequest(url, options)
+  const timers: { stall?: NodeJS.Timeout; total?: NodeJS.Timeout } = {}
+  let isAwaitingBody = false
+  const onProgress = (): void => void timers.stall?.refresh()
+
+  const sendBody = async (): Promise<void> => {
+    isAwaitingBody = true
+    for await (const slice of body ?? []) {
+      isAwaitingBody = false
+      onProgress()
+      if (!(await write(request, slice))) return
+      isAwaitingBody = true
+    }
+    isAwaitingBody = false
+    onProgress()
+    request.end()
+  }
+
+  try {
+    const reply = await new Promise<Reply>((resolve, reject) => {
+      const fail = (error: unknown): void => reject(networkErrorOf(error))
+      const timeOut = (message: string): void => reject(new NetworkError('ETIMEDOUT', message))
+      timers.total = setTimeout(timeOut, timeoutMs, `no complete response within ${Math.round(timeoutMs)} ms`)
+      request.on('error', fail).on('response', (response) => void readReply(response, responseBytesMax, onProgress).then(resolve, fail))
+      request.once('socket', () => {
+        timers.stall = setTimeout(() => (isAwaitingBody ? onProgress() : timeOut(`no progress for ${stallTimeoutMs} ms`)), stallTimeoutMs)
+        sendBody().catch(reject)
+      })
+    })
+    // A server may refuse an upload before it has read the body.
+    if (!request.writableEnded) request.destroy()
+    return reply
+  } catch (error) {
+    request.destroy()
+    throw error
+  } finally {
+    clearTimeout(timers.stall)
+    clearTimeout(timers.total)
+  }
+}
+
+function createRequest(url: URL, options: RequestOptions): ClientRequest {
+  try {
+    return url.protocol === 'https:' ? httpsRequest(url, { ...options, rejectUnauthorized: true }) : httpRequest(url, options)
+  } catch (error) {
+    throw networkErrorOf(error)
+  }
+}
+
+/** Resolves when the kernel has the bytes, or with false if the request has ended. */
+function write(request: ClientRequest, bytes: Buffer): Promise<boolean> {
+  return new Promise((resolve) => {
+    const onDone = (): void => {
+      request.off('close', onDone)
+      resolve(!request.destroyed)
+    }
+    request.on('close', onDone).write(bytes, onDone)
+  })
+}
+
+function readReply(response: IncomingMessage, successBytesMax: number, onProgress: () => void): Promise<Reply> {
+  const { statusCode: status = 0, headers } = response
+  const bytesMax = status < 300 ? successBytesMax : errorBytesMax
+  let body = Buffer.allocUnsafeSlow(Math.min(Number(headers['content-length'] ?? 0), bytesMax))
+  let bytes = 0
+  return new Promise((resolve, reject) => {
+    response.on('data', (chunk: Buffer) => {
+      const end = bytes + chunk.length
+      if (end > bytesMax) return reject(new NetworkError('EMSGSIZE', `the response (HTTP ${status}) is larger than ${bytesMax} bytes`))
+      if (end > body.length) body = Buffer.concat([body], Math.min(2 * end, bytesMax))
+      bytes += chunk.copy(body, bytes)
+      onProgress()
+    })
+    response.on('error', () => reject(new NetworkError('ECONNRESET', `the response was truncated after ${bytes} bytes`)))
+    response.on('end', () => resolve({ status, headers, body: body.subarray(0, bytes) }))
+  })
+}
+
+function networkErrorOf(error: unknown): NetworkError {
+  const { code = 'EUNKNOWN', message } = error as NodeJS.ErrnoException
+  return new NetworkError(code, message.trim() || code)
+}

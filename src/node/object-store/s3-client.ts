@@ -1,0 +1,168 @@
+import { createHash } from 'node:crypto'
+import { setMaxListeners } from 'node:events'
+import { readFileSync } from 'node:fs'
+import { Agent as HttpAgent } from 'node:http'
+import { Agent as HttpsAgent } from 'node:https'
+import { stringify } from 'node:querystring'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type * as Aws4 from 'aws4'
+import { backoffMs } from '../../base/backoff.ts'
+import { lazyPackage } from '../../base/lazy-package.ts'
+import { type ObjectStoreSettings, StoreError, type StoreProblem, type StreamedBody, uploadMaxMs } from '../../base/object-store.ts'
+import { type Clock, NetworkError } from '../../base/ports.ts'
+import type { RefreshedValue } from '../../base/refreshed-value.ts'
+import type { Millis } from '../../base/units.ts'
+import type { Environment } from '../../config/environment.ts'
+import { sizeOf, slicesOf } from './body.ts'
+import { type Credentials, credentialsOf } from './credentials.ts'
+import { exchange, type Reply } from './http-exchange.ts'
+import { type S3Address, s3AddressOf } from './s3-address.ts'
+import { type Failure, failureOf, networkFailureOf, type S3Action } from './s3-errors.ts'
+
+const aws4 = lazyPackage<typeof Aws4>('aws4')
+
+const attemptsMax = 3
+const backoff = { firstMs: 200, maxMs: 2_000 }
+/** The time limit of a request other than a streamed upload, in stall timeouts. */
+const stallTimeoutsPerRequest = 8
+const documentBytesMax = 8 * 1024 ** 2
+/** Each kind of request has its own connections, so reads never wait behind uploads. */
+const connectionsMax = { reads: 32, uploads: 16, others: 16 }
+/** Closes an idle connection before the server is likely to. */
+const idleMsMax = 4_000
+
+export interface S3Deps {
+  readonly environment: Environment
+  readonly clock: Clock
+}
+
+export interface S3Request {
+  readonly action: S3Action
+  readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE'
+  /** Absent for a request to the bucket. */
+  readonly key?: string
+  readonly query?: Readonly<Record<string, string>>
+  readonly headers?: Readonly<Record<string, string>>
+  readonly body?: Buffer | StreamedBody
+  readonly responseBytesMax?: number
+  /** The start of the time limit, if it is shared with earlier requests. */
+  readonly startedAt?: Millis
+  /** An error status that the caller handles. */
+  readonly acceptedStatuses?: readonly number[]
+}
+
+/** Signs, sends and retries the requests to one bucket. */
+export class S3Client {
+  readonly address: S3Address
+  private readonly settings: Required<ObjectStoreSettings>
+  private readonly clock: Clock
+  private readonly credentials: RefreshedValue<Credentials>
+  private readonly agents = new Map<keyof typeof connectionsMax, HttpAgent>()
+  private readonly closing = new AbortController()
+  private authorities: string | undefined
+
+  constructor(settings: Required<ObjectStoreSettings>, deps: S3Deps) {
+    const { signal } = this.closing
+    this.settings = settings
+    this.clock = deps.clock
+    this.address = s3AddressOf(settings.url, settings.s3, deps.environment)
+    this.credentials = credentialsOf(settings.s3.credentials, { ...deps, region: this.address.region, signal })
+    setMaxListeners(Infinity, signal)
+  }
+
+  /** Rejects with StoreError, or with the error of the request's body. */
+  async send(request: S3Request): Promise<Reply> {
+    const limitMs = kindOf(request) === 'uploads' ? uploadMaxMs : stallTimeoutsPerRequest * this.settings.stallTimeoutMs
+    const deadline = (request.startedAt ?? this.clock.mono()) + limitMs
+    for (let attempt = 1; !this.closing.signal.aborted; attempt += 1) {
+      const outcome = await this.attempt(request, deadline)
+      if ('status' in outcome) return outcome
+      const delayMs = backoffMs(backoff, attempt - 1) * Math.random()
+      if (!outcome.isRetriable || attempt === attemptsMax || this.clock.mono() + delayMs >= deadline)
+        throw this.errorOf(request, outcome.problem, outcome.reason)
+      if (outcome.problem === 'bad-credentials' && attempt === 1) await this.credentials.refresh()
+      await sleep(delayMs)
+    }
+    throw this.errorOf(request, 'unavailable', 'the store is closed')
+  }
+
+  errorOf({ action, key = '' }: S3Request, problem: StoreProblem, reason: string): StoreError {
+    return new StoreError(problem, `${action} on s3://${this.address.bucket}/${this.address.prefix}${key} failed: ${reason}.`)
+  }
+
+  close(): void {
+    this.closing.abort()
+    for (const agent of this.agents.values()) agent.destroy()
+  }
+
+  private async attempt(request: S3Request, deadline: Millis): Promise<Reply | Failure> {
+    const { method, body, responseBytesMax = documentBytesMax, acceptedStatuses = [] } = request
+    const url = this.urlOf(request)
+    const { path, headers } = this.sign(request, url, await this.credentials.get())
+    try {
+      const reply = await exchange({
+        url,
+        options: { method, path, headers, agent: this.agentOf(request), ca: this.readAuthorities(request), signal: this.closing.signal },
+        body: body === undefined ? undefined : slicesOf(body),
+        responseBytesMax,
+        stallTimeoutMs: this.settings.stallTimeoutMs,
+        timeoutMs: Math.max(1, deadline - this.clock.mono()),
+      })
+      return reply.status < 300 || acceptedStatuses.includes(reply.status) ? reply : failureOf(reply, request.action, this.address)
+    } catch (error) {
+      if (!(error instanceof NetworkError)) throw error
+      // The file may have been replaced along with the server's certificate.
+      this.authorities = undefined
+      return networkFailureOf(error, this.address)
+    }
+  }
+
+  private urlOf(request: S3Request): URL {
+    const { key, query } = request
+    const { bucketUrl, prefix } = this.address
+    if (!URL.canParse(bucketUrl)) throw this.errorOf(request, 'no-bucket', `${bucketUrl} is not a URL. Check the region and the path style`)
+    const names = key === undefined ? [] : (prefix + key).split('/')
+    if (names.includes('..')) throw this.errorOf(request, 'access-denied', 'the key is outside the prefix')
+    return new URL(`${[bucketUrl, ...names.map(encodeURIComponent)].join('/')}?${stringify(query)}`)
+  }
+
+  private sign({ method, body, headers: own }: S3Request, url: URL, credentials: Credentials): Aws4.Request {
+    const isInMemory = body === undefined || Buffer.isBuffer(body)
+    const headers = {
+      ...own,
+      ...(body === undefined ? {} : { 'content-length': sizeOf(body) }),
+      ...(Buffer.isBuffer(body) ? { 'content-md5': createHash('md5').update(body).digest('base64') } : {}),
+      'user-agent': 'odradek',
+      'x-amz-content-sha256': isInMemory
+        ? createHash('sha256')
+            .update(body ?? '')
+            .digest('hex')
+        : 'UNSIGNED-PAYLOAD',
+      'x-amz-date': new Date(this.clock.wall()).toISOString().replace(/[:-]|\.\d+/g, ''),
+    }
+    const path = url.pathname + url.search
+    return aws4().sign({ service: 's3', region: this.address.region, host: url.host, method, path, headers }, credentials)
+  }
+
+  private agentOf(request: S3Request): HttpAgent {
+    const kind = kindOf(request)
+    const Agent = this.address.bucketUrl.startsWith('https:') ? HttpsAgent : HttpAgent
+    const agent = this.agents.get(kind) ?? new Agent({ keepAlive: true, maxSockets: connectionsMax[kind], timeout: idleMsMax })
+    this.agents.set(kind, agent)
+    return agent
+  }
+
+  private readAuthorities(request: S3Request): string | undefined {
+    const { caLocation } = this.settings.s3
+    try {
+      return caLocation === null ? undefined : (this.authorities ??= readFileSync(caLocation, 'utf8'))
+    } catch (error) {
+      throw this.errorOf(request, 'unavailable', `cannot read the certificate authorities: ${String(error)}`)
+    }
+  }
+}
+
+function kindOf({ action, body }: S3Request): keyof typeof connectionsMax {
+  if (action === 'GetObject') return 'reads'
+  return body === undefined || Buffer.isBuffer(body) ? 'others' : 'uploads'
+}

@@ -1,0 +1,58 @@
+import type { StoreProblem } from '../../base/object-store.ts'
+import type { NetworkError } from '../../base/ports.ts'
+import { objectStoreKeys as keys } from '../../config/tables/object-store.ts'
+import type { Reply } from './http-exchange.ts'
+import type { S3Address } from './s3-address.ts'
+import { textOf } from './xml.ts'
+
+/** The IAM permission that a request needs. */
+export type S3Action = 'PutObject' | 'GetObject' | 'ListBucket' | 'DeleteObject'
+
+export interface Failure {
+  readonly problem: StoreProblem
+  readonly reason: string
+  readonly isRetriable: boolean
+}
+
+const credentialCodes = new Set(['InvalidAccessKeyId', 'ExpiredToken', 'InvalidToken', 'InvalidTokenId', 'TokenRefreshRequired'])
+const transientCodes = new Set([
+  'RequestTimeout',
+  'InternalError',
+  'BadDigest',
+  'IncompleteBody',
+  'XAmzContentSHA256Mismatch',
+  'OperationAborted',
+])
+
+/** Explains an error response. A bare 404 may come from a proxy, so only `NoSuchKey` proves that an object is missing. */
+export function failureOf({ status, headers, body }: Reply, action: S3Action, address: S3Address): Failure {
+  const xml = body.toString()
+  const field = (name: string): string =>
+    textOf(xml, name)
+      .slice(0, 400)
+      .replace(/\p{Cc}/gu, ' ')
+  const code = field('Code')
+  const region = field('Region') || String(headers['x-amz-bucket-region'] ?? address.region)
+  const failure = (problem: StoreProblem, text: string, isRetriable = false): Failure => {
+    return { problem, reason: `${text.replace(/\.$/, '')} (${code || `HTTP ${status}`})`, isRetriable }
+  }
+  if (code === 'NoSuchKey') return failure('no-object', 'the object does not exist')
+  if (code === 'NoSuchBucket')
+    return failure('no-bucket', `the bucket ${address.bucket} does not exist. Create it, or correct ${keys.url.name}`)
+  if (region !== address.region && (status === 301 || status === 307 || /Malformed|Region|Location/.test(code)))
+    return failure('no-bucket', `the bucket is not in the region ${address.region}. Set ${keys.region.name}=${region}`)
+  if (credentialCodes.has(code)) return failure('bad-credentials', 'the access key is unknown or has expired', true)
+  if (code === 'SignatureDoesNotMatch') return failure('bad-credentials', 'the secret access key is wrong, or a proxy changes the requests')
+  if (code === 'RequestTimeTooSkewed') return failure('bad-credentials', "this machine's clock differs too much from the server's")
+  const message = field('Message') || 'the response has no S3 error message'
+  if (code === 'AccessDenied' || status === 403) return failure('access-denied', `this needs the permission s3:${action}: ${message}`)
+  if (code.startsWith('SlowDown') || status === 429) return failure('throttled', 'the server is throttling requests', true)
+  if (status === 416) return failure('corrupt', 'the object is shorter than expected')
+  return failure('unavailable', message, (status >= 500 && status !== 501) || status === 408 || transientCodes.has(code))
+}
+
+export function networkFailureOf({ code, message }: NetworkError, { bucketUrl }: S3Address): Failure {
+  const isCertificate = /CERT|LEAF_SIGNATURE/.test(code)
+  const reason = `${bucketUrl}: ${message}${isCertificate ? `. Check the server's certificate and ${keys.caLocation.name}` : ''}`
+  return { problem: 'unavailable', reason, isRetriable: !isCertificate && code !== 'EMSGSIZE' }
+}

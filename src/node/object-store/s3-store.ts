@@ -1,0 +1,149 @@
+import { createHash } from 'node:crypto'
+import type { ObjectPage, ObjectStore, ObjectStoreSettings, StreamedBody } from '../../base/object-store.ts'
+import type { Clock } from '../../base/ports.ts'
+import { slicesOf, wholeObjectBytesMax } from './body.ts'
+import type { Reply } from './http-exchange.ts'
+import { S3Client, type S3Deps, type S3Request } from './s3-client.ts'
+import { failureOf } from './s3-errors.ts'
+import { elementsOf, escapeXml, textOf } from './xml.ts'
+
+const keysPerDeleteMax = 1_000
+/** A versioned bucket returns empty pages while it skips delete markers. */
+const emptyPagesMax = 1_000
+
+/** A prefix in a bucket of S3, or of a compatible server. */
+export class S3Store implements ObjectStore {
+  readonly url: string
+  private readonly client: S3Client
+  private readonly clock: Clock
+  /** False for buckets that encrypt with KMS, for example. */
+  private isEtagMd5 = true
+
+  constructor(settings: Required<ObjectStoreSettings>, deps: S3Deps) {
+    this.url = settings.url
+    this.client = new S3Client(settings, deps)
+    this.clock = deps.clock
+  }
+
+  /** The ETag verifies a streamed upload in one pass. If it cannot, the server gets the checksum in advance, which takes a second pass. */
+  async put(key: string, body: Buffer | StreamedBody): Promise<void> {
+    const request: S3Request = { action: 'PutObject', method: 'PUT', key, body, startedAt: this.clock.mono() }
+    if (Buffer.isBuffer(body)) {
+      this.onVerifiedPut(request, await this.client.send(request), await md5Of(body))
+      return
+    }
+    const hashed = new HashedBody(body)
+    if (this.isEtagMd5 && hasEtag(await this.client.send({ ...request, body: hashed }), hashed.md5)) return
+    const md5 = hashed.md5 ?? (await md5Of(body))
+    this.onVerifiedPut(request, await this.client.send({ ...request, headers: { 'content-md5': md5.toString('base64') } }), md5)
+  }
+
+  async get(key: string, range?: { readonly start: number; readonly length: number }): Promise<Buffer> {
+    const request: S3Request = { action: 'GetObject', method: 'GET', key, responseBytesMax: range?.length ?? wholeObjectBytesMax }
+    if (range === undefined) return (await this.client.send(request)).body
+    const { start, length } = range
+    if (length === 0) return Buffer.alloc(0)
+    const { headers, body } = await this.client.send({ ...request, headers: { range: `bytes=${start}-${start + length - 1}` } })
+    const [, first = 0, size = headers['content-length']] = /^bytes (\d+)-\d+\/(.+)$/.exec(headers['content-range'] ?? '') ?? []
+    if (Number(first) === start && body.length === length) return body
+    if (Number(first) === start && Number(size) < start + length)
+      throw this.client.errorOf(request, 'corrupt', `the object is shorter than ${start + length} bytes`)
+    throw this.client.errorOf(request, 'unavailable', 'the server did not return the requested range')
+  }
+
+  async list(prefix: string, { after = '', isShallow = false }: Parameters<ObjectStore['list']>[1] = {}): Promise<ObjectPage> {
+    const root = this.client.address.prefix
+    const request: S3Request = { action: 'ListBucket', method: 'GET', startedAt: this.clock.mono() }
+    const query = { 'list-type': '2', prefix: root + prefix, ...(isShallow ? { delimiter: '/' } : {}) }
+    // Some servers refuse a start outside the prefix.
+    if (after > prefix && !after.startsWith(prefix)) return { objects: [], next: null }
+    let position: Record<string, string> = after > prefix ? { 'start-after': root + after } : {}
+    for (let page = 0; page < emptyPagesMax; page += 1) {
+      const xml = (await this.client.send({ ...request, query: { ...query, ...position } })).body.toString()
+      // Any other document would read as an empty bucket.
+      if (!xml.includes('</ListBucketResult>')) throw this.client.errorOf(request, 'unavailable', 'the response is not a complete listing')
+      const objects = entriesOf(xml, root).filter(({ key }) => key > after)
+      if (textOf(xml, 'IsTruncated') !== 'true') return { objects, next: null }
+      const last = objects.at(-1)
+      if (last !== undefined) return { objects, next: last.key }
+      position = { 'continuation-token': textOf(xml, 'NextContinuationToken') }
+    }
+    throw this.client.errorOf(request, 'unavailable', `the listing has ${emptyPagesMax} empty pages`)
+  }
+
+  async delete(keys: readonly string[]): Promise<void> {
+    for (let at = 0; at < keys.length; at += keysPerDeleteMax) {
+      const batch = keys.slice(at, at + keysPerDeleteMax)
+      if (await this.deleteBatch(batch)) continue
+      for (const key of batch) await this.client.send({ action: 'DeleteObject', method: 'DELETE', key, acceptedStatuses: [404] })
+    }
+  }
+
+  close(): void {
+    this.client.close()
+  }
+
+  private onVerifiedPut(request: S3Request, reply: Reply, md5: Buffer): void {
+    if (reply.headers.etag === undefined)
+      throw this.client.errorOf(request, 'unavailable', 'the response has no ETag, so it is not from S3')
+    this.isEtagMd5 = hasEtag(reply, md5)
+  }
+
+  /** Returns false if the server does not support DeleteObjects. */
+  private async deleteBatch(keys: readonly string[]): Promise<boolean> {
+    const { address } = this.client
+    const objects = keys.map((key) => `<Object><Key>${escapeXml(address.prefix + key)}</Key></Object>`)
+    const body = Buffer.from(`<Delete xmlns="http://s3.amazonaws.com/doc/2006-03-01/"><Quiet>true</Quiet>${objects.join('')}</Delete>`)
+    const request: S3Request = { action: 'DeleteObject', method: 'POST', query: { delete: '' }, body, acceptedStatuses: [400, 405, 501] }
+    const reply = await this.client.send(request)
+    if (reply.status >= 300) return false
+    const xml = reply.body.toString()
+    const error = elementsOf(xml, 'Error').find((it) => textOf(it, 'Code') !== 'NoSuchKey')
+    if (error === undefined && xml.includes('<DeleteResult')) return true
+    const { problem, reason } = failureOf({ ...reply, body: Buffer.from(error ?? '') }, request.action, address)
+    throw this.client.errorOf(request, problem, reason)
+  }
+}
+
+class HashedBody implements StreamedBody {
+  readonly sizeBytes: number
+  /** Null until the source has been read to its end. */
+  md5: Buffer | null = null
+  private readonly source: StreamedBody
+
+  constructor(source: StreamedBody) {
+    this.sizeBytes = source.sizeBytes
+    this.source = source
+  }
+
+  async *chunks(): AsyncIterable<Buffer> {
+    const hash = createHash('md5')
+    for await (const slice of slicesOf(this.source)) {
+      hash.update(slice)
+      yield slice
+    }
+    this.md5 = hash.digest()
+  }
+}
+
+async function md5Of(body: Buffer | StreamedBody): Promise<Buffer> {
+  const hash = createHash('md5')
+  for await (const slice of slicesOf(body)) hash.update(slice)
+  return hash.digest()
+}
+
+function hasEtag({ headers }: Reply, md5: Buffer | null): boolean {
+  return md5 !== null && headers.etag?.replaceAll('"', '').toLowerCase() === md5.toString('hex')
+}
+
+function entriesOf(xml: string, root: string): ObjectPage['objects'] {
+  // The copy keeps a cached key from retaining the whole document.
+  const keyOf = (element: string, name: string): string => Buffer.from(textOf(element, name).slice(root.length)).toString()
+  const objects = elementsOf(xml, 'Contents').map((it) => ({
+    key: keyOf(it, 'Key'),
+    sizeBytes: Number(textOf(it, 'Size')),
+    modifiedAt: Date.parse(textOf(it, 'LastModified')),
+  }))
+  const folders = elementsOf(xml, 'CommonPrefixes').map((it) => ({ key: keyOf(it, 'Prefix'), sizeBytes: 0, modifiedAt: 0 }))
+  return [...objects, ...folders].sort((a, b) => (a.key < b.key ? -1 : 1))
+}
