@@ -116,6 +116,12 @@ export const logEvents = {
       'A link cannot copy topics, group offsets or ACLs, or complete a switch. It retries. Apply the remedy in the message.',
     'mirror-group-skipped': "A link does not change a group's offsets, because the group has members on this cluster.",
   },
+  'Tiered storage': {
+    'remote-topic-deleted': 'The remote objects of a topic were deleted, because the topic was deleted or its tiering was turned off.',
+    'remote-topic-task-failed':
+      "A topic's settings and group offsets cannot be stored, or its remote objects cannot be deleted. Retries continue.",
+    'remote-other-cluster': 'Another cluster has objects under the same prefix, as after a restore. This cluster leaves them unchanged.',
+  },
   'Log directories': {
     'log-directory-formatted': 'An empty directory was formatted at start-up. If it should hold data, check its mount.',
     'log-directory-failed': 'A log directory went offline. See [a failed disk](../operations/recovery.md#a-failed-disk).',

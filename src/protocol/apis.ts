@@ -104,6 +104,7 @@ import { voteRequest, voteResponse } from './messages/vote.ts'
 import { writeShareGroupStateRequest, writeShareGroupStateResponse } from './messages/write-share-group-state.ts'
 import { writeTxnMarkersRequest, writeTxnMarkersResponse } from './messages/write-txn-markers.ts'
 import type { Schema } from './schema.ts'
+import { updateRemoteDeletionRequest, updateRemoteDeletionResponse } from './messages/update-remote-deletion.ts'
 
 export type ListenerKind = 'broker' | 'controller'
 
@@ -397,6 +398,7 @@ export const apis = {
   }),
   inspectMirrorSource: api(inspectMirrorSourceRequest, inspectMirrorSourceResponse, 'broker', altersCluster),
   appendRestored: api(appendRestoredRequest, appendRestoredResponse, 'broker', altersCluster),
+  updateRemoteDeletion: api(updateRemoteDeletionRequest, updateRemoteDeletionResponse, 'controller', betweenNodes),
 } as const
 
 /** False for Odradek's own APIs, whose keys are far above Kafka's. */

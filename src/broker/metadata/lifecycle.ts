@@ -84,7 +84,8 @@ const fatalRegistrationErrors: Readonly<Partial<Record<number, string>>> = {
     `Restore the metadata (see "Nodes with empty disks" in the recovery runbooks). To accept it as it is, start once with ${lossCheckKey}=false; ` +
     'the broker then removes all topics that the metadata does not contain',
   [ErrorCode.UNSUPPORTED_VERSION]:
-    "the cluster has finalized a feature level that this release does not support. Start the release that finalized it, lower the level with 'kafka-features downgrade', and then start this release again",
+    'the cluster has tiered topics and this broker lacks remote.log.storage.system.enable=true, or ' +
+    "the cluster has finalized a feature level that this release does not support. In the second case, start the release that finalized it, lower the level with 'kafka-features downgrade', and then start this release again",
   [ErrorCode.INVALID_REGISTRATION]: 'its log directory ids are missing, duplicated or reserved. Check log.dirs and their meta.properties',
   [ErrorCode.BROKER_ID_NOT_REGISTERED]: 'its id is not accepted. Check node.id',
 }

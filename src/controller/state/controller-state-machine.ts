@@ -41,6 +41,7 @@ import { createTopics } from './topics/create-topics.ts'
 import { deleteTopics } from './topics/delete-topics.ts'
 import { ReportedLogs } from './unclean-recovery/reported-logs.ts'
 import { UncleanRecovery } from './unclean-recovery/unclean-recovery.ts'
+import { updateRemoteDeletion } from './tiering/remote-folders.ts'
 
 /** The record types that can affect a heartbeat response. */
 const brokerRecords: ReadonlySet<RecordType> = new Set([
@@ -293,6 +294,8 @@ function handle(state: ControllerState, now: Millis, command: ApiCommand, out: R
       return { api, response: registerController(state, command.request, out) }
     case 'unregisterController':
       return { api, response: unregisterController(state, command.request, out) }
+    case 'updateRemoteDeletion':
+      return { api, response: updateRemoteDeletion(state, command.request, out) }
     case 'updateMirrorTopics':
       return { api, response: updateMirrorTopics(state, command.request, out) }
     default:
@@ -310,6 +313,7 @@ type NodeApi =
   | 'unregisterController'
   | 'assignReplicasToDirs'
   | 'updateMirrorTopics'
+  | 'updateRemoteDeletion'
 
 function handleAdmin(state: ControllerState, command: Exclude<ApiCommand, { readonly api: NodeApi }>, out: RecordBatch): ApiReply {
   const { api } = command

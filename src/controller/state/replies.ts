@@ -67,6 +67,7 @@ export function failedReply(command: ApiCommand, error: ErrorName, message: stri
     case 'unregisterBroker':
     case 'unregisterController':
     case 'controllerRegistration':
+    case 'updateRemoteDeletion':
       return { api: command.api, response: outcome }
     case 'assignReplicasToDirs':
       return { api: command.api, response: { ...code, directories: [] } }

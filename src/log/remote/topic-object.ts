@@ -3,6 +3,8 @@ import { parseStruct } from '../../protocol/json-struct.ts'
 import { int32, int64, string, type StructOf, structs, uuid } from '../../protocol/schema.ts'
 
 const formatVersion = 1
+/** File systems and MinIO limit a name between slashes to 255 bytes. */
+const folderTopicLengthMax = 200
 
 const topicFields = {
   /** After `topic restore`, the name and id differ from those of the folder. */
@@ -18,6 +20,10 @@ const topicFields = {
 const storedFields = { version: int32('0+'), ...topicFields }
 
 export type TopicObject = StructOf<typeof topicFields>
+
+export function topicFolder(clusterId: string, { topic, topicId }: { readonly topic: string; readonly topicId: string }): string {
+  return `${clusterId}/${topic.slice(0, folderTopicLengthMax)}-${topicId}/`
+}
 
 export function topicObjectKey(folder: string): string {
   return `${folder}topic.json`

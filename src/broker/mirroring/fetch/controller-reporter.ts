@@ -6,7 +6,7 @@ import { NoControllerError } from '../../metadata/controller-channel.ts'
 import type { MirrorContext } from '../context.ts'
 import { type TopicUpdate, updateOf } from '../sync/link-topics.ts'
 import type { Gap, MirrorPartition } from './mirror-partition.ts'
-import { RepeatingTask } from './repeating-task.ts'
+import { RepeatingTask } from '../../repeating-task.ts'
 
 const repeatMs: Millis = 250
 const logIntervalMs: Millis = 60_000

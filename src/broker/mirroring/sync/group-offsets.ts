@@ -38,7 +38,7 @@ export async function listGroups(client: AdminClient, broker: NodeId) {
 
 export async function readGroupOffsets(
   client: AdminClient,
-  topics: readonly LinkTopic[],
+  topics: readonly Pick<LinkTopic, 'name'>[],
   { selects, requireStable = false }: ReadOptions,
 ): Promise<ReadOffsets> {
   const names = new Set(topics.map((it) => it.name))

@@ -8,6 +8,7 @@ import { deleteLink, dependentTopics, saveLink, stopPromotedLink, unknownLink, w
 import { applyTransition, MirrorWriter } from './mirror-writer.ts'
 import { unsupportedNodeRefusal } from './node-support.ts'
 import { afterFence, afterOperation, afterTruncate, afterUnfence, type LinkOperation, type Transition } from './transitions.ts'
+import { remoteFolderOf } from '../../../metadata/tiered-topics.ts'
 
 type Request = ControllerRequest<'alterMirror'>
 type Result = Outcome & { readonly topics: readonly (Outcome & { readonly name: string })[] }
@@ -93,8 +94,14 @@ function changeTopics<Topic extends { readonly name: string } & Partial<Request[
       if (topic === undefined) return refused('UNKNOWN_TOPIC_OR_PARTITION', 'The topic does not exist.')
       if (!isMirrorable(it.name)) return refused('INVALID_TOPIC_EXCEPTION', 'Internal topics cannot be mirrored or fenced.')
       const next = transition(mirrorOf(state.image, it.name), it, topic.partitions.length)
+      if (isFailback(next) && remoteFolderOf(state.image, it.name) !== null)
+        return refused('INVALID_REQUEST', 'A tiered topic cannot become a mirror. Turn its tiering off, or exclude it from the failback.')
       return applyTransition(state, topic, next, batch, it.source?.promotionEpoch)
     }),
   )
   return { ...done, topics }
+}
+
+function isFailback(next: Transition): boolean {
+  return next !== null && 'state' in next && (next.state === 'truncating' || next.fencedBy.startsWith('failback'))
 }

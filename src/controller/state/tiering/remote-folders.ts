@@ -14,19 +14,31 @@ import {
 } from '../../../metadata/tiered-topics.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import type { ControllerRequest } from '../commands.ts'
-import { type Outcome, refused } from '../outcome.ts'
+import { done, type Outcome, refused } from '../outcome.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
 
 /** The folder that a restored topic had when it was deleted. Null if the topic brings none. */
 export function restoredFolder(
   { image }: ControllerState,
   { configs }: ControllerRequest<'createTopics'>['topics'][number],
+  overrides: ConfigLayer,
 ): RemoteFolder | Outcome | null {
   const folder = parseRemoteFolder(configs.find((it) => it.name === remoteFolderKey)?.value ?? '')
   if (folder === null) return null
   const deletion = remoteDeletionOf(image, folder.topicId)
+  if (!enablesTiering(overrides)) {
+    if (deletion?.isStarted !== false || overrides.get('remote.log.delete.on.disable') === 'true') return null
+    return refused(
+      'INVALID_CONFIG',
+      'Without tiering, the topic loses its remote segments. Set remote.log.delete.on.disable=true to accept that.',
+    )
+  }
   if (deletion?.isStarted === false) return deletion
-  return refused('INVALID_REQUEST', "The topic's remote segments were deleted, or belong to a topic that was already restored.")
+  return refused(
+    'INVALID_REQUEST',
+    "The topic's remote segments were deleted, or belong to a topic that was already restored. " +
+      'Set remote.storage.enable=false to restore only its local segments.',
+  )
 }
 
 export function assignFolder({ image }: ControllerState, name: string, { topic, topicId }: RemoteFolder, out: RecordBatch): void {
@@ -52,6 +64,23 @@ export function maybeSwitchFolder(state: ControllerState, name: string, after: C
   if (topic === undefined || enablesTiering(before) === enablesTiering(after)) return
   if (enablesTiering(before)) releaseFolder(state, topic, { isPurged: true }, out)
   else assignFolder(state, name, { topic: name, topicId: before.has(remoteFolderKey) ? state.entropy.uuid() : topic.id }, out)
+}
+
+/** UpdateRemoteDeletion (20019). A step that is repeated, or that arrives after a restore, changes nothing. */
+export function updateRemoteDeletion(
+  { image }: ControllerState,
+  request: ControllerRequest<'updateRemoteDeletion'>,
+  out: RecordBatch,
+): Outcome {
+  const { folderId, ownerId, step, timestamp: since } = request
+  if (!['schedule', 'start', 'finish'].includes(step) || !Number.isSafeInteger(since) || since < 0)
+    return refused('INVALID_REQUEST', 'The step or the timestamp is invalid.')
+  const deletion = remoteDeletionOf(image, folderId)
+  if (deletion?.ownerId !== ownerId) return done
+  if (step === 'schedule' && deletion.since < 0) writeDeletion(folderId, { ...deletion, since }, out)
+  if (step === 'start' && !deletion.isStarted) writeDeletion(folderId, { ...deletion, since, isStarted: true }, out)
+  if (step === 'finish' && deletion.isStarted) writeDeletion(folderId, null, out)
+  return done
 }
 
 function writeDeletion(folderId: Uuid, deletion: RemoteDeletion | null, out: RecordBatch): void {

@@ -2,7 +2,7 @@
 import { enablesTiering, remoteFolderKey } from '../../../config/effective-topic-config.ts'
 import type { ConfigLayer } from '../../../config/primitives.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
-import { isSwitched, mirrorOf } from '../../../metadata/mirrors.ts'
+import { isRestoring, isSwitched, mirrorOf } from '../../../metadata/mirrors.ts'
 import type { RegisteredFeature } from '../../../metadata/session-times.ts'
 import { remoteFolderOf, tieringFeature } from '../../../metadata/tiered-topics.ts'
 import type { ControllerState } from '../state.ts'
@@ -57,7 +57,7 @@ function disablingProblem(valueOf: ValueOf): string | null {
 function topicProblem(image: ClusterImage, topic: string): string | null {
   if (internalTopics.includes(topic)) return `Remote log storage cannot be enabled for the internal topic ${topic}.`
   const mirror = mirrorOf(image, topic)
-  if (mirror !== null && !isSwitched(mirror) && mirror.sourceClusterId !== '')
+  if (mirror !== null && !isSwitched(mirror) && !isRestoring(mirror))
     return 'Remote log storage cannot be enabled for a mirror topic. Promote the topic or fail over first.'
   if (!image.configs.ofTopic(topic).has(remoteFolderKey) || remoteFolderOf(image, topic) !== null) return null
   // A replica that never saw tiering turned off would keep a log start within the deleted data.

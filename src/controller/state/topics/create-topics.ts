@@ -112,7 +112,7 @@ function createTopic(state: ControllerState, topic: Topic, context: RequestConte
   if ('errorCode' in partitions) return partitions
   const mirror = restoredMirror(state, topic, partitions)
   if ('errorCode' in mirror) return mirror
-  const folder = enablesTiering(configs) ? restoredFolder(state, topic) : null
+  const folder = restoredFolder(state, topic, configs)
   if (folder !== null && 'errorCode' in folder) return folder
   const throttled = chargeMutations(context, partitions.length)
   if (throttled !== null) return throttled

@@ -1,20 +1,20 @@
-import type { Timer } from '../../../base/ports.ts'
-import { type Millis, NEVER } from '../../../base/units.ts'
-import type { MirrorContext } from '../context.ts'
+import type { Timer } from '../base/ports.ts'
+import { type Millis, NEVER } from '../base/units.ts'
+import type { BrokerContext } from './broker-context.ts'
 
 const retryAfterBugMs: Millis = 10_000
 
 /** Runs an asynchronous step, which returns the delay until its next run. Runs never overlap. The first run needs `wake`. */
 export class RepeatingTask {
   isStopped = false
-  private readonly ports: MirrorContext['ports']
+  private readonly ports: BrokerContext['ports']
   private readonly name: string
   private readonly step: () => Promise<Millis>
   private timer: Timer | null = null
   private dueAt: Millis = NEVER
   private isRunning = false
 
-  constructor(ports: MirrorContext['ports'], name: string, step: () => Promise<Millis>) {
+  constructor(ports: BrokerContext['ports'], name: string, step: () => Promise<Millis>) {
     this.ports = ports
     this.name = name
     this.step = step

@@ -1,0 +1,71 @@
+import { type ObjectStore, uploadMaxMs } from '../../../base/object-store.ts'
+import type { Millis, Timestamp, Uuid } from '../../../base/units.ts'
+import { deletionMarkerKey, topicFolder } from '../../../log/remote/topic-object.ts'
+import type { RemoteDeletion } from '../../../metadata/tiered-topics.ts'
+import { check } from '../../../network/client/admin-error.ts'
+import { apis } from '../../../protocol/apis.ts'
+import type { BrokerContext } from '../../broker-context.ts'
+import type { ControllerChannel } from '../../metadata/controller-channel.ts'
+
+const controllerTimeoutMs: Millis = 10_000
+
+/**
+ * Deletes the folders that the metadata lists. A deletion waits while `topic restore` can cancel it. Once started, it empties the folder
+ * at doubling intervals, until every upload that was in progress has ended.
+ */
+export class FolderDeleter {
+  private readonly context: BrokerContext
+  private readonly store: ObjectStore
+  private readonly controller: ControllerChannel
+  private readonly nextPassAt = new Map<Uuid, Timestamp>()
+
+  constructor(context: BrokerContext, store: ObjectStore, controller: ControllerChannel) {
+    this.context = context
+    this.store = store
+    this.controller = controller
+  }
+
+  async advance(deletion: RemoteDeletion): Promise<void> {
+    const { ports, view, identity } = this.context
+    const { topic, topicId: folderId, isStarted, since } = deletion
+    if (since < 0) return this.report(deletion, 'schedule')
+    const now = ports.clock.wall()
+    const ageMs = now - since
+    if (!isStarted) return ageMs >= view.config.deletedTopicRetentionMs ? this.report(deletion, 'start') : undefined
+    if (now < (this.nextPassAt.get(folderId) ?? 0)) return
+    const folder = topicFolder(identity.clusterId, deletion)
+    if (!this.nextPassAt.has(folderId)) await this.store.put(deletionMarkerKey(folder), Buffer.from(JSON.stringify({ deletedAt: since })))
+    const count = await this.deleteObjects(folder)
+    if (count > 0) ports.log.write('info', 'remote-topic-deleted', `Deleted ${count} remote object(s) of topic ${topic} from ${folder}`)
+    this.nextPassAt.set(folderId, Math.min(now + ageMs, since + uploadMaxMs))
+    if (ageMs >= uploadMaxMs) await this.report(deletion, 'finish')
+  }
+
+  retainOnly(deletions: readonly RemoteDeletion[]): void {
+    const pending = new Set(deletions.map((it) => it.topicId))
+    for (const id of this.nextPassAt.keys()) if (!pending.has(id)) this.nextPassAt.delete(id)
+  }
+
+  async report({ topicId: folderId, ownerId }: RemoteDeletion, step: 'schedule' | 'start' | 'finish'): Promise<void> {
+    const api = apis.updateRemoteDeletion
+    const request = { folderId, ownerId, step, timestamp: Math.floor(this.context.ports.clock.wall()) }
+    const response = await this.controller.request(api, api.versionMax, request, {
+      timeoutMs: controllerTimeoutMs,
+      errorOf: (it) => it.errorCode,
+    })
+    check(response.errorCode, `${step} the deletion`)
+  }
+
+  private async deleteObjects(folder: string): Promise<number> {
+    let count = 0
+    let after: string | undefined
+    do {
+      const page = await this.store.list(folder, { after })
+      const keys = page.objects.map((it) => it.key).filter((key) => key !== deletionMarkerKey(folder))
+      if (keys.length > 0) await this.store.delete(keys)
+      count += keys.length
+      after = page.next ?? undefined
+    } while (after !== undefined)
+    return count
+  }
+}
