@@ -68,7 +68,15 @@ const PURE_ONLY = [
   ],
 ]
 /** The files of base/ that serve ported code, and so may use promises. */
-const PORTS = new Set(['base/ports.ts', 'base/refreshed-value.ts', 'base/reply-to.ts', 'base/simulated-process.ts', 'base/time-slices.ts'])
+const PORTS = new Set([
+  'base/object-store-probe.ts',
+  'base/object-store.ts',
+  'base/ports.ts',
+  'base/refreshed-value.ts',
+  'base/reply-to.ts',
+  'base/simulated-process.ts',
+  'base/time-slices.ts',
+])
 const NODE_MODULES_ALLOWED = {
   pure: new Set(),
   ported: new Set(),

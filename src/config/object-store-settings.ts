@@ -52,8 +52,16 @@ export function objectStoreProblems(properties: ConfigLayer): readonly ConfigPro
 
 function urlProblem(url: string): string | null {
   if (/^https?:/.test(url)) return `must be s3://bucket/prefix; the server's address belongs in ${keys.endpoint.name}`
-  if (/^file:\/\/\/([^?#%]|%(?!2f)[\da-f]{2})+$/i.test(url)) return null
+  if (isFileUrl(url)) return null
   if (!/^s3:\/\/[\w.-]+(\/|$)/.test(url)) return 'must be s3://bucket/prefix or file:///absolute/path, without credentials or a port'
   const isPlain = /^s3:\/(\/[\w.=-]+)+\/?$/.test(url) && !/\/\.\.?(\/|$)/.test(url)
   return isPlain ? null : 'has an invalid prefix; use names of letters, digits and . _ - =, separated by single slashes'
+}
+
+function isFileUrl(url: string): boolean {
+  try {
+    return /^file:\/\/\/./.test(decodeURIComponent(url)) && !/[?#]|%2f/i.test(url)
+  } catch {
+    return false
+  }
 }

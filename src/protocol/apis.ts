@@ -73,6 +73,7 @@ import {
   updateMirrorTopicsRequest,
   updateMirrorTopicsResponse,
 } from './messages/mirrors.ts'
+import { checkRemoteStorageRequest, checkRemoteStorageResponse } from './messages/check-remote-storage.ts'
 import { offsetCommitRequest, offsetCommitResponse } from './messages/offset-commit.ts'
 import { offsetDeleteRequest, offsetDeleteResponse } from './messages/offset-delete.ts'
 import { offsetFetchRequest, offsetFetchResponse } from './messages/offset-fetch.ts'
@@ -398,6 +399,7 @@ export const apis = {
   }),
   inspectMirrorSource: api(inspectMirrorSourceRequest, inspectMirrorSourceResponse, 'broker', altersCluster),
   appendRestored: api(appendRestoredRequest, appendRestoredResponse, 'broker', altersCluster),
+  checkRemoteStorage: api(checkRemoteStorageRequest, checkRemoteStorageResponse, 'broker', altersCluster),
   updateRemoteDeletion: api(updateRemoteDeletionRequest, updateRemoteDeletionResponse, 'controller', betweenNodes),
 } as const
 

@@ -379,6 +379,7 @@ export type KafkaApiName =
   | 'DescribeMirrors'
   | 'InspectMirrorSource'
   | 'AppendRestored'
+  | 'CheckRemoteStorage'
 
 /** The errors of Kafka's protocol. */
 export type KafkaErrorName =

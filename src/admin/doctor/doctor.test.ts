@@ -79,3 +79,24 @@ test('an internal topic that needs more brokers is a problem only until it exist
   )
   assert.deepEqual(riskySettings({ ...cluster, topics: [{ name: '__consumer_offsets', replicationFactor: 3, configs: new Map() }] }), [])
 })
+
+test('a remote store that refuses, hangs or is not shared is named for its broker', async () => {
+  const tiered = new ClusterWorld(2, 1, { 'odradek.remote.storage.url': 'file:///bucket', 'offsets.topic.replication.factor': '2' })
+  await tiered.startAll()
+  const client = new AdminClient(tiered.clientPorts(), { bootstrap: [tiered.endpoint(1)], timeoutMs: 5_000 })
+  const { bucket } = tiered
+  assert.equal((await tiered.run(diagnose(client))).filter(({ code }) => code === 'remote-storage').length, 2)
+  let reads = 0
+  // The first two reads are the brokers' own probes.
+  bucket.fault = ({ operation }) => (operation === 'get' && ++reads > 2 ? { problem: 'no-object' } : null)
+  assert.deepEqual(problemsOf(await tiered.run(diagnose(client))), [['remote-storage-not-shared', 2]])
+  assert.deepEqual(bucket.keys(''), [])
+  for (const fault of [{ problem: 'access-denied' }, { delayMs: 100_000 }] as const) {
+    bucket.fault = () => fault
+    assert.deepEqual(
+      problemsOf(await tiered.run(diagnose(client))),
+      [1, 2].map((id) => ['remote-storage-failed', id]),
+    )
+  }
+  client.close()
+})

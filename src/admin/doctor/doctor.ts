@@ -7,6 +7,8 @@ import { describeTopics } from '../topics.ts'
 import { advertisedFinding, bootstrapFinding, type Reached } from './address-findings.ts'
 import { probeAddress, type Responder } from './address-probe.ts'
 import type { Finding } from './findings.ts'
+import { remoteStorageFindings } from './remote-storage.ts'
+import { objectStoreKeys } from '../../config/tables/object-store.ts'
 import { riskySettings, type TopicSettings } from './risky-settings.ts'
 import { repairKeys } from '../../config/tables/repair.ts'
 import { readRepairStatus } from '../health/read-state.ts'
@@ -23,7 +25,7 @@ const repairOff: Finding = {
   remedy: `Set ${repairKeys.repairDelayMs.name}=900000 for the cluster.`,
 }
 
-/** Checks the cluster as a client on this machine sees it, and changes nothing. Rejects only if the client is closed. */
+/** Checks the cluster as a client on this machine sees it, and leaves it unchanged. Rejects only if the client is closed. */
 export async function diagnose(client: AdminClient): Promise<readonly Finding[]> {
   const { bootstrap, security = plaintext, timeoutMs, signal } = client.options
   const context = { ports: client.ports, security, timeoutMs: Math.min(timeoutMs, probeTimeoutMsMax), signal }
@@ -51,6 +53,9 @@ export async function diagnose(client: AdminClient): Promise<readonly Finding[]>
     const canRepair = brokers.length >= 3 && [...configs.values()].some((it) => it.has(repairKeys.repairDelayMs.name))
     if (canRepair && (await readRepairStatus(direct))?.isEnabled === false) findings.push(repairOff)
     if (configs.size === 0) findings.push(unchecked("this user may not describe the brokers' configuration."))
+    const reachable = advertised.filter(({ broker, result }) => result.kind === 'broker' && isOwn(result) && result.nodeId === broker.id)
+    const withStore = reachable.map(({ broker }) => broker.id).filter((id) => configs.get(id)?.get(objectStoreKeys.url.name))
+    findings.push(...(await remoteStorageFindings(direct, withStore)))
   } catch (error) {
     if (!(error instanceof AdminError) || error.code === 'CANCELLED') throw error
     findings.push(unchecked(error.message))

@@ -1,7 +1,7 @@
 import type { NodeId } from '../../base/units.ts'
 
 export interface Finding {
-  /** A problem keeps clients on this machine from working. A warning is a risk. */
+  /** A problem keeps clients on this machine, or tiered storage, from working. A warning is a risk. */
   readonly level: 'ok' | 'warning' | 'problem'
   /** A stable name for scripts. */
   readonly code: string

@@ -36,6 +36,7 @@ import type { PartitionVerifier } from '../transactions/partition-verifier.ts'
 import { alterConfigsHandler, incrementalAlterConfigsHandler } from './alter-configs.ts'
 import { alterReplicaLogDirsHandler } from './alter-replica-log-dirs.ts'
 import { AutoTopicCreator } from './auto-topics.ts'
+import { checkRemoteStorageHandler } from './check-remote-storage.ts'
 import type { BrokerContext, ServedDirectory } from './context.ts'
 import { controllerRequests } from './controller-requests.ts'
 import { deleteRecordsHandler } from './delete-records.ts'
@@ -146,6 +147,7 @@ export function brokerTable(parts: BrokerParts): HandlerTable {
     describeMirrors: (request, sender) => parts.mirrors.describe(request, sender),
     inspectMirrorSource: (request) => parts.mirrors.inspect(request),
     appendRestored: (request) => parts.mirrors.appendRestored(request),
+    checkRemoteStorage: checkRemoteStorageHandler(ports, parts.identity.clusterId, view.config.remoteStorage),
     writeTxnMarkers: (request) => parts.markerWriter.write(request),
   }
   const handlers = readyHandlers(context, readinessRules(parts), all)

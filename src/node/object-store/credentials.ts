@@ -13,7 +13,7 @@ import { textOf } from './xml.ts'
 export interface Credentials {
   readonly accessKeyId: string
   readonly secretAccessKey: string
-  readonly sessionToken?: string | undefined
+  readonly sessionToken?: string
 }
 
 interface Context {
@@ -47,7 +47,7 @@ function fromEnvironment({ environment }: Context): Loaded<Credentials> {
   return permanent({
     accessKeyId: required(environment, 'AWS_ACCESS_KEY_ID'),
     secretAccessKey: required(environment, 'AWS_SECRET_ACCESS_KEY'),
-    sessionToken: environment['AWS_SESSION_TOKEN']?.trim(),
+    sessionToken: environment['AWS_SESSION_TOKEN']?.trim() ?? '',
   })
 }
 

@@ -55,6 +55,10 @@ describe('the directory store', () => {
     const hung = calls.run(() => new Promise<void>((resolve) => (release = resolve)))
     await Promise.all([hung, next()].map((it) => assert.rejects(it, /has not responded/)))
     await assert.rejects(next(), /has not responded/)
+    await assert.rejects(
+      new FileCalls('file:///store', 1).run(async () => 0),
+      /has not responded/,
+    )
     release()
     await new Promise(setImmediate)
     assert.equal(await next(), 1)

@@ -9,6 +9,9 @@ const problems: Readonly<Record<string, StoreProblem>> = {
   EROFS: 'access-denied',
 }
 
+/** Shared, so that opening a hung store again does not block more threads. */
+const stalled = new Set<FileCalls>()
+
 /**
  * Runs file system calls one at a time. A call on a dead network mount cannot be cancelled, so this keeps such calls from filling the
  * thread pool, which the local logs need. While one call is overdue, all others fail.
@@ -18,7 +21,6 @@ export class FileCalls {
   private readonly stallTimeoutMs: Millis
   private readonly waiting = new Set<(error: StoreError) => void>()
   private tail: Promise<unknown> = Promise.resolve()
-  private isStalled = false
   private isClosed = false
 
   constructor(url: string, stallTimeoutMs: Millis) {
@@ -30,7 +32,7 @@ export class FileCalls {
   run<T>(call: () => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       this.waiting.add(reject)
-      if (this.isStalled || this.isClosed) return this.failWaiting()
+      if (this.isClosed || [...stalled].some((it) => it.url === this.url)) return this.failWaiting()
       this.enqueue(async () => {
         try {
           if (this.waiting.has(reject)) resolve(await call())
@@ -49,12 +51,12 @@ export class FileCalls {
   enqueue(call: () => Promise<unknown>): void {
     this.tail = this.tail.then(async () => {
       const timer = setTimeout(() => {
-        this.isStalled = true
+        stalled.add(this)
         this.failWaiting()
       }, this.stallTimeoutMs)
       await call().catch(() => {})
       clearTimeout(timer)
-      this.isStalled = false
+      stalled.delete(this)
     })
   }
 
