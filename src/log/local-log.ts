@@ -9,11 +9,12 @@ import { type AppendPlan, maxTimestampOf } from './append-plan.ts'
 import { formatEpochs, formatPartitionMetadata } from './checkpoints.ts'
 import { LeaderEpochCache } from './leader-epoch-cache.ts'
 import type { LogConfig } from './log-config.ts'
+import { encodePrefix, type LogPrefix, prefixFileName } from './log-prefix.ts'
 import { explainUnreadable, OldFormatError } from './old-format.ts'
 import { type LogPorts, partitionMetadataName, type PartitionLogOptions } from './options.ts'
 import { CorruptLogError } from './outcomes.ts'
 import { producerAppendOf } from './producers/producer-append.ts'
-import { ProducerSnapshots } from './producers/producer-snapshots.ts'
+import { decodeProducers, ProducerSnapshots } from './producers/producer-snapshots.ts'
 import type { ProducerState } from './producers/producer-state.ts'
 import { replayProducers, replayError } from './producers/replay.ts'
 import { epochFileName, type LoadedLog } from './log-loader.ts'
@@ -68,6 +69,7 @@ interface UnsyncedFiles {
  * 4. `epochs` and `producers` reflect all batches below the log end offset, including those that retention has deleted.
  * 5. `generation` changes whenever bytes that a read in progress may need are removed.
  * 6. The tail is empty or ends at the log end offset. It holds only batches that were appended as the leader.
+ * 7. `prefix` is set while retained records exist only in remote storage. Its file is durable before their segments are deleted.
  */
 export class LocalLog {
   readonly ports: LogPorts
@@ -80,6 +82,7 @@ export class LocalLog {
   readonly suspectedCorruption: CorruptLogError | null
   config: LogConfig
   private readonly segmentList: Segment[]
+  private storedPrefix: LogPrefix | null
   private start: Offset
   private end: Offset
   private flushed: Offset
@@ -110,9 +113,10 @@ export class LocalLog {
     this.suspectedCorruption = loaded.suspectedCorruption
     this.snapshots = loaded.snapshots
     this.tail = new Tail(options.shared.tail)
+    this.storedPrefix = loaded.prefix
     this.start = loaded.logStartOffset
     this.end = loaded.logEndOffset
-    this.flushed = Math.min(Math.max(loaded.recoveryPoint, this.start), this.end)
+    this.flushed = Math.min(Math.max(loaded.recoveryPoint, this.localLogStartOffset), this.end)
     this.savedEpochsVersion = this.epochs.version
     this.cleanedUpTo = options.cleanedOffset ?? null
     for (const [i, segment] of this.segments.entries()) {
@@ -137,6 +141,20 @@ export class LocalLog {
 
   get logStartOffset(): Offset {
     return this.start
+  }
+
+  get localLogStartOffset(): Offset {
+    return this.storedPrefix === null ? this.start : (this.segmentList[0]?.baseOffset ?? this.start)
+  }
+
+  /** The content of the prefix file. The log start offset may have risen since it was written. */
+  get prefix(): LogPrefix | null {
+    return this.storedPrefix
+  }
+
+  /** The prefix with the log's current offsets. */
+  currentPrefix(): LogPrefix | null {
+    return this.storedPrefix === null ? null : { ...this.storedPrefix, logStartOffset: this.start, endOffset: this.localLogStartOffset }
   }
 
   get logEndOffset(): Offset {
@@ -411,7 +429,7 @@ export class LocalLog {
       return
     }
     if (offset <= (this.segments[0]?.baseOffset ?? 0)) {
-      this.truncateFullyAndStartAt(offset)
+      this.truncateAllSegments(offset)
       return
     }
     // The new end may be below `offset`: compaction leaves gaps, and a batch that spans `offset` is removed entirely.
@@ -435,11 +453,46 @@ export class LocalLog {
     this.rollAfterTruncation()
   }
 
+  /** The producer state inside the prefix is unknown, so a truncation into it empties the log. The follower then rebuilds it. */
+  private truncateAllSegments(offset: Offset): void {
+    const prefix = this.currentPrefix()
+    if (prefix === null) this.truncateFullyAndStartAt(offset)
+    else if (offset === prefix.endOffset) this.restartAfter(prefix)
+    else this.truncateFullyAndStartAt(Math.min(offset, this.start))
+  }
+
   /**
    * Deletes all segments, and starts an empty log at `offset`. A crash halfway leaves a shorter log or no segment at all, so the stored
    * recovery point is lowered first. Throws DiskError.
    */
   truncateFullyAndStartAt(offset: Offset): void {
+    this.removeAllSegments(offset)
+    this.removePrefix()
+    this.startEmptyAt(offset)
+    this.saveEpochs()
+  }
+
+  /**
+   * Deletes all segments, and continues after records that are in remote storage. The prefix file is the commit point: a crash before it
+   * leaves a shorter old log, and loading completes the later steps. Throws DiskError.
+   */
+  restartAfter(prefix: LogPrefix): void {
+    const { logStartOffset, endOffset } = prefix
+    assert(logStartOffset < endOffset, 'a prefix is not empty')
+    const producers = decodeProducers(prefix.producerSnapshot)
+    this.removeAllSegments(endOffset)
+    this.ports.disk.replaceSmallSync(this.prefixPath, encodePrefix(prefix))
+    this.storedPrefix = prefix
+    this.startEmptyAt(endOffset)
+    this.start = logStartOffset
+    this.epochs.prepend(prefix.epochs)
+    this.epochs.truncateFromStart(logStartOffset)
+    this.producers.load(producers, endOffset, this.ports.clock.wall())
+    this.tryWriteSnapshot()
+    this.saveEpochs()
+  }
+
+  private removeAllSegments(offset: Offset): void {
     this.lowerFlushedOffset(0)
     this.lowerCleanedOffset(offset)
     this.syncReplacementsNow()
@@ -447,13 +500,15 @@ export class LocalLog {
     this.tail.clear()
     this.removeSegmentsFrom(0)
     this.snapshots.removeAbove(-1)
+  }
+
+  private startEmptyAt(offset: Offset): void {
     this.segmentList.push(this.createSegment(offset, this.ports.clock.wall()))
     this.start = offset
     this.end = offset
     this.flushed = offset
     this.epochs.clear()
     this.producers.clear()
-    this.saveEpochs()
   }
 
   /** Returns the new log end offset. */
@@ -509,10 +564,10 @@ export class LocalLog {
    */
   private reloadProducers(): void {
     const { snapshots, producers } = this
-    if (producers.size === 0 && snapshots.latest < 0) return producers.clear()
+    if (producers.size === 0 && snapshots.latest < 0 && this.prefix === null) return producers.clear()
     snapshots.removeAbove(this.end)
     if (producers.truncateFrom(this.end)) return
-    const snapshot = snapshots.readNewest(this.end)
+    const snapshot = snapshots.readNewest(this.end, this.prefix)
     producers.load(snapshot?.entries ?? [], snapshot?.offset ?? 0, this.ports.clock.wall())
     for (const step of replayProducers(this.segments, snapshot?.offset ?? 0, this.end, producers)) {
       this.reportIfCorrupt(replayError(step, runNow(step.scan, this.options.shared.files.use(step.segment.logPath))))
@@ -527,9 +582,10 @@ export class LocalLog {
 
   /**
    * The flushed offset does not follow, although data below the log start need not be durable. If a higher recovery point were
-   * checkpointed without the new log start offset, the next startup would report an unflushed tail as data loss.
+   * checkpointed without the new log start offset, the next startup would report an unflushed tail as data loss. Throws DiskError.
    */
   raiseLogStartOffset(offset: Offset): void {
+    if (offset >= this.localLogStartOffset) this.removePrefix()
     this.start = offset
     this.epochs.truncateFromStart(offset)
   }
@@ -543,6 +599,39 @@ export class LocalLog {
     this.invalidateReads()
     this.directoryUnsynced = true
     this.snapshots.removeBelow(this.segmentList[0]?.baseOffset ?? 0)
+  }
+
+  /**
+   * Writes the prefix file, and deletes the segments that it covers. Returns their number, or 0 if segments were removed meanwhile. The
+   * file is fsynced under another name, so that a slow write cannot undo a truncation. Directory operations become durable in order, so
+   * the rename needs no fsync. Rejects with DiskError.
+   */
+  async savePrefix(prefix: LogPrefix): Promise<number> {
+    const { generation } = this
+    const { disk } = this.ports
+    const staged = `${this.prefixPath}.${prefix.endOffset}.tmp`
+    await disk.replaceSmall(staged, encodePrefix(prefix)).catch((error: unknown) => {
+      if (!this.isClosed) throw error
+    })
+    if (this.isClosed) return 0
+    this.checkUsable()
+    if (this.generation !== generation || this.start >= prefix.endOffset || !this.config.remoteStorageEnable) {
+      disk.remove(staged)
+      return 0
+    }
+    disk.rename(staged, this.prefixPath)
+    this.storedPrefix = prefix
+    this.directoryUnsynced = true
+    const count = this.segmentIndexFor(prefix.endOffset)
+    for (let i = 0; i < count; i++) this.deleteOldestSegment()
+    return count
+  }
+
+  private removePrefix(): void {
+    if (this.storedPrefix === null) return
+    this.ports.disk.remove(this.prefixPath)
+    this.storedPrefix = null
+    this.directoryUnsynced = true
   }
 
   // Changes requested by the cleaner and the scrubber
@@ -618,6 +707,10 @@ export class LocalLog {
 
   get epochPath(): string {
     return `${this.directory}/${epochFileName}`
+  }
+
+  get prefixPath(): string {
+    return `${this.directory}/${prefixFileName}`
   }
 
   get epochsAreUnsaved(): boolean {
@@ -837,10 +930,10 @@ export class LocalLog {
     }
   }
 
-  /** The snapshot only speeds up the next startup, so it is skipped on a full disk. */
-  private tryWriteSnapshot(): void {
+  /** A snapshot only saves a replay, so it is skipped on a full disk. Throws DiskError. */
+  tryWriteSnapshot(offset = this.end, producers = this.producers): void {
     try {
-      this.snapshots.write(this.end, this.producers.list())
+      this.snapshots.write(offset, producers.list())
     } catch (error) {
       if (!isOutOfSpace(error)) throw error
     }
@@ -874,7 +967,7 @@ export class LocalLog {
 
     const segments = this.segments.map((segment) => segment.movedTo(directory))
     const offsets = { logStartOffset: this.start, logEndOffset: this.end, recoveryPoint: current.flushed }
-    const loaded = { ...offsets, segments, epochs, producers, snapshots, suspectedCorruption: null }
+    const loaded = { ...offsets, segments, prefix: this.prefix, epochs, producers, snapshots, suspectedCorruption: null }
     const promoted = new LocalLog(ports, { ...options, directory, cleanedOffset: this.cleanedUpTo }, loaded)
     promoted.config = current.config
     for (const [i, segment] of segments.entries()) if (this.segments[i]?.indexesUnsynced === true) segment.indexesUnsynced = true

@@ -4,6 +4,8 @@ import { formatEpochs, parseEpochs } from './checkpoints.ts'
 import { CheckpointError } from './checkpoints.ts'
 import { producerAppendOf } from './producers/producer-append.ts'
 import { LeaderEpochCache, type EpochStart } from './leader-epoch-cache.ts'
+import { type LogPrefix, prefixFileName } from './log-prefix.ts'
+import { loadPrefix, withPrefixEpochs } from './prefix-loader.ts'
 import { segmentBases, cleanUpLeftovers } from './segments/leftovers.ts'
 import { explainUnreadable, OldFormatError } from './old-format.ts'
 import { CorruptLogError } from './outcomes.ts'
@@ -21,6 +23,7 @@ export const epochFileName = 'leader-epoch-checkpoint'
 /** The state of a log after loading. */
 export interface LoadedLog {
   readonly segments: Segment[]
+  readonly prefix: LogPrefix | null
   readonly logStartOffset: Offset
   readonly logEndOffset: Offset
   /** Data and indexes are durable below this offset. It never exceeds the stored recovery point. */
@@ -81,6 +84,9 @@ async function loadInto(producers: ProducerState, ports: LogPorts, options: Part
   const names = isNew ? new Set<string>() : cleanUpLeftovers(disk, files, directory)
   const segments = segmentBases(names).map((base) => Segment.load(files, disk, directory, base, names, now))
   const epochs = readEpochs(ports, options, names)
+  const snapshots = new ProducerSnapshots(disk, directory, names)
+  const prefix = names.has(prefixFileName) ? loadPrefix(ports, options, { segments, epochs, snapshots }) : null
+  const knownEpochs = withPrefixEpochs(prefix, epochs ?? [])
   const isKafkas = !options.cleanShutdown && options.pageCacheSurvived === true && isLeftOpenByKafka(segments.at(-1))
   if (isKafkas) options.onLeftOpenByKafka?.()
   const recovery: Recovery = {
@@ -89,12 +95,13 @@ async function loadInto(producers: ProducerState, ports: LogPorts, options: Part
     now,
     hasAllWrites: options.pageCacheSurvived === true && !isKafkas,
     segments,
-    logStartOffset: Math.max(options.logStartOffset, segments[0]?.baseOffset ?? 0),
+    prefix,
+    logStartOffset: Math.max(options.logStartOffset, prefix?.logStartOffset ?? segments[0]?.baseOffset ?? 0),
     logEndOffset: segments[0]?.baseOffset ?? 0,
     recoveryPoint: options.recoveryPoint,
-    epochs: new LeaderEpochCache(epochs ?? []),
+    epochs: new LeaderEpochCache(knownEpochs),
     producers,
-    snapshots: new ProducerSnapshots(disk, directory, names),
+    snapshots,
     suspectedCorruption: null,
     gaps: 0,
   }
@@ -105,7 +112,7 @@ async function loadInto(producers: ProducerState, ports: LogPorts, options: Part
     throw error instanceof CorruptLogError ? explainUnreadable(files, error) : error
   })
   rejectIfDataLost(recovery)
-  if (recovery.hasAllWrites) recovery.suspectedCorruption ??= findEpochMismatch(recovery, epochs ?? [])
+  if (recovery.hasAllWrites) recovery.suspectedCorruption ??= findEpochMismatch(recovery, knownEpochs)
   startAtLogStart(recovery)
   await completeEpochs(recovery)
   reconcileEpochs(recovery, epochs)
@@ -242,7 +249,7 @@ async function findCleanEnd(recovery: Recovery): Promise<void> {
   }
   if (!(await loadActiveTransactionIndex(last, end.nextOffset))) return findEnd(recovery, segments.length - 1)
   recovery.logEndOffset = end.nextOffset
-  if (segments.some((segment) => segment.size > 0)) await loadProducers(recovery, end.nextOffset)
+  if (recovery.prefix !== null || segments.some((segment) => segment.size > 0)) await loadProducers(recovery, end.nextOffset)
 }
 
 /** Returns false if the segment has an index file that cannot be verified. Entries must not be appended to such a file. */
@@ -258,7 +265,7 @@ async function loadActiveTransactionIndex({ txnIndex, size }: Segment, logEndOff
 async function loadProducers(recovery: Recovery, offset: Offset): Promise<void> {
   const { snapshots, producers, segments, options, now } = recovery
   snapshots.removeAbove(offset)
-  const snapshot = snapshots.readNewest(offset)
+  const snapshot = snapshots.readNewest(offset, recovery.prefix)
   producers.load(snapshot?.entries ?? [], snapshot?.offset ?? 0, now)
   for (const step of replayProducers(segments, snapshot?.offset ?? 0, offset, producers)) {
     const end = await options.shared.files.pinned(step.segment.logPath, (file) => run(step.scan, file))

@@ -61,10 +61,24 @@ export class LogReader {
     if (this.successor !== null) return this.successor.read(bounds)
     log.checkOpen()
     const { logStartOffset, logEndOffset } = log
-    if (offset < logStartOffset || offset > logEndOffset) return { kind: 'out-of-range', logStartOffset, logEndOffset }
+    if (offset < log.localLogStartOffset || offset > logEndOffset) return { kind: 'out-of-range', logStartOffset, logEndOffset }
     if (offset >= Math.min(logEndOffset, bounds.untilOffset)) return emptyRead(offset)
     if (offset >= log.tail.startOffset) return readFromTail(log.options.shared.files, log.tail.take(offset, bounds.maxBytes), bounds)
     return this.readFromFiles(bounds)
+  }
+
+  /** Reads from the batch at `position`, even below the log start offset. The result is invalid if the log's generation changes. */
+  async readSegment(segment: Segment, position: number, offset: Offset, maxBytes: number): Promise<Read> {
+    const { log } = this
+    const { generation } = log
+    const source = { files: log.options.shared.files, segment, clock: log.ports.clock }
+    const start = this.startAt(log.segmentIndexFor(segment.baseOffset), position, offset, null)
+    const bounds = { offset, maxBytes, untilOffset: Infinity, minOneMessage: true, isToSend: false, isToReplica: false }
+    const found = await readFromSegment(source, start, bounds).catch((error: unknown) => {
+      throw log.generation === generation ? log.reportIfCorrupt(error) : error
+    })
+    assert(found !== 'unconfirmed', 'a read from a known position uses no index entry')
+    return found.read
   }
 
   /** Call this after a future log has replaced the closed log. Later reads, and reads in progress, continue in `successor`. */

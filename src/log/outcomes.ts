@@ -72,7 +72,7 @@ export interface AbortedTransaction {
 /** In marker order. Null if segments were removed since the read, which must then be repeated. */
 export type AbortedLookup = readonly AbortedTransaction[] | null
 
-/** Below logStartOffset or above logEndOffset. */
+/** Below the local log start offset or above logEndOffset. */
 export interface OutOfRange {
   readonly kind: 'out-of-range'
   readonly logStartOffset: Offset

@@ -20,6 +20,7 @@ import { renamedPath, renameAside } from './directory-names.ts'
 import type { EpochStart } from './leader-epoch-cache.ts'
 import { LocalLog } from './local-log.ts'
 import type { LogConfig } from './log-config.ts'
+import type { LogPrefix } from './log-prefix.ts'
 import type { LogPorts, PartitionLogOptions } from './options.ts'
 import type {
   AbortedLookup,
@@ -38,6 +39,7 @@ import type { ProducerEntry } from './producers/producer-state.ts'
 import { IndexRebuilder } from './scrubbing/index-rebuilder.ts'
 import { type ScrubResult, scrubLog, type ScrubControl } from './scrubbing/scrubber.ts'
 import { repairMetadataFiles } from './scrubbing/metadata-files.ts'
+import { type ClosedSegment, SegmentExport, SegmentGoneError } from './segment-export.ts'
 import type { Segment } from './segments/segment.ts'
 import { findMaxTimestamp, findTimestamp } from './timestamps.ts'
 import { initTopicId } from './topic-id.ts'
@@ -98,6 +100,16 @@ export class PartitionLog {
 
   get logStartOffset(): Offset {
     return this.local.logStartOffset
+  }
+
+  /** The first offset that `read` serves. Earlier records, from the log start offset on, exist only in remote storage. */
+  get localLogStartOffset(): Offset {
+    return this.local.localLogStartOffset
+  }
+
+  /** Null if the whole log is local. */
+  get prefix(): LogPrefix | null {
+    return this.local.currentPrefix()
   }
 
   get logEndOffset(): Offset {
@@ -332,6 +344,12 @@ export class PartitionLog {
     this.truncate(() => this.local.truncateFullyAndStartAt(offset))
   }
 
+  /** Deletes all local data, and continues after `prefix` with its leader epochs and producer state. A DiskError fails the log. */
+  restartAfter(prefix: LogPrefix): void {
+    this.local.ports.disk.descriptors.checkAvailable(this.directory)
+    this.truncate(() => this.local.restartAfter(prefix))
+  }
+
   private truncate(work: () => void): void {
     const { local } = this
     local.guarded(() => local.failOnError(() => local.ports.disk.descriptors.waitingIfShort(work)))
@@ -420,9 +438,67 @@ export class PartitionLog {
   private breachesRetention(segment: Segment, excessBytes: number, now: Timestamp): boolean {
     const { config } = this
     if (this.local.segmentEnd(0) <= this.logStartOffset) return true
-    if (!config.cleanupDelete) return false
+    // Retention of a tiered log must count its remote segments, so tiered storage applies it.
+    if (!config.cleanupDelete || config.remoteStorageEnable) return false
     if (config.retentionBytes >= 0 && excessBytes >= segment.size) return true
     return config.retentionMs >= 0 && now - segment.retentionTimestamp() > config.retentionMs
+  }
+
+  /** The segments before the active one that hold records, oldest first. */
+  closedSegments(): readonly ClosedSegment[] {
+    const { local } = this
+    const describe = (segment: Segment, i: number): ClosedSegment => ({
+      baseOffset: segment.baseOffset,
+      endOffset: local.segmentEnd(i),
+      sizeBytes: segment.size,
+      maxTimestamp: segment.maxTimestampEntry().timestamp,
+      retentionTimestamp: segment.retentionTimestamp(),
+    })
+    return local.guarded(() => local.segments.slice(0, -1).map(describe)).filter((it) => it.sizeBytes > 0)
+  }
+
+  /** Throws SegmentGoneError unless a closed segment starts at `baseOffset`. */
+  exportSegment(baseOffset: Offset): SegmentExport {
+    return new SegmentExport(this.local, this.reader, this.txnIndexRepair, baseOffset)
+  }
+
+  /** The segments below this offset breach local.retention.ms or local.retention.bytes. They may include the active segment. */
+  localRetentionOffset(now: Timestamp): Offset {
+    const { local } = this
+    const { localRetentionBytes, localRetentionMs } = local.config
+    return local.guarded(() => {
+      let excessBytes = localRetentionBytes < 0 ? 0 : local.sizeBytes - localRetentionBytes
+      for (const segment of local.segments) {
+        // A record with a future timestamp must not keep its segment, and all later ones, on the disk.
+        const timestamp = segment.retentionTimestamp()
+        const isExpired = localRetentionMs >= 0 && now - (timestamp > now ? segment.modifiedAt : timestamp) > localRetentionMs
+        if (segment.size > Math.max(0, excessBytes) && !isExpired) return segment.baseOffset
+        excessBytes -= segment.size
+      }
+      return local.logEndOffset
+    })
+  }
+
+  /**
+   * Deletes the closed segments entirely below `offset`, and keeps the log start offset. Remote storage must hold their records. Resolves
+   * with their number, which is 0 if the log is truncated or closed meanwhile. Calls must not overlap. Rejects with DiskError,
+   * CorruptLogError.
+   */
+  async deleteLocalSegmentsBelow(offset: Offset): Promise<number> {
+    const { local } = this
+    const { generation, logStartOffset } = local
+    const index = local.segmentIndexFor(offset) - 1
+    const last = local.segments[index]
+    if (last === undefined) return 0
+    try {
+      const segment = this.exportSegment(last.baseOffset)
+      const producerSnapshot = await segment.producerSnapshot()
+      if (local.generation !== generation) return 0
+      return await local.savePrefix({ logStartOffset, endOffset: local.segmentEnd(index), epochs: segment.epochs(), producerSnapshot })
+    } catch (error) {
+      if (error instanceof SegmentGoneError) return 0
+      throw error
+    }
   }
 
   /** The range that can be cleaned now. Null if the log is not compacted, is closed or has failed. Throws DiskError. */

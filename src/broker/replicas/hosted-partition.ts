@@ -6,6 +6,7 @@ import { type Epoch, type Millis, type NodeId, type Offset, type Timestamp, type
 import { fromClient, refused } from '../../log/append-plan.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import type { LogConfig } from '../../log/log-config.ts'
+import type { LogPrefix } from '../../log/log-prefix.ts'
 import type { AppendOutcome, FollowerOutcome, Refused } from '../../log/outcomes.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
 import { isFetching, type TopicMirror } from '../../metadata/mirrors.ts'
@@ -166,9 +167,22 @@ export class HostedPartition implements Sleeper {
   /** Applies a changed topic configuration. A new `flush.messages` also covers existing records. */
   configure(config: LogConfig, minInsyncReplicas: number): void {
     this.log.config = config
+    this.maybeDropRemoteRecords()
     this.groupCommit.refresh()
     this.step({ type: 'configured', minInsyncReplicas })
     this.onDurableOffsetChanged()
+  }
+
+  /** After tiering was switched off, the log starts with its first local record. */
+  private maybeDropRemoteRecords(): void {
+    const { config, logStartOffset, localLogStartOffset } = this.log
+    if (config.remoteStorageEnable || logStartOffset === localLogStartOffset) return
+    try {
+      this.moveLogStart(localLogStartOffset)
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error
+      this.deps.onDiskError(this, error)
+    }
   }
 
   private onDurableOffsetChanged(): void {
@@ -210,6 +224,7 @@ export class HostedPartition implements Sleeper {
       this.mirrorReplica ??= new MirrorReplica(this, mirror, this.deps)
       this.mirrorReplica.assign(assignment, mirror)
     }
+    this.maybeDropRemoteRecords()
     if (isInSyncFollower && (!replica.isInSyncFollower || replica.leaderEpoch !== leaderEpoch)) this.deps.wakeFetches(this)
   }
 
@@ -382,6 +397,18 @@ export class HostedPartition implements Sleeper {
   truncateFullyAndStartAt(offset: Offset): void {
     this.directory.requireFreeSpace(truncationBytes)
     this.restartLogAt(offset)
+    this.onLogRestarted()
+  }
+
+  /** Replaces a follower's log with records that are in remote storage. @throws DiskError: ENOSPC with nothing changed */
+  restartAfter(prefix: LogPrefix): void {
+    this.directory.requireFreeSpace(truncationBytes + 2 * prefix.producerSnapshot.length)
+    this.log.restartAfter(prefix)
+    this.move?.truncated()
+    this.onLogRestarted()
+  }
+
+  private onLogRestarted(): void {
     this.groupCommit.update()
     this.step({ type: 'truncated', logEndOffset: this.log.logEndOffset })
     this.step({ type: 'logStartMoved', logStartOffset: this.log.logStartOffset })

@@ -176,6 +176,8 @@ export class HostedPartitions {
   }
 
   private configure(partition: HostedPartition): void {
+    // A deleted topic has lost its settings, and the defaults would switch tiering off in a log that may be restored.
+    if (this.options.image.topics.byId(partition.topicId) === undefined) return
     const settings = this.options.settings.of(partition.topic)
     if (lowersRetention(partition.log.config, settings.log)) this.retentionLoweredAt.set(partition, this.options.deps.clock.mono())
     partition.configure(settings.log, settings.topic.minInsyncReplicas)

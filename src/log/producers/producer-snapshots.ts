@@ -3,6 +3,7 @@ import type { Disk } from '../../base/ports.ts'
 import { DiskError, isOutOfFiles } from '../../base/ports.ts'
 import type { Offset } from '../../base/units.ts'
 import { crc32c } from '../../protocol/records/crc32c.ts'
+import type { LogPrefix } from '../log-prefix.ts'
 import { type ProducerBatch, producerBatchesMax, type ProducerEntry } from './producer-state.ts'
 import { segmentName, segmentSuffix } from '../segments/segment.ts'
 
@@ -91,6 +92,16 @@ function decodeEntry(bytes: Buffer, at: number): ProducerEntry {
   }
 }
 
+interface Snapshot {
+  readonly offset: Offset
+  readonly bytes: Buffer
+  readonly entries: Iterable<ProducerEntry>
+}
+
+function snapshotOf(offset: Offset, bytes: Buffer): Snapshot {
+  return { offset, bytes, entries: decodeProducers(bytes) }
+}
+
 /**
  * The `.snapshot` files of one partition. Each holds the producer state just before its offset, and saves replaying the log up to there.
  */
@@ -126,13 +137,13 @@ export class ProducerSnapshots {
     this.offsets = [...this.offsets.filter((known) => known !== offset), offset].sort((a, b) => a - b)
   }
 
-  /** Returns the newest valid snapshot at or below `offset`, or null. Deletes the corrupt ones that it finds. */
-  readNewest(offset: Offset): { readonly offset: Offset; readonly entries: Iterable<ProducerEntry> } | null {
+  /** Returns the newest valid snapshot at or below `offset`, or else that of `prefix`, or null. Deletes the corrupt ones that it finds. */
+  readNewest(offset: Offset, prefix: LogPrefix | null = null): Snapshot | null {
     for (;;) {
       const newest = this.offsets.findLast((known) => known <= offset)
-      if (newest === undefined) return null
+      if (newest === undefined) return prefix === null ? null : snapshotOf(prefix.endOffset, prefix.producerSnapshot)
       try {
-        return { offset: newest, entries: decodeProducers(this.disk.readSmall(this.path(newest))) }
+        return snapshotOf(newest, this.disk.readSmall(this.path(newest)))
       } catch (error) {
         if (!isUnreadable(error)) throw error
         this.removeWhere((known) => known === newest)

@@ -2,15 +2,18 @@ import { DiskError, isOutOfFiles } from '../../base/ports.ts'
 import type { Uuid } from '../../base/units.ts'
 import { formatPartitionMetadata } from '../checkpoints.ts'
 import type { LocalLog } from '../local-log.ts'
+import { encodePrefix } from '../log-prefix.ts'
 import { partitionMetadataName } from '../options.ts'
 
 /**
- * Verifies leader-epoch-checkpoint, partition.metadata and the producer snapshots. The first two are rewritten from memory if they are
- * corrupt; a corrupt snapshot is deleted. This repairs the files before the next startup depends on them. Rejects with DiskError.
+ * Verifies leader-epoch-checkpoint, partition.metadata, the prefix file and the producer snapshots. The first three are rewritten from
+ * memory if they are corrupt; a corrupt snapshot is deleted. This repairs the files before the next startup depends on them.
+ * Rejects with DiskError.
  */
 export async function repairMetadataFiles(log: LocalLog, topicId: Uuid | null, pause: () => Promise<void>): Promise<void> {
   if (log.logEndOffset > 0 && !log.epochsAreUnsaved) await repair(log, log.epochPath, log.epochsText())
   if (topicId !== null) await repair(log, `${log.directory}/${partitionMetadataName}`, formatPartitionMetadata(topicId))
+  if (log.prefix !== null && reportIfDifferent(log, log.prefixPath, encodePrefix(log.prefix))) await log.savePrefix(log.prefix)
   for (const offset of [...log.snapshots.list()]) {
     await pause()
     if (log.closed || log.failure !== null) return
@@ -25,14 +28,18 @@ export async function repairMetadataFiles(log: LocalLog, topicId: Uuid | null, p
 }
 
 async function repair(log: LocalLog, path: string, content: string): Promise<void> {
-  if (log.closed || log.failure !== null || read(log, path) === content) return
-  log.ports.log.write('warn', 'checkpoint-unreadable', `${path} is missing or corrupt. Rewriting it from memory.`)
-  await log.ports.disk.replaceSmall(path, content)
+  if (reportIfDifferent(log, path, Buffer.from(content))) await log.ports.disk.replaceSmall(path, content)
 }
 
-function read(log: LocalLog, path: string): string | null {
+function reportIfDifferent(log: LocalLog, path: string, content: Buffer): boolean {
+  if (log.closed || log.failure !== null || read(log, path)?.equals(content) === true) return false
+  log.ports.log.write('warn', 'checkpoint-unreadable', `${path} is missing or corrupt. Rewriting it from memory.`)
+  return true
+}
+
+function read(log: LocalLog, path: string): Buffer | null {
   try {
-    return log.ports.disk.readSmall(path).toString()
+    return log.ports.disk.readSmall(path)
   } catch (error) {
     if (!(error instanceof DiskError) || isOutOfFiles(error)) throw error
     return null

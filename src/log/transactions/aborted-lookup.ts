@@ -31,6 +31,11 @@ export function findAborted(log: LocalLog, repair: TransactionIndexRepair, read:
   return hasTransactionalBatch(read.records) ? finish(log, repair, lookup, step.value, read.startOffset) : none
 }
 
+/** Like `findAborted`, for the local offsets in [from, until). */
+export function findAbortedInRange(log: LocalLog, repair: TransactionIndexRepair, from: Offset, until: Offset): Promise<AbortedLookup> {
+  return finish(log, repair, collect(log, from, until), 'yield', from)
+}
+
 type Lookup = Generator<Wait, readonly AbortedTransaction[], void>
 
 async function finish(log: LocalLog, repair: TransactionIndexRepair, lookup: Lookup, first: Wait, from: Offset): Promise<AbortedLookup> {

@@ -135,12 +135,12 @@ export class TransactionIndexRepair {
 
   /** Null if they are unknown. Without a snapshot, no transaction is open before the first segment. */
   private knownOpenBefore(i: number, resume: ScanStart | null): OpenTransactions | null {
-    const { segments, snapshots } = this.log
+    const { segments, snapshots, prefix } = this.log
     const [previous, segment] = [segments[i - 1], segments[i]]
     assert(segment !== undefined, 'the segment is in the log')
     if (resume?.segment === segment) return resume.open
     if (previous !== undefined && previous.txnIndex.stableOffset >= segment.baseOffset) return new OpenTransactions()
-    const snapshot = snapshots.list().includes(segment.baseOffset) ? snapshots.readNewest(segment.baseOffset) : null
+    const snapshot = i === 0 || snapshots.list().includes(segment.baseOffset) ? snapshots.readNewest(segment.baseOffset, prefix) : null
     if (snapshot?.offset === segment.baseOffset) return new OpenTransactions(snapshot.entries)
     return i === 0 ? new OpenTransactions() : null
   }

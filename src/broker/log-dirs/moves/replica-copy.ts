@@ -47,7 +47,7 @@ export class ReplicaCopy {
       const common = epoch < 0 ? log.logEndOffset : Math.min(end.endOffset, log.endOffsetForEpoch(end.epoch).endOffset)
       if (common >= log.logEndOffset) break
       this.truncateTo(Math.max(common, 0))
-      if (end.epoch === epoch || log.logEndOffset === log.logStartOffset) break
+      if (end.epoch === epoch || log.logEndOffset === log.localLogStartOffset) break
     }
     this.truncated()
   }
@@ -114,18 +114,20 @@ export class ReplicaCopy {
   private followStart(): void {
     const { source, log } = this
     const start = source.logStartOffset
-    if (start > log.logEndOffset) this.beginAt(start)
-    else if (start < log.logStartOffset) this.beginAt(start)
+    if (source.localLogStartOffset > log.logEndOffset || start < log.logStartOffset) this.restart()
     else if (start > log.logStartOffset) log.advanceLogStartOffset(start)
   }
 
-  private beginAt(offset: Offset): void {
-    this.log.truncateFullyAndStartAt(offset)
-    assert(this.log.logStartOffset === offset, 'the copy has the log start offset of its source')
+  /** Empties the copy, which then continues with the source's first local record. */
+  private restart(): void {
+    const { prefix, logStartOffset } = this.source
+    if (prefix === null) this.log.truncateFullyAndStartAt(logStartOffset)
+    else this.log.restartAfter(prefix)
+    assert(this.log.logStartOffset === logStartOffset, 'the copy has the log start offset of its source')
   }
 
   private truncateTo(offset: Offset): void {
-    if (offset <= this.log.logStartOffset) this.beginAt(this.source.logStartOffset)
+    if (offset <= this.log.localLogStartOffset) this.restart()
     else this.log.truncateTo(offset)
   }
 }

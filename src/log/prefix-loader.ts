@@ -1,0 +1,54 @@
+import { NO_EPOCH } from '../base/units.ts'
+import type { EpochStart } from './leader-epoch-cache.ts'
+import { decodePrefix, type LogPrefix, prefixFileName } from './log-prefix.ts'
+import type { LogPorts, PartitionLogOptions } from './options.ts'
+import { CorruptLogError } from './outcomes.ts'
+import type { ProducerSnapshots } from './producers/producer-snapshots.ts'
+import { Segment } from './segments/segment.ts'
+
+/** The other files of the log, before recovery. */
+interface StoredLog {
+  readonly segments: Segment[]
+  readonly epochs: readonly EpochStart[] | null
+  readonly snapshots: ProducerSnapshots
+}
+
+/**
+ * Reads the prefix file, and completes the local deletion or the follower rebuild that wrote it. Returns null if the log start offset has
+ * passed the prefix. Throws CorruptLogError, DiskError.
+ */
+export function loadPrefix(ports: LogPorts, options: PartitionLogOptions, stored: StoredLog): LogPrefix | null {
+  const { disk, clock } = ports
+  const { segments, snapshots } = stored
+  const path = `${options.directory}/${prefixFileName}`
+  const prefix = decodePrefix(disk.readSmall(path)) ?? rebuildPrefix(ports, path, stored)
+  const { endOffset } = prefix
+  while ((segments[0]?.baseOffset ?? Infinity) < endOffset) segments.shift()?.remove(disk)
+  snapshots.removeBelow(endOffset)
+  if (segments.length === 0) segments.push(Segment.create(options.shared.files, options.directory, endOffset, clock.wall(), true))
+  if (Math.max(options.logStartOffset, prefix.logStartOffset) < endOffset) return prefix
+  disk.remove(path)
+  return null
+}
+
+/** The epoch checkpoint and the first snapshot hold the same state, although they are not fsynced. The scrubber rewrites the file. */
+function rebuildPrefix({ log }: LogPorts, path: string, { segments, epochs, snapshots }: StoredLog): LogPrefix {
+  const endOffset = segments[0]?.baseOffset ?? 0
+  const snapshot = snapshots.readNewest(endOffset)
+  if (epochs?.[0] === undefined || snapshot?.offset !== endOffset)
+    throw new CorruptLogError(path, 0, endOffset, 'the file is corrupt, and the leader epochs or the first producer snapshot are missing')
+  log.write('warn', 'checkpoint-unreadable', `${path} is corrupt. Using the leader epoch checkpoint and the producer snapshot instead.`)
+  return {
+    logStartOffset: epochs[0].startOffset,
+    endOffset,
+    epochs: epochs.filter((it) => it.startOffset < endOffset),
+    producerSnapshot: snapshot.bytes,
+  }
+}
+
+/** The epochs of the prefix, followed by the later ones of the epoch checkpoint, which may be stale or lost. */
+export function withPrefixEpochs(prefix: LogPrefix | null, checkpointed: readonly EpochStart[]): readonly EpochStart[] {
+  if (prefix === null) return checkpointed
+  const lastEpoch = prefix.epochs.at(-1)?.epoch ?? NO_EPOCH
+  return [...prefix.epochs, ...checkpointed.filter((it) => it.startOffset >= prefix.endOffset && it.epoch > lastEpoch)]
+}
