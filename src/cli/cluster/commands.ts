@@ -9,6 +9,7 @@ import { addQuorumCommands } from './quorum.ts'
 import { addRebalanceCommands } from './rebalance.ts'
 import { addGroupCommands } from './group.ts'
 import { addRecordCommands } from './records.ts'
+import { addRestoreCommand } from './restore.ts'
 import type { Terminal } from './terminal.ts'
 import { addTopicCommands } from './topic.ts'
 import { addUserCommands } from './user.ts'
@@ -34,6 +35,7 @@ export function addClusterCommands(program: Command, terminal: Terminal): void {
   addRebalanceCommands(program, run)
   addQuorumCommands(program, run)
   addMirrorCommands(program, run)
+  addRestoreCommand(program, run)
   addDoctorCommand(program, run)
   addCompletionCommands(program, terminal)
 }

@@ -1,0 +1,131 @@
+import { type Backoff, backoffMs } from '../../base/backoff.ts'
+import { type ObjectPage, type ObjectStore, StoreError, type StoreProblem } from '../../base/object-store.ts'
+import type { Uuid } from '../../base/units.ts'
+import { type History, needsEpochs } from '../../log/remote/chain.ts'
+import { completeSegments, parseObjectKey, partitionFolder, type RemoteSegment } from '../../log/remote/object-names.ts'
+import { loadManifest } from '../../log/remote/segment-objects.ts'
+import { decodeTopicObject, deletionMarkerKey, type TopicObject, topicObjectKey } from '../../log/remote/topic-object.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { historyOf, newestFirst, type PartitionHistory } from './history.ts'
+import { Slots } from './slots.ts'
+
+export interface BucketTopic {
+  readonly clusterId: string
+  readonly folder: string
+  readonly name: string
+  /** From the folder's name. */
+  readonly id: Uuid
+  readonly partitionCount: number
+  /** Null if it is missing or corrupt. */
+  readonly object: TopicObject | null
+}
+
+const foldersAtOnce = 16
+const retryBackoff: Backoff = { firstMs: 100, maxMs: 5_000 }
+/** A download can be corrupt although the object is not. */
+const retriesMax: Partial<Record<StoreProblem, number>> = { throttled: 10, unavailable: 10, corrupt: 3 }
+/** Far above the controller's limit. It keeps a damaged count from causing endless listings. */
+const partitionsMax = 100_000
+
+/** Reads the objects of a lost cluster, with retries. It never writes. */
+export class Bucket {
+  private readonly store: ObjectStore
+  private readonly client: Pick<AdminClient, 'sleep'>
+  private readonly slots = new Slots(foldersAtOnce)
+  /** Until then nothing is retried, so that a wrong address fails at once. */
+  private hasResponded: boolean
+
+  constructor(store: ObjectStore, client: Pick<AdminClient, 'sleep'>, { hasResponded = false } = {}) {
+    this.store = store
+    this.client = client
+    this.hasResponded = hasResponded
+  }
+
+  /** The topics that were not deleted, of one cluster or of all. */
+  async topics(clusterId: string | undefined): Promise<BucketTopic[]> {
+    const clusters = (await this.entries('')).filter((it) => (clusterId === undefined ? it.endsWith('/') : it === `${clusterId}/`))
+    const folders = await Promise.all(clusters.map((it) => this.slots.run(() => this.entries(it))))
+    const topics = await Promise.all(folders.flat().map((it) => this.slots.run(() => this.topicIn(it))))
+    return topics.filter((it) => it !== null)
+  }
+
+  histories({ folder, partitionCount: length }: BucketTopic): Promise<PartitionHistory[]> {
+    return Promise.all(Array.from({ length }, (_, partition) => this.slots.run(() => this.history(folder, partition))))
+  }
+
+  /** Null if an object is missing or corrupt. */
+  read<T>(load: (store: ObjectStore) => Promise<T>): Promise<T | null> {
+    return this.retrying(load).catch((error: unknown) => {
+      if (error instanceof StoreError && (error.problem === 'no-object' || error.problem === 'corrupt')) return null
+      throw error
+    })
+  }
+
+  private async topicIn(folder: string): Promise<BucketTopic | null> {
+    const [, clusterId = '', name = '', id] = /^([^/]+)\/([\w.-]+)-([\w-]{22})\/$/.exec(folder) ?? []
+    if (id === undefined) return null
+    const entries = await this.entries(folder)
+    if (entries.includes(deletionMarkerKey(folder))) return null
+    const object = await this.read(async (store) => {
+      const decoded = decodeTopicObject(await store.get(topicObjectKey(folder)))
+      if (decoded === null || decoded.partitionCount > partitionsMax)
+        throw new StoreError('corrupt', `${topicObjectKey(folder)} is corrupt`)
+      return decoded
+    })
+    // A new partition's first segment can precede the update of the topic object.
+    const partitionCount = entries.reduce(
+      (max, it) => Math.max(max, Number(/\/(\d{1,5})\/$/.exec(it)?.[1] ?? -1) + 1),
+      object?.partitionCount ?? 0,
+    )
+    return partitionCount === 0 ? null : { clusterId, folder, name: object?.name ?? name, id, partitionCount, object }
+  }
+
+  private async history(topicFolder: string, partition: number): Promise<PartitionHistory> {
+    const listed = await this.list(partitionFolder(topicFolder, partition), false)
+    const objects = listed.flatMap((it) => parseObjectKey(it.key) ?? [])
+    const committed = objects.flatMap((it) => (it.kind === 'manifest' ? it.segment : [])).sort(newestFirst)
+    const newest = await this.firstReadable(committed)
+    const segments: RemoteSegment[] = []
+    for (const segment of completeSegments(listed)) {
+      const manifest = needsEpochs(segment, newest) ? await this.read((store) => loadManifest(store, segment)) : null
+      segments.push(manifest === null ? segment : { ...segment, epochs: manifest.epochs })
+    }
+    const logStarts = objects.filter((it) => it.kind === 'log-start')
+    return historyOf({ partition, segments, logStarts, listedEndOffset: committed[0]?.endOffset ?? 0 }, newest)
+  }
+
+  private async firstReadable(segments: readonly RemoteSegment[]): Promise<History> {
+    for (const segment of segments) {
+      const manifest = await this.read((store) => loadManifest(store, segment))
+      if (manifest !== null) return { epochs: manifest.epochs, logStartOffset: 0, logEndOffset: segment.endOffset }
+    }
+    return { epochs: [], logStartOffset: 0, logEndOffset: 0 }
+  }
+
+  private async entries(folder: string): Promise<string[]> {
+    return (await this.list(folder, true)).map((it) => it.key)
+  }
+
+  private async list(prefix: string, isShallow: boolean): Promise<ObjectPage['objects']> {
+    const pages: ObjectPage[] = []
+    for (let after = pages.at(-1)?.next; after !== null; after = pages.at(-1)?.next) {
+      const options = { after, isShallow }
+      pages.push(await this.retrying((store) => store.list(prefix, options)))
+      this.hasResponded = true
+    }
+    return pages.flatMap((it) => it.objects)
+  }
+
+  private async retrying<T>(request: (store: ObjectStore) => Promise<T>): Promise<T> {
+    for (let retries = 0; ; retries += 1) {
+      try {
+        return await request(this.store)
+      } catch (error) {
+        if (!(error instanceof StoreError)) throw error
+        // After an interrupt, this rejects with CANCELLED instead.
+        await this.client.sleep(backoffMs(retryBackoff, retries))
+        if (!this.hasResponded || retries >= (retriesMax[error.problem] ?? 0)) throw error
+      }
+    }
+  }
+}

@@ -1,0 +1,130 @@
+// Compares the bucket with the new cluster, and changes neither.
+import type { ObjectStore } from '../../base/object-store.ts'
+import type { Timestamp, Uuid } from '../../base/units.ts'
+import type { TopicObject } from '../../log/remote/topic-object.ts'
+import { isRestoring, restoreLink } from '../../metadata/mirrors.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { AdminError } from '../../network/client/admin-error.ts'
+import { describeConfigs } from '../../network/client/configs.ts'
+import { apis } from '../../protocol/apis.ts'
+import type { RestoredTopic } from '../../protocol/messages/mirrors.ts'
+import { describeMirrors, type MirrorTopic } from '../mirrors/describe-mirrors.ts'
+import { Bucket, type BucketTopic } from './bucket.ts'
+import { holesText, type PartitionHistory } from './history.ts'
+import { type Selection, selectTopics } from './selection.ts'
+
+export interface PlanOptions extends Selection {
+  readonly replicationFactor?: number | undefined
+  /** These override the stored settings. */
+  readonly configs?: RestoredTopic['configs']
+}
+
+export interface PlannedTopic extends RestoredTopic {
+  /** `exists` means that another topic has the name. */
+  readonly state: 'new' | 'interrupted' | 'restored' | 'exists'
+  readonly partitions: readonly PartitionHistory[]
+  readonly groupOffsets: TopicObject['groupOffsets']
+  readonly warnings: readonly string[]
+}
+
+export interface RestorePlan {
+  readonly clusterId: string
+  readonly topics: readonly PlannedTopic[]
+}
+
+interface NewCluster {
+  readonly clusterId: string | null
+  readonly brokerCount: number
+  readonly hasTiering: boolean
+  readonly topicIds: ReadonlyMap<string | null, Uuid>
+  /** The topics that a restore has created. */
+  readonly restores: ReadonlyMap<string, MirrorTopic>
+  readonly now: Timestamp
+}
+
+const systemKey = 'remote.log.storage.system.enable'
+/** These describe the old cluster's brokers, or would keep the whole history on the new disks. */
+const droppedKey = /\.replication\.throttled\.replicas$|^remote\.log\.copy\.disable$/
+const tieringKey = /^(?:odradek\.)?remote\.|^local\.retention\./
+const lostSettings = Object.entries({ 'remote.storage.enable': 'true', 'retention.ms': '-1', 'retention.bytes': '-1' }).map(
+  ([name, value]) => ({ name, value }),
+)
+
+export function isPending({ state }: PlannedTopic): boolean {
+  return state === 'new' || state === 'interrupted'
+}
+
+/** Rejects with AdminError or StoreError. */
+export async function planRestore(client: AdminClient, store: ObjectStore, options: PlanOptions = {}): Promise<RestorePlan> {
+  const cluster = await readCluster(client)
+  const bucket = new Bucket(store, client)
+  const { clusterId, topics } = selectTopics(await bucket.topics(options.clusterId), cluster, options)
+  const planned = topics.map(async ({ topic, otherIds }) => {
+    const plan = planTopic(topic, await bucket.histories(topic), cluster, options)
+    const warnings = [...warningsOf(plan, topic, cluster)]
+    if (otherIds.length > 0) warnings.push(`Selected id ${topic.id}. Other topics of this name, for --id: ${otherIds.join(', ')}.`)
+    return { ...plan, warnings }
+  })
+  return { clusterId, topics: await Promise.all(planned) }
+}
+
+async function readCluster(client: AdminClient): Promise<NewCluster> {
+  if ((await client.version(apis.appendRestored)) === undefined)
+    throw new AdminError('UNSUPPORTED_VERSION', 'These nodes cannot restore from a bucket. Connect to brokers of this version of Odradek.')
+  const { clusterId, brokers, topics } = await client.metadata(null)
+  const resources = brokers.map((it) => ({ type: 'broker', name: String(it.nodeId) }) as const)
+  const described = await describeConfigs(client, resources, { keys: [systemKey] })
+  const mirrors = await describeMirrors(client)
+  return {
+    clusterId,
+    brokerCount: brokers.length,
+    hasTiering: described.every(({ configs }) => configs.some((it) => it.name === systemKey && it.value === 'true')),
+    topicIds: new Map(topics.map((it) => [it.name, it.topicId])),
+    restores: new Map(mirrors.topics.filter((it) => it.link === restoreLink).map((it) => [it.name, it])),
+    now: client.ports.clock.wall(),
+  }
+}
+
+function planTopic(
+  topic: BucketTopic,
+  partitions: readonly PartitionHistory[],
+  cluster: NewCluster,
+  options: PlanOptions,
+): Omit<PlannedTopic, 'warnings'> {
+  const { configs = lostSettings, replicationFactor = 3, groupOffsets = [] } = topic.object ?? {}
+  const kept = configs.filter(({ name }) => !droppedKey.test(name) && (cluster.hasTiering || !tieringKey.test(name)))
+  return {
+    name: topic.name,
+    state: stateOf(topic, cluster),
+    sourceClusterId: topic.clusterId,
+    sourceTopicId: topic.id,
+    partitionCount: partitions.length,
+    replicationFactor: options.replicationFactor ?? Math.min(replicationFactor, cluster.brokerCount),
+    configs: [...new Map([...kept, ...(options.configs ?? [])].map(({ name, value }) => [name, { name, value }])).values()],
+    leaderEpoch: partitions.reduce((max, it) => Math.max(max, it.epochs.at(-1)?.epoch ?? 0), 0),
+    partitions,
+    groupOffsets,
+  }
+}
+
+function stateOf({ name, id }: BucketTopic, { restores, topicIds }: NewCluster): PlannedTopic['state'] {
+  const earlier = restores.get(name)
+  if (earlier?.sourceTopicId === id) return isRestoring(earlier) ? 'interrupted' : 'restored'
+  return topicIds.has(name) ? 'exists' : 'new'
+}
+
+function* warningsOf(plan: Omit<PlannedTopic, 'warnings'>, { object }: BucketTopic, cluster: NewCluster): Generator<string> {
+  const { state, partitions, configs, replicationFactor } = plan
+  if (state === 'exists') yield 'Another topic has this name, and is left unchanged. To restore this one, delete that topic.'
+  if (state === 'exists' || state === 'restored') return
+  if (partitions.some((it) => it.holes.length > 0)) yield `The bucket lacks offsets ${holesText(partitions)}.`
+  const empty = partitions.filter((it) => it.sizeBytes === 0).length
+  if (empty > 0) yield `The bucket has no records for ${empty} of ${partitions.length} partitions.`
+  if (state === 'interrupted') return yield 'It keeps the settings and replicas of the first attempt.'
+  if (object === null) yield 'Its settings and group offsets are lost, so its retention is unlimited. Check its partition count.'
+  else if (replicationFactor < object.replicationFactor) yield `It had ${object.replicationFactor} replicas, and gets ${replicationFactor}.`
+  if (!cluster.hasTiering) yield "This cluster has no tiered storage, so all records stay on the brokers' disks."
+  const retentionMs = Number(configs.find((it) => it.name === 'retention.ms')?.value ?? -1)
+  if (retentionMs >= 0 && partitions.some((it) => (it.oldestTimestamp ?? Infinity) < cluster.now - retentionMs))
+    yield 'Some records are older than retention.ms, and will be deleted soon. Pass -c retention.ms=-1 to keep them.'
+}

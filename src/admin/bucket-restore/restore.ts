@@ -1,0 +1,163 @@
+// Carries out a plan. The logs of the new cluster are the only record of progress, so a repeated restore continues where it stopped.
+import { type ObjectStore, StoreError } from '../../base/object-store.ts'
+import { NO_EPOCH, type Offset, partitionName } from '../../base/units.ts'
+import { producerIdRangeSize, producerIdRangeStart } from '../../metadata/producer-id-ranges.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { AdminError } from '../../network/client/admin-error.ts'
+import { batchHeaders } from '../../protocol/records/batch-header.ts'
+import type { MirrorTopic } from '../mirrors/describe-mirrors.ts'
+import { Bucket } from './bucket.ts'
+import { type Hole, isPrefixOf, type PartitionHistory } from './history.ts'
+import { PartitionWriter } from './partition-writer.ts'
+import { isPending, type PlannedTopic, type RestorePlan } from './plan.ts'
+import { readHistory } from './read-history.ts'
+import { Slots } from './slots.ts'
+import { commitOffsets, leaveProducerIdRange, makeWritable, prepareTopic } from './topic-steps.ts'
+
+export interface RunOptions {
+  /** Skips the offsets whose objects are missing or corrupt. */
+  readonly allowDataLoss?: boolean | undefined
+  readonly onProgress?: (copiedBytes: number) => void
+  readonly onWaiting?: (reason: string) => void
+}
+
+interface CopiedPartition {
+  readonly partition: number
+  readonly endOffset: Offset
+  /** The offsets that this attempt skipped. */
+  readonly holes: readonly Hole[]
+}
+
+export interface CompletedTopic {
+  readonly name: string
+  readonly partitions: readonly CopiedPartition[]
+  /** Counted once per partition. */
+  readonly abortedTransactions: number
+  /** These groups have members on the new cluster, so their offsets were left alone. */
+  readonly activeGroups: readonly string[]
+}
+
+export interface RestoreReport {
+  readonly restored: CompletedTopic[]
+  readonly failed: { readonly name: string; readonly message: string }[]
+}
+
+const partitionsAtOnce = 8
+const topicsAtOnce = 8
+/** Higher ids are reset markers, or were invented by a client. No controller reaches them. */
+const allocatedProducerIdMax = 2 ** 52
+
+/** Topics succeed or fail independently. */
+export async function runRestore(
+  client: AdminClient,
+  store: ObjectStore,
+  plan: RestorePlan,
+  options: RunOptions = {},
+): Promise<RestoreReport> {
+  const restore = new Restore(client, new Bucket(store, client, { hasResponded: true }), options)
+  const report: RestoreReport = { restored: [], failed: [] }
+  const attempt = async (topic: PlannedTopic): Promise<void> => {
+    try {
+      report.restored.push(await restore.restoreTopic(topic))
+    } catch (error) {
+      if (!(error instanceof AdminError || error instanceof StoreError) || (error instanceof AdminError && error.code === 'CANCELLED'))
+        throw error
+      report.failed.push({ name: topic.name, message: error.message })
+    }
+  }
+  await Promise.all(plan.topics.filter(isPending).map(attempt))
+  return report
+}
+
+class Restore {
+  private readonly client: AdminClient
+  private readonly bucket: Bucket
+  private readonly options: RunOptions
+  private readonly topicSlots = new Slots(topicsAtOnce)
+  private readonly partitionSlots = new Slots(partitionsAtOnce)
+  private copiedBytes = 0
+  /** The cluster allocates no more producer ids below this one. */
+  private producerIdFloor = 0
+
+  constructor(client: AdminClient, bucket: Bucket, options: RunOptions) {
+    this.client = client
+    this.bucket = bucket
+    this.options = options
+  }
+
+  async restoreTopic(planned: PlannedTopic): Promise<CompletedTopic> {
+    const { client, topicSlots, partitionSlots } = this
+    const { name } = planned
+    for (const { partition, holes } of planned.partitions) for (const hole of holes) this.checkLoss(partitionName(name, partition), hole)
+    const topic = await topicSlots.run(() => prepareTopic(client, planned))
+    const copies = planned.partitions.map((it) => partitionSlots.run((slot) => this.copyPartition(topic, it, slot)))
+    // The other partitions continue after a failure, and must end before the report.
+    await Promise.allSettled(copies)
+    const partitions = await Promise.all(copies)
+    const offsets = planned.groupOffsets.flatMap((it) => {
+      const copied = partitions[it.partition]
+      return copied === undefined ? [] : { ...it, topic: name, offset: Math.min(it.offset, copied.endOffset) }
+    })
+    return topicSlots.run(async () => {
+      const activeGroups = await commitOffsets(client, topic, offsets)
+      const sealed = await makeWritable(client, name)
+      return { name, partitions, activeGroups, abortedTransactions: sealed.partitions.flatMap((it) => it.aborted).length }
+    })
+  }
+
+  private async copyPartition({ name: topic, topicId }: MirrorTopic, history: PartitionHistory, slot: number): Promise<CopiedPartition> {
+    const { partition, logStartOffset } = history
+    const { onWaiting = () => {} } = this.options
+    const name = partitionName(topic, partition)
+    const writer = new PartitionWriter(this.client, { topic, topicId, partition, logStartOffset, connection: `restore-${slot}`, onWaiting })
+    const holes: Hole[] = []
+    await writer.append()
+    if (writer.lastEpoch !== NO_EPOCH && !isPrefixOf(history, writer))
+      throw new AdminError(
+        'INVALID_REQUEST',
+        `The history of ${name} has changed since an earlier attempt. Delete the topic, and restore it again.`,
+      )
+    while (!(await this.copyRest(name, history, writer, holes)));
+    return { partition, endOffset: writer.logEndOffset, holes }
+  }
+
+  /** False if the log ends at an unexpected offset, for example because a new leader has only a part of an append. */
+  private async copyRest(name: string, history: PartitionHistory, writer: PartitionWriter, holes: Hole[]): Promise<boolean> {
+    const pieces = readHistory(this.bucket, history, writer.logEndOffset)
+    let followsHole = false
+    let next = await pieces.next()
+    while (next.done !== true) {
+      const piece = next.value
+      if ('batches' in piece) {
+        // The next download overlaps with this append.
+        ;[next] = await Promise.all([pieces.next(), this.append(writer, piece.batches, followsHole)])
+        if (writer.logEndOffset !== piece.to) return false
+      } else {
+        this.checkLoss(name, piece)
+        if (!holes.some((it) => it.to === piece.to)) holes.push(piece)
+        next = await pieces.next()
+      }
+      followsHole = !('batches' in piece)
+    }
+    return true
+  }
+
+  /** The producer ids move first, because a later attempt does not see these batches. */
+  private async append(writer: PartitionWriter, batches: Buffer, followsHole: boolean): Promise<void> {
+    for (const { header } of batchHeaders(batches)) {
+      const { producerId } = header
+      if (producerId < this.producerIdFloor || producerId > allocatedProducerIdMax) continue
+      await leaveProducerIdRange(this.client, producerId)
+      this.producerIdFloor = Math.max(this.producerIdFloor, producerIdRangeStart(producerId) + producerIdRangeSize)
+    }
+    await writer.append(batches, followsHole)
+    this.copiedBytes += batches.length
+    this.options.onProgress?.(this.copiedBytes)
+  }
+
+  private checkLoss(name: string, { from, to }: Hole): void {
+    if (this.options.allowDataLoss === true) return
+    const remedy = 'Pass --allow-data-loss to skip them.'
+    throw new AdminError('CORRUPT_MESSAGE', `Offsets ${from} to ${to - 1} of ${name} are missing or corrupt in the bucket. ${remedy}`)
+  }
+}

@@ -1,0 +1,67 @@
+import { isPending, type PlanOptions, planRestore } from '../../admin/bucket-restore/plan.ts'
+import { runRestore } from '../../admin/bucket-restore/restore.ts'
+import type { ObjectStore, ObjectStoreSettings } from '../../base/object-store.ts'
+import { objectStoreProblems, objectStoreSettings } from '../../config/object-store-settings.ts'
+import { resolveClientReferences } from '../../config/references.ts'
+import { objectStoreKeys } from '../../config/tables/object-store.ts'
+import { systemProviders } from '../../node/config-providers.ts'
+import { exitCodes } from '../../node/exit-codes.ts'
+import { openObjectStore } from '../../node/object-store/open.ts'
+import { readPropertiesFile } from '../../node/properties-file.ts'
+import { settingsOf } from './config-changes.ts'
+import { type Context, usageError } from './context.ts'
+import { counted, formatBytes } from './output.ts'
+import { planData, planLines, reportLines, sizeOf } from './restore-output.ts'
+
+export interface BucketRestoreFlags extends Omit<PlanOptions, 'topics' | 'configs'> {
+  readonly from?: string
+  readonly storeConfig?: string
+  readonly config?: readonly string[]
+  readonly allowDataLoss?: boolean
+  readonly dryRun: boolean
+}
+
+export async function restore(context: Context, topics: readonly string[], flags: BucketRestoreFlags): Promise<number> {
+  const store = await openObjectStore(storeSettings(context, flags))
+  context.signal.addEventListener('abort', () => store.close())
+  return restoreFrom(store, context, topics, flags).finally(() => store.close())
+}
+
+async function restoreFrom(store: ObjectStore, context: Context, topics: readonly string[], flags: BucketRestoreFlags): Promise<number> {
+  const { client } = context
+  const plan = await planRestore(client, store, { ...flags, topics, configs: settingsOf(flags.config ?? []) })
+  const pending = plan.topics.filter(isPending)
+  const isBlocked = plan.topics.some((it) => it.state === 'exists')
+  const preview = planLines(plan, client.ports.clock.wall())
+  if (flags.dryRun || pending.length === 0) {
+    context.print({ ...planData(plan), restored: [], failed: [] }, () => preview)
+    return isBlocked ? exitCodes.failed : exitCodes.ok
+  }
+  for (const line of preview) context.note(line)
+  await context.confirm(`Restore ${counted(pending.length, 'topic')}?`)
+  const total = formatBytes(sizeOf(pending))
+  const report = await runRestore(client, store, plan, {
+    allowDataLoss: flags.allowDataLoss,
+    onProgress: (bytes) => context.progress(`Copied ${formatBytes(bytes)} of at most ${total}.`),
+    onWaiting: (reason) => context.progress(`Waiting: ${reason}`),
+  })
+  context.print({ ...planData(plan), ...report }, () => report.restored.flatMap(reportLines))
+  for (const { name, message } of report.failed) context.note(`Topic ${name} is not restored. ${message}`)
+  if (report.failed.length > 0) context.note('Repeat the command to continue.')
+  return isBlocked || report.failed.length > 0 ? exitCodes.failed : exitCodes.ok
+}
+
+function storeSettings(context: Context, { from, storeConfig }: BucketRestoreFlags): ObjectStoreSettings {
+  const file = storeConfig === undefined ? { entries: [], problems: [] } : readPropertiesFile(storeConfig)
+  const own = file.entries.filter((it) => /^(?:odradek\.remote\.storage\.|config\.providers)/.test(it.name))
+  const { entries, warnings } = resolveClientReferences(own, systemProviders(context.terminal.env))
+  const properties = new Map(entries.map((it) => [it.name, it.value]))
+  const urlKey = objectStoreKeys.url.name
+  if (from !== undefined) properties.set(urlKey, from)
+  const [problem] = [...file.problems, ...warnings, ...objectStoreProblems(properties)]
+  if (problem !== undefined)
+    throw usageError(`${problem.name === urlKey && from !== undefined ? '--from' : `${storeConfig}: ${problem.name}`} ${problem.message}.`)
+  const settings = objectStoreSettings(properties)
+  if (settings === null) throw usageError('Pass the bucket with --from. For a recently deleted topic, use "odradek topic restore".')
+  return settings
+}

@@ -1,0 +1,56 @@
+import { abbreviated } from '../../admin/abbreviated.ts'
+import { holesText } from '../../admin/bucket-restore/history.ts'
+import type { PlannedTopic, RestorePlan } from '../../admin/bucket-restore/plan.ts'
+import type { CompletedTopic } from '../../admin/bucket-restore/restore.ts'
+import type { Millis, Timestamp } from '../../base/units.ts'
+import { type Cell, counted, formatBytes, table } from './output.ts'
+
+const actions = { new: 'restore', interrupted: 'continue', restored: 'none (restored)', exists: 'none (exists)' }
+
+export function sizeOf(topics: readonly PlannedTopic[]): number {
+  return topics.flatMap((it) => it.partitions).reduce((sum, it) => sum + it.sizeBytes, 0)
+}
+
+/** The plan without its lists of segments. */
+export function planData({ clusterId, topics }: RestorePlan) {
+  const summary = ({ partitions }: PlannedTopic) => partitions.map(({ segments: _segments, epochs: _epochs, ...rest }) => rest)
+  return { clusterId, topics: topics.map((it) => ({ ...it, partitions: summary(it) })) }
+}
+
+export function planLines({ clusterId, topics }: RestorePlan, now: Timestamp): string[] {
+  return [
+    `The bucket holds these topics of cluster ${clusterId}:`,
+    '',
+    ...table(
+      ['TOPIC', 'PARTITIONS', 'REPLICAS', 'SIZE', 'GROUPS', 'NEWEST-RECORD', 'AGE', 'ACTION'],
+      topics.map((it) => rowOf(it, now)),
+    ),
+    '',
+    ...topics.flatMap(({ name, warnings }) => warnings.map((it) => `Topic ${name}: ${it}`)),
+    'The bucket lacks later records, compacted and other untiered topics, share groups, users, ACLs and quotas.',
+  ]
+}
+
+/** The age is a range if the partitions' newest records differ in age. */
+function rowOf(topic: PlannedTopic, now: Timestamp): Cell[] {
+  const { name, partitionCount, replicationFactor, partitions, groupOffsets, state } = topic
+  const times = partitions.flatMap((it) => it.newestTimestamp ?? []).sort((a, b) => b - a)
+  const [newest] = times
+  const ages = new Set([newest, times.at(-1)].map((it) => (it === undefined ? '-' : ageText(now - it))))
+  const groups = new Set(groupOffsets.map((it) => it.group)).size
+  const time = newest === undefined ? null : new Date(newest).toJSON()
+  return [name, partitionCount, replicationFactor, formatBytes(sizeOf([topic])), groups, time, [...ages].join(' to '), actions[state]]
+}
+
+function ageText(ageMs: Millis): string {
+  const [unit, unitMs] = Object.entries({ d: 86_400_000, h: 3_600_000, min: 60_000 }).find(([, ms]) => ageMs >= 2 * ms) ?? ['s', 1000]
+  return `${Math.max(0, Math.round(ageMs / unitMs))} ${unit}`
+}
+
+export function reportLines({ name, partitions, abortedTransactions, activeGroups }: CompletedTopic): string[] {
+  const lines = [`Restored topic ${name} with ${counted(partitions.length, 'partition')}.`]
+  if (partitions.some((it) => it.holes.length > 0)) lines.push(`  Skipped offsets ${holesText(partitions)}.`)
+  if (abortedTransactions > 0) lines.push(`  Aborted ${counted(abortedTransactions, 'transaction')} whose end is not in the bucket.`)
+  if (activeGroups.length > 0) lines.push(`  The offsets of groups that have members were not restored: ${abbreviated(activeGroups)}.`)
+  return lines
+}

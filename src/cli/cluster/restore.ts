@@ -1,0 +1,25 @@
+import type { Command } from 'commander'
+import { integerParser, listOption } from '../option-parsers.ts'
+import { clusterCommand, dryRunOption, type Run, yesOption } from './command.ts'
+import type { BucketRestoreFlags } from './restore-action.ts'
+
+export function addRestoreCommand(program: Command, run: Run): void {
+  clusterCommand(program, 'restore', "restore tiered topics from a lost cluster's bucket; repeat the command after an interruption")
+    .argument('[name...]', 'names of the topics (default: all in the bucket)')
+    .option('--from <url>', 's3://bucket/prefix or file:///directory (default: the URL in --store-config)')
+    .option('--store-config <file>', "properties file with the odradek.remote.storage.* settings, such as a broker's")
+    .option('--cluster-id <id>', 'the old cluster, if the bucket holds several')
+    .option('--id <id>', 'select one of several topics of the same name (default: the latest)')
+    .option(
+      '-r, --replication-factor <n>',
+      'replicas of each partition (default: as before, at most one per broker)',
+      integerParser(1, 2 ** 15 - 1),
+    )
+    .addOption(listOption('-c, --config <name=value>', 'override a topic property (repeatable)'))
+    .option('--allow-data-loss', 'skip offsets whose objects are missing or corrupt')
+    .addOption(dryRunOption())
+    .addOption(yesOption())
+    .action((names: string[], flags: BucketRestoreFlags, command: Command) =>
+      run(command, async (it) => (await import('./restore-action.ts')).restore(it, names, flags)),
+    )
+}

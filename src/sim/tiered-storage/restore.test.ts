@@ -1,0 +1,169 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { type PlanOptions, planRestore } from '../../admin/bucket-restore/plan.ts'
+import { type RunOptions, runRestore } from '../../admin/bucket-restore/restore.ts'
+import { createTopic } from '../../admin/topic-changes.ts'
+import { dataKey, logStartKey, manifestKey, partitionFolder } from '../../log/remote/object-names.ts'
+import { uploadSegment } from '../../log/remote/segment-objects.ts'
+import { deletionMarkerKey, encodeTopicObject, topicFolder, type TopicObject, topicObjectKey } from '../../log/remote/topic-object.ts'
+import { earliestTimestamp, listOffsets } from '../../network/client/offsets.ts'
+import { VisibleBatches } from '../../network/client/records/visible-batches.ts'
+import { apis } from '../../protocol/apis.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import { type BatchOptions, buildBatch } from '../../protocol/records/batch-builder.ts'
+import { batchHeaders, stampBatch } from '../../protocol/records/batch-header.ts'
+import { endTransactionBatch } from '../../protocol/records/control-batches.ts'
+import { type SiteOptions, Sites } from '../mirroring/sites.ts'
+
+const topicId = 'AAAAAAAAAAAAAAAAAAAAEA'
+
+/** Two records. */
+function batch(baseOffset: number, leaderEpoch = 0, options: BatchOptions = {}): Buffer {
+  return buildBatch({ baseOffset, leaderEpoch, timestamp: 1, ...options }, [{ value: Buffer.from('a') }, { value: Buffer.from('b') }])
+}
+
+function transactional(baseOffset: number, producerId: number, baseSequence = 0): Buffer {
+  return batch(baseOffset, 0, { producerId, producerEpoch: 0, baseSequence, isTransactional: true })
+}
+
+/** A new cluster, and a bucket with the topic `t` of the cluster `old`. */
+async function setUp(stored: Partial<TopicObject> = {}, site: SiteOptions = {}) {
+  const world = new Sites().add('new', site)
+  await world.startAll()
+  const [client, store] = [world.admin(), world.bucket.open()]
+  const put = (key: string, bytes: Buffer = Buffer.alloc(0)) => world.run(store.put(key, bytes))
+  const addTopic = async (name: string, clusterId = 'old') => {
+    const folder = topicFolder(clusterId, { topic: name, topicId })
+    const configs = [
+      { name: 'remote.storage.enable', value: 'true' },
+      { name: 'retention.ms', value: '-1' },
+    ]
+    const topic = { name, topicId, partitionCount: 1, replicationFactor: 3, writtenAt: 1, configs, groupOffsets: [], ...stored }
+    await put(topicObjectKey(folder), encodeTopicObject(topic))
+    return folder
+  }
+  const folder = partitionFolder(await addTopic('t'), 0)
+  /** Uploads `log.slice(from, to)` as one segment. */
+  const upload = (log: Buffer[], from: number, to: number) => {
+    const headers = [...batchHeaders(Buffer.concat(log))].map((it) => it.header)
+    const firstOfEpochs = headers.filter((it, at) => it.leaderEpoch !== headers[at - 1]?.leaderEpoch)
+    const epochs = firstOfEpochs.map((it) => ({ epoch: it.leaderEpoch, startOffset: it.baseOffset }))
+    const bytes = Buffer.concat(log.slice(from, to))
+    const range = { startOffset: headers[from]?.baseOffset ?? 0, endOffset: (headers[to - 1]?.lastOffset ?? 0) + 1 }
+    async function* chunks() {
+      yield await Promise.resolve(bytes)
+    }
+    const source = { folder, ...range, uploaderEpoch: 0, id: client.randomUuid(), epochs, aborted: [], producerSnapshot: Buffer.alloc(1) }
+    return world.run(uploadSegment(store, { ...source, data: { sizeBytes: bytes.length, chunks } }))
+  }
+  const corrupt = async (key: string) => put(key, Buffer.from(await world.run(store.get(key))).fill(7, 7, 8))
+  const plan = (options: PlanOptions = {}) => world.run(planRestore(client, store, options))
+  const restore = async (options: RunOptions = {}) => world.run(runRestore(client, store, await plan(), options), 120_000)
+  const bytesBelow = (end: number) => world.bytesOf(world.leaderOf('t', 0), 't', 0, end)
+  return { world, client, store, folder, put, addTopic, upload, corrupt, plan, restore, bytesBelow }
+}
+
+test('a restore takes the newest history from its log start, with the settings and capped group offsets', async () => {
+  const groupOffsets = [0, 1].map((partition) => ({ group: 'g', partition, offset: 7, metadata: 'm' }))
+  const { world, client, folder, put, upload, plan, restore, bytesBelow } = await setUp({ partitionCount: 2, groupOffsets })
+  const shared = [batch(0), batch(2), batch(4)]
+  await upload([...shared, batch(6, 1), batch(8, 1)], 0, 5)
+  await upload([...shared, batch(6, 9)], 3, 4)
+  await put(logStartKey(folder, 0, 3))
+  const { put: puts } = world.bucket.requests
+  assert.deepEqual((await restore()).failed, [])
+
+  assert.deepEqual(bytesBelow(8), Buffer.concat([batch(2), batch(4), batch(6, 9)]))
+  assert.equal((await world.run(listOffsets(client, [{ topic: 't', partition: 0 }], earliestTimestamp)))[0]?.offset, 3)
+  assert.equal(world.partition('t', 1)?.leaderEpoch, 1_000_009)
+  assert.equal(world.image().configs.ofTopic('t').get('retention.ms'), '-1')
+  const { groups } = await world.run(client.toCoordinator('g', apis.offsetFetch, { groups: [{ groupId: 'g', topics: null }] }))
+  assert.deepEqual(
+    groups[0]?.topics[0]?.partitions.map((it) => it.committedOffset),
+    [7, 0],
+  )
+  assert.equal((await plan()).topics[0]?.state, 'restored')
+  assert.equal(world.bucket.requests.put, puts)
+})
+
+for (const quorum of ['kraft', 'zookeeper'] as const)
+  test(`an interrupted restore continues, and outlasts a leader and store errors (${quorum})`, async () => {
+    const { world, upload, plan, restore, bytesBelow } = await setUp({}, { nodes: 3, quorum })
+    const producerId = 5 * 2 ** 40
+    const log = [transactional(0, producerId), batch(2, 1), batch(4, 2), batch(6, 2)]
+    for (const at of log.keys()) await upload(log, at, at + 1)
+    await assert.rejects(restore({ onProgress: () => assert.fail('interrupted') }), /interrupted/)
+    assert.equal((await plan()).topics[0]?.state, 'interrupted')
+
+    const leaders = [world.leaderOf('t', 0)]
+    const faults = [{ problem: 'throttled' } as const, { wrongByteAt: 0 }, null]
+    world.bucket.fault = ({ operation }) => (operation === 'get' ? (faults[world.bucket.requests.get % 7] ?? null) : null)
+    const { restored, failed } = await restore({ onProgress: () => leaders.splice(0).forEach((id) => world.kill(id)) })
+    assert.deepEqual(failed, [])
+    assert.equal(restored[0]?.abortedTransactions, 1)
+    assert.deepEqual(bytesBelow(8), Buffer.concat(log))
+    assert.ok(world.image().nextProducerId > producerId)
+  })
+
+test('a restore does not continue a log of an abandoned history', async () => {
+  const { upload, restore } = await setUp()
+  await upload([batch(0), batch(2)], 0, 2)
+  await assert.rejects(restore({ onProgress: () => assert.fail('interrupted') }), /interrupted/)
+  await upload([batch(0), batch(2, 1), batch(4, 1)], 1, 3)
+  assert.match((await restore()).failed[0]?.message ?? '', /history of t-0 has changed/)
+})
+
+test('an overlapping segment replaces a corrupt one', async () => {
+  const { upload, corrupt, restore, bytesBelow } = await setUp()
+  const log = [batch(0), batch(2), batch(4)]
+  await corrupt(dataKey(await upload(log, 0, 3)))
+  await upload(log, 0, 2)
+  await upload(log, 1, 3)
+  assert.deepEqual((await restore()).failed, [])
+  assert.deepEqual(bytesBelow(6), Buffer.concat(log))
+})
+
+test('lost offsets are skipped only on request, and a later commit does not reveal the transaction before them', async () => {
+  const { world, client, upload, corrupt, plan, restore } = await setUp()
+  const commit = endTransactionBatch({ producerId: 1, producerEpoch: 0, coordinatorEpoch: 0, committed: true }, 1)
+  stampBatch(commit, 0, 6, 0)
+  const log = [transactional(0, 1), batch(2), transactional(4, 1, 2), commit, batch(7)]
+  await upload(log, 0, 1)
+  await corrupt(dataKey(await upload(log, 1, 2)))
+  await upload(log, 2, 4)
+  assert.match((await restore()).failed[0]?.message ?? '', /Offsets 2 to 3 of t-0 .* --allow-data-loss/)
+  await corrupt(manifestKey(await upload(log, 4, 5)))
+  assert.match((await plan()).topics[0]?.warnings[0] ?? '', /lacks offsets 7 to 8 of partition 0/)
+  const { restored } = await restore({ allowDataLoss: true })
+  assert.deepEqual(restored[0]?.partitions[0]?.holes, [
+    { from: 2, to: 4 },
+    { from: 7, to: 9 },
+  ])
+
+  const topics = [{ topic: 't', partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 10_000 }] }]
+  const request = { maxWaitMs: 0, minBytes: 0, isolationLevel: 1, topics, forgottenTopicsData: [] }
+  const fetched = (await world.run(client.toAny(apis.fetch, request, { versionMax: 12 }))).responses[0]?.partitions[0]
+  const bytes = world.bytesOf(1, 't', 0)
+  const visible = new VisibleBatches(bytes, fetched?.abortedTransactions ?? [])
+  assert.deepEqual(
+    [...batchHeaders(bytes)].filter((it) => visible.admit(it)).map((it) => it.header.baseOffset),
+    [4],
+  )
+})
+
+test('a restore leaves out deleted topics, never changes an existing one, and does not guess the cluster', async () => {
+  const { world, client, store, put, addTopic, upload, plan } = await setUp()
+  await upload([batch(0)], 0, 1)
+  await put(deletionMarkerKey(await addTopic('gone')))
+  await assert.rejects(plan({ topics: ['gone'] }), /no topic gone to restore. It has t\./)
+  const stale = await plan()
+  await world.run(createTopic(client, { name: 't', partitions: 1 }))
+  assert.match((await world.run(runRestore(client, store, stale))).failed[0]?.message ?? '', /already exists/)
+  const append = { partition: 0, timeoutMs: 100, logStartOffset: 0, logEndOffset: 0, followsHole: false, batches: batch(0) }
+  const response = await world.run(client.toAny(apis.appendRestored, { ...append, topicId: world.image().topics.byName('t')?.id ?? '' }))
+  assert.equal(response.errorCode, ErrorCode.POLICY_VIOLATION)
+
+  await addTopic('u', 'other')
+  await assert.rejects(plan(), /--cluster-id: old \(t; .*other \(u; /)
+  assert.equal((await plan({ clusterId: 'old' })).topics[0]?.state, 'exists')
+})
