@@ -2,7 +2,8 @@ import { isSensitive } from './config-key.ts'
 import { brokerKey } from './layers.ts'
 import type { ConfigProblem, PropertyEntry } from './primitives.ts'
 
-const secretSetting = /(?:password|passphrase|secret|secret\.(?:access\.)?key|keystore\.key|jaas\.config|certificates|certificate\.chain)\s*=/i
+const secretSetting =
+  /(?:password|passphrase|secret|secret\.(?:access\.)?key|keystore\.key|jaas\.config|certificates|certificate\.chain)\s*=/i
 const joinedLines = 'has a value that includes the setting of a secret; put each setting on its own line, without a backslash at its end'
 const splitPem = 'is part of a PEM text that is not read as one value; end each line of the text but the last with a backslash'
 

@@ -184,7 +184,11 @@ async function unlessMissing<T>(call: Promise<T>): Promise<T | null> {
 
 async function withFile<T>(path: string, use: (file: FileHandle) => Promise<T>): Promise<T> {
   const file = await open(path, 'r')
-  return use(file).finally(() => file.close())
+  try {
+    return await use(file)
+  } finally {
+    await file.close()
+  }
 }
 
 /** `DirectorySync` would share its slots with the local logs. */

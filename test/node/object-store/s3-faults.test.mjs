@@ -33,11 +33,12 @@ const hang = () => {}
 async function serve(t, steps, tls) {
   const requests = []
   const server = tls === undefined ? createServer() : createTlsServer(tls)
-  server.on('request', async (request, response) => {
+  async function respond(request, response) {
     const { method, url, headers, socket } = request
     const seen = { method, url, headers, port: socket.remotePort, body: String(await buffer(request).catch(() => '')) }
     steps[Math.min(requests.push(seen), steps.length) - 1](response, seen)
-  })
+  }
+  server.on('request', (request, response) => void respond(request, response))
   await once(server.listen(0, '127.0.0.1'), 'listening')
   t.after(() => server.close().closeAllConnections())
   return { requests, endpoint: `http${tls === undefined ? '' : 's'}://127.0.0.1:${server.address().port}` }
