@@ -7,6 +7,7 @@ import { apis } from '../../protocol/apis.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { superUsersRemedy } from '../../network/security/acls/acl.ts'
 import type { FetchRequestDraft } from '../../protocol/messages/fetch.ts'
+import type { LogPrefix } from '../../log/log-prefix.ts'
 import { CorruptLogError } from '../../log/outcomes.ts'
 import { largeFrames, retainBytes } from '../../protocol/frame-memory.ts'
 import { MalformedError } from '../../protocol/reader.ts'
@@ -19,8 +20,9 @@ import type { HostedPartitions } from './hosted-partitions.ts'
 import { type AppendQueues, discardWriteAhead, type LongAppendOptions, writeAhead } from '../api/produce/long-appends.ts'
 import type { PeerContacts } from '../metadata/peer-contacts.ts'
 import { FetchLogger } from './fetch-logger.ts'
+import { FollowerRebuilds, type PrefixFinder } from './follower-rebuilds.ts'
 import type { FollowerThrottle } from './follower-throttle.ts'
-import { leaderOffsets } from './leader-offsets.ts'
+import { leaderLog, leaderOffsets, type RequestOptions } from './leader-offsets.ts'
 
 export interface FetchLoopOptions extends ReplicaFetcherOptions {
   /**
@@ -41,6 +43,7 @@ export interface FetchLoopDeps {
   endpointOf(leader: NodeId): { readonly host: string; readonly port: number } | undefined
   isKafka(broker: NodeId): boolean
   readonly longAppends: LongAppendOptions
+  readonly findPrefix: PrefixFinder
   onDiskError(partition: HostedPartition, error: DiskError): void
 }
 
@@ -66,6 +69,7 @@ export class FetchLoop {
   /** Every followed replica is in the ISR, and its high watermark has reached its log end offset. */
   private isCaughtUp = false
   private readonly logger: FetchLogger
+  private readonly rebuilds: FollowerRebuilds
   private peer: Peer | null = null
   private timer: Timer | null = null
   private isFetchScheduled = false
@@ -80,6 +84,8 @@ export class FetchLoop {
     this.longAppends = deps.longAppends
     this.queues = queues
     this.logger = new FetchLogger(deps.ports)
+    const connect = (): Peer => new Peer(deps.ports, this.peerOptions())
+    this.rebuilds = new FollowerRebuilds({ findPrefix: deps.findPrefix, connect }, this.requestOptions)
     this.fetcher = new ReplicaFetcher(options)
     this.fetcher.isLeaderKafka = deps.isKafka(leader)
   }
@@ -88,8 +94,13 @@ export class FetchLoop {
     return this.fetcher.size === 0
   }
 
+  private get requestOptions(): RequestOptions {
+    return { replicaId: this.options.replicaId, timeoutMs: this.options.requestTimeoutMs }
+  }
+
   follow(partition: HostedPartition, epoch: Epoch): void {
     this.followed.add(partition)
+    this.rebuilds.cancel(partition)
     const { hosted, ports, throttle } = this.deps
     throttle.forget(partition)
     const from = hosted.isOpening ? Math.ceil(ports.clock.mono() / batchWindowMs) * batchWindowMs : undefined
@@ -100,6 +111,7 @@ export class FetchLoop {
 
   unfollow(partition: HostedPartition): void {
     this.followed.delete(partition)
+    this.rebuilds.cancel(partition)
     this.deps.throttle.forget(partition)
     this.fetcher.unfollow(partition.topicId, partition.partition)
   }
@@ -123,6 +135,7 @@ export class FetchLoop {
     this.generation += 1
     this.peer?.close()
     this.peer = null
+    this.rebuilds.disconnect()
     this.fetcher.onFailure(this.deps.ports.clock.mono())
   }
 
@@ -202,13 +215,16 @@ export class FetchLoop {
     }
   }
 
-  private connected(): Peer {
-    if (this.peer !== null) return this.peer
+  private peerOptions(): { readonly host: string; readonly port: number; readonly clientId: string } {
+    if (this.stopped) throw new PeerError('ECLOSED', `the fetcher for broker ${this.leader} has stopped`)
     const endpoint = this.deps.endpointOf(this.leader)
     if (endpoint === undefined) throw new PeerError('EUNREACHABLE', `broker ${this.leader} has no inter-broker endpoint`)
-    this.peer = new Peer(this.deps.ports, {
-      ...endpoint,
-      clientId: `broker-${this.options.replicaId}-fetcher`,
+    return { ...endpoint, clientId: `broker-${this.options.replicaId}-fetcher` }
+  }
+
+  private connected(): Peer {
+    this.peer ??= new Peer(this.deps.ports, {
+      ...this.peerOptions(),
       onClosed: (code) => {
         if (code === null) this.deps.contacts.onClosedByPeer(this.leader)
       },
@@ -285,7 +301,8 @@ export class FetchLoop {
         void this.fetchLeaderOffsets(partition, action.leaderEpoch)
         return
       case 'refused':
-        if (action.error === ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+        if (action.error === ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE) void this.rebuild(partition, action)
+        else if (action.error === ErrorCode.TOPIC_AUTHORIZATION_FAILED)
           this.logger.log(partition, `Leader ${this.leader} rejected a fetch with TOPIC_AUTHORIZATION_FAILED. ${superUsersRemedy}`)
         else if (action.error !== ErrorCode.UNKNOWN_LEADER_EPOCH)
           this.logger.logIfPersistent(partition, `Leader ${this.leader} rejected a fetch with ${errorName(action.error)}`)
@@ -370,9 +387,40 @@ export class FetchLoop {
     this.fetcher.failed(this.deps.ports.clock.mono(), action.topicId, action.partition, action.leaderEpoch)
   }
 
+  /** The leader has the next record only in remote storage. The log stays unchanged until the state to replace it has been downloaded. */
+  private async rebuild(partition: HostedPartition, action: FetchAction): Promise<void> {
+    const { topicId, partition: index, leaderEpoch } = action
+    this.fetcher.suspend(NEVER, topicId, index, leaderEpoch)
+    const outcome = await this.rebuilds.find(partition, leaderEpoch)
+    if (outcome.kind === 'cancelled' || this.stopped || !this.followed.has(partition) || partition.replica.leaderEpoch !== leaderEpoch)
+      return
+    if (outcome.kind === 'found') this.restartAfter(partition, action, outcome.prefix)
+    else {
+      this.logger.logIfPersistent(partition, `Cannot build the replica's state from remote storage, and will retry: ${outcome.reason}`)
+      this.fetcher.suspend(this.deps.ports.clock.mono() + outcome.retryAfterMs, topicId, index, leaderEpoch)
+    }
+    this.scheduleFetches()
+  }
+
+  private restartAfter(partition: HostedPartition, action: FetchAction, prefix: LogPrefix): void {
+    const { logStartOffset, endOffset } = prefix
+    try {
+      // The log may have grown since the leader's response, and may have acknowledged those records.
+      if (partition.log.logEndOffset < endOffset) {
+        this.logger.log(
+          partition,
+          `Truncating fully and starting at offset ${endOffset}; remote storage has the records from ${logStartOffset}`,
+        )
+        partition.restartAfter(prefix)
+      }
+      this.updatePosition(partition, action.leaderEpoch)
+    } catch (error) {
+      this.onActionFailed(partition, action, error)
+    }
+  }
+
   private async fetchLeaderOffsets(partition: HostedPartition, leaderEpoch: Epoch): Promise<void> {
-    const options = { replicaId: this.options.replicaId, timeoutMs: this.options.requestTimeoutMs }
-    const known = await leaderOffsets(() => this.connected(), partition, leaderEpoch, options)
+    const known = await leaderOffsets(leaderLog(() => this.connected(), partition, leaderEpoch, this.requestOptions))
     const action = this.fetcher.leaderOffsets(this.deps.ports.clock.mono(), partition.topicId, partition.partition, leaderEpoch, known)
     if (action !== null) this.apply(action)
     this.sendFetches()

@@ -1,44 +1,58 @@
 import type { Epoch, Millis, NodeId, Offset } from '../../base/units.ts'
+import type { EpochEnd } from '../../log/outcomes.ts'
 import { type Peer, PeerError } from '../../network/client/peer.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { HostedPartition } from './hosted-partition.ts'
 
-/** The ListOffsets timestamps that request the log end offset and the log start offset. */
-const latest = -1
-const earliest = -2
+/** The special timestamps of ListOffsets. */
+const timestamps = { latest: -1, earliest: -2, earliestLocal: -4, earliestPendingUpload: -6 } as const
 
-interface RequestOptions {
+export interface RequestOptions {
   readonly replicaId: NodeId
   readonly timeoutMs: Millis
 }
 
-/** Asks the leader for its log start offset and log end offset, as a replica. Returns null if either request fails. */
-export async function leaderOffsets(
+/** A replica's queries of its leader's log, in one leader epoch. Each resolves with null if the request fails. */
+export interface LeaderLog {
+  offset(which: keyof typeof timestamps): Promise<Offset | null>
+  endOffsetForEpoch(epoch: Epoch): Promise<EpochEnd | null>
+}
+
+export function leaderLog(
   peer: () => Peer,
-  partition: HostedPartition,
-  leaderEpoch: Epoch,
-  options: RequestOptions,
-): Promise<{ readonly logStartOffset: Offset; readonly logEndOffset: Offset } | null> {
-  const [logStartOffset, logEndOffset] = await Promise.all([
-    leaderOffset(peer, partition, leaderEpoch, earliest, options),
-    leaderOffset(peer, partition, leaderEpoch, latest, options),
-  ])
+  { topic, partition }: HostedPartition,
+  currentLeaderEpoch: Epoch,
+  { replicaId, timeoutMs }: RequestOptions,
+): LeaderLog {
+  return {
+    async offset(which) {
+      const topics = [{ name: topic, partitions: [{ partitionIndex: partition, currentLeaderEpoch, timestamp: timestamps[which] }] }]
+      const result = await resultOf(() =>
+        peer().requestNegotiated(apis.listOffsets, { replicaId, isolationLevel: 0, topics }, { timeoutMs }),
+      )
+      return result?.offset ?? null
+    },
+    async endOffsetForEpoch(leaderEpoch) {
+      const topics = [{ topic, partitions: [{ partition, currentLeaderEpoch, leaderEpoch }] }]
+      const result = await resultOf(() => peer().requestNegotiated(apis.offsetForLeaderEpoch, { replicaId, topics }, { timeoutMs }))
+      return result === null ? null : { epoch: result.leaderEpoch, endOffset: result.endOffset }
+    },
+  }
+}
+
+/** Returns null if either request fails. */
+export async function leaderOffsets(leader: LeaderLog): Promise<{ readonly logStartOffset: Offset; readonly logEndOffset: Offset } | null> {
+  const [logStartOffset, logEndOffset] = await Promise.all([leader.offset('earliest'), leader.offset('latest')])
   return logStartOffset === null || logEndOffset === null ? null : { logStartOffset, logEndOffset }
 }
 
-async function leaderOffset(
-  peer: () => Peer,
-  { topic: name, partition: partitionIndex }: HostedPartition,
-  currentLeaderEpoch: Epoch,
-  timestamp: number,
-  { replicaId, timeoutMs }: RequestOptions,
-): Promise<Offset | null> {
-  const topics = [{ name, partitions: [{ partitionIndex, currentLeaderEpoch, timestamp }] }]
+async function resultOf<Result extends { readonly errorCode: number }>(
+  send: () => Promise<{ readonly topics: readonly { readonly partitions: readonly Result[] }[] }>,
+): Promise<Result | null> {
   try {
-    const response = await peer().requestNegotiated(apis.listOffsets, { replicaId, isolationLevel: 0, topics }, { timeoutMs })
-    const result = response.topics[0]?.partitions[0]
-    return result?.errorCode === ErrorCode.NONE ? result.offset : null
+    const result = (await send()).topics[0]?.partitions[0]
+    return result?.errorCode === ErrorCode.NONE ? result : null
   } catch (error) {
     if (error instanceof PeerError) return null
     throw error

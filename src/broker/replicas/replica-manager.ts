@@ -15,6 +15,7 @@ import { DeletedLogs } from '../log-dirs/deleted-logs.ts'
 import type { HostedPartition, PartitionDeps } from './hosted-partition.ts'
 import { HostedPartitions } from './hosted-partitions.ts'
 import { AlterPartitionManager } from './alter-partition-manager.ts'
+import type { PrefixFinder } from './follower-rebuilds.ts'
 import { FollowerThrottle } from './follower-throttle.ts'
 import { LeaderThrottle } from './leader-throttle.ts'
 import { IsrChangeLogger } from './isr-change-logger.ts'
@@ -47,6 +48,8 @@ export class ReplicaManager {
   readonly longAppends: LongAppendOptions
   /** Orders the long appends of producers, and the short appends and markers that arrive during them. */
   readonly appendQueues = new AppendQueues()
+  /** Tiered storage replaces this when it starts. */
+  findPrefix: PrefixFinder = () => Promise.resolve('tiered storage is not running on this broker')
   private readonly followerThrottle: FollowerThrottle
 
   constructor(context: BrokerContext, metadata: MetadataManager, events: ReplicaEvents) {
@@ -117,6 +120,7 @@ export class ReplicaManager {
         longAppends: this.longAppends,
         brokerEpoch,
         endpointOf: (leader) => view.interBrokerEndpoint(leader),
+        findPrefix: (partition, leader) => this.findPrefix(partition, leader),
         isKafka: (broker) => isKafkaBroker(view.image, broker),
         onDiskError: (partition, error) => events.onDiskError(partition, error),
       },

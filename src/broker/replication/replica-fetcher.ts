@@ -86,6 +86,7 @@ export type FetchAction<Bytes extends BorrowedBytes = BorrowedBytes> =
  *   busy --flushing--> flushing --positioned--> ready
  *   ready, busy or flushing --throttle--> throttled --positioned--> ready
  *   ready --retriable error, or follow() with a start time--> delayed --timeout--> ready
+ *   delayed --suspend--> delayed, until the given time or `positioned`
  *   ready --FENCED_LEADER_EPOCH--> fenced --follow() with a higher epoch--> ready
  *
  * Usually one request is in flight. While it waits at the leader, a second may carry newly added partitions, so that a newly elected leader
@@ -262,6 +263,12 @@ export class ReplicaFetcher {
   failed(now: Millis, topicId: Uuid, partition: number, leaderEpoch: Epoch): void {
     const stuck = this.find(topicId, partition)
     if (stuck !== undefined && stuck.leaderEpoch === leaderEpoch) this.delay(now, stuck)
+  }
+
+  /** Takes the partition out of the session until `time`, which may be NEVER, or until `positioned`. Other partitions continue. */
+  suspend(time: Millis, topicId: Uuid, partition: number, leaderEpoch: Epoch): void {
+    const found = this.find(topicId, partition)
+    if (found?.leaderEpoch === leaderEpoch) this.delayUntil(time, found)
   }
 
   /** Completes `askLeaderOffsets`. `leader` is null if the request failed. */
