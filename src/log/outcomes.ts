@@ -131,3 +131,11 @@ export function nullIfCorrupt<T>(read: () => T): T | null {
     return null
   }
 }
+
+export class RemoteTimeoutError extends Error {
+  override readonly name = 'RemoteTimeoutError'
+
+  constructor() {
+    super('the remote storage did not deliver the records in time')
+  }
+}

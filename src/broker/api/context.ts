@@ -3,6 +3,7 @@ import type { Clock, Entropy, Log, TlsStores } from '../../base/ports.ts'
 import type { Epoch, Millis, NodeId, Offset, Uuid } from '../../base/units.ts'
 import type { BrokerLayers } from '../../config/layers.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
+import type { RemoteLog } from '../../log/remote/remote-log.ts'
 import type { EpochEnd, ProducerDescription, TimestampedOffset } from '../../log/outcomes.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import type { PeerVersions } from '../../network/client/negotiation.ts'
@@ -20,7 +21,9 @@ export interface ServedPartition {
   readonly topicId: Uuid
   readonly isLeader: boolean
   readonly mirror: TopicMirror | null
+  readonly remote: RemoteLog | null
   readonly log: {
+    readonly localLogStartOffset: Offset
     readonly logStartOffset: Offset
     readonly logEndOffset: Offset
     readonly sizeBytes: number

@@ -1,8 +1,9 @@
 import type { Int64 } from '../../base/int64.ts'
 import { DiskError } from '../../base/ports.ts'
-import type { Offset } from '../../base/units.ts'
+import type { Millis, Offset } from '../../base/units.ts'
+import { offsetForTimestamp, offsetOfMaxTimestamp } from '../../log/both-tiers.ts'
 import { OldFormatError } from '../../log/old-format.ts'
-import { CorruptLogError, type TimestampedOffset } from '../../log/outcomes.ts'
+import { CorruptLogError, RemoteTimeoutError, type TimestampedOffset } from '../../log/outcomes.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../network/server/handlers.ts'
 import type { BrokerContext, ServedPartition } from './context.ts'
@@ -77,12 +78,15 @@ class OffsetLookup {
   private readonly replicaId: number
   private readonly readCommitted: boolean
   private readonly version: number
+  /** Applies only to lookups in remote storage (KIP-1075). */
+  private readonly deadline: Millis
 
-  constructor(broker: BrokerContext, { replicaId, isolationLevel }: RequestOf<'listOffsets'>, version: number) {
+  constructor(broker: BrokerContext, { replicaId, isolationLevel, timeoutMs }: RequestOf<'listOffsets'>, version: number) {
     this.broker = broker
     this.replicaId = replicaId
     this.readCommitted = isolationLevel === readCommittedLevel
     this.version = version
+    this.deadline = broker.clock.mono() + (timeoutMs > 0 ? timeoutMs : broker.config.tieredStorage.listOffsetsTimeoutMs)
   }
 
   async at(topic: string, request: PartitionRequest): Promise<Result> {
@@ -93,6 +97,7 @@ class OffsetLookup {
     try {
       return await this.offsetOf(partition, request)
     } catch (error) {
+      if (error instanceof RemoteTimeoutError) return failed(request, ErrorCode.REQUEST_TIMED_OUT)
       if (!(error instanceof DiskError || error instanceof CorruptLogError)) throw error
       if (error instanceof OldFormatError) return failed(request, ErrorCode.UNSUPPORTED_FOR_MESSAGE_FORMAT)
       this.broker.log.write(
@@ -114,20 +119,25 @@ class OffsetLookup {
 
   private async offsetOf(partition: ServedPartition, request: PartitionRequest): Promise<Result> {
     const { log } = partition
+    const withEpoch = (offset: Offset): Result => this.found(request, offset, offset < 0 ? -1 : log.epochForOffset(offset))
     switch (request.timestamp) {
       case latest:
         if (this.isBehind(partition)) return failed(request, this.notAvailable())
         return this.found(request, this.visibleEnd(partition), this.epochAtEnd(partition))
       case earliest:
+        return withEpoch(log.logStartOffset)
       case earliestLocal:
-        return this.found(request, log.logStartOffset, log.epochForOffset(log.logStartOffset))
+        return withEpoch(log.localLogStartOffset)
       case latestTiered:
-      case earliestPendingUpload:
-        return this.found(request, -1, -1)
+        return withEpoch((partition.remote?.endOffset ?? 0) - 1)
+      case earliestPendingUpload: {
+        const uploadedEnd = partition.remote?.endOffset ?? null
+        return withEpoch(uploadedEnd === null ? -1 : Math.max(uploadedEnd, log.logStartOffset))
+      }
       case maxTimestamp:
-        return this.timed(partition, request, await log.offsetOfMaxTimestamp())
+        return this.timed(partition, request, await offsetOfMaxTimestamp(partition, this.deadline))
       default:
-        return this.timed(partition, request, await log.offsetForTimestamp(request.timestamp))
+        return this.timed(partition, request, await offsetForTimestamp(partition, request.timestamp, this.deadline))
     }
   }
 

@@ -23,6 +23,7 @@ import {
 } from '../replication/partition-replica.ts'
 import type { BrokerTraffic, Traffic } from '../metrics/traffic.ts'
 import { type DurableCallback, GroupCommit } from './group-commit.ts'
+import type { RemoteLog } from '../../log/remote/remote-log.ts'
 import { type AbortedBySeal, MirrorReplica } from './mirror-replica.ts'
 import { followsSource } from './mirror-rules.ts'
 import { type TransactionMarker, VerificationGuards } from './verification-guard.ts'
@@ -73,6 +74,8 @@ export class HostedPartition implements Sleeper {
   leaderHighWatermark: Offset | null = null
   /** The running move to another log directory, if any. */
   move: { readonly future: PartitionLog | null; truncated(): void } | null = null
+  /** Null unless the topic is tiered. */
+  remote: RemoteLog | null = null
   private currentLog: PartitionLog
   private currentDirectory: LogDirectory
   private readonly groupCommit: GroupCommit
@@ -119,6 +122,10 @@ export class HostedPartition implements Sleeper {
   /** Null for an ordinary topic. */
   get mirror(): TopicMirror | null {
     return this.mirrorReplica?.mirror ?? null
+  }
+
+  onRemoteProgress(): void {
+    this.deps.wakeFetches(this)
   }
 
   mirrorStatus(): { readonly isReady: boolean; readonly aborted: readonly AbortedBySeal[] } {

@@ -4,7 +4,8 @@ import { quoted } from '../../base/log-text.ts'
 import { type Clock, DiskError, type Log } from '../../base/ports.ts'
 import { sleep } from '../../base/time-slices.ts'
 import { type Epoch, type Millis, NEVER, NO_OFFSET, type Offset } from '../../base/units.ts'
-import { CorruptLogError } from '../../log/outcomes.ts'
+import { offsetForTimestamp, TieredRead } from '../../log/both-tiers.ts'
+import { CorruptLogError, RemoteTimeoutError } from '../../log/outcomes.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { clientErrorOf, SharePartition } from '../../coordinators/share/partition/share-partition.ts'
@@ -59,6 +60,8 @@ export const succeeded: StateResult = { errorCode: ErrorCode.NONE, errorMessage:
 
 /** The pause before another attempt to load the state, and between checks of an expired lease. */
 const retryBackoffMs: Millis = 20
+/** A lookup by time in remote storage starts again after this time. */
+const remoteLookupMsMax: Millis = 30_000
 /** A read is sized from the previous one, because the broker reads and verifies every byte, also those that the member does not acquire. */
 const firstReadBytes = 1024 * 1024
 const readBytesMin = 16 * 1024
@@ -157,7 +160,9 @@ export class HostedSharePartition implements Sleeper {
     // The estimate must not leave out a large batch for which the response has space.
     const sized = fetch.maxBytes < request.maxBytes && request.maxBytes >= hosted.log.config.maxMessageBytes
     const bounds = sized ? { ...fetch, minOneMessage: true } : fetch
-    const outcome = settings.readCommitted ? readCommitted(hosted, bounds) : readForConsumer(hosted.log, bounds)
+    const tiered = TieredRead.of(hosted, offset, this)
+    const source = tiered === null ? hosted : { log: tiered }
+    const outcome = settings.readCommitted ? readCommitted(source, bounds) : readForConsumer(source.log, bounds)
     const acquire = (read: Awaited<typeof outcome>): Delivery | null => (read.kind === 'read' ? this.acquire(request, offset, read) : null)
     if (!(outcome instanceof Promise)) return acquire(outcome)
     const delivery = outcome.then(acquire).finally(() => (this.reading = null))
@@ -196,6 +201,10 @@ export class HostedSharePartition implements Sleeper {
     if (!this.hosted.isLeader || leaderEpoch > this.latestLeaderEpoch + 1) return this.discard()
     this.latestLeaderEpoch = leaderEpoch
     this.guarded(() => this.followLogStart())
+    this.notify()
+  }
+
+  onRemoteProgress(): void {
     this.notify()
   }
 
@@ -300,9 +309,12 @@ export class HostedSharePartition implements Sleeper {
     if (highWatermark < epochStartOffset) return null
     if (offsetReset.kind !== 'by-duration') return highWatermark
     try {
-      const found = await log.offsetForTimestamp(Math.max(0, Math.floor(this.deps.clock.wall() - offsetReset.durationMs)))
+      const { clock } = this.deps
+      const timestamp = Math.max(0, Math.floor(clock.wall() - offsetReset.durationMs))
+      const found = await offsetForTimestamp(this.hosted, timestamp, clock.mono() + remoteLookupMsMax)
       return Math.min(found?.offset ?? highWatermark, highWatermark)
     } catch (error) {
+      if (error instanceof RemoteTimeoutError) return null
       if (!(error instanceof DiskError || error instanceof CorruptLogError)) throw error
       this.failLoad({ errorCode: ErrorCode.KAFKA_STORAGE_ERROR, errorMessage: 'Failed to find the offset for share.auto.offset.reset.' })
       return null

@@ -5,7 +5,6 @@ import { NO_EPOCH, type Offset } from '../../base/units.ts'
 import { crc32c } from '../../protocol/records/crc32c.ts'
 import type { EpochStart } from '../leader-epoch-cache.ts'
 import type { AbortedTransaction } from '../outcomes.ts'
-import { firstEndingAfter } from './chain.ts'
 import { decodeManifest, encodeManifest, type Manifest } from './manifest.ts'
 import { dataKey, indexesKey, manifestKey, type RemoteSegment, type Upload } from './object-names.ts'
 import { type Chunk, ChunkBuilder, encodeIndexes, SegmentIndexes } from './segment-indexes.ts'
@@ -95,16 +94,6 @@ export async function loadChunks(store: ObjectStore, segment: RemoteSegment, chu
   }
   if (verified.length === 0) throw checksumError(dataKey(segment), start)
   return verified
-}
-
-/** Yields whole batches, from the chunk that has the offset to the segment's end. */
-export async function* segmentBatches(store: ObjectStore, segment: RemoteSegment, from: Offset): AsyncIterable<Buffer> {
-  const indexes = await loadIndexes(store, segment)
-  for (let at = firstEndingAfter(indexes, from); at < indexes.length;) {
-    const chunks = await loadChunks(store, segment, indexes.chunksFrom(at, downloadBytesMax))
-    yield* chunks
-    at += chunks.length
-  }
 }
 
 async function getVerified(store: ObjectStore, key: string, start: number, end: number, crc: number): Promise<Buffer> {

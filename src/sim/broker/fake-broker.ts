@@ -178,6 +178,7 @@ export class FakePartition implements ServedPartition {
   readonly watchers = new Set<() => void>()
   readonly log
   readonly replica
+  readonly remote = null
 
   constructor(options: FakePartitionOptions = {}) {
     const { logStartOffset = 0, logEndOffset = 10, highWatermark = 8, epochStartOffset = 0, cleanup = ['delete'] } = options
@@ -186,6 +187,7 @@ export class FakePartition implements ServedPartition {
     this.isLeader = options.isLeader ?? true
     this.log = {
       logStartOffset,
+      localLogStartOffset: logStartOffset,
       logEndOffset,
       sizeBytes: 1234,
       config: { cleanupDelete: cleanup.includes('delete'), cleanupCompact: cleanup.includes('compact') },

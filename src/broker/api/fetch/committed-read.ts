@@ -1,5 +1,5 @@
 import type { AbortedLookup, AbortedTransaction, Read, ReadOutcome } from '../../../log/outcomes.ts'
-import type { PartitionLog } from '../../../log/partition-log.ts'
+import type { ConsumedLog } from '../../../log/both-tiers.ts'
 import { type ConsumerFetch, readForConsumer } from './consumer-read.ts'
 
 export interface CommittedRead extends Read {
@@ -8,7 +8,7 @@ export interface CommittedRead extends Read {
 }
 
 /** A move between log directories may replace the log during a read. */
-type Hosted = { readonly log: PartitionLog }
+type Hosted = { readonly log: ConsumedLog }
 type Outcome = ReadOutcome | CommittedRead
 
 /** Reads for a `read_committed` consumer. If the aborted transactions cannot be determined, the whole read fails. */

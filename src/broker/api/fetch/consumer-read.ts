@@ -5,7 +5,7 @@ import { int32At } from '../../../base/big-endian.ts'
 import type { Clock } from '../../../base/ports.ts'
 import type { Offset } from '../../../base/units.ts'
 import type { Read, ReadOutcome } from '../../../log/outcomes.ts'
-import type { PartitionLog } from '../../../log/partition-log.ts'
+import type { ConsumedLog } from '../../../log/both-tiers.ts'
 import { emptyRead } from '../../../log/log-reader.ts'
 import { findRecord } from '../../../log/record-times.ts'
 import { runInSlices } from '../../../log/run-in-slices.ts'
@@ -44,16 +44,16 @@ interface Batch {
  * Like `PartitionLog.readToSend`, without the batches that have no record for this consumer. An empty batch that ends at the high watermark is
  * still sent, because it moves the consumer's position to the end of the log.
  */
-export function readForConsumer(log: PartitionLog, fetch: ConsumerFetch): ReadOutcome | Promise<ReadOutcome> {
+export function readForConsumer(log: ConsumedLog, fetch: ConsumerFetch): ReadOutcome | Promise<ReadOutcome> {
   const outcome = log.readToSend(fetch.offset, fetch.maxBytes, fetch.untilOffset, fetch.minOneMessage)
   return outcome instanceof Promise ? outcome.then((read) => filtered(log, fetch, read)) : filtered(log, fetch, outcome)
 }
 
-function filtered(log: PartitionLog, fetch: ConsumerFetch, read: ReadOutcome): ReadOutcome | Promise<ReadOutcome> {
+function filtered(log: ConsumedLog, fetch: ConsumerFetch, read: ReadOutcome): ReadOutcome | Promise<ReadOutcome> {
   return read.kind === 'read' && read.records.some(hasRemovedRecords) ? withoutEmptyBatches(log, fetch, read) : read
 }
 
-async function withoutEmptyBatches(log: PartitionLog, fetch: ConsumerFetch, read: Read): Promise<ReadOutcome> {
+async function withoutEmptyBatches(log: ConsumedLog, fetch: ConsumerFetch, read: Read): Promise<ReadOutcome> {
   const batches = batchesOf(read)
   const lastWithRecords = batches.findLast(({ header }) => header.recordCount > 0)
   if (read.endOffset < fetch.untilOffset && (lastWithRecords === undefined || !(await reachesFetchOffset(lastWithRecords, fetch))))
@@ -67,7 +67,7 @@ async function withoutEmptyBatches(log: PartitionLog, fetch: ConsumerFetch, read
 }
 
 /** Reads from the first batch at or after `from` that has records, or from the last batch if none has. */
-async function readAfterEmptyBatches(log: PartitionLog, fetch: ConsumerFetch, from: Offset): Promise<ReadOutcome> {
+async function readAfterEmptyBatches(log: ConsumedLog, fetch: ConsumerFetch, from: Offset): Promise<ReadOutcome> {
   let offset = from
   for (;;) {
     const read = await log.read(offset, skipReadBytes, fetch.untilOffset, false)

@@ -1,5 +1,6 @@
 import type { DiskError } from '../../../base/ports.ts'
 import type { NodeId, Offset } from '../../../base/units.ts'
+import { isOnlyRemote } from '../../../log/both-tiers.ts'
 import { OldFormatError } from '../../../log/old-format.ts'
 import { type AbortedTransaction, CorruptLogError } from '../../../log/outcomes.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
@@ -73,8 +74,8 @@ export function admitFetch(
   }
   const diverging = checkDivergence(hosted, requested, isFollower(fetcher))
   if (diverging !== null) return diverging
-  if (requested.fetchOffset < log.logStartOffset || requested.fetchOffset > log.logEndOffset)
-    return withLogOffsets(hosted, withoutRecords(requested.partition, ErrorCode.OFFSET_OUT_OF_RANGE))
+  const startOffset = isFollower(fetcher) ? log.localLogStartOffset : log.logStartOffset
+  if (requested.fetchOffset < startOffset || requested.fetchOffset > log.logEndOffset) return outOfRange(hosted, requested)
   if (acknowledges && isFollower(fetcher)) {
     hosted.step({
       type: 'followerFetched',
@@ -86,6 +87,12 @@ export function admitFetch(
     })
   }
   return null
+}
+
+/** A follower does not copy remote records. It rebuilds its state from the remote tier instead (KIP-405). */
+export function outOfRange(hosted: HostedPartition, { partition, fetchOffset }: PartitionFetch): FetchedPartition {
+  const errorCode = isOnlyRemote(hosted.log, fetchOffset) ? ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE : ErrorCode.OFFSET_OUT_OF_RANGE
+  return withLogOffsets(hosted, withoutRecords(partition, errorCode))
 }
 
 function leadershipError({ replica }: HostedPartition, { currentLeaderEpoch }: PartitionFetch, fetcher: Fetcher): ErrorCode {

@@ -1,6 +1,7 @@
 import { type Clock, DiskError } from '../../../base/ports.ts'
 import { type Millis, NEVER, NO_NODE, NO_OFFSET, type Offset } from '../../../base/units.ts'
 import { type ReplicaSelector, replicaSelectorOf } from '../../../config/replica-selector.ts'
+import { type ConsumedLog, TieredRead } from '../../../log/both-tiers.ts'
 import { CorruptLogError, type Read, type ReadOutcome } from '../../../log/outcomes.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
 import { apis } from '../../../protocol/apis.ts'
@@ -18,6 +19,7 @@ import {
   type Fetcher,
   isFollower,
   offsetsFor,
+  outOfRange,
   readableEnd,
   readFailureCode,
   withLogOffsets,
@@ -93,10 +95,10 @@ class FetchOperation implements FetchWaiter, Sleeper {
   /** Replaces the session's memory of sent high watermarks for such a follower if it has no session. */
   private readonly highWatermarksOnArrival: Map<SessionPartition, Offset> | null
   private readonly apiVersion: number
-  private readonly deadline: Millis
+  private deadline: Millis
   /** The response size limit, which also caps `minBytes`. */
   private readonly bytesMax: number
-  private readonly minBytes: number
+  private minBytes: number
   /** Response memory reserved by this fetch and not yet handed to the connection. */
   private heldBytes = 0
   /** Set after the first read. A follower fetch counts as an acknowledgement only once, on arrival. */
@@ -402,9 +404,10 @@ class FetchOperation implements FetchWaiter, Sleeper {
     bytesMax: number,
   ): Found | Promise<Found> {
     const maxBytes = Math.max(0, Math.min(bytesMax, budget.left))
+    const tiered = isFollower(this.fetcher) ? null : TieredRead.of(hosted, requested.fetchOffset, hosted)
     const digest = (read: ReadOutcome): Found => {
-      if (read.kind === 'out-of-range')
-        return found(requested, withLogOffsets(hosted, withoutRecords(requested.partition, ErrorCode.OFFSET_OUT_OF_RANGE)))
+      if (read.kind === 'out-of-range') return found(requested, outOfRange(hosted, requested))
+      if (tiered?.isPending === true) return this.awaitingDownload(hosted, requested)
       // The next batch may be larger than the remaining space.
       const isLeftOut = read.sizeBytes === 0 && !budget.isUntouched
       budget.take(read)
@@ -420,7 +423,9 @@ class FetchOperation implements FetchWaiter, Sleeper {
       return found(requested, withoutRecords(requested.partition, isUnknownToClient ? ErrorCode.NOT_LEADER_OR_FOLLOWER : errorCode))
     }
     try {
-      const outcome = this.readLog(hosted, requested.fetchOffset, maxBytes, end, budget.isUntouched)
+      const outcome = isFollower(this.fetcher)
+        ? hosted.log.readToSend(requested.fetchOffset, maxBytes, end, budget.isUntouched, true)
+        : this.readAsConsumer(tiered === null ? hosted : { log: tiered }, requested.fetchOffset, maxBytes, end, budget.isUntouched)
       if (!(outcome instanceof Promise)) return digest(outcome)
       // Reserve the memory during the disk read, so that other fetches do not count on it.
       this.hold(maxBytes)
@@ -431,16 +436,24 @@ class FetchOperation implements FetchWaiter, Sleeper {
     }
   }
 
-  private readLog(
-    hosted: HostedPartition,
+  /** The fetch may now last `remote.fetch.max.wait.ms` (KIP-1018). Any record completes it, so that local partitions are not delayed. */
+  private awaitingDownload(hosted: HostedPartition, requested: SessionPartition): Found {
+    if (!this.admitted) {
+      this.deadline = Math.max(this.deadline, this.deps.clock.mono() + (hosted.remote?.fetchMaxWaitMs ?? 0))
+      this.minBytes = Math.min(this.minBytes, 1)
+    }
+    return found(requested, fetched(hosted, requested, this.fetcher, null), 0, true)
+  }
+
+  private readAsConsumer(
+    source: { readonly log: ConsumedLog },
     offset: Offset,
     maxBytes: number,
     untilOffset: Offset,
     minOneMessage: boolean,
   ): ReadOutcome | Promise<ReadOutcome> {
-    if (isFollower(this.fetcher)) return hosted.log.readToSend(offset, maxBytes, untilOffset, minOneMessage, true)
     const fetch = { offset, maxBytes, untilOffset, minOneMessage, apiVersion: this.apiVersion, clock: this.deps.clock }
-    return this.fetcher.readCommitted ? readCommitted(hosted, fetch) : readForConsumer(hosted.log, fetch)
+    return this.fetcher.readCommitted ? readCommitted(source, fetch) : readForConsumer(source.log, fetch)
   }
 
   private notHosted(partition: SessionPartition): FetchedPartition {

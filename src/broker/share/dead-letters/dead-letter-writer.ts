@@ -2,6 +2,8 @@ import { type Backoff, backoffMs } from '../../../base/backoff.ts'
 import { FatalError } from '../../../base/containment.ts'
 import { limiterPerKind, type LogRateLimiter } from '../../../base/log-rate-limiter.ts'
 import { type Millis, NEVER, type Offset, partitionName } from '../../../base/units.ts'
+import { readBatch } from '../../../log/both-tiers.ts'
+import { RemoteTimeoutError } from '../../../log/outcomes.ts'
 import { deadLetterKeys as keys, deadLetterTopicOf } from '../../../config/dead-letter-configs.ts'
 import { printable } from '../../../config/look-alikes.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
@@ -14,6 +16,9 @@ import { buildDeadLetterBatch, type DeadLetterBatch } from './dead-letter-batch.
 import { DeadLetterProducer, type DeadLetterProducerDeps } from './dead-letter-producer.ts'
 import { type Destination, destinationOf, type Problem, type Target } from './destination.ts'
 import { SourceRecords } from './source-records.ts'
+
+/** The download continues after this time, and the next attempt uses it. */
+const remoteReadMsMax = 5_000
 
 interface Job {
   readonly letter: DeadLetter
@@ -286,9 +291,12 @@ export class DeadLetterWriter implements DeadLetters, Sleeper {
     const unreadable = (why: string): Problem => ({ kind: 'source', text: `The records cannot be read: ${why}. ${advice}`, mayPass: true })
     if (source?.isLeader !== true) return unreadable('this broker is not their leader')
     try {
-      return await buildDeadLetterBatch(jobs, new SourceRecords(clock, source.log), options)
+      const records = new SourceRecords(clock, (offset) => readBatch(source, offset, clock.mono() + remoteReadMsMax))
+      return await buildDeadLetterBatch(jobs, records, options)
     } catch (error) {
       if (error instanceof FatalError || !(error instanceof Error)) throw error
+      if (error instanceof RemoteTimeoutError)
+        return { kind: 'source', text: `The records cannot be read: ${error.message}`, mayPass: true }
       return unreadable(error.message)
     }
   }

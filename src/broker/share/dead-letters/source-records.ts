@@ -1,13 +1,13 @@
 import type { Clock } from '../../../base/ports.ts'
 import { TimeSlices } from '../../../base/time-slices.ts'
 import type { Offset } from '../../../base/units.ts'
+import type { ReadOutcome } from '../../../log/outcomes.ts'
 import { readSliceBytes, runInSlices } from '../../../log/run-in-slices.ts'
 import { WorkBudget } from '../../../protocol/compression/work-budget.ts'
 import { MalformedError } from '../../../protocol/reader.ts'
 import { batchCrcIsValid, readBatchHeader } from '../../../protocol/records/batch-header.ts'
 import { RecordCursor } from '../../../protocol/records/record-cursor.ts'
 import { recordBytesInSlices } from '../../../protocol/records/records.ts'
-import type { ReadableLog } from '../../coordinators/log-loading.ts'
 
 export interface SourceRecord {
   readonly key: Buffer | null
@@ -20,19 +20,19 @@ const windowOffsetsMax = 10_000
 /** Reads single records of a log. It keeps the latest batch, so that neighbouring offsets cost one read. */
 export class SourceRecords {
   private readonly clock: Clock
-  private readonly log: ReadableLog
+  private readonly readBatch: (offset: Offset) => Promise<ReadOutcome>
   private readonly window = new Map<Offset, SourceRecord>()
   private windowStart: Offset = 0
   private windowEnd: Offset = 0
 
-  constructor(clock: Clock, log: ReadableLog) {
+  constructor(clock: Clock, readBatch: (offset: Offset) => Promise<ReadOutcome>) {
     this.clock = clock
-    this.log = log
+    this.readBatch = readBatch
   }
 
   /**
    * Undefined if retention or compaction has removed the record. The bytes are copies, so they do not keep their batch in memory.
-   * Rejects with DiskError, CorruptLogError or an error of the codec.
+   * Rejects with DiskError, CorruptLogError, RemoteTimeoutError or an error of the codec.
    */
   async at(offset: Offset): Promise<SourceRecord | undefined> {
     if (offset < this.windowStart || offset >= this.windowEnd) await this.load(offset)
@@ -44,7 +44,7 @@ export class SourceRecords {
     this.window.clear()
     this.windowStart = offset
     this.windowEnd = offset
-    const outcome = await this.log.read(offset, 1, this.log.logEndOffset, true)
+    const outcome = await this.readBatch(offset)
     if (outcome.kind !== 'read' || outcome.sizeBytes === 0) return
     const bytes = Buffer.concat(outcome.records)
     const header = readBatchHeader(bytes, 0)
