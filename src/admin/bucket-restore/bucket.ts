@@ -6,6 +6,8 @@ import { completeSegments, parseObjectKey, partitionFolder, type RemoteSegment }
 import { loadManifest } from '../../log/remote/segment-objects.ts'
 import { decodeTopicObject, deletionMarkerKey, type TopicObject, topicObjectKey } from '../../log/remote/topic-object.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
+import { AdminError } from '../../network/client/admin-error.ts'
+import { abbreviated } from '../abbreviated.ts'
 import { historyOf, newestFirst, type PartitionHistory } from './history.ts'
 import { Slots } from './slots.ts'
 
@@ -43,8 +45,11 @@ export class Bucket {
 
   /** The topics that were not deleted, of one cluster or of all. */
   async topics(clusterId: string | undefined): Promise<BucketTopic[]> {
-    const clusters = (await this.entries('')).filter((it) => (clusterId === undefined ? it.endsWith('/') : it === `${clusterId}/`))
-    const folders = await Promise.all(clusters.map((it) => this.slots.run(() => this.entries(it))))
+    const found = (await this.entries('')).filter((it) => it.endsWith('/')).map((it) => it.slice(0, -1))
+    if (clusterId !== undefined && !found.includes(clusterId))
+      throw new AdminError('RESOURCE_NOT_FOUND', `The bucket has no cluster ${clusterId}. It has ${abbreviated(found) || 'none'}.`)
+    const clusters = clusterId === undefined ? found : [clusterId]
+    const folders = await Promise.all(clusters.map((it) => this.slots.run(() => this.entries(`${it}/`))))
     const topics = await Promise.all(folders.flat().map((it) => this.slots.run(() => this.topicIn(it))))
     return topics.filter((it) => it !== null)
   }

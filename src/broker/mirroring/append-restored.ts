@@ -29,8 +29,8 @@ export async function appendRestored(request: Request, clock: Clock, deps: Mirro
     return { errorCode: ErrorCode.KAFKA_STORAGE_ERROR, errorMessage: `The leader's disk reports ${error.code}.` }
   }
   const { logStartOffset, logEndOffset } = hosted.log
-  if (logEndOffset === logStartOffset) return { errorCode: ErrorCode.NONE, logEndOffset, lastEpoch: NO_EPOCH }
-  const lastEpoch = hosted.log.epochForOffset(logEndOffset - 1)
+  if (logEndOffset === 0) return { errorCode: ErrorCode.NONE, logEndOffset, lastEpoch: NO_EPOCH }
+  const lastEpoch = logEndOffset === logStartOffset ? NO_EPOCH : hosted.log.epochForOffset(logEndOffset - 1)
   const deadline = clock.mono() + Math.max(0, request.timeoutMs)
   const errorCode = await new Promise<ErrorCode>((resolve) => hosted.awaitCommit(logEndOffset - 1, deadline, resolve))
   return { errorCode, logEndOffset, lastEpoch }

@@ -47,7 +47,7 @@ async function restoreFrom(store: ObjectStore, context: Context, topics: readonl
   })
   context.print({ ...planData(plan), ...report }, () => report.restored.flatMap(reportLines))
   for (const { name, message } of report.failed) context.note(`Topic ${name} is not restored. ${message}`)
-  if (report.failed.length > 0) context.note('Repeat the command to continue.')
+  if (report.failed.length > 0) context.note('Fix the cause, and repeat the command to continue.')
   return isBlocked || report.failed.length > 0 ? exitCodes.failed : exitCodes.ok
 }
 

@@ -2,7 +2,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type PlanOptions, planRestore } from '../../admin/bucket-restore/plan.ts'
 import { type RunOptions, runRestore } from '../../admin/bucket-restore/restore.ts'
-import { createTopic } from '../../admin/topic-changes.ts'
+import { restoreTopic } from '../../admin/restore/restore-topic.ts'
+import { createTopic, deleteTopic } from '../../admin/topic-changes.ts'
 import { dataKey, logStartKey, manifestKey, partitionFolder } from '../../log/remote/object-names.ts'
 import { uploadSegment } from '../../log/remote/segment-objects.ts'
 import { deletionMarkerKey, encodeTopicObject, topicFolder, type TopicObject, topicObjectKey } from '../../log/remote/topic-object.ts'
@@ -88,7 +89,8 @@ test('a restore takes the newest history from its log start, with the settings a
 
 for (const quorum of ['kraft', 'zookeeper'] as const)
   test(`an interrupted restore continues, and outlasts a leader and store errors (${quorum})`, async () => {
-    const { world, upload, plan, restore, bytesBelow } = await setUp({}, { nodes: 3, quorum })
+    const { world, folder, put, upload, plan, restore, bytesBelow } = await setUp({}, { nodes: 3, quorum })
+    await put(logStartKey(folder, 0, 1))
     const producerId = 5 * 2 ** 40
     const log = [transactional(0, producerId), batch(2, 1), batch(4, 2), batch(6, 2)]
     for (const at of log.keys()) await upload(log, at, at + 1)
@@ -111,6 +113,18 @@ test('a restore does not continue a log of an abandoned history', async () => {
   await assert.rejects(restore({ onProgress: () => assert.fail('interrupted') }), /interrupted/)
   await upload([batch(0), batch(2, 1), batch(4, 1)], 1, 3)
   assert.match((await restore()).failed[0]?.message ?? '', /history of t-0 has changed/)
+})
+
+test('an unfinished restore continues after its topic was deleted and brought back, and the log start has overtaken it', async () => {
+  const { world, client, folder, put, upload, restore, bytesBelow } = await setUp({}, { nodes: 3 })
+  const log = [batch(0), batch(2), batch(4)]
+  for (const at of log.keys()) await upload(log, at, at + 1)
+  await assert.rejects(restore({ onProgress: () => assert.fail('interrupted') }), /interrupted/)
+  await world.run(deleteTopic(client, { name: 't', id: world.image().topics.byName('t')?.id ?? '' }))
+  await world.run(restoreTopic(client, 't', {}))
+  await put(logStartKey(folder, 0, 4))
+  assert.equal((await restore()).restored[0]?.partitions[0]?.endOffset, 6)
+  assert.deepEqual(bytesBelow(6), batch(4))
 })
 
 test('an overlapping segment replaces a corrupt one', async () => {
@@ -165,5 +179,6 @@ test('a restore leaves out deleted topics, never changes an existing one, and do
 
   await addTopic('u', 'other')
   await assert.rejects(plan(), /--cluster-id: old \(t; .*other \(u; /)
+  await assert.rejects(plan({ clusterId: 'x' }), /no cluster x. It has old/)
   assert.equal((await plan({ clusterId: 'old' })).topics[0]?.state, 'exists')
 })

@@ -1,7 +1,7 @@
 import type { Epoch } from '../../../base/units.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
 import { isMirrorable, matchesTopic } from '../../../metadata/mirror-patterns.ts'
-import { isSwitched, linkOf, mirrorConfigs, parseMirror, type TopicMirror, topicMirrorKey } from '../../../metadata/mirrors.ts'
+import { isRestoring, isSwitched, linkOf, mirrorConfigs, parseMirror, type TopicMirror, topicMirrorKey } from '../../../metadata/mirrors.ts'
 import { type Outcome, refused } from '../outcome.ts'
 import type { ControllerRequest } from '../commands.ts'
 import type { ControllerState } from '../state.ts'
@@ -40,7 +40,7 @@ function isWithinLimits(mirror: TopicMirror): boolean {
 
 /** A mirror returns paused. Without its link it returns stopped, so that its logs are sealed before the first write. */
 function restoredState(image: ClusterImage, topic: string, stored: TopicMirror, highestEpoch: Epoch): TopicMirror {
-  if (isSwitched(stored)) return enter(stored, stored.state, { fencedBy: stored.fencedBy })
+  if (isSwitched(stored) || isRestoring(stored)) return enter(stored, stored.state, { fencedBy: stored.fencedBy })
   // Some replicas may still have the diverging records, so the failback must be repeated.
   if (stored.state === 'truncating') return enter(stored, 'fenced', { fencedBy: 'restore' })
   const link = linkOf(image, stored.link)
