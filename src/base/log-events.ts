@@ -117,6 +117,12 @@ export const logEvents = {
     'mirror-group-skipped': "A link does not change a group's offsets, because the group has members on this cluster.",
   },
   'Tiered storage': {
+    'remote-segment-copied': 'A closed segment was uploaded.',
+    'remote-local-segments-deleted': 'Local retention deleted segments whose records are in remote storage.',
+    'remote-log-start-raised': 'Total retention raised the log start offset of a tiered partition.',
+    'remote-segments-deleted': 'Remote segments below the log start offset were deleted.',
+    'remote-orphans-deleted': 'The objects of interrupted uploads or deletions were deleted.',
+    'remote-storage-problem': 'A request to the store failed and is retried, or objects are missing, corrupt or from another cluster.',
     'remote-topic-deleted': 'The remote objects of a topic were deleted, because the topic was deleted or its tiering was turned off.',
     'remote-topic-task-failed':
       "A topic's settings and group offsets cannot be stored, or its remote objects cannot be deleted. Retries continue.",

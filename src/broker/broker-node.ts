@@ -47,6 +47,8 @@ import { DeadLetterWriter } from './share/dead-letters/dead-letter-writer.ts'
 import type { Persister } from './share/persister.ts'
 import { SharePartitionManager } from './share/share-partition-manager.ts'
 import { ShareStateService } from './share/share-state-service.ts'
+import { loadTiering } from './tiered-storage/load.ts'
+import type { RemoteLogManager } from './tiered-storage/remote-log-manager.ts'
 import { MarkerWriter } from './transactions/marker-writer.ts'
 import { PartitionVerifier } from './transactions/partition-verifier.ts'
 
@@ -69,6 +71,8 @@ export class BrokerNode {
   readonly config: ServerConfig
   readonly containedErrors: ContainedErrors
   readonly deadLetters: DeadLetterWriter
+  /** Null before `start`, and if tiered storage is off. */
+  tiering: RemoteLogManager | null = null
   private readonly context: BrokerContext
   private readonly listeners: Listeners
   private readonly metadataManager: MetadataManager
@@ -144,6 +148,11 @@ export class BrokerNode {
     const startedAt = clock.mono()
     await this.listeners.start(this.createHandlers())
     const { previousBrokerEpoch, incarnationId } = await this.logDirs.load()
+    this.tiering = await loadTiering(this.context, {
+      replicas: this.replicas,
+      metadata: this.metadataManager,
+      onDiskError: (partition, error) => this.logDirs.onDiskError(partition, error),
+    })
     // Starts `replicas` as soon as the metadata has caught up.
     await this.metadataManager.start(previousBrokerEpoch, incarnationId)
     this.logDirs.start()
@@ -153,6 +162,7 @@ export class BrokerNode {
     this.shareState.coordinator.start()
     this.isolation.start()
     this.mirrors.start()
+    this.tiering?.start()
     this.hasStarted = true
     const ms = Math.round(clock.mono() - startedAt)
     log.write('info', 'broker-ready', `Broker ${nodeId} started in ${ms} ms`, { nodeId, ms })
@@ -167,6 +177,7 @@ export class BrokerNode {
   private async shutDown(): Promise<void> {
     await this.metadataManager.beginShutdown()
     this.mirrors.stop()
+    this.tiering?.stop()
     this.isolation.stop()
     await this.logDirs.stop()
     this.context.links.stop()
@@ -195,6 +206,7 @@ export class BrokerNode {
     await this.transactions.skipTime(ms)
     await this.groups.skipTime(ms)
     await this.logDirs.runTimedTasks()
+    this.tiering?.wake()
   }
 
   async collectMetrics(writer: MetricWriter): Promise<void> {
@@ -211,6 +223,7 @@ export class BrokerNode {
     this.kafkajsRejoin.collectMetrics(writer)
     this.deadLetters.collectMetrics(writer)
     this.mirrors.collectMetrics(writer)
+    this.tiering?.collectMetrics(writer)
     await collectBroker(writer, { context, replicas, logDirs, hasStarted, lifecycle: this.metadataManager.lifecycle.state })
     await this.exporterMetrics.collect(writer)
   }
@@ -457,7 +470,7 @@ export class BrokerNode {
       gate: this.listeners.gate,
       isolation: this.isolation,
       wrapHandlers: options.wrapHandlers,
-      directories: servedDirectories(ports.disk, directories, hosted, moves),
+      directories: servedDirectories(ports.disk, directories, hosted, moves, (it) => this.tiering?.partitionOf(it)?.status()),
       onDiskError: (partition, error) => this.logDirs.onDiskError(partition, error),
     })
   }

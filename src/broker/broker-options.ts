@@ -5,6 +5,8 @@ import type { QuorumEndpoint } from '../metadata/quorum/metadata-quorum.ts'
 import type { Handlers } from '../network/server/handlers.ts'
 import type { LongAppendOptions } from './api/produce/long-appends.ts'
 import type { MirrorManager } from './mirroring/mirror-manager.ts'
+import type { TieringTiming } from './tiered-storage/context.ts'
+import type { RemoteLogManager } from './tiered-storage/remote-log-manager.ts'
 
 /** Broker options that come from the embedding process rather than from the configuration. */
 export interface BrokerNodeOptions {
@@ -18,6 +20,8 @@ export interface BrokerNodeOptions {
   readonly readClientProperties?: (path: string) => Promise<ClientProperties>
   /** Replaces the import on first use, whose duration a simulation cannot control. */
   readonly mirroring?: { readonly MirrorManager: typeof MirrorManager }
+  /** Like `mirroring`. A simulation also shortens the intervals. */
+  readonly tiering?: { readonly RemoteLogManager: typeof RemoteLogManager; readonly timing?: Partial<TieringTiming> | undefined }
   readonly onBurst?: OnBurst
   readonly longAppends?: LongAppendOptions
   /** Maximum number of metadata records decoded per time slice. */

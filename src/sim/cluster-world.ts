@@ -6,6 +6,8 @@ import { SimulatedProcess } from '../base/simulated-process.ts'
 import type { Millis, NodeId, Offset } from '../base/units.ts'
 import { BrokerNode } from '../broker/broker-node.ts'
 import { MirrorManager } from '../broker/mirroring/mirror-manager.ts'
+import type { TieringTiming } from '../broker/tiered-storage/context.ts'
+import { RemoteLogManager } from '../broker/tiered-storage/remote-log-manager.ts'
 import type { LongAppendOptions } from '../broker/api/produce/long-appends.ts'
 import { BatchClient } from './batch-client.ts'
 import { AdminClient } from '../network/client/admin-client.ts'
@@ -86,6 +88,7 @@ export interface Site {
 }
 
 export interface ClusterWorldOptions {
+  readonly tieringTiming?: Partial<TieringTiming>
   readonly site?: Site
   /** The bucket of another cluster on the same clock. */
   readonly bucket?: MemoryBucket
@@ -284,6 +287,7 @@ export class ClusterWorld {
         ...(this.options.wrapHandlers === undefined ? {} : { wrapHandlers: this.options.wrapHandlers }),
         ...(this.options.responseBytesMax === undefined ? {} : { responseBytesMax: this.options.responseBytesMax }),
         mirroring: { MirrorManager },
+        tiering: { RemoteLogManager, timing: this.options.tieringTiming },
         createObserver: (cluster) => {
           const source =
             zookeeper === null

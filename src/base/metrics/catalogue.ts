@@ -7,6 +7,7 @@ import { replicaFamilies } from './families/replicas.ts'
 import { connectionFamilies, requestFamilies } from './families/requests.ts'
 import { scrapeFamilies } from './families/scrape.ts'
 import { deadLetterFamilies, shareFamilies, shareGroupFamilies } from './families/share-groups.ts'
+import { tieredStorageFamilies } from './families/tiered-storage.ts'
 import { trafficFamilies } from './families/traffic.ts'
 import { type FamilyGroup, familyGroup } from './family.ts'
 
@@ -28,6 +29,7 @@ export const catalogue: readonly FamilyGroup[] = [
   familyGroup('Share-partitions and share sessions', shareFamilies),
   familyGroup('Dead-letter topics', deadLetterFamilies),
   familyGroup('Mirroring', mirrorFamilies),
+  familyGroup('Tiered storage', tieredStorageFamilies),
   familyGroup('The scrape', scrapeFamilies),
 ]
 

@@ -11,6 +11,7 @@ import type { Api } from '../../protocol/apis.ts'
 import type { ErrorCode } from '../../protocol/errors.ts'
 import type { Draft, Message, Schema } from '../../protocol/schema.ts'
 import type { UnreachableBroker } from '../../protocol/unreachable-brokers.ts'
+import type { RemoteStatus } from '../../protocol/remote-status.ts'
 import type { DeletedLogs } from '../log-dirs/deleted-logs.ts'
 import type { TopicMirror } from '../../metadata/mirrors.ts'
 
@@ -68,6 +69,8 @@ export interface ServedDirectory {
   /** The directory is online, and rejects appends for lack of space. */
   readonly isFull: boolean
   readonly partitions: Iterable<ServedPartition>
+  /** Undefined unless the partition is tiered. */
+  remoteStatus?(partition: ServedPartition): RemoteStatus | undefined
   /** The future replicas being copied into this directory. */
   futures(): Iterable<FutureReplica>
   /** Free and total bytes of the file system, or null if unknown. */

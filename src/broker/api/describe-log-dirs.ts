@@ -5,6 +5,7 @@ import { hasCordonedDirectories } from '../../metadata/metadata-version.ts'
 import { withHealthReport } from '../../network/server/health-report.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { fullDirectoryField, healthRequestField } from '../../protocol/health-fields.ts'
+import { type RemoteStatus, remoteStatusField } from '../../protocol/remote-status.ts'
 import { unreachableBrokersField } from '../../protocol/unreachable-brokers.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../network/server/handlers.ts'
 import { deletedReplicasField } from '../../protocol/deleted-topics.ts'
@@ -22,18 +23,18 @@ const unknownBytes = -1
 export function describeLogDirsHandler(broker: BrokerContext): Handler<'describeLogDirs'> {
   return (request, { apiVersion }) => {
     const wanted = wantedOf(request)
+    const hasTaggedFields = apiVersion >= 2
     const cordoned = hasCordonedDirectories(broker.image.metadataVersion)
       ? cordonedLogDirsOf(mergeLayers(broker.layers), broker.config.logDirs)
       : []
     const wantsHealth = healthRequestField.read(request) !== null
     const results = broker.directories.map((directory) => ({
-      ...resultOf(directory, wanted, cordoned.includes(directory.path)),
+      ...resultOf(directory, wanted, cordoned.includes(directory.path), hasTaggedFields),
       ...(wantsHealth && directory.isFull && fullDirectoryField.write({})),
     }))
     if (deletedReplicasField.read(request) !== null)
       return { errorCode: ErrorCode.NONE, results, ...deletedReplicasField.write({ replicas: broker.deletedLogs?.list() ?? [] }) }
-    // Version 1 has no tagged fields.
-    const unreachable = apiVersion >= 2 ? (broker.unreachableBrokers?.() ?? []) : []
+    const unreachable = hasTaggedFields ? (broker.unreachableBrokers?.() ?? []) : []
     const response = { errorCode: ErrorCode.NONE, results, ...unreachableBrokersField(unreachable) }
     return withHealthReport(request, response, broker.image, broker.tlsStores)
   }
@@ -46,11 +47,11 @@ function wantedOf(request: RequestOf<'describeLogDirs'>): Wanted {
   return (partition) => byTopic.get(partition.topic)?.has(partition.partition) === true
 }
 
-function resultOf(directory: ServedDirectory, wanted: Wanted, isCordoned: boolean): Result {
+function resultOf(directory: ServedDirectory, wanted: Wanted, isCordoned: boolean, hasTaggedFields: boolean): Result {
   const logDir = directory.path
   if (directory.offline) return { errorCode: ErrorCode.KAFKA_STORAGE_ERROR, logDir, topics: [] }
   const byTopic = new Map<string, PartitionEntry[]>()
-  for (const partition of directory.partitions) if (wanted(partition)) addTo(byTopic, partition.topic, sizeOf(partition))
+  for (const partition of directory.partitions) if (wanted(partition)) addTo(byTopic, partition.topic, sizeOf(partition, hasTaggedFields ? directory.remoteStatus?.(partition) : undefined))
   for (const future of directory.futures()) if (wanted(future)) addTo(byTopic, future.topic, futureOf(future))
   const space = directory.space()
   return {
@@ -68,12 +69,13 @@ function futureOf({ partition, sizeBytes, lag }: FutureReplica): PartitionEntry 
   return { partitionIndex: partition, partitionSize: sizeBytes, offsetLag: lag, isFutureKey: true }
 }
 
-function sizeOf(partition: ServedPartition): PartitionEntry {
+function sizeOf(partition: ServedPartition, remote: RemoteStatus | undefined): PartitionEntry {
   const { log, replica } = partition
   return {
     partitionIndex: partition.partition,
     partitionSize: log.sizeBytes,
     offsetLag: Math.max(replica.highWatermark - log.logEndOffset, 0),
     isFutureKey: false,
+    ...(remote && remoteStatusField.write(remote)),
   }
 }

@@ -1,6 +1,8 @@
 import { type Disk, DiskError } from '../../base/ports.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
+import type { RemoteStatus } from '../../protocol/remote-status.ts'
 import type { ServedDirectory } from '../api/context.ts'
+import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
 import type { ReplicaMoves } from './moves/replica-moves.ts'
 
@@ -10,6 +12,7 @@ export function servedDirectories(
   directories: readonly LogDirectory[],
   hosted: HostedPartitions,
   moves: ReplicaMoves,
+  remoteStatusOf: (partition: HostedPartition) => RemoteStatus | undefined,
 ): readonly ServedDirectory[] {
   return directories.map((directory) => ({
     path: directory.path,
@@ -28,6 +31,10 @@ export function servedDirectories(
     *futures() {
       for (const { partition, future, lag } of moves.into(directory))
         if (future !== null) yield { topic: partition.topic, partition: partition.partition, sizeBytes: future.sizeBytes, lag }
+    },
+    remoteStatus({ topicId, partition }) {
+      const replica = hosted.get(topicId, partition)
+      return replica && remoteStatusOf(replica)
     },
     space: () => spaceOf(disk, directory),
   }))

@@ -1,0 +1,54 @@
+import { type ObjectStore, uploadMaxMs } from '../../base/object-store.ts'
+import type { DiskError } from '../../base/ports.ts'
+import type { Millis, Uuid } from '../../base/units.ts'
+import type { TieredStorageConfigs } from '../../config/tiered-storage-configs.ts'
+import type { Slots } from '../../log/descriptors/slots.ts'
+import type { BrokerContext } from '../broker-context.ts'
+import type { HostedPartition } from '../replicas/hosted-partition.ts'
+import type { PartitionListing } from './partition-listing.ts'
+import type { UploadThrottle } from './upload-throttle.ts'
+
+export interface TieringTiming {
+  /** Longer than the three writes of an upload, with a margin for the store's clock. */
+  readonly orphanGraceMs: Millis
+  /** A leader lists its whole folder this often, to find orphans and missing objects. */
+  readonly fullListingIntervalMs: Millis
+}
+
+export const defaultTiming: TieringTiming = { orphanGraceMs: 6 * uploadMaxMs, fullListingIntervalMs: 6 * 3_600_000 }
+
+export class TieringCounters {
+  copyBytes = 0
+  copyRequests = 0
+  copyErrors = 0
+  deleteRequests = 0
+  deleteErrors = 0
+}
+
+/** The state that the tiered partitions of one broker share. */
+export interface TieringContext {
+  readonly ports: BrokerContext['ports']
+  readonly store: ObjectStore
+  readonly timing: TieringTiming
+  readonly counters: TieringCounters
+  readonly uploads: UploadThrottle
+  /** Limits the partitions that list or delete at once. */
+  readonly maintenance: Slots
+  settings(): TieredStorageConfigs
+  hasLease(): boolean
+  warn(partition: HostedPartition, problem: string): void
+  onDiskError(partition: HostedPartition, error: DiskError): void
+}
+
+/** The state that the jobs of one partition share. Jobs check the two flags again after each wait. */
+export interface TieredReplica {
+  readonly context: TieringContext
+  readonly hosted: HostedPartition
+  readonly listing: PartitionListing
+  /** Segments that the leader could not read. It uploads their offsets again while it has them. */
+  readonly damagedIds: Set<Uuid>
+  /** The replica is online, and still tiered into this folder. */
+  readonly isActive: boolean
+  /** The replica leads with a valid lease, and has listed the whole folder in this leader epoch. */
+  readonly isReadyLeader: boolean
+}

@@ -1,0 +1,132 @@
+import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
+import type { MetricWriter } from '../../base/metrics/writer.ts'
+import type { ObjectStore } from '../../base/object-store.ts'
+import type { Millis } from '../../base/units.ts'
+import { remoteFolderKey } from '../../config/effective-topic-config.ts'
+import { Slots } from '../../log/descriptors/slots.ts'
+import { partitionFolder } from '../../log/remote/object-names.ts'
+import { RemoteReader } from '../../log/remote/remote-reader.ts'
+import { topicFolder } from '../../log/remote/topic-object.ts'
+import { remoteFolderOf } from '../../metadata/tiered-topics.ts'
+import type { BrokerContext } from '../broker-context.ts'
+import type { MetadataManager } from '../metadata/metadata-manager.ts'
+import { RepeatingTask } from '../repeating-task.ts'
+import type { HostedPartition } from '../replicas/hosted-partition.ts'
+import type { ReplicaManager } from '../replicas/replica-manager.ts'
+import { collectTiering } from './collect-tiering.ts'
+import { defaultTiming, type TieringContext, TieringCounters } from './context.ts'
+import { TieredPartition } from './tiered-partition.ts'
+import { TopicTasks } from './topics/topic-tasks.ts'
+import { UploadThrottle } from './upload-throttle.ts'
+
+const reconcileIntervalMs: Millis = 1_000
+const maintenanceRequestsMax = 8
+const warningIntervalMs: Millis = 60_000
+const warningsPerInterval = 10
+
+export interface TieringDeps {
+  readonly replicas: ReplicaManager
+  readonly metadata: Pick<MetadataManager, 'channel' | 'leaseUntil'>
+  readonly onDiskError: TieringContext['onDiskError']
+}
+
+/** Runs tiered storage on one broker (Kafka's RemoteLogManager). It keeps a `TieredPartition` for each replica of a tiered topic. */
+export class RemoteLogManager {
+  readonly store: ObjectStore
+  readonly reader: RemoteReader
+  private readonly broker: BrokerContext
+  private readonly deps: TieringDeps
+  private readonly context: TieringContext
+  private readonly partitions = new Map<HostedPartition, TieredPartition>()
+  private readonly warnings = new LogRateLimiter(warningIntervalMs, warningsPerInterval)
+  private readonly task: RepeatingTask
+  private topicTasks: TopicTasks | null = null
+
+  constructor(broker: BrokerContext, store: ObjectStore, deps: TieringDeps) {
+    const { ports, view, options } = broker
+    const settings: TieringContext['settings'] = () => view.config.tieredStorage
+    this.broker = broker
+    this.store = store
+    this.deps = deps
+    this.reader = new RemoteReader({ store, clock: ports.clock, settings })
+    this.context = {
+      ports,
+      store,
+      settings,
+      timing: { ...defaultTiming, ...options.tiering?.timing },
+      counters: new TieringCounters(),
+      uploads: new UploadThrottle(ports.clock, settings),
+      maintenance: new Slots(maintenanceRequestsMax),
+      hasLease: () => deps.metadata.leaseUntil > ports.clock.mono(),
+      warn: (partition, problem) => this.warn(partition, problem),
+      onDiskError: deps.onDiskError,
+    }
+    this.task = new RepeatingTask(ports, 'Tiered storage', () => Promise.resolve(this.reconcile()))
+  }
+
+  /** Needs the topic configurations. It does not wait for the store, so the length of the history does not affect start-up. */
+  start(): void {
+    if (this.task.isStopped) return
+    this.topicTasks = new TopicTasks(this.broker, this.store, this.deps.metadata.channel)
+    this.task.wake()
+  }
+
+  stop(): void {
+    this.task.stop()
+    this.topicTasks?.stop()
+    for (const partition of this.partitions.values()) this.remove(partition)
+    this.store.close()
+  }
+
+  /** Undefined unless the replica is online and its topic is tiered. */
+  partitionOf(hosted: HostedPartition): TieredPartition | undefined {
+    const known = this.partitions.get(hosted)
+    if (known?.isActive === true) return known
+    if (known !== undefined) this.remove(known)
+    return this.task.isStopped || !hosted.log.config.remoteStorageEnable ? undefined : this.add(hosted)
+  }
+
+  /** Runs the jobs of every partition ahead of their schedule. */
+  wake(): void {
+    for (const partition of this.partitions.values()) partition.wake()
+  }
+
+  collectMetrics(writer: MetricWriter): void {
+    collectTiering(writer, [...this.partitions.values()], this.context.counters, this.reader)
+  }
+
+  private reconcile(): Millis {
+    for (const partition of this.partitions.values()) if (!partition.isActive) this.remove(partition)
+    for (const hosted of this.deps.replicas.hosted.all()) this.partitionOf(hosted)?.wakeIfChanged()
+    return Math.min(reconcileIntervalMs, this.context.settings().taskIntervalMs)
+  }
+
+  private add(hosted: HostedPartition): TieredPartition | undefined {
+    const { view, identity } = this.broker
+    const folderConfig = (): string | undefined => view.image.configs.ofTopic(hosted.topic).get(remoteFolderKey)
+    const initialConfig = folderConfig()
+    const isCurrent = (): boolean =>
+      this.deps.replicas.hosted.byName(hosted.topic, hosted.partition) === hosted &&
+      hosted.log.config.remoteStorageEnable &&
+      folderConfig() === initialConfig
+    const folder = remoteFolderOf(view.image, hosted.topic)
+    if (folder === null || hosted.log.failure !== null || !isCurrent()) return undefined
+    const path = partitionFolder(topicFolder(identity.clusterId, folder), hosted.partition)
+    const partition = new TieredPartition(this.context, hosted, path, isCurrent)
+    this.partitions.set(hosted, partition)
+    hosted.remote = this.reader.open(partition)
+    partition.wakeIfChanged()
+    return partition
+  }
+
+  private remove(partition: TieredPartition): void {
+    partition.stop()
+    partition.hosted.remote = null
+    this.partitions.delete(partition.hosted)
+  }
+
+  private warn({ name }: HostedPartition, problem: string): void {
+    const { clock, log } = this.broker.ports
+    if (this.warnings.admit(clock.mono(), name)) log.write('warn', 'remote-storage-problem', `Tiered storage of ${name}: ${problem}`)
+  }
+}

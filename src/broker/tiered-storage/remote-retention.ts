@@ -1,0 +1,112 @@
+// A leader's part in total retention: it raises the log start, stores it in the bucket, and only then deletes objects (TS-3).
+import type { Offset, Timestamp } from '../../base/units.ts'
+import { coveredUntil, firstEndingAfter } from '../../log/remote/chain.ts'
+import { dataKey, indexesKey, logStartKey, manifestKey } from '../../log/remote/object-names.ts'
+import type { TieredReplica } from './context.ts'
+import { type Extent, impliedLogStart, retainedFrom } from './tiering-rules.ts'
+
+/** The data and indexes of these segments fit into one S3 request. */
+const segmentsPerDeletion = 500
+
+export function raiseLogStart(tiered: TieredReplica): void {
+  if (!tiered.isReadyLeader || hasLaterLeader(tiered)) return
+  const { hosted, listing, context } = tiered
+  const { log } = hosted
+  const { highWatermark } = hosted.replica
+  // An earlier leader may have deleted segments before this replica learned of its log start.
+  hosted.moveLogStart(Math.min(impliedLogStart(listing.contents.logStarts, log), highWatermark))
+  const { config, logStartOffset } = log
+  if (!config.cleanupDelete || (config.retentionMs < 0 && config.retentionBytes < 0)) return
+  const start = retainedFrom(extentsOf(tiered), { logStartOffset, highWatermark }, config, context.ports.clock.wall())
+  if (start <= logStartOffset) return
+  hosted.moveLogStart(start)
+  context.ports.log.write('info', 'remote-log-start-raised', `${hosted.name}: incremented log start offset to ${start} due to retention`)
+}
+
+function extentsOf({ hosted: { log }, listing }: TieredReplica): Extent[] {
+  const untimed = new Map(listing.contents.segments.filter((it) => it.maxTimestamp < 0).map((it) => [it.id, it.modifiedAt]))
+  const { localLogStartOffset } = log
+  const remote = listing.chain
+    .filter((it) => it.startOffset < localLogStartOffset)
+    .map(({ segment, endOffset }) => ({
+      baseOffset: segment.startOffset,
+      endOffset,
+      // The size of the part before a divergence is unknown.
+      sizeBytes: endOffset === segment.endOffset ? segment.sizeBytes : 0,
+      retentionTimestamp: untimed.get(segment.id) ?? Number(segment.maxTimestamp),
+    }))
+  const closed = log.closedSegments()
+  const sizeBytes = closed.reduce((rest, it) => rest - it.sizeBytes, log.sizeBytes)
+  return [...remote, ...closed, { baseOffset: log.activeBaseOffset, endOffset: Infinity, sizeBytes, retentionTimestamp: Infinity }]
+}
+
+/** This leader is stale, or a copy of the cluster writes to the folder. */
+export function hasLaterLeader({ listing, hosted }: TieredReplica): boolean {
+  const { leaderEpoch } = hosted.replica
+  const { logStarts, segments } = listing.contents
+  return logStarts.some((it) => it.leaderEpoch > leaderEpoch) || segments.some((it) => it.uploaderEpoch > leaderEpoch)
+}
+
+/** The first range of retained offsets that neither tier has. */
+export function missingRange({ listing, hosted: { log } }: TieredReplica): { readonly first: Offset; readonly last: Offset } | null {
+  const { chain, contents } = listing
+  const first = coveredUntil(chain, Math.max(log.logStartOffset, impliedLogStart(contents.logStarts, log)))
+  const end = Math.min(chain[firstEndingAfter(chain, first)]?.startOffset ?? Infinity, log.localLogStartOffset)
+  return first < end ? { first, last: end - 1 } : null
+}
+
+/** Includes the segments that overlap others or belong to a lost history (KAFKA-16511). */
+export async function deleteExpiredSegments(tiered: TieredReplica): Promise<void> {
+  const { hosted, listing, context } = tiered
+  const { logStartOffset } = hosted.log
+  const expired = listing.contents.segments.filter((it) => it.endOffset <= logStartOffset)
+  if (!hosted.isLeader) return listing.forget(expired)
+  if (!tiered.isReadyLeader || hasLaterLeader(tiered) || impliedLogStart(listing.contents.logStarts, hosted.log) > logStartOffset) return
+  await storeLogStart(tiered, logStartOffset)
+  while (expired.length > 0 && tiered.isReadyLeader) {
+    const segments = expired.splice(0, segmentsPerDeletion)
+    await deleteObjects(tiered, segments.map(manifestKey))
+    await deleteObjects(tiered, [...segments.map(dataKey), ...segments.map(indexesKey)])
+    listing.forget(segments)
+    const message = `${hosted.name}: deleted ${segments.length} remote log segments below log start offset ${logStartOffset}`
+    context.ports.log.write('info', 'remote-segments-deleted', message)
+  }
+}
+
+async function storeLogStart(tiered: TieredReplica, offset: Offset): Promise<void> {
+  const { hosted, listing, context } = tiered
+  const { leaderEpoch } = hosted.replica
+  const { logStarts } = listing.contents
+  const keys = logStarts.map((it) => logStartKey(listing.folder, it.leaderEpoch, it.offset))
+  if ((logStarts.at(-1)?.offset ?? 0) !== offset) {
+    const key = logStartKey(listing.folder, leaderEpoch, offset)
+    await context.maintenance.run(() => context.store.put(key, Buffer.alloc(0)))
+    listing.update({ logStarts: [...logStarts, { leaderEpoch, offset }] })
+    keys.push(key)
+  }
+  const replaced = keys.filter((key) => key !== keys.at(-1))
+  if (replaced.length === 0) return
+  await deleteObjects(tiered, replaced)
+  listing.update({ logStarts: listing.contents.logStarts.slice(-1) })
+}
+
+/** Call it directly after a full listing, which began at `listedAt`: an older listing may have missed the end of an upload. */
+export async function deleteOrphans(tiered: TieredReplica, listedAt: Timestamp): Promise<void> {
+  const { hosted, listing, context } = tiered
+  // While offsets are missing, an orphan may be their last copy.
+  if (!tiered.isReadyLeader || hasLaterLeader(tiered) || missingRange(tiered) !== null) return
+  const keys = listing.contents.orphans.filter((it) => listedAt - it.modifiedAt > context.timing.orphanGraceMs).map((it) => it.key)
+  if (keys.length === 0) return
+  await deleteObjects(tiered, keys)
+  context.ports.log.write('info', 'remote-orphans-deleted', `${hosted.name}: deleted ${keys.length} objects of incomplete remote segments`)
+}
+
+async function deleteObjects({ context: { store, maintenance, counters } }: TieredReplica, keys: readonly string[]): Promise<void> {
+  counters.deleteRequests += 1
+  try {
+    await maintenance.run(() => store.delete(keys))
+  } catch (error) {
+    counters.deleteErrors += 1
+    throw error
+  }
+}

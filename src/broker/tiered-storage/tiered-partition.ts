@@ -1,0 +1,216 @@
+import { backoffMs } from '../../base/backoff.ts'
+import { StoreError } from '../../base/object-store.ts'
+import { DiskError, isOutOfSpace } from '../../base/ports.ts'
+import { type Epoch, type Millis, NO_EPOCH, type Offset, type Uuid } from '../../base/units.ts'
+import type { LogConfig } from '../../log/log-config.ts'
+import { CorruptLogError } from '../../log/outcomes.ts'
+import { type Chain, type ChainLink, copiesAt } from '../../log/remote/chain.ts'
+import type { RemoteSegment } from '../../log/remote/object-names.ts'
+import { SegmentGoneError } from '../../log/segment-export.ts'
+import type { RemoteStatus } from '../../protocol/remote-status.ts'
+import { RepeatingTask } from '../repeating-task.ts'
+import type { HostedPartition } from '../replicas/hosted-partition.ts'
+import type { TieredReplica, TieringContext } from './context.ts'
+import { deleteLocalSegments } from './local-retention.ts'
+import { isDamage, PartitionListing } from './partition-listing.ts'
+import { deleteExpiredSegments, deleteOrphans, hasLaterLeader, missingRange, raiseLogStart } from './remote-retention.ts'
+import { SegmentRoller } from './segment-roller.ts'
+import { SegmentUploader } from './segment-uploader.ts'
+
+/** Readers of a missing offset cause at most one listing in this time. */
+const relistMsMin: Millis = 5_000
+/** A failed read is part of the status for this time. */
+const readProblemMs: Millis = 60_000
+const intervalMsMin: Millis = 100
+
+type Job = 'Listing' | 'Rolling' | 'Upload' | 'Retention' | 'Local retention' | 'Remote deletion' | 'Orphan deletion'
+
+/** Schedules the tiering jobs of one replica, and is its view for remote reads. Uploads have their own task, because they take long. */
+export class TieredPartition implements TieredReplica {
+  readonly context: TieringContext
+  readonly hosted: HostedPartition
+  readonly listing: PartitionListing
+  readonly damagedIds = new Set<Uuid>()
+  private readonly isCurrent: () => boolean
+  private readonly roller: SegmentRoller
+  private readonly uploader: SegmentUploader
+  private readonly uploadTask: RepeatingTask
+  private readonly maintenanceTask: RepeatingTask
+  private readonly failures = new Map<Job, { readonly problem: string; readonly retries: number; readonly retryAt: Millis }>()
+  private readFailure = { problem: '', until: -Infinity }
+  private lastListing: { readonly leaderEpoch: Epoch; readonly at: Millis } = { leaderEpoch: NO_EPOCH, at: -Infinity }
+  private isListingRequested = true
+  private seen: { readonly leaderEpoch: Epoch; readonly config: LogConfig; readonly activeBaseOffset: Offset } | null = null
+
+  /** `isCurrent` returns whether the broker still hosts the replica with this folder. */
+  constructor(context: TieringContext, hosted: HostedPartition, folder: string, isCurrent: () => boolean) {
+    this.context = context
+    this.hosted = hosted
+    this.isCurrent = isCurrent
+    this.listing = new PartitionListing(context.store, folder, () => hosted.log)
+    this.roller = new SegmentRoller(this)
+    this.uploader = new SegmentUploader(this)
+    this.uploadTask = new RepeatingTask(context.ports, `Uploading ${hosted.name}`, () => this.upload())
+    this.maintenanceTask = new RepeatingTask(context.ports, `Tiering ${hosted.name}`, () => this.maintain())
+  }
+
+  get isActive(): boolean {
+    return !this.uploadTask.isStopped && this.hosted.log.failure === null && this.isCurrent()
+  }
+
+  get isReadyLeader(): boolean {
+    const { isLeader, replica } = this.hosted
+    return isLeader && this.lastListing.leaderEpoch === replica.leaderEpoch && this.context.hasLease() && this.isActive
+  }
+
+  /** Runs the jobs early after an election, a configuration change or a roll, and while the disk is full. */
+  wakeIfChanged(): void {
+    const { seen } = this
+    const { log, replica, directory } = this.hosted
+    const isSame = seen?.leaderEpoch === replica.leaderEpoch && seen.config === log.config && seen.activeBaseOffset === log.activeBaseOffset
+    if (isSame && !directory.isFull) return
+    this.seen = { leaderEpoch: replica.leaderEpoch, config: log.config, activeBaseOffset: log.activeBaseOffset }
+    this.wake()
+  }
+
+  wake(): void {
+    this.maintenanceTask.wake()
+    this.uploadTask.wake()
+  }
+
+  stop(): void {
+    this.uploadTask.stop()
+    this.maintenanceTask.stop()
+  }
+
+  chain(): Chain | null {
+    return this.listing.isComplete ? this.listing.chain : null
+  }
+
+  copiesAt(offset: Offset): ChainLink[] {
+    return copiesAt(this.listing.contents.segments, this.hosted.log, offset)
+  }
+
+  onUncovered(): void {
+    if (this.isListingRequested) return
+    this.isListingRequested = true
+    this.maintenanceTask.wake()
+  }
+
+  onReadFailure(segment: RemoteSegment, error: StoreError): void {
+    const { log, isLeader } = this.hosted
+    if (!this.isActive || segment.endOffset <= log.logStartOffset) return
+    this.readFailure = { problem: `A remote read failed: ${error.message}`, until: this.now + readProblemMs }
+    this.context.warn(this.hosted, this.readFailure.problem)
+    if (!isDamage(error)) return
+    if (isLeader && segment.endOffset > log.localLogStartOffset) this.damagedIds.add(segment.id)
+    this.onUncovered()
+  }
+
+  status(): RemoteStatus {
+    const { log, isLeader } = this.hosted
+    const { chain, isComplete } = this.listing
+    const [failure] = this.failures.values()
+    return {
+      isLeader,
+      isListed: isComplete,
+      remoteBytes: chain.reduce((sum, it) => sum + it.sizeBytes, 0),
+      remoteSegments: chain.length,
+      logStartOffset: log.logStartOffset,
+      localLogStartOffset: log.localLogStartOffset,
+      ...this.uploader.lag(),
+      problem: this.folderProblem() ?? failure?.problem ?? (this.now < this.readFailure.until ? this.readFailure.problem : ''),
+    }
+  }
+
+  private get now(): Millis {
+    return this.context.ports.clock.mono()
+  }
+
+  private folderProblem(): string | null {
+    const { url } = this.context.store
+    if (this.listing.hasForeignSegments || (this.isReadyLeader && hasLaterLeader(this)))
+      return `Another cluster with the same cluster id writes to ${url}. Stop it, or give it its own odradek.remote.storage.url`
+    const missing = this.isReadyLeader ? missingRange(this) : null
+    if (missing === null) return null
+    return (
+      `Offsets ${missing.first} to ${missing.last} are missing from ${url}. Check odradek.remote.storage.url and the bucket's lifecycle ` +
+      `rules. Put the objects back, or delete the records before offset ${missing.last + 1}`
+    )
+  }
+
+  private async upload(): Promise<Millis> {
+    await this.attempt('Rolling', () => {
+      // During an outage of the store, further rolls would only multiply the segments.
+      if (this.failures.has('Upload') && !this.hosted.directory.isFull) return
+      this.roller.maybeRoll()
+    })
+    await this.attempt('Upload', async () => {
+      if (await this.uploader.uploadNext()) this.wake()
+    })
+    const { remoteUploadMaxDelayMs } = this.hosted.log.config
+    return Math.min(this.delayMs(), remoteUploadMaxDelayMs < 0 ? Infinity : Math.max(intervalMsMin, remoteUploadMaxDelayMs / 8))
+  }
+
+  private async maintain(): Promise<Millis> {
+    await this.attempt('Listing', () => this.maybeListAll())
+    await this.attempt('Retention', () => raiseLogStart(this))
+    if (this.listing.isComplete) {
+      await this.attempt('Local retention', () => deleteLocalSegments(this))
+      await this.attempt('Remote deletion', () => deleteExpiredSegments(this))
+    }
+    const problem = this.folderProblem()
+    if (problem !== null) this.context.warn(this.hosted, problem)
+    // The listing shows when an operator has put missing objects back.
+    this.isListingRequested ||= problem !== null && this.now - this.lastListing.at >= this.context.settings().taskIntervalMs
+    return Math.min(this.delayMs(), this.isListingRequested ? relistMsMin : Infinity)
+  }
+
+  private async maybeListAll(): Promise<void> {
+    const { context, hosted, lastListing } = this
+    const leaderEpoch = hosted.isLeader ? hosted.replica.leaderEpoch : NO_EPOCH
+    const ageMs = this.now - lastListing.at
+    const isDue = hosted.isLeader && (lastListing.leaderEpoch !== leaderEpoch || ageMs >= context.timing.fullListingIntervalMs)
+    if (!isDue && !(this.isListingRequested && ageMs >= Math.min(relistMsMin, context.settings().taskIntervalMs))) return
+    const startedAt = context.ports.clock.wall()
+    await context.maintenance.run(() => this.listing.refresh())
+    if (leaderEpoch !== lastListing.leaderEpoch) this.damagedIds.clear()
+    this.lastListing = { leaderEpoch, at: this.now }
+    this.isListingRequested = false
+    this.uploadTask.wake()
+    await this.attempt('Orphan deletion', () => deleteOrphans(this, startedAt))
+    // The next full listing finds the same orphans.
+    this.failures.delete('Orphan deletion')
+  }
+
+  /** The time until the next run, or the next retry. */
+  private delayMs(): Millis {
+    const retries = [...this.failures.values()].map((it) => it.retryAt - this.now).filter((ms) => ms > 0)
+    return Math.min(this.context.settings().taskIntervalMs, ...retries.map((ms) => Math.ceil(ms) + 1))
+  }
+
+  /** A failure delays only this job of this partition. */
+  private async attempt(job: Job, work: () => Promise<void> | void): Promise<void> {
+    const last = this.failures.get(job)
+    if (!this.isActive || (last !== undefined && this.now < last.retryAt)) return
+    try {
+      await work()
+      this.failures.delete(job)
+    } catch (error) {
+      this.onFailure(job, error, last === undefined ? 0 : last.retries + 1)
+    }
+  }
+
+  private onFailure(job: Job, error: unknown, retries: number): void {
+    const { context, hosted } = this
+    if (error instanceof SegmentGoneError) return
+    const isExpected = error instanceof StoreError || error instanceof DiskError || error instanceof CorruptLogError
+    if (!isExpected) context.ports.containedErrors.report('task', `${job} of the tiered partition ${hosted.name} will be retried`, error)
+    if (!this.isActive) return
+    if (error instanceof DiskError && !isOutOfSpace(error)) context.onDiskError(hosted, error)
+    const problem = `${job} failed: ${error instanceof Error ? error.message : String(error)}`
+    const { retryBackoffMs: firstMs, retryBackoffMaxMs: maxMs } = context.settings()
+    this.failures.set(job, { problem, retries, retryAt: this.now + backoffMs({ firstMs, maxMs }, retries) })
+    context.warn(hosted, problem)
+  }
+}
