@@ -41,7 +41,7 @@ and a request for one closes the connection.
 |---|---|---|---|
 ${rows.join('\n')}
 
-The keys from 20000 are Odradek's own APIs for mirroring. They are advertised only to its own clients.
+The keys from 20000 are Odradek's own APIs for mirroring and tiered storage. They are advertised only to its own clients.
 
 As in Kafka, Produce is advertised from version 0 for the sake of older librdkafka releases. A request below version 3 closes the connection.
 

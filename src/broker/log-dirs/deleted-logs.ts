@@ -16,6 +16,8 @@ const spareFactor = 3
 
 /** Keeps the logs of deleted topics for `odradek.deleted.topic.retention.ms`, and serves the requests that restore or purge them. */
 export class DeletedLogs {
+  /** Set by tiered storage, which purges the topic's remote objects. */
+  onPurged: ((topicId: Uuid) => void) | null = null
   private readonly context: BrokerContext
 
   constructor(context: BrokerContext) {
@@ -112,6 +114,7 @@ export class DeletedLogs {
   }
 
   purge(topicId: Uuid): void {
+    this.onPurged?.(topicId)
     for (const directory of this.online()) {
       const logs = this.restorable(directory).filter((it) => it.manifest.topicId === topicId && it.reserving === null)
       this.attempt(`purge deleted logs in ${directory.path}`, () => this.erase(directory, logs, 'it was purged'))

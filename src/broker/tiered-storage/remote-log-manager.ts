@@ -68,6 +68,7 @@ export class RemoteLogManager {
   start(): void {
     if (this.task.isStopped) return
     this.topicTasks = new TopicTasks(this.broker, this.store, this.deps.metadata.channel)
+    this.deps.replicas.deletedLogs.onPurged = (topicId) => this.topicTasks?.purge(topicId)
     this.task.wake()
   }
 

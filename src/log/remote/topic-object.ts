@@ -1,6 +1,7 @@
 // The objects that describe a whole topic. A `folder` ends with a slash.
 import { parseStruct } from '../../protocol/json-struct.ts'
 import { int32, int64, string, type StructOf, structs, uuid } from '../../protocol/schema.ts'
+import { crc32c } from '../../protocol/records/crc32c.ts'
 
 const formatVersion = 1
 /** File systems and MinIO limit a name between slashes to 255 bytes. */
@@ -17,7 +18,7 @@ const topicFields = {
   configs: structs('0+', { name: string('0+'), value: string('0+') }),
   groupOffsets: structs('0+', { group: string('0+'), partition: int32('0+'), offset: int64('0+'), metadata: string('0+') }),
 }
-const storedFields = { version: int32('0+'), ...topicFields }
+const storedFields = { version: int32('0+'), crc: int64('0+'), ...topicFields }
 
 export type TopicObject = StructOf<typeof topicFields>
 
@@ -35,13 +36,17 @@ export function deletionMarkerKey(folder: string): string {
 }
 
 export function encodeTopicObject(topic: TopicObject): Buffer {
-  return Buffer.from(JSON.stringify({ version: formatVersion, ...topic }))
+  return Buffer.from(JSON.stringify({ version: formatVersion, crc: checksumOf(topic), ...topic }))
 }
 
-/** Null if the object is malformed, or has an unknown version. */
+/** Null if the object is corrupt, or has an unknown version. */
 export function decodeTopicObject(bytes: Buffer): TopicObject | null {
   const stored = parseStruct(storedFields, bytes.toString()) as StructOf<typeof storedFields> | null
   if (stored === null) return null
-  const { version, ...topic } = stored
-  return version === formatVersion && topic.partitionCount > 0 && topic.replicationFactor > 0 ? topic : null
+  const { version, crc, ...topic } = stored
+  return version === formatVersion && crc === checksumOf(topic) && topic.partitionCount > 0 && topic.replicationFactor > 0 ? topic : null
+}
+
+function checksumOf(topic: TopicObject): number {
+  return crc32c(Buffer.from(JSON.stringify(topic)))
 }

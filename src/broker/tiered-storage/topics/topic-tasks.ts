@@ -12,7 +12,7 @@ import { TopicObjectWriter } from './topic-object-writer.ts'
 
 const concurrentTopicsMax = 8
 const warningIntervalMs: Millis = 60_000
-const clusterFolder = /^[\w-]{22}\/$/
+const clusterFolder = /^[\w-]+\/$/
 const namedClustersMax = 5
 
 /**
@@ -98,7 +98,7 @@ export class TopicTasks {
     const others = page.objects.map((it) => it.key).filter((key) => clusterFolder.test(key) && key !== `${identity.clusterId}/`)
     if (others.length > 0) {
       const message =
-        `${url} also has the folders of ${others.length} other cluster(s): ${others.slice(0, namedClustersMax).join(', ')}. ` +
+        `${url} also has ${others.length} other folder(s), probably of other clusters: ${others.slice(0, namedClustersMax).join(', ')}. ` +
         'This cluster neither reads nor deletes them. Delete the folder of a cluster that you no longer need.'
       ports.log.write('warn', 'remote-other-cluster', message)
     }
