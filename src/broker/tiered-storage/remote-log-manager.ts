@@ -4,6 +4,7 @@ import type { ObjectStore } from '../../base/object-store.ts'
 import type { Millis } from '../../base/units.ts'
 import { remoteFolderKey } from '../../config/effective-topic-config.ts'
 import { Slots } from '../../log/descriptors/slots.ts'
+import type { LogPrefix } from '../../log/log-prefix.ts'
 import { partitionFolder } from '../../log/remote/object-names.ts'
 import { RemoteReader } from '../../log/remote/remote-reader.ts'
 import { topicFolder } from '../../log/remote/topic-object.ts'
@@ -12,9 +13,11 @@ import type { BrokerContext } from '../broker-context.ts'
 import type { MetadataManager } from '../metadata/metadata-manager.ts'
 import { RepeatingTask } from '../repeating-task.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
+import type { LeaderLog } from '../replicas/leader-offsets.ts'
 import type { ReplicaManager } from '../replicas/replica-manager.ts'
 import { collectTiering } from './collect-tiering.ts'
 import { defaultTiming, type TieringContext, TieringCounters } from './context.ts'
+import { lookUpPrefix } from './prefix-lookup.ts'
 import { TieredPartition } from './tiered-partition.ts'
 import { TopicTasks } from './topics/topic-tasks.ts'
 import { UploadThrottle } from './upload-throttle.ts'
@@ -61,6 +64,7 @@ export class RemoteLogManager {
       warn: (partition, problem) => this.warn(partition, problem),
       onDiskError: deps.onDiskError,
     }
+    deps.replicas.findPrefix = (hosted, leader) => this.findPrefix(hosted, leader)
     this.task = new RepeatingTask(ports, 'Tiered storage', () => Promise.resolve(this.reconcile()))
   }
 
@@ -94,6 +98,23 @@ export class RemoteLogManager {
 
   collectMetrics(writer: MetricWriter): void {
     collectTiering(writer, [...this.partitions.values()], this.context.counters, this.reader)
+  }
+
+  private async findPrefix(hosted: HostedPartition, leader: LeaderLog): Promise<LogPrefix | string> {
+    const partition = this.partitionOf(hosted)
+    if (partition === undefined) return 'the topic is not tiered'
+    const { context, store } = this
+    const isEmpty = hosted.log.logStartOffset === hosted.log.logEndOffset
+    const found = await lookUpPrefix({
+      store,
+      leader,
+      startsAtLastTieredOffset: isEmpty && context.settings().followerFetchLastTieredOffset,
+      listSegments: async () => {
+        await context.maintenance.run(() => partition.listing.refresh())
+        return partition.listing.contents.segments
+      },
+    })
+    return partition.isActive ? found : 'tiering was switched off'
   }
 
   private reconcile(): Millis {
