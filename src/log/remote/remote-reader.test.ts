@@ -1,0 +1,192 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { sleep } from '../../base/time-slices.ts'
+import { buildBatch } from '../../protocol/records/batch-builder.ts'
+import { ManualClock } from '../../sim/manual-clock.ts'
+import { MemoryBucket } from '../../sim/tiered-storage/memory-bucket.ts'
+import { RemoteTimeoutError } from '../outcomes.ts'
+import { chainOf, copiesAt } from './chain.ts'
+import { type RemoteSegment, segmentKeys } from './object-names.ts'
+import { RemoteReader } from './remote-reader.ts'
+import { ChunkBuilder } from './segment-indexes.ts'
+import { loadManifest, loadProducerSnapshot, uploadSegment } from './segment-objects.ts'
+
+const mebibyte = 1024 * 1024
+const batchAt = (baseOffset: number, bytes: number, timestamp = 0) =>
+  buildBatch({ baseOffset, leaderEpoch: 0, timestamp }, [{ value: Buffer.alloc(bytes, baseOffset) }])
+const batches = Array.from({ length: 100 }, (_, offset) => batchAt(offset, 100_000))
+const bytesOf = (from: number, until: number) => Buffer.concat(batches.slice(from, until))
+
+function remoteTier(dataCacheBytes = 40 * mebibyte) {
+  const clock = new ManualClock()
+  const bucket = new MemoryBucket(clock)
+  const store = bucket.open()
+  const settings = { downloadsMax: 10, fetchMaxBytesPerSecond: Infinity, fetchMaxWaitMs: 500 }
+  const reader = new RemoteReader({ store, clock, dataCacheBytes, settings: () => settings })
+  const history = { epochs: [{ epoch: 0, startOffset: 0 }], logStartOffset: 0, logEndOffset: 1_000 }
+  const segments: RemoteSegment[] = []
+  const problems = new Set<string>()
+  const log = reader.open({
+    chain: () => chainOf(segments, history),
+    copiesAt: (offset) => copiesAt(segments, history, offset),
+    onUncovered: () => problems.add('uncovered'),
+    onReadFailure: (_, error) => problems.add(error.problem),
+  })
+  const run = async <T>(work: Promise<T>): Promise<T> => {
+    const settled: unknown[] = []
+    void Promise.allSettled([work]).then((it) => settled.push(it))
+    while (settled.length === 0) {
+      await clock.advance(100)
+      assert.ok(reader.cachedBytes <= dataCacheBytes + segments.length * 16 * 1024)
+    }
+    return work
+  }
+  const upload = async (startOffset: number, endOffset: number, bytes = bytesOf(startOffset, endOffset)) => {
+    const data = {
+      sizeBytes: bytes.length,
+      async *chunks() {
+        yield bytes
+      },
+    }
+    const name = { folder: 'f/', id: `id${segments.length}`, uploaderEpoch: 0, startOffset, endOffset }
+    const segment = await run(
+      uploadSegment(store, { ...name, data, epochs: history.epochs, aborted: [], producerSnapshot: Buffer.from('state') }),
+    )
+    segments.push(segment)
+    return segment
+  }
+  const fetchAt = (offset: number, untilOffset: number) => ({
+    offset,
+    untilOffset,
+    maxBytes: mebibyte,
+    minOneMessage: true,
+    localLogStartOffset: 1_000,
+  })
+  const read = (offset: number, until = 1_000) => log.waitFor(clock.mono() + 10_000, (waiter) => log.read(fetchAt(offset, until), waiter))
+  const verify = async (from: number, until: number) => {
+    for (let offset = from; offset < until;) {
+      const { records, endOffset, sizeBytes } = await read(offset, until)
+      assert.ok(sizeBytes <= mebibyte && endOffset <= until && Buffer.concat(records).equals(bytesOf(offset, endOffset)))
+      offset = endOffset
+    }
+  }
+  return { clock, bucket, store, settings, reader, history, problems, log, run, upload, fetchAt, read, verify }
+}
+
+test('the chunks of a segment do not depend on the pieces in which it is read', () => {
+  const bytes = Buffer.concat([bytesOf(0, 3), batchAt(3, 300_000), batchAt(4, 1)])
+  const chunksOf = (pieceBytes: number, end = bytes.length) => {
+    const builder = new ChunkBuilder()
+    for (let at = 0; at < end; at += pieceBytes) builder.add(bytes.subarray(at, Math.min(end, at + pieceBytes)))
+    return builder.finish()
+  }
+  assert.deepEqual(
+    chunksOf(mebibyte).map((it) => it.endOffset),
+    [2, 3, 4, 5],
+  )
+  for (const size of [59, 100_080]) assert.deepEqual(chunksOf(size), chunksOf(mebibyte))
+  assert.throws(() => chunksOf(mebibyte, bytes.length - 1), /ends inside a batch/)
+})
+
+test('readers share large downloads, and an idle cache is freed', async () => {
+  const { upload, run, verify, bucket, reader, clock } = remoteTier()
+  await upload(0, 30)
+  await upload(20, 50)
+  await run(Promise.all([verify(0, 50), verify(0, 50), verify(7, 33)]))
+  assert.equal(bucket.requests.get, 6)
+  await clock.advance(120_000)
+  assert.equal(reader.cachedBytes, 0)
+})
+
+test('TS-8: readers that need ten times the cache and do not wait for a slow store all progress, with one download each', async () => {
+  const { upload, run, bucket, log, fetchAt, clock, reader } = remoteTier(mebibyte)
+  await upload(0, 100)
+  bucket.latencyMs = 700
+  const poll = async (offset: number) => {
+    while (log.read(fetchAt(offset, offset + 2), { onRemoteProgress: () => {} }) === null) await sleep(clock, 2_000)
+  }
+  await run(Promise.all(Array.from({ length: 50 }, (_, at) => poll(at * 2))))
+  assert.equal(reader.stats.requests, 51)
+})
+
+test('TS-8: a corrupt or missing object is never served, and an overlapping copy replaces it', async () => {
+  for (const kind of ['manifest', 'indexes', 'data'] as const) {
+    for (const problem of ['corrupt', 'no-object']) {
+      const { upload, run, verify, bucket, problems } = remoteTier()
+      const key = segmentKeys(await upload(0, 4))[kind]
+      await upload(0, 3)
+      // In the data, this is the leader epoch of a batch in the second chunk. The batch's own CRC does not cover it.
+      bucket.objects.get(key)?.bytes.writeUInt8(0x55, 13 + (kind === 'data' ? bytesOf(0, 2).length : 0))
+      if (problem === 'no-object') bucket.objects.delete(key)
+      await run(verify(0, 3))
+      assert.deepEqual([...problems], [problem])
+    }
+  }
+})
+
+test('a producer snapshot is verified', async () => {
+  const { upload, run, store, bucket } = remoteTier()
+  const segment = await upload(0, 1)
+  const manifest = await run(loadManifest(store, segment))
+  assert.equal(String(await run(loadProducerSnapshot(store, segment, manifest))), 'state')
+  bucket.fault = () => ({ wrongByteAt: 0.5 })
+  await assert.rejects(run(loadProducerSnapshot(store, segment, manifest)), { problem: 'corrupt' })
+})
+
+test('a failing store is retried with a pause until it recovers', async () => {
+  const { upload, run, verify, bucket } = remoteTier()
+  await upload(0, 2)
+  bucket.fault = () => ({ problem: 'throttled' })
+  await assert.rejects(run(verify(0, 2)), RemoteTimeoutError)
+  assert.ok(bucket.requests.get <= 21)
+  bucket.fault = () => null
+  await run(verify(0, 2))
+})
+
+test('downloads keep to the fetch quota', async () => {
+  const { upload, run, verify, settings, clock } = remoteTier()
+  await upload(0, 30)
+  settings.fetchMaxBytesPerSecond = 1_000_000
+  const startedAt = clock.mono()
+  await run(verify(0, 30))
+  assert.equal(Math.round((clock.mono() - startedAt) / 1000), 3)
+})
+
+test('a read skips offsets without batches, and stops where the segment leaves this history', async () => {
+  const { upload, run, read, history } = remoteTier()
+  await upload(0, 10, Buffer.concat([batchAt(0, 1), batchAt(5, 1)]))
+  const rangeAt = (offset: number) => run(read(offset)).then((it) => [it.startOffset, it.endOffset, it.records.length])
+  assert.deepEqual(
+    [await rangeAt(1), await rangeAt(6)],
+    [
+      [5, 6, 1],
+      [6, 10, 0],
+    ],
+  )
+  history.epochs.push({ epoch: 1, startOffset: 3 })
+  assert.deepEqual(
+    [await rangeAt(0), await rangeAt(1)],
+    [
+      [0, 1, 1],
+      [1, 3, 0],
+    ],
+  )
+})
+
+test('lookups by time ignore deleted records, and never skip a hole', async () => {
+  const { upload, run, log, clock, problems } = remoteTier()
+  const timed = [90, 10, 30, 20, 70, 70].map((timestamp, offset) => batchAt(offset, 1, timestamp))
+  await upload(3, 6, Buffer.concat(timed.slice(3)))
+  const from = (offset: number) => ({ startOffset: () => offset, endOffset: 6, deadline: clock.mono() + 1_000 })
+  await assert.rejects(run(log.offsetForTimestamp(15, from(1))), RemoteTimeoutError)
+  assert.deepEqual([...problems], ['uncovered'])
+  await upload(0, 3, Buffer.concat(timed.slice(0, 3)))
+  const found = await run(Promise.all([0, 15, 31, 71].map((it) => log.offsetForTimestamp(it, from(1)))))
+  assert.deepEqual(
+    found.map((it) => it?.offset),
+    [1, 2, 4, undefined],
+  )
+  assert.equal((await run(log.offsetOfMaxTimestamp(0, from(0))))?.offset, 0)
+  assert.deepEqual(await run(log.offsetOfMaxTimestamp(70, from(1))), { offset: 4, timestamp: 70, leaderEpoch: 0 })
+  assert.equal(await run(log.offsetOfMaxTimestamp(71, from(1))), null)
+})
