@@ -29,6 +29,7 @@ const integration = [
   /^dist\/broker\/mirroring\/(fetch\/link-fetcher|mirror-service)\./,
   /^dist\/broker\/cluster-tests\/(broken-links|empty-disks|exporter-metrics|isolation|maintenance|metrics|mirror-states|mirror-sync|replica-repair|restore|tiered-topics|topic-restore)\./,
   /^dist\/sim\/tiered-storage\/restore\./,
+  /^dist\/sim\/tiered-storage\/replicas\./,
   /^dist\/broker\/log-dirs\/corruption\./,
   /^dist\/log\/compaction\/crash\./,
   /^dist\/metadata\/quorum\/partial-faults\./,
