@@ -27,7 +27,7 @@ const integration = [
   /^dist\/broker\/log-dirs\/moves\/replica-moves\./,
   /^dist\/broker\/replicas\/mirror-replica\./,
   /^dist\/broker\/mirroring\/(fetch\/link-fetcher|mirror-service)\./,
-  /^dist\/broker\/cluster-tests\/(broken-links|empty-disks|exporter-metrics|isolation|maintenance|metrics|mirror-states|mirror-sync|replica-repair|restore|tiered-topics|topic-restore)\./,
+  /^dist\/broker\/cluster-tests\/(broken-links|empty-disks|exporter-metrics|isolation|maintenance|metrics|mirror-states|mirror-sync|remote-reads|replica-repair|restore|tiered-topics|topic-restore)\./,
   /^dist\/sim\/tiered-storage\/restore\./,
   /^dist\/sim\/tiered-storage\/replicas\./,
   /^dist\/broker\/log-dirs\/corruption\./,

@@ -287,6 +287,34 @@ test('a held dead letter of a deleted group does not move the start offset of a 
   assert.deepEqual((await queue.member('2').fetch()).values, ['a', 'b', 'c'])
 })
 
+test('a group starts by time in remote storage, and a dead letter copies its record from there', async () => {
+  const queue = await Queue.start({
+    broker: {
+      'remote.log.storage.system.enable': 'true',
+      'odradek.remote.storage.url': 'file:///bucket',
+      'remote.log.manager.task.interval.ms': '500',
+    },
+    topic: { 'remote.storage.enable': 'true', 'local.retention.ms': '1' },
+    group: {
+      'share.auto.offset.reset': 'by_duration:PT1H',
+      'errors.deadletterqueue.topic.name': 'dlq.t',
+      'errors.deadletterqueue.copy.record.enable': 'true',
+    },
+  })
+  const { world } = queue
+  await createTopic(world, 'dlq.t', 1, { 'errors.deadletterqueue.group.enable': 'true' })
+  await queue.produce(buildBatch({ timestamp: written - 7_200_000 }, [{ value: null }]), batchOf('a'))
+  await world.until(() => world.recordsOf(1, 't', 0).length === 0, 60_000)
+  await queue.produce(batchOf('b'))
+  await world.until(() => world.recordsOf(1, 't', 0).length === 0, 60_000)
+  world.bucket.latencyMs = 200
+  const member = queue.member('1')
+  for (const value of ['a', 'b']) assert.deepEqual((await member.fetch({ maxWaitMs: 5_000 })).values, [value])
+  assert.equal(await member.acknowledge([range(1, 2, ACCEPT, REJECT)]), 'NONE')
+  await world.until(() => world.recordsOf(1, 'dlq.t', 0).length === 1, 10_000)
+  assert.equal(String(world.recordsOf(1, 'dlq.t', 0)[0]?.value), 'b')
+})
+
 test('offsets that compaction removed do not hold the start offset back, even if they were in flight', async () => {
   const broker = { 'log.cleaner.backoff.ms': '500', 'log.cleaner.min.cleanable.ratio': '0.01', 'log.roll.ms': '1000' }
   const queue = await Queue.start({ broker, topic: { 'cleanup.policy': 'compact' } })

@@ -78,16 +78,17 @@ export async function send(peer: Peer, batches: readonly (Buffer | null)[], opti
 }
 
 export interface ClusterOptions {
+  readonly properties?: Readonly<Record<string, string>>
   readonly topicConfigs?: Readonly<Record<string, string>>
   /** Node 1 runs the product's coordinator, and Produce requests are decoded in place as in production. */
   readonly hasRealCoordinator?: boolean
 }
 
-export async function transactionCluster({ topicConfigs: configs = {}, hasRealCoordinator = false }: ClusterOptions = {}) {
+export async function transactionCluster({ properties = {}, topicConfigs: configs = {}, hasRealCoordinator = false }: ClusterOptions = {}) {
   const coordinator = new ScriptedCoordinator()
   const wrapHandlers = (handlers: Handlers): Handlers => ({ ...handlers, addPartitionsToTxn: coordinator.handler })
   const longAppends = { fromBytes: 20_000, pieceBytes: 500 }
-  const world = new ClusterWorld(3, 1, {}, hasRealCoordinator ? { longAppends } : { longAppends, wrapHandlers })
+  const world = new ClusterWorld(3, 1, properties, hasRealCoordinator ? { longAppends } : { longAppends, wrapHandlers })
   await world.startAll()
   const topic = (name: string, replicas: readonly (readonly NodeId[])[], values: typeof configs) => ({
     name,
