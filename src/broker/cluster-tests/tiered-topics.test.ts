@@ -51,7 +51,9 @@ async function produceRemote(world: ClusterWorld, topic: string, value: string):
 }
 
 async function firstValue(world: ClusterWorld, topic: string): Promise<string | undefined> {
-  const { records } = await fetchRaw(world, 1, world.image().topics.byName(topic)?.id ?? '', 0, logOf(world, topic).logStartOffset, { maxWaitMs: 500 })
+  const { records } = await fetchRaw(world, 1, world.image().topics.byName(topic)?.id ?? '', 0, logOf(world, topic).logStartOffset, {
+    maxWaitMs: 500,
+  })
   return textsOf(records)[0]
 }
 
@@ -65,7 +67,10 @@ test('the topic object has inherited retention and group offsets, and is written
   const before = await stored()
   assert.equal(decodeTopicObject(Buffer.from(encodeTopicObject(before).toString().replace('"offset":7', '"offset":8'))), null)
   assert.deepEqual(before.groupOffsets, [{ group: 'g', partition: 0, offset: 7, metadata: 'm' }])
-  assert.deepEqual(before.configs.filter((it) => /^retention.ms|folder/.test(it.name)), [{ name: 'retention.ms', value: '-1' }])
+  assert.deepEqual(
+    before.configs.filter((it) => /^retention.ms|folder/.test(it.name)),
+    [{ name: 'retention.ms', value: '-1' }],
+  )
 
   await world.run(store.put('west/object', Buffer.from('x')))
   await world.stop(1)
@@ -109,15 +114,16 @@ test('topic restore keeps the remote history under a new name, and a purge delet
   await untilDeleted(1000)
 })
 
-test('tiering that is turned off and on again starts a new history', async () => {
+test('tiering that is turned off and on again at once starts a new history', async () => {
   const { world, id, untilDeleted } = await start()
   await produceRemote(world, 't', 'a')
-  for (const isOn of ['false', 'true']) {
+  const switches = ['false', 'true'].map((isOn) => {
     const values = { 'remote.storage.enable': isOn, 'remote.log.delete.on.disable': 'true' }
     const configs = Object.entries(values).map(([name, value]) => ({ name, value, configOperation: 0 }))
     const resources = [{ resourceType: ResourceType.TOPIC, resourceName: 't', configs }]
-    assert.equal((await ask(world, 1, apis.incrementalAlterConfigs, { resources, validateOnly: false })).responses[0]?.errorCode, 0)
-  }
+    return world.controllerPeer(1).request(apis.incrementalAlterConfigs, 1, { resources, validateOnly: false }, { timeoutMs: 1000 })
+  })
+  for (const { responses } of await world.run(Promise.all(switches))) assert.equal(responses[0]?.errorCode, 0)
   await produceRemote(world, 't', 'b')
   await untilDeleted(1000)
   assert.notEqual(remoteFolderOf(world.image(), 't')?.topicId, id)

@@ -180,10 +180,14 @@ export class HostedPartition implements Sleeper {
     this.onDurableOffsetChanged()
   }
 
-  /** After tiering was switched off, the log starts with its first local record. */
   private maybeDropRemoteRecords(): void {
-    const { config, logStartOffset, localLogStartOffset } = this.log
-    if (config.remoteStorageEnable || logStartOffset === localLogStartOffset) return
+    if (!this.log.config.remoteStorageEnable) this.dropRemoteRecords()
+  }
+
+  /** After tiering was switched off, the log starts with its first local record. */
+  dropRemoteRecords(): void {
+    const { logStartOffset, localLogStartOffset } = this.log
+    if (logStartOffset === localLogStartOffset) return
     try {
       this.moveLogStart(localLogStartOffset)
     } catch (error) {

@@ -41,6 +41,7 @@ export class RemoteLogManager {
   private readonly deps: TieringDeps
   private readonly context: TieringContext
   private readonly partitions = new Map<HostedPartition, TieredPartition>()
+  private readonly lastFolders = new WeakMap<HostedPartition, string>()
   private readonly warnings = new LogRateLimiter(warningIntervalMs, warningsPerInterval)
   private readonly task: RepeatingTask
   private topicTasks: TopicTasks | null = null
@@ -134,6 +135,9 @@ export class RemoteLogManager {
     const folder = remoteFolderOf(view.image, hosted.topic)
     if (folder === null || hosted.log.failure !== null || !isCurrent()) return undefined
     const path = partitionFolder(topicFolder(identity.clusterId, folder), hosted.partition)
+    // A metadata snapshot can hide that tiering was turned off and on again.
+    if ((this.lastFolders.get(hosted) ?? path) !== path) hosted.dropRemoteRecords()
+    this.lastFolders.set(hosted, path)
     const partition = new TieredPartition(this.context, hosted, path, isCurrent)
     this.partitions.set(hosted, partition)
     hosted.remote = this.reader.open(partition)
