@@ -26,6 +26,7 @@ const integration = [
   /^test\/system\/mirroring\//,
   /^dist\/broker\/log-dirs\/moves\/replica-moves\./,
   /^dist\/broker\/replicas\/mirror-replica\./,
+  /^dist\/broker\/tiered-storage\/remote-log-manager\./,
   /^dist\/broker\/mirroring\/(fetch\/link-fetcher|mirror-service)\./,
   /^dist\/broker\/cluster-tests\/(broken-links|empty-disks|exporter-metrics|isolation|maintenance|metrics|mirror-states|mirror-sync|remote-reads|replica-repair|restore|tiered-topics|topic-restore)\./,
   /^dist\/sim\/tiered-storage\/restore\./,

@@ -72,6 +72,6 @@ async function matchesLocalLog({ hosted: { log }, context }: TieredReplica, { se
   const local = log.closedSegments().find((it) => it.baseOffset === segment.startOffset && it.endOffset === endOffset)
   // Replicas of a topic that was once compacted differ in size.
   const isComparable = local !== undefined && endOffset === segment.endOffset && log.cleanedOffset === null
-  if (isComparable && local.sizeBytes !== segment.sizeBytes) return false
+  if (isComparable && local.sizeBytes !== segment.sizeBytes && local.maxTimestamp !== segment.maxTimestamp) return false
   return haveSameEpochs(epochs, (await loadManifest(context.store, segment)).epochs, endOffset)
 }

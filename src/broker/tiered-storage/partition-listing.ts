@@ -84,9 +84,11 @@ export class PartitionListing {
 
   /** Records this broker's own changes, without a listing. */
   update(changed: Partial<FolderContents>): void {
+    const before = this.current.segments
     this.current = { ...this.current, ...changed }
-    if (changed.segments === undefined) return
-    this.endOffset = changed.segments.reduce((max, it) => Math.max(max, it.endOffset), 0)
+    const { segments } = this.current
+    if (segments.length === before.length && segments.every((it, at) => it.id === before[at]?.id && it.epochs === before[at].epochs)) return
+    this.endOffset = segments.reduce((max, it) => Math.max(max, it.endOffset), 0)
     this.cached = null
   }
 
@@ -106,7 +108,7 @@ export class PartitionListing {
     const parts: FolderContents[] = []
     const firstKey = keyBefore(this.folder, from)
     let held: ListedObjects = []
-    for (let after: string | null = firstKey; after !== null; ) {
+    for (let after: string | null = firstKey; after !== null;) {
       const page: ObjectPage = await this.store.list(this.folder, { after })
       const objects = [...held, ...page.objects]
       // The objects of the last start offset may continue on the next page.

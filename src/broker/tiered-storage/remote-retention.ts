@@ -7,6 +7,8 @@ import { type Extent, impliedLogStart, retainedFrom } from './tiering-rules.ts'
 
 /** The data and indexes of these segments fit into one S3 request. */
 const segmentsPerDeletion = 500
+/** Later remote segments count as one that has not expired, so that a long history does not block the event loop. */
+const segmentsPerRetentionCheck = 2_000
 
 export function raiseLogStart(tiered: TieredReplica): void {
   if (!tiered.isReadyLeader || hasLaterLeader(tiered)) return
@@ -23,18 +25,30 @@ export function raiseLogStart(tiered: TieredReplica): void {
   context.ports.log.write('info', 'remote-log-start-raised', `${hosted.name}: incremented log start offset to ${start} due to retention`)
 }
 
-function extentsOf({ hosted: { log }, listing }: TieredReplica): Extent[] {
+function remoteExtents({ hosted: { log }, listing }: TieredReplica): Extent[] {
   const untimed = new Map(listing.contents.segments.filter((it) => it.maxTimestamp < 0).map((it) => [it.id, it.modifiedAt]))
-  const { localLogStartOffset } = log
-  const remote = listing.chain
-    .filter((it) => it.startOffset < localLogStartOffset)
-    .map(({ segment, endOffset }) => ({
-      baseOffset: segment.startOffset,
-      endOffset,
-      // The size of the part before a divergence is unknown.
-      sizeBytes: endOffset === segment.endOffset ? segment.sizeBytes : 0,
-      retentionTimestamp: untimed.get(segment.id) ?? Number(segment.maxTimestamp),
-    }))
+  const { chain } = listing
+  const remoteOnly = firstEndingAfter(chain, log.localLogStartOffset)
+  const oldest = chain.slice(0, Math.min(remoteOnly + 1, segmentsPerRetentionCheck)).map(({ segment, endOffset }) => ({
+    baseOffset: segment.startOffset,
+    endOffset,
+    // The size of the part before a divergence is unknown.
+    sizeBytes: endOffset === segment.endOffset ? segment.sizeBytes : 0,
+    retentionTimestamp: untimed.get(segment.id) ?? Number(segment.maxTimestamp),
+  }))
+  const rest = chain.slice(oldest.length, remoteOnly + 1)
+  if (rest[0] === undefined) return oldest
+  const endOffset = log.localLogStartOffset
+  const sizeBytes = rest.reduce(
+    (sum, it) => (it.sizeBytes === it.segment.sizeBytes && it.endOffset <= endOffset ? sum + it.sizeBytes : sum),
+    0,
+  )
+  return [...oldest, { baseOffset: Math.min(rest[0].startOffset, endOffset), endOffset, sizeBytes, retentionTimestamp: Infinity }]
+}
+
+function extentsOf(tiered: TieredReplica): Extent[] {
+  const { log } = tiered.hosted
+  const remote = remoteExtents(tiered)
   const closed = log.closedSegments()
   const sizeBytes = closed.reduce((rest, it) => rest - it.sizeBytes, log.sizeBytes)
   return [...remote, ...closed, { baseOffset: log.activeBaseOffset, endOffset: Infinity, sizeBytes, retentionTimestamp: Infinity }]

@@ -1,5 +1,7 @@
 import { StoreError } from '../../base/object-store.ts'
+import { DiskError } from '../../base/ports.ts'
 import type { Millis, Offset } from '../../base/units.ts'
+import { CorruptLogError } from '../../log/outcomes.ts'
 import { uploadSegment } from '../../log/remote/segment-objects.ts'
 import type { TieredReplica } from './context.ts'
 import { dueUploads, type Extent } from './tiering-rules.ts'
@@ -19,7 +21,13 @@ export class SegmentUploader {
   }
 
   lag(): { readonly uploadLagBytes: number; readonly uploadLagSegments: number; readonly uploadLagMs: Millis } {
-    const due = this.observeDue()
+    let due: Extent[] = []
+    try {
+      due = this.observeDue()
+    } catch (error) {
+      // The upload job meets the same error, and reports it.
+      if (!(error instanceof DiskError || error instanceof CorruptLogError)) throw error
+    }
     const now = this.tiered.context.ports.clock.mono()
     return {
       uploadLagBytes: due.reduce((sum, it) => sum + it.sizeBytes, 0),
@@ -72,12 +80,15 @@ export class SegmentUploader {
     const { hosted, listing, context } = this.tiered
     const { store, ports, counters } = context
     const source = hosted.log.exportSegment(baseOffset)
+    const uploaderEpoch = hosted.replica.leaderEpoch
+    // Otherwise a power cut could leave a sole replica behind its own remote segments, whose offsets it would use again.
+    if (hosted.log.flushedOffset < endOffset) await hosted.log.flushRolled()
     counters.copyRequests += 1
     this.unlistedOffset = baseOffset
     const { id } = await uploadSegment(store, {
       folder: listing.folder,
       id: ports.entropy.uuid(),
-      uploaderEpoch: hosted.replica.leaderEpoch,
+      uploaderEpoch,
       startOffset: baseOffset,
       endOffset,
       epochs: source.epochs(),

@@ -7,6 +7,7 @@ import { CorruptLogError } from '../../log/outcomes.ts'
 import { type Chain, type ChainLink, copiesAt } from '../../log/remote/chain.ts'
 import type { RemoteSegment } from '../../log/remote/object-names.ts'
 import { SegmentGoneError } from '../../log/segment-export.ts'
+import { isFetching } from '../../metadata/mirrors.ts'
 import type { RemoteStatus } from '../../protocol/remote-status.ts'
 import { RepeatingTask } from '../repeating-task.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
@@ -174,13 +175,28 @@ export class TieredPartition implements TieredReplica {
     if (!isDue && !(this.isListingRequested && ageMs >= Math.min(relistMsMin, context.settings().taskIntervalMs))) return
     const startedAt = context.ports.clock.wall()
     await context.maintenance.run(() => this.listing.refresh())
-    if (leaderEpoch !== lastListing.leaderEpoch) this.damagedIds.clear()
+    if (leaderEpoch !== lastListing.leaderEpoch) this.onFirstListingOfEpoch()
     this.lastListing = { leaderEpoch, at: this.now }
     this.isListingRequested = false
     this.uploadTask.wake()
     await this.attempt('Orphan deletion', () => deleteOrphans(this, startedAt))
     // The next full listing finds the same orphans.
     this.failures.delete('Orphan deletion')
+  }
+
+  private onFirstListingOfEpoch(): void {
+    this.damagedIds.clear()
+    const { isLeader, replica, name, mirror } = this.hosted
+    if (!isLeader || isFetching(mirror) || !this.isActive) return
+    const { segments } = this.listing.contents
+    const end = segments.reduce((max, it) => (it.uploaderEpoch < replica.leaderEpoch ? Math.max(max, it.endOffset) : max), 0)
+    if (end <= replica.epochStartOffset) return
+    this.context.ports.log.write(
+      'warn',
+      'remote-history-diverged',
+      `${name}: the leader continues at offset ${replica.epochStartOffset}, but earlier leaders uploaded offsets up to ${end - 1}. Their ` +
+        `records in that range are no longer served. To keep them, copy ${this.listing.folder} before the log start offset passes them`,
+    )
   }
 
   /** The time until the next run, or the next retry. */

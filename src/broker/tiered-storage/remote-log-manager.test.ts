@@ -1,0 +1,279 @@
+import assert from 'node:assert/strict'
+import { Readable } from 'node:stream'
+import { test } from 'node:test'
+import { MetricWriter } from '../../base/metrics/writer.ts'
+import { logStartKey, segmentKeys } from '../../log/remote/object-names.ts'
+import { uploadSegment } from '../../log/remote/segment-objects.ts'
+import { apis } from '../../protocol/apis.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import { remoteStatusField } from '../../protocol/remote-status.ts'
+import { batchAt } from '../../sim/boundaries/requests.ts'
+import { ask, batchOf, createTopic, fetchRaw, produceRaw, textsOf } from '../../sim/cluster-requests.ts'
+import { ClusterWorld } from '../../sim/cluster-world.ts'
+
+const properties = {
+  'remote.log.storage.system.enable': 'true',
+  'odradek.remote.storage.url': 'file:///bucket',
+  'remote.log.manager.task.interval.ms': '200',
+  'remote.log.manager.task.retry.backoff.max.ms': '500',
+}
+const tieringTiming = { orphanGraceMs: 5_000, fullListingIntervalMs: 10_000 }
+const remoteOnly = { 'local.retention.ms': '1' }
+const batchBytes = batchAt(0n, 'key', '0').length
+
+async function setUp(configs: Record<string, string> = {}, { nodes = 1, broker = {}, partitions = 1 } = {}) {
+  const events = new Set<string>()
+  const world = new ClusterWorld(
+    nodes,
+    1,
+    { ...properties, ...broker },
+    { quorum: 'kraft', tieringTiming, onLine: (line) => void events.add(line.event) },
+  )
+  const { bucket, clock } = world
+  bucket.pageObjectsMax = 4
+  await world.startAll()
+  const id = await createTopic(world, 't', nodes, { 'remote.storage.enable': 'true', ...configs }, partitions)
+  const leader = () => world.leaderOf('t', 0)
+  const brokerOf = (node = leader()) => world.node(node).incarnation?.broker ?? assert.fail('the node is down')
+  const hosted = (node = leader(), partition = 0) =>
+    [...brokerOf(node).partitions].find((it) => it.topic === 't' && it.partition === partition) ?? assert.fail('no replica')
+  const tiered = () => brokerOf().tiering?.partitionOf(hosted()) ?? assert.fail('not tiered')
+  const produce = async (partition = 0) => {
+    const batch = batchAt(BigInt(clock.wall()), 'key', String(hosted().log.logEndOffset))
+    assert.equal((await produceRaw(world, leader(), { topic: 't', partition }, batch)).errorCode, ErrorCode.NONE)
+  }
+  return {
+    world,
+    bucket,
+    events,
+    leader,
+    brokerOf,
+    hosted,
+    tiered,
+    produce,
+    status: () => tiered().status(),
+    until: (done: () => boolean) => world.until(done, 25_000),
+    keys: (pattern: RegExp) => bucket.keys().filter((key) => pattern.test(key)),
+    read: (offset: number) => fetchRaw(world, leader(), id, 0, offset, { maxWaitMs: 500 }),
+    /** Each has one record. Only the leader rolls. */
+    addSegments: async (count: number, partition = 0) => {
+      for (let i = 0; i < count; i++) {
+        await produce(partition)
+        hosted(leader(), partition).log.roll(clock.wall())
+      }
+    },
+    configure: async (name: string, value: string) => {
+      const resources = [{ resourceType: 2, resourceName: 't', configs: [{ name, configOperation: 0, value }] }]
+      assert.equal((await ask(world, leader(), apis.incrementalAlterConfigs, { resources })).responses[0]?.errorCode, ErrorCode.NONE)
+    },
+    deleteRecords: (offset: number) =>
+      ask(world, leader(), apis.deleteRecords, { timeoutMs: 2_000, topics: [{ name: 't', partitions: [{ partitionIndex: 0, offset }] }] }),
+  }
+}
+
+test('TS-2: a failing store keeps the local segments and shows as lag; afterwards every replica deletes them', async () => {
+  const { world, bucket, addSegments, hosted, leader, brokerOf, status, until, read } = await setUp(remoteOnly, { nodes: 3 })
+  const localStarts = () => [1, 2, 3].map((node) => hosted(node).log.localLogStartOffset).join()
+  bucket.fault = ({ operation }) => (operation === 'put' ? { problem: 'access-denied' } : null)
+  await addSegments(3)
+  await until(() => status().uploadLagMs > 2_000)
+  assert.equal(localStarts(), '0,0,0')
+  const { results } = await ask(world, leader(), apis.describeLogDirs, { topics: [{ topic: 't', partitions: [0] }] })
+  const described = remoteStatusField.read(results[0]?.topics[0]?.partitions[0] ?? assert.fail('no entry'))
+  assert.match(described?.problem ?? '', /^Upload failed.*access-denied/)
+  assert.equal((await ask(world, leader(), apis.describeLogDirs, { topics: null }, 1)).results.length, 1)
+  const writer = new MetricWriter()
+  await world.run(brokerOf().collectMetrics(writer))
+  const metrics = writer.finish()
+  assert.match(metrics, /^kafka_server_brokertopicmetrics_remotecopylagsegments\{topic="t"\} 3$/m)
+  assert.match(metrics, /^odradek_remote_partitions_failing\{topic="t"\} 1$/m)
+
+  bucket.fault = () => null
+  await until(() => localStarts() === '3,3,3')
+  assert.deepEqual([status().problem, status().uploadLagMs, status().remoteBytes], ['', 0, 3 * batchBytes])
+  const requests = { ...bucket.requests }
+  await world.clock.advance(2_000)
+  assert.deepEqual(bucket.requests, requests, 'an idle partition sends no requests')
+  assert.equal(textsOf((await read(0)).records)[0], '0')
+})
+
+test('overlapping segments of two leaders count once (KAFKA-20732), and are all deleted (KAFKA-16511)', async () => {
+  const { world, addSegments, leader, status, until, keys, configure } = await setUp(
+    { 'retention.bytes': `${5 * batchBytes}` },
+    { nodes: 3 },
+  )
+  await addSegments(3)
+  await until(() => keys(/manifest$/).length === 3)
+  const first = leader()
+  await world.stop(first)
+  await until(() => leader() > 0 && leader() !== first)
+  await addSegments(2)
+  await until(() => keys(/manifest$/).length === 5)
+  await world.clock.advance(1_000)
+  assert.deepEqual([status().logStartOffset, status().remoteBytes], [0, 5 * batchBytes])
+  await configure('retention.bytes', `${batchBytes}`)
+  await until(() => keys(/\.(log|indexes|manifest)$/).length === 3)
+  assert.equal(status().logStartOffset, 4)
+})
+
+test('TS-3: the log start is in the bucket before a segment is deleted, and survives a power cut (KAFKA-15352)', async () => {
+  const { world, bucket, addSegments, status, until, keys, deleteRecords, configure } = await setUp(remoteOnly)
+  await addSegments(3)
+  await until(() => status().localLogStartOffset === 3)
+  bucket.fault = ({ key }) => (key.includes('log-start') ? { problem: 'unavailable' } : null)
+  await deleteRecords(1)
+  await until(() => status().problem !== '')
+  assert.equal(bucket.requests.delete, 0)
+  bucket.fault = () => null
+  await until(() => keys(/\.log$/).length === 2)
+  await configure('retention.bytes', `${batchBytes}`)
+  await until(() => keys(/\.log$/).length === 1)
+  assert.equal(keys(/log-start/).length, 1)
+  await configure('retention.bytes', '-1')
+  world.kill(1, true)
+  await world.startAll(30_000)
+  await until(() => status().isListed && status().logStartOffset === 2)
+  assert.equal(status().problem, '')
+})
+
+test('start-up and writes do not wait for a listing (KIP-1266), and retention does (TS-4)', async () => {
+  const { world, bucket, addSegments, status, until, configure, read } = await setUp(remoteOnly)
+  await addSegments(2)
+  await until(() => status().localLogStartOffset === 2)
+  await world.stop(1)
+  bucket.fault = () => ({ problem: 'unavailable', delayMs: 12_000 })
+  await world.startAll()
+  await addSegments(1)
+  await configure('retention.ms', '1')
+  await world.clock.advance(1_000)
+  assert.deepEqual([status().isListed, status().logStartOffset], [false, 0])
+  assert.notEqual((await read(0)).errorCode, ErrorCode.OFFSET_OUT_OF_RANGE)
+  bucket.fault = () => null
+  await until(() => status().logStartOffset === 3)
+})
+
+test('a long history is not listed again for each segment, and expires in steps (KIP-1266)', async () => {
+  const { world, bucket, addSegments, tiered, status, until, keys, configure } = await setUp({ ...remoteOnly, 'retention.ms': '-1' })
+  const count = 2_500
+  await produceRaw(world, 1, { topic: 't', partition: 0 }, batchOf(...Array<string>(count).fill('')))
+  await until(() => status().localLogStartOffset === count)
+  const { listing } = tiered()
+  const real = listing.contents.segments[0] ?? assert.fail('no segment')
+  bucket.objects.clear()
+  bucket.pageObjectsMax = 1_000
+  for (let at = 0; at < count; at++) {
+    const segment = { ...real, id: `${at}`, startOffset: at, endOffset: at + 1, sizeBytes: 1, indexesBytes: 1 }
+    for (const key of Object.values(segmentKeys(segment))) bucket.objects.set(key, { bytes: Buffer.alloc(1), modifiedAt: 0 })
+  }
+  await world.run(listing.refresh())
+  const listings = bucket.requests.list
+  await addSegments(1)
+  await until(() => status().localLogStartOffset > count)
+  assert.equal(bucket.requests.list - listings, 2)
+  await configure('retention.bytes', `${status().remoteBytes - 2_400}`)
+  await world.clock.advance(1_000)
+  assert.deepEqual([status().logStartOffset, keys(/\.log$/).length], [2_400, 101])
+})
+
+test('TS-9: a lost response leaves an orphan until the grace period ends, and no duplicate segment', async () => {
+  const { world, bucket, addSegments, status, until, keys } = await setUp()
+  const lost = new Set(['indexes', 'manifest'])
+  bucket.fault = ({ key }) => (lost.delete(key.split('.').at(-1) ?? '') ? { problem: 'unavailable', effectAfterMs: 1 } : null)
+  await world.clock.advance(7_000)
+  await addSegments(1)
+  await world.clock.advance(5_000)
+  assert.deepEqual([keys(/\.log$/).length, keys(/manifest$/).length], [2, 1])
+  await until(() => keys(/\.(log|indexes)$/).length === 2)
+  assert.equal(status().remoteSegments, 1)
+})
+
+test('TS-2: segments with a missing, cut or corrupt object are uploaded again before their local deletion', async () => {
+  const { bucket, addSegments, tiered, status, until, configure, read } = await setUp()
+  await addSegments(3)
+  await until(() => status().remoteSegments === 3)
+  const [missing, cut, corrupt] = tiered().listing.contents.segments.map(segmentKeys)
+  assert.ok(missing && cut && corrupt)
+  bucket.objects.delete(missing.indexes)
+  for (const key of [cut.data, corrupt.manifest]) bucket.objects.set(key, { bytes: Buffer.from('x'), modifiedAt: 0 })
+  await configure('local.retention.ms', '1')
+  await until(() => status().localLogStartOffset === 3)
+  for (const offset of [0, 1, 2]) assert.equal(textsOf((await read(offset)).records)[0], `${offset}`)
+})
+
+test('an emptied bucket is reported, keeps the log start, and recovers when the objects return', async () => {
+  const { bucket, addSegments, status, until, read } = await setUp(remoteOnly)
+  await addSegments(2)
+  await until(() => status().localLogStartOffset === 2)
+  const objects = new Map(bucket.objects)
+  bucket.objects.clear()
+  await addSegments(1)
+  await until(() => status().localLogStartOffset === 3)
+  assert.match(status().problem, /^Offsets 0 to 1 are missing from file:\/\/\/bucket/)
+  for (const [key, object] of objects) bucket.objects.set(key, object)
+  await until(() => status().problem === '')
+  assert.equal(textsOf((await read(0)).records)[0], '0')
+})
+
+test('a sole replica that loses its disk warns about the history in the bucket, and leaves it there', async () => {
+  const { world, addSegments, status, until, keys, events } = await setUp(remoteOnly)
+  await addSegments(2)
+  await until(() => status().localLogStartOffset === 2)
+  await world.stop(1)
+  world.node(1).disk.removeTree('/data/1/t-0')
+  await world.startAll()
+  await until(() => events.has('remote-history-diverged'))
+  assert.deepEqual([status().remoteSegments, keys(/manifest$/).length], [0, 2])
+})
+
+test("a clone's segment does not stand in for a local one, and its log start is not adopted", async () => {
+  const { world, bucket, addSegments, tiered, status, until, read } = await setUp(remoteOnly)
+  const { listing, hosted } = tiered()
+  const batch = batchAt(0n, 'key', 'from the clone')
+  const data = { sizeBytes: batch.length, chunks: () => Readable.from([batch]) }
+  const upload = { folder: listing.folder, id: 'clone', uploaderEpoch: 9, startOffset: 0, endOffset: 1, epochs: hosted.log.epochs }
+  await world.run(uploadSegment(bucket.open(), { ...upload, data, aborted: [], producerSnapshot: Buffer.alloc(1) }))
+  await world.run(bucket.open().put(logStartKey(listing.folder, 9, 1), Buffer.alloc(0)))
+  await world.run(listing.refresh())
+  await addSegments(1)
+  await until(() => status().localLogStartOffset === 1)
+  assert.match(status().problem, /^Another cluster with the same cluster id/)
+  assert.deepEqual(textsOf((await read(0)).records), ['0'])
+})
+
+test('an idle partition meets the upload delay, and remote.log.copy.disable stops uploads but not retention', async () => {
+  const broker = { 'remote.log.manager.task.interval.ms': '30000' }
+  const { world, produce, addSegments, status, until, configure, keys } = await setUp(
+    { 'odradek.remote.upload.max.delay.ms': '4000' },
+    { broker },
+  )
+  await world.clock.advance(1_500)
+  await produce()
+  await world.until(() => keys(/manifest$/).length === 1, 4_000)
+  await configure('remote.log.copy.disable', 'true')
+  await addSegments(1)
+  await world.clock.advance(4_000)
+  assert.deepEqual([status().remoteSegments, status().uploadLagSegments], [1, 0])
+  await configure('retention.ms', '1')
+  await until(() => status().logStartOffset === 2 && keys(/\.log$/).length === 0)
+})
+
+for (const [key, value, delayMs] of [
+  ['remote.log.manager.copy.max.bytes.per.second', batchBytes, 2],
+  ['remote.log.manager.copier.thread.pool.size', 1, 1_000],
+] as const) {
+  test(`${key} limits the uploads of all partitions together`, async () => {
+    const { world, bucket, addSegments, until, keys } = await setUp({}, { broker: { [key]: `${value}` }, partitions: 3 })
+    const starts: number[] = []
+    bucket.fault = (request) => {
+      if (!request.key.endsWith('.log')) return null
+      starts.push(world.clock.mono())
+      return { delayMs }
+    }
+    for (const partition of [0, 1, 2]) await addSegments(1, partition)
+    await until(() => keys(/manifest$/).length === 3)
+    assert.deepEqual(
+      starts.map((at) => Math.round((at - Math.min(...starts)) / 1000)),
+      [0, 1, 2],
+    )
+  })
+}
