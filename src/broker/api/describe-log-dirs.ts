@@ -51,7 +51,9 @@ function resultOf(directory: ServedDirectory, wanted: Wanted, isCordoned: boolea
   const logDir = directory.path
   if (directory.offline) return { errorCode: ErrorCode.KAFKA_STORAGE_ERROR, logDir, topics: [] }
   const byTopic = new Map<string, PartitionEntry[]>()
-  for (const partition of directory.partitions) if (wanted(partition)) addTo(byTopic, partition.topic, sizeOf(partition, hasTaggedFields ? directory.remoteStatus?.(partition) : undefined))
+  for (const partition of directory.partitions)
+    if (wanted(partition))
+      addTo(byTopic, partition.topic, sizeOf(partition, hasTaggedFields ? directory.remoteStatus?.(partition) : undefined))
   for (const future of directory.futures()) if (wanted(future)) addTo(byTopic, future.topic, futureOf(future))
   const space = directory.space()
   return {

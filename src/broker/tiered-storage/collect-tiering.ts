@@ -8,7 +8,12 @@ import type { TieredPartition } from './tiered-partition.ts'
 const summedByTopic = ['remoteBytes', 'remoteSegments', 'uploadLagBytes', 'uploadLagSegments'] as const
 const counted = ['copyBytes', 'copyRequests', 'copyErrors', 'deleteRequests', 'deleteErrors'] as const
 
-export function collectTiering(writer: MetricWriter, partitions: readonly TieredPartition[], counters: TieringCounters, reader: RemoteReader): void {
+export function collectTiering(
+  writer: MetricWriter,
+  partitions: readonly TieredPartition[],
+  counters: TieringCounters,
+  reader: RemoteReader,
+): void {
   for (const name of counted) writer.add(families[name], counters[name])
   writer.add(families.fetchBytes, reader.stats.bytes)
   writer.add(families.fetchRequests, reader.stats.requests)

@@ -166,10 +166,14 @@ test('a long history is not listed again for each segment, and expires in steps 
     for (const key of Object.values(segmentKeys(segment))) bucket.objects.set(key, { bytes: Buffer.alloc(1), modifiedAt: 0 })
   }
   await world.run(listing.refresh())
-  const listings = bucket.requests.list
+  let listings = 0
+  bucket.fault = ({ key }) => {
+    if (key === listing.folder) listings += 1
+    return null
+  }
   await addSegments(1)
   await until(() => status().localLogStartOffset > count)
-  assert.equal(bucket.requests.list - listings, 2)
+  assert.equal(listings, 2)
   await configure('retention.bytes', `${status().remoteBytes - 2_400}`)
   await world.clock.advance(1_000)
   assert.deepEqual([status().logStartOffset, keys(/\.log$/).length], [2_400, 101])
