@@ -64,7 +64,10 @@ async function setUp(configs: Record<string, string> = {}, { nodes = 1, broker =
     },
     configure: async (name: string, value: string) => {
       const resources = [{ resourceType: 2, resourceName: 't', configs: [{ name, configOperation: 0, value }] }]
-      assert.equal((await ask(world, leader(), apis.incrementalAlterConfigs, { resources })).responses[0]?.errorCode, ErrorCode.NONE)
+      assert.equal(
+        (await ask(world, leader(), apis.incrementalAlterConfigs, { resources, validateOnly: false })).responses[0]?.errorCode,
+        ErrorCode.NONE,
+      )
     },
     deleteRecords: (offset: number) =>
       ask(world, leader(), apis.deleteRecords, { timeoutMs: 2_000, topics: [{ name: 't', partitions: [{ partitionIndex: 0, offset }] }] }),
