@@ -56,6 +56,7 @@ function addDevCommand(program: Command, mainPath: string): void {
     .option('--memory', 'keep the data in a temporary directory (in /dev/shm, if it exists) and delete it on exit', false)
     .option('--fresh', 'delete the data of an earlier run before starting', false)
     .option('--secure', 'use SASL_SSL and an authorizer, with generated certificates and a SCRAM user, and write client settings', false)
+    .option('--tiered', 'enable tiered storage, with a store in the data directory; it stays enabled until --fresh', false)
     .addOption(
       new Option(
         '--with-zookeeper [servers]',
@@ -84,6 +85,7 @@ interface DevFlags {
   readonly memory: boolean
   readonly fresh: boolean
   readonly secure: boolean
+  readonly tiered: boolean
   readonly withZookeeper?: number | true
   readonly zookeeperHome?: string
   readonly zookeeper?: string

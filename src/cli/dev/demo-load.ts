@@ -20,6 +20,10 @@ import { LoadTally } from './load-tally.ts'
 import { securityOf } from './secure-cluster.ts'
 
 const partitionCount = 6
+const tieringConfigs = [
+  { name: 'remote.storage.enable', value: 'true' },
+  { name: 'local.retention.ms', value: '30000' },
+]
 const topicConfigs = [
   { name: 'retention.bytes', value: String(8 * 1024 * 1024) },
   { name: 'segment.bytes', value: String(2 * 1024 * 1024) },
@@ -47,6 +51,7 @@ export class DemoLoad {
   private readonly tally = new LoadTally()
   private readonly closed = new AbortController()
   private readonly client: AdminClient
+  private readonly configs: typeof topicConfigs
   /** The next offset to read in each partition. */
   private readonly positions = new Map<number, Offset>()
   private nextOrder = 1
@@ -54,6 +59,7 @@ export class DemoLoad {
   private longestPauseMs: Millis = 0
 
   constructor(layout: Layout) {
+    this.configs = layout.storeUrl === null ? topicConfigs : [...topicConfigs, ...tieringConfigs]
     this.client = new AdminClient(systemPorts({ write: () => {} }), {
       bootstrap: layout.nodes.map(({ port }) => ({ host: '127.0.0.1', port })),
       security: securityOf(layout),
@@ -96,7 +102,7 @@ export class DemoLoad {
   }
 
   private async prepare(): Promise<void> {
-    await createTopic(this.client, { name: demoTopic, partitions: partitionCount, configs: topicConfigs }).catch((error: unknown) => {
+    await createTopic(this.client, { name: demoTopic, partitions: partitionCount, configs: this.configs }).catch((error: unknown) => {
       if (!hasCode(error, 'TOPIC_ALREADY_EXISTS')) throw error
     })
     const ends = await this.endOffsets().catch((error: unknown) => {

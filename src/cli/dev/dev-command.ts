@@ -208,6 +208,8 @@ class DevCluster {
     printer.line(`Metrics (/metrics) and health (/health/ready) at ${this.nodes.map((it) => it.url).join(', ')}`)
     const connect = zookeeperConnect(layout.quorum)
     if (connect !== null) printer.line(`Metadata is in ZooKeeper: zkCli.sh -server ${connect}`)
+    if (layout.storeUrl !== null)
+      printer.line(`Tiered storage in ${layout.storeUrl}, for topics with -c remote.storage.enable=true -c local.retention.ms=30000`)
     printer.line('')
     for (const line of usage) printer.line(line)
     printer.line(

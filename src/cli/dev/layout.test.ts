@@ -3,6 +3,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, 
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
+import { fileURLToPath } from 'node:url'
 import { exitCodes } from '../../node/exit-codes.ts'
 import { ensemblePorts } from './metadata-quorum.ts'
 import { layOut, type LayoutOptions } from './layout.ts'
@@ -49,10 +50,27 @@ test("the data directory gets a .gitignore for the cluster's files, and keeps an
   const file = join(data, '.gitignore')
   layOut(options(data)).release()
   const patterns = readFileSync(file, 'utf8').split('\n')
-  for (const name of [...readdirSync(data), 'security']) assert.ok(patterns.includes(`/${name.replace(/\d+$/, '[0-9]*')}`), name)
+  for (const name of [...readdirSync(data), 'security', 'remote-storage']) assert.ok(patterns.includes(`/${name.replace(/\d+$/, '[0-9]*')}`), name)
   writeFileSync(file, 'edited')
   layOut(options(data, { fresh: true })).release()
   assert.equal(readFileSync(file, 'utf8'), 'edited')
+})
+
+test('--tiered creates a store that later starts keep and --fresh deletes', (t) => {
+  const data = join(directory(t), 'a #b')
+  const store = join(data, 'remote-storage')
+  const urlWith = (more: Partial<LayoutOptions>) => {
+    const layout = layOut(options(data, more))
+    layout.release()
+    checkProperties(layout)
+    return properties(layout.nodes[2]?.propertiesFile ?? '').get('odradek.remote.storage.url')
+  }
+  assert.equal(fileURLToPath(urlWith({ tiered: true }) ?? ''), store)
+  assert.equal(fileURLToPath(urlWith({}) ?? ''), store)
+  assert.equal(existsSync(store), true)
+  assert.equal(urlWith({ fresh: true }), undefined)
+  assert.equal(urlWith({ tiered: true, set: ['odradek.remote.storage.url=file:///other'] }), 'file:///other')
+  assert.equal(existsSync(store), false)
 })
 
 test('a single node gets replication factor 1, and --set overrides the generated properties', (t) => {

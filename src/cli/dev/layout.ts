@@ -1,6 +1,7 @@
 import { appendFileSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { DiskError } from '../../base/ports.ts'
 import { isGeneratedProperty, securedProtocol, securityProperties } from '../../node/generated-security.ts'
 import { lockFile } from '../../node/system/directory-lock.ts'
@@ -20,6 +21,8 @@ import { escapeProperty, type SecureFiles, securityDirectory, writePrivateFile, 
 /** The offset of a node's controller port from its broker port. */
 const controllerPortDistance = 1_000
 const httpPortDefault = 9644
+const storeDirectory = 'remote-storage'
+const storeUrlKey = 'odradek.remote.storage.url'
 
 export interface NodeLayout {
   readonly id: number
@@ -39,6 +42,8 @@ export interface Layout {
   /** Whether the data directory is deleted after all nodes have stopped. */
   readonly isTemporary: boolean
   readonly isSecure: boolean
+  /** The store of tiered storage; null without `--tiered`. */
+  readonly storeUrl: string | null
   readonly nodes: readonly NodeLayout[]
   readonly bootstrap: string
   readonly quorum: MetadataQuorum
@@ -54,6 +59,7 @@ export interface LayoutOptions extends QuorumOptions {
   readonly memory: boolean
   readonly fresh: boolean
   readonly secure?: boolean
+  readonly tiered?: boolean
   readonly set: readonly string[]
 }
 
@@ -66,15 +72,17 @@ export function layOut(options: LayoutOptions): Layout {
   const lock = lockDirectory(directory)
   try {
     if (options.fresh && !options.memory) removeEarlierData(directory)
-    checkAndWriteClusterFile(directory, options, describeQuorum(quorum))
+    const { hasStore = false } = checkAndWriteClusterFile(directory, options, describeQuorum(quorum))
+    const storeUrl = hasStore || options.tiered === true ? (valueOf(options.set, storeUrlKey) ?? createStore(directory)) : null
     maybeWriteGitignore(directory)
     const nodes = Array.from({ length: options.nodes }, (_, at) => nodeLayout(directory, options, at))
     const write = isSecure ? writePrivateFile : writeFileSync
-    for (const place of nodes) write(place.propertiesFile, properties(place, nodes, options, quorum))
+    for (const place of nodes) write(place.propertiesFile, properties(place, nodes, options, quorum, storeUrl))
     return {
       directory,
       isTemporary: options.memory,
       isSecure,
+      storeUrl,
       nodes,
       bootstrap: nodes.map((it) => `127.0.0.1:${it.port}`).join(','),
       quorum,
@@ -93,10 +101,10 @@ export function layOut(options: LayoutOptions): Layout {
 
 /** Completes the layout of `--secure`: writes the client files, and adds the security settings to each server.properties. */
 export async function secureLayout(layout: Layout, set: readonly string[]): Promise<SecureFiles> {
-  const valueOf = (name: string): string => set.findLast((it) => nameOf(it) === name)?.slice(name.length + 1) ?? ''
-  const hosts = [...valueOf('advertised.listeners').matchAll(/:\/\/\[?([^,\]]+)]?:\d+/g)].flatMap(([, host]) => host ?? [])
+  const listeners = valueOf(set, 'advertised.listeners') ?? ''
+  const hosts = [...listeners.matchAll(/:\/\/\[?([^,\]]+)]?:\d+/g)].flatMap(([, host]) => host ?? [])
   const files = await writeSecureFiles(layout.directory, layout.bootstrap, hosts)
-  const added = Object.entries(securityProperties(files.secrets, valueOf('super.users')))
+  const added = Object.entries(securityProperties(files.secrets, valueOf(set, 'super.users') ?? ''))
   const text = added.map(([name, value]) => `${name}=${escapeProperty(value)}\n`).join('')
   for (const place of layout.nodes) appendFileSync(place.propertiesFile, text)
   return files
@@ -105,6 +113,11 @@ export async function secureLayout(layout: Layout, set: readonly string[]): Prom
 /** Whether the data directory has been started with `--secure`. */
 export function wasSecured(layout: Pick<Layout, 'directory'>): boolean {
   return existsSync(join(layout.directory, securityDirectory, 'secrets.json'))
+}
+
+/** Returns the store's URL. */
+function createStore(directory: string): string {
+  return pathToFileURL(openDirectory(join(directory, storeDirectory))).href
 }
 
 function nodeLayout(directory: string, options: LayoutOptions, at: number): NodeLayout {
@@ -206,7 +219,7 @@ const gitignoreName = '.gitignore'
 function maybeWriteGitignore(directory: string): void {
   const file = join(directory, gitignoreName)
   if (existsSync(file)) return
-  const names = [gitignoreName, clusterFileName, lockName, 'node-[0-9]*', ensembleDirectory, securityDirectory]
+  const names = [gitignoreName, clusterFileName, lockName, 'node-[0-9]*', ensembleDirectory, securityDirectory, storeDirectory]
   writeFileSync(file, `# Created by 'odradek dev'.\n${names.map((name) => `/${name}\n`).join('')}`)
 }
 
@@ -215,6 +228,8 @@ interface ClusterFile {
   readonly port: number
   /** The result of `describeQuorum`; absent for a KRaft quorum. The key is part of the file format. */
   readonly agreement?: string
+  /** `--tiered` has created a store. Later starts keep it, because a cluster with tiered topics refuses brokers without a store. */
+  readonly hasStore?: boolean
 }
 
 /** Removes only the files of an earlier run. A directory that `dev` did not create is never emptied. */
@@ -228,6 +243,7 @@ function removeEarlierData(directory: string): void {
   }
   for (let id = 1; id <= content.nodes; id += 1) rmSync(join(directory, `node-${id}`), { recursive: true, force: true })
   rmSync(join(directory, ensembleDirectory), { recursive: true, force: true })
+  if (content.hasStore === true) rmSync(join(directory, storeDirectory), { recursive: true, force: true })
   if (wasSecured({ directory })) rmSync(join(directory, securityDirectory), { recursive: true, force: true })
   rmSync(join(directory, clusterFileName), { force: true })
 }
@@ -245,7 +261,7 @@ function readClusterFile(directory: string): ClusterFile | null {
 }
 
 /** Checks and records the node count and the quorum type. The stored metadata fixes both: three voters cannot restart as five. */
-function checkAndWriteClusterFile(directory: string, options: LayoutOptions, quorum: string): void {
+function checkAndWriteClusterFile(directory: string, options: LayoutOptions, quorum: string): ClusterFile {
   const before = readClusterFile(directory)
   if (before !== null && before.nodes !== options.nodes) {
     throw new LayoutProblem(
@@ -258,8 +274,10 @@ function checkAndWriteClusterFile(directory: string, options: LayoutOptions, quo
       `${directory} holds a cluster that uses ${previousQuorum}, not ${quorum}. Start it with its original options, start over with --fresh, or choose another directory with --data.`,
     )
   }
-  const content: ClusterFile = { nodes: options.nodes, port: options.port, ...(quorum === kraftName ? {} : { agreement: quorum }) }
+  const hasStore = before?.hasStore === true || (options.tiered === true && valueOf(options.set, storeUrlKey) === undefined)
+  const content: ClusterFile = { nodes: options.nodes, port: options.port, ...(quorum === kraftName ? {} : { agreement: quorum }), ...(hasStore && { hasStore }) }
   writeFileSync(join(directory, clusterFileName), `${JSON.stringify(content)}\n`)
+  return content
 }
 
 /** Properties that `dev` sets for each node, because they define its directory, ports and peers. */
@@ -296,7 +314,21 @@ function nameOf(property: string): string {
   return property.slice(0, property.indexOf('='))
 }
 
-function properties(place: NodeLayout, all: readonly NodeLayout[], options: LayoutOptions, quorum: MetadataQuorum): string {
+function valueOf(set: readonly string[], name: string): string | undefined {
+  return set.findLast((it) => nameOf(it) === name)?.slice(name.length + 1)
+}
+
+/** The short intervals show uploads within seconds, although a development cluster rarely fills a segment. */
+function tieringProperties(storeUrl: string): string[] {
+  return [
+    'remote.log.storage.system.enable=true',
+    `${storeUrlKey}=${storeUrl}`,
+    'remote.log.manager.task.interval.ms=1000',
+    'odradek.remote.upload.max.delay.ms=10000',
+  ]
+}
+
+function properties(place: NodeLayout, all: readonly NodeLayout[], options: LayoutOptions, quorum: MetadataQuorum, storeUrl: string | null): string {
   const replicas = Math.min(3, options.nodes)
   const minIsr = Math.max(1, replicas - 1)
   const isSecure = options.secure === true
@@ -317,6 +349,7 @@ function properties(place: NodeLayout, all: readonly NodeLayout[], options: Layo
     `share.coordinator.state.topic.min.isr=${minIsr}`,
     'group.initial.rebalance.delay.ms=0',
     'group.streams.initial.rebalance.delay.ms=0',
+    ...(storeUrl === null ? [] : tieringProperties(storeUrl)),
   ]
   const given = new Set(options.set.map(nameOf))
   // `secureLayout` adds the given super users to its own.
