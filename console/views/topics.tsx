@@ -20,6 +20,13 @@ const sorts = [
   { value: 'offlinePartitions', label: 'Most offline', order: 'desc' },
 ] as const
 
+const remoteSizeColumn = {
+  header: 'Remote size',
+  numeric: true,
+  wide: true,
+  cell: ({ remoteSizeBytes }: TopicList['topics'][number]) => (remoteSizeBytes === undefined ? '' : known(remoteSizeBytes, bytes)),
+}
+
 export function TopicsView() {
   const list = useServerList(sorts)
   const includeInternal = useLocation().searchParams.get('internal') === 'true'
@@ -67,6 +74,7 @@ export function TopicsView() {
                     { header: 'Partitions', numeric: true, cell: (it) => count(it.partitions) },
                     { header: 'Replication factor', numeric: true, wide: true, cell: (it) => it.replicationFactor },
                     { header: 'Size', numeric: true, wide: true, cell: (it) => known(it.sizeBytes, bytes) },
+                    ...(topics.some((it) => it.remoteSizeBytes !== undefined) ? [remoteSizeColumn] : []),
                   ]}
                 />
               ) : list.search === '' ? (

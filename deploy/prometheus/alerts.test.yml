@@ -626,3 +626,37 @@ tests:
             exp_annotations:
               summary: The source of link east deleted records before they were copied
               runbook: docs/operations/alerts.md#kafkamirrormissedrecords
+
+  - name: KafkaRemoteUploadLag reports the slowest topic
+    interval: 1m
+    input_series:
+      - series: 'odradek_remote_upload_lag_seconds{job="odradek",instance="n1",topic="a"}'
+        values: 0x5 600x20
+      - series: 'odradek_remote_upload_lag_seconds{job="odradek",instance="n1",topic="b"}'
+        values: 30x25
+    alert_rule_test:
+      - { eval_time: 8m, alertname: KafkaRemoteUploadLag, exp_alerts: [] }
+      - eval_time: 12m
+        alertname: KafkaRemoteUploadLag
+        exp_alerts:
+          - exp_labels: { severity: warning, job: odradek, instance: n1 }
+            exp_annotations:
+              summary: The uploads of n1 are 10m 0s behind
+              runbook: docs/operations/alerts.md#kafkaremoteuploadlag
+
+  - name: KafkaRemoteStorageFailing ignores a short failure
+    interval: 1m
+    input_series:
+      - series: 'odradek_remote_partitions_failing{job="odradek",instance="n1",topic="a"}'
+        values: 0x5 2x20
+      - series: 'odradek_remote_partitions_failing{job="odradek",instance="n1",topic="b"}'
+        values: 0 1 1 0x22
+    alert_rule_test:
+      - { eval_time: 8m, alertname: KafkaRemoteStorageFailing, exp_alerts: [] }
+      - eval_time: 12m
+        alertname: KafkaRemoteStorageFailing
+        exp_alerts:
+          - exp_labels: { severity: warning, job: odradek, instance: n1 }
+            exp_annotations:
+              summary: Tiered storage fails for 2 partitions on n1
+              runbook: docs/operations/alerts.md#kafkaremotestoragefailing

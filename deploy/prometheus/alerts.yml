@@ -294,3 +294,20 @@ groups:
         annotations:
           summary: 'The source of link {{ $labels.link }} deleted records before they were copied'
           runbook: docs/operations/alerts.md#kafkamirrormissedrecords
+
+  - name: kafka-tiered-storage
+    rules:
+      - alert: KafkaRemoteUploadLag
+        expr: max by (job, namespace, kafka_cluster, instance) (odradek_remote_upload_lag_seconds) > 300
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The uploads of {{ $labels.instance }} are {{ $value | humanizeDuration }} behind'
+          runbook: docs/operations/alerts.md#kafkaremoteuploadlag
+      - alert: KafkaRemoteStorageFailing
+        expr: sum by (job, namespace, kafka_cluster, instance) (odradek_remote_partitions_failing) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Tiered storage fails for {{ $value }} partitions on {{ $labels.instance }}'
+          runbook: docs/operations/alerts.md#kafkaremotestoragefailing

@@ -2,7 +2,15 @@ import { grouped } from '../base/grouped.ts'
 import { type NodeId, partitionName, type TopicPartition } from '../base/units.ts'
 import { apis } from '../protocol/apis.ts'
 import { ErrorCode } from '../protocol/errors.ts'
-import { fullDirectoryField, type HealthReport, healthReportField, healthRequestField } from '../protocol/health-fields.ts'
+import {
+  fullDirectoryField,
+  type HealthReport,
+  healthReportField,
+  healthRequestField,
+  type TieredTopicHealth,
+  tieredTopicsField,
+} from '../protocol/health-fields.ts'
+import { type RemoteStatus, remoteStatusField } from '../protocol/remote-status.ts'
 import { type UnreachableBroker, unreachableBrokersOf } from '../protocol/unreachable-brokers.ts'
 import type { AdminClient, RetryOptions } from '../network/client/admin-client.ts'
 import { check, hasCode } from '../network/client/admin-error.ts'
@@ -14,8 +22,11 @@ export interface BrokerLogs {
   readonly directories: readonly LogDirectoryState[]
   readonly cannotReach: readonly UnreachableBroker[]
   readonly report?: HealthReport | undefined
-  /** Bytes by partition name. */
+  readonly tieredTopics?: readonly TieredTopicHealth[] | undefined
+  /** Local bytes by partition name. */
   readonly sizes: ReadonlyMap<string, number>
+  /** The tiered partitions among `sizes`. */
+  readonly remote?: ReadonlyMap<string, RemoteStatus>
 }
 
 /** A broker's log directories, and the sizes of the given partitions (null for all). A broker that is down is not an error. */
@@ -33,8 +44,14 @@ export async function describeLogs(
     const { errorCode, results } = response
     check(errorCode, `describe the log directories of broker ${broker}`)
     const sizes = new Map<string, number>()
+    const remote = new Map<string, RemoteStatus>()
     for (const { name, partitions: replicas } of results.flatMap((it) => it.topics)) {
-      for (const it of replicas) if (!it.isFutureKey) sizes.set(partitionName(name, it.partitionIndex), it.partitionSize)
+      for (const replica of replicas.filter((it) => !it.isFutureKey)) {
+        const key = partitionName(name, replica.partitionIndex)
+        const status = remoteStatusField.read(replica)
+        sizes.set(key, replica.partitionSize)
+        if (status !== null) remote.set(key, status)
+      }
     }
     const directories = results.map((it) => ({
       path: it.logDir,
@@ -48,7 +65,9 @@ export async function describeLogs(
       directories,
       cannotReach: unreachableBrokersOf(response),
       report: healthReportField.read(response) ?? undefined,
+      tieredTopics: tieredTopicsField.read(response)?.topics,
       sizes,
+      remote,
     }
   } catch (error) {
     if (!hasCode(error, 'UNREACHABLE', 'REQUEST_TIMED_OUT', 'BROKER_NOT_AVAILABLE')) throw error

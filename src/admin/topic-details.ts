@@ -1,11 +1,13 @@
 import { grouped } from '../base/grouped.ts'
-import { type Offset, partitionName } from '../base/units.ts'
+import { type Millis, type Offset, partitionName } from '../base/units.ts'
 import type { AdminClient } from '../network/client/admin-client.ts'
 import { hasCode, onlyResult } from '../network/client/admin-error.ts'
 import { briefWait } from './brief-wait.ts'
 import { type ConfigEntry, describeConfigs } from '../network/client/configs.ts'
 import { describeLogs } from './log-dirs.ts'
 import { earliestTimestamp, latestTimestamp, listOffsets } from '../network/client/offsets.ts'
+import type { RemoteStatus } from '../protocol/remote-status.ts'
+import { totalOf } from './paging.ts'
 import { describeTopics, type PartitionDescription, type TopicDescription } from './topics.ts'
 
 export interface TopicSummary {
@@ -31,12 +33,39 @@ export function summarizeTopic({ name, isInternal, partitions }: TopicDescriptio
   }
 }
 
+export interface RemoteTier {
+  /** Includes the segments that are also local. Null until the leader has listed the store. */
+  readonly sizeBytes: number | null
+  readonly localStartOffset: Offset
+  readonly uploadLagBytes: number
+  readonly uploadLagMs: Millis
+  readonly problem: string | null
+}
+
+export interface PartitionSizes {
+  /** The local size of the leader's replica. */
+  readonly sizeBytes: number | null
+  /** Present if the leader reports the partition as tiered. */
+  readonly remote?: RemoteTier
+}
+
+export interface TopicSizes {
+  /** The sum over the leaders' replicas. Null if a size is unknown. */
+  readonly sizeBytes: number | null
+  /** Present for a tiered topic. */
+  readonly remoteSizeBytes?: number | null
+}
+
+export function topicSizes(partitions: readonly PartitionSizes[]): TopicSizes {
+  const sizeBytes = totalOf(partitions.map((it) => it.sizeBytes))
+  if (partitions.every((it) => it.remote === undefined)) return { sizeBytes }
+  return { sizeBytes, remoteSizeBytes: totalOf(partitions.map((it) => it.remote?.sizeBytes ?? null)) }
+}
+
 /** A value is null if the leader does not respond, or if the user may not read it. */
-export interface PartitionDetails extends PartitionDescription {
+export interface PartitionDetails extends PartitionDescription, PartitionSizes {
   readonly startOffset: Offset | null
   readonly endOffset: Offset | null
-  /** The size of the leader's replica. */
-  readonly sizeBytes: number | null
 }
 
 export interface TopicDetails extends TopicDescription {
@@ -60,7 +89,7 @@ export async function describeTopicDetails(client: AdminClient, name: string): P
     ...it,
     startOffset: starts[at]?.offset ?? null,
     endOffset: ends[at]?.offset ?? null,
-    sizeBytes: sizes.get(partitionName(name, it.partition)) ?? null,
+    ...(sizes.get(partitionName(name, it.partition)) ?? { sizeBytes: null }),
   }))
   const { id, isInternal } = topic
   return { name, id, isInternal, replicationFactor: summarizeTopic(topic).replicationFactor, configs, partitions }
@@ -77,19 +106,32 @@ async function ownConfigs(client: AdminClient, name: string): Promise<ConfigEntr
 }
 
 /** The sizes of the leaders' replicas, by partition name. Omits leaders that do not respond, and all if the user may not describe the cluster. */
-export async function leaderSizes(client: AdminClient, topics: readonly TopicDescription[]): Promise<Map<string, number>> {
+export async function leaderSizes(client: AdminClient, topics: readonly TopicDescription[]): Promise<Map<string, PartitionSizes>> {
   const all = topics.flatMap(({ name, partitions }) => partitions.map(({ partition, leader }) => ({ topic: name, partition, leader })))
-  const sizes = new Map<string, number>()
+  const sizes = new Map<string, PartitionSizes>()
   await Promise.all(
     [...grouped(all, (it) => it.leader)].map(async ([leader, own]) => {
       if (leader === null) return
       try {
         const logs = await describeLogs(client, leader, own, { ...briefWait(client), retry: false })
-        for (const [name, bytes] of logs.sizes) sizes.set(name, bytes)
+        for (const [name, sizeBytes] of logs.sizes) {
+          const status = logs.remote?.get(name)
+          sizes.set(name, { sizeBytes, ...(status && { remote: remoteTierOf(status) }) })
+        }
       } catch (error) {
         if (!hasCode(error, 'CLUSTER_AUTHORIZATION_FAILED')) throw error
       }
     }),
   )
   return sizes
+}
+
+function remoteTierOf({ isListed, remoteBytes, localLogStartOffset, uploadLagBytes, uploadLagMs, problem }: RemoteStatus): RemoteTier {
+  return {
+    sizeBytes: isListed ? remoteBytes : null,
+    localStartOffset: localLogStartOffset,
+    uploadLagBytes,
+    uploadLagMs,
+    problem: problem === '' ? null : problem,
+  }
 }

@@ -1,7 +1,7 @@
 import { partitionName } from '../base/units.ts'
 import type { AdminClient } from '../network/client/admin-client.ts'
-import { matching, pageOf, type PageQuery, totalOf } from './paging.ts'
-import { leaderSizes, summarizeTopic, type TopicSummary } from './topic-details.ts'
+import { matching, pageOf, type PageQuery } from './paging.ts'
+import { leaderSizes, summarizeTopic, type TopicSizes, topicSizes, type TopicSummary } from './topic-details.ts'
 import { describeTopics, type TopicDescription } from './topics.ts'
 
 export const topicSortKeys = [
@@ -13,10 +13,7 @@ export const topicSortKeys = [
   'offlinePartitions',
 ] as const
 
-export interface TopicRow extends TopicSummary {
-  /** The sum over the leaders' replicas. Null if a size is unknown. */
-  readonly sizeBytes: number | null
-}
+export type TopicRow = TopicSummary & TopicSizes
 
 export interface TopicPage {
   readonly topics: readonly TopicRow[]
@@ -45,6 +42,6 @@ async function withSizes(client: AdminClient, topics: readonly TopicDescription[
   const sizes = await leaderSizes(client, topics)
   return topics.map((topic) => ({
     ...summarizeTopic(topic),
-    sizeBytes: totalOf(topic.partitions.map((it) => sizes.get(partitionName(topic.name, it.partition)) ?? null)),
+    ...topicSizes(topic.partitions.map((it) => sizes.get(partitionName(topic.name, it.partition)) ?? { sizeBytes: null })),
   }))
 }

@@ -1,4 +1,4 @@
-// The tagged fields in which nodes report maintenance, certificates and full disks to `health` (decision 0082).
+// The tagged fields in which nodes report maintenance, certificates, full disks and tiering to `health` (decision 0082).
 import { PrivateField } from './private-field.ts'
 import { array, bool, int64, type Message, string, structs } from './schema.ts'
 
@@ -21,3 +21,17 @@ export type HealthReport = Message<typeof healthReportField.schema>
 
 /** In a directory's result of DescribeLogDirs, if the request asks for the report: the directory rejects appends for lack of space. */
 export const fullDirectoryField = new PrivateField('FullDirectory', 20_440, {})
+
+/** In a DescribeLogDirs response, if the request asks for the report: each tiered topic with a replica on the broker. */
+export const tieredTopicsField = new PrivateField('TieredTopics', 20_499, {
+  topics: structs('0+', {
+    name: string('0+'),
+    /** The sum over the broker's leader partitions. */
+    uploadLagBytes: int64('0+'),
+    /** The maximum over the broker's leader partitions. */
+    uploadLagMs: int64('0+'),
+    /** The failure of one replica; empty if none fails. */
+    problem: string('0+'),
+  }),
+})
+export type TieredTopicHealth = Message<typeof tieredTopicsField.schema>['topics'][number]

@@ -3,6 +3,7 @@ import { api, apiPath } from '../../lib/api.ts'
 import { bytes, count, plural } from '../../lib/format.ts'
 import { href, navigate } from '../../lib/router.ts'
 import { ConfirmDialog, Facts, Notice, Text } from '../../ui/index.ts'
+import { known } from '../lists/known.tsx'
 
 export function DeleteTopic({ topic, onClose }: { readonly topic: string; readonly onClose: () => void }) {
   const send = (query: Record<string, string>) => api<TopicDeletion>('DELETE', apiPath('topics', topic), { query })
@@ -23,6 +24,7 @@ export function DeleteTopic({ topic, onClose }: { readonly topic: string; readon
               ['Partitions', count(it.partitions)],
               ['Records', it.records === null ? 'Unknown' : `Up to ${count(it.records)}`],
               ['Size', it.sizeBytes === null ? 'Unknown' : `${bytes(it.sizeBytes)}, without replication`],
+              ...(it.remoteSizeBytes === undefined ? [] : [['Remote size', known(it.remoteSizeBytes, bytes)] as const]),
               ['Groups', count(it.groupCount)],
             ]}
           />

@@ -1,7 +1,7 @@
 // The state of a cluster as plain data: the input of the health evaluation and of the planner.
 import type { NodeId, TopicPartition } from '../../base/units.ts'
 import type { DiskSpace } from '../../controller/state/balancer/placement-rules.ts'
-import type { HealthReport } from '../../protocol/health-fields.ts'
+import type { HealthReport, TieredTopicHealth } from '../../protocol/health-fields.ts'
 import type { UnreachableBroker } from '../../protocol/unreachable-brokers.ts'
 import type { QuorumReplica } from '../quorum.ts'
 import type { BlockedRepair } from '../../protocol/repair-fields.ts'
@@ -30,6 +30,7 @@ export interface BrokerState {
   readonly cannotReach?: readonly UnreachableBroker[]
   /** Missing if the broker did not respond, or runs Kafka or an older release. */
   readonly report?: HealthReport | undefined
+  readonly tieredTopics?: readonly TieredTopicHealth[] | undefined
   readonly inMaintenance?: boolean
 }
 

@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { Prng } from '../../base/prng.ts'
 import type { BrokerState, HealthState, PartitionState, QuorumState } from './cluster-state.ts'
 import { evaluateHealth, evaluateStop } from './evaluate.ts'
+import { summarizeTiering } from './tiering-findings.ts'
 
 function broker(id: number, changes: Partial<BrokerState> = {}): BrokerState {
   return { id, address: `h${id}:9092`, rack: null, isFenced: false, failure: null, directories: [], ...changes }
@@ -116,4 +117,27 @@ test('mirroring gives one warning for each cause, and leaves the cluster healthy
       'A switch of sites has stopped writes to e. Follow the other site with "odradek mirror failback".',
     ],
   )
+})
+
+test('a failing store and late uploads are warnings, which name no hidden topic', () => {
+  const topic = (name: string, uploadLagMs: number, problem = '') => ({ name, uploadLagBytes: 10, uploadLagMs, problem })
+  const state = cluster({
+    brokers: [
+      broker(1, { tieredTopics: [topic('hidden', 900_000, 'hidden is corrupt'), topic('a', 600_000, 'Access denied.')] }),
+      broker(2, { tieredTopics: [topic('a', 300_000)] }),
+      broker(3),
+    ],
+    partitions: [partition(0, [1, 2, 3])],
+  })
+  const { healthy, warnings } = evaluateHealth(state)
+  assert.equal(healthy, true)
+  assert.deepEqual(
+    warnings.map((it) => it.message),
+    [
+      'Tiered storage fails on broker 1 for a: Access denied. Run "odradek doctor".',
+      'Broker 1 is up to 10 min behind with the uploads of a. The segments stay on the local disks.',
+    ],
+  )
+  assert.deepEqual(summarizeTiering(state), { topics: 2, uploadLagBytes: 30, uploadLagMs: 900_000 })
+  assert.equal(summarizeTiering(cluster({})), null)
 })

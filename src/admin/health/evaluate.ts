@@ -7,6 +7,7 @@ import { type BrokerState, type HealthState, isReassigning, isUp, type Partition
 import { diskFindings } from './disk-findings.ts'
 import { mirrorWarnings } from './mirror-findings.ts'
 import { certificateFindings, maintenanceWarnings } from './report-findings.ts'
+import { tieringWarnings } from './tiering-findings.ts'
 
 export const problemKinds = [
   'quorum-unavailable',
@@ -30,6 +31,8 @@ export const problemKinds = [
   'mirror-paused',
   'mirror-lag',
   'mirror-fenced',
+  'remote-storage-failing',
+  'remote-upload-lag',
 ] as const
 export type ProblemKind = (typeof problemKinds)[number]
 
@@ -110,6 +113,7 @@ export function evaluateHealth(state: HealthState): Health {
       ...certificates.filter((it) => it.kind === 'certificate-expiring'),
       ...disks.filter((it) => it.kind === 'disk-nearly-full'),
       ...(state.mirrors === undefined ? [] : mirrorWarnings(state.mirrors)),
+      ...tieringWarnings(state),
     ],
   }
 }

@@ -147,7 +147,8 @@ async function readWith(
       if (broker.isFenced) return { ...known, failure: null, directories: [] }
       const logs = await probeBroker(client, broker.id, { sizes })
       for (const [name, bytes] of logs.sizes) largest.set(name, Math.max(bytes, largest.get(name) ?? 0))
-      return { ...known, failure: logs.failure, directories: logs.directories, cannotReach: logs.cannotReach, report: logs.report }
+      const { failure, directories, cannotReach, report, tieredTopics } = logs
+      return { ...known, failure, directories, cannotReach, report, tieredTopics }
     }),
   )
   const moving = new Map(reassignments.map((it) => [nameOf(it), it]))

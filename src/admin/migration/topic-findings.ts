@@ -31,7 +31,7 @@ export function* topicFindings(topics: readonly TopicDescription[], settings: Se
     'blocker',
     'tiered-storage',
     named((it) => isTiered(settings.get(it.name))),
-    'These topics use tiered storage, and Odradek cannot read remote segments',
+    'These topics use tiered storage, and Odradek cannot read the remote segments of Kafka plug-ins',
     'Copy the remote records that you need. Then set remote.storage.enable=false and remote.log.delete.on.disable=true, which deletes them.',
   )
   yield* listing(

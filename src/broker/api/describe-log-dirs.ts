@@ -10,6 +10,7 @@ import { unreachableBrokersField } from '../../protocol/unreachable-brokers.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../network/server/handlers.ts'
 import { deletedReplicasField } from '../../protocol/deleted-topics.ts'
 import type { BrokerContext, ServedDirectory, FutureReplica, ServedPartition } from './context.ts'
+import { withTieredTopics } from './tiered-topics-report.ts'
 
 type Result = NonNullable<ResponseDraftOf<'describeLogDirs'>['results']>[number]
 type PartitionEntry = NonNullable<NonNullable<Result['topics']>[number]['partitions']>[number]
@@ -36,7 +37,8 @@ export function describeLogDirsHandler(broker: BrokerContext): Handler<'describe
       return { errorCode: ErrorCode.NONE, results, ...deletedReplicasField.write({ replicas: broker.deletedLogs?.list() ?? [] }) }
     const unreachable = hasTaggedFields ? (broker.unreachableBrokers?.() ?? []) : []
     const response = { errorCode: ErrorCode.NONE, results, ...unreachableBrokersField(unreachable) }
-    return withHealthReport(request, response, broker.image, broker.tlsStores)
+    if (!wantsHealth) return response
+    return withHealthReport(request, withTieredTopics(response, broker.directories), broker.image, broker.tlsStores)
   }
 }
 

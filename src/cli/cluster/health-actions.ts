@@ -1,11 +1,12 @@
 import type { QuorumState } from '../../admin/health/cluster-state.ts'
 import { evaluateHealth, type Health } from '../../admin/health/evaluate.ts'
 import { readHealthState, readMirrors } from '../../admin/health/read-state.ts'
+import { summarizeTiering, type TieringSummary } from '../../admin/health/tiering-findings.ts'
 import type { LinkDescription } from '../../admin/mirrors/describe-mirrors.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
 import type { Context } from './context.ts'
-import { counted } from './output.ts'
+import { counted, formatBytes } from './output.ts'
 import { waitFor, type WaitFlags } from './wait.ts'
 
 type LinkSummary = Pick<LinkDescription, 'name' | 'state' | 'lagRecords' | 'lagMs'>
@@ -21,17 +22,22 @@ export async function health(context: Context, flags: WaitFlags): Promise<number
     `Partitions  ${counts.total} in total, ${counts.offline} offline, ${counts.underMinIsr} under min ISR, ` +
       `${counts.underReplicated} under-replicated, ${counts.reassigning} reassigning, ${counts.nonPreferredLeader} without the preferred leader`,
     ...result.mirrorLinks.map((it) => `Mirroring   ${linkText(it)}`),
+    ...(result.tieredStorage === null ? [] : [`Tiering     ${tieringText(result.tieredStorage)}`]),
     ...(healthy ? [] : ['', ...problems.map((it) => `- ${it.message}`)]),
     ...(warnings.length === 0 ? [] : ['', ...warnings.map((it) => `Warning: ${it.message}`)]),
   ])
   return healthy ? exitCodes.ok : exitCodes.unhealthy
 }
 
-async function readHealth(client: AdminClient): Promise<Health & { mirrorLinks: LinkSummary[] }> {
+async function readHealth(client: AdminClient): Promise<Health & { mirrorLinks: LinkSummary[]; tieredStorage: TieringSummary | null }> {
   const cluster = await readHealthState(client)
   const mirrors = await readMirrors(client)
   const mirrorLinks = mirrors.links.map(({ name, state, lagRecords, lagMs }) => ({ name, state, lagRecords, lagMs }))
-  return { ...evaluateHealth({ ...cluster, mirrors }), mirrorLinks }
+  return { ...evaluateHealth({ ...cluster, mirrors }), mirrorLinks, tieredStorage: summarizeTiering(cluster) }
+}
+
+function tieringText({ topics, uploadLagBytes, uploadLagMs }: TieringSummary): string {
+  return `${counted(topics, 'topic')}, upload lag ${formatBytes(uploadLagBytes)} and ${Math.round(uploadLagMs / 1000)} s`
 }
 
 function linkText({ name, state, lagRecords, lagMs }: LinkSummary): string {

@@ -1,7 +1,7 @@
 import { hasCode } from '../../network/client/admin-error.ts'
 import { alterConfigs } from '../../network/client/configs.ts'
 import { createPartitions, createTopic, deleteTopic } from '../../admin/topic-changes.ts'
-import { describeTopicDetails, summarizeTopic } from '../../admin/topic-details.ts'
+import { describeTopicDetails, type RemoteTier, summarizeTopic, topicSizes } from '../../admin/topic-details.ts'
 import { describeTopics, type TopicDescription } from '../../admin/topics.ts'
 import { type DeletedTopic, listDeletedTopics, purgeDeletedTopic } from '../../admin/restore/deleted-topics.ts'
 import { changeLines, deletionsOf, settingsOf } from './config-changes.ts'
@@ -70,8 +70,12 @@ export async function list(context: Context, { unhealthy = false, excludeInterna
 export async function describe(context: Context, name: string): Promise<void> {
   const topic = await describeTopicDetails(context.client, name)
   const { partitions, configs } = topic
-  const sizeText = (bytes: number | null) => (bytes === null ? null : formatBytes(bytes))
-  const totalBytes = partitions.some((it) => it.sizeBytes === null) ? null : partitions.reduce((sum, it) => sum + (it.sizeBytes ?? 0), 0)
+  const { sizeBytes, remoteSizeBytes } = topicSizes(partitions)
+  const isTiered = remoteSizeBytes !== undefined
+  const sizeColumns = isTiered ? ['LOCAL-SIZE', 'REMOTE-SIZE', 'LOCAL-START', 'UPLOAD-LAG'] : ['SIZE']
+  const warnings = partitions.flatMap(({ partition, remote }) =>
+    remote?.problem ? [`Warning: tiered storage fails for partition ${partition}: ${remote.problem}`] : [],
+  )
   context.print(topic, () => [
     ...table(
       [],
@@ -80,13 +84,14 @@ export async function describe(context: Context, name: string): Promise<void> {
         ['Id:', topic.id],
         ['Partitions:', partitions.length],
         ['Replication factor:', topic.replicationFactor],
-        ['Size:', sizeText(totalBytes)],
+        [isTiered ? 'Local size:' : 'Size:', sizeText(sizeBytes)],
+        ...(isTiered ? [['Remote size:', sizeText(remoteSizeBytes)]] : []),
         ...(configs === null ? [['Config:', '(not authorized)']] : configs.map((it) => ['Config:', `${it.name}=${it.value ?? ''}`])),
       ],
     ),
     '',
     ...table(
-      ['PARTITION', 'LEADER', 'REPLICAS', 'ISR', 'START-OFFSET', 'END-OFFSET', 'SIZE'],
+      ['PARTITION', 'LEADER', 'REPLICAS', 'ISR', 'START-OFFSET', 'END-OFFSET', ...sizeColumns],
       partitions.map((it) => [
         it.partition,
         it.leader ?? 'none',
@@ -95,9 +100,19 @@ export async function describe(context: Context, name: string): Promise<void> {
         it.startOffset,
         it.endOffset,
         sizeText(it.sizeBytes),
+        ...(isTiered ? remoteCells(it.remote) : []),
       ]),
     ),
+    ...(warnings.length === 0 ? [] : ['', ...warnings]),
   ])
+}
+
+function sizeText(bytes: number | null): string | null {
+  return bytes === null ? null : formatBytes(bytes)
+}
+
+function remoteCells(remote: RemoteTier | undefined): (string | number | null)[] {
+  return remote === undefined ? [null, null, null] : [sizeText(remote.sizeBytes), remote.localStartOffset, sizeText(remote.uploadLagBytes)]
 }
 
 export async function alter(context: Context, name: string, flags: AlterFlags): Promise<void> {

@@ -275,7 +275,12 @@ function checkAndWriteClusterFile(directory: string, options: LayoutOptions, quo
     )
   }
   const hasStore = before?.hasStore === true || (options.tiered === true && valueOf(options.set, storeUrlKey) === undefined)
-  const content: ClusterFile = { nodes: options.nodes, port: options.port, ...(quorum === kraftName ? {} : { agreement: quorum }), ...(hasStore && { hasStore }) }
+  const content: ClusterFile = {
+    nodes: options.nodes,
+    port: options.port,
+    ...(quorum === kraftName ? {} : { agreement: quorum }),
+    ...(hasStore && { hasStore }),
+  }
   writeFileSync(join(directory, clusterFileName), `${JSON.stringify(content)}\n`)
   return content
 }
@@ -328,7 +333,13 @@ function tieringProperties(storeUrl: string): string[] {
   ]
 }
 
-function properties(place: NodeLayout, all: readonly NodeLayout[], options: LayoutOptions, quorum: MetadataQuorum, storeUrl: string | null): string {
+function properties(
+  place: NodeLayout,
+  all: readonly NodeLayout[],
+  options: LayoutOptions,
+  quorum: MetadataQuorum,
+  storeUrl: string | null,
+): string {
   const replicas = Math.min(3, options.nodes)
   const minIsr = Math.max(1, replicas - 1)
   const isSecure = options.secure === true

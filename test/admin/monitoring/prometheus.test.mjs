@@ -194,8 +194,10 @@ describe('Prometheus', { skip: without('prometheus') }, () => {
     const variables = dashboard.templating.list.map((it) => it.query)
     const text = [...rules.map(({ expr }) => expr), ...panelQueries, ...variables].join(' ')
     const hasData = (expression) => until(`${expression} has data`, async () => (await query(expression)).length > 0, { everyMs: 100 })
-    // This cluster has no certificates or links. certificates.test.mjs and console/mirrors.test.mjs cover their metrics.
-    for (const name of new Set(text.match(/\b(?!kafka_cluster\b|odradek_tls_|odradek_mirror_)(kafka|odradek|nodejs|process)_\w+/g)))
+    // This cluster has no certificates, links or tiered topics. certificates.test.mjs and the tests in console/ cover their metrics.
+    for (const name of new Set(
+      text.match(/\b(?!kafka_cluster\b|odradek_tls_|odradek_mirror_|odradek_remote_)(kafka|odradek|nodejs|process)_\w+/g),
+    ))
       await hasData(name)
     for (const expression of panelQueries) await hasData(expression)
   })

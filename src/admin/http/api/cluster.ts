@@ -139,9 +139,11 @@ function healthStateOf({ node, broker, caller }: RequestContext, probed: ProbeRe
   const brokerOf = (id: NodeId): BrokerState => {
     const { endpoints = [], rack = null, fenced: isFenced = true } = image.brokers.byId(id) ?? {}
     const endpoint = endpoints.find((it) => 'value' in listener && it.name === listener.value.name)
-    const { failure = null, directories = [], cannotReach = [], report } = (isFenced ? undefined : probed.brokers.get(id)) ?? {}
+    const logs = isFenced ? undefined : probed.brokers.get(id)
+    const { failure = null, directories = [], cannotReach = [], report, tieredTopics } = logs ?? {}
     const address = endpoint === undefined ? null : addressOf(endpoint)
-    return { id, address, rack, isFenced, failure, directories, cannotReach, report, inMaintenance: isInMaintenance(image, id) }
+    const inMaintenance = isInMaintenance(image, id)
+    return { id, address, rack, isFenced, failure, directories, cannotReach, report, tieredTopics, inMaintenance }
   }
   const topics = new Set(partitions.map((it) => it.topic))
   return {

@@ -5,12 +5,12 @@ import { alterConfigs, describeConfigs, type ResourceChanges } from '../../../ne
 import { listGroupPage } from '../../groups/group-page.ts'
 import { totalOf } from '../../paging.ts'
 import { awaitTopicConfigs, createPartitions, createTopic, deleteTopic, previewTopic } from '../../topic-changes.ts'
-import { describeTopicDetails, summarizeTopic } from '../../topic-details.ts'
+import { describeTopicDetails, summarizeTopic, topicSizes } from '../../topic-details.ts'
 import { configWarning, movedKeyShare, toleratedFailures } from '../../topic-impact.ts'
 import { describeTopics, type TopicDescription } from '../../topics.ts'
 import { commandLine, withOperand } from './command.ts'
 import { change, type Shape } from './route.ts'
-import { topicName, topicParams } from './topics.ts'
+import { remoteSize, topicName, topicParams } from './topics.ts'
 
 /** The preview of a deletion names this many groups, and counts the rest. */
 const namedGroupsMax = 10
@@ -64,6 +64,7 @@ const topicDeletion = v.object({
   partitions: v.number(),
   records: v.pipe(v.nullable(v.number()), v.description('An upper bound, from the offsets.')),
   sizeBytes: v.nullable(v.number()),
+  remoteSizeBytes: remoteSize,
   groupCount: v.pipe(v.number(), v.description('The groups with committed offsets for the topic.')),
   groups: v.pipe(
     v.array(v.object({ groupId: v.string(), state: v.string() })),
@@ -197,7 +198,7 @@ export const topicChangeRoutes = [
         topicId: id,
         partitions: partitions.length,
         records: totalOf(partitions.map(({ startOffset: start, endOffset: end }) => (start === null || end === null ? null : end - start))),
-        sizeBytes: totalOf(partitions.map((it) => it.sizeBytes)),
+        ...topicSizes(partitions),
         groupCount: total,
         groups: groups.map(({ groupId, state }) => ({ groupId, state })),
         unavailableBrokers,

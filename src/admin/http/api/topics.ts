@@ -12,6 +12,17 @@ const size = v.pipe(
   v.nullable(v.number()),
   v.description("Of the leaders' replicas. Null without a leader, or without DESCRIBE on the cluster."),
 )
+export const remoteSize = v.pipe(
+  v.optional(v.nullable(v.number())),
+  v.description('Only for a tiered topic: the bytes in the store, including segments that are also local. Null if unknown.'),
+)
+const remoteTier = v.object({
+  sizeBytes: v.pipe(v.nullable(v.number()), v.description('Null until the leader has listed the store.')),
+  localStartOffset: v.number(),
+  uploadLagBytes: v.number(),
+  uploadLagMs: v.number(),
+  problem: v.nullable(v.string()),
+})
 const brokerIds = v.array(v.number())
 
 const topicList = v.object({
@@ -24,6 +35,7 @@ const topicList = v.object({
       offlinePartitions: v.number(),
       underReplicatedPartitions: v.number(),
       sizeBytes: size,
+      remoteSizeBytes: remoteSize,
     }),
   ),
   total: v.pipe(v.number(), v.description('The topics that match, on all pages.')),
@@ -47,6 +59,7 @@ const topic = v.object({
       startOffset: v.nullable(v.number()),
       endOffset: v.nullable(v.number()),
       sizeBytes: size,
+      remote: v.pipe(v.optional(remoteTier), v.description('Only for a tiered partition whose `sizeBytes` is known.')),
     }),
   ),
 })
