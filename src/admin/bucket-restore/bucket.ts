@@ -1,6 +1,7 @@
 import { type Backoff, backoffMs } from '../../base/backoff.ts'
 import { type ObjectPage, type ObjectStore, StoreError, type StoreProblem } from '../../base/object-store.ts'
 import type { Uuid } from '../../base/units.ts'
+import { Slots } from '../../log/descriptors/slots.ts'
 import { type History, needsEpochs } from '../../log/remote/chain.ts'
 import { completeSegments, parseObjectKey, partitionFolder, type RemoteSegment } from '../../log/remote/object-names.ts'
 import { loadManifest } from '../../log/remote/segment-objects.ts'
@@ -9,7 +10,6 @@ import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { abbreviated } from '../abbreviated.ts'
 import { historyOf, newestFirst, type PartitionHistory } from './history.ts'
-import { Slots } from './slots.ts'
 
 export interface BucketTopic {
   readonly clusterId: string

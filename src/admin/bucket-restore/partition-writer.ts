@@ -17,7 +17,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 export interface Destination extends TopicPartition {
   readonly topicId: Uuid
   readonly logStartOffset: Offset
-  /** Parallel writers use different connections. */
+  /** Spreads parallel writers over several connections. */
   readonly connection: string
   readonly onWaiting: (reason: string) => void
 }

@@ -1,6 +1,7 @@
 // Carries out a plan. The logs of the new cluster are the only record of progress, so a repeated restore continues where it stopped.
 import { type ObjectStore, StoreError } from '../../base/object-store.ts'
 import { NO_EPOCH, type Offset, partitionName } from '../../base/units.ts'
+import { Slots } from '../../log/descriptors/slots.ts'
 import { producerIdRangeSize, producerIdRangeStart } from '../../metadata/producer-id-ranges.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
@@ -11,7 +12,6 @@ import { type Hole, isPrefixOf, type PartitionHistory } from './history.ts'
 import { PartitionWriter } from './partition-writer.ts'
 import { isPending, type PlannedTopic, type RestorePlan } from './plan.ts'
 import { readHistory } from './read-history.ts'
-import { Slots } from './slots.ts'
 import { commitOffsets, leaveProducerIdRange, makeWritable, prepareTopic } from './topic-steps.ts'
 
 export interface RunOptions {
@@ -75,6 +75,7 @@ class Restore {
   private readonly options: RunOptions
   private readonly topicSlots = new Slots(topicsAtOnce)
   private readonly partitionSlots = new Slots(partitionsAtOnce)
+  private startedCopies = 0
   private copiedBytes = 0
   /** The cluster allocates no more producer ids below this one. */
   private producerIdFloor = 0
@@ -90,7 +91,7 @@ class Restore {
     const { name } = planned
     for (const { partition, holes } of planned.partitions) for (const hole of holes) this.checkLoss(partitionName(name, partition), hole)
     const topic = await topicSlots.run(() => prepareTopic(client, planned))
-    const copies = planned.partitions.map((it) => partitionSlots.run((slot) => this.copyPartition(topic, it, slot)))
+    const copies = planned.partitions.map((it) => partitionSlots.run(() => this.copyPartition(topic, it)))
     // The other partitions continue after a failure, and must end before the report.
     await Promise.allSettled(copies)
     const partitions = await Promise.all(copies)
@@ -105,11 +106,12 @@ class Restore {
     })
   }
 
-  private async copyPartition({ name: topic, topicId }: MirrorTopic, history: PartitionHistory, slot: number): Promise<CopiedPartition> {
+  private async copyPartition({ name: topic, topicId }: MirrorTopic, history: PartitionHistory): Promise<CopiedPartition> {
     const { partition, logStartOffset } = history
     const { onWaiting = () => {} } = this.options
     const name = partitionName(topic, partition)
-    const writer = new PartitionWriter(this.client, { topic, topicId, partition, logStartOffset, connection: `restore-${slot}`, onWaiting })
+    const connection = `restore-${this.startedCopies++ % partitionsAtOnce}`
+    const writer = new PartitionWriter(this.client, { topic, topicId, partition, logStartOffset, connection, onWaiting })
     const holes: Hole[] = []
     await writer.append()
     if (writer.lastEpoch !== NO_EPOCH && !isPrefixOf(history, writer))

@@ -1,4 +1,4 @@
-import { type Clock, DiskError } from '../../base/ports.ts'
+import { DiskError, type Ports } from '../../base/ports.ts'
 import { NO_EPOCH } from '../../base/units.ts'
 import { refused } from '../../log/append-plan.ts'
 import type { Refused } from '../../log/outcomes.ts'
@@ -15,11 +15,15 @@ import type { MirrorDeps } from './mirror-manager.ts'
 
 type Request = RequestOf<'appendRestored'>
 
+const freeDiskShareMin = 0.25
+
 /** AppendRestored (20010). It responds when the whole log is committed, also if it has appended nothing. */
-export async function appendRestored(request: Request, clock: Clock, deps: MirrorDeps): Promise<ResponseDraftOf<'appendRestored'>> {
+export async function appendRestored(request: Request, ports: Ports, deps: MirrorDeps): Promise<ResponseDraftOf<'appendRestored'>> {
   const hosted = deps.hosted.get(request.topicId, request.partition)
   if (hosted?.isLeader !== true) return { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER }
   try {
+    if (request.batches.length > 0 && waitsForTiering(hosted, ports))
+      return { errorCode: ErrorCode.THROTTLING_QUOTA_EXCEEDED, errorMessage: 'Tiered storage must first free disk space on the leader.' }
     const refusal = append(hosted, request)
     if (refusal !== null) return { errorCode: refusal.error, errorMessage: refusal.message }
   } catch (error) {
@@ -31,9 +35,18 @@ export async function appendRestored(request: Request, clock: Clock, deps: Mirro
   const { logStartOffset, logEndOffset } = hosted.log
   if (logEndOffset === 0) return { errorCode: ErrorCode.NONE, logEndOffset, lastEpoch: NO_EPOCH }
   const lastEpoch = logEndOffset === logStartOffset ? NO_EPOCH : hosted.log.epochForOffset(logEndOffset - 1)
-  const deadline = clock.mono() + Math.max(0, request.timeoutMs)
+  const deadline = ports.clock.mono() + Math.max(0, request.timeoutMs)
   const errorCode = await new Promise<ErrorCode>((resolve) => hosted.awaitCommit(logEndOffset - 1, deadline, resolve))
   return { errorCode, logEndOffset, lastEpoch }
+}
+
+/** A restore can outrun the uploads, and a full disk would also stop other topics. It waits only if that can free a segment. */
+function waitsForTiering({ log, replica, directory }: HostedPartition, { clock, disk }: Ports): boolean {
+  if (!log.config.remoteStorageEnable || log.config.remoteLogCopyDisable) return false
+  const { free, total } = disk.space(directory.path)
+  if (free >= total * freeDiskShareMin) return false
+  const deletableUntil = Math.min(log.localRetentionOffset(clock.wall()), log.lastStableOffset(replica.highWatermark))
+  return log.closedSegments().some((it) => it.endOffset <= deletableUntil)
 }
 
 function append(hosted: HostedPartition, { logStartOffset, logEndOffset, followsHole, batches }: Request): Refused | null {

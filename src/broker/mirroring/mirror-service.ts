@@ -46,7 +46,7 @@ export class MirrorService {
   }
 
   appendRestored(request: Message<typeof appendRestoredRequest>): ReturnType<typeof appendRestored> {
-    return appendRestored(request, this.context.ports.clock, this.deps)
+    return appendRestored(request, this.context.ports, this.deps)
   }
 
   collectMetrics(writer: MetricWriter): void {

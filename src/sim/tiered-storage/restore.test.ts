@@ -61,7 +61,12 @@ async function setUp(stored: Partial<TopicObject> = {}, site: SiteOptions = {}) 
   const plan = (options: PlanOptions = {}) => world.run(planRestore(client, store, options))
   const restore = async (options: RunOptions = {}) => world.run(runRestore(client, store, await plan(), options), 120_000)
   const bytesBelow = (end: number) => world.bytesOf(world.leaderOf('t', 0), 't', 0, end)
-  return { world, client, store, folder, put, addTopic, upload, corrupt, plan, restore, bytesBelow }
+  const fetchFromStart = async () => {
+    const topics = [{ topic: 't', partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 10_000 }] }]
+    const request = { maxWaitMs: 500, minBytes: 1, isolationLevel: 1, topics, forgottenTopicsData: [] }
+    return (await world.run(client.toAny(apis.fetch, request, { versionMax: 12 }))).responses[0]?.partitions[0]
+  }
+  return { fetchFromStart, world, client, store, folder, put, addTopic, upload, corrupt, plan, restore, bytesBelow }
 }
 
 test('a restore takes the newest history from its log start, with the settings and capped group offsets', async () => {
@@ -127,6 +132,21 @@ test('an unfinished restore continues after its topic was deleted and brought ba
   assert.deepEqual(bytesBelow(6), batch(4))
 })
 
+test('a history that is larger than the disk is tiered while it is restored, and never fills the disk', async () => {
+  const properties = { 'remote.log.storage.system.enable': 'true', 'odradek.remote.storage.url': 'file:///bucket' }
+  const { world, client, store, upload, plan, fetchFromStart } = await setUp({}, { properties })
+  const value = Buffer.alloc(600_000)
+  const log = Array.from({ length: 24 }, (_, baseOffset) => buildBatch({ baseOffset, leaderEpoch: 4, timestamp: 1 }, [{ value }]))
+  for (const at of log.keys()) await upload(log, at, at + 1)
+  const { disk } = world.node(1)
+  disk.spaceBytes = disk.usedSpace() + 8_000_000
+  const configs = Object.entries({ 'segment.bytes': '1048576', 'local.retention.bytes': '1' }).map(([name, it]) => ({ name, value: it }))
+  const onProgress = () => assert.ok(disk.space().free > 1_000_000)
+  assert.deepEqual((await world.run(runRestore(client, store, await plan({ configs }), { onProgress }), 300_000)).failed, [])
+  assert.equal((await plan()).topics[0]?.state, 'restored')
+  assert.deepEqual((await fetchFromStart())?.records, log[0])
+})
+
 test('an overlapping segment replaces a corrupt one', async () => {
   const { upload, corrupt, restore, bytesBelow } = await setUp()
   const log = [batch(0), batch(2), batch(4)]
@@ -138,7 +158,7 @@ test('an overlapping segment replaces a corrupt one', async () => {
 })
 
 test('lost offsets are skipped only on request, and a later commit does not reveal the transaction before them', async () => {
-  const { world, client, upload, corrupt, plan, restore } = await setUp()
+  const { world, upload, corrupt, plan, restore, fetchFromStart } = await setUp()
   const commit = endTransactionBatch({ producerId: 1, producerEpoch: 0, coordinatorEpoch: 0, committed: true }, 1)
   stampBatch(commit, 0, 6, 0)
   const log = [transactional(0, 1), batch(2), transactional(4, 1, 2), commit, batch(7)]
@@ -154,9 +174,7 @@ test('lost offsets are skipped only on request, and a later commit does not reve
     { from: 7, to: 9 },
   ])
 
-  const topics = [{ topic: 't', partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 10_000 }] }]
-  const request = { maxWaitMs: 0, minBytes: 0, isolationLevel: 1, topics, forgottenTopicsData: [] }
-  const fetched = (await world.run(client.toAny(apis.fetch, request, { versionMax: 12 }))).responses[0]?.partitions[0]
+  const fetched = await fetchFromStart()
   const bytes = world.bytesOf(1, 't', 0)
   const visible = new VisibleBatches(bytes, fetched?.abortedTransactions ?? [])
   assert.deepEqual(
