@@ -10,6 +10,8 @@ const resultsDirectory = join(root, '.build', 'sim')
 const progressMs = 10_000
 /** Each worker repeats one in this many seeds, to check determinism. */
 const repeatEvery = 100
+/** Each has its own directory in src/sim, and no fault plan. */
+export const scenarioWorkloads = ['mirroring', 'tiered-storage']
 
 function load(dist, name, directory = 'campaign') {
   return import(pathToFileURL(join(dist, 'sim', directory, `${name}.js`)).href)
@@ -18,7 +20,7 @@ function load(dist, name, directory = 'campaign') {
 /** The functions that run one seed of a workload, and describe its failure. */
 export async function loadRunner(dist, workload) {
   const { describeFailure } = await load(dist, 'run-seed')
-  const { runSeed } = await load(dist, 'run-seed', workload === 'mirroring' ? 'mirroring' : 'campaign')
+  const { runSeed } = await load(dist, 'run-seed', scenarioWorkloads.includes(workload) ? workload : 'campaign')
   return { runSeed, describeFailure }
 }
 
@@ -58,7 +60,7 @@ export async function runCampaign({ dist, quorum, workload, from, count, minutes
 function onResult({ seed, report, failure }, { quorum, workload }, totals, addReport) {
   if (failure === null) return addReport(totals, report)
   totals.findings.push({ seed, rule: failure.rule })
-  const hint = workload === 'mirroring' ? '' : '   (--shrink minimizes the faults)'
+  const hint = scenarioWorkloads.includes(workload) ? '' : '   (--shrink minimizes the faults)'
   const again = (quorum === 'kraft' ? '' : ` --quorum ${quorum}`) + (workload === 'mixed' ? '' : ` --workload ${workload}`)
   process.stdout.write(`${failure.description}\nTo reproduce: npm run sim -- --kind cluster${again} --seed ${seed} --explain${hint}\n\n`)
 }

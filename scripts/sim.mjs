@@ -11,10 +11,12 @@
 //   … --workload partial                                             run default clients through one lasting partial network fault
 //   … --workload repair                                              lose brokers for good, with replica repair and balancing on
 //   … --workload mirroring                                           run two clusters through mirroring, switches and failbacks
+//   … --workload tiered-storage                                      tier a topic to a faulty store, and restore it into a new cluster
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { optionsOf } from './options.mjs'
 import { prepare, root } from './prepare.mjs'
+import { runCampaign, runOne, scenarioWorkloads } from './sim-campaign.mjs'
 
 const seedsPerRound = 200
 const values = optionsOf({
@@ -40,12 +42,12 @@ if (quorum !== 'kraft' && quorum !== 'zookeeper') {
   process.stderr.write('--quorum takes kraft or zookeeper\n')
   process.exit(64)
 }
-if (!['mixed', 'share', 'partial', 'repair', 'mirroring'].includes(workload)) {
-  process.stderr.write('--workload takes mixed, share, partial, repair or mirroring\n')
+if (!['mixed', 'share', 'partial', 'repair', ...scenarioWorkloads].includes(workload)) {
+  process.stderr.write('--workload takes mixed, share, partial, repair, mirroring or tiered-storage\n')
   process.exit(64)
 }
-if (workload === 'mirroring' && values.shrink) {
-  process.stderr.write('--shrink needs a fault plan, which the mirroring workload does not have\n')
+if (scenarioWorkloads.includes(workload) && values.shrink) {
+  process.stderr.write(`--shrink needs a fault plan, which the ${workload} workload does not have\n`)
   process.exit(64)
 }
 const seeds = Number(seedsGiven ?? '1000')
@@ -54,7 +56,6 @@ if (process.env.ODRADEK_DIST === undefined) prepare()
 const dist = resolve(process.env.ODRADEK_DIST ?? join(root, 'dist'))
 const only = values.kind ?? values.only
 if (only === 'cluster' || workload !== 'mixed' || seed !== undefined || minutes !== undefined) {
-  const { runCampaign, runOne } = await import('./sim-campaign.mjs')
   if (seed !== undefined)
     process.exit(await runOne({ dist, quorum, workload, seed: Number(seed), explain: values.explain, shrinks: values.shrink }))
   const limits = {

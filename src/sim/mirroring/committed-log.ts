@@ -34,9 +34,7 @@ export class CommittedLog {
     for (const { at, header } of batchHeaders(log)) {
       if (header.lastOffset < this.end || header.lastOffset >= highWatermark) continue
       checkRule(header.baseOffset === this.end, 'M-2', () => `${this.name} continues at offset ${header.baseOffset}, not at ${this.end}`)
-      const bytes = Buffer.from(log.subarray(at, at + header.sizeBytes))
-      const records = header.isControl ? [] : decodeRecords(bytes, 0).map(({ offset, value }) => ({ offset, value: String(value) }))
-      this.batches.push({ header, bytes, records })
+      this.batches.push(copyBatch(log, at, header))
     }
   }
 
@@ -46,10 +44,20 @@ export class CommittedLog {
     return index < 0 ? this.batches.length : index
   }
 
-  /** Without the records of open and aborted transactions. */
   visibleRecords(): LoggedRecord[] {
-    const transactions = transactionsOf(this.batches.flatMap(({ bytes, header }) => entryOf(bytes, 0, header) ?? []))
-    const hidden = new Set(transactions.flatMap(({ marker, batches }) => (marker?.type === 'COMMIT' ? [] : batches.map((it) => it.offset))))
-    return this.batches.flatMap(({ header, records }) => (hidden.has(header.baseOffset) ? [] : records))
+    return visibleRecordsOf(this.batches)
   }
+}
+
+export function copyBatch(log: Buffer, at: number, header: BatchHeader): LoggedBatch {
+  const bytes = Buffer.from(log.subarray(at, at + header.sizeBytes))
+  const records = header.isControl ? [] : decodeRecords(bytes, 0).map(({ offset, value }) => ({ offset, value: String(value) }))
+  return { header, bytes, records }
+}
+
+/** Without the records of open and aborted transactions. */
+export function visibleRecordsOf(log: readonly LoggedBatch[]): LoggedRecord[] {
+  const transactions = transactionsOf(log.flatMap(({ bytes, header }) => entryOf(bytes, 0, header) ?? []))
+  const hidden = new Set(transactions.flatMap(({ marker, batches }) => (marker?.type === 'COMMIT' ? [] : batches.map((it) => it.offset))))
+  return log.flatMap(({ header, records }) => (hidden.has(header.baseOffset) ? [] : records))
 }

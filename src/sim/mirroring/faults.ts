@@ -1,12 +1,12 @@
 import type { Prng } from '../../base/prng.ts'
-import type { Millis } from '../../base/units.ts'
+import type { Millis, NodeId } from '../../base/units.ts'
 import { prngFor } from '../campaign/clients/client.ts'
 import type { EventLog } from '../campaign/event-log.ts'
 import { between, type NetworkFaults } from '../campaign/network-faults.ts'
 import type { ObservedSite } from './observed-site.ts'
 import type { MirroringFaultKind, MirroringOptions } from './options.ts'
 
-interface Fault {
+export interface Fault {
   readonly description: string
   readonly end: () => void
 }
@@ -98,25 +98,28 @@ export class PairFaults {
 
   /** Null if the site is still starting, or if the fault could lose acknowledged records. */
   private beginOnNode(kind: MirroringFaultKind, site: ObservedSite): Fault | null {
-    const { nodes, world } = site
+    const { nodes } = site
     if (!nodes.allServe || (kind === 'powerCut' && (nodes.ids.length === 1 || !site.isHealthy))) return null
-    const id = this.prng.pick(nodes.ids)
-    const description = `${kind} of ${world.placeOf(id)}`
-    if (kind === 'isolate') {
-      const others = [...nodes.places, ...(world.ensemble?.places ?? [])]
-      return { description, end: this.network.begin(between([world.placeOf(id)], others, { blocked: true })) }
-    }
-    if (kind === 'freeze') {
-      nodes.freeze(id)
-      return { description, end: () => nodes.thaw(id) }
-    }
-    if (kind === 'stop') nodes.stop(id)
-    else if (kind === 'powerCut') nodes.cutPower(id)
-    else nodes.kill(id)
-    const end = (): void => {
-      if (nodes.isStopping(id)) nodes.kill(id)
-      nodes.start(id)
-    }
-    return { description, end }
+    return beginNodeFault(kind, site, this.prng.pick(nodes.ids), this.network)
   }
+}
+
+export function beginNodeFault(kind: MirroringFaultKind, { nodes, world }: ObservedSite, id: NodeId, network: NetworkFaults): Fault {
+  const description = `${kind} of ${world.placeOf(id)}`
+  if (kind === 'isolate') {
+    const others = [...nodes.places, ...(world.ensemble?.places ?? [])]
+    return { description, end: network.begin(between([world.placeOf(id)], others, { blocked: true })) }
+  }
+  if (kind === 'freeze') {
+    nodes.freeze(id)
+    return { description, end: () => nodes.thaw(id) }
+  }
+  if (kind === 'stop') nodes.stop(id)
+  else if (kind === 'powerCut') nodes.cutPower(id)
+  else nodes.kill(id)
+  const end = (): void => {
+    if (nodes.isStopping(id)) nodes.kill(id)
+    nodes.start(id)
+  }
+  return { description, end }
 }

@@ -19,6 +19,8 @@ export interface StoreFault {
   readonly effectAfterMs?: Millis
   /** A download has one wrong byte, at this fraction of its length. */
   readonly wrongByteAt?: number
+  /** The state of the object after an upload that reports success. */
+  readonly damage?: 'missing' | 'truncated'
 }
 
 /** A simulated bucket. A request that has been sent takes effect even if its process dies. */
@@ -60,7 +62,9 @@ export class MemoryBucket {
       url,
       put: async (key, body) => {
         const bytes = await copyOf(body)
-        await call('put', key, () => this.change(key, bytes, node))
+        await call('put', key, ({ damage }) => {
+          if (damage !== 'missing') this.change(key, damage === 'truncated' ? bytes.subarray(0, -1) : bytes, node)
+        })
       },
       get: (key, range) => call('get', key, (fault) => this.read(key, range, fault)),
       list: (prefix, { after = '', isShallow = false } = {}) => call('list', prefix, () => this.page(prefix, after, isShallow)),
@@ -75,7 +79,12 @@ export class MemoryBucket {
     }
   }
 
-  private serve<T>(request: StoreRequest, client: Clock, effect: (fault: StoreFault) => T, respond: (result: T | StoreError) => void): void {
+  private serve<T>(
+    request: StoreRequest,
+    client: Clock,
+    effect: (fault: StoreFault) => T,
+    respond: (result: T | StoreError) => void,
+  ): void {
     this.requests[request.operation] += 1
     const fault = this.fault(request) ?? {}
     const { problem, delayMs = this.latencyMs, effectAfterMs = delayMs / 2 } = fault

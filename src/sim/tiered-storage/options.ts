@@ -1,0 +1,95 @@
+import { Prng } from '../../base/prng.ts'
+import type { Millis } from '../../base/units.ts'
+
+const nodeFaultKinds = ['kill', 'powerCut', 'freeze', 'stop', 'isolate', 'wipe'] as const
+export type NodeFaultKind = (typeof nodeFaultKinds)[number] | 'uncleanElection'
+
+const storeFaultKinds = ['error', 'slow', 'hang', 'lostResponse', 'lateWrite', 'badDownload', 'damagedUpload'] as const
+export type StoreFaultKind = (typeof storeFaultKinds)[number]
+
+export interface TieringOptions {
+  readonly seed: number
+  readonly quorum: 'kraft' | 'zookeeper'
+  readonly nodes: number
+  readonly durationMs: Millis
+  readonly nodeFaults: readonly NodeFaultKind[]
+  readonly storeFaults: readonly StoreFaultKind[]
+  /** The longest time between two faults of the nodes, or of the store. */
+  readonly pauseMsMax: Millis
+  readonly faultMsMax: Millis
+  readonly segmentMs: Millis
+  readonly localRetentionMs: Millis
+  /** -1 is unlimited. */
+  readonly retentionMs: Millis
+  /** -1 is unlimited. */
+  readonly retentionBytes: number
+  readonly deletesRecords: boolean
+  /** `follower.fetch.last.tiered.offset.enable` */
+  readonly followsFromLastTiered: boolean
+  readonly pageObjectsMax: number
+  /** The store is slower than a fetch's time limit during the final read. */
+  readonly isFinalReadSlow: boolean
+}
+
+export function drawOptions(seed: number, overrides: Partial<TieringOptions> = {}): TieringOptions {
+  const prng = new Prng(seed + 31_000_003)
+  const nodes = prng.chance(0.15) ? 1 : 3
+  const some = nodeFaultKinds.filter(() => prng.chance(0.5))
+  const mixes: readonly (readonly NodeFaultKind[])[] = [[], some, some, [...some, 'wipe'], ['wipe', 'kill'], ['uncleanElection', 'kill']]
+  return {
+    seed,
+    quorum: 'kraft',
+    nodes,
+    durationMs: 10_000,
+    nodeFaults: nodes === 1 ? ['kill', 'stop'] : prng.pick(mixes),
+    storeFaults: [prng.pick(storeFaultKinds), ...storeFaultKinds.filter(() => prng.chance(0.4))],
+    pauseMsMax: prng.pick([800, 2_000]),
+    faultMsMax: prng.pick([500, 2_000, 4_000]),
+    segmentMs: prng.pick([200, 600]),
+    localRetentionMs: prng.pick([1, 1, 1_000]),
+    retentionMs: prng.pick([-1, -1, -1, 5_000]),
+    retentionBytes: prng.pick([-1, -1, 1_000, 2_500]),
+    deletesRecords: prng.chance(0.3),
+    followsFromLastTiered: prng.chance(0.5),
+    pageObjectsMax: prng.pick([7, 1_000, 1_000]),
+    isFinalReadSlow: prng.chance(0.1),
+    ...overrides,
+  }
+}
+
+export function isUnclean(options: TieringOptions): boolean {
+  return options.nodeFaults.includes('uncleanElection')
+}
+
+export const storeUrl = 'file:///bucket'
+export const remoteFetchWaitMs: Millis = 100
+
+export function brokerPropertiesOf(options: TieringOptions): Record<string, string> {
+  return {
+    'remote.log.storage.system.enable': 'true',
+    'odradek.remote.storage.url': storeUrl,
+    'remote.log.manager.task.interval.ms': '250',
+    'remote.log.manager.task.retry.backoff.ms': '100',
+    'remote.log.manager.task.retry.backoff.max.ms': '500',
+    'remote.fetch.max.wait.ms': String(remoteFetchWaitMs),
+    'remote.list.offsets.request.timeout.ms': '500',
+    'follower.fetch.last.tiered.offset.enable': String(options.followsFromLastTiered),
+    'log.initial.task.delay.ms': '0',
+    'log.retention.check.interval.ms': '300',
+    'metadata.log.dir': '/metadata/%id',
+    'min.insync.replicas': String(Math.min(options.nodes, 2)),
+    'odradek.broker.stall.exclusion.max.ms': '5000',
+  }
+}
+
+export function topicConfigsOf(options: TieringOptions): Record<string, string> {
+  return {
+    'remote.storage.enable': 'true',
+    'segment.ms': String(options.segmentMs),
+    'odradek.remote.upload.max.delay.ms': '2000',
+    'local.retention.ms': String(options.localRetentionMs),
+    'retention.ms': String(options.retentionMs),
+    'retention.bytes': String(options.retentionBytes),
+    ...(isUnclean(options) ? { 'unclean.leader.election.enable': 'true', 'min.insync.replicas': '1' } : {}),
+  }
+}

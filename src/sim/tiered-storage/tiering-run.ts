@@ -1,0 +1,154 @@
+import type { Millis } from '../../base/units.ts'
+import type { RunReport } from '../campaign/campaign-run.ts'
+import { Digest } from '../campaign/digest.ts'
+import { EventLog } from '../campaign/event-log.ts'
+import { NetworkFaults } from '../campaign/network-faults.ts'
+import { allPartitions, transactionalTopic } from '../campaign/transactions/context.ts'
+import { createTopic } from '../cluster-requests.ts'
+import { ObservedSite } from '../mirroring/observed-site.ts'
+import { Producers } from '../mirroring/producers.ts'
+import { checkWrites } from '../mirroring/rules.ts'
+import { Sites } from '../mirroring/sites.ts'
+import { checkRule } from '../violation.ts'
+import { TieringChecker } from './checker.ts'
+import { TieringFaults } from './faults.ts'
+import { brokerPropertiesOf, isUnclean, remoteFetchWaitMs, type TieringOptions, topicConfigsOf } from './options.ts'
+import { Reader } from './reader.ts'
+import { checkRestore } from './restore-check.ts'
+
+const stepMs: Millis = 20
+const stepsPerCheck = 5
+/** The time limit for anything that must happen. */
+const waitMsMax: Millis = 45_000
+/** As in production, the grace period exceeds the longest upload, including a late write. */
+const tieringTiming = { orphanGraceMs: 6_000, fullListingIntervalMs: 2_000 }
+
+/** One seed's scenario: write and read under faults, let the cluster finish its work, read everything, and restore the bucket. */
+export class TieringRun {
+  readonly eventLog = new EventLog(() => this.sites.clock.mono())
+  private readonly options: TieringOptions
+  private readonly sites: Sites
+  private readonly site: ObservedSite
+  private readonly checker: TieringChecker
+  private readonly faults: TieringFaults
+  private readonly digest = new Digest()
+  private uncaught: Error | null = null
+
+  constructor(options: TieringOptions) {
+    this.options = options
+    this.sites = new Sites(options.seed)
+    const { network, clock } = this.sites
+    network.onDelivered = (from, to, bytes) => this.digest.add(clock.mono(), `${from}>${to}`, bytes)
+    const world = this.sites.add('tiered', {
+      nodes: options.nodes,
+      quorum: options.quorum,
+      properties: brokerPropertiesOf(options),
+      onLine: (line) => this.eventLog.onLine(line),
+      survivesCrashes: true,
+      tieringTiming,
+    })
+    const networkFaults = new NetworkFaults(network)
+    this.site = new ObservedSite('tiered', world, networkFaults, this.eventLog)
+    this.faults = new TieringFaults(options, this.site, networkFaults, this.eventLog)
+    this.checker = new TieringChecker(options, this.site)
+    world.bucket.pageObjectsMax = options.pageObjectsMax
+    world.bucket.onChange = (key, bytes, node) => {
+      this.eventLog.record('cluster', `node ${node} ${bytes === null ? 'deletes' : 'writes'} ${key}`, true)
+      this.checker.onBucketChange(key, bytes === null)
+    }
+  }
+
+  onUncaught(error: unknown): void {
+    this.uncaught ??= error instanceof Error ? error : new Error(String(error))
+  }
+
+  /** @throws Violation */
+  async run(): Promise<RunReport> {
+    const { options, site, faults } = this
+    const { world } = site
+    const { clock } = world
+    await world.startAll()
+    await createTopic(world, transactionalTopic, isUnclean(options) ? 2 : options.nodes, topicConfigsOf(options), allPartitions.length)
+    site.becomePrimary()
+    await this.untilHealthy()
+    const producers = new Producers(site, this.eventLog, options.seed)
+    const reader = new Reader(options, world, this.checker)
+    producers.start()
+    faults.start()
+    await this.untilDone('TS-8', 'the reader', reader.runUntil(clock.mono() + options.durationMs))
+    faults.stop()
+    const faultsEndedAt = clock.mono()
+    await this.untilDone('REP-15', 'a producer', producers.stop())
+    await this.untilHealthy()
+    const healedMs = clock.mono() - faultsEndedAt
+    await this.finish(reader)
+    return {
+      seed: options.seed,
+      digest: this.digest.text,
+      simulatedMs: clock.mono(),
+      events: clock.events,
+      faults: faults.counts,
+      acknowledged: producers.acknowledged,
+      commits: producers.journal.committed.length,
+      moves: 0,
+      operations: reader.verified,
+      healedMs,
+    }
+  }
+
+  private async finish(reader: Reader): Promise<void> {
+    const { options, site, checker } = this
+    const { bucket, clock } = site.world
+    if (!isUnclean(options)) {
+      const findOpen = () => site.replicas().find(({ hosted: { log } }) => log.lastStableOffset(log.logEndOffset) < log.logEndOffset)
+      await this.until('TS-6', () => (findOpen() === undefined ? null : 'a replica has an open transaction'))
+      for (const it of allPartitions) site.log(it).batches.push(...checker.history(it).leaderLog().batches)
+      checkWrites(site)
+    }
+    await this.until('TS-9', () => (clock.mono() < this.faults.quietAt ? 'a late write is pending' : checker.unfinishedWork()))
+    if (options.isFinalReadSlow) bucket.fault = ({ operation }) => (operation === 'get' ? { delayMs: 1.5 * remoteFetchWaitMs } : null)
+    for (const it of allPartitions) await this.untilDone('TS-8', `the final read of partition ${it}`, reader.readAll(it))
+    bucket.fault = () => null
+    for (const id of site.nodes.ids) site.nodes.kill(id)
+    await checkRestore(this.sites.add('restored', { bucket, quorum: 'kraft' }), checker)
+  }
+
+  private untilHealthy(): Promise<void> {
+    return this.until('REP-15', () => (this.site.isHealthy ? null : 'a partition lacks a leader or a full ISR'))
+  }
+
+  private async untilDone(rule: string, name: string, work: Promise<void>): Promise<void> {
+    let obstacle: string | null = `${name} is still running`
+    work.then(
+      () => (obstacle = null),
+      (error: unknown) => this.onUncaught(error),
+    )
+    await this.until(rule, () => obstacle)
+  }
+
+  /** Advances time until `obstacle` returns null. */
+  private async until(rule: string, obstacle: () => string | null): Promise<void> {
+    const { clock } = this.sites
+    const deadline = clock.mono() + waitMsMax
+    while (obstacle() !== null) {
+      checkRule(clock.mono() < deadline, rule, () => `timed out: ${obstacle()}\n${this.describeReplicas()}`)
+      for (let step = 0; step < stepsPerCheck; step += 1) {
+        this.faults.tick()
+        await clock.advance(stepMs)
+        if (this.uncaught !== null) throw this.uncaught
+        this.checker.observe()
+        this.site.nodes.reapExited()
+      }
+      this.checker.checkReplicas()
+    }
+  }
+
+  private describeReplicas(): string {
+    const lines = this.site.replicas().map(({ node, hosted: { name, replica, log } }) => {
+      const starts = `start ${log.logStartOffset}, local start ${log.localLogStartOffset}`
+      const ends = `stable ${log.lastStableOffset(replica.highWatermark)}, end ${log.logEndOffset}`
+      return `  ${name} on node ${node}: ${replica.role} in epoch ${replica.leaderEpoch}, ${starts}, ${ends}`
+    })
+    return lines.sort().join('\n')
+  }
+}
