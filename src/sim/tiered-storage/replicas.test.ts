@@ -60,8 +60,8 @@ async function replaceLeaderDisks(world: ClusterWorld): Promise<NodeId> {
 test('TS-5, TS-6: an empty follower waits for a hanging store without delaying other partitions, then copies only local records', async () => {
   const world = await tieredCluster(3)
   const brokerIds = world.partition('t', 0)?.replicas ?? []
-  const topics = [{ name: 'plain', numPartitions: -1, replicationFactor: -1, assignments: [{ partitionIndex: 0, brokerIds }] }]
-  await ask(world, 1, apis.createTopics, { topics, timeoutMs: requestMs })
+  const topics = [{ name: 'plain', numPartitions: -1, replicationFactor: -1, assignments: [{ partitionIndex: 0, brokerIds }], configs: [] }]
+  await ask(world, 1, apis.createTopics, { topics, timeoutMs: requestMs, validateOnly: false })
   const id = await replaceLeaderDisks(world)
   await produce(world, 1, 'plain')
   assert.equal(world.leaderOf('plain', 0), world.leaderOf('t', 0))
@@ -99,7 +99,10 @@ test('a replica keeps both starts through a move and a power loss, until tiering
     { name: 'remote.log.delete.on.disable', configOperation: 0, value: 'true' },
   ]
   const resources = [{ resourceType: ResourceType.TOPIC, resourceName: 't', configs }]
-  assert.equal((await ask(world, 1, apis.incrementalAlterConfigs, { resources })).responses[0]?.errorCode, ErrorCode.NONE)
+  assert.equal(
+    (await ask(world, 1, apis.incrementalAlterConfigs, { resources, validateOnly: false })).responses[0]?.errorCode,
+    ErrorCode.NONE,
+  )
   await world.until(() => logOf(world, 1).logStartOffset === 2, waitMs)
 })
 
