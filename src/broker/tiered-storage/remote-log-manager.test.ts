@@ -264,6 +264,17 @@ test('an idle partition meets the upload delay, and remote.log.copy.disable stop
   await until(() => status().logStartOffset === 2 && keys(/\.log$/).length === 0)
 })
 
+test('records that are older than local retention cause at most one roll per task interval', async () => {
+  const broker = { 'remote.log.manager.task.interval.ms': '2000' }
+  const { world, status, until } = await setUp({ ...remoteOnly, 'retention.ms': '-1' }, { broker })
+  for (let i = 0; i < 60; i++) {
+    await produceRaw(world, 1, { topic: 't', partition: 0 }, batchAt(1n, 'key', 'old'))
+    await world.clock.advance(50)
+  }
+  await until(() => status().localLogStartOffset === 60)
+  assert.ok(status().remoteSegments <= 3, `${status().remoteSegments} segments`)
+})
+
 for (const [key, value, delayMs] of [
   ['remote.log.manager.copy.max.bytes.per.second', batchBytes, 2],
   ['remote.log.manager.copier.thread.pool.size', 1, 1_000],
