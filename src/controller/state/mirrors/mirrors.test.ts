@@ -13,6 +13,7 @@ import {
   parseMirror,
   topicMirrorKey,
 } from '../../../metadata/mirrors.ts'
+import { tieringFeature } from '../../../metadata/tiered-topics.ts'
 import { restoreTopicField } from '../../../protocol/deleted-topics.ts'
 import { errorName } from '../../../protocol/errors.ts'
 import { adminChangeLines } from '../../admin-change-lines.ts'
@@ -41,7 +42,7 @@ class Destination extends TestController {
   constructor() {
     super({ elr: true })
     for (const id of [1, 2, 3]) {
-      this.register(id, { features: [mirroringFeature] })
+      this.register(id, { features: [mirroringFeature, tieringFeature] })
       this.heartbeat(id)
     }
     this.apply('create', { settings })
@@ -263,4 +264,18 @@ test('CreateTopics refuses a mirror state unless it restores a topic', () => {
   const topic = { name: 'copy', numPartitions: 1, replicationFactor: 1, assignments: [], configs }
   const { topics } = site.call('createTopics', { topics: [topic], timeoutMs: 0, validateOnly: false })
   assert.deepEqual([firstError({ errorCode: 0, topics }), site.states('copy')], ['INVALID_CONFIG', 'active none'])
+})
+
+test('a mirror topic cannot be tiered, not even when it is restored', () => {
+  const site = new Destination()
+  const configs = [{ name: 'remote.storage.enable', value: 'true', configOperation: 0 }]
+  const resources = [{ resourceType: ResourceType.TOPIC, resourceName: 't', configs }]
+  const { responses } = site.call('incrementalAlterConfigs', { resources, validateOnly: false })
+  assert.match(String(responses[0]?.errorMessage), /cannot be enabled for a mirror topic/)
+
+  configs.push({ name: topicMirrorKey, value: site.image.configs.ofTopic('t').get(topicMirrorKey) ?? '', configOperation: 0 })
+  const partitions = [{ replicas: [1], isr: [1], leaderEpoch: 7 }]
+  const field = restoreTopicField.write({ topicId: site.prng.uuid(), replacedTopicId: NO_UUID, partitions })
+  const topics = [{ name: 'u', numPartitions: -1, replicationFactor: -1, assignments: [], configs, ...field }]
+  assert.match(String(site.call('createTopics', { topics }).topics[0]?.errorMessage), /cannot be enabled for a mirror topic/)
 })

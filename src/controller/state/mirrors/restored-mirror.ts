@@ -5,6 +5,7 @@ import { isRestoring, isSwitched, linkOf, mirrorConfigs, parseMirror, type Topic
 import { type Outcome, refused } from '../outcome.ts'
 import type { ControllerRequest } from '../commands.ts'
 import type { ControllerState } from '../state.ts'
+import { tieredMirrorProblem } from '../tiering/tiering-rules.ts'
 import { firstVersion, promotionEpochGap, sourceEpochMax } from './mirror-writer.ts'
 import { enter, gapsMax } from './transitions.ts'
 
@@ -16,6 +17,7 @@ export function restoredMirror(
   state: ControllerState,
   topic: ControllerRequest<'createTopics'>['topics'][number],
   partitions: readonly { readonly leaderEpoch?: Epoch }[],
+  { isTiered }: { readonly isTiered: boolean },
 ): { readonly configs: readonly [string, string][]; readonly firstEpoch: Epoch } | Outcome {
   const text = topic.configs.find((it) => it.name === topicMirrorKey)?.value ?? null
   if (text === null) return { configs: [], firstEpoch: 0 }
@@ -24,6 +26,8 @@ export function restoredMirror(
     return refused('INVALID_CONFIG', 'The mirror state of the restored topic is invalid.')
   const highestEpoch = partitions.reduce((max, it) => Math.max(max, it.leaderEpoch ?? 0), 0)
   const mirror = restoredState(state.image, topic.name, stored, highestEpoch)
+  const problem = isTiered ? tieredMirrorProblem(mirror) : null
+  if (problem !== null) return refused('INVALID_CONFIG', problem)
   return { configs: mirrorConfigs({ ...mirror, version: firstVersion(state) }), firstEpoch: Math.max(0, mirror.promotionEpoch) }
 }
 

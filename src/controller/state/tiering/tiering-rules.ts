@@ -2,7 +2,7 @@
 import { enablesTiering, remoteFolderKey } from '../../../config/effective-topic-config.ts'
 import type { ConfigLayer } from '../../../config/primitives.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
-import { isRestoring, isSwitched, mirrorOf } from '../../../metadata/mirrors.ts'
+import { isRestoring, isSwitched, mirrorOf, type TopicMirror } from '../../../metadata/mirrors.ts'
 import type { RegisteredFeature } from '../../../metadata/session-times.ts'
 import { remoteFolderOf, tieringFeature } from '../../../metadata/tiered-topics.ts'
 import type { ControllerState } from '../state.ts'
@@ -54,11 +54,15 @@ function disablingProblem(valueOf: ValueOf): string | null {
   )
 }
 
+export function tieredMirrorProblem(mirror: TopicMirror | null): string | null {
+  if (mirror === null || isSwitched(mirror) || isRestoring(mirror)) return null
+  return 'Remote log storage cannot be enabled for a mirror topic. Promote the topic or fail over first.'
+}
+
 function topicProblem(image: ClusterImage, topic: string): string | null {
   if (internalTopics.includes(topic)) return `Remote log storage cannot be enabled for the internal topic ${topic}.`
-  const mirror = mirrorOf(image, topic)
-  if (mirror !== null && !isSwitched(mirror) && !isRestoring(mirror))
-    return 'Remote log storage cannot be enabled for a mirror topic. Promote the topic or fail over first.'
+  const problem = tieredMirrorProblem(mirrorOf(image, topic))
+  if (problem !== null) return problem
   if (!image.configs.ofTopic(topic).has(remoteFolderKey) || remoteFolderOf(image, topic) !== null) return null
   // A replica that never saw tiering turned off would keep a log start within the deleted data.
   const replicas = image.topics.byName(topic)?.partitions.flatMap((it) => it?.replicas ?? [])

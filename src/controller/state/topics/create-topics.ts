@@ -110,7 +110,7 @@ function createTopic(state: ControllerState, topic: Topic, context: RequestConte
   const partitions =
     restore !== null ? restored(state, restore) : topic.assignments.length > 0 ? assigned(state, topic) : placed(state, topic)
   if ('errorCode' in partitions) return partitions
-  const mirror = restoredMirror(state, topic, partitions)
+  const mirror = restoredMirror(state, topic, partitions, { isTiered: enablesTiering(configs) })
   if ('errorCode' in mirror) return mirror
   const folder = restoredFolder(state, topic, configs)
   if (folder !== null && 'errorCode' in folder) return folder
