@@ -48,19 +48,18 @@ describe('the directory store', () => {
   })
 
   test('starts no call while another hangs, and recovers afterwards', async () => {
-    const calls = new FileCalls('file:///store', 1)
+    const calls = new FileCalls('file:///store', 'reads', 1)
     let release = (): void => {}
     let count = 0
     const next = (): Promise<number> => calls.run(async () => (count += 1))
     const hung = calls.run(() => new Promise<void>((resolve) => (release = resolve)))
-    await Promise.all([hung, next()].map((it) => assert.rejects(it, /has not responded/)))
+    const other = new FileCalls('file:///store', 'reads', 1)
+    await Promise.all([hung, next(), other.run(async () => 0)].map((it) => assert.rejects(it, /has not responded/)))
     await assert.rejects(next(), /has not responded/)
-    await assert.rejects(
-      new FileCalls('file:///store', 1).run(async () => 0),
-      /has not responded/,
-    )
     release()
     await new Promise(setImmediate)
-    assert.equal(await next(), 1)
+    const last = next()
+    other.close()
+    assert.equal(await last, 1)
   })
 })

@@ -32,8 +32,8 @@ export class DirectoryStore implements ObjectStore {
     this.url = url
     this.root = resolve(fileURLToPath(url))
     this.marker = join(this.root, markerName)
-    this.reads = new FileCalls(url, stallTimeoutMs)
-    this.writes = new FileCalls(url, stallTimeoutMs)
+    this.reads = new FileCalls(url, 'reads', stallTimeoutMs)
+    this.writes = new FileCalls(url, 'writes', stallTimeoutMs)
   }
 
   async put(key: string, body: Buffer | StreamedBody): Promise<void> {

@@ -9,8 +9,15 @@ const problems: Readonly<Record<string, StoreProblem>> = {
   EROFS: 'access-denied',
 }
 
-/** Shared, so that opening a hung store again does not block more threads. */
-const stalled = new Set<FileCalls>()
+interface Queue {
+  tail: Promise<unknown>
+  isStalled: boolean
+  /** Rejects each unfinished call, and names its owner. */
+  readonly waiting: Map<(error: StoreError) => void, FileCalls>
+}
+
+/** Shared, so that opening a hung store again, as `doctor` does, blocks no further thread. */
+const queues = new Map<string, Queue>()
 
 /**
  * Runs file system calls one at a time. A call on a dead network mount cannot be cancelled, so this keeps such calls from filling the
@@ -19,44 +26,46 @@ const stalled = new Set<FileCalls>()
 export class FileCalls {
   private readonly url: string
   private readonly stallTimeoutMs: Millis
-  private readonly waiting = new Set<(error: StoreError) => void>()
-  private tail: Promise<unknown> = Promise.resolve()
+  private readonly queue: Queue
   private isClosed = false
 
-  constructor(url: string, stallTimeoutMs: Millis) {
+  constructor(url: string, kind: 'reads' | 'writes', stallTimeoutMs: Millis) {
     this.url = url
     this.stallTimeoutMs = stallTimeoutMs
+    const key = `${kind} ${url}`
+    this.queue = queues.get(key) ?? { tail: Promise.resolve(), isStalled: false, waiting: new Map() }
+    queues.set(key, this.queue)
   }
 
   /** Rejects with StoreError. */
   run<T>(call: () => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
-      this.waiting.add(reject)
-      if (this.isClosed || [...stalled].some((it) => it.url === this.url)) return this.failWaiting()
+      this.queue.waiting.set(reject, this)
+      if (this.isClosed || this.queue.isStalled) return this.failWaiting()
       this.enqueue(async () => {
         try {
-          if (this.waiting.has(reject)) resolve(await call())
+          if (this.queue.waiting.has(reject)) resolve(await call())
         } catch (error) {
           const { code = '', message } = error as NodeJS.ErrnoException
           reject(
             error instanceof StoreError ? error : new StoreError(problems[code] ?? 'unavailable', `Cannot use ${this.url}: ${message}.`),
           )
         }
-        this.waiting.delete(reject)
+        this.queue.waiting.delete(reject)
       })
     })
   }
 
   /** Runs `call` even after a stall or `close`, and ignores its result. */
   enqueue(call: () => Promise<unknown>): void {
-    this.tail = this.tail.then(async () => {
+    this.queue.tail = this.queue.tail.then(async () => {
       const timer = setTimeout(() => {
-        stalled.add(this)
+        this.queue.isStalled = true
         this.failWaiting()
       }, this.stallTimeoutMs)
       await call().catch(() => {})
       clearTimeout(timer)
-      stalled.delete(this)
+      this.queue.isStalled = false
     })
   }
 
@@ -66,8 +75,11 @@ export class FileCalls {
   }
 
   private failWaiting(): void {
-    const reason = this.isClosed ? 'the store is closed' : `the file system has not responded for ${this.stallTimeoutMs} ms`
-    for (const reject of this.waiting) reject(new StoreError('unavailable', `Cannot use ${this.url}: ${reason}.`))
-    this.waiting.clear()
+    for (const [reject, { isClosed }] of this.queue.waiting) {
+      if (!isClosed && !this.queue.isStalled) continue
+      const reason = isClosed ? 'the store is closed' : `the file system has not responded for ${this.stallTimeoutMs} ms`
+      reject(new StoreError('unavailable', `Cannot use ${this.url}: ${reason}.`))
+      this.queue.waiting.delete(reject)
+    }
   }
 }

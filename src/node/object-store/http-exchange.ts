@@ -1,5 +1,6 @@
 import { type ClientRequest, request as httpRequest, type IncomingHttpHeaders, type IncomingMessage } from 'node:http'
 import { request as httpsRequest, type RequestOptions } from 'node:https'
+import type { Socket } from 'node:net'
 import { NetworkError } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 
@@ -11,6 +12,7 @@ export interface Exchange {
   /** Excludes the time spent waiting for `body` or for a free connection. */
   readonly stallTimeoutMs: Millis
   readonly timeoutMs: Millis
+  readonly onSocket?: (socket: Socket) => void
 }
 
 export interface Reply {
@@ -22,7 +24,7 @@ export interface Reply {
 const errorBytesMax = 64 * 1024
 
 /** Sends one request and reads its whole response. Never follows a redirect. Rejects with NetworkError, or with the error of `body`. */
-export async function exchange({ url, options, body, responseBytesMax, stallTimeoutMs, timeoutMs }: Exchange): Promise<Reply> {
+export async function exchange({ url, options, body, responseBytesMax, stallTimeoutMs, timeoutMs, onSocket }: Exchange): Promise<Reply> {
   const request = createRequest(url, options)
   const timers: { stall?: NodeJS.Timeout; total?: NodeJS.Timeout } = {}
   let isAwaitingBody = false
@@ -47,7 +49,8 @@ export async function exchange({ url, options, body, responseBytesMax, stallTime
       const timeOut = (message: string): void => reject(new NetworkError('ETIMEDOUT', message))
       timers.total = setTimeout(timeOut, timeoutMs, `no complete response within ${Math.round(timeoutMs)} ms`)
       request.on('error', fail).on('response', (response) => void readReply(response, responseBytesMax, onProgress).then(resolve, fail))
-      request.once('socket', () => {
+      request.once('socket', (socket) => {
+        onSocket?.(socket)
         timers.stall = setTimeout(() => (isAwaitingBody ? onProgress() : timeOut(`no progress for ${stallTimeoutMs} ms`)), stallTimeoutMs)
         sendBody().catch(reject)
       })

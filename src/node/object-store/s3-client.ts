@@ -3,13 +3,14 @@ import { setMaxListeners } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { Agent as HttpAgent } from 'node:http'
 import { Agent as HttpsAgent } from 'node:https'
+import type { Socket } from 'node:net'
 import { stringify } from 'node:querystring'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type * as Aws4 from 'aws4'
 import { backoffMs } from '../../base/backoff.ts'
 import { lazyPackage } from '../../base/lazy-package.ts'
 import { type ObjectStoreSettings, StoreError, type StoreProblem, type StreamedBody, uploadMaxMs } from '../../base/object-store.ts'
-import { type Clock, NetworkError } from '../../base/ports.ts'
+import { type Clock, type ConnectionBudget, NetworkError } from '../../base/ports.ts'
 import type { RefreshedValue } from '../../base/refreshed-value.ts'
 import type { Millis } from '../../base/units.ts'
 import type { Environment } from '../../config/environment.ts'
@@ -34,6 +35,7 @@ const idleMsMax = 4_000
 export interface S3Deps {
   readonly environment: Environment
   readonly clock: Clock
+  readonly budget?: ConnectionBudget | undefined
 }
 
 export interface S3Request {
@@ -56,6 +58,8 @@ export class S3Client {
   readonly address: S3Address
   private readonly settings: Required<ObjectStoreSettings>
   private readonly clock: Clock
+  private readonly budget: ConnectionBudget | undefined
+  private readonly countedSockets = new WeakSet<Socket>()
   private readonly credentials: RefreshedValue<Credentials>
   private readonly agents = new Map<keyof typeof connectionsMax, HttpAgent>()
   private readonly closing = new AbortController()
@@ -65,6 +69,7 @@ export class S3Client {
     const { signal } = this.closing
     this.settings = settings
     this.clock = deps.clock
+    this.budget = deps.budget
     this.address = s3AddressOf(settings.url, settings.s3, deps.environment)
     this.credentials = credentialsOf(settings.s3.credentials, { ...deps, region: this.address.region, signal })
     setMaxListeners(Infinity, signal)
@@ -107,6 +112,7 @@ export class S3Client {
         responseBytesMax,
         stallTimeoutMs: this.settings.stallTimeoutMs,
         timeoutMs: Math.max(1, deadline - this.clock.mono()),
+        onSocket: (socket) => this.count(socket),
       })
       return reply.status < 300 || acceptedStatuses.includes(reply.status) ? reply : failureOf(reply, request.action, this.address)
     } catch (error) {
@@ -115,6 +121,13 @@ export class S3Client {
       this.authorities = undefined
       return networkFailureOf(error, this.address)
     }
+  }
+
+  private count(socket: Socket): void {
+    if (socket.destroyed || this.countedSockets.has(socket)) return
+    this.countedSockets.add(socket)
+    this.budget?.add('node', 1)
+    socket.once('close', () => this.budget?.add('node', -1))
   }
 
   private urlOf(request: S3Request): URL {

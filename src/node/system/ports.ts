@@ -58,7 +58,7 @@ export function nodePorts(
     clock,
     entropy: new SystemEntropy(),
     http: systemHttp,
-    openObjectStore,
+    openObjectStore: (settings) => openObjectStore(settings, budget),
     disk: new SystemDisk(buffers, log, descriptors),
     network,
     tlsStores: network.tlsStores,

@@ -8,6 +8,7 @@ import { createServer as createTlsServer } from 'node:https'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { test } from 'node:test'
+import { DescriptorBudget } from '../../../dist/network/server/descriptor-budget.js'
 import { keysOf, streamed } from '../../../dist/node/object-store/contract-fixture.test.js'
 import { s3AddressOf } from '../../../dist/node/object-store/s3-address.js'
 import { S3Store } from '../../../dist/node/object-store/s3-store.js'
@@ -44,9 +45,9 @@ async function serve(t, steps, tls) {
   return { requests, endpoint: `http${tls === undefined ? '' : 's'}://127.0.0.1:${server.address().port}` }
 }
 
-async function storeOn(t, steps, { s3, tls, stallTimeoutMs = 30_000, environment = {}, clock = new SystemClock() } = {}) {
+async function storeOn(t, steps, { s3, tls, budget, stallTimeoutMs = 30_000, environment = {}, clock = new SystemClock() } = {}) {
   const { requests, endpoint } = await serve(t, steps, tls)
-  const store = new S3Store({ url: 's3://b/p', stallTimeoutMs, s3: { ...defaults, ...s3, endpoint } }, { environment, clock })
+  const store = new S3Store({ url: 's3://b/p', stallTimeoutMs, s3: { ...defaults, ...s3, endpoint } }, { environment, clock, budget })
   t.after(() => store.close())
   return { store, requests }
 }
@@ -64,6 +65,15 @@ test('throttling and a truncated body are retried, and connections are reused', 
   assert.deepEqual(await store.get('a'), bytes)
   await store.get('a')
   assert.equal(new Set(requests.map((it) => it.port)).size, 2)
+})
+
+test('each open connection counts once in the descriptor budget', async (t) => {
+  const budget = DescriptorBudget.create(() => 1024)
+  const { store } = await storeOn(t, [reply(bytes)], { budget })
+  await Promise.all(Array.from({ length: 40 }, () => store.get('a')))
+  assert.equal(budget.count('node'), 32)
+  store.close()
+  await until('the connections close', () => budget.count('node') === 0)
 })
 
 test('a hang before or within the response times out', async (t) => {
