@@ -4,9 +4,11 @@ import { listDeletedTopics, purgeDeletedTopic } from '../../admin/restore/delete
 import { restoreTopic } from '../../admin/restore/restore-topic.ts'
 import { deleteTopic } from '../../admin/topic-changes.ts'
 import { uploadMaxMs } from '../../base/object-store.ts'
+import { remoteFolderKey } from '../../config/effective-topic-config.ts'
+import { objectStoreKeys } from '../../config/tables/object-store.ts'
 import { decodeTopicObject, deletionMarkerKey, encodeTopicObject, topicFolder, topicObjectKey } from '../../log/remote/topic-object.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
-import { remoteDeletionsOf, remoteFolderOf } from '../../metadata/tiered-topics.ts'
+import { deletionKeyPrefix, remoteDeletionsOf, remoteFolderOf } from '../../metadata/tiered-topics.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ask, batchOf, createTopic, fetchRaw, produceRaw, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld, type ClusterWorldOptions } from '../../sim/cluster-world.ts'
@@ -128,4 +130,72 @@ test('tiering that is turned off and on again at once starts a new history', asy
   await untilDeleted(1000)
   assert.notEqual(remoteFolderOf(world.image(), 't')?.topicId, id)
   assert.equal(await firstValue(world, 't'), 'b')
+})
+
+test('a replica that sees only the new folder, as in a metadata snapshot, drops the old remote range', async () => {
+  const { world, id } = await start()
+  await produceRemote(world, 't', 'a')
+  const configs = world.node(1).incarnation?.broker.metadata.image.configs.ofTopic('t')
+  assert.ok(configs instanceof Map)
+  configs.set(remoteFolderKey, JSON.stringify({ topic: 'new', topicId: id }))
+  await produceRemote(world, 't', 'b')
+  assert.deepEqual([logOf(world, 't').logStartOffset, await firstValue(world, 't')], [1, 'b'])
+})
+
+test('the objects of a deleted topic stay while a cluster with the same id writes to its folder', async () => {
+  const { world, id, folder, untilDeleted } = await start()
+  const { clock } = world.node(1)
+  await world.run(deleteTopic(world.admin(), { name: 't', id }))
+  await world.clock.advance(1000)
+  clock.wallShiftMs += 3_600_000
+  world.bucket.objects.set(`${folder}0/original`, { bytes: Buffer.from('x'), modifiedAt: clock.wall() })
+  await world.clock.advance(1000)
+  assert.deepEqual(world.bucket.keys(folder), [`${folder}0/original`, topicObjectKey(folder)])
+  assert.equal(world.lines.filter((it) => it.includes('Keeping the remote objects')).length, 1)
+  clock.wallShiftMs += 7 * 24 * 3_600_000
+  await untilDeleted(1000)
+})
+
+test('the next broker takes over, and keeps the stored offsets of a coordinator that is down', async () => {
+  const world = new ClusterWorld(3, 1, properties)
+  await world.startAll()
+  const offsetsTopic = { name: '__consumer_offsets', numPartitions: -1, replicationFactor: -1, configs: [] }
+  await ask(world, 1, apis.createTopics, {
+    topics: [{ ...offsetsTopic, assignments: [{ partitionIndex: 0, brokerIds: [1] }] }],
+    timeoutMs: 1000,
+  })
+  const id = await createTopic(world, 't', 3, tiered)
+  const key = topicObjectKey(topicFolder(clusterId, { topic: 't', topicId: id }))
+  const stored = () => decodeTopicObject(world.bucket.objects.get(key)?.bytes ?? Buffer.alloc(0))
+  const topics = [{ name: 't', partitions: [{ partitionIndex: 0, committedOffset: 7, committedMetadata: '' }] }]
+  await ask(world, 1, apis.offsetCommit, { groupId: 'g', memberId: '', topics }, 9)
+  await world.until(() => stored()?.groupOffsets.length === 1, 1000)
+
+  await world.stop(1)
+  const resources = [
+    { resourceType: ResourceType.TOPIC, resourceName: 't', configs: [{ name: 'segment.ms', value: '9000', configOperation: 0 }] },
+  ]
+  await ask(world, 2, apis.incrementalAlterConfigs, { resources, validateOnly: false })
+  await world.until(() => stored()?.configs.some((it) => it.name === 'segment.ms') === true, 15_000)
+  assert.equal(stored()?.groupOffsets[0]?.offset, 7)
+  await world.run(deleteTopic(world.admin(), { name: 't', id }))
+  await world.until(() => stored() === null, 7000)
+})
+
+test('clients can neither change the store nor read its keys', async () => {
+  const { accessKeyId, secretAccessKey } = objectStoreKeys
+  const world = new ClusterWorld(1, 1, { ...properties, [accessKeyId.name]: 'hunter2', [secretAccessKey.name]: 'hunter2' })
+  await world.startAll()
+  const broker = { resourceType: ResourceType.BROKER, resourceName: '1' }
+  for (const { name } of [...Object.values(objectStoreKeys), { name: deletionKeyPrefix + 'x' }]) {
+    const resources = ['', '1'].map((resourceName) => ({ ...broker, resourceName, configs: [{ name, value: '100', configOperation: 0 }] }))
+    const { responses } = await ask(world, 1, apis.incrementalAlterConfigs, { resources, validateOnly: false })
+    for (const it of responses) assert.match(String(it.errorMessage), /Cannot update these configs dynamically|Only the controller/)
+  }
+  const { results } = await ask(world, 1, apis.describeConfigs, {
+    resources: [{ ...broker, configurationKeys: null }],
+    includeSynonyms: true,
+  })
+  assert.equal(results[0]?.configs.find((it) => it.name === secretAccessKey.name)?.isSensitive, true)
+  assert.doesNotMatch(JSON.stringify(results), /hunter2/)
 })

@@ -1,4 +1,4 @@
-import { type ObjectStore, uploadMaxMs } from '../../../base/object-store.ts'
+import { type ObjectPage, type ObjectStore, uploadMaxMs } from '../../../base/object-store.ts'
 import type { Millis, Timestamp, Uuid } from '../../../base/units.ts'
 import { deletionMarkerKey, topicFolder } from '../../../log/remote/topic-object.ts'
 import type { RemoteDeletion } from '../../../metadata/tiered-topics.ts'
@@ -8,6 +8,10 @@ import type { BrokerContext } from '../../broker-context.ts'
 import type { ControllerChannel } from '../../metadata/controller-channel.ts'
 
 const controllerTimeoutMs: Millis = 10_000
+/** Covers the writes that were in progress when a topic was deleted, and the skew of the store's clock. */
+const ownWritesMsMax: Millis = 15 * 60_000
+const postponeMs: Millis = 7 * 24 * 3_600_000
+const recheckIntervalMs: Millis = 3_600_000
 
 /**
  * Deletes the folders that the metadata lists. A deletion waits while `topic restore` can cancel it. Once started, it empties the folder
@@ -18,6 +22,7 @@ export class FolderDeleter {
   private readonly store: ObjectStore
   private readonly controller: ControllerChannel
   private readonly nextPassAt = new Map<Uuid, Timestamp>()
+  private readonly recheckAt = new Map<Uuid, Timestamp>()
 
   constructor(context: BrokerContext, store: ObjectStore, controller: ControllerChannel) {
     this.context = context
@@ -31,7 +36,7 @@ export class FolderDeleter {
     if (since < 0) return this.report(deletion, 'schedule')
     const now = ports.clock.wall()
     const ageMs = now - since
-    if (!isStarted) return ageMs >= view.config.deletedTopicRetentionMs ? this.report(deletion, 'start') : undefined
+    if (!isStarted) return ageMs >= view.config.deletedTopicRetentionMs ? this.maybeStart(deletion, now) : undefined
     if (now < (this.nextPassAt.get(folderId) ?? 0)) return
     const folder = topicFolder(identity.clusterId, deletion)
     if (!this.nextPassAt.has(folderId)) await this.store.put(deletionMarkerKey(folder), Buffer.from(JSON.stringify({ deletedAt: since })))
@@ -43,7 +48,7 @@ export class FolderDeleter {
 
   retainOnly(deletions: readonly RemoteDeletion[]): void {
     const pending = new Set(deletions.map((it) => it.topicId))
-    for (const id of this.nextPassAt.keys()) if (!pending.has(id)) this.nextPassAt.delete(id)
+    for (const times of [this.nextPassAt, this.recheckAt]) for (const id of times.keys()) if (!pending.has(id)) times.delete(id)
   }
 
   async report({ topicId: folderId, ownerId }: RemoteDeletion, step: 'schedule' | 'start' | 'finish'): Promise<void> {
@@ -56,16 +61,39 @@ export class FolderDeleter {
     check(response.errorCode, `${step} the deletion`)
   }
 
+  /** A clone has the same metadata as its original, so only a write after the deletion shows that the folder is still in use. */
+  private async maybeStart(deletion: RemoteDeletion, now: Timestamp): Promise<void> {
+    if (now < (this.recheckAt.get(deletion.topicId) ?? 0)) return
+    const folder = topicFolder(this.context.identity.clusterId, deletion)
+    const foreignAfter = Math.max(deletion.since + ownWritesMsMax, now - postponeMs)
+    for await (const objects of this.pagesOf(folder)) {
+      const foreign = objects.find((it) => it.modifiedAt > foreignAfter)
+      if (foreign === undefined) continue
+      this.recheckAt.set(deletion.topicId, now + recheckIntervalMs)
+      const message =
+        `Keeping the remote objects of deleted topic ${deletion.topic} until they are unchanged for 7 days: ${foreign.key} was written ` +
+        `after the deletion. If another cluster with the same cluster id uses ${this.store.url}, give each its own odradek.remote.storage.url`
+      return this.context.ports.log.write('warn', 'remote-storage-problem', message)
+    }
+    await this.report(deletion, 'start')
+  }
+
   private async deleteObjects(folder: string): Promise<number> {
     let count = 0
+    for await (const objects of this.pagesOf(folder)) {
+      if (objects.length > 0) await this.store.delete(objects.map((it) => it.key))
+      count += objects.length
+    }
+    return count
+  }
+
+  /** Leaves out the deletion marker. */
+  private async *pagesOf(folder: string): AsyncGenerator<ObjectPage['objects']> {
     let after: string | undefined
     do {
       const page = await this.store.list(folder, { after })
-      const keys = page.objects.map((it) => it.key).filter((key) => key !== deletionMarkerKey(folder))
-      if (keys.length > 0) await this.store.delete(keys)
-      count += keys.length
+      yield page.objects.filter((it) => it.key !== deletionMarkerKey(folder))
       after = page.next ?? undefined
     } while (after !== undefined)
-    return count
   }
 }
