@@ -19,7 +19,7 @@ const integration = [
   /^test\/(admin|node\/deploy)\//,
   /^test\/network\/security\/(clients|differential|host-ranges)\./,
   /^test\/coordinators\/share\/differential\./,
-  /^test\/cli\/(admin|admin-failures|brokers|demo|dev-plain|dev-secure|dev-terminal|records|records-faults|signals)\./,
+  /^test\/cli\/(admin|admin-failures|brokers|demo|dev-plain|dev-secure|dev-terminal|records|records-faults|restore|signals)\./,
   /^test\/testing\/secure\./,
   /^test\/system\/mixed\/swap-short\./,
   /^test\/node\/(upgrade|object-store)\//,

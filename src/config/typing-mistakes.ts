@@ -39,6 +39,10 @@ export function parseAndExplain(entries: readonly PropertyEntry[], parse: Parse)
   return { problems: problems.length > 0 ? problems : literal.problems, warnings: withWarnings(intended.warnings, harmless) }
 }
 
+export function valueMistakes(entries: readonly PropertyEntry[]): ConfigProblem[] {
+  return entries.flatMap((it) => valueMistake(it) ?? []).map(toProblem)
+}
+
 function problemsOf(parsed: ParsedServerConfig): readonly ConfigProblem[] {
   return 'problems' in parsed ? parsed.problems : []
 }

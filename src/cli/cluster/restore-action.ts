@@ -1,28 +1,22 @@
 import { isPending, type PlanOptions, planRestore } from '../../admin/bucket-restore/plan.ts'
 import { runRestore } from '../../admin/bucket-restore/restore.ts'
-import type { ObjectStore, ObjectStoreSettings } from '../../base/object-store.ts'
-import { objectStoreProblems, objectStoreSettings } from '../../config/object-store-settings.ts'
-import { resolveClientReferences } from '../../config/references.ts'
-import { objectStoreKeys } from '../../config/tables/object-store.ts'
-import { systemProviders } from '../../node/config-providers.ts'
+import type { ObjectStore } from '../../base/object-store.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
 import { openObjectStore } from '../../node/object-store/open.ts'
-import { readPropertiesFile } from '../../node/properties-file.ts'
 import { settingsOf } from './config-changes.ts'
-import { type Context, usageError } from './context.ts'
+import type { Context } from './context.ts'
 import { counted, formatBytes } from './output.ts'
 import { planData, planLines, reportLines, sizeOf } from './restore-output.ts'
+import { readStoreConfig, type StoreFlags } from './store-config.ts'
 
-export interface BucketRestoreFlags extends Omit<PlanOptions, 'topics' | 'configs'> {
-  readonly from?: string
-  readonly storeConfig?: string
+export interface BucketRestoreFlags extends Omit<PlanOptions, 'topics' | 'configs'>, StoreFlags {
   readonly config?: readonly string[]
   readonly allowDataLoss?: boolean
   readonly dryRun: boolean
 }
 
 export async function restore(context: Context, topics: readonly string[], flags: BucketRestoreFlags): Promise<number> {
-  const store = await openObjectStore(storeSettings(context, flags))
+  const store = await openObjectStore(readStoreConfig(flags, context.terminal.env, (it) => context.note(it)))
   context.signal.addEventListener('abort', () => store.close())
   return restoreFrom(store, context, topics, flags).finally(() => store.close())
 }
@@ -49,19 +43,4 @@ async function restoreFrom(store: ObjectStore, context: Context, topics: readonl
   for (const { name, message } of report.failed) context.note(`Topic ${name} is not restored. ${message}`)
   if (report.failed.length > 0) context.note('Fix the cause, and repeat the command to continue.')
   return isBlocked || report.failed.length > 0 ? exitCodes.failed : exitCodes.ok
-}
-
-function storeSettings(context: Context, { from, storeConfig }: BucketRestoreFlags): ObjectStoreSettings {
-  const file = storeConfig === undefined ? { entries: [], problems: [] } : readPropertiesFile(storeConfig)
-  const own = file.entries.filter((it) => /^(?:odradek\.remote\.storage\.|config\.providers)/.test(it.name))
-  const { entries, warnings } = resolveClientReferences(own, systemProviders(context.terminal.env))
-  const properties = new Map(entries.map((it) => [it.name, it.value]))
-  const urlKey = objectStoreKeys.url.name
-  if (from !== undefined) properties.set(urlKey, from)
-  const [problem] = [...file.problems, ...warnings, ...objectStoreProblems(properties)]
-  if (problem !== undefined)
-    throw usageError(`${problem.name === urlKey && from !== undefined ? '--from' : `${storeConfig}: ${problem.name}`} ${problem.message}.`)
-  const settings = objectStoreSettings(properties)
-  if (settings === null) throw usageError('Pass the bucket with --from. For a recently deleted topic, use "odradek topic restore".')
-  return settings
 }

@@ -1,0 +1,107 @@
+// `odradek restore` from a directory into a cluster with an authorizer.
+import assert from 'node:assert/strict'
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { after, before, test } from 'node:test'
+import { pathToFileURL } from 'node:url'
+import { cliFor } from '../rig/cli.mjs'
+import { startCluster } from '../rig/cluster.mjs'
+import { temporaryDirectory, until } from '../rig/processes.mjs'
+
+const store = temporaryDirectory('store')
+const url = pathToFileURL(store).href
+const restore = `restore --from ${url}`
+const objects = (pattern) =>
+  readdirSync(store, { recursive: true, encoding: 'utf8' })
+    .filter((it) => pattern.test(it))
+    .map((it) => join(store, it))
+const clusters = []
+let cli
+
+async function start(properties) {
+  const cluster = await startCluster({ kind: 'odradek', security: 'plaintext', nodes: 1, properties })
+  clusters.push(cluster)
+  return cliFor(`127.0.0.1:${cluster.node(1).port}`)
+}
+
+async function fails(words, status, message, options) {
+  const result = await cli.run(words, options)
+  assert.match(result.stderr, message)
+  assert.equal(result.status, status)
+}
+
+before(async () => {
+  const old = await start({
+    'remote.log.storage.system.enable': 'true',
+    'odradek.remote.storage.url': url,
+    'remote.log.manager.task.interval.ms': 100,
+    'odradek.remote.upload.max.delay.ms': 1000,
+  })
+  for (const topic of ['events', 'damaged']) {
+    await old.ok(`topic create ${topic} -p 1 -c remote.storage.enable=true`)
+    await old.ok(`produce ${topic}`, { input: 'a\n' })
+  }
+  await old.ok('group reset readers --topic events --to 1 --execute')
+  cli = await start({
+    'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+    'allow.everyone.if.no.acl.found': 'true',
+  })
+  await until('the segments are stored', () => objects(/manifest$/).length === 2)
+  await until('the offsets are stored', () => objects(/topic\.json$/).some((it) => readFileSync(it, 'utf8').includes('readers')))
+  await clusters.shift().stop()
+})
+after(() => Promise.all(clusters.map((it) => it.stop())))
+
+test('a preview or an unconfirmed restore changes nothing', async () => {
+  assert.match(await cli.ok(`${restore} --dry-run`), /^events +1 +1 +69 B +1 +\S+Z +\d+ s +restore$/m)
+  await fails(restore, 64, /^events .*Restore 2 topics\? .*--yes/ms)
+  await fails(`${restore} events`, 1, /Not confirmed/, { isTTY: true, input: 'n\n' })
+  await fails(`${restore} --cluster-id x`, 1, /no cluster x/)
+  await fails(`${restore} --id x`, 64, /--id needs the name of one topic/)
+  await fails(`${restore} events --yes -r 2`, 1, /replication factor/i)
+  await fails(`${restore} events --yes -c retention.ms=soon`, 1, /retention\.ms/)
+  await fails('restore', 64, /--from/)
+  assert.deepEqual(await cli.json('topic list'), [])
+})
+
+test('--store-config names mistakes in the keys that it uses', async () => {
+  const file = join(temporaryDirectory('config'), 'server.properties')
+  const withLines = (...lines) => {
+    writeFileSync(file, lines.join('\n'))
+    return `restore --dry-run --store-config ${file}`
+  }
+  const key = 'odradek.remote.storage'
+  await cli.ok(withLines(`${key}.url=${url}`, 'log.dirs=C:\\users'))
+  await cli.ok(`${withLines(`${key}.url=\${env:UNSET}`)} --from ${url}`)
+  await fails(withLines(`${key}.url=${url}`, `${key}.s3.endpont=x`), 64, /:2: .* closest is \S+\.endpoint/)
+  await fails(withLines(`${key}.url="${url}"`), 64, /:1: .* includes the quotes/)
+  await fails(withLines('node.id=1'), 64, /does not set odradek\.remote\.storage\.url/)
+})
+
+test('lost objects need --allow-data-loss', async () => {
+  for (const it of objects(/damaged-.*\.log$/)) rmSync(it)
+  await fails(`${restore} damaged --yes`, 1, /Topic damaged is not restored.*--allow-data-loss/)
+  assert.match(await cli.ok(`${restore} damaged --yes --allow-data-loss`), /Skipped offsets 0 to 0 of partition 0/)
+})
+
+test('a restore continues once it has the documented ACLs', async () => {
+  const allow = (user, rule) => cli.ok(`acl create --allow-principal User:${user} ${rule}`)
+  await allow('other', '--operation Read --topic events --group readers')
+  // The broker has the same principal, and needs ClusterAction.
+  await allow('ANONYMOUS', '--cluster --operation Alter --operation DescribeConfigs --operation ClusterAction')
+  const command = `${restore} events -c retention.ms=-1`
+  await fails(`${command} --yes`, 1, /events is not restored.*authoriz/i)
+  await allow('ANONYMOUS', '--operation Read --topic events')
+  await fails(`${command} --yes`, 1, /events is not restored.*group readers/)
+  await allow('ANONYMOUS', '--operation Read --group readers')
+  assert.equal(await cli.ok(command, { isTTY: true, input: 'y\n' }), 'Restored topic events with 1 partition.\n')
+  assert.equal(await cli.ok('consume events --from start -n 1'), 'a\n')
+  assert.match(await cli.ok('group describe readers'), /^events +0 +1 /m)
+  assert.equal((await cli.json(command)).topics[0].state, 'restored')
+})
+
+test('a restore needs Alter on the cluster', async () => {
+  await cli.ok('topic delete damaged')
+  await cli.ok('acl create --deny-principal User:ANONYMOUS --cluster --operation Alter')
+  await fails(`${restore} damaged --yes --allow-data-loss`, 1, /create topic damaged.*authoriz/i)
+})
