@@ -4,6 +4,7 @@ import type { Millis, NodeId } from '../../base/units.ts'
 import { prngFor } from '../campaign/clients/client.ts'
 import type { EventLog } from '../campaign/event-log.ts'
 import type { NetworkFaults } from '../campaign/network-faults.ts'
+import { transactionalTopic } from '../campaign/transactions/context.ts'
 import { beginNodeFault, type Fault } from '../mirroring/faults.ts'
 import type { ObservedSite } from '../mirroring/observed-site.ts'
 import type { StoreFault, StoreRequest } from './memory-bucket.ts'
@@ -16,6 +17,8 @@ const hangMs: Millis = 2_500
 const lateMsMax: Millis = 4_000
 /** Long enough to fence a broker, and then to upload and delete a few segments without it. */
 const uncleanPhaseMs: Millis = 3_000
+const writesUntilCrashMax = 120
+const crashWindowMs: Millis = 1_000
 
 /** Yields the time until it continues. */
 type Script = Generator<Millis, void>
@@ -84,11 +87,37 @@ export class TieringFaults {
       // The first node returns as the only live replica of the partitions that it shares with the second.
       yield* this.hold('kill', kill(id), uncleanPhaseMs)
       yield* this.hold(kind, kill(prng.pick(site.nodes.ids.filter((it) => it !== id))), uncleanPhaseMs + prng.below(uncleanPhaseMs))
-    } else if (kind === 'wipe') {
-      const { end } = kill(id)
-      site.world.replaceLogDisks(id)
-      yield* this.hold(kind, { description: `wipe of node ${id}`, end })
-    } else yield* this.hold(kind, beginNodeFault(kind, site, id, network))
+    } else if (kind === 'crashAtWrite') {
+      const mayLoseData = site.nodes.ids.length > 1 && site.isHealthy
+      // After a wipe, the crash interrupts the rebuild from the bucket.
+      if (mayLoseData && prng.chance(0.5)) yield* this.hold('wipe', this.wipe(id), 0)
+      yield* this.hold(kind, this.crashAtWrite(id, mayLoseData && prng.chance(0.5)), crashWindowMs)
+    } else yield* this.hold(kind, kind === 'wipe' ? this.wipe(id) : beginNodeFault(kind, site, id, network))
+  }
+
+  private wipe(id: NodeId): Fault {
+    const { end } = beginNodeFault('kill', this.site, id, this.network)
+    this.site.world.replaceLogDisks(id)
+    return { description: `wipe of node ${id}`, end }
+  }
+
+  private crashAtWrite(id: NodeId, losesPower: boolean): Fault {
+    const { nodes, world } = this.site
+    const { disk } = world.node(id)
+    let left = this.prng.between(1, writesUntilCrashMax)
+    disk.fault = (action, path) => {
+      if (!path.includes(transactionalTopic) || --left > 0) return null
+      this.eventLog.record('fault', `node ${id} dies before it can ${action} ${path}`)
+      world.kill(id, losesPower)
+      // The node's code is still on the stack, and its remaining writes must not reach the disk.
+      disk.fault = () => 'EIO'
+      return 'EIO'
+    }
+    const end = (): void => {
+      disk.fault = () => null
+      nodes.start(id)
+    }
+    return { description: `${losesPower ? 'power loss' : 'crash'} of node ${id} at change ${left} of the tiered logs`, end }
   }
 
   private *disturbStore(kind: StoreFaultKind): Script {

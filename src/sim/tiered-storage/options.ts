@@ -1,7 +1,7 @@
 import { Prng } from '../../base/prng.ts'
 import type { Millis } from '../../base/units.ts'
 
-const nodeFaultKinds = ['kill', 'powerCut', 'freeze', 'stop', 'isolate', 'wipe'] as const
+const nodeFaultKinds = ['kill', 'powerCut', 'freeze', 'stop', 'isolate', 'wipe', 'crashAtWrite'] as const
 export type NodeFaultKind = (typeof nodeFaultKinds)[number] | 'uncleanElection'
 
 const storeFaultKinds = ['error', 'slow', 'hang', 'lostResponse', 'lateWrite', 'badDownload', 'damagedUpload'] as const
@@ -29,19 +29,21 @@ export interface TieringOptions {
   readonly pageObjectsMax: number
   /** The store is slower than a fetch's time limit during the final read. */
   readonly isFinalReadSlow: boolean
+  /** The longest asynchronous disk call. */
+  readonly diskDelayMsMax: Millis
 }
 
 export function drawOptions(seed: number, overrides: Partial<TieringOptions> = {}): TieringOptions {
   const prng = new Prng(seed + 31_000_003)
   const nodes = prng.chance(0.15) ? 1 : 3
   const some = nodeFaultKinds.filter(() => prng.chance(0.5))
-  const mixes: readonly (readonly NodeFaultKind[])[] = [[], some, some, [...some, 'wipe'], ['wipe', 'kill'], ['uncleanElection', 'kill']]
+  const mixes: readonly (readonly NodeFaultKind[])[] = [[], some, some, [...some, 'wipe'], ['crashAtWrite'], ['uncleanElection', 'kill']]
   return {
     seed,
     quorum: 'kraft',
     nodes,
     durationMs: 10_000,
-    nodeFaults: nodes === 1 ? ['kill', 'stop'] : prng.pick(mixes),
+    nodeFaults: nodes === 1 ? ['kill', 'stop', 'crashAtWrite'] : prng.pick(mixes),
     storeFaults: [prng.pick(storeFaultKinds), ...storeFaultKinds.filter(() => prng.chance(0.4))],
     pauseMsMax: prng.pick([800, 2_000]),
     faultMsMax: prng.pick([500, 2_000, 4_000]),
@@ -53,6 +55,7 @@ export function drawOptions(seed: number, overrides: Partial<TieringOptions> = {
     followsFromLastTiered: prng.chance(0.5),
     pageObjectsMax: prng.pick([7, 1_000, 1_000]),
     isFinalReadSlow: prng.chance(0.1),
+    diskDelayMsMax: prng.pick([0, 0, 5]),
     ...overrides,
   }
 }

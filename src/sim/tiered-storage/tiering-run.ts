@@ -47,6 +47,7 @@ export class TieringRun {
       survivesCrashes: true,
       tieringTiming,
     })
+    for (const node of world.nodes.values()) node.diskDelayMs = () => world.prng.below(options.diskDelayMsMax + 1)
     const networkFaults = new NetworkFaults(network)
     this.site = new ObservedSite('tiered', world, networkFaults, this.eventLog)
     this.faults = new TieringFaults(options, this.site, networkFaults, this.eventLog)
