@@ -9,7 +9,7 @@ import { type AppendPlan, maxTimestampOf } from './append-plan.ts'
 import { formatEpochs, formatPartitionMetadata } from './checkpoints.ts'
 import { LeaderEpochCache } from './leader-epoch-cache.ts'
 import type { LogConfig } from './log-config.ts'
-import { encodePrefix, type LogPrefix, prefixFileName } from './log-prefix.ts'
+import { createPrefixMarker, encodePrefix, type LogPrefix, prefixFileName, removePrefixFiles } from './log-prefix.ts'
 import { explainUnreadable, OldFormatError } from './old-format.ts'
 import { type LogPorts, partitionMetadataName, type PartitionLogOptions } from './options.ts'
 import { CorruptLogError } from './outcomes.ts'
@@ -490,6 +490,7 @@ export class LocalLog {
     this.producers.load(producers, endOffset, this.ports.clock.wall())
     this.tryWriteSnapshot()
     this.saveEpochs()
+    createPrefixMarker(this.ports.disk, this.directory)
   }
 
   private removeAllSegments(offset: Offset): void {
@@ -624,12 +625,13 @@ export class LocalLog {
     this.directoryUnsynced = true
     const count = this.segmentIndexFor(prefix.endOffset)
     for (let i = 0; i < count; i++) this.deleteOldestSegment()
+    createPrefixMarker(disk, this.directory)
     return count
   }
 
   private removePrefix(): void {
     if (this.storedPrefix === null) return
-    this.ports.disk.remove(this.prefixPath)
+    removePrefixFiles(this.ports.disk, this.directory)
     this.storedPrefix = null
     this.directoryUnsynced = true
   }

@@ -4,7 +4,7 @@ import { formatEpochs, parseEpochs } from './checkpoints.ts'
 import { CheckpointError } from './checkpoints.ts'
 import { producerAppendOf } from './producers/producer-append.ts'
 import { LeaderEpochCache, type EpochStart } from './leader-epoch-cache.ts'
-import { type LogPrefix, prefixFileName } from './log-prefix.ts'
+import { type LogPrefix, prefixFileName, prefixMarkerName } from './log-prefix.ts'
 import { loadPrefix, withPrefixEpochs } from './prefix-loader.ts'
 import { segmentBases, cleanUpLeftovers } from './segments/leftovers.ts'
 import { explainUnreadable, OldFormatError } from './old-format.ts'
@@ -85,7 +85,8 @@ async function loadInto(producers: ProducerState, ports: LogPorts, options: Part
   const segments = segmentBases(names).map((base) => Segment.load(files, disk, directory, base, names, now))
   const epochs = readEpochs(ports, options, names)
   const snapshots = new ProducerSnapshots(disk, directory, names)
-  const prefix = names.has(prefixFileName) ? loadPrefix(ports, options, { segments, epochs, snapshots }) : null
+  const hasPrefix = names.has(prefixFileName) || names.has(prefixMarkerName)
+  const prefix = hasPrefix ? loadPrefix(ports, options, { segments, epochs, snapshots }) : null
   const knownEpochs = withPrefixEpochs(prefix, epochs ?? [])
   const isKafkas = !options.cleanShutdown && options.pageCacheSurvived === true && isLeftOpenByKafka(segments.at(-1))
   if (isKafkas) options.onLeftOpenByKafka?.()

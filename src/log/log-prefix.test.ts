@@ -114,6 +114,22 @@ test('a corrupt prefix file is rebuilt from the other files, and refused without
   await assert.rejects(world.open(), CorruptLogError)
 })
 
+test('a lost prefix file does not raise the log start, after a local deletion or a rebuild', async () => {
+  const [leader, follower] = [await tieredLog(), await tieredLog(0)]
+  await leader.log.deleteLocalSegmentsBelow(4)
+  assert.ok(leader.log.prefix !== null)
+  follower.log.restartAfter(leader.log.prefix)
+  for (const { world, log } of [leader, follower]) {
+    await log.close()
+    world.disk.remove(prefixPath)
+    const reopened = await world.open()
+    assertHistory(reopened)
+    await reopened.close()
+    removeFiles(world, /checkpoint/)
+    await assert.rejects(world.open(), CorruptLogError)
+  }
+})
+
 test('a truncation to the local start keeps the remote records, and a deeper one empties the log', async () => {
   const { world, log } = await tieredLog()
   await log.deleteLocalSegmentsBelow(4)

@@ -1,11 +1,17 @@
 // The local record of the part of a log that exists only in remote storage. Logs load before their topic's configuration is known, so this
 // file alone keeps the log start offset below the first segment (KAFKA-15351).
+import type { Disk } from '../base/ports.ts'
 import type { Offset } from '../base/units.ts'
 import { crc32c } from '../protocol/records/crc32c.ts'
 import { formatEpochs, parseEpochs } from './checkpoints.ts'
 import type { EpochStart } from './leader-epoch-cache.ts'
 
 export const prefixFileName = 'remote-prefix-checkpoint'
+/**
+ * An empty file that reveals the loss of the prefix file. The log would otherwise start at its first segment, and its leader would delete
+ * the remote records. The marker is created after the prefix file and removed before it, so a crash never leaves it alone.
+ */
+export const prefixMarkerName = 'remote-records.marker'
 
 /** The state that a replica needs of the records before its first segment. */
 export interface LogPrefix {
@@ -48,4 +54,15 @@ export function decodePrefix(bytes: Buffer): LogPrefix | null {
     epochs: parseEpochs(bytes.toString('utf8', epochsAt, producersAt)),
     producerSnapshot: bytes.subarray(producersAt),
   }
+}
+
+/** Throws DiskError. */
+export function createPrefixMarker(disk: Disk, directory: string): void {
+  const path = `${directory}/${prefixMarkerName}`
+  if (!disk.exists(path)) disk.open(path, { create: true }).close()
+}
+
+/** Throws DiskError. */
+export function removePrefixFiles(disk: Disk, directory: string): void {
+  for (const name of [prefixMarkerName, prefixFileName]) disk.remove(`${directory}/${name}`)
 }

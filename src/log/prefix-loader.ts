@@ -1,6 +1,6 @@
 import { NO_EPOCH } from '../base/units.ts'
 import type { EpochStart } from './leader-epoch-cache.ts'
-import { decodePrefix, type LogPrefix, prefixFileName } from './log-prefix.ts'
+import { createPrefixMarker, decodePrefix, type LogPrefix, prefixFileName, removePrefixFiles } from './log-prefix.ts'
 import type { LogPorts, PartitionLogOptions } from './options.ts'
 import { CorruptLogError } from './outcomes.ts'
 import type { ProducerSnapshots } from './producers/producer-snapshots.ts'
@@ -21,23 +21,32 @@ export function loadPrefix(ports: LogPorts, options: PartitionLogOptions, stored
   const { disk, clock } = ports
   const { segments, snapshots } = stored
   const path = `${options.directory}/${prefixFileName}`
-  const prefix = decodePrefix(disk.readSmall(path)) ?? rebuildPrefix(ports, path, stored)
+  const prefix = (disk.exists(path) ? decodePrefix(disk.readSmall(path)) : null) ?? rebuildPrefix(ports, path, stored)
   const { endOffset } = prefix
   while ((segments[0]?.baseOffset ?? Infinity) < endOffset) segments.shift()?.remove(disk)
   snapshots.removeBelow(endOffset)
   if (segments.length === 0) segments.push(Segment.create(options.shared.files, options.directory, endOffset, clock.wall(), true))
-  if (Math.max(options.logStartOffset, prefix.logStartOffset) < endOffset) return prefix
-  disk.remove(path)
-  return null
+  if (Math.max(options.logStartOffset, prefix.logStartOffset) >= endOffset) {
+    removePrefixFiles(disk, options.directory)
+    return null
+  }
+  createPrefixMarker(disk, options.directory)
+  return prefix
 }
 
 /** The epoch checkpoint and the first snapshot hold the same state, although they are not fsynced. The scrubber rewrites the file. */
 function rebuildPrefix({ log }: LogPorts, path: string, { segments, epochs, snapshots }: StoredLog): LogPrefix {
   const endOffset = segments[0]?.baseOffset ?? 0
   const snapshot = snapshots.readNewest(endOffset)
-  if (epochs?.[0] === undefined || snapshot?.offset !== endOffset)
-    throw new CorruptLogError(path, 0, endOffset, 'the file is corrupt, and the leader epochs or the first producer snapshot are missing')
-  log.write('warn', 'checkpoint-unreadable', `${path} is corrupt. Using the leader epoch checkpoint and the producer snapshot instead.`)
+  if (epochs?.[0] === undefined || epochs[0].startOffset >= endOffset || snapshot?.offset !== endOffset) {
+    const reason = 'the file is missing or corrupt, and so are the remote leader epochs or the first producer snapshot'
+    throw new CorruptLogError(path, 0, endOffset, reason)
+  }
+  log.write(
+    'warn',
+    'checkpoint-unreadable',
+    `${path} is missing or corrupt. Using the leader epoch checkpoint and the producer snapshot instead.`,
+  )
   return {
     logStartOffset: epochs[0].startOffset,
     endOffset,
