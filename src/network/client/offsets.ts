@@ -6,6 +6,7 @@ import type { AdminClient, RetryOptions } from './admin-client.ts'
 
 export const earliestTimestamp = -2
 export const latestTimestamp = -1
+const earliestLocalTimestamp = -4
 
 export interface ListedOffset extends TopicPartition {
   /** Null after an error, or if no record has the timestamp or a later one. */
@@ -48,4 +49,21 @@ export async function listOffsets(
     offset: it.errorCode === ErrorCode.NONE && 'offset' in it && it.offset >= 0 ? it.offset : null,
     error: it.errorCode === ErrorCode.NONE ? null : errorName(it.errorCode),
   }))
+}
+
+/**
+ * The positions that are not known to be in their leader's local log. An empty fetch response for one of them does not show that there are
+ * no records, because the broker may be waiting for remote storage.
+ */
+export async function possiblyRemote<Position extends TopicPartition & { readonly offset: Offset }>(
+  client: AdminClient,
+  positions: readonly Position[],
+): Promise<ReadonlySet<Position>> {
+  const starts = positions.length === 0 ? [] : await listOffsets(client, positions, earliestLocalTimestamp)
+  return new Set(
+    positions.filter(({ offset }, index) => {
+      const start = starts[index]
+      return start?.error === null ? offset < (start.offset ?? 0) : start?.error !== 'UNSUPPORTED_VERSION'
+    }),
+  )
 }

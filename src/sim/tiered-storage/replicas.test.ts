@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import type { NodeId } from '../../base/units.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
+import { Fetcher } from '../../network/client/records/fetcher.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ask, createTopic, requestMs } from '../cluster-requests.ts'
@@ -115,4 +116,18 @@ test('a disk that filled up during an outage of the store is freed afterwards', 
   await assert.rejects(produce(world, 1))
   world.bucket.fault = () => null
   await world.until(() => logOf(world, 1).localLogStartOffset >= 5, waitMs)
+})
+
+test('a read to the end fails or waits while the store does, and skips no records', async () => {
+  const world = await tieredCluster(1)
+  const readAll = async (): Promise<number[]> => {
+    const fetcher = new Fetcher(world.admin(), [{ topic: 't', partition: 0, offset: 0, endOffset: 4 }], { toEnd: true })
+    const offsets: number[] = []
+    for await (const { records } of fetcher.pages()) offsets.push(...records.map((it) => it.offset))
+    return offsets
+  }
+  world.bucket.fault = () => ({ problem: 'unavailable' })
+  await assert.rejects(world.run(readAll()), /remote storage did not deliver/)
+  world.bucket.fault = () => ({ delayMs: 1_000 })
+  assert.deepEqual(await world.run(readAll()), [0, 1, 2, 3])
 })

@@ -3,7 +3,7 @@ import { type Epoch, type Offset, partitionName, type TopicPartition } from '../
 import { mirrorOf } from '../../../metadata/mirrors.ts'
 import type { AdminClient } from '../../../network/client/admin-client.ts'
 import { check, hasCode } from '../../../network/client/admin-error.ts'
-import { earliestTimestamp, listOffsets } from '../../../network/client/offsets.ts'
+import { earliestTimestamp, listOffsets, possiblyRemote } from '../../../network/client/offsets.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { MirrorReplicaStatus } from '../../../protocol/messages/mirrors.ts'
@@ -122,16 +122,20 @@ async function readAborted(
   points: readonly Omit<Comparison, 'aborted'>[],
 ): Promise<Map<string, Comparison['aborted']>> {
   const offsets = new Map(points.map((it) => [nameOf(it), it.divergesAt]))
+  const positions = points.map((it) => ({ ...it, offset: it.divergesAt }))
+  const remote = new Set([...(await possiblyRemote(client, positions))].map(nameOf))
   const results = await client.toLeaders(points, async (leader, own, attempt) => {
     const topics = byTopic(own.map((it) => ({ ...it, fetchOffset: it.divergesAt, partitionMaxBytes: markerFetchBytes })))
     const request = { maxWaitMs: 0, minBytes: 0, isolationLevel: readCommitted, topics, forgottenTopicsData: [] }
     const { responses } = await client.toBroker(leader, apis.fetch, request, { ...attempt, versionMax: fetchByNameMax })
     return responses.flatMap(({ topic, partitions }) =>
-      partitions.map(({ partitionIndex: partition, errorCode, lastStableOffset, abortedTransactions }) => {
+      partitions.map(({ partitionIndex: partition, errorCode, lastStableOffset, abortedTransactions, records }) => {
         const offset = offsets.get(partitionName(topic, partition)) ?? 0
-        const isSealing = errorCode === ErrorCode.NONE && lastStableOffset < offset
+        const isSealing = lastStableOffset < offset
+        const isDownloading = remote.has(partitionName(topic, partition)) && (records?.length ?? 0) === 0
+        const mustRetry = errorCode === ErrorCode.NONE && (isSealing || isDownloading)
         const aborted = (abortedTransactions ?? []).filter((it) => it.firstOffset < offset)
-        return { topic, partition, errorCode: isSealing ? ErrorCode.OFFSET_NOT_AVAILABLE : errorCode, aborted }
+        return { topic, partition, errorCode: mustRetry ? ErrorCode.OFFSET_NOT_AVAILABLE : errorCode, aborted }
       }),
     )
   })

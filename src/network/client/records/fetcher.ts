@@ -11,10 +11,13 @@ import { MalformedError } from '../../../protocol/reader.ts'
 import { type BatchAt, type BatchHeader, batchHeaders } from '../../../protocol/records/batch-header.ts'
 import type { AdminClient } from '../admin-client.ts'
 import { AdminError, brokerError } from '../admin-error.ts'
+import { possiblyRemote } from '../offsets.ts'
 import { batchRecords } from './batch-records.ts'
 import { isConnectionFailure, LeaderCache, retryBackoffMs, singleAttempt, unavailability } from './leader-cache.ts'
 import { resolvePosition } from './positions.ts'
 import type { ConsumedRecord } from './topic-record.ts'
+
+const remoteTimeoutText = 'The remote storage did not deliver the records in time. Run `odradek health`.'
 
 export interface OffsetRange extends TopicPartition {
   readonly offset: Offset
@@ -219,10 +222,14 @@ export class Fetcher {
     }
     this.bytesFetched += responseBytes
     const isExhausted = responseBytes === 0 && response?.throttleTimeMs === 0
+    const dataOf = ({ topic, partition }: Cursor): PartitionData | undefined => results.get(partitionName(topic, partition))
+    const empty = isExhausted && this.options.toEnd ? cursors.filter((it) => dataOf(it)?.errorCode === ErrorCode.NONE) : []
+    const awaitingStore = await possiblyRemote(this.client, empty)
     for (const cursor of cursors) {
-      const data = results.get(partitionName(cursor.topic, cursor.partition))
+      const data = dataOf(cursor)
       try {
-        if (data?.errorCode === ErrorCode.NONE) yield* this.advance(cursor, data, isExhausted)
+        if (awaitingStore.has(cursor)) this.onError(cursor, ErrorCode.REQUEST_TIMED_OUT, tookMs, remoteTimeoutText)
+        else if (data?.errorCode === ErrorCode.NONE) yield* this.advance(cursor, data, isExhausted)
         else if (data?.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) yield await this.resetOffset(cursor, tookMs)
         else if (data !== undefined) this.onError(cursor, data.errorCode, tookMs)
         // The response of a throttled request has no partitions.
@@ -313,15 +320,11 @@ export class Fetcher {
     return { ...this.page([]), reset: { topic, partition, from, to: resolved.offset } }
   }
 
-  private onError(cursor: Cursor, errorCode: number, tookMs: Millis): void {
+  private onError(cursor: Cursor, errorCode: number, tookMs: Millis, detail = unavailability(errorCode)): void {
     cursor.failingMs += Math.max(1, tookMs)
     this.leaders.invalidate()
     if (!isRetriable(errorCode) || cursor.failingMs >= this.client.options.timeoutMs)
-      throw brokerError(
-        errorCode,
-        `read ${partitionName(cursor.topic, cursor.partition)} at offset ${cursor.offset}`,
-        unavailability(errorCode),
-      )
+      throw brokerError(errorCode, `read ${partitionName(cursor.topic, cursor.partition)} at offset ${cursor.offset}`, detail)
   }
 
   private moveTo(cursor: Cursor, offset: Offset): void {
