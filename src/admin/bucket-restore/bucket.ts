@@ -1,6 +1,6 @@
 import { type Backoff, backoffMs } from '../../base/backoff.ts'
 import { type ObjectPage, type ObjectStore, StoreError, type StoreProblem } from '../../base/object-store.ts'
-import type { Uuid } from '../../base/units.ts'
+import type { Epoch, Uuid } from '../../base/units.ts'
 import { Slots } from '../../log/descriptors/slots.ts'
 import { type History, needsEpochs } from '../../log/remote/chain.ts'
 import { completeSegments, parseObjectKey, partitionFolder, type RemoteSegment } from '../../log/remote/object-names.ts'
@@ -54,8 +54,8 @@ export class Bucket {
     return topics.filter((it) => it !== null)
   }
 
-  histories({ folder, partitionCount: length }: BucketTopic): Promise<PartitionHistory[]> {
-    return Promise.all(Array.from({ length }, (_, partition) => this.slots.run(() => this.history(folder, partition))))
+  histories({ folder, partitionCount: length }: BucketTopic, lostEpoch = Infinity): Promise<PartitionHistory[]> {
+    return Promise.all(Array.from({ length }, (_, partition) => this.slots.run(() => this.history(folder, partition, lostEpoch))))
   }
 
   /** Null if an object is missing or corrupt. */
@@ -85,18 +85,28 @@ export class Bucket {
     return partitionCount === 0 ? null : { clusterId, folder, name: object?.name ?? name, id, partitionCount, object }
   }
 
-  private async history(topicFolder: string, partition: number): Promise<PartitionHistory> {
+  private async history(topicFolder: string, partition: number, lostEpoch: Epoch): Promise<PartitionHistory> {
     const listed = await this.list(partitionFolder(topicFolder, partition), false)
     const objects = listed.flatMap((it) => parseObjectKey(it.key) ?? [])
-    const committed = objects.flatMap((it) => (it.kind === 'manifest' ? it.segment : [])).sort(newestFirst)
+    const lostHistories = objects.filter((it) => it.kind === 'lost-history')
+    const lost = lostHistories.find((it) => it.beforeEpoch >= lostEpoch)
+    const isSelected = (it: RemoteSegment): boolean => it.lastEpoch < (lost?.beforeEpoch ?? Infinity)
+    const committed = objects
+      .flatMap((it) => (it.kind === 'manifest' ? it.segment : []))
+      .filter(isSelected)
+      .sort(newestFirst)
     const newest = await this.firstReadable(committed)
     const segments: RemoteSegment[] = []
-    for (const segment of completeSegments(listed)) {
+    for (const segment of completeSegments(listed).filter(isSelected)) {
       const manifest = needsEpochs(segment, newest) ? await this.read((store) => loadManifest(store, segment)) : null
       segments.push(manifest === null ? segment : { ...segment, epochs: manifest.epochs })
     }
-    const logStarts = objects.filter((it) => it.kind === 'log-start')
-    return historyOf({ partition, segments, logStarts, listedEndOffset: committed[0]?.endOffset ?? 0 }, newest)
+    const logStarts =
+      lost === undefined
+        ? objects.filter((it) => it.kind === 'log-start')
+        : [{ leaderEpoch: lost.beforeEpoch, offset: lost.logStartOffset }]
+    const lostEpochs = lostHistories.map((it) => it.beforeEpoch)
+    return historyOf({ partition, segments, logStarts, lostEpochs, listedEndOffset: committed[0]?.endOffset ?? 0 }, newest)
   }
 
   private async firstReadable(segments: readonly RemoteSegment[]): Promise<History> {

@@ -16,6 +16,8 @@ export interface PartitionHistory extends History {
   readonly segments: readonly RemoteSegment[]
   /** A hole can lie beyond `logEndOffset`, if the newest manifest is corrupt. */
   readonly holes: readonly Hole[]
+  /** The leader epochs that began without records which the bucket has. */
+  readonly lostEpochs: readonly Epoch[]
   readonly sizeBytes: number
   /** The lowest and the highest of the segments' maximum timestamps. */
   readonly oldestTimestamp: Timestamp | null
@@ -27,6 +29,7 @@ export interface PartitionListing {
   /** The segments that have all their objects. */
   readonly segments: readonly RemoteSegment[]
   readonly logStarts: readonly { readonly leaderEpoch: Epoch; readonly offset: Offset }[]
+  readonly lostEpochs: readonly Epoch[]
   /** From the name of the newest manifest. */
   readonly listedEndOffset: Offset
 }
@@ -38,7 +41,7 @@ export function newestFirst(a: RemoteSegment, b: RemoteSegment): number {
 
 /** `newest` comes from the newest readable manifest. */
 export function historyOf(listing: PartitionListing, newest: History): PartitionHistory {
-  const { partition, segments, listedEndOffset } = listing
+  const { partition, segments, lostEpochs, listedEndOffset } = listing
   const logStartOffset = logStartOf(listing, newest)
   const history = { epochs: newest.epochs, logStartOffset, logEndOffset: Math.max(logStartOffset, newest.logEndOffset) }
   const chain = chainOf(segments, history)
@@ -50,7 +53,16 @@ export function historyOf(listing: PartitionListing, newest: History): Partition
     .filter((it) => it >= 0)
     .sort((a, b) => a - b)
   const sizeBytes = chain.reduce((sum, it) => sum + it.sizeBytes, 0)
-  return { partition, ...history, segments, holes, sizeBytes, oldestTimestamp: times[0] ?? null, newestTimestamp: times.at(-1) ?? null }
+  return {
+    partition,
+    ...history,
+    segments,
+    lostEpochs,
+    holes,
+    sizeBytes,
+    oldestTimestamp: times[0] ?? null,
+    newestTimestamp: times.at(-1) ?? null,
+  }
 }
 
 function logStartOf({ segments, logStarts }: PartitionListing, { epochs }: History): Offset {

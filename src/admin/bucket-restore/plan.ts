@@ -1,6 +1,6 @@
 // Compares the bucket with the new cluster, and changes neither.
 import type { ObjectStore } from '../../base/object-store.ts'
-import type { Timestamp, Uuid } from '../../base/units.ts'
+import type { Epoch, Timestamp, Uuid } from '../../base/units.ts'
 import type { TopicObject } from '../../log/remote/topic-object.ts'
 import { isRestoring, restoreLink } from '../../metadata/mirrors.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
@@ -15,6 +15,8 @@ import { type Selection, selectTopics } from './selection.ts'
 
 export interface PlanOptions extends Selection {
   readonly replicationFactor?: number | undefined
+  /** Selects each partition's history before its first loss of records in this leader epoch or a later one. */
+  readonly lostHistory?: Epoch | undefined
   /** These override the stored settings. */
   readonly configs?: RestoredTopic['configs']
 }
@@ -60,8 +62,8 @@ export async function planRestore(client: AdminClient, store: ObjectStore, optio
   const bucket = new Bucket(store, client)
   const { clusterId, topics } = selectTopics(await bucket.topics(options.clusterId), cluster, options)
   const planned = topics.map(async ({ topic, otherIds }) => {
-    const plan = planTopic(topic, await bucket.histories(topic), cluster, options)
-    const warnings = [...warningsOf(plan, topic, cluster)]
+    const plan = planTopic(topic, await bucket.histories(topic, options.lostHistory), cluster, options)
+    const warnings = [...warningsOf(plan, topic, cluster), ...lostHistoryWarnings(plan.partitions, options)]
     if (otherIds.length > 0) warnings.push(`Selected id ${topic.id}. Other topics of this name, for --id: ${otherIds.join(', ')}.`)
     return { ...plan, warnings }
   })
@@ -111,6 +113,14 @@ function stateOf({ name, id }: BucketTopic, { restores, topicIds }: NewCluster):
   const earlier = restores.get(name)
   if (earlier?.sourceTopicId === id) return isRestoring(earlier) ? 'interrupted' : 'restored'
   return topicIds.has(name) ? 'exists' : 'new'
+}
+
+function* lostHistoryWarnings(partitions: readonly PartitionHistory[], { lostHistory }: PlanOptions): Generator<string> {
+  const epochs = [...new Set(partitions.flatMap((it) => it.lostEpochs))].sort((a, b) => a - b)
+  if (lostHistory !== undefined && epochs.every((it) => it < lostHistory))
+    yield `It has no lost history at or after leader epoch ${lostHistory}, so the newest history is restored.`
+  if (lostHistory === undefined && epochs.length > 0)
+    yield `It lost records that the bucket kept. To restore that history instead, pass --lost-history ${epochs.join(' or ')}.`
 }
 
 function* warningsOf(plan: Omit<PlannedTopic, 'warnings'>, { object }: BucketTopic, cluster: NewCluster): Generator<string> {

@@ -1,7 +1,8 @@
 // Deletes the local segments that breach local retention, once the bucket provably has their records (TS-2).
 import type { Offset } from '../../base/units.ts'
 import { type ChainLink, coveredUntil, firstEndingAfter, linkAt } from '../../log/remote/chain.ts'
-import { loadManifest } from '../../log/remote/segment-objects.ts'
+import { manifestKey } from '../../log/remote/object-names.ts'
+import { loadManifest, verifyIndexes } from '../../log/remote/segment-objects.ts'
 import type { TieredReplica } from './context.ts'
 import { isDamage } from './partition-listing.ts'
 import { haveSameEpochs } from './tiering-rules.ts'
@@ -45,18 +46,21 @@ async function listAround({ listing }: TieredReplica, offset: Offset): Promise<v
   if (from > 0 && hasHole) await listing.refresh()
 }
 
-/** Reads the manifests of the range. Returns the first offset that has no intact segment of this replica's history. */
+/** Reads the manifests and indexes of the range. Returns the first offset that has no intact segment of this replica's history. */
 async function verifyUntil(tiered: TieredReplica, from: Offset, until: Offset): Promise<Offset> {
   const { hosted, listing, context } = tiered
   // A follower cannot replace a segment, so it tries the same one again next time.
   const damagedIds = hosted.isLeader ? tiered.damagedIds : new Set(tiered.damagedIds)
   let offset = from
-  while (offset < until && tiered.isActive) {
+  while (offset < until && tiered.isActive && !listing.hasConflict) {
     const link = linkAt(listing.chainWithout(damagedIds), offset)
     if (link === undefined) break
     try {
       if (await matchesLocalLog(tiered, link)) offset = link.endOffset
-      else listing.markForeign(link.segment)
+      else {
+        listing.markForeign(link.segment)
+        context.warn(hosted, `Another cluster with the same cluster id wrote ${manifestKey(link.segment)}`)
+      }
     } catch (error) {
       if (!isDamage(error)) throw error
       damagedIds.add(link.segment.id)
@@ -73,5 +77,7 @@ async function matchesLocalLog({ hosted: { log }, context }: TieredReplica, { se
   // Replicas of a topic that was once compacted differ in size.
   const isComparable = local !== undefined && endOffset === segment.endOffset && log.cleanedOffset === null
   if (isComparable && local.sizeBytes !== segment.sizeBytes && local.maxTimestamp !== segment.maxTimestamp) return false
-  return haveSameEpochs(epochs, (await loadManifest(context.store, segment)).epochs, endOffset)
+  const manifest = await loadManifest(context.store, segment)
+  await verifyIndexes(context.store, segment, manifest)
+  return haveSameEpochs(epochs, manifest.epochs, endOffset)
 }

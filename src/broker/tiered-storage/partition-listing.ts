@@ -2,7 +2,14 @@ import { type ObjectPage, type ObjectStore, StoreError } from '../../base/object
 import type { Offset, Timestamp, Uuid } from '../../base/units.ts'
 import { Slots } from '../../log/descriptors/slots.ts'
 import { type Chain, chainOf, type History, needsEpochs } from '../../log/remote/chain.ts'
-import { completeSegments, keyBefore, parseObjectKey, type RemoteSegment, type Upload } from '../../log/remote/object-names.ts'
+import {
+  completeSegments,
+  keyBefore,
+  type LostHistory,
+  parseObjectKey,
+  type RemoteSegment,
+  type Upload,
+} from '../../log/remote/object-names.ts'
 import { loadManifest } from '../../log/remote/segment-objects.ts'
 import type { StoredLogStart } from './tiering-rules.ts'
 
@@ -23,6 +30,8 @@ export interface FolderContents {
   readonly segments: readonly ListedSegment[]
   readonly orphans: readonly Orphan[]
   readonly logStarts: readonly StoredLogStart[]
+  readonly lostHistories: readonly LostHistory[]
+  readonly hasConflictMarker: boolean
 }
 
 /** A replica's copy of the listing of its partition's folder. */
@@ -30,7 +39,7 @@ export class PartitionListing {
   readonly folder: string
   /** The whole folder has been listed at least once. */
   isComplete = false
-  private current: FolderContents = { segments: [], orphans: [], logStarts: [] }
+  private current: FolderContents = { segments: [], orphans: [], logStarts: [], lostHistories: [], hasConflictMarker: false }
   private endOffset: Offset = 0
   private cached: { readonly history: string; readonly chain: Chain } | null = null
   private readonly foreignIds = new Set<Uuid>()
@@ -57,8 +66,9 @@ export class PartitionListing {
     return this.cached.chain
   }
 
-  get hasForeignSegments(): boolean {
-    return this.foreignIds.size > 0
+  /** A copy of this cluster has written to the folder, so no object proves anything, and either cluster may need it. */
+  get hasConflict(): boolean {
+    return this.foreignIds.size > 0 || this.current.hasConflictMarker
   }
 
   chainWithout(ids: ReadonlySet<Uuid>): Chain {
@@ -73,13 +83,23 @@ export class PartitionListing {
       const parts = await this.listFrom(from)
       const listed = await this.withEpochs(parts.flatMap((it) => it.segments).filter((it) => !this.foreignIds.has(it.id)))
       const isEarlier = (it: Upload): boolean => it.startOffset < from
+      const hasConflictMarker = parts.some((it) => it.hasConflictMarker)
+      // An operator has resolved the conflict. A foreign segment that is left is detected again.
+      if (this.current.hasConflictMarker && !hasConflictMarker) this.foreignIds.clear()
       this.update({
+        hasConflictMarker,
+        lostHistories: parts.flatMap((it) => it.lostHistories),
         segments: this.current.segments.filter(isEarlier).concat(listed),
         orphans: this.current.orphans.filter(isEarlier).concat(parts.flatMap((it) => it.orphans)),
         logStarts: parts.flatMap((it) => it.logStarts),
       })
       this.isComplete ||= from === 0
     })
+  }
+
+  /** Markers follow all segments in key order. */
+  refreshMarkers(): Promise<void> {
+    return this.refresh(Number.MAX_SAFE_INTEGER)
   }
 
   /** Records this broker's own changes, without a listing. */
@@ -145,16 +165,19 @@ function contentsOf(objects: ListedObjects): FolderContents {
   const segments: ListedSegment[] = []
   const orphans: Orphan[] = []
   const logStarts: StoredLogStart[] = []
+  const lostHistories: LostHistory[] = []
+  let hasConflictMarker = false
   for (const { key, modifiedAt } of objects) {
     const object = parseObjectKey(key)
     if (object === null) continue
-    if (object.kind === 'log-start') {
-      logStarts.push(object)
-      continue
+    if (object.kind === 'log-start') logStarts.push(object)
+    else if (object.kind === 'lost-history') lostHistories.push(object)
+    else if (object.kind === 'conflict') hasConflictMarker = true
+    else {
+      const upload = object.kind === 'manifest' ? object.segment : object.upload
+      if (!completeIds.has(upload.id)) orphans.push({ ...upload, key, modifiedAt })
+      else if (object.kind === 'manifest') segments.push({ ...object.segment, modifiedAt })
     }
-    const upload = object.kind === 'manifest' ? object.segment : object.upload
-    if (!completeIds.has(upload.id)) orphans.push({ ...upload, key, modifiedAt })
-    else if (object.kind === 'manifest') segments.push({ ...object.segment, modifiedAt })
   }
-  return { segments, orphans, logStarts }
+  return { segments, orphans, logStarts, lostHistories, hasConflictMarker }
 }

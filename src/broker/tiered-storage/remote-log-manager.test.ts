@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
+import { planRestore } from '../../admin/bucket-restore/plan.ts'
+import { runRestore } from '../../admin/bucket-restore/restore.ts'
 import { MetricWriter } from '../../base/metrics/writer.ts'
 import { logStartKey, segmentKeys } from '../../log/remote/object-names.ts'
 import { uploadSegment } from '../../log/remote/segment-objects.ts'
@@ -10,6 +12,7 @@ import { remoteStatusField } from '../../protocol/remote-status.ts'
 import { batchAt } from '../../sim/boundaries/requests.ts'
 import { ask, batchOf, createTopic, fetchRaw, produceRaw, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
+import { MemoryBucket } from '../../sim/tiered-storage/memory-bucket.ts'
 
 const properties = {
   'remote.log.storage.system.enable': 'true',
@@ -221,30 +224,115 @@ test('an emptied bucket is reported, keeps the log start, and recovers when the 
   assert.equal(textsOf((await read(0)).records)[0], '0')
 })
 
-test('a sole replica that loses its disk warns about the history in the bucket, and leaves it there', async () => {
-  const { world, addSegments, status, until, keys, events } = await setUp(remoteOnly)
-  await addSegments(2)
-  await until(() => status().localLogStartOffset === 2)
+test('the history of a partition that lost every disk outlasts retention and a restart, and can be restored and released', async () => {
+  const { world, bucket, addSegments, status, until, keys, events, deleteRecords } = await setUp()
+  await addSegments(3)
+  await deleteRecords(1)
+  await until(() => status().remoteSegments === 2 && keys(/log-start/).length === 1 && keys(/manifest$/).length === 2)
+  const oldKeys = keys(/\.log$/)
+  const oldBytes = Buffer.concat(oldKeys.flatMap((key) => bucket.objects.get(key)?.bytes ?? []))
   await world.stop(1)
   world.node(1).disk.removeTree('/data/1/t-0')
   await world.startAll()
   await until(() => events.has('remote-history-diverged'))
-  assert.deepEqual([status().remoteSegments, keys(/manifest$/).length], [0, 2])
+  await addSegments(5)
+  await deleteRecords(4)
+  await world.stop(1)
+  await world.startAll()
+  await world.clock.advance(2_000)
+  const lostHistory = Number(/--lost-history (\d+)/.exec(status().problem)?.[1])
+
+  const other = new ClusterWorld(1, 2, {}, { quorum: 'kraft' })
+  for (const [key, object] of bucket.objects) other.bucket.objects.set(key, object)
+  await other.startAll()
+  const [client, store] = [other.admin(), other.bucket.open()]
+  assert.match((await other.run(planRestore(client, store))).topics[0]?.warnings.join() ?? '', /pass --lost-history/)
+  const plan = await other.run(planRestore(client, store, { lostHistory }))
+  assert.deepEqual((await other.run(runRestore(client, store, plan), 120_000)).failed, [])
+  assert.deepEqual(other.bytesOf(1, 't', 0, 3), oldBytes)
+
+  const [marker = ''] = keys(/lost-history/)
+  bucket.objects.delete(marker)
+  bucket.objects.set(`${marker}.released`, { bytes: Buffer.alloc(0), modifiedAt: 0 })
+  await until(() => status().problem === '' && !oldKeys.some((key) => bucket.objects.has(key)))
 })
 
-test("a clone's segment does not stand in for a local one, and its log start is not adopted", async () => {
-  const { world, bucket, addSegments, tiered, status, until, read } = await setUp(remoteOnly)
+test('a clone deletes no shared segment once the original has uploaded past the snapshot', async () => {
+  const { world, bucket, addSegments, tiered, status, until, keys, deleteRecords } = await setUp()
+  await addSegments(2)
+  await until(() => status().remoteSegments === 2)
+  await world.stop(1)
+  await world.startAll()
+  await until(() => tiered().isReadyLeader)
+  const last = tiered().listing.contents.segments.at(-1) ?? assert.fail('no segment')
+  const original = { ...last, id: 'original', startOffset: 2, endOffset: 3, sizeBytes: 1, indexesBytes: 1 }
+  for (const key of Object.values(segmentKeys(original))) bucket.objects.set(key, { bytes: Buffer.alloc(1), modifiedAt: 0 })
+  await deleteRecords(2)
+  await world.clock.advance(1_000)
+  assert.equal(keys(/manifest$/).length, 3)
+})
+
+test('TS-2: a flipped byte in the indexes or the producer state causes another upload before the local deletion', async () => {
+  const { bucket, addSegments, status, until, configure, keys } = await setUp()
+  await addSegments(2)
+  await until(() => status().remoteSegments === 2)
+  for (const [index, key] of keys(/indexes$/).entries()) {
+    const { bytes } = bucket.objects.get(key) ?? assert.fail('no object')
+    const at = index * (bytes.length - 1)
+    bytes[at] = bytes.readUInt8(at) ^ 1
+  }
+  await configure('local.retention.ms', '1')
+  await until(() => status().localLogStartOffset === 2)
+  assert.equal(keys(/manifest$/).length, 4)
+})
+
+test('after a change of the URL, local segments are uploaded again, and the others are reported until they are copied', async () => {
+  const { world, bucket, addSegments, status, until, configure, read } = await setUp(remoteOnly)
+  await addSegments(2)
+  await until(() => status().localLogStartOffset === 2)
+  await configure('local.retention.ms', '-2')
+  await addSegments(1)
+  await until(() => status().remoteSegments === 3)
+  await world.stop(1)
+  const moved = new MemoryBucket(world.clock)
+  bucket.open = (clock, node) => moved.open(clock, node, 'file:///moved')
+  await world.startAll()
+  await until(() => status().remoteSegments === 1)
+  assert.match(status().problem, /^Offsets 0 to 1 are missing from file:\/\/\/moved/)
+  assert.deepEqual([status().logStartOffset, (await read(0)).errorCode], [0, ErrorCode.NONE])
+  for (const [key, object] of bucket.objects) moved.objects.set(key, object)
+  await until(() => status().remoteSegments === 3 && status().problem === '')
+  assert.equal(textsOf((await read(0)).records)[0], '0')
+})
+
+test("a clone's segment and log start pause all deletions, also after a restart, until an operator removes them", async () => {
+  const { world, bucket, addSegments, tiered, status, until, read, keys } = await setUp(remoteOnly)
   const { listing, hosted } = tiered()
   const batch = batchAt(0n, 'key', 'from the clone')
   const data = { sizeBytes: batch.length, chunks: () => Readable.from([batch]) }
-  const upload = { folder: listing.folder, id: 'clone', uploaderEpoch: 9, startOffset: 0, endOffset: 1, epochs: hosted.log.epochs }
+  const upload = { folder: listing.folder, id: 'clone', uploaderEpoch: 1, startOffset: 0, endOffset: 1, epochs: hosted.log.epochs }
   await world.run(uploadSegment(bucket.open(), { ...upload, data, aborted: [], producerSnapshot: Buffer.alloc(1) }))
-  await world.run(bucket.open().put(logStartKey(listing.folder, 9, 1), Buffer.alloc(0)))
+  await world.run(bucket.open().put(logStartKey(listing.folder, 1, 1), Buffer.alloc(0)))
   await world.run(listing.refresh())
   await addSegments(1)
-  await until(() => status().localLogStartOffset === 1)
+  await until(() => keys(/conflict$/).length === 1)
+  await world.stop(1)
+  await world.startAll()
+  await world.clock.advance(1_000)
   assert.match(status().problem, /^Another cluster with the same cluster id/)
+  assert.deepEqual([status().logStartOffset, status().localLogStartOffset, bucket.requests.delete], [0, 0, 0])
+  for (const key of keys(/\.clone\.|log-start|conflict$/)) bucket.objects.delete(key)
+  await until(() => status().localLogStartOffset === 1 && status().problem === '')
   assert.deepEqual(textsOf((await read(0)).records), ['0'])
+})
+
+test('a later leader epoch in the bucket is marked as a conflict only if this leader stays', async () => {
+  const { world, bucket, tiered, keys } = await setUp({}, { broker: { 'remote.log.manager.task.interval.ms': '10000' } })
+  await world.run(bucket.open().put(logStartKey(tiered().listing.folder, 9, 1), Buffer.alloc(0)))
+  await world.clock.advance(60_000)
+  assert.deepEqual(keys(/conflict$/), [])
+  await world.clock.advance(280_000)
+  assert.equal(keys(/conflict$/).length, 1)
 })
 
 test('an idle partition meets the upload delay, and remote.log.copy.disable stops uploads but not retention', async () => {

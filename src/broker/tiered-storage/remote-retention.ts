@@ -1,8 +1,9 @@
 // A leader's part in total retention: it raises the log start, stores it in the bucket, and only then deletes objects (TS-3).
 import type { Offset, Timestamp } from '../../base/units.ts'
 import { coveredUntil, firstEndingAfter } from '../../log/remote/chain.ts'
-import { dataKey, indexesKey, logStartKey, manifestKey } from '../../log/remote/object-names.ts'
+import { dataKey, indexesKey, isKept, logStartKey, manifestKey } from '../../log/remote/object-names.ts'
 import type { TieredReplica } from './context.ts'
+import { markLostHistory } from './deletion-guards.ts'
 import { type Extent, impliedLogStart, retainedFrom } from './tiering-rules.ts'
 
 /** The data and indexes of these segments fit into one S3 request. */
@@ -11,7 +12,7 @@ const segmentsPerDeletion = 500
 const segmentsPerRetentionCheck = 2_000
 
 export function raiseLogStart(tiered: TieredReplica): void {
-  if (!tiered.isReadyLeader || hasLaterLeader(tiered)) return
+  if (!mayDelete(tiered)) return
   const { hosted, listing, context } = tiered
   const { log } = hosted
   const { highWatermark } = hosted.replica
@@ -54,11 +55,19 @@ function extentsOf(tiered: TieredReplica): Extent[] {
   return [...remote, ...closed, { baseOffset: log.activeBaseOffset, endOffset: Infinity, sizeBytes, retentionTimestamp: Infinity }]
 }
 
+function mayDelete(tiered: TieredReplica): boolean {
+  return tiered.isReadyLeader && !tiered.listing.hasConflict && !hasLaterLeader(tiered)
+}
+
 /** This leader is stale, or a copy of the cluster writes to the folder. */
 export function hasLaterLeader({ listing, hosted }: TieredReplica): boolean {
   const { leaderEpoch } = hosted.replica
-  const { logStarts, segments } = listing.contents
-  return logStarts.some((it) => it.leaderEpoch > leaderEpoch) || segments.some((it) => it.uploaderEpoch > leaderEpoch)
+  const { logStarts, segments, lostHistories } = listing.contents
+  return (
+    lostHistories.some((it) => it.beforeEpoch > leaderEpoch) ||
+    logStarts.some((it) => it.leaderEpoch > leaderEpoch) ||
+    segments.some((it) => it.uploaderEpoch > leaderEpoch)
+  )
 }
 
 /** The first range of retained offsets that neither tier has. */
@@ -69,13 +78,22 @@ export function missingRange({ listing, hosted: { log } }: TieredReplica): { rea
   return first < end ? { first, last: end - 1 } : null
 }
 
-/** Includes the segments that overlap others or belong to a lost history (KAFKA-16511). */
+/** Includes the segments that overlap others or belong to a released lost history (KAFKA-16511). */
 export async function deleteExpiredSegments(tiered: TieredReplica): Promise<void> {
   const { hosted, listing, context } = tiered
   const { logStartOffset } = hosted.log
-  const expired = listing.contents.segments.filter((it) => it.endOffset <= logStartOffset)
-  if (!hosted.isLeader) return listing.forget(expired)
-  if (!tiered.isReadyLeader || hasLaterLeader(tiered) || impliedLogStart(listing.contents.logStarts, hosted.log) > logStartOffset) return
+  const { leaderEpoch } = hosted.replica
+  const findExpired = () =>
+    listing.contents.segments.filter((it) => it.endOffset <= logStartOffset && !isKept(it, listing.contents.lostHistories))
+  if (!hosted.isLeader) return listing.forget(findExpired())
+  if (mayDelete(tiered) && findExpired().length > 0) {
+    // The end of the folder has the markers, and the latest uploads of a copy of this cluster.
+    await context.maintenance.run(() => listing.refresh(listing.contents.segments.at(-1)?.startOffset))
+    await markLostHistory(tiered)
+    if (hosted.replica.leaderEpoch !== leaderEpoch) return
+  }
+  const expired = findExpired()
+  if (!mayDelete(tiered) || impliedLogStart(listing.contents.logStarts, hosted.log) > logStartOffset) return
   await storeLogStart(tiered, logStartOffset)
   while (expired.length > 0 && tiered.isReadyLeader) {
     const segments = expired.splice(0, segmentsPerDeletion)
@@ -108,7 +126,7 @@ async function storeLogStart(tiered: TieredReplica, offset: Offset): Promise<voi
 export async function deleteOrphans(tiered: TieredReplica, listedAt: Timestamp): Promise<void> {
   const { hosted, listing, context } = tiered
   // While offsets are missing, an orphan may be their last copy.
-  if (!tiered.isReadyLeader || hasLaterLeader(tiered) || missingRange(tiered) !== null) return
+  if (!mayDelete(tiered) || missingRange(tiered) !== null) return
   const keys = listing.contents.orphans.filter((it) => listedAt - it.modifiedAt > context.timing.orphanGraceMs).map((it) => it.key)
   if (keys.length === 0) return
   await deleteObjects(tiered, keys)

@@ -5,13 +5,13 @@ import { type Epoch, type Millis, NO_EPOCH, type Offset, type Uuid } from '../..
 import type { LogConfig } from '../../log/log-config.ts'
 import { CorruptLogError } from '../../log/outcomes.ts'
 import { type Chain, type ChainLink, copiesAt } from '../../log/remote/chain.ts'
-import type { RemoteSegment } from '../../log/remote/object-names.ts'
+import { conflictKey, type RemoteSegment } from '../../log/remote/object-names.ts'
 import { SegmentGoneError } from '../../log/segment-export.ts'
-import { isFetching } from '../../metadata/mirrors.ts'
 import type { RemoteStatus } from '../../protocol/remote-status.ts'
 import { RepeatingTask } from '../repeating-task.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { TieredReplica, TieringContext } from './context.ts'
+import { lostHistoryProblem, markConflict, markLostHistory } from './deletion-guards.ts'
 import { deleteLocalSegments } from './local-retention.ts'
 import { isDamage, PartitionListing } from './partition-listing.ts'
 import { deleteExpiredSegments, deleteOrphans, hasLaterLeader, missingRange, raiseLogStart } from './remote-retention.ts'
@@ -22,9 +22,20 @@ import { SegmentUploader } from './segment-uploader.ts'
 const relistMsMin: Millis = 5_000
 /** A failed read is part of the status for this time. */
 const readProblemMs: Millis = 60_000
+/** A leader that is merely stale learns of its successor, or loses its lease, within this time. */
+const staleLeaderMsMax: Millis = 300_000
 const intervalMsMin: Millis = 100
 
-type Job = 'Listing' | 'Rolling' | 'Upload' | 'Retention' | 'Local retention' | 'Remote deletion' | 'Orphan deletion'
+type Job =
+  | 'Listing'
+  | 'Marker listing'
+  | 'Conflict check'
+  | 'Rolling'
+  | 'Upload'
+  | 'Retention'
+  | 'Local retention'
+  | 'Remote deletion'
+  | 'Orphan deletion'
 
 /** Schedules the tiering jobs of one replica, and is its view for remote reads. Uploads have their own task, because they take long. */
 export class TieredPartition implements TieredReplica {
@@ -40,6 +51,7 @@ export class TieredPartition implements TieredReplica {
   private readonly failures = new Map<Job, { readonly problem: string; readonly retries: number; readonly retryAt: Millis }>()
   private readFailure = { problem: '', until: -Infinity }
   private lastListing: { readonly leaderEpoch: Epoch; readonly at: Millis } = { leaderEpoch: NO_EPOCH, at: -Infinity }
+  private laterLeaderSince: Millis = Infinity
   private isListingRequested = true
   private seen: { readonly leaderEpoch: Epoch; readonly config: LogConfig; readonly activeBaseOffset: Offset } | null = null
 
@@ -112,6 +124,7 @@ export class TieredPartition implements TieredReplica {
     const { log, isLeader } = this.hosted
     const { chain, isComplete } = this.listing
     const [failure] = this.failures.values()
+    const readProblem = this.now < this.readFailure.until ? this.readFailure.problem : null
     return {
       isLeader,
       isListed: isComplete,
@@ -120,7 +133,7 @@ export class TieredPartition implements TieredReplica {
       logStartOffset: log.logStartOffset,
       localLogStartOffset: log.localLogStartOffset,
       ...this.uploader.lag(),
-      problem: this.folderProblem() ?? failure?.problem ?? (this.now < this.readFailure.until ? this.readFailure.problem : ''),
+      problem: this.folderProblem() ?? failure?.problem ?? readProblem ?? (isLeader ? lostHistoryProblem(this) : null) ?? '',
     }
   }
 
@@ -130,8 +143,11 @@ export class TieredPartition implements TieredReplica {
 
   private folderProblem(): string | null {
     const { url } = this.context.store
-    if (this.listing.hasForeignSegments || (this.isReadyLeader && hasLaterLeader(this)))
-      return `Another cluster with the same cluster id writes to ${url}. Stop it, or give it its own odradek.remote.storage.url`
+    if (this.listing.hasConflict || (this.isReadyLeader && hasLaterLeader(this)))
+      return (
+        `Another cluster with the same cluster id writes to ${url}, so retention is paused. Stop it, and delete its objects ` +
+        `and ${conflictKey(this.listing.folder)}`
+      )
     const missing = this.isReadyLeader ? missingRange(this) : null
     if (missing === null) return null
     return (
@@ -155,14 +171,18 @@ export class TieredPartition implements TieredReplica {
 
   private async maintain(): Promise<Millis> {
     await this.attempt('Listing', () => this.maybeListAll())
+    await this.attempt('Marker listing', async () => {
+      if (this.isReadyLeader && lostHistoryProblem(this) !== null) await this.context.maintenance.run(() => this.listing.refreshMarkers())
+    })
     await this.attempt('Retention', () => raiseLogStart(this))
     if (this.listing.isComplete) {
       await this.attempt('Local retention', () => deleteLocalSegments(this))
+      await this.attempt('Conflict check', () => this.checkForConflict())
       await this.attempt('Remote deletion', () => deleteExpiredSegments(this))
     }
     const problem = this.folderProblem()
     if (problem !== null) this.context.warn(this.hosted, problem)
-    // The listing shows when an operator has put missing objects back.
+    // The listing shows when an operator has put missing objects back, or deleted the conflict marker.
     this.isListingRequested ||= problem !== null && this.now - this.lastListing.at >= this.context.settings().taskIntervalMs
     return Math.min(this.delayMs(), this.isListingRequested ? relistMsMin : Infinity)
   }
@@ -175,7 +195,8 @@ export class TieredPartition implements TieredReplica {
     if (!isDue && !(this.isListingRequested && ageMs >= Math.min(relistMsMin, context.settings().taskIntervalMs))) return
     const startedAt = context.ports.clock.wall()
     await context.maintenance.run(() => this.listing.refresh())
-    if (leaderEpoch !== lastListing.leaderEpoch) this.onFirstListingOfEpoch()
+    if (leaderEpoch !== lastListing.leaderEpoch) this.damagedIds.clear()
+    await markLostHistory(this)
     this.lastListing = { leaderEpoch, at: this.now }
     this.isListingRequested = false
     this.uploadTask.wake()
@@ -184,19 +205,9 @@ export class TieredPartition implements TieredReplica {
     this.failures.delete('Orphan deletion')
   }
 
-  private onFirstListingOfEpoch(): void {
-    this.damagedIds.clear()
-    const { isLeader, replica, name, mirror } = this.hosted
-    if (!isLeader || isFetching(mirror) || !this.isActive) return
-    const { segments } = this.listing.contents
-    const end = segments.reduce((max, it) => (it.uploaderEpoch < replica.leaderEpoch ? Math.max(max, it.endOffset) : max), 0)
-    if (end <= replica.epochStartOffset) return
-    this.context.ports.log.write(
-      'warn',
-      'remote-history-diverged',
-      `${name}: the leader continues at offset ${replica.epochStartOffset}, but earlier leaders uploaded offsets up to ${end - 1}. Their ` +
-        `records in that range are no longer served. To keep them, copy ${this.listing.folder} before the log start offset passes them`,
-    )
+  private async checkForConflict(): Promise<void> {
+    this.laterLeaderSince = this.isReadyLeader && hasLaterLeader(this) ? Math.min(this.laterLeaderSince, this.now) : Infinity
+    if (this.listing.hasConflict || this.now - this.laterLeaderSince >= staleLeaderMsMax) await markConflict(this)
   }
 
   /** The time until the next run, or the next retry. */

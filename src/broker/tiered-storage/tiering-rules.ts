@@ -3,6 +3,7 @@ import type { Epoch, Offset, Timestamp } from '../../base/units.ts'
 import type { EpochStart } from '../../log/leader-epoch-cache.ts'
 import type { LogConfig } from '../../log/log-config.ts'
 import { type Chain, coveredUntil, type History } from '../../log/remote/chain.ts'
+import type { RemoteSegment } from '../../log/remote/object-names.ts'
 
 /** A whole segment of either tier. */
 export interface Extent {
@@ -85,6 +86,14 @@ function startOfNewestBytes(byEndOffset: readonly Extent[], bytesMin: number, hi
 export function impliedLogStart(stored: readonly StoredLogStart[], { epochs, logEndOffset }: History): Offset {
   const endOf = (leaderEpoch: Epoch): Offset => epochs.find(({ epoch }) => epoch > leaderEpoch)?.startOffset ?? logEndOffset
   return stored.reduce((start, it) => Math.max(start, Math.min(it.offset, endOf(it.leaderEpoch))), 0)
+}
+
+/** The first of a log's epochs that starts below the end of a segment of an earlier epoch. */
+export function divergingEpoch(segments: readonly RemoteSegment[], epochs: readonly EpochStart[]): EpochStart | undefined {
+  const endByEpoch = new Map<Epoch, Offset>()
+  for (const { lastEpoch, endOffset } of segments) endByEpoch.set(lastEpoch, Math.max(endOffset, endByEpoch.get(lastEpoch) ?? 0))
+  const ends = [...endByEpoch]
+  return epochs.find((own) => ends.some(([epoch, endOffset]) => epoch < own.epoch && endOffset > own.startOffset))
 }
 
 /** Whether both lists give each offset below `endOffset` the same leader epoch, as far as both know it. */

@@ -16,6 +16,11 @@ export function addRestoreCommand(program: Command, run: Run): void {
       integerParser(1, 2 ** 15 - 1),
     )
     .addOption(listOption('-c, --config <name=value>', 'override a topic property (repeatable)'))
+    .option(
+      '--lost-history <epoch>',
+      'restore the history that partitions lost in or after this leader epoch',
+      integerParser(0, 2 ** 31 - 1),
+    )
     .option('--allow-data-loss', 'skip offsets whose objects are missing or corrupt')
     .addOption(dryRunOption())
     .addOption(yesOption())

@@ -4,6 +4,8 @@
 //   <partition>/<start>.<uploader epoch>.<id>.indexes
 //   <partition>/<start>.<uploader epoch>.<id>.<end>.<last epoch>.<size>.<size of indexes>.<max timestamp>.manifest
 //   <partition>/log-start.<leader epoch>.<offset>
+//   <partition>/lost-history.<leader epoch>.<log start>[.released]
+//   <partition>/conflict
 import { type Int64, toInt64 } from '../../base/int64.ts'
 import type { Epoch, Offset, Uuid } from '../../base/units.ts'
 import type { EpochStart } from '../leader-epoch-cache.ts'
@@ -32,7 +34,17 @@ export interface RemoteSegment extends Upload {
   readonly epochs?: readonly EpochStart[]
 }
 
+/** The segments before a leader epoch have records that the leader of that epoch lacked. */
+export interface LostHistory {
+  readonly beforeEpoch: Epoch
+  readonly logStartOffset: Offset
+  /** An operator has allowed the segments to expire. */
+  readonly isReleased: boolean
+}
+
 export type PartitionObject =
+  | { readonly kind: 'conflict' }
+  | ({ readonly kind: 'lost-history' } & LostHistory)
   | { readonly kind: 'manifest'; readonly segment: RemoteSegment }
   | { readonly kind: 'data' | 'indexes'; readonly upload: Upload }
   | { readonly kind: 'log-start'; readonly leaderEpoch: Epoch; readonly offset: Offset }
@@ -73,6 +85,20 @@ export function logStartKey(folder: string, leaderEpoch: Epoch, offset: Offset):
   return `${folder}log-start.${padded(leaderEpoch, 10)}.${padded(offset, 20)}`
 }
 
+export function lostHistoryKey(folder: string, { beforeEpoch, logStartOffset }: LostHistory): string {
+  return `${folder}lost-history.${padded(beforeEpoch, 10)}.${logStartOffset}`
+}
+
+export function conflictKey(folder: string): string {
+  return `${folder}conflict`
+}
+
+/** Whether a lost history exempts the segment from retention. */
+export function isKept({ lastEpoch, endOffset }: RemoteSegment, lostHistories: readonly LostHistory[]): boolean {
+  return lostHistories.some((it) => !it.isReleased && lastEpoch < it.beforeEpoch && endOffset > it.logStartOffset)
+}
+
+const lostHistoryName = /^lost-history\.(\d{10})\.(\d{1,16})(\.released)?$/
 const logStartName = /^log-start\.(\d{10})\.(\d{20})$/
 const uploadName = /^(\d{20})\.(\d{1,10})\.([\w-]+)\.(.+)$/
 const manifestSuffix = /^(\d{1,16})\.(-1|\d{1,10})\.(\d{1,15})\.(\d{1,15})\.(-1|\d{1,19})\.manifest$/
@@ -81,6 +107,10 @@ const manifestSuffix = /^(\d{1,16})\.(-1|\d{1,10})\.(\d{1,15})\.(\d{1,15})\.(-1|
 export function parseObjectKey(key: string): PartitionObject | null {
   const folder = key.slice(0, key.lastIndexOf('/') + 1)
   const name = key.slice(folder.length)
+  if (key === conflictKey(folder)) return { kind: 'conflict' }
+  const lost = lostHistoryName.exec(name)
+  if (lost !== null)
+    return { kind: 'lost-history', beforeEpoch: Number(lost[1]), logStartOffset: Number(lost[2]), isReleased: lost[3] !== undefined }
   const logStart = logStartName.exec(name)
   if (logStart !== null) {
     const offset = Number(logStart[2])

@@ -77,6 +77,15 @@ export async function loadIndexes(store: ObjectStore, segment: RemoteSegment): P
   return new SegmentIndexes(await getVerified(store, indexesKey(segment), 0, snapshotPosition, indexesCrc))
 }
 
+/** Checks the whole indexes object with one request. */
+export async function verifyIndexes(store: ObjectStore, segment: RemoteSegment, manifest: Manifest): Promise<void> {
+  const { snapshotPosition, indexesCrc, snapshotCrc } = manifest
+  const key = indexesKey(segment)
+  const bytes = await store.get(key, { start: 0, length: segment.indexesBytes })
+  if (crc32c(bytes.subarray(0, snapshotPosition)) !== indexesCrc) throw checksumError(key, 0)
+  if (crc32c(bytes.subarray(snapshotPosition)) !== snapshotCrc) throw checksumError(key, snapshotPosition)
+}
+
 /** The producer state at the segment's end, for `decodeProducers`. */
 export function loadProducerSnapshot(store: ObjectStore, segment: RemoteSegment, manifest: Manifest): Promise<Buffer> {
   return getVerified(store, indexesKey(segment), manifest.snapshotPosition, segment.indexesBytes, manifest.snapshotCrc)

@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.ts'
 import type { NodeId, Offset } from '../../base/units.ts'
 import type { HostedPartition } from '../../broker/replicas/hosted-partition.ts'
-import { parseObjectKey, segmentKeys } from '../../log/remote/object-names.ts'
+import { isKept, parseObjectKey, segmentKeys } from '../../log/remote/object-names.ts'
 import { batchHeaders } from '../../protocol/records/batch-header.ts'
 import { allPartitions, transactionalTopic } from '../campaign/transactions/context.ts'
 import type { ObservedSite } from '../mirroring/observed-site.ts'
@@ -79,12 +79,25 @@ export class TieringChecker {
         .replicas()
         .find(({ hosted }) => hosted.partition === partition && hosted.log.localLogStartOffset < Math.min(end, hosted.log.activeBaseOffset))
       if (late !== undefined) return `node ${late.node} keeps closed segments of ${name}`
-      for (const it of this.segments.values())
-        if (it.partition === partition && it.batches.some(({ header }) => header.lastOffset >= log.logStartOffset))
+      for (const [manifest, it] of this.segments)
+        if (
+          it.partition === partition &&
+          (it.batches.some(({ header }) => header.lastOffset >= log.logStartOffset) || this.isInLostHistory(manifest))
+        )
           for (const key of it.keys) needed.add(key)
     }
-    const orphan = this.site.world.bucket.keys().find((it) => !needed.has(it) && (parseObjectKey(it)?.kind ?? 'log-start') !== 'log-start')
+    const orphan = this.site.world.bucket.keys().find((it) => /\.(log|indexes|manifest)$|\/conflict$/.test(it) && !needed.has(it))
     return orphan === undefined ? null : `${orphan} is an orphan`
+  }
+
+  private isInLostHistory(manifest: string): boolean {
+    const object = parseObjectKey(manifest)
+    if (object?.kind !== 'manifest') return false
+    const markers = this.site.world.bucket
+      .keys(`${object.segment.folder}lost-history`)
+      .map(parseObjectKey)
+      .filter((it) => it?.kind === 'lost-history')
+    return isKept(object.segment, markers)
   }
 
   private onWrite(key: string): void {
