@@ -23,7 +23,7 @@ const integration = [
   /^test\/testing\/secure\./,
   /^test\/system\/mixed\/swap-short\./,
   /^test\/node\/(upgrade|object-store)\//,
-  /^test\/system\/mirroring\//,
+  /^test\/system\/(mirroring|tiered-storage)\//,
   /^dist\/broker\/log-dirs\/moves\/replica-moves\./,
   /^dist\/broker\/replicas\/mirror-replica\./,
   /^dist\/broker\/tiered-storage\/remote-log-manager\./,

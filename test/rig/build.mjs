@@ -6,7 +6,7 @@ import { root } from './peers.mjs'
 export const dist = resolve(process.env.ODRADEK_DIST ?? join(root, 'dist'))
 
 /** @param {string} path */
-const load = (path) => import(pathToFileURL(join(dist, path)).href)
+export const load = (path) => import(pathToFileURL(join(dist, path)).href)
 
 export const { apis } = await load('protocol/apis.js')
 export const { readResponse, writeRequest } = await load('protocol/frames.js')

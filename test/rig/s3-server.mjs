@@ -22,6 +22,7 @@ export async function startS3Server() {
   }
   /** @type {import('node:child_process').ChildProcess} */
   let child
+  const signedUrl = (method, path) => `http://${host}${aws4.sign({ service: 's3', host, method, path, signQuery: true }, credentials).path}`
   const server = {
     url: `s3://${bucket}/tiered`,
     /** The broker's settings for this server. */
@@ -32,9 +33,14 @@ export async function startS3Server() {
       'odradek.remote.storage.s3.secret.access.key': credentials.secretAccessKey,
     },
     /** A signed request that uses no code of the product. @param {string} method @param {string} path starts with the bucket */
-    request(method, path) {
-      const signed = aws4.sign({ service: 's3', host, method, path, signQuery: true }, credentials)
-      return fetch(`http://${host}${signed.path}`, { method })
+    request: (method, path) => fetch(signedUrl(method, path), { method }),
+    /** @param {string} key relative to `url` */
+    downloadUrl: (key) => signedUrl('GET', `/${bucket}/tiered/${key}`),
+    /** The first 1,000 keys with the prefix, relative to `url`. @param {string} prefix */
+    async keys(prefix) {
+      const response = await server.request('GET', `/${bucket}?list-type=2&prefix=tiered/${prefix}`)
+      if (!response.ok) throw new Error(`the listing failed with status ${response.status}`)
+      return (await response.text()).match(/(?<=<Key>tiered\/)[^<]+/g) ?? []
     },
     /** Keeps the port and the data of an earlier run. */
     async start() {
