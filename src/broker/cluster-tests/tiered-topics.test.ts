@@ -156,6 +156,17 @@ test('the objects of a deleted topic stay while a cluster with the same id write
   await untilDeleted(1000)
 })
 
+test('the objects of a deleted topic stay while a conflict marker exists', async () => {
+  const { world, id, folder, store, untilDeleted } = await start()
+  const marker = `${folder}0/conflict`
+  await world.run(store.put(marker, Buffer.alloc(0)))
+  await world.run(deleteTopic(world.admin(), { name: 't', id }))
+  await world.until(() => world.lines.some((it) => it.includes(`anyway, delete ${marker}`)), 7000)
+  assert.deepEqual(world.bucket.keys(folder), [marker, topicObjectKey(folder)])
+  await world.run(store.delete([marker]))
+  await untilDeleted(1000)
+})
+
 test('the next broker takes over, and keeps the stored offsets of a coordinator that is down', async () => {
   const world = new ClusterWorld(3, 1, properties)
   await world.startAll()

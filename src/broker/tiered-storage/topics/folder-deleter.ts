@@ -1,5 +1,6 @@
-import { type ObjectPage, type ObjectStore, uploadMaxMs } from '../../../base/object-store.ts'
+import { type ObjectPage, type ObjectStore, StoreError, uploadMaxMs } from '../../../base/object-store.ts'
 import type { Millis, Timestamp, Uuid } from '../../../base/units.ts'
+import { parseObjectKey } from '../../../log/remote/object-names.ts'
 import { deletionMarkerKey, topicFolder } from '../../../log/remote/topic-object.ts'
 import type { RemoteDeletion } from '../../../metadata/tiered-topics.ts'
 import { check } from '../../../network/client/admin-error.ts'
@@ -39,7 +40,10 @@ export class FolderDeleter {
     if (!isStarted) return ageMs >= view.config.deletedTopicRetentionMs ? this.maybeStart(deletion, now) : undefined
     if (now < (this.nextPassAt.get(folderId) ?? 0)) return
     const folder = topicFolder(identity.clusterId, deletion)
-    if (!this.nextPassAt.has(folderId)) await this.store.put(deletionMarkerKey(folder), Buffer.from(JSON.stringify({ deletedAt: since })))
+    if (!this.nextPassAt.has(folderId)) {
+      await this.checkNoConflict(folder)
+      await this.store.put(deletionMarkerKey(folder), Buffer.from(JSON.stringify({ deletedAt: since })))
+    }
     const count = await this.deleteObjects(folder)
     if (count > 0) ports.log.write('info', 'remote-topic-deleted', `Deleted ${count} remote object(s) of topic ${topic} from ${folder}`)
     this.nextPassAt.set(folderId, Math.min(now + ageMs, since + uploadMaxMs))
@@ -76,6 +80,17 @@ export class FolderDeleter {
       return this.context.ports.log.write('warn', 'remote-storage-problem', message)
     }
     await this.report(deletion, 'start')
+  }
+
+  private async checkNoConflict(folder: string): Promise<void> {
+    for await (const objects of this.pagesOf(folder)) {
+      const marker = objects.find((it) => parseObjectKey(it.key)?.kind === 'conflict')
+      if (marker !== undefined)
+        throw new StoreError(
+          'access-denied',
+          `Another cluster with the same cluster id uses them. To delete them anyway, delete ${marker.key}`,
+        )
+    }
   }
 
   private async deleteObjects(folder: string): Promise<number> {
