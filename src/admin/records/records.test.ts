@@ -6,6 +6,7 @@ import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { readBatchHeader } from '../../protocol/records/batch-header.ts'
 import { batchRecords } from '../../network/client/records/batch-records.ts'
 import { murmur2 } from '../../network/client/records/partitioner.ts'
+import { hasField, parseFieldCondition } from './json-field.ts'
 import { parseJsonRecord, recordToJson } from './record-json.ts'
 
 const stepsOf = (bytes: Buffer, bytesMax = 2 ** 30) => [
@@ -73,4 +74,43 @@ test('decoding pauses within a large batch, and refuses an oversized or corrupt 
   assert.throws(() => stepsOf(buildBatch({ codec: 'gzip' }, [{ value: Buffer.alloc(2_000) }]), 1_000), DecompressedTooLargeError)
   batch.writeUInt8(1, 1_999_000)
   assert.throws(() => stepsOf(batch), /checksum/)
+})
+
+function searchField(json: string, condition: string): { isMatch: boolean; pauses: number } {
+  const search = hasField(Buffer.from(json), parseFieldCondition(condition))
+  for (let pauses = 0; ; pauses += 1) {
+    const step = search.next()
+    if (step.done === true) return { isMatch: step.value, pauses }
+  }
+}
+
+test('a field filter compares numbers exactly, and only at its path', () => {
+  const json = '\ufeff {"id":9007199254740993,"c":{"n":"Zo\\u00eb","id":"7"},"p":1.50,"l":[{"s":"a=b"},{"s":null}],"a.b":"","$ref":-0}'
+  const matching = (conditions: string[]) => conditions.filter((it) => searchField(json, it).isMatch)
+  const hits = ['id=9007199254740993', '$.c.n == Zoë', '.c.id=7', 'p=15e-1', 'l[0].s=a=b', 'l[*].s=null', '["a.b"]=""', '$ref=0']
+  assert.deepEqual(matching(hits), hits)
+  assert.deepEqual(matching(['id=9007199254740992', 'id=7', 'c.n=zoë', 'p="1.50"', 'p=15', 'l[1].s=a=b', 'x=null', 'c[*]=7', 'c=n']), [])
+  for (const other of ['', 'log {"id":1}', '"id":1,', '{"id":1', '{} {"id":1}']) assert.equal(searchField(other, 'id=1').isMatch, false)
+  for (const bad of ['', 'id', '=1', 'id=', 'a..b=1', 'a[x]=1', 'a["\\x"]=1', 'id != 1', 'id>=1'])
+    assert.throws(() => parseFieldCondition(bad), /PATH=VALUE/, bad)
+})
+
+test('a field filter agrees with JSON.parse', () => {
+  const conditionsOf = (value: unknown, path = ''): string[] =>
+    typeof value === 'object' && value !== null
+      ? Object.entries(value).flatMap(([name, it]) => conditionsOf(it, `${path}[${Array.isArray(value) ? name : JSON.stringify(name)}]`))
+      : [`${path}=${JSON.stringify(value)}`]
+  const document = fc.array(fc.jsonValue())
+  const property = fc.property(document, document, fc.nat(1), (one, other, indent) => {
+    const [json, own] = [JSON.stringify(one, null, indent), conditionsOf(one)]
+    for (const it of [...own, ...conditionsOf(other)]) assert.equal(searchField(json, it).isMatch, own.includes(it), it)
+  })
+  fc.assert(property, { seed: 1 })
+})
+
+test('a field filter pauses within long strings, long numbers and deep nesting', () => {
+  for (const large of [`"${'\\"x'.repeat(70_000)}"`, `1.${'0'.repeat(200_000)}1`, '['.repeat(100_000) + ']'.repeat(100_000)]) {
+    assert.deepEqual(searchField(`{"a":${large},"b":1}`, 'b=1'), { isMatch: true, pauses: 12 })
+    assert.equal(searchField(`{"a":${large}}`, 'a=1').isMatch, false)
+  }
 })

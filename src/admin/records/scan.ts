@@ -251,7 +251,7 @@ export class Scan {
 
 /** The record at exactly this offset, also if its transaction is open or aborted. Null if the partition has no such record. */
 export async function readRecord(client: AdminClient, topic: string, partition: number, offset: Offset): Promise<RecordExcerpt | null> {
-  const reader = new TopicReader(client, { topic, readCommitted: false, filter: '' })
+  const reader = new TopicReader(client, { topic, readCommitted: false })
   const ends = await reader.offsets(await selectPartitions(client, topic, [partition]), latestTimestamp)
   if (offset < (ends.get(partition) ?? 0)) {
     for await (const [read] of reader.read([{ topic, partition, offset, endOffset: offset + 1 }], true))

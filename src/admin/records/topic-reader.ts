@@ -1,18 +1,18 @@
 import { TimeSlices } from '../../base/time-slices.ts'
 import type { Offset, TopicPartition } from '../../base/units.ts'
-import type { Pause } from '../../protocol/compression/work-budget.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { type AdminError, brokerError } from '../../network/client/admin-error.ts'
 import { listOffsets } from '../../network/client/offsets.ts'
 import { Fetcher, type OffsetRange } from '../../network/client/records/fetcher.ts'
 import { type ConsumedRecord, contentBytes } from '../../network/client/records/topic-record.ts'
+import { matchRecord, type RecordFilter } from './record-filter.ts'
 
 export interface TopicReaderOptions {
   readonly topic: string
   readonly readCommitted: boolean
-  /** Empty matches every record. */
-  readonly filter: string
+  /** Default: every record matches. */
+  readonly filter?: RecordFilter | undefined
 }
 
 /** A part of the topic that was not read. */
@@ -86,7 +86,7 @@ export class TopicReader {
       const page: ReadRecord[] = []
       for (const record of records) {
         decodedBytes += contentBytes(record)
-        page.push({ record, isMatch: filter === '' || (await matches(record)) })
+        page.push({ record, isMatch: filter === undefined || (await inSlices(matchRecord(record, filter))) })
       }
       const total = Math.max(decodedBytes, progress.bytesFetched)
       this.bytesRead += total - counted
@@ -94,8 +94,8 @@ export class TopicReader {
       yield page
     }
 
-    async function matches(record: ConsumedRecord): Promise<boolean> {
-      for (const search = containsText(record, filter); ;) {
+    async function inSlices(search: Iterator<unknown, boolean>): Promise<boolean> {
+      for (;;) {
         const step = search.next()
         if (slices.isOver) {
           await client.sleep(0)
@@ -112,32 +112,8 @@ export class TopicReader {
     this.warn(partition, error.message)
   }
 
-  private warn(partition: number, message: string): void {
+  warn(partition: number, message: string): void {
     if (this.warnings.length < warningsMax && !this.warnings.some((it) => it.message === message))
       this.warnings.push({ partition, message })
   }
-}
-
-const chunkBytes = 65_536
-/** The longest UTF-8 form of one UTF-16 code unit. */
-const codeUnitBytesMax = 3
-
-/** Whether the key, the value or a header contains the text, ignoring case. It pauses after each chunk of a field. */
-function* containsText({ key, value, headers }: ConsumedRecord, text: string): Generator<Pause, boolean, undefined> {
-  // Unlike lower case, upper case does not depend on the neighbouring letters.
-  const wanted = text.toUpperCase()
-  const overlapBytes = wanted.length * codeUnitBytesMax
-  for (const field of [key, value, ...headers.flatMap((it) => [it.key, it.value])]) {
-    for (let at = 0; field !== null && at < field.length; at += chunkBytes) {
-      if (
-        field
-          .toString('utf8', at, at + chunkBytes + overlapBytes)
-          .toUpperCase()
-          .includes(wanted)
-      )
-        return true
-      yield
-    }
-  }
-  return false
 }

@@ -3,6 +3,8 @@ import * as v from 'valibot'
 import { partitionForKey } from '../../../network/client/records/partitioner.ts'
 import { selectPartitions } from '../../../network/client/records/positions.ts'
 import { Producer } from '../../../network/client/records/producer.ts'
+import { parseFieldCondition } from '../../records/json-field.ts'
+import type { RecordFilter } from '../../records/record-filter.ts'
 import { parseJsonRecord } from '../../records/record-json.ts'
 import { readRecord, Scan, type ScanOptions } from '../../records/scan.ts'
 import { type ScanUpdate, stopReasons } from '../../records/scan-update.ts'
@@ -27,6 +29,7 @@ const tailRecordsPerSecondMax = 50
 const tailBytesPerSecondMax = 8 * 1024 * 1024
 const tailDurationMsMax: Millis = 3_600_000
 const filterCharsMax = 256
+const exactFilterCharsMax = 1_024
 const partitionMax = 2 ** 31 - 1
 
 const bytesExcerpt = v.object({
@@ -58,12 +61,15 @@ const update = v.object({
   stopReason: described(v.nullable(v.picklist(stopReasons)), 'Set in the last update.'),
 })
 
+const exactFilter = v.optional(v.pipe(v.string(), v.maxLength(exactFilterCharsMax)))
 const readQuery = {
   partition: described(v.optional(v.array(integerParam(0, partitionMax))), 'Repeatable. Default: all.'),
   filter: described(
     v.optional(v.pipe(v.string(), v.maxLength(filterCharsMax)), ''),
     'Text in the key, the value or a header, in any case.',
   ),
+  key: described(exactFilter, 'The whole key, as text.'),
+  field: described(exactFilter, 'PATH=VALUE: a field of a JSON value, such as customer.id=42 or items[*].sku=A7.'),
   isolationLevel: v.optional(v.picklist(['read_uncommitted', 'read_committed']), 'read_uncommitted'),
   cursor: described(v.optional(v.string()), 'From an update of the same request.'),
 }
@@ -121,8 +127,20 @@ async function sendUpdates(updates: AsyncIterable<ScanUpdate>, stream: EventStre
   for await (const it of updates) await stream.send('update', it)
 }
 
-function readOptions(topic: string, { partition, filter, isolationLevel, cursor }: Pick<Shape<typeof scanQuery>, keyof typeof readQuery>) {
-  return { topic, partitions: partition, filter, cursor, readCommitted: isolationLevel === 'read_committed' }
+type ReadQuery = Pick<Shape<typeof scanQuery>, keyof typeof readQuery>
+
+function filterOf({ filter, key, field }: ReadQuery): RecordFilter | undefined {
+  if (filter === '' && key === undefined && field === undefined) return undefined
+  return {
+    text: filter === '' ? undefined : filter,
+    key: key === undefined ? undefined : Buffer.from(key),
+    field: field === undefined ? undefined : parseFieldCondition(field),
+  }
+}
+
+function readOptions(topic: string, query: ReadQuery) {
+  const { partition, isolationLevel, cursor } = query
+  return { topic, partitions: partition, filter: filterOf(query), cursor, readCommitted: isolationLevel === 'read_committed' }
 }
 
 function startOf({ from, offset, timestamp }: Shape<typeof scanQuery>): ScanOptions['from'] {
