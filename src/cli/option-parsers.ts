@@ -10,6 +10,13 @@ export function integerParser(low: number, high: number): (text: string) => numb
   }
 }
 
+export const parsePartition = integerParser(0, 2 ** 31 - 1)
+
+/** For a repeatable option whose value is a comma-separated list. */
+export function parsePartitions(text: string, before: readonly number[] | undefined): number[] {
+  return [...(before ?? []), ...text.split(',').map(parsePartition)]
+}
+
 /** A repeatable option whose values the command validates. */
 export function listOption(flags: string, description: string): Option {
   return new Option(flags, description).argParser((text, before: readonly string[] | undefined) => [...(before ?? []), text])

@@ -5,8 +5,8 @@ import { Fetcher, type FetcherOptions, type OffsetRange, type RecordPage } from 
 import { type Position, resolvePosition, selectPartitions } from '../../network/client/records/positions.ts'
 
 export interface ReadOptions extends Pick<FetcherOptions, 'toEnd' | 'readCommitted' | 'decompressedBytesMax'> {
-  readonly topic: string
-  /** Default: all. */
+  readonly topic: string | readonly string[]
+  /** The same in each topic. Default: all. */
   readonly partitions?: readonly number[] | undefined
   readonly from: Position
   /** The iteration ends after this many records. */
@@ -16,7 +16,7 @@ export interface ReadOptions extends Pick<FetcherOptions, 'toEnd' | 'readCommitt
 }
 
 /**
- * Reads a topic without a consumer group, in order within each partition. It fetches only as fast as the caller iterates, and decodes in
+ * Reads topics without a consumer group, in order within each partition. It fetches only as fast as the caller iterates, and decodes in
  * time slices. It has connections of its own, which close when the iteration ends for any reason.
  */
 export async function* readRecords(client: AdminClient, options: ReadOptions): AsyncGenerator<RecordPage, void, undefined> {
@@ -25,10 +25,12 @@ export async function* readRecords(client: AdminClient, options: ReadOptions): A
   signal?.addEventListener('abort', own.close)
   if (signal?.aborted === true) own.close()
   try {
-    const ranges = await resolvePosition(own, await selectPartitions(own, topic, partitions), from, { readCommitted })
-    const growingTopic = toEnd || partitions !== undefined ? undefined : topic
+    const topics = [...new Set([topic].flat())]
+    const selected = await Promise.all(topics.map((it) => selectPartitions(own, it, partitions)))
+    const ranges = await resolvePosition(own, selected.flat(), from, { readCommitted })
+    const addsPartitions = !toEnd && partitions === undefined
     let remaining = options.recordsMax ?? Infinity
-    for await (const page of new Fetcher(own, ranges, { toEnd, readCommitted, decompressedBytesMax, growingTopic }).pages()) {
+    for await (const page of new Fetcher(own, ranges, { toEnd, readCommitted, decompressedBytesMax, addsPartitions }).pages()) {
       yield page.records.length > remaining ? { ...page, records: page.records.slice(0, remaining) } : page
       remaining -= page.records.length
       if (remaining <= 0) return

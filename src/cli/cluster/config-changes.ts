@@ -1,13 +1,17 @@
 // Configuration changes as the `topic` and `config` commands take and report them.
+import { unitProblem, withoutUnit } from '../../config/value-units.ts'
 import { type ConfigChange, type ResourceChanges, resourceLabel } from '../../network/client/configs.ts'
 import { usageError } from './context.ts'
 
 /** Parses `name=value` arguments. The value may contain `=` and `,`; brackets around it, which kafka-configs.sh needs, are removed. */
 export function settingsOf(texts: readonly string[]): Required<ConfigChange>[] {
   return texts.map((text) => {
-    const [, name, value = ''] = /^\s*([^\s=]+)\s*=(.*)$/s.exec(text) ?? []
+    const [, name, written = ''] = /^\s*([^\s=]+)\s*=(.*)$/s.exec(text) ?? []
     if (name === undefined) throw usageError(`'${text}' has no value. Write name=value.`)
-    return { name, operation: 'set', value: value.trim().replace(/^\[([^[\]]*)\]$/, '$1') }
+    const value = written.trim().replace(/^\[([^[\]]*)\]$/, '$1')
+    const problem = unitProblem(name, value)
+    if (problem !== null) throw usageError(problem)
+    return { name, operation: 'set', value: withoutUnit(name, value) }
   })
 }
 

@@ -1,11 +1,9 @@
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import { integerParser, listOption, parseDuration } from '../option-parsers.ts'
+import { integerParser, listOption, parseDuration, parsePartition, parsePartitions } from '../option-parsers.ts'
 import { clusterCommand, type Run } from './command.ts'
 import type { ConsumeFlags } from './consume-action.ts'
 import { positionParser } from './positions.ts'
 import type { ProduceFlags } from './produce-action.ts'
-
-const parsePartition = integerParser(0, 2 ** 31 - 1)
 
 function parseSeparator(text: string): string {
   if (text === '') throw new InvalidArgumentError('Expected at least one character.')
@@ -37,28 +35,27 @@ export function addRecordCommands(program: Command, run: Run): void {
       run(command, async (context) => (await import('./produce-action.ts')).produce(context, topic, flags)),
     )
 
-  clusterCommand(program, 'consume', "print a topic's records, without a consumer group", ['text', 'json'])
-    .argument('<topic>', 'name of the topic')
+  clusterCommand(program, 'consume', 'print the records of topics', ['text', 'json'])
+    .argument('<topic...>', 'names of the topics')
     .option(
       '--from <position>',
       'start, end, an offset, -N for the last N offsets, or a time (default: end; start with --to-end)',
       positionParser,
     )
+    .addOption(new Option('--from-beginning', 'same as --from start').implies({ from: { type: 'start' } }))
     .option('-n, --max-records <n>', 'exit after this many records', integerParser(1, Number.MAX_SAFE_INTEGER))
     .option('-e, --to-end', 'exit at the current end of the topic')
     .option('--idle-timeout <duration>', 'exit when no record has arrived for this time', parseDuration)
-    .option('-p, --partition <n,…>', 'partitions to read (repeatable; default: all)', (text, before: readonly number[] | undefined) => [
-      ...(before ?? []),
-      ...text.split(',').map(parsePartition),
-    ])
+    .option('-p, --partition <n,…>', 'partitions to read (repeatable; default: all)', parsePartitions)
     .addOption(
       new Option('--isolation-level <level>', 'read_committed omits open and aborted transactions')
         .choices(['read_uncommitted', 'read_committed'])
         .default('read_uncommitted'),
     )
     .option('-K, --key-separator <text>', 'print the key and this text before each value; \\t is a tab', parseSeparator)
+    .addOption(new Option('-f, --format <string>', "as in kcat: %t topic, %p partition, %o offset, %T timestamp, %k key, %s value, %h headers, \\n").conflicts('keySeparator'))
     .option('--raw', 'print the exact bytes, without escaping control characters')
-    .action((topic: string, flags: ConsumeFlags, command: Command) =>
-      run(command, async (context) => (await import('./consume-action.ts')).consume(context, topic, flags)),
+    .action((topics: string[], flags: ConsumeFlags, command: Command) =>
+      run(command, async (context) => (await import('./consume-action.ts')).consume(context, topics, flags)),
     )
 }

@@ -1,8 +1,10 @@
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import { integerParser, listOption } from '../option-parsers.ts'
+import { integerParser, listOption, parsePartitions } from '../option-parsers.ts'
 import { clusterCommand, dryRunOption, type Run, yesOption } from './command.ts'
+import { positionParser } from './positions.ts'
 import { parseRate } from './rebalance.ts'
 import type { AlterFlags, CreateFlags, DeleteFlags, ListFlags } from './topic-actions.ts'
+import type { DeleteRecordsFlags } from './topic-delete-records.ts'
 import type { RestoreFlags } from './topic-restore.ts'
 
 const actions = () => import('./topic-actions.ts')
@@ -27,7 +29,7 @@ export function addTopicCommands(program: Command, run: Run): void {
         .argParser(parseAssignment)
         .conflicts(['partitions', 'replicationFactor']),
     )
-    .addOption(listOption('-c, --config <name=value>', 'set a topic property (repeatable)'))
+    .addOption(listOption('-c, --config <name=value>', 'set a topic property, such as retention.ms=7d (repeatable)'))
     .option('--if-not-exists', 'succeed if the topic exists')
     .addOption(dryRunOption())
     .action((name: string, flags: CreateFlags, command: Command) => run(command, async (it) => (await actions()).create(it, name, flags)))
@@ -46,7 +48,7 @@ export function addTopicCommands(program: Command, run: Run): void {
     .option('-p, --partitions <n>', 'new number of partitions; keys then map to other partitions', partitionCount)
     .option('-r, --replication-factor <n>', 'new number of replicas of each partition; waits until they are in sync', replicaCount)
     .option('--throttle <rate>', 'limit the copying to new replicas to this many bytes per second and broker, such as 10MB', parseRate)
-    .addOption(listOption('-c, --config <name=value>', 'set a topic property (repeatable)'))
+    .addOption(listOption('-c, --config <name=value>', 'set a topic property, such as retention.ms=7d (repeatable)'))
     .addOption(listOption('--delete-config <name>', 'return a topic property to its default (repeatable)'))
     .option('--if-exists', 'succeed if the topic does not exist')
     .addOption(dryRunOption())
@@ -61,6 +63,16 @@ export function addTopicCommands(program: Command, run: Run): void {
     .addOption(yesOption())
     .action((names: string[], flags: DeleteFlags, command: Command) =>
       run(command, async (it) => (await actions()).remove(it, names, flags)),
+    )
+
+  clusterCommand(topic, 'delete-records', "delete a topic's records before an offset or a time; asks first")
+    .argument('<topic>', 'name of the topic')
+    .requiredOption('--before <position>', 'an offset, a time, an age such as 7d, -N to keep the last N offsets, or end', positionParser)
+    .option('-p, --partition <n,…>', 'partitions to delete from (repeatable; default: all)', parsePartitions)
+    .addOption(dryRunOption())
+    .addOption(yesOption())
+    .action((name: string, flags: DeleteRecordsFlags, command: Command) =>
+      run(command, async (it) => (await import('./topic-delete-records.ts')).removeRecords(it, name, flags)),
     )
 
   clusterCommand(topic, 'restore', 'restore a deleted topic with its records and settings, or list the topics that can be restored')

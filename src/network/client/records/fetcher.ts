@@ -42,8 +42,8 @@ export interface FetcherOptions {
   readonly partitionBytesMax?: number
   /** A larger batch is an error; default 128 MiB. */
   readonly decompressedBytesMax?: number | undefined
-  /** The partitions that are added to this topic later are read too, from their start. */
-  readonly growingTopic?: string | undefined
+  /** The partitions that are added to the topics later are read too, from their start. */
+  readonly addsPartitions?: boolean
 }
 
 export interface ReadProgress {
@@ -117,7 +117,7 @@ export class Fetcher {
   private readonly busyLeaders = new Set<NodeId>()
   private readonly completed: Promise<Fetched>[] = []
   private onCompleted = (): void => {}
-  private partitionCount: number
+  private readonly partitionCounts: Map<string, number>
   private bytesFetched = 0
   private offsetsRead = 0
 
@@ -127,7 +127,7 @@ export class Fetcher {
     this.options = options
     this.leaders = new LeaderCache(client, [...new Set(ranges.map((it) => it.topic))])
     this.slices = new TimeSlices(client.ports.clock)
-    this.partitionCount = ranges.length
+    this.partitionCounts = new Map([...grouped(ranges, (it) => it.topic)].map(([topic, own]) => [topic, own.length]))
     const cursors = ranges.map(({ topic, partition, offset, endOffset }) => ({ topic, partition, offset, endOffset, failingMs: 0 }))
     this.cursors = new Set(cursors.filter((it) => !this.isFinished(it)))
   }
@@ -139,7 +139,7 @@ export class Fetcher {
     while (this.cursors.size > 0) {
       const startedAt = clock.mono()
       await this.leaders.maybeRefresh()
-      this.addNewPartitions()
+      if (this.options.addsPartitions === true) this.addNewPartitions()
       this.sendRequests(startedAt)
       const fetched = await this.nextCompleted()
       yield* this.process(fetched)
@@ -149,10 +149,12 @@ export class Fetcher {
   }
 
   private addNewPartitions(): void {
-    const topic = this.options.growingTopic
-    if (topic === undefined) return
-    while (this.partitionCount < this.leaders.partitionCount(topic))
-      this.cursors.add({ topic, partition: this.partitionCount++, offset: 0, endOffset: 0, failingMs: 0 })
+    for (const [topic, count] of this.partitionCounts) {
+      for (let partition = count; partition < this.leaders.partitionCount(topic); partition += 1) {
+        this.cursors.add({ topic, partition, offset: 0, endOffset: 0, failingMs: 0 })
+        this.partitionCounts.set(topic, partition + 1)
+      }
+    }
   }
 
   private sendRequests(startedAt: Millis): void {

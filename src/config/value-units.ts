@@ -1,0 +1,35 @@
+// Durations and sizes with a unit, as people type them. Brokers and properties files take plain numbers, as in Kafka.
+
+const durationKey = /\.ms$/
+const sizeKey = /\.bytes(?:\.|$)|\.buffer\.size$|\.throttled\.rate$/
+
+/** Case-sensitive, because `1M` may mean a month. */
+const durationUnits: ReadonlyMap<string, number> = new Map(
+  Object.entries({ ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000, w: 604_800_000 }),
+)
+/** There is no `G`, because tools disagree on whether it is decimal. */
+const sizeUnits: ReadonlyMap<string, number> = new Map([
+  ['b', 1],
+  ...['k', 'm', 'g', 't', 'p'].flatMap((prefix, at) => [[`${prefix}b`, 1000 ** (at + 1)] as const, [`${prefix}ib`, 1024 ** (at + 1)] as const]),
+])
+
+/** Converts `7d` to milliseconds or `10GiB` to bytes, rounded up, if the key has that unit. Returns any other value unchanged. */
+export function withoutUnit(name: string, value: string): string {
+  const [, whole = '', fraction = '', unit = ''] = /^(\d{1,19})(?:\.(\d{1,9}))? ?([a-z]+)$/i.exec(value) ?? []
+  const factor = factorOf(name, unit)
+  if (factor === undefined) return value
+  const divisor = 10n ** BigInt(fraction.length)
+  return String((BigInt(whole + fraction) * BigInt(factor) + divisor - 1n) / divisor)
+}
+
+/** Null unless the value is a number with a unit that `withoutUnit` does not know for this duration or size. */
+export function unitProblem(name: string, value: string): string | null {
+  if (!/^[\d.]+ ?[a-z]\w*$/i.test(withoutUnit(name, value))) return null
+  if (durationKey.test(name)) return `${name} takes milliseconds, or one of the units ms, s, m, h, d and w, as in 7d.`
+  return sizeKey.test(name) ? `${name} takes bytes, or a unit from kB to PB or from KiB to PiB, as in 10GiB.` : null
+}
+
+function factorOf(name: string, unit: string): number | undefined {
+  if (durationKey.test(name)) return durationUnits.get(unit)
+  return sizeKey.test(name) ? sizeUnits.get(unit.toLowerCase()) : undefined
+}
