@@ -33,6 +33,7 @@ const integration = [
   /^dist\/sim\/tiered-storage\/replicas\./,
   /^dist\/broker\/log-dirs\/corruption\./,
   /^dist\/log\/compaction\/crash\./,
+  /^dist\/schemas\/(avro|protobuf)\//,
   /^dist\/metadata\/quorum\/partial-faults\./,
   /^dist\/metadata\/quorum\/recovery\//,
   /^dist\/metadata\/zookeeper\/quorum\/(server-settings|simulation|write-cluster)\./,

@@ -16,6 +16,7 @@ const DIRECTORIES = {
   'base/state-machine': { layer: 1, ioClass: 'pure', mayImport: ['protocol'] },
   protocol: { layer: 1, ioClass: 'pure' },
   config: { layer: 1, ioClass: 'pure' },
+  schemas: { layer: 1, ioClass: 'pure' },
   log: { layer: 1, ioClass: 'ported', mayImport: ['protocol', 'config'] },
   'network/security': { layer: 2, ioClass: 'pure', mayImport: ['metadata'] },
   'network/client': { layer: 3, ioClass: 'ported' },

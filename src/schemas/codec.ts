@@ -1,0 +1,32 @@
+// The interface of the Avro, Protobuf and JSON Schema codecs. This file imports no package, so any code can import it.
+
+export interface SchemaReference {
+  /** An Avro full name, a Protobuf import path or a `$ref` URL. */
+  readonly name: string
+  readonly schema: string
+}
+
+export interface SchemaSource {
+  readonly type: 'AVRO' | 'PROTOBUF' | 'JSON'
+  readonly schema: string
+  /** All direct and indirect references, each after those that it uses. */
+  readonly references: readonly SchemaReference[]
+}
+
+export interface EncodedPayload {
+  readonly payload: Buffer
+  /** The path to the message type in a Protobuf schema; null for the other formats. */
+  readonly messageIndexes: number[] | null
+}
+
+/** A payload excludes the schema id and the message indexes. The default Protobuf message is the first one of the schema. */
+export interface SchemaCodec {
+  /** Returns one line of JSON. */
+  decode(payload: Buffer, messageIndexes?: readonly number[]): string
+  encode(json: string, messageName?: string): EncodedPayload
+}
+
+/** A schema, a payload or JSON input is invalid, or exceeds a limit. */
+export class SchemaError extends Error {
+  override readonly name = 'SchemaError'
+}

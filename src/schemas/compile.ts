@@ -1,0 +1,44 @@
+// Import this file on first use: it loads the packages of all three formats.
+import { decodeAvro } from './avro/decoder.ts'
+import { encodeAvro } from './avro/encoder.ts'
+import { parseAvroSchema } from './avro/schema.ts'
+import { type SchemaCodec, SchemaError, type SchemaSource } from './codec.ts'
+import { messageOf, truncated } from './error-text.ts'
+import { jsonSchemaCodec } from './json-schema.ts'
+import { protobufCodec } from './protobuf/codec.ts'
+
+const schemaLengthMax = 8 * 1024 * 1024
+const errorLengthMax = 1000
+
+const formats = {
+  AVRO: { name: 'Avro', compile: avroCodec },
+  PROTOBUF: { name: 'Protobuf', compile: protobufCodec },
+  JSON: { name: 'JSON', compile: jsonSchemaCodec },
+}
+
+/** This function and the codec throw only `SchemaError`. Schemas are untrusted, so no code is generated from them. */
+export function compileSchema(source: SchemaSource): SchemaCodec {
+  const length = source.references.reduce((sum, it) => sum + it.schema.length, source.schema.length)
+  if (length > schemaLengthMax) throw new SchemaError(`the schema and its references are larger than ${schemaLengthMax / 2 ** 20} MiB`)
+  const format = formats[source.type]
+  const codec = withSchemaErrors(() => format.compile(source), `invalid ${format.name} schema: `)
+  return {
+    decode: (payload, messageIndexes) => withSchemaErrors(() => codec.decode(payload, messageIndexes)),
+    encode: (json, messageName) => withSchemaErrors(() => codec.encode(json, messageName)),
+  }
+}
+
+function avroCodec(source: SchemaSource): SchemaCodec {
+  const type = parseAvroSchema(source)
+  return { decode: (payload) => decodeAvro(type, payload), encode: (json) => ({ payload: encodeAvro(type, json), messageIndexes: null }) }
+}
+
+/** The libraries report bad input with errors of any class, and may quote all of it. */
+function withSchemaErrors<T>(work: () => T, prefix = ''): T {
+  try {
+    return work()
+  } catch (error) {
+    const message = messageOf(error).replace('Maximum call stack size exceeded', 'the schema or the value is nested too deeply')
+    throw new SchemaError(prefix + truncated(message, errorLengthMax), { cause: error })
+  }
+}

@@ -1,0 +1,69 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { SchemaCodec } from './codec.ts'
+import { compileSchema } from './compile.ts'
+
+function compile(schema: unknown, named: Record<string, unknown> = {}): SchemaCodec {
+  const references = Object.entries(named).map(([name, it]) => ({ name, schema: JSON.stringify(it) }))
+  return compileSchema({ type: 'JSON', schema: JSON.stringify(schema), references })
+}
+
+test('the text keeps its digits and order, and decodes to one line even if it violates the schema', () => {
+  const json = '{ "b": 9007199254740993,\n "1": [1.10, "a b"] }'
+  const { payload } = compile({ properties: { b: { type: 'integer' } } }).encode(json)
+  assert.equal(payload.toString(), json)
+  assert.equal(compile(false).decode(payload), '{"b":9007199254740993,"1":[1.10,"a b"]}')
+  assert.throws(() => compile(true).decode(Buffer.from('1,2')), /invalid JSON/)
+  assert.throws(() => compile(true).decode(Buffer.from([0x22, 0xff, 0x22])), /not valid UTF-8/)
+})
+
+test('a violation names the field', () => {
+  const codec = compile({
+    properties: { items: { items: { properties: { größe: { minimum: 1 } }, required: ['größe'] } } },
+    additionalProperties: false,
+  })
+  assert.throws(() => codec.encode('{"items":[{"größe":0}]}'), { message: 'field items.0.größe: 0 is less than 1' })
+  assert.throws(() => codec.encode('{"items":[{}]}'), /field items.0: .*required property "größe"/)
+  assert.throws(() => codec.encode('{"other":1}'), /field other: the schema does not allow it/)
+  assert.throws(() => codec.encode('{"items":[{}],"items":[]}'), /Duplicate key/)
+})
+
+test('a field may have the name of a member of Object.prototype', () => {
+  assert.equal(
+    compile({ properties: { constructor: { type: 'string' } } })
+      .encode('{}')
+      .payload.toString(),
+    '{}',
+  )
+  assert.throws(() => compile({ required: ['toString'] }).encode('{}'), /required property/)
+})
+
+test('references resolve by their registered name, whatever the ids', () => {
+  for (const [rootId, referenceId] of [[], ['https://a.example/order.json'], ['order.json', 'https://b.example/other.json']]) {
+    const codec = compile(
+      { $id: rootId, properties: { a: { $ref: 'id.json' }, b: { $ref: 'id.json#/definitions/n' } } },
+      { 'id.json': { $id: referenceId, items: { $ref: '#/definitions/n' }, definitions: { n: { type: 'integer' } } } },
+    )
+    codec.encode('{"a":[1],"b":1}')
+    assert.throws(() => codec.encode('{"a":["x"]}'), /field a.0: .*integer/)
+    assert.throws(() => codec.encode('{"b":"x"}'), /field b: .*integer/)
+  }
+})
+
+test('records stay readable if the references of their schema cannot be resolved', () => {
+  const codec = compile({ $id: 'urn:order', items: { $ref: 'relative.json' } })
+  assert.equal(codec.decode(Buffer.from('[1]')), '[1]')
+  assert.throws(() => codec.encode('[1]'), /cannot apply the JSON schema: Invalid URL/)
+})
+
+test('$schema selects the draft', () => {
+  const codec = compile({ $schema: 'http://json-schema.org/draft-04/schema#', minimum: 5, exclusiveMinimum: true })
+  assert.throws(() => codec.encode('5'), /less than or equal to/)
+})
+
+test('invalid schemas are refused with the reason', () => {
+  assert.throws(() => compile([]), /invalid JSON schema: expected an object or a boolean/)
+  assert.throws(() => compile({ $ref: 'missing.json' }).encode('1'), /Unresolved \$ref "missing.json"$/)
+  assert.throws(() => compile({ $ref: '#' }).encode('1'), /SchemaError: .*nested too deeply/)
+  assert.throws(() => compileSchema({ type: 'JSON', schema: ' '.repeat(2 ** 23 + 1), references: [] }), /larger than 8 MiB/)
+})

@@ -1,0 +1,112 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { toBinary } from '@bufbuild/protobuf'
+import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt'
+import fc from 'fast-check'
+import protobuf from 'protobufjs'
+import type { SchemaCodec } from '../codec.ts'
+import { compileSchema } from '../compile.ts'
+import { builtInTexts, wellKnownFiles } from './built-in-files.ts'
+import { parseProtoText } from './proto-text.ts'
+
+const proto3 = 'syntax = "proto3";'
+function compile(schema: string, references: Record<string, string> = {}): SchemaCodec {
+  return compileSchema({ type: 'PROTOBUF', schema, references: Object.entries(references).map(([name, text]) => ({ name, schema: text })) })
+}
+const roundTrip = (codec: SchemaCodec, json: string): string => codec.decode(codec.encode(json).payload)
+const empty = Buffer.alloc(0)
+
+test('random fields have the same bytes as in the encoder of protobufjs', () => {
+  const typed = (values: fc.Arbitrary<unknown>, ...types: string[]): fc.Arbitrary<[string, unknown]> =>
+    fc.tuple(fc.constantFrom(...types), values)
+  const values = fc.oneof(
+    typed(fc.integer(), 'int32', 'sint32', 'sfixed32', 'double'),
+    typed(fc.nat(2 ** 32 - 1), 'uint32', 'fixed32'),
+    typed(fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n).map(String), 'int64', 'sint64', 'sfixed64'),
+    typed(fc.bigInt(0n, 2n ** 64n - 1n).map(String), 'uint64', 'fixed64'),
+    typed(
+      fc.nat(99_999).map((it) => it / 100),
+      'float',
+    ),
+    typed(fc.boolean(), 'bool'),
+    typed(fc.string(), 'string'),
+    typed(
+      fc.uint8Array().map((it) => Buffer.from(it).toString('base64')),
+      'bytes',
+    ),
+    typed(fc.constantFrom('A', 'B'), 'E', '.p.E'),
+    typed(
+      fc.integer().map((x) => ({ x })),
+      'N',
+      'p.M.N',
+    ),
+  )
+  const property = fc.property(fc.constantFrom('proto2', 'proto3'), values, (syntax, [type, value]) => {
+    const schema = `syntax = "${syntax}"; package p; enum E { A = 0; B = 1; } message M { message N { optional int32 x = 1; }
+      optional ${type} a = 1; repeated ${type} b = 2; map<string, ${type}> c = 3; oneof o { ${type} d = 400; } }`
+    const json = { a: value, b: [value, value], c: { key: value }, d: value }
+    const peer = protobuf.parse(schema).root.resolveAll().lookupType('M')
+    const bytes = Buffer.from(peer.encode(peer.fromObject(json)).finish())
+    const codec = compile(schema)
+    assert.deepEqual(JSON.parse(codec.decode(bytes)), json)
+    assert.deepEqual(codec.encode(JSON.stringify(json)).payload, bytes)
+  })
+  fc.assert(property, { seed: 1, numRuns: 80 })
+})
+
+test('references and built-in imports resolve, and large numbers stay exact', () => {
+  const paths = ['id.proto', ...builtInTexts.keys(), ...wellKnownFiles.map((it) => it.proto.name)]
+  const schema = `${proto3} package shop.v1; ${paths.map((it) => `import "${it}";`).join('')}
+    message Order { common.Id order_id = 1 [(confluent.field_meta) = { tags: ["PII"] }]; google.type.Money price = 2 [json_name = "cost"];
+      google.protobuf.Timestamp at = 3; google.protobuf.Struct extra = 4; google.protobuf.Any any = 5; }`
+  const codec = compile(schema, { 'id.proto': `${proto3} package shop.common; message Id { uint64 n = 1; }` })
+  assert.equal(roundTrip(codec, '{"order_id":{"n":18446744073709551615}}'), '{"orderId":{"n":"18446744073709551615"}}')
+  assert.equal(roundTrip(codec, '{"price":{}}'), '{"cost":{"currencyCode":"","units":"0","nanos":0}}')
+  const json = '{"at":"2024-01-01T00:00:00.000000001Z","extra":{"a":[1e+30]},"any":{"n":"1","@type":"type.googleapis.com/shop.common.Id"}}'
+  assert.equal(roundTrip(codec, json), json)
+})
+
+test('groups, extensions, required fields and the features of editions apply', () => {
+  const proto2 = compile(
+    'message M { required int32 a = 1; optional group MyGroup = 2 { optional int32 b = 1; } extensions 9; } extend M { optional int32 e = 9; }',
+  )
+  assert.equal(proto2.decode(Buffer.from('0801130802144803', 'hex')), '{"a":1,"mygroup":{"b":2},"[e]":3}')
+  assert.throws(() => proto2.encode('{}'), /M\.a.*required/)
+  const edition = compile(`edition = "2023"; package p; option features.repeated_field_encoding = EXPANDED;
+    message M { repeated int32 a = 1; M m = 2 [features.message_encoding = DELIMITED]; int32 c = 3; }`)
+  assert.equal(edition.encode('{"a":[1,2],"m":{},"c":0}').payload.toString('hex'), '0801080213141800')
+})
+
+test('message indexes count map entries only if the registered schema lists them', () => {
+  const schema = `${proto3} package p; enum E { Z = 0; } message First {}
+    message Outer { map<string, int32> m = 1; message A { bool a = 1; } message B { bool b = 1; } }`
+  const text = compile(schema)
+  const descriptor = compile(Buffer.from(toBinary(FileDescriptorProtoSchema, parseProtoText(schema))).toString('base64'))
+  const decodeNested = (codec: SchemaCodec): string[] => [0, 1, 2].map((index) => codec.decode(empty, [1, index]))
+  assert.deepEqual(text.encode('{}').messageIndexes, [0])
+  assert.deepEqual(text.encode('{}', 'A').messageIndexes, [1, 0])
+  assert.deepEqual(descriptor.encode('{}', 'p.Outer.A').messageIndexes, [1, 1])
+  assert.deepEqual(decodeNested(text), ['{"a":false}', '{"b":false}', '{"b":false}'])
+  assert.deepEqual(decodeNested(descriptor), ['{"a":false}', '{"a":false}', '{"b":false}'])
+  assert.throws(() => text.decode(empty, [2]), /no message at the indexes \[2\]/)
+  assert.throws(() => text.encode('{}', 'C'), /no message named C; use one of p.First, p.Outer, p.Outer.A, p.Outer.B$/)
+})
+
+test('invalid schemas, payloads and input are refused with the reason', () => {
+  assert.throws(() => compile('message {'), /invalid Protobuf schema: .*line 1/)
+  assert.throws(() => compile(`${proto3} message M { N n = 1; }`), /field M.n: the type N is not defined/)
+  assert.throws(() => compile('import "a";'), /imports a, which is not among its references/)
+  assert.throws(() => compile('import "a";', { a: 'import "a";' }), /circular/)
+  const codec = compile(`${proto3} message M { M m = 1; string s = 2; int64 n = 3; }`)
+  assert.throws(() => codec.decode(Buffer.from('0a021001', 'hex')), /field m.s: expected the wire type LengthDelimited, got Varint/)
+  assert.throws(() => codec.decode(Buffer.from('1201ff', 'hex')), /field s: the text is not valid UTF-8/)
+  assert.throws(() => codec.decode(Buffer.from('1205', 'hex')), /SchemaError: field s: /)
+  assert.throws(() => codec.encode('{"n":9223372036854775808}'), /SchemaError: .*field M.n/)
+  assert.throws(() => codec.encode('{"x":1}'), /"x" is unknown/)
+})
+
+test('the defaults of empty messages count towards the limit on values', () => {
+  const fields = Array.from({ length: 200 }, (_, index) => `int32 f${index} = ${index + 2};`).join('')
+  const codec = compile(`${proto3} message M { repeated M m = 1; ${fields} }`)
+  assert.throws(() => codec.decode(Buffer.from('0a00'.repeat(6000), 'hex')), /more than 1000000 values/)
+})
