@@ -33,11 +33,18 @@ export function time(ms: number, { millis = false } = {}): string {
   return `${pad(date.getHours())}:${pad(date.getMinutes())}:${pad(date.getSeconds())}${millis ? `.${pad(date.getMilliseconds(), 3)}` : ''}`
 }
 
-/** The local date and time, as 2026-03-01 14:05:09. A timestamp outside the range of dates is shown as a number. */
+/** The local zone at that time, as UTC, UTC-8 or UTC+5:30. Abbreviations such as IST are ambiguous. An invalid time means now. */
+export function zone(ms: number): string {
+  const east = -Math.round(new Date(Number.isNaN(ms) ? Date.now() : ms).getTimezoneOffset())
+  const [hours, minutes] = [Math.floor(Math.abs(east) / 60), Math.abs(east) % 60]
+  return east === 0 ? 'UTC' : `UTC${east < 0 ? '-' : '+'}${hours}${minutes === 0 ? '' : `:${pad(minutes)}`}`
+}
+
+/** The local date and time, as 2026-03-01 14:05:09 UTC+1. A timestamp outside the range of dates is shown as a number. */
 export function dateTime(ms: number, options: { millis?: boolean } = {}): string {
   const date = new Date(ms)
   if (Number.isNaN(date.getTime())) return String(ms)
-  return `${date.getFullYear()}-${pad(date.getMonth() + 1)}-${pad(date.getDate())} ${time(ms, options)}`
+  return `${date.getFullYear()}-${pad(date.getMonth() + 1)}-${pad(date.getDate())} ${time(ms, options)} ${zone(ms)}`
 }
 
 /** Replaces control and bidirectional characters with escapes, so that users' text cannot hide or reorder other text. */

@@ -2,9 +2,10 @@ import { useEffect, useState } from 'preact/hooks'
 import type { RecordExcerpt } from '../../src/admin/records/record-excerpt.ts'
 import type { ProducedRecord } from '../../src/admin/http/api/records.ts'
 import { apiPath } from '../lib/api.ts'
-import { bytes, count } from '../lib/format.ts'
+import { bytes, count, zone } from '../lib/format.ts'
 import { href, navigate, useLocation } from '../lib/router.ts'
 import { Button, Card, Empty, ErrorState, Loading, Notice, SelectField, Table, Text, TextField } from '../ui/index.ts'
+import { ExportDialog } from './messages/export-dialog.tsx'
 import { FieldLine } from './messages/field.tsx'
 import { ProduceDialog } from './messages/produce-dialog.tsx'
 import { RecordDialog, timestampText } from './messages/record-dialog.tsx'
@@ -26,12 +27,21 @@ const isolationLevels = [
   { value: '', label: 'All records' },
   { value: 'read_committed', label: 'Committed only' },
 ]
+const filterFields = [
+  { name: 'filter', label: 'Filter', placeholder: 'Text in the key, value or headers' },
+  { name: 'key', label: 'Exact key', placeholder: 'The whole key' },
+  { name: 'field', label: 'JSON field', placeholder: 'Such as customer.id=42' },
+] as const
 
-function requestOf({ from, at, partition, filter, isolation }: Query): Query {
-  const common = { partition, filter, isolationLevel: isolation }
-  if (from === 'live') return common
-  const position = from === 'offset' ? { offset: at } : from === 'time' ? { timestamp: at } : { from }
-  return { ...common, ...position, limit: String(pageRecords) }
+/** The parameters that a scan, a live tail and an export share. */
+function searchOf({ from, at, partition, filter, key, field, isolation }: Query): Query {
+  const position = from === 'offset' ? { offset: at } : from === 'time' ? { timestamp: at } : {}
+  return { partition, filter, key, field, isolationLevel: isolation, ...position }
+}
+
+function requestOf(query: Query): Query {
+  const { from } = query
+  return from === 'live' ? searchOf(query) : { ...searchOf(query), from: from === 'oldest' ? from : undefined, limit: String(pageRecords) }
 }
 
 /** The value of a datetime-local field. */
@@ -44,11 +54,14 @@ export function TopicMessages({ topic, partitionCount }: { topic: string; partit
   const query: Query = Object.fromEntries(useLocation().searchParams)
   const link = (changes: Query): string =>
     href(['topics', topic, 'messages'], Object.fromEntries(Object.entries({ ...query, ...changes }).filter(([, value]) => value)))
-  const { from = '', at = '', filter = '' } = query
+  const { from = '', at = '', filter = '', key = '', field = '' } = query
+  const filters = { filter, key, field }
+  const isFiltered = Object.values(filters).some((it) => it !== '')
   const isLive = from === 'live'
   const scan = useScan(apiPath('topics', topic, 'records', isLive ? 'tail' : 'scan'), requestOf(query))
-  const [draft, setDraft] = useState({ at, filter })
-  useEffect(() => setDraft({ at: from === 'time' ? localTime(Number(at)) : at, filter }), [from, at, filter])
+  const [draft, setDraft] = useState({ at, ...filters })
+  useEffect(() => setDraft({ at: from === 'time' ? localTime(Number(at)) : at, ...filters }), [from, at, filter, key, field])
+  const [isExporting, setExporting] = useState(false)
   const [isProducing, setProducing] = useState(false)
   const [produced, setProduced] = useState<ProducedRecord | null>(null)
   const partitions = Array.from({ length: partitionCount }, (_, it) => ({ value: String(it), label: String(it) }))
@@ -56,8 +69,8 @@ export function TopicMessages({ topic, partitionCount }: { topic: string; partit
   const search = (event: Event): void => {
     event.preventDefault()
     const position = from === 'time' ? String(new Date(draft.at).getTime()) : draft.at
-    if (position === at && draft.filter === filter) scan.restart()
-    else navigate(link({ at: position, filter: draft.filter }))
+    if (position === at && filterFields.every(({ name }) => draft[name] === filters[name])) scan.restart()
+    else navigate(link({ ...draft, at: position }))
   }
   const startAt = (start: string): void => {
     const hourAgo = (Math.floor(Date.now() / 60_000) - 60) * 60_000
@@ -76,7 +89,7 @@ export function TopicMessages({ topic, partitionCount }: { topic: string; partit
         <SelectField label="Show" value={from} onValue={startAt} options={starts} />
         {(from === 'offset' || from === 'time') && (
           <TextField
-            label={from === 'time' ? 'Local time' : 'Offset'}
+            label={from === 'time' ? `Time (${zone(new Date(draft.at).getTime())})` : 'Offset'}
             type={from === 'time' ? 'datetime-local' : 'number'}
             value={draft.at}
             onValue={(it) => setDraft({ ...draft, at: it })}
@@ -95,18 +108,16 @@ export function TopicMessages({ topic, partitionCount }: { topic: string; partit
           onValue={(isolation) => navigate(link({ isolation }))}
           options={isolationLevels}
         />
-        <div class="messages-filter">
-          <TextField
-            label="Filter"
-            placeholder="Text in the key, value or headers"
-            value={draft.filter}
-            onValue={(it) => setDraft({ ...draft, filter: it })}
-          />
-        </div>
-        <Button type="submit">Search</Button>
+        <span class="grow" />
         <Button variant="primary" changes onClick={() => setProducing(true)}>
           Produce a record
         </Button>
+        <div class="toolbar messages-filters">
+          {filterFields.map(({ name, ...texts }) => (
+            <TextField key={name} {...texts} value={draft[name]} onValue={(it) => setDraft({ ...draft, [name]: it })} />
+          ))}
+          <Button type="submit">Search</Button>
+        </div>
       </form>
       {produced !== null && (
         <Notice
@@ -139,7 +150,7 @@ export function TopicMessages({ topic, partitionCount }: { topic: string; partit
       {scan.error !== null && <ErrorState error={scan.error} onRetry={scan.resume} />}
       {(scan.error === null || scan.records.length > 0) && (
         <Card flush>
-          <ScanStatus scan={scan} isLive={isLive} />
+          <ScanStatus scan={scan} isLive={isLive} onExport={() => setExporting(true)} />
           {scan.records.length > 0 ? (
             <div class="messages-list">
               <Table<RecordExcerpt>
@@ -184,8 +195,8 @@ export function TopicMessages({ topic, partitionCount }: { topic: string; partit
           ) : canResume(scan) ? (
             <Empty title="No records so far">Continue the scan to search the rest.</Empty>
           ) : (
-            <Empty title={filter === '' ? 'No records' : 'No matching records'}>
-              {filter === '' && from === '' ? 'Produce a record to see it here.' : 'Change the filter or the starting point.'}
+            <Empty title={isFiltered ? 'No matching records' : 'No records'}>
+              {!isFiltered && from === '' ? 'Produce a record to see it here.' : 'Change the filter or the starting point.'}
             </Empty>
           )}
           {scan.records.length >= pageRecords && (
@@ -211,6 +222,9 @@ export function TopicMessages({ topic, partitionCount }: { topic: string; partit
           place={query['record']}
           onClose={() => navigate(link({ record: undefined }), { replace: true })}
         />
+      )}
+      {isExporting && (
+        <ExportDialog topic={topic} listed={scan.records.map(placeOf)} search={searchOf(query)} onClose={() => setExporting(false)} />
       )}
       {isProducing && <ProduceDialog topic={topic} partitions={partitions} onProduced={onProduced} onClose={() => setProducing(false)} />}
     </div>

@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks'
 import type { OffsetReset } from '../../../src/admin/http/api/groups.ts'
 import { api, apiPath } from '../../lib/api.ts'
-import { count, plural } from '../../lib/format.ts'
+import { count, plural, zone } from '../../lib/format.ts'
 import { ConfirmDialog, Notice, SelectField, Table, Text, TextField } from '../../ui/index.ts'
 import { FormDialog } from '../lists/form-dialog.tsx'
 import { known } from '../lists/known.tsx'
@@ -60,7 +60,12 @@ export function ResetOffsets({ groupId, topics, onDone, onClose }: ResetOffsetsP
     <FormDialog title="Reset offsets" isValid={isValid} onReview={() => setReviewing(true)} onClose={onClose}>
       <SelectField label="Move to" value={to} onValue={(it) => setTarget({ to: it, text: '' })} options={targets} />
       {to === 'time' && (
-        <TextField label="Time" type="datetime-local" hint="In your time zone. Moves to the first record at or after it." {...field} />
+        <TextField
+          label={`Time (${zone(new Date(text).getTime())})`}
+          type="datetime-local"
+          hint="Moves to the first record at or after it."
+          {...field}
+        />
       )}
       {to === 'offset' && (
         <TextField label="Offset" hint="An offset outside a partition becomes its nearest end." error={error} {...field} />

@@ -3,7 +3,7 @@ import { bytes, count } from '../../lib/format.ts'
 import { Badge, Button, Progress } from '../../ui/index.ts'
 import type { Scan } from './use-scan.ts'
 
-const reasons: Record<StopReason, string> = {
+export const stopReasonTexts: Record<StopReason, string> = {
   end: 'Scan complete',
   'record-limit': 'Page full',
   'byte-limit': 'Stopped at the byte limit',
@@ -15,7 +15,7 @@ export function canResume({ isRunning, last }: Scan): boolean {
   return !isRunning && (last === null || last.stopReason === null || last.cursor !== null)
 }
 
-export function ScanStatus({ scan, isLive }: { scan: Scan; isLive: boolean }) {
+export function ScanStatus({ scan, isLive, onExport }: { scan: Scan; isLive: boolean; onExport: () => void }) {
   const { counts, last, isRunning } = scan
   const reason = last?.stopReason ?? null
   const remaining = last?.offsetsRemaining ?? 0
@@ -27,7 +27,7 @@ export function ScanStatus({ scan, isLive }: { scan: Scan; isLive: boolean }) {
         {isRunning ? (
           <Badge tone={isLive ? 'ok' : 'info'}>{active}</Badge>
         ) : (
-          <Badge tone={isComplete ? 'neutral' : 'warn'}>{reason === null ? stopped : reasons[reason]}</Badge>
+          <Badge tone={isComplete ? 'neutral' : 'warn'}>{reason === null ? stopped : stopReasonTexts[reason]}</Badge>
         )}
       </span>
       <span class="muted small num grow scan-counts">
@@ -45,6 +45,9 @@ export function ScanStatus({ scan, isLive }: { scan: Scan; isLive: boolean }) {
           {isRunning ? stop : resume}
         </Button>
       )}
+      <Button small onClick={onExport}>
+        Export
+      </Button>
     </div>
   )
 }

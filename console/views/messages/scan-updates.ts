@@ -9,10 +9,14 @@ interface Failure {
 const headersTooLarge = 431
 
 /**
- * The updates of a scan or a live tail. EventSource does not fit: it hides error responses, and repeats a request that has ended.
+ * The updates of a scan, a live tail or an export. EventSource does not fit: it hides error responses, and repeats a request that has ended.
  * @throws ApiError, also if the stream ends before its last update
  */
-export async function* scanUpdates(path: string, query: Query, signal: AbortSignal): AsyncGenerator<ScanUpdate> {
+export async function* scanUpdates<Update extends Pick<ScanUpdate, 'stopReason'> = ScanUpdate>(
+  path: string,
+  query: Query,
+  signal: AbortSignal,
+): AsyncGenerator<Update> {
   try {
     const response = await fetch(apiUrl(path, query), { signal })
     if (response.status === headersTooLarge)
@@ -30,7 +34,7 @@ export async function* scanUpdates(path: string, query: Query, signal: AbortSign
           throw new ApiError(response.status, code, message)
         }
         if (name !== 'update') continue
-        const update = JSON.parse(data) as ScanUpdate
+        const update = JSON.parse(data) as Update
         yield update
         if (update.stopReason !== null) return
       }

@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks'
 import type { ThroughputEvent } from '../../../src/admin/http/api/throughput.ts'
-import { bytes, compact, time } from '../../lib/format.ts'
+import { bytes, compact, time, zone } from '../../lib/format.ts'
 import { useStore } from '../../lib/store.ts'
 import { samples } from '../../lib/throughput.ts'
 import { Badge, Card, Loading } from '../../ui/index.ts'
@@ -36,7 +36,9 @@ export function Throughput() {
   }
   const legend = (
     <div class="row rates small muted">
-      {pointed && <span>{time(pointed.time)}</span>}
+      <span class="num">
+        {time(shown.time)} {zone(shown.time)}
+      </span>
       <span class="legend">
         <span class="line in" /> Writes <strong>{rate(shown.cluster.bytesIn)}</strong>{' '}
         <strong>{compact(shown.cluster.recordsIn)} records/s</strong>

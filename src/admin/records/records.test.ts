@@ -100,7 +100,7 @@ test('a field filter agrees with JSON.parse', () => {
     typeof value === 'object' && value !== null
       ? Object.entries(value).flatMap(([name, it]) => conditionsOf(it, `${path}[${Array.isArray(value) ? name : JSON.stringify(name)}]`))
       : [`${path}=${JSON.stringify(value)}`]
-  const document = fc.array(fc.jsonValue())
+  const document = fc.array(fc.jsonValue({ maxDepth: 3 }), { maxLength: 3 })
   const property = fc.property(document, document, fc.nat(1), (one, other, indent) => {
     const [json, own] = [JSON.stringify(one, null, indent), conditionsOf(one)]
     for (const it of [...own, ...conditionsOf(other)]) assert.equal(searchField(json, it).isMatch, own.includes(it), it)

@@ -28,12 +28,14 @@ export function formatCursor(offsets: Iterable<readonly [partition: number, offs
 }
 
 export function parseCursor(cursor: string): Map<number, Offset> {
-  return new Map(
-    cursor.split('_').map((entry) => {
-      const [, partition, offset] = /^(\d{1,9})-(\d{1,15})$/.exec(entry) ?? []
-      if (offset === undefined)
-        throw new AdminError('INVALID_ARGUMENT', 'The cursor is not valid. Pass it as the previous update returned it.')
-      return [Number(partition), Number(offset)]
-    }),
-  )
+  return new Map(parsePlaces(cursor, 'The cursor is not valid. Pass it as the previous update returned it.'))
+}
+
+/** Parses `PARTITION-OFFSET_…`, in which a partition may repeat. */
+export function parsePlaces(text: string, errorMessage: string): [partition: number, offset: Offset][] {
+  return text.split('_').map((entry) => {
+    const [, partition, offset] = /^(\d{1,9})-(\d{1,15})$/.exec(entry) ?? []
+    if (offset === undefined) throw new AdminError('INVALID_ARGUMENT', errorMessage)
+    return [Number(partition), Number(offset)]
+  })
 }

@@ -1,5 +1,6 @@
 // The Messages tab of a topic, in Chromium.
 import assert from 'node:assert/strict'
+import { readFile } from 'node:fs/promises'
 import { after, before, describe, test } from 'node:test'
 import { assertNoSidewaysScroll, startBrowser, withoutChromium } from '../../rig/browser.mjs'
 import { startCluster } from '../../rig/cluster.mjs'
@@ -21,7 +22,7 @@ describe('the Messages tab', { skip: withoutChromium }, () => {
       startCluster({ nodes: 1, kind: 'odradek', security: 'plaintext', http: true }),
       startBrowser(),
     ])
-    await Promise.all(['orders', 'live', 'forms', 'markup'].map((it) => createTopic(cluster, it, 2)))
+    await Promise.all(['orders', 'live', 'forms', 'markup', 'payments'].map((it) => createTopic(cluster, it, 2)))
     await append(cluster, 'orders', 0, orders(0, 120))
   })
   after(() => Promise.all([browser.stop(), cluster.stop()]))
@@ -43,6 +44,47 @@ describe('the Messages tab', { skip: withoutChromium }, () => {
     await page.reload()
     await page.getByText('Scan complete').waitFor()
     assert.deepEqual(await values.allTextContents(), ['order 109.', 'order 119.'])
+  })
+
+  test('filters on a key and a JSON field, shows the zone of each time, and exports whole records', async (t) => {
+    const [summer, winter] = [Date.parse('2020-07-01T12:00Z'), Date.parse('2021-01-01T12:00Z')]
+    /** @param {string} key @param {bigint} id */
+    const payment = (key, id, timestamp = winter) => ({
+      key: Buffer.from(key),
+      value: Buffer.from(`{"id":${id},"note":"${'x'.repeat(3_000)}"}`),
+      timestamp,
+    })
+    const id = 2n ** 53n + 1n
+    const matches = [payment('c-1', id, summer), payment('c-1', id)]
+    await append(cluster, 'payments', 0, [...matches, payment('c-10', id), payment('c-1', id - 1n, Date.now())])
+    const page = await open(t, 'payments', '', { timezoneId: 'America/St_Johns' })
+    await page.getByText('4 scanned · 4 matched').waitFor()
+    await page.getByLabel('Exact key').fill('c-1')
+    await page.getByLabel('JSON field').fill('id')
+    await page.keyboard.press('Enter')
+    await page.getByText('Write PATH=VALUE').waitFor()
+    await page.getByLabel('JSON field').fill(`id=${id}`)
+    await page.keyboard.press('Enter')
+    await page.getByText('4 scanned · 2 matched').waitFor()
+    const times = await page.locator('.messages-list td:first-child').allTextContents()
+    assert.deepEqual(times, ['2021-01-01 08:30:00.000 UTC-3:30', '2020-07-01 09:30:00.000 UTC-2:30'])
+
+    await page.getByRole('button', { name: 'Export' }).click()
+    /** @param {string} name */
+    const download = async (name) => {
+      const [file] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name }).click()])
+      const lines = (await readFile(await file.path(), 'utf8')).trimEnd().split('\n')
+      return [file.suggestedFilename(), ...lines.map((it) => JSON.parse(it).value)]
+    }
+    const values = matches.map((it) => String(it.value))
+    assert.deepEqual(await download('Download'), ['payments.jsonl', ...values])
+
+    const oversized = { key: Buffer.from('c-1'), value: Buffer.from(`{"id":${id}}`.padEnd(5_000_000)) }
+    await append(cluster, 'payments', 1, [oversized], { codec: 'gzip' })
+    await page.getByRole('dialog').getByLabel('Records').selectOption('all')
+    await page.getByRole('button', { name: 'Download' }).click()
+    await page.getByText('Skipped the record at offset 0 of partition 1').waitFor()
+    assert.deepEqual(await download('Save anyway'), ['payments.incomplete.jsonl', ...values])
   })
 
   test('a live tail pauses, resumes and counts skipped records', async (t) => {

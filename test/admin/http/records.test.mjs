@@ -7,6 +7,7 @@ import { text } from 'node:stream/consumers'
 import { after, before, test } from 'node:test'
 import { promisify } from 'node:util'
 import { readersMax } from '../../../dist/admin/http/api/records.js'
+import { parseJsonRecord } from '../../../dist/admin/records/record-json.js'
 import { apiOf } from '../../rig/api.mjs'
 import { startCluster, until } from '../../rig/cluster.mjs'
 import { append, createTopic } from '../../rig/records.mjs'
@@ -65,6 +66,17 @@ async function scanAll(topic, query) {
   return { pages, values: pages.flatMap((it) => it.values) }
 }
 
+/** The last update of an export, with its records as `produce` reads them. @param {string} topic */
+async function exportOf(topic, query = '') {
+  const events = await api.events(`/topics/${topic}/records/export?${query}`)
+  const records = []
+  for (;;) {
+    const update = await events.next('update')
+    for (const line of update.lines.split('\n').slice(0, -1)) records.push(parseJsonRecord(Buffer.from(line)))
+    if (update.stopReason !== null) return { ...update, records, values: records.map((it) => String(it.value)) }
+  }
+}
+
 /** @param {string} path */
 async function failureOf(path) {
   return (await api.events(path)).next('failure')
@@ -112,6 +124,21 @@ test('a filter searches keys, values and headers in any case, also across chunks
   ])
   const { records, scanned, matched } = await scan('search', 'filter=äRG')
   assert.deepEqual([records.map((it) => it.offset), scanned, matched], [[4, 3, 1, 0], 5, 4])
+})
+
+test('an export holds every byte of the matching or the named records, in offset order', async () => {
+  await createTopic(cluster, 'exported')
+  const headers = [{ key: Buffer.from('h'), value: null }]
+  const binary = { partition: 0, timestamp: startedAt, key: Buffer.alloc(0), value: Buffer.alloc(2_000_000, 0xff), headers }
+  await append(cluster, 'exported', 0, [binary, ...recordsOf(numbered(1, 3_000))], { codec: 'gzip' })
+  assert.deepEqual((await exportOf('exported', 'key=')).records, [binary])
+  assert.deepEqual((await exportOf('exported', 'offset=1')).values, numbered(1, 3_000))
+  assert.deepEqual((await exportOf('mixed', `timestamp=${startedAt + 595}`)).values.sort(), numbered(595, 600))
+  const named = await exportOf('exported', 'only=0-2900_0-7_0-5_0-3000')
+  assert.deepEqual([named.values, named.scanned, named.stopReason], [['n5', 'n7', 'n2900'], 4, 'end'])
+  assert.match(named.warnings[0].message, /no record at offset 3000/)
+  const limited = await exportOf('exported', 'offset=1&bytesMax=250')
+  assert.deepEqual([limited.values, limited.stopReason], [['n1', 'n2'], 'byte-limit'])
 })
 
 test('a scan stops at its byte limit, and continues from there', async () => {
@@ -260,6 +287,8 @@ test('bad input gets an error that names it', async () => {
   assert.match((await failureOf('/topics/mixed/records/scan?partition=4')).message, /partitions 0 to 3/)
   assert.match((await failureOf('/topics/mixed/records/scan?cursor=x')).message, /cursor is not valid/)
   assert.match((await failureOf('/topics/mixed/records/scan?offset=1&timestamp=1')).message, /only one of/)
+  assert.match((await failureOf('/topics/mixed/records/tail?field=id')).message, /PATH=VALUE/)
+  assert.match((await failureOf('/topics/mixed/records/export?only=0')).message, /'only'/)
   assert.equal((await api.request('GET', '/topics/mixed/records/scan?limit=501')).status, 400)
   assert.equal((await api.request('POST', '/topics/missing/records', { value: '' })).status, 404)
   assert.equal((await api.request('POST', '/topics/mixed/records', { value: { base64: '!' } })).body.code, 'INVALID_RECORD')

@@ -1,13 +1,14 @@
-// The records of a topic: scan, live tail, one record and produce.
+// The records of a topic: scan, live tail, export, one record and produce.
 import * as v from 'valibot'
 import { partitionForKey } from '../../../network/client/records/partitioner.ts'
 import { selectPartitions } from '../../../network/client/records/positions.ts'
 import { Producer } from '../../../network/client/records/producer.ts'
+import { exportRecords } from '../../records/export.ts'
 import { parseFieldCondition } from '../../records/json-field.ts'
 import type { RecordFilter } from '../../records/record-filter.ts'
 import { parseJsonRecord } from '../../records/record-json.ts'
 import { readRecord, Scan, type ScanOptions } from '../../records/scan.ts'
-import { type ScanUpdate, stopReasons } from '../../records/scan-update.ts'
+import { parsePlaces, stopReasons } from '../../records/scan-update.ts'
 import { tailRecords } from '../../records/tail.ts'
 import { contentBytes, InvalidRecordError, type RecordToProduce } from '../../../network/client/records/topic-record.ts'
 import { shellQuoted } from '../../../base/shell-quoted.ts'
@@ -20,7 +21,7 @@ import { change, described, integerParam, route, type Route, type Shape, streamR
 import { topicParams } from './topics.ts'
 
 /** Per node. Each holds at most one fetch response per broker and one decompressed batch. */
-export const readersMax = { scans: 4, 'live tails': 4, 'record lookups': 2 } as const
+export const readersMax = { scans: 4, 'live tails': 4, exports: 2, 'record lookups': 2 } as const
 const scanRecordsDefault = 50
 const scanRecordsMax = 500
 const scanBytesMax = 1024 * 1024 * 1024
@@ -28,6 +29,9 @@ const scanDurationMsMax: Millis = 30_000
 const tailRecordsPerSecondMax = 50
 const tailBytesPerSecondMax = 8 * 1024 * 1024
 const tailDurationMsMax: Millis = 3_600_000
+/** The browser holds the whole file before it saves it. */
+const exportBytesMax = 256 * 1024 * 1024
+const exportDurationMsMax: Millis = 300_000
 const filterCharsMax = 256
 const exactFilterCharsMax = 1_024
 const partitionMax = 2 ** 31 - 1
@@ -83,6 +87,19 @@ const scanQuery = v.object({
   bytesMax: described(v.optional(integerParam(1, scanBytesMax)), 'Lowers the bytes after which the scan stops.'),
 })
 
+const exportQuery = v.object({
+  ...v.omit(scanQuery, ['cursor', 'from', 'limit', 'bytesMax']).entries,
+  only: described(v.optional(v.string()), 'Restricts the export to these records: PARTITION-OFFSET, joined by underscores.'),
+  bytesMax: described(v.optional(integerParam(1, exportBytesMax)), 'Lowers the size at which the export stops.'),
+})
+
+const exportUpdate = v.object({
+  lines: described(v.string(), 'The next part of the file, in the format of `odradek consume -o json`. The other fields are totals.'),
+  exported: v.number(),
+  sizeBytes: v.number(),
+  ...v.pick(update, ['scanned', 'warnings', 'stopReason']).entries,
+})
+
 const jsonBytes = v.union([v.string(), v.strictObject({ base64: v.string() })])
 const newRecord = v.strictObject({
   key: v.optional(v.nullable(jsonBytes)),
@@ -104,7 +121,7 @@ const producedRecord = v.object({
 export type ProduceImpact = Shape<typeof produceImpact>
 export type ProducedRecord = Shape<typeof producedRecord>
 
-const readers = perNode(() => ({ scans: 0, 'live tails': 0, 'record lookups': 0 }))
+const readers = perNode(() => ({ scans: 0, 'live tails': 0, exports: 0, 'record lookups': 0 }))
 
 async function asReader<T>({ node }: RequestContext, kind: keyof typeof readersMax, read: () => Promise<T>): Promise<T> {
   const counts = readers(node)
@@ -123,7 +140,7 @@ async function asReader<T>({ node }: RequestContext, kind: keyof typeof readersM
 }
 
 /** The next update is read only when the socket has taken the previous one. */
-async function sendUpdates(updates: AsyncIterable<ScanUpdate>, stream: EventStream<{ update: ScanUpdate }>): Promise<void> {
+async function sendUpdates<Update>(updates: AsyncIterable<NoInfer<Update>>, stream: EventStream<{ update: Update }>): Promise<void> {
   for await (const it of updates) await stream.send('update', it)
 }
 
@@ -195,6 +212,24 @@ export const recordRoutes: readonly Route[] = [
         durationMsMax: tailDurationMsMax,
       })
       return asReader(context, 'live tails', () => sendUpdates(updates, stream))
+    },
+  }),
+  streamRoute({
+    id: 'exportRecords',
+    path: '/topics/{topic}/records/export',
+    summary: 'Export whole records as JSON Lines',
+    params: topicParams,
+    query: exportQuery,
+    events: { update: exportUpdate },
+    open: (context, { params, query }, stream) => {
+      const updates = exportRecords(context.admin, {
+        ...readOptions(params.topic, query),
+        from: startOf(query),
+        only: query.only === undefined ? undefined : parsePlaces(query.only, "Invalid 'only' in the query. Write a list such as 0-17_2-5."),
+        outputBytesMax: query.bytesMax ?? exportBytesMax,
+        durationMsMax: exportDurationMsMax,
+      })
+      return asReader(context, 'exports', () => sendUpdates(updates, stream))
     },
   }),
   route({
