@@ -1,6 +1,6 @@
 import { isSensitive } from './config-key.ts'
 import { brokerKey } from './layers.ts'
-import type { ConfigProblem, PropertyEntry } from './primitives.ts'
+import type { ConfigProblem, PropertiesFile, PropertyEntry } from './primitives.ts'
 
 const secretSetting =
   /(?:password|passphrase|secret|secret\.(?:access\.)?key|keystore\.key|jaas\.config|certificates|certificate\.chain)\s*=/i
@@ -21,4 +21,26 @@ export function withoutMisplacedSecrets(entries: readonly PropertyEntry[], found
     else pem = /-----BEGIN(?![^]*-----END)/.test(`${name} ${value}`) ? { line: line + 1, name: 'this line', message: splitPem } : null
   }
   return [...new Set(found.map((it) => replacements.get(it.name) ?? it))]
+}
+
+const secretKey =
+  /(?:ssl|sasl|basic|odradek)\.[\w.]*?(?:password|secret(?:\.access\.key)?|(?:keystore|private)\.key|key\.pem|jaas\.config|user\.info)(?!\.[a-z])/
+
+function cutAtSecret(text: string): string {
+  const match = secretKey.exec(text)
+  const end = match === null ? text.length : match.index + match[0].length
+  return end === text.length ? text : `${text.slice(0, end)}[hidden]`
+}
+
+/** Removes the secrets that a joined line or a mistyped separator has moved into a value or a name, so that no later error can quote them. */
+export function hideMisplacedSecrets(file: PropertiesFile): PropertiesFile {
+  const setsSecret = new RegExp(`${secretKey.source}[\\s=:]`)
+  const joined = file.entries.filter(({ name, value }) => !secretKey.test(name) && setsSecret.test(value))
+  const renamed = <T extends { readonly name: string }>(it: T): T => ({ ...it, name: cutAtSecret(it.name) })
+  const otherWarnings = file.warnings.filter((it) => !joined.some(({ line }) => line === it.line))
+  return {
+    entries: file.entries.map((it) => renamed(joined.includes(it) ? { ...it, value: cutAtSecret(it.value) } : it)),
+    problems: file.problems.map(renamed),
+    warnings: [...joined.map(({ line, name }) => ({ line, name, message: joinedLines })), ...otherWarnings.map(renamed)],
+  }
 }

@@ -24,3 +24,10 @@ export interface ConfigProblem {
 
 /** Reports a problem with the property `name`. */
 export type ReportProblem = (name: string, message: string) => void
+
+/** The entries of a file, with the findings about its encoding and escapes. Duplicate names are kept. */
+export interface PropertiesFile {
+  readonly entries: readonly PropertyEntry[]
+  readonly problems: readonly ConfigProblem[]
+  readonly warnings: readonly ConfigProblem[]
+}

@@ -1,11 +1,12 @@
 import type { Environment } from '../config/environment.ts'
-import type { ConfigProblem, PropertyEntry } from '../config/primitives.ts'
+import type { ConfigProblem, PropertiesFile, PropertyEntry } from '../config/primitives.ts'
 import { type ClientProperties, parseClientProperties } from '../config/client-security.ts'
 import { librdkafkaEntries, librdkafkaWarnings, withJavaNames } from '../config/librdkafka-properties.ts'
+import { hideMisplacedSecrets } from '../config/misplaced-secrets.ts'
 import { resolveClientReferences } from '../config/references.ts'
 import { systemProviders } from './config-providers.ts'
 import { jaasFileOf } from './jaas-file.ts'
-import { parsePropertiesFile, type PropertiesFile } from './properties-file.ts'
+import { parsePropertiesFile } from './properties-file.ts'
 import { decodeText, readUserFile } from './text-encoding.ts'
 
 interface Reporting {
@@ -22,7 +23,7 @@ export function readClientProperties(
   env: Environment,
   { warn, errorOf } = quiet,
 ): ClientProperties & { readonly refusal: (problems: readonly ConfigProblem[]) => Error } {
-  const file = readClientFile(path)
+  const file = hideMisplacedSecrets(readClientFile(path))
   const describe = ({ line, name, message }: ConfigProblem): string => {
     const written = file.entries.find((it) => it.line === line)?.name ?? name
     return `${path}${line > 0 ? `:${line}` : ''}: ${written === name ? name : `${written} (read as ${name})`} ${message}.`

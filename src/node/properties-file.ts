@@ -3,16 +3,9 @@ import { join } from 'node:path'
 import { Properties, type PropertyNode } from 'properties-file/parser'
 import { isSensitive } from '../config/config-key.ts'
 import { brokerKey } from '../config/layers.ts'
-import type { ConfigProblem, PropertyEntry } from '../config/primitives.ts'
+import type { ConfigProblem, PropertiesFile, PropertyEntry } from '../config/primitives.ts'
 import { directoryKeys } from '../config/typing-mistakes.ts'
 import { decodeLines, readUserFile, toByteEncoding } from './text-encoding.ts'
-
-/** The entries of a file, with the findings about its encoding and escapes. Duplicate names are kept. */
-export interface PropertiesFile {
-  readonly entries: readonly PropertyEntry[]
-  readonly problems: readonly ConfigProblem[]
-  readonly warnings: readonly ConfigProblem[]
-}
 
 /** @throws StartProblem if the file cannot be read or decoded */
 export function readPropertiesFile(path: string): PropertiesFile {

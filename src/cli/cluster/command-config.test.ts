@@ -88,3 +88,28 @@ test('a setting that cannot take effect is named', () => {
   assert.match(read(['enable.ssl.certificate.verification=false']).warnings, /always verified/)
   assert.match(read(['ssl.truststore.location=C:\\certs\\trust.jks']).warnings, /backslash/)
 })
+
+test('no mistyped separator or line end puts a secret into a message', () => {
+  const files = [
+    ['ssl.truststore.location=C:\\x', 'ssl.key.password=hunter', 'sasl.mechanism=PLAIN', `sasl.jaas.config=${login('hunter')}`],
+    ['sasl.mechanisms=PLAIN', 'sasl.password=hunter', `ssl.key.location=${save('key', 'KEY')}`, 'ssl.key.password=hunter'],
+  ]
+  const messages: string[] = []
+  for (const text of files.map((it) => it.join('\n'))) {
+    for (const { index } of text.matchAll(/[\n=]/g)) {
+      for (const typo of ['', ' ', '\\\n', '\n', '\uff1d', '\\u']) {
+        const path = save('client', 'security.protocol=SASL_SSL', text.slice(0, index) + typo + text.slice(index + 1))
+        try {
+          readCommandConfig(path, {}, (it) => void messages.push(it)).bootstrapServers()
+        } catch (error) {
+          messages.push(String(error))
+        }
+      }
+    }
+  }
+  assert.deepEqual(
+    messages.filter((it) => it.includes('hunter')),
+    [],
+  )
+  assert.match(messages.join('\n'), /:4: sasl\.mechanism has a value that includes the setting of a secret/)
+})

@@ -1,6 +1,7 @@
 import type { ObjectStoreSettings } from '../../base/object-store.ts'
 import { brokerKey } from '../../config/layers.ts'
 import { withoutLookAlikes } from '../../config/look-alikes.ts'
+import { hideMisplacedSecrets } from '../../config/misplaced-secrets.ts'
 import { objectStoreProblems, objectStoreSettings } from '../../config/object-store-settings.ts'
 import type { ConfigProblem, PropertyEntry } from '../../config/primitives.ts'
 import { resolveClientReferences } from '../../config/references.ts'
@@ -26,7 +27,8 @@ export function readStoreConfig(
   env: Terminal['env'],
   warn: (message: string) => void,
 ): ObjectStoreSettings {
-  const file = storeConfig === undefined ? { entries: [], problems: [], warnings: [] } : readPropertiesFile(storeConfig)
+  const file =
+    storeConfig === undefined ? { entries: [], problems: [], warnings: [] } : hideMisplacedSecrets(readPropertiesFile(storeConfig))
   const isOverridden = (name: string): boolean => name === urlKey && from !== undefined
   const isUsed = ({ name }: { name: string }): boolean =>
     (name.startsWith(keyPrefix) || name.startsWith('config.providers')) && !isOverridden(name)
