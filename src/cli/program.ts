@@ -1,6 +1,7 @@
 import { Command, InvalidArgumentError, Option } from 'commander'
 import { version } from '../base/version.ts'
 import { serverBrokersMax } from '../config/primitives.ts'
+import { withoutUnit } from '../config/value-units.ts'
 import { exitCodes } from '../node/exit-codes.ts'
 import { clusterCommand } from './cluster/command.ts'
 import { addClusterCommands, runOn } from './cluster/commands.ts'
@@ -33,8 +34,9 @@ function oneOrThree(text: string): number {
 }
 
 function collect(text: string, before: readonly string[]): readonly string[] {
-  if (!/^[\w.]+=/.test(text)) throw new InvalidArgumentError('Expected name=value.')
-  return [...before, text]
+  const [, name, value = ''] = /^([\w.]+)=(.*)$/s.exec(text) ?? []
+  if (name === undefined) throw new InvalidArgumentError('Expected name=value.')
+  return [...before, `${name}=${withoutUnit(name, value)}`]
 }
 
 function repeated(flags: string, description: string): Option {

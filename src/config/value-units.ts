@@ -10,7 +10,10 @@ const durationUnits: ReadonlyMap<string, number> = new Map(
 /** There is no `G`, because tools disagree on whether it is decimal. */
 const sizeUnits: ReadonlyMap<string, number> = new Map([
   ['b', 1],
-  ...['k', 'm', 'g', 't', 'p'].flatMap((prefix, at) => [[`${prefix}b`, 1000 ** (at + 1)] as const, [`${prefix}ib`, 1024 ** (at + 1)] as const]),
+  ...['k', 'm', 'g', 't', 'p'].flatMap((prefix, at) => [
+    [`${prefix}b`, 1000 ** (at + 1)] as const,
+    [`${prefix}ib`, 1024 ** (at + 1)] as const,
+  ]),
 ])
 
 /** Converts `7d` to milliseconds or `10GiB` to bytes, rounded up, if the key has that unit. Returns any other value unchanged. */
@@ -26,7 +29,8 @@ export function withoutUnit(name: string, value: string): string {
 export function unitProblem(name: string, value: string): string | null {
   if (!/^[\d.]+ ?[a-z]\w*$/i.test(withoutUnit(name, value))) return null
   if (durationKey.test(name)) return `${name} takes milliseconds, or one of the units ms, s, m, h, d and w, as in 7d.`
-  return sizeKey.test(name) ? `${name} takes bytes, or a unit from kB to PB or from KiB to PiB, as in 10GiB.` : null
+  // Some rates are doubles, for which Java accepts `1e9` and `100d`.
+  return name.endsWith('.bytes') ? `${name} takes bytes, or a unit from kB to PB or from KiB to PiB, as in 10GiB.` : null
 }
 
 function factorOf(name: string, unit: string): number | undefined {

@@ -82,6 +82,8 @@ test('each mistake with a topic gives one message', async () => {
   await fails('topic create wide -r 3', 1, /INVALID_REPLICATION_FACTOR/)
   await fails('topic create a/b', 1, /INVALID_TOPIC_EXCEPTION/)
   await fails('topic create c -c retention.ms', 64, /Write name=value/)
+  await fails('topic create c -c retention.ms=1M', 64, /as in 7d/)
+  await cli.ok('topic create c -c retention.ms=7d -c retention.bytes=10GiB --dry-run')
   await fails('topic describe missing', 1, /missing.*does not exist/)
   await fails('topic alter twice', 64, /Nothing to alter/)
   assert.equal((await cli.json('topic create twice --if-not-exists')).created, false)

@@ -108,3 +108,31 @@ test('consume fetches no faster than its reader, skips deleted records with a no
   assert.equal(status, 0)
   assert.match(errors, /^Offset \d+ of slow-0 is not in the log\. Continuing at offset 5990\.\n$/)
 })
+
+test('consume --group does not commit records that a closed pipe has refused', async () => {
+  await cluster.createTopic('unread', { partitions: 1 })
+  await cli.ok('produce unread', { input: 'a\n' })
+  const words = ['consume', 'unread', '-e', '-g', 'unread']
+  const child = spawnBound([process.execPath, join(dist, 'app', 'main.js'), ...words, '-b', String(cluster.bootstrapServers)], {
+    stdio: 'pipe',
+  })
+  child.stdout.destroy()
+  assert.deepEqual(await once(child, 'exit'), [0, null])
+  assert.equal(await cli.ok(words), 'a\n')
+})
+
+test('consume --group follows its coordinator through a failover, and reads added partitions', async () => {
+  await cluster.createTopic('moving', { partitions: 1, replicationFactor: 3 })
+  await cli.ok('produce moving', { input: 'a\n' })
+  let printed = ''
+  const consuming = cli.ok('consume moving -g m --from-beginning -n 2', { onOutput: (text) => (printed += text) })
+  await until('the first record is printed', () => printed !== '')
+  const offsetsTopic = await cli.json('topic describe __consumer_offsets')
+  // A group's partition is the Java hash of its id, which for one letter is the letter's code.
+  await cluster.broker(offsetsTopic.partitions['m'.charCodeAt(0) % offsetsTopic.partitions.length].leader).kill()
+  await cluster.heal()
+  await cli.ok('topic alter moving -p 2')
+  await until('the new partition takes a record', async () => (await cli.run('produce moving -p 1', { input: 'b\n' })).status === 0)
+  assert.equal(await consuming, 'a\nb\n')
+  assert.equal(await cli.ok('consume moving -g m -e'), '')
+})

@@ -64,6 +64,37 @@ describe('produce and consume', { concurrency: 4 }, () => {
     assert.equal(await cli.ok('consume created --from start -n 3'), 'a\n\nb\n')
   })
 
+  test('consume prints several topics with a format string', async () => {
+    await Promise.all([createTopic('left'), createTopic('right')])
+    const headers = [
+      { key: 'a', value: '1' },
+      { key: 'b', value: null },
+    ]
+    await cli.ok('produce left -i json', { input: jsonLinesOf([{ key: '%s', value: 'é\u001b', timestamp: 5, headers }]) })
+    await cli.ok('produce right -i json', { input: jsonLinesOf([{ value: null, timestamp: 6 }]) })
+    const text = await cli.ok(String.raw`consume left right left --from-beginning -n 2 -f %t|%p|%o|%T|%k|%K|%s|%S|%h\t\x41%%\n`)
+    assert.deepEqual(text.split('\n').sort(), ['', 'left|0|0|5|%s|2|é\\u001B|3|a=1,b=NULL\tA%', 'right|0|0|6||-1||-1|\tA%'])
+    assert.equal(await cli.ok('consume left -e --raw -f %R%s'), '\0\0\0\x03é\u001b')
+    for (const flags of ['-f %z', '-f %s%', '-f %s\\q', '-f %R', '-f json', '-f %s -o json', '-g g -p 0'])
+      assert.equal((await cli.run(`consume left -e ${flags}`)).status, 64, flags)
+  })
+
+  test('delete-records previews, asks, and deletes before an offset or a time', async () => {
+    await createTopic('trimmed', 2)
+    await cli.ok('produce trimmed -i json -p 0', { input: jsonLinesOf(numbers(6).map((it) => ({ value: it, timestamp: 1000 * it }))) })
+    const command = 'topic delete-records trimmed --before'
+    const remaining = () => cli.ok('consume trimmed -e -f %s')
+    assert.match(await cli.ok(`${command} end --dry-run`), /^0 +0 +6 +6\n.*\nWould delete up to 6 records/m)
+    for (const flags of ['end', '2 -y']) assert.equal((await cli.run(`${command} ${flags}`)).status, 64, flags)
+    assert.equal((await cli.run(`${command} end`, { isTTY: true, input: 'n\n' })).status, 1)
+    await assertFails(`${command} 7 -p 0 -y`, '', /beyond its end offset 6/)
+    assert.equal(await remaining(), '012345')
+    for (const [flags, expected] of Object.entries({ '2 -p 0': '2345', '1 -p 0': '2345', '@3s': '345', '-1': '5', end: '' })) {
+      await cli.ok(`${command} ${flags} -y`)
+      assert.equal(await remaining(), expected, flags)
+    }
+  })
+
   test('keys go to the partitions that kafkajs chooses', async () => {
     await createTopic('keys', 7)
     const keys = numbers(60).map((it) => `${'ü'.repeat(it % 5)}${it}`)
@@ -259,6 +290,41 @@ describe('group', { concurrency: 4 }, () => {
     }
     await cli.ok('group delete idle -y')
     await assertFails('group describe idle', '', /does not exist/)
+  })
+
+  test('consume --group commits only the printed records, leaves, and resumes', async () => {
+    await createTopic('resumed')
+    await cli.ok('produce resumed', { input: linesOf(numbers(5)) })
+    assert.equal(await cli.ok('consume resumed -g resuming --from-beginning -n 2'), '0\n1\n')
+    assert.deepEqual([await offsetsOf('resuming'), (await cli.json('group describe resuming')).members], [[2], []])
+    assert.equal(await cli.ok('consume resumed -g resuming --from-beginning -e'), '2\n3\n4\n')
+    assert.deepEqual(await offsetsOf('resuming'), [5])
+  })
+
+  test('consume --group shares partitions with kafkajs, and commits and leaves on an interrupt', async (t) => {
+    await createTopic('shared', 2)
+    const interrupt = new AbortController()
+    t.after(() => interrupt.abort())
+    let printed = ''
+    const produce = (value) => producer.send({ topic: 'shared', messages: [0, 1].map((partition) => ({ partition, value })) })
+    await produce('a')
+    const consuming = cli.run('consume shared -g sharing --from-beginning -f %s', {
+      signal: interrupt.signal,
+      onOutput: (text) => (printed += text),
+    })
+    await until('the command has read both partitions', () => printed === 'aa')
+    const { consumer, messages } = await startConsumer('sharing', 'shared')
+    t.after(() => consumer.disconnect())
+    await produce('b')
+    await until('each member has read one record', () => printed === 'aab' && messages.length > 0)
+    interrupt.abort()
+    assert.equal((await consuming).status, 130)
+    assert.deepEqual(
+      messages.map((it) => String(it.value)),
+      ['b'],
+    )
+    assert.equal((await offsetsOf('sharing'))[1 - messages[0].partition], 2)
+    assert.equal((await cli.json('group describe sharing')).members.length, 1)
   })
 
   async function assertActive(groupId, type, topic) {

@@ -2,6 +2,7 @@ import { grouped } from '../../base/grouped.ts'
 import { type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import type { Message } from '../../protocol/schema.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, check } from '../../network/client/admin-error.ts'
 import { type Position, resolvePosition, selectPartitions } from '../../network/client/records/positions.ts'
@@ -32,8 +33,12 @@ export interface ResetPlan {
   readonly changes: readonly OffsetChange[]
 }
 
-/** Version 10 identifies topics only by id. */
-const offsetCommitByNameMax = 9
+export const offsetCommitOptions = {
+  /** Version 10 identifies topics only by id. */
+  versionMax: 9,
+  errorCodes: ({ topics }: Message<typeof apis.offsetCommit.response>): number[] =>
+    topics.flatMap(({ partitions }) => partitions.map((it) => it.errorCode)),
+}
 
 /**
  * Computes the new offsets, within each log, and changes nothing. Without `topics`, it covers the partitions that have a committed offset.
@@ -95,15 +100,7 @@ export async function applyReset(
     name,
     partitions: own.map((it) => ({ partitionIndex: it.partition, committedOffset: it.newOffset, committedMetadata: '' })),
   }))
-  const response = await client.toCoordinator(
-    groupId,
-    apis.offsetCommit,
-    { groupId, topics },
-    {
-      versionMax: offsetCommitByNameMax,
-      errorCodes: (it) => it.topics.flatMap(({ partitions }) => partitions.map(({ errorCode }) => errorCode)),
-    },
-  )
+  const response = await client.toCoordinator(groupId, apis.offsetCommit, { groupId, topics }, offsetCommitOptions)
   const results = response.topics.flatMap(({ name, partitions }) => partitions.map((it) => ({ name, ...it })))
   const committedCount = results.filter((it) => it.errorCode === ErrorCode.NONE).length
   const others = committedCount === 0 ? '' : ` (${committedCount} of ${results.length} offsets were reset)`

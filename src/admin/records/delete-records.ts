@@ -8,7 +8,11 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import type { TopicSelection } from '../groups/reset-offsets.ts'
 
 /** Returns the new log start offset of each partition as `offset`, and changes nothing. */
-export async function planDeletion(client: AdminClient, { topic, partitions }: TopicSelection, before: Position): Promise<ResolvedPosition[]> {
+export async function planDeletion(
+  client: AdminClient,
+  { topic, partitions }: TopicSelection,
+  before: Position,
+): Promise<ResolvedPosition[]> {
   const plan = await resolvePosition(client, await selectPartitions(client, topic, partitions), before)
   for (const { partition, endOffset } of plan) {
     // A mistyped offset must not empty the partition.
@@ -37,6 +41,7 @@ export async function deleteRecords(client: AdminClient, plan: readonly Resolved
   if (failed === undefined) return
   const doneCount = results.filter((it) => it.errorCode === ErrorCode.NONE).length
   const others = doneCount === 0 ? '' : ` (${doneCount} of ${results.length} partitions are done)`
-  const detail = failed.errorCode === ErrorCode.POLICY_VIOLATION ? 'the topic must have delete in its cleanup.policy, and must not be a mirror' : null
+  const detail =
+    failed.errorCode === ErrorCode.POLICY_VIOLATION ? 'the topic must have delete in its cleanup.policy, and must not be a mirror' : null
   throw brokerError(failed.errorCode, `delete records of ${partitionName(failed.topic, failed.partition)}${others}`, detail)
 }

@@ -1,12 +1,14 @@
 import { fstatSync } from 'node:fs'
 import type { Position } from '../../network/client/records/positions.ts'
-import { readRecords } from '../../admin/records/read-records.ts'
-import { type Millis, partitionName } from '../../base/units.ts'
+import { readInGroup } from '../../admin/group-consumer/read-in-group.ts'
+import { type ReadOptions, readRecords } from '../../admin/records/read-records.ts'
+import { type Millis, partitionName, type TopicPartition } from '../../base/units.ts'
 import type { Context } from './context.ts'
 import { counted } from './output.ts'
 import { type OutputFlags, recordFormatter } from './record-output.ts'
 
 export interface ConsumeFlags extends OutputFlags {
+  readonly group?: string
   readonly from?: Position
   readonly maxRecords?: number
   readonly toEnd?: boolean
@@ -18,10 +20,10 @@ export interface ConsumeFlags extends OutputFlags {
 const decompressedBytesMax = 1024 * 1024 * 1024
 
 export async function consume(context: Context, topics: readonly string[], flags: ConsumeFlags): Promise<void> {
-  const { toEnd = false, from = { type: toEnd ? 'start' : 'end' }, idleTimeout = Infinity } = flags
+  const { group: groupId, toEnd = false, from = { type: toEnd ? 'start' : 'end' }, idleTimeout = Infinity } = flags
   const format = recordFormatter(context, flags)
   const { stdout, stderr } = context.terminal
-  const pages = readRecords(context.client, {
+  const options: ReadOptions = {
     topic: topics,
     from,
     toEnd,
@@ -29,9 +31,20 @@ export async function consume(context: Context, topics: readonly string[], flags
     recordsMax: flags.maxRecords,
     readCommitted: flags.isolationLevel === 'read_committed',
     decompressedBytesMax,
-  })
+  }
   let count = 0
   let activeAt: Millis | null = null
+  const onAssigned = (partitions: readonly TopicPartition[]): void => {
+    // A rebalance is not idle time.
+    activeAt = performance.now()
+    const names = partitions.map((it) => partitionName(it.topic, it.partition)).join(', ')
+    if (stderr.isTTY === true || names === '') context.note(`Group ${groupId} assigned ${names || 'no partitions'} to this consumer.`)
+  }
+  const onCommitRefused = ({ message }: Error): void => context.note(`${message} The group will read the latest records again.`)
+  const pages =
+    groupId === undefined
+      ? readRecords(context.client, options)
+      : readInGroup(context.client, { ...options, groupId, onAssigned, onCommitRefused })
   for await (const { records, progress, reset } of pages) {
     if (activeAt === null && flags.from === undefined && !toEnd && stderr.isTTY === true)
       context.note('Waiting for new records. Pass --from start to read the existing ones.')

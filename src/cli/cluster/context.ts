@@ -1,4 +1,3 @@
-import { once } from 'node:events'
 import { addressOf } from '../../base/address.ts'
 import { AdminClient, type AdminClientOptions } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
@@ -86,12 +85,19 @@ export class Context {
     this.terminal.stdout.write(texts.map((it) => `${it}\n`).join(''))
   }
 
-  /** Writes to stdout unchanged, and waits while the reader is behind. */
+  /** Writes to stdout unchanged, and waits until the operating system has accepted the chunk. */
   async write(chunk: string | Uint8Array): Promise<void> {
     this.clearProgress()
-    if (this.terminal.stdout.write(chunk)) return
-    await once(this.terminal.stdout, 'drain', { signal: this.signal }).catch(() => {
-      throw new AdminError('CANCELLED', 'The operation was cancelled.')
+    await new Promise<void>((resolve, reject) => {
+      const cancel = (): void => reject(new AdminError('CANCELLED', 'The operation was cancelled.'))
+      if (this.signal.aborted) return cancel()
+      this.signal.addEventListener('abort', cancel)
+      this.terminal.stdout.write(chunk, (error) => {
+        // A failed write aborts the signal.
+        if (error) return
+        this.signal.removeEventListener('abort', cancel)
+        resolve()
+      })
     })
   }
 

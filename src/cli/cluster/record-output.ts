@@ -11,7 +11,10 @@ export interface OutputFlags {
   readonly raw?: boolean
 }
 
-export function recordFormatter(context: Context, { raw = false, keySeparator, format }: OutputFlags): (records: readonly ConsumedRecord[]) => string | Buffer {
+export function recordFormatter(
+  context: Context,
+  { raw = false, keySeparator, format }: OutputFlags,
+): (records: readonly ConsumedRecord[]) => string | Buffer {
   if (context.flags.output === 'json') {
     if (raw || keySeparator !== undefined) throw usageError('--raw and --key-separator cannot be used with --output json.')
     if (format !== undefined) throw usageError('--format cannot be used with --output json.')

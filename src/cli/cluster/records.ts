@@ -37,6 +37,11 @@ export function addRecordCommands(program: Command, run: Run): void {
 
   clusterCommand(program, 'consume', 'print the records of topics', ['text', 'json'])
     .argument('<topic...>', 'names of the topics')
+    .addOption(
+      new Option('-g, --group <group>', 'join this consumer group, resume at its offsets, and commit the printed records').conflicts(
+        'partition',
+      ),
+    )
     .option(
       '--from <position>',
       'start, end, an offset, -N for the last N offsets, or a time (default: end; start with --to-end)',
@@ -53,7 +58,12 @@ export function addRecordCommands(program: Command, run: Run): void {
         .default('read_uncommitted'),
     )
     .option('-K, --key-separator <text>', 'print the key and this text before each value; \\t is a tab', parseSeparator)
-    .addOption(new Option('-f, --format <string>', "as in kcat: %t topic, %p partition, %o offset, %T timestamp, %k key, %s value, %h headers, \\n").conflicts('keySeparator'))
+    .addOption(
+      new Option(
+        '-f, --format <string>',
+        'as in kcat: %t topic, %p partition, %o offset, %T timestamp, %k key, %s value, %h headers, \\n',
+      ).conflicts('keySeparator'),
+    )
     .option('--raw', 'print the exact bytes, without escaping control characters')
     .action((topics: string[], flags: ConsumeFlags, command: Command) =>
       run(command, async (context) => (await import('./consume-action.ts')).consume(context, topics, flags)),

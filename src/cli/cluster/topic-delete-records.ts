@@ -1,5 +1,5 @@
 import { deleteRecords, planDeletion } from '../../admin/records/delete-records.ts'
-import type { Position } from '../../network/client/records/positions.ts'
+import { type Position, selectPartitions } from '../../network/client/records/positions.ts'
 import { type Context, usageError } from './context.ts'
 import { counted, table } from './output.ts'
 
@@ -10,12 +10,18 @@ export interface DeleteRecordsFlags {
 }
 
 export async function removeRecords(context: Context, topic: string, { before, partition, dryRun }: DeleteRecordsFlags): Promise<void> {
+  if (before.type === 'offset' && partition === undefined && (await selectPartitions(context.client, topic)).length > 1)
+    throw usageError(`Topic ${topic} has several partitions, each with its own offsets. Pass --partition.`)
   const plan = await planDeletion(context.client, { topic, partitions: partition }, before)
-  if (before.type === 'offset' && partition === undefined && plan.length > 1)
-    throw usageError(`Topic ${topic} has ${plan.length} partitions, each with its own offsets. Pass --partition.`)
-  const partitions = plan.map((it) => ({ partition: it.partition, startOffset: it.logStartOffset, newStartOffset: it.offset, endOffset: it.endOffset }))
+  const partitions = plan.map((it) => ({
+    partition: it.partition,
+    startOffset: it.logStartOffset,
+    newStartOffset: it.offset,
+    endOffset: it.endOffset,
+  }))
   const offsetCount = plan.reduce((sum, it) => sum + it.offset - it.logStartOffset, 0)
-  if (offsetCount === 0) return context.print({ topic, partitions, deleted: false }, () => [`Topic ${topic} has no records before that position.`])
+  if (offsetCount === 0)
+    return context.print({ topic, partitions, deleted: false }, () => [`Topic ${topic} has no records before that position.`])
   const preview = table(
     ['PARTITION', 'START-OFFSET', 'NEW-START-OFFSET', 'END-OFFSET'],
     partitions.map((it) => [it.partition, it.startOffset, it.newStartOffset, it.endOffset]),
@@ -27,5 +33,8 @@ export async function removeRecords(context: Context, topic: string, { before, p
     await deleteRecords(context.client, plan)
   }
   const wasPreviewed = !dryRun && context.flags.yes !== true
-  context.print({ topic, partitions, deleted: !dryRun }, () => [...(wasPreviewed ? [] : preview), `${dryRun ? 'Would delete' : 'Deleted'} ${records}.`])
+  context.print({ topic, partitions, deleted: !dryRun }, () => [
+    ...(wasPreviewed ? [] : preview),
+    `${dryRun ? 'Would delete' : 'Deleted'} ${records}.`,
+  ])
 }

@@ -27,6 +27,7 @@ test('the console tools translate to produce and consume', () => {
     ),
     'consume --bootstrap-server=a:1 --from=7 --partition=1 --idle-timeout=500 --isolation-level=read_uncommitted -- t',
   )
+  assert.match(odradekArguments('kafka-console-consumer -b a:1 --topic t --group g'), / --group=g /)
 })
 
 test('--config is the client file of kafka-cluster, and a topic setting of kafka-topics', () => {
@@ -44,7 +45,7 @@ test('a flag without a translation is refused', () => {
     ['kafka-topics -b a:1 --delete', /--delete needs --topic/],
     ['kafka-topics -b a:1 --alter --topic t --config a=b', /--config cannot be used with --alter/],
     ['kafka-topics -b a:1 --create --topic t --replica-assignment 1', /unknown option '--replica-assignment'/],
-    ['kafka-console-consumer -b a:1 --topic t --group g', /unknown option '--group'/],
+    ['kafka-console-consumer -b a:1 --topic t --group g --partition 0', /'--group <id>' cannot be used with/],
     ['kafka-console-consumer -b a:1 --topic t --offset 3', /--offset needs --partition/],
     ['kafka-console-producer -b a:1 --topic t --property parse.headers=true', /Only parse.key and key.separator/],
     ['kafka-cluster unregister -b a:1', /only cluster-id/],

@@ -185,6 +185,7 @@ function defineProducer(command: Command): () => ToolAction {
 }
 
 interface ConsumerFlags {
+  readonly group?: string
   readonly fromBeginning?: boolean
   readonly offset?: string
   readonly partition?: string
@@ -196,6 +197,7 @@ interface ConsumerFlags {
 function defineConsumer(command: Command): () => ToolAction {
   defineConsole(command, '--consumer.config', '--formatter-property', 'print.key')
   command
+    .addOption(new Option('--group <id>', 'consumer group to join').conflicts('partition'))
     .option('--from-beginning', 'start at the earliest offset')
     .option('--partition <number>', 'read only this partition')
     .addOption(new Option('--offset <offset>', 'a number, earliest or latest; needs --partition').conflicts('fromBeginning'))
@@ -209,6 +211,7 @@ function defineConsumer(command: Command): () => ToolAction {
     if (flags.offset !== undefined && flags.partition === undefined) command.error('error: --offset needs --partition')
     return recordsAction(command, 'consume', 'print.key', {
       from: offset.replace('earliest', 'start').replace('latest', 'end'),
+      group: flags.group,
       partition: flags.partition,
       'max-records': flags.maxMessages === '-1' ? undefined : flags.maxMessages,
       'idle-timeout': flags.timeoutMs,

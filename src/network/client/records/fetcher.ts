@@ -107,6 +107,8 @@ function isDecodingError(error: unknown): error is Error {
  * A cursor advances only past decoded batches, so a retry on a new leader neither skips nor repeats records.
  */
 export class Fetcher {
+  /** The given ranges. While the caller holds a page, each `offset` is the next one after the pages so far. */
+  readonly positions: readonly OffsetRange[]
   private readonly client: AdminClient
   private readonly options: FetcherOptions
   private readonly leaders: LeaderCache
@@ -129,6 +131,7 @@ export class Fetcher {
     this.slices = new TimeSlices(client.ports.clock)
     this.partitionCounts = new Map([...grouped(ranges, (it) => it.topic)].map(([topic, own]) => [topic, own.length]))
     const cursors = ranges.map(({ topic, partition, offset, endOffset }) => ({ topic, partition, offset, endOffset, failingMs: 0 }))
+    this.positions = cursors
     this.cursors = new Set(cursors.filter((it) => !this.isFinished(it)))
   }
 

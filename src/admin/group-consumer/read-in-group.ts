@@ -1,0 +1,103 @@
+import { grouped } from '../../base/grouped.ts'
+import { type Millis, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
+import { AdminClient } from '../../network/client/admin-client.ts'
+import { type AdminError, check } from '../../network/client/admin-error.ts'
+import { Fetcher, type RecordPage } from '../../network/client/records/fetcher.ts'
+import { resolvePosition, selectPartitions } from '../../network/client/records/positions.ts'
+import { apis } from '../../protocol/apis.ts'
+import type { Message } from '../../protocol/schema.ts'
+import { offsetFetchByNameMax } from '../groups/group-lag.ts'
+import type { ReadOptions } from '../records/read-records.ts'
+import { type Generation, Membership, requiresRejoin } from './membership.ts'
+import { Session } from './session.ts'
+
+export interface GroupReadOptions extends Omit<ReadOptions, 'partitions' | 'signal'> {
+  readonly groupId: string
+  readonly onAssigned: (partitions: readonly TopicPartition[]) => void
+  /** The group has rebalanced without this member, so the records since the last commit will be read again. */
+  readonly onCommitRefused: (error: AdminError) => void
+}
+
+const idlePage: RecordPage = { records: [], progress: { bytesFetched: 0, offsetsRead: 0, offsetsRemaining: 0 } }
+const idlePageIntervalMs: Millis = 100
+/** With incremental rebalancing, a new member gets partitions only after the others' next heartbeat, by default within 5 s. */
+const assignmentWaitMs: Millis = 10_000
+
+/**
+ * Reads as a member of a consumer group. `from` applies to partitions without a committed offset. A page is committed only after the caller
+ * has asked for the next one. When the iteration ends for any reason, the member commits and leaves.
+ */
+export async function* readInGroup(client: AdminClient, options: GroupReadOptions): AsyncGenerator<RecordPage, void, undefined> {
+  const topics = [...new Set([options.topic].flat())]
+  // A misspelled topic must not rebalance the group.
+  await Promise.all(topics.map((it) => selectPartitions(client, it)))
+  const { signal: _signal, ...withoutSignal } = client.options
+  const uncancelled = new AdminClient(client.ports, withoutSignal)
+  const membership = new Membership(options.groupId, topics)
+  const budget = { records: options.recordsMax ?? Infinity }
+  try {
+    await uncancelled.metadata([])
+    for (;;) {
+      const generation = await membership.join(client)
+      options.onAssigned(generation.partitions)
+      const session = new Session(uncancelled, generation)
+      try {
+        if (generation.partitions.length === 0) yield* awaitRebalance(client, session, options.toEnd ? assignmentWaitMs : Infinity)
+        else yield* readAssigned(await openFetcher(client, generation, options), session, budget)
+        if (budget.records === 0 || !session.mustRejoin()) return
+      } finally {
+        await session.end().catch((error: unknown) => {
+          if (!requiresRejoin(error)) throw error
+          options.onCommitRefused(error)
+        })
+      }
+    }
+  } finally {
+    await membership.leave(uncancelled).finally(uncancelled.close)
+  }
+}
+
+async function* awaitRebalance(client: AdminClient, session: Session, timeoutMs: Millis): AsyncGenerator<RecordPage, void, undefined> {
+  for (let waitedMs = 0; waitedMs < timeoutMs && !session.mustRejoin(); waitedMs += idlePageIntervalMs) {
+    yield idlePage
+    await client.sleep(idlePageIntervalMs)
+  }
+}
+
+async function* readAssigned(fetcher: Fetcher, session: Session, budget: { records: number }): AsyncGenerator<RecordPage, void, undefined> {
+  for await (const page of fetcher.pages()) {
+    if (session.mustRejoin()) return
+    const records = page.records.slice(0, budget.records)
+    yield { ...page, records }
+    // The fetcher's positions also cover transaction markers, which would otherwise remain as lag.
+    if (records.length === page.records.length) for (const at of fetcher.positions) session.advance(at, at.offset)
+    else for (const record of records) session.advance(record, record.offset + 1)
+    budget.records -= records.length
+    if (budget.records === 0) return
+  }
+}
+
+async function openFetcher(client: AdminClient, generation: Generation, options: GroupReadOptions): Promise<Fetcher> {
+  const { from, toEnd, readCommitted = false, decompressedBytesMax } = options
+  const committed = await stableOffsets(client, generation)
+  const defaults = await resolvePosition(client, generation.partitions, from, { readCommitted })
+  const ranges = defaults.map((it) => ({ ...it, offset: committed.get(partitionName(it.topic, it.partition)) ?? it.offset }))
+  return new Fetcher(client, ranges, { toEnd, readCommitted, decompressedBytesMax })
+}
+
+/** The committed offsets by partition name. Waits for those of a previous owner's open transaction (KIP-447). */
+async function stableOffsets(client: AdminClient, { member: { groupId }, partitions }: Generation): Promise<Map<string, Offset>> {
+  const topics = [...grouped(partitions, (it) => it.topic)].map(([name, own]) => ({
+    name,
+    partitionIndexes: own.map((it) => it.partition),
+  }))
+  type Response = Message<typeof apis.offsetFetch.response>
+  const resultsOf = ({ groups }: Response) =>
+    groups.flatMap((it) => it.topics).flatMap((topic) => topic.partitions.map((it) => ({ ...it, topic: topic.name })))
+  const errorCodes = (response: Response): number[] => [...response.groups, ...resultsOf(response)].map((it) => it.errorCode)
+  const body = { groups: [{ groupId, topics }], requireStable: true }
+  const response = await client.toCoordinator(groupId, apis.offsetFetch, body, { versionMax: offsetFetchByNameMax, errorCodes })
+  for (const errorCode of errorCodes(response)) check(errorCode, `fetch the offsets of group ${groupId}`)
+  const committed = resultsOf(response).filter((it) => it.committedOffset >= 0)
+  return new Map(committed.map((it) => [partitionName(it.topic, it.partitionIndex), it.committedOffset]))
+}
