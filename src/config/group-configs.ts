@@ -8,6 +8,8 @@ export type GroupAssignor = 'uniform' | 'range'
 /** The group coordinator's settings (GroupCoordinatorConfig). Field names are Kafka's keys in camel case. */
 export interface GroupConfigs {
   readonly groupCoordinatorRebalanceProtocols: readonly string[]
+  /** `odradek.group.disconnect.timeout.ms`; -1 if disabled. */
+  readonly groupDisconnectTimeoutMs: Millis
 
   readonly groupMinSessionTimeoutMs: Millis
   readonly groupMaxSessionTimeoutMs: Millis
@@ -60,6 +62,7 @@ const minuteMs: Millis = 60_000
 export function groupConfigsOf(values: ServerValues): GroupConfigs {
   return {
     groupCoordinatorRebalanceProtocols: values.list('group.coordinator.rebalance.protocols'),
+    groupDisconnectTimeoutMs: values.number('odradek.group.disconnect.timeout.ms'),
     groupMinSessionTimeoutMs: values.number('group.min.session.timeout.ms'),
     groupMaxSessionTimeoutMs: values.number('group.max.session.timeout.ms'),
     groupInitialRebalanceDelayMs: values.number('group.initial.rebalance.delay.ms'),

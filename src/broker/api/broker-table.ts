@@ -52,6 +52,7 @@ import { fetchHandler } from './fetch/fetch.ts'
 import type { GroupHandlersContext } from './groups/context.ts'
 import { describeShareGroupOffsetsHandler, type ShareOffsetSources } from './groups/describe-share-group-offsets.ts'
 import { groupHandlers } from './groups/group-handlers.ts'
+import { memberTrackingHandlers } from './groups/member-tracking.ts'
 import { listConfigResourcesHandler } from './list-config-resources.ts'
 import { listOffsetsHandler } from './list-offsets.ts'
 import { metadataHandler } from './metadata.ts'
@@ -150,7 +151,9 @@ export function brokerTable(parts: BrokerParts): HandlerTable {
     checkRemoteStorage: checkRemoteStorageHandler(ports, parts.identity.clusterId, view.config.remoteStorage),
     writeTxnMarkers: (request) => parts.markerWriter.write(request),
   }
-  const handlers = readyHandlers(context, readinessRules(parts), all)
+  const { memberConnections } = context.groups
+  const tracked = { ...all, ...(memberConnections && memberTrackingHandlers(all, memberConnections)) }
+  const handlers = readyHandlers(context, readinessRules(parts), tracked)
   // Produce is decoded in place, except while it has to wait at the gate or if a wrapper may keep it.
   const copiesProduce = (): boolean => !gate.isOpen || wrapHandlers !== undefined
   const node = { kind: 'broker', ports, authorizer: view.acls?.authorizer ?? null, image: () => view.image } as const

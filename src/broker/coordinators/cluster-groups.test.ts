@@ -241,3 +241,43 @@ test('ListGroups fails for as long as no controller is reachable, instead of ret
     'a former coordinator lists no groups and returns no error',
   )
 })
+
+test('odradek.group.disconnect.timeout.ms removes dynamic members of every protocol, unless the broker closed the connection', async () => {
+  const world = await cluster(20, {
+    'odradek.group.disconnect.timeout.ms': '1000',
+    'connections.max.idle.ms': '2000',
+  })
+  const node = await coordinator(world)
+  const ids = Array.from({ length: 30 }, (_, at) => `g${at}`).filter(
+    (it) => partitionOfKey(it, offsetsPartitions) === partitionOfKey(groupId, offsetsPartitions),
+  )
+  const member = { memberId: 'm', memberEpoch: 0, rebalanceTimeoutMs: 10_000, subscribedTopicNames: ['t'], topicPartitions: [] }
+  const subtopology = { subtopologyId: '0', sourceTopics: ['t'], sourceTopicRegex: [], stateChangelogTopics: [], repartitionSinkTopics: [] }
+  const topology = { epoch: 0, subtopologies: [{ ...subtopology, repartitionSourceTopics: [], copartitionGroups: [] }] }
+  const streams = { ...member, topology, endpointInformationEpoch: 0, processId: 'p', activeTasks: [], standbyTasks: [], warmupTasks: [] }
+  const kept: string[] = []
+  const group = (isKept: boolean) => {
+    const id = ids.pop() ?? assert.fail('no group id is left')
+    if (isKept) kept.push(id)
+    return { groupId: id }
+  }
+  const occupied = async (): Promise<string[]> => {
+    const { groups } = await ask(world, node, apis.listGroups, { statesFilter: [], typesFilter: [] })
+    return groups.flatMap((it) => (it.groupState === 'Empty' ? [] : it.groupId)).toSorted()
+  }
+
+  await joinAlone(world, node)
+  await ask(world, node, apis.joinGroup, { ...join(''), ...group(true), groupInstanceId: 'i' })
+  await ask(world, node, apis.shareGroupHeartbeat, { ...member, ...group(false) })
+  for (const instanceId of [null, 'i']) {
+    await ask(world, node, apis.consumerGroupHeartbeat, { ...member, ...group(instanceId !== null), instanceId })
+    await ask(world, node, apis.streamsGroupHeartbeat, { ...streams, ...group(instanceId !== null), instanceId })
+  }
+  const idle = world.peer(node, 'idle')
+  await world.run(idle.request(apis.consumerGroupHeartbeat, 1, { ...member, ...group(true) }, { timeoutMs: 1_000 }), 1_000)
+  assert.equal((await occupied()).length, 8)
+  for (const waitMs of [1_200, 6_000]) {
+    await world.clock.advance(waitMs)
+    assert.deepEqual(await occupied(), kept.toSorted())
+  }
+})

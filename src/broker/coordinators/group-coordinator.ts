@@ -29,6 +29,7 @@ import { CoordinatedPartitions } from './coordinated-partitions.ts'
 import { GroupEventLog } from './group-event-log.ts'
 import { encodeGroupBatch, decodeGroupBatch } from './group-log.ts'
 import { type BrokerView, BrokerGroupsContext } from './groups-context.ts'
+import { MemberConnections } from './member-connections.ts'
 import { partitionOfKey } from './partition-of-key.ts'
 import { ShareStateChanges, type ShareStateChangesDeps } from './share-state-changes.ts'
 import type { ClientStateLimits } from '../client-state/client-state-limits.ts'
@@ -75,6 +76,7 @@ const unavailableErrors: ReadonlySet<ErrorCode> = new Set([
  * selects its partition, and the leader of that partition coordinates the group.
  */
 export class GroupCoordinator implements GroupCoordinatorPort {
+  readonly memberConnections: MemberConnections | undefined
   private readonly options: GroupCoordinatorOptions
   private readonly eventLog: GroupEventLog
   private readonly context: BrokerGroupsContext
@@ -106,6 +108,19 @@ export class GroupCoordinator implements GroupCoordinatorPort {
       options.clock,
       (hosted) => new CoordinatedPartition(hosted, this.kind(hosted), this.partitionOptions(hosted)),
     )
+    this.memberConnections = options.config.groupDisconnectTimeoutMs < 0 ? undefined : this.trackMemberConnections()
+  }
+
+  private trackMemberConnections(): MemberConnections {
+    const { options } = this
+    return new MemberConnections({
+      clock: options.clock,
+      timeoutMs: options.config.groupDisconnectTimeoutMs,
+      coordinatorEpoch: (groupId) => options.image.topics.byName(OFFSETS_TOPIC)?.partitions[this.partitionFor(groupId)]?.leaderEpoch,
+      // If the command is refused, the member's session timeout still applies
+      remove: (groupId, memberId) =>
+        this.partitions.get(this.partitionFor(groupId))?.submit({ api: 'removeDisconnected', groupId, memberId }, () => {}),
+    })
   }
 
   start(): void {
@@ -268,6 +283,7 @@ export class GroupCoordinator implements GroupCoordinatorPort {
   /** Fails pending commands with NOT_COORDINATOR. */
   stop(): void {
     this.nextExpiry = NEVER
+    this.memberConnections?.stop()
     this.partitions.stop()
   }
 }

@@ -38,6 +38,10 @@ export const odradekRows: readonly ConfigKey[] = [
     valid: atLeast(-1),
     does: 'Number of producer entries, one per producer id and replica, above which a broker evicts idle ones. -1 [derives it from the heap](limits.md#client-state); 0 means no limit.',
   }),
+  int('odradek.group.disconnect.timeout.ms', -1, 'low', {
+    valid: atLeast(-1),
+    does: 'Time after which the coordinator [removes a group member](../getting-started.md#restart-a-consumer) whose connections have closed. -1 waits for the session timeout, as Kafka does.',
+  }),
   long('odradek.group.state.max.bytes', -1, 'low', {
     mode: 'cluster-wide',
     valid: atLeast(-1),

@@ -87,6 +87,13 @@ export interface SkipTimeCommand {
   readonly ms: Millis
 }
 
+/** The member has had no connection for `odradek.group.disconnect.timeout.ms`. */
+export interface RemoveDisconnectedCommand {
+  readonly api: 'removeDisconnected'
+  readonly groupId: string
+  readonly memberId: string
+}
+
 export type TransactionMarker = Omit<EndTransactionRecord, 'type'>
 
 /** Writes a transaction marker, which commits or discards the producer's pending offsets. */
@@ -102,7 +109,8 @@ export interface CompleteShareStateChangeCommand {
   readonly failures: StateFailures
 }
 
-export type InternalCommand = PostponeCommand | SkipTimeCommand | ActivateCommand | TopicsChangedCommand | ExpireCommand
+export type InternalCommand =
+  PostponeCommand | SkipTimeCommand | ActivateCommand | TopicsChangedCommand | ExpireCommand | RemoveDisconnectedCommand
 export type GroupCommand = ApiCommand | CompleteTransactionCommand | CompleteShareStateChangeCommand | InternalCommand
 
 export interface ApiReplyOf<K extends GroupApi> {

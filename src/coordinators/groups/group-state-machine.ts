@@ -20,6 +20,7 @@ import { consumerGroupDescribe } from './consumer/describe.ts'
 import { consumerGroupHeartbeat } from './consumer/heartbeat.ts'
 import { isConsumerRecord, replayConsumerGroup } from './consumer/replay.ts'
 import { onTopicsChanged } from './consumer/topics-changed.ts'
+import { removeDisconnected } from './disconnected-members.ts'
 import type { GroupDeadline } from './group-deadline.ts'
 import { groupBytes, type Growth, growthOf } from './memory/estimates.ts'
 import type { VisitGroupSize } from './memory/group-budget.ts'
@@ -135,6 +136,9 @@ export class GroupStateMachine implements HostedStateMachine<GroupCommand, Group
         break
       case 'skipTime':
         state.deadlines.bringForward(command.ms, now)
+        break
+      case 'removeDisconnected':
+        removeDisconnected(state, result, command)
         break
       case 'expire':
         expireOffsets(state, result, command.wallTime)

@@ -87,6 +87,7 @@ export class ServerConnection implements ConnectionContext {
   softwareName = ''
   softwareVersion = ''
   wasClosedByPeer = false
+  wasLost = false
   private readonly host: ConnectionHost
   private readonly connection: Connection
   private readonly assembler: FrameAssembler
@@ -146,7 +147,8 @@ export class ServerConnection implements ConnectionContext {
       onHandshakeFailed: (cause) => this.onHandshakeFailed(cause),
       onDrain: () => this.onDrain(),
       onClose: (code) => {
-        this.wasClosedByPeer = code === null && this.state === 'open'
+        this.wasLost = this.state === 'open'
+        this.wasClosedByPeer = code === null && this.wasLost
         this.closed()
       },
     })

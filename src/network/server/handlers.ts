@@ -39,6 +39,8 @@ export interface ConnectionContext {
   readonly isOpen: boolean
   /** The peer ended the connection with FIN, as opposed to a reset or a close by this side. */
   readonly wasClosedByPeer: boolean
+  /** The peer or the network ended the connection, with FIN or an error, as opposed to a close by this side. */
+  readonly wasLost: boolean
   /** Calls `run` once when the connection closes for any reason, or immediately if it is closed. Returns a function that unregisters it. */
   onClose(run: () => void): () => void
   /** Counts a response's errors and throttle time in the metrics. */

@@ -251,6 +251,7 @@ export function contextOf(apiVersion: number, listenerName = 'PLAINTEXT'): Reque
       onClose: () => () => undefined,
       setClientSoftware: () => undefined,
       holdRequests: () => () => undefined,
+      wasLost: false,
       wasClosedByPeer: false,
       disconnect: () => {},
       muteFor: () => undefined,

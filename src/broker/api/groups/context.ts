@@ -1,10 +1,13 @@
 import type { ApiCommandOf, GroupApi, GroupResponse, TransactionMarker } from '../../../coordinators/groups/commands.ts'
 import type { ErrorCode } from '../../../protocol/errors.ts'
+import type { MemberConnections } from '../../coordinators/member-connections.ts'
 import type { PartitionVerifier } from '../../transactions/partition-verifier.ts'
 import type { BrokerContext } from '../context.ts'
 
 /** The group handlers' interface to the coordinator. `GroupCoordinator` implements it. */
 export interface GroupCoordinatorPort {
+  /** Absent unless `odradek.group.disconnect.timeout.ms` is set. */
+  readonly memberConnections?: MemberConnections | undefined
   /**
    * Submits a command to the state machine of the group's partition. Errors such as NOT_COORDINATOR are ordinary responses, not rejections.
    */

@@ -1,6 +1,6 @@
 import type { ClassicDeadline } from '../group-deadline.ts'
 import type { ResultBuilder } from '../result-builder.ts'
-import { type GroupsState, reportRemoval } from '../state.ts'
+import { type GroupsState, type RemovalReason, reportRemoval } from '../state.ts'
 import type { ClassicGroup } from './classic-group.ts'
 import { completeJoin, endInitialDelay, prepareRebalance, rebalanceOrCompleteJoin, removeMember } from './rebalance.ts'
 
@@ -11,7 +11,8 @@ export function onClassicDeadline(state: GroupsState, result: ResultBuilder, dea
   switch (deadline.kind) {
     case 'classicSession':
     case 'classicPendingJoin':
-      return expire(state, result, group, deadline.memberId)
+      if (group.members.get(deadline.memberId)?.needsNoHeartbeat === true) return
+      return removeFailedMember(state, result, group, deadline.memberId, 'session')
     case 'classicInitialJoin':
       if (group.state === 'PreparingRebalance') endInitialDelay(state, result, group)
       return
@@ -22,15 +23,21 @@ export function onClassicDeadline(state: GroupsState, result: ResultBuilder, dea
   }
 }
 
-function expire(state: GroupsState, result: ResultBuilder, group: ClassicGroup, memberId: string): void {
+/** Removes a member or a pending member id. */
+export function removeFailedMember(
+  state: GroupsState,
+  result: ResultBuilder,
+  group: ClassicGroup,
+  memberId: string,
+  reason: RemovalReason,
+): void {
   const member = group.members.get(memberId)
   if (member === undefined) {
     if (!group.members.pendingJoin.has(memberId)) return
     group.remove(memberId)
     return completeIfAllJoined(state, result, group)
   }
-  if (member.needsNoHeartbeat) return
-  reportRemoval(state, group.groupId, memberId, 'session')
+  reportRemoval(state, group.groupId, memberId, reason)
   removeMember(state, result, group, member)
   if (group.state === 'PreparingRebalance') completeIfAllJoined(state, result, group)
   else rebalanceOrCompleteJoin(state, result, group)
