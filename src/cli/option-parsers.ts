@@ -17,6 +17,22 @@ export function parsePartitions(text: string, before: readonly number[] | undefi
   return [...(before ?? []), ...text.split(',').map(parsePartition)]
 }
 
+export interface DeclaredTopic {
+  readonly name: string
+  readonly partitions?: number
+}
+
+/** For a repeatable option whose value is `name` or `name:partitions`. */
+export function parseDeclaredTopics(text: string, before: readonly DeclaredTopic[] = []): DeclaredTopic[] {
+  const [, name, count] = /^([\w.-]+)(?::([1-9]\d{0,8}))?$/.exec(text) ?? []
+  if (name === undefined)
+    throw new InvalidArgumentError(
+      "Expected a name of letters, digits, '.', '_' and '-', and optionally a partition count, as in orders:6.",
+    )
+  if (before.some((it) => it.name === name)) throw new InvalidArgumentError(`Topic ${name} is declared twice.`)
+  return [...before, count === undefined ? { name } : { name, partitions: Number(count) }]
+}
+
 /** A repeatable option whose values the command validates. */
 export function listOption(flags: string, description: string): Option {
   return new Option(flags, description).argParser((text, before: readonly string[] | undefined) => [...(before ?? []), text])

@@ -7,7 +7,7 @@ import { clusterCommand } from './cluster/command.ts'
 import { addClusterCommands, runOn } from './cluster/commands.ts'
 import { processTerminal } from './cluster/terminal.ts'
 import type { FromZooKeeperFlags, MigrateFlags } from './migrate-command.ts'
-import { integerParser, listOption } from './option-parsers.ts'
+import { type DeclaredTopic, integerParser, listOption, parseDeclaredTopics } from './option-parsers.ts'
 import type { FormatFlags } from './storage-command.ts'
 
 /**
@@ -70,12 +70,13 @@ function addDevCommand(program: Command, mainPath: string): void {
       'ZooKeeper installation for --with-zookeeper (default: ZOOKEEPER_HOME, then the usual package locations)',
     )
     .option('--zookeeper <host:port,…/chroot>', 'use an existing ZooKeeper ensemble instead of KRaft')
+    .option('--topic <name[:partitions]>', 'create a topic at start, or add its missing partitions (repeatable)', parseDeclaredTopics)
     .addOption(repeated('--set <name=value>', 'set a Kafka configuration property on every node (repeatable)'))
     .action(async (options: DevFlags) => {
       const { runDev } = await import('./dev/dev-command.ts')
-      const { withZookeeper, ...others } = options
+      const { withZookeeper, topic = [], ...others } = options
       const servers = withZookeeper === true ? 3 : withZookeeper
-      await runDev({ ...others, ...(servers === undefined ? {} : { withZookeeper: servers }) }, mainPath)
+      await runDev({ ...others, ...(servers === undefined ? {} : { withZookeeper: servers }) }, topic, mainPath)
     })
 }
 
@@ -88,6 +89,7 @@ interface DevFlags {
   readonly fresh: boolean
   readonly secure: boolean
   readonly tiered: boolean
+  readonly topic?: readonly DeclaredTopic[]
   readonly withZookeeper?: number | true
   readonly zookeeperHome?: string
   readonly zookeeper?: string

@@ -18,10 +18,10 @@ const dev = (data, port, ...more) => DevProcess.odradek(['dev', '--data', data, 
 const topicNames = async (port) => (await ask(port, 'metadata', 12, { topics: null })).topics.map(({ name }) => name)
 
 describe('a three-node cluster', () => {
-  test('prints plain lines, shuts down on SIGINT, and keeps its data across restarts', async () => {
+  test('prints plain lines, shuts down on SIGINT, and keeps its data and declared topics across restarts', async () => {
     const data = join(directory, 'again')
     const port = await freeDevPort()
-    const first = dev(data, port)
+    const first = dev(data, port, '--topic', 'orders:2', '--topic', 'clicks:4')
     const output = await first.waitForOutput(/Send SIGINT or SIGTERM to shut down all nodes\./)
     assert.doesNotMatch(output, /keys:/)
     const created = await ask(port, 'createTopics', 7, {
@@ -36,9 +36,11 @@ describe('a three-node cluster', () => {
     assert.deepEqual(processesOf(data), [])
     assert.ok(!first.output.includes('\u001b'), 'no colors')
 
-    const second = dev(data, port)
+    const second = dev(data, port, ...['orders:6', 'clicks:2', 'kept', 'new'].flatMap((it) => ['--topic', it]))
     await second.waitForOutput(/Ready in/)
-    assert.deepEqual(await topicNames(port), ['kept'])
+    const { topics } = await ask(port, 'metadata', 12, { topics: null })
+    assert.deepEqual(Object.fromEntries(topics.map((it) => [it.name, it.partitions.length])), { orders: 6, clicks: 4, kept: 3, new: 1 })
+    assert.match(second.output, /topic clicks keeps its 4 partitions/)
     assert.equal((await ask(port, 'metadata', 12, { topics: [] })).clusterId, clusterId)
     second.child.kill('SIGTERM')
     await second.waitForOutput(/all nodes are down/)

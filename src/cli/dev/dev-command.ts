@@ -3,6 +3,7 @@ import { adminUser } from '../../node/generated-security.ts'
 import { listenForStop } from '../../node/stop-requests.ts'
 import { SystemClock } from '../../node/system/clock.ts'
 import type { ZooKeeperEnsemble } from '../ensemble/launcher.ts'
+import type { DeclaredTopic } from '../option-parsers.ts'
 import { ConsoleRequests } from './console-requests.ts'
 import { LoadControl } from './load-control.ts'
 import { quorumOf, ensemblePorts, zookeeperConnect } from './metadata-quorum.ts'
@@ -19,7 +20,7 @@ import { EventPrinter } from './event-printer.ts'
 const stopTimeoutMs = 30_000
 
 /** Runs the cluster until the quit key or a signal stops it. `program` is the CLI entry file that the nodes run. */
-export async function runDev(options: LayoutOptions, program: string): Promise<void> {
+export async function runDev(options: LayoutOptions, topics: readonly DeclaredTopic[], program: string): Promise<void> {
   const started = performance.now()
   const printer = new EventPrinter((text) => writeOut(text), process.stdout.isTTY)
   // A closed pipe or terminal must not end the cluster.
@@ -39,7 +40,7 @@ export async function runDev(options: LayoutOptions, program: string): Promise<v
     process.stderr.write(`${error.message}\n`)
     process.exit(error.exitCode)
   }
-  cluster = new DevCluster(prepared, printer, started, program)
+  cluster = new DevCluster(prepared, topics, printer, started, program)
   cluster.start(stopped.signal, () => requests.onUserRequest('quit key'))
   await cluster.ended
   process.exit(cluster.exitCode)
@@ -111,6 +112,7 @@ class DevCluster {
   private readonly layout: Layout
   private readonly ensemble: ZooKeeperEnsemble | null
   private readonly secureFiles: SecureFiles | null
+  private readonly topics: readonly DeclaredTopic[]
   private readonly printer: EventPrinter
   private readonly started: number
   private readonly nodes: readonly NodeProcess[]
@@ -123,10 +125,17 @@ class DevCluster {
   private releaseKeys: () => void = () => {}
   private end: () => void = () => {}
 
-  constructor({ layout, ensemble, secureFiles }: Prepared, printer: EventPrinter, started: number, program: string) {
+  constructor(
+    { layout, ensemble, secureFiles }: Prepared,
+    topics: readonly DeclaredTopic[],
+    printer: EventPrinter,
+    started: number,
+    program: string,
+  ) {
     this.layout = layout
     this.ensemble = ensemble
     this.secureFiles = secureFiles
+    this.topics = topics
     this.printer = printer
     this.started = started
     this.ended = new Promise((resolve) => {
@@ -177,26 +186,38 @@ class DevCluster {
     this.ready.add(id)
     if (this.announced || this.ready.size < this.nodes.length) return
     this.announced = true
-    const first = `127.0.0.1:${this.layout.nodes[0]?.port}`
-    if (this.secureFiles !== null) return void this.announceSecure(this.secureFiles, first)
-    this.announce([
-      `  produce   echo hello | ${programName()} produce greetings -b ${first}`,
-      `  consume   ${programName()} consume greetings -b ${first} --from start`,
-      `  Java      props.put("bootstrap.servers", "${this.layout.bootstrap}");  // then use KafkaProducer, KafkaConsumer or Admin`,
-    ])
+    void this.completeStart()
   }
 
-  private async announceSecure(files: SecureFiles, firstBroker: string): Promise<void> {
-    const { createAdminUser, usageLines } = await import('./secure-cluster.ts')
+  private async completeStart(): Promise<void> {
     try {
-      await createAdminUser(this.layout, files)
-      if (!this.ending) this.announce(usageLines(files, firstBroker))
+      if (this.topics.length > 0) {
+        const { declareTopics } = await import('./declared-topics.ts')
+        await declareTopics(this.layout, this.topics, this.printer)
+      }
+      const usage = await this.prepareClients()
+      if (!this.ending) this.announce(usage)
     } catch (error) {
       if (this.ending) return
       this.exitCode = exitCodes.failed
       this.printer.line(`The cluster failed to start: ${error instanceof Error ? error.message : String(error)}`)
       await this.quit()
     }
+  }
+
+  /** Returns the lines that show how to connect. */
+  private async prepareClients(): Promise<readonly string[]> {
+    const first = `127.0.0.1:${this.layout.nodes[0]?.port}`
+    if (this.secureFiles !== null) {
+      const { createAdminUser, usageLines } = await import('./secure-cluster.ts')
+      await createAdminUser(this.layout, this.secureFiles)
+      return usageLines(this.secureFiles, first)
+    }
+    return [
+      `  produce   echo hello | ${programName()} produce greetings -b ${first}`,
+      `  consume   ${programName()} consume greetings -b ${first} --from start`,
+      `  Java      props.put("bootstrap.servers", "${this.layout.bootstrap}");  // then use KafkaProducer, KafkaConsumer or Admin`,
+    ]
   }
 
   private announce(usage: readonly string[]): void {

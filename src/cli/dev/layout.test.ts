@@ -97,6 +97,13 @@ test('the initial rebalance delay is zero, also in an existing data directory, u
   assert.deepEqual(delays([]), ['0'])
 })
 
+test('heartbeat intervals are short, except for a protocol whose bounds --set changes', (t) => {
+  const data = directory(t)
+  layOut(options(data, { set: ['group.share.min.heartbeat.interval.ms=1000'] })).release()
+  const text = readFileSync(join(data, 'node-1', 'server.properties'), 'utf8')
+  assert.deepEqual(text.match(/(?<=^group\.)\w+(?=\.heartbeat\.interval\.ms=500$)/gm), ['consumer', 'streams'])
+})
+
 test('--set rejects the properties that dev manages', (t) => {
   const data = directory(t)
   assert.throws(() => layOut(options(data, { set: ['log.dirs=/elsewhere'] })), { name: 'LayoutProblem', exitCode: exitCodes.usage })

@@ -333,6 +333,15 @@ function tieringProperties(storeUrl: string): string[] {
   ]
 }
 
+/** These protocols deliver assignments in heartbeat responses. A protocol with an interval in `--set` is skipped, as its bounds could conflict. */
+function groupIntervalProperties(set: readonly string[]): string[] {
+  return ['group.consumer.', 'group.share.', 'group.streams.']
+    .filter((prefix) => !set.map(nameOf).some((name) => name.startsWith(prefix) && /(heartbeat|assignment)\.interval\.ms$/.test(name)))
+    .flatMap((prefix) =>
+      ['heartbeat.interval.ms=500', 'min.heartbeat.interval.ms=500', 'assignment.interval.ms=0'].map((it) => prefix + it),
+    )
+}
+
 function properties(
   place: NodeLayout,
   all: readonly NodeLayout[],
@@ -360,6 +369,8 @@ function properties(
     `share.coordinator.state.topic.min.isr=${minIsr}`,
     'group.initial.rebalance.delay.ms=0',
     'group.streams.initial.rebalance.delay.ms=0',
+    'odradek.group.disconnect.timeout.ms=1000',
+    ...groupIntervalProperties(options.set),
     ...(storeUrl === null ? [] : tieringProperties(storeUrl)),
   ]
   const given = new Set(options.set.map(nameOf))

@@ -23,14 +23,22 @@ export function securityOf(layout: Layout): ClientSecurity {
   return layout.isSecure && first !== undefined ? interBrokerSecurity(loadServerConfig(first.propertiesFile, [], silentLog)) : plaintext
 }
 
+function endpointsOf(layout: Layout) {
+  return layout.nodes.map(({ port }) => ({ host: '127.0.0.1', port }))
+}
+
+export function adminClientOf(layout: Layout): AdminClient {
+  const bootstrap = endpointsOf(layout)
+  return new AdminClient(systemPorts(silentLog), { bootstrap, clientId: 'odradek-dev', security: securityOf(layout), timeoutMs })
+}
+
 /** Creates the user of the client files, or restores its password. Resolves when every node knows the user. */
 export async function createAdminUser(layout: Layout, { secrets }: SecureFiles): Promise<void> {
-  const bootstrap = layout.nodes.map(({ port }) => ({ host: '127.0.0.1', port }))
-  const client = new AdminClient(systemPorts(silentLog), { bootstrap, clientId: 'odradek-dev', security: securityOf(layout), timeoutMs })
+  const client = adminClientOf(layout)
   try {
     await setPassword(client, { user: adminUser, mechanism: clientMechanism, iterations: iterationsMin }, secrets.adminPassword)
     // `setPassword` gives up on a slow node.
-    for (const node of bootstrap) {
+    for (const node of endpointsOf(layout)) {
       const describe = async (): Promise<number> => {
         const { errorCode, results } = await client.toEndpoint(node, apis.describeUserScramCredentials, { users: [{ name: adminUser }] })
         return results[0]?.errorCode ?? errorCode
