@@ -37,10 +37,10 @@ describe('a three-node cluster', () => {
     assert.ok(!first.output.includes('\u001b'), 'no colors')
 
     const second = dev(data, port, ...['orders:6', 'clicks:2', 'kept', 'new'].flatMap((it) => ['--topic', it]))
+    await second.waitForOutput(/topic clicks keeps its 4 partitions/)
     await second.waitForOutput(/Ready in/)
     const { topics } = await ask(port, 'metadata', 12, { topics: null })
     assert.deepEqual(Object.fromEntries(topics.map((it) => [it.name, it.partitions.length])), { orders: 6, clicks: 4, kept: 3, new: 1 })
-    assert.match(second.output, /topic clicks keeps its 4 partitions/)
     assert.equal((await ask(port, 'metadata', 12, { topics: [] })).clusterId, clusterId)
     second.child.kill('SIGTERM')
     await second.waitForOutput(/all nodes are down/)
