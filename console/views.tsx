@@ -8,13 +8,16 @@ import { TopicsView } from './views/topics.tsx'
 import { Overview } from './views/overview.tsx'
 import { MaintenanceView } from './views/maintenance.tsx'
 import { MirrorsView } from './views/mirrors.tsx'
+import { AclsView } from './views/security/acls.tsx'
+import { UsersView } from './views/security/users.tsx'
+import { SettingsView } from './views/settings.tsx'
 
 export const routes: readonly Route[] = [
   // Overview
-  { path: '/', view: Overview, nav: 'Overview' },
+  { path: '/', view: Overview, nav: 'Overview', needs: 'describeCluster' },
 
   // Timeline
-  { path: '/timeline', view: TimelineView, nav: 'Timeline' },
+  { path: '/timeline', view: TimelineView, nav: 'Timeline', needs: 'describeCluster' },
 
   // Topics
   { path: '/topics', view: TopicsView, nav: 'Topics' },
@@ -30,8 +33,15 @@ export const routes: readonly Route[] = [
   { path: '/groups/:groupId', view: GroupView },
 
   // Mirroring
-  { path: '/mirrors', view: MirrorsView, nav: 'Mirroring' },
+  { path: '/mirrors', view: MirrorsView, nav: 'Mirroring', needs: 'describeCluster' },
 
   // Maintenance
-  { path: '/maintenance', view: MaintenanceView, nav: 'Maintenance' },
+  { path: '/maintenance', view: MaintenanceView, nav: 'Maintenance', needs: 'describeCluster' },
+
+  // Security
+  { path: '/security', view: UsersView, nav: 'Security', needs: 'describeCluster' },
+  { path: '/security/acls', view: AclsView },
+
+  // Broker settings
+  { path: '/settings', view: SettingsView, nav: 'Settings', needs: 'describeClusterConfigs' },
 ]

@@ -77,6 +77,9 @@ try {
     groups: '/groups',
     group: `/groups/${demoGroup}`,
     maintenance: '/maintenance',
+    users: '/security',
+    acls: '/security/acls',
+    settings: '/settings',
   }
   for (const [name, path] of reviewDirectory === undefined ? [] : Object.entries(others)) {
     await visit(path)

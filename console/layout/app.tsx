@@ -1,6 +1,7 @@
 import type { SessionView } from '../../src/admin/http/access/session-view.ts'
 import { useEffect, useState } from 'preact/hooks'
 import type { ClusterOverview } from '../../src/admin/http/api/cluster.ts'
+import type { Permissions } from '../../src/admin/http/api/permissions.ts'
 import { toApiError } from '../lib/api.ts'
 import { watchDevCluster } from '../lib/dev-cluster.ts'
 import { ClusterContext, verdictOf } from '../lib/cluster.ts'
@@ -19,8 +20,11 @@ import { Login } from './login.tsx'
 
 function Navigation() {
   const section = `/${useRoutePath().split('/')[1] ?? ''}`
-  const tabs = routes.flatMap(({ nav, path }) =>
-    nav === undefined ? [] : [{ label: nav, href: href([path.slice(1)]), current: path === section }],
+  const permissions = useData<Permissions>('/permissions', { refreshOn: ['metadata'] }).data
+  const tabs = routes.flatMap(({ nav, path, needs }) =>
+    nav === undefined || (needs !== undefined && permissions?.[needs] === false)
+      ? []
+      : [{ label: nav, href: href([path.slice(1)]), current: path === section }],
   )
   return <Tabs label="Views" tabs={tabs} />
 }

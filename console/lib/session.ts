@@ -1,6 +1,7 @@
 import type { Credentials, SessionView } from '../../src/admin/http/access/session-view.ts'
 import { api, type ApiError, toApiError, unauthorized } from './api.ts'
 import { failedAttempts } from './events.ts'
+import { href, navigate } from './router.ts'
 import { Store, useStore } from './store.ts'
 
 /** Undefined until the node has responded. */
@@ -30,4 +31,6 @@ export async function logIn(credentials: Credentials): Promise<void> {
 
 export async function logOut(): Promise<void> {
   session.set(await api<SessionView>('DELETE', '/session'))
+  // The next user may lack the permission for the current view.
+  navigate(href([]))
 }

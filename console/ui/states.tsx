@@ -26,6 +26,18 @@ export function Notice({ tone = 'info', title, actions, children }: NoticeProps)
   )
 }
 
+export function Warnings({ warnings }: { warnings: readonly string[] }) {
+  return (
+    <>
+      {warnings.map((it) => (
+        <Notice key={it} tone="warn">
+          {visible(it)}
+        </Notice>
+      ))}
+    </>
+  )
+}
+
 export function Empty({ title, action, children }: { title: string; action?: ComponentChildren; children?: ComponentChildren }) {
   return (
     <div class="state">

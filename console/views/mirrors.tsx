@@ -23,7 +23,7 @@ export function MirrorsView() {
   return (
     <Page title="Mirroring" subtitle="Topics that this cluster copies from other sites, at the same offsets">
       <Loaded of={mirrors}>
-        {({ links, topics, warnings, unavailableBrokers }) => (
+        {({ links, topics, warnings, unavailableBrokers, exampleCommand }) => (
           <>
             {unavailableBrokers.length > 0 && (
               <Notice tone="warn" title={`No response from broker ${unavailableBrokers.join(', ')}.`}>
@@ -37,7 +37,7 @@ export function MirrorsView() {
             ))}
             {links.length === 0 && (
               <Card>
-                <Empty title="No links" action={<Command command="odradek mirror create east --from east1:9092 --topics 'orders.*'" />}>
+                <Empty title="No links" action={<Command command={exampleCommand} />}>
                   A link copies topics and group offsets from Odradek or Apache Kafka, so that this cluster can take over.
                 </Empty>
               </Card>

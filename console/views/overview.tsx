@@ -1,8 +1,10 @@
 import './overview.css'
+import { useEffect } from 'preact/hooks'
 import type { ClusterOverview } from '../../src/admin/http/api/cluster.ts'
 import { useCluster, verdictOf } from '../lib/cluster.ts'
 import { useConnected } from '../lib/events.ts'
 import { count, plural } from '../lib/format.ts'
+import { href, navigate } from '../lib/router.ts'
 import { Loaded, Notice, Page, Stat, Stats, Text, ToneIcon } from '../ui/index.ts'
 import { DevControls } from './dev-controls.tsx'
 import { Brokers, Controllers, PartitionsAtRisk } from './overview/tables.tsx'
@@ -69,6 +71,12 @@ function Counts({ cluster: { brokers, partitions } }: { cluster: ClusterOverview
 
 export function Overview() {
   const state = useCluster()
+  // The console opens here, and every user may list topics.
+  const isRefused = state.error?.code === 'CLUSTER_AUTHORIZATION_FAILED'
+  useEffect(() => {
+    if (isRefused) navigate(href(['topics']), { replace: true })
+  }, [isRefused])
+  if (isRefused) return null
   const identity = state.data && (
     <span class="small muted">
       Cluster <code>{state.data.clusterId}</code> · served by node {state.data.view.nodeId}

@@ -1,5 +1,8 @@
 // ACLs by Kafka's names, and their expansion from a selection such as "producer on these topics".
 import { AdminError } from '../network/client/admin-error.ts'
+import { hostProblem, isHostRange } from '../network/security/acls/acl-host.ts'
+import { WILDCARD } from '../network/security/acls/acl.ts'
+import { isIpAddress } from '../protocol/inet-address.ts'
 
 /** In each list, the first name has protocol code 2, after UNKNOWN and ANY. */
 export const aclNames = {
@@ -60,7 +63,7 @@ const roleOperations = {
 export type AclRole = keyof typeof roleOperations
 
 /** Kafka's AclEntry.supportedOperations. A broker stores other combinations too, but they have no effect. */
-const validOperations: OperationsByResource = {
+export const validOperations: OperationsByResource = {
   TOPIC: ['READ', 'WRITE', 'CREATE', 'DESCRIBE', 'DELETE', 'ALTER', 'DESCRIBE_CONFIGS', 'ALTER_CONFIGS'],
   GROUP: ['READ', 'DESCRIBE', 'DELETE', 'DESCRIBE_CONFIGS', 'ALTER_CONFIGS'],
   CLUSTER: ['CREATE', 'CLUSTER_ACTION', 'DESCRIBE_CONFIGS', 'ALTER_CONFIGS', 'IDEMPOTENT_WRITE', 'ALTER', 'DESCRIBE'],
@@ -116,6 +119,17 @@ export function bindingsOf(selection: AclSelection): AclBinding[] {
     const valid = validOperations[resourceType]
     if (operation !== 'ALL' && valid?.includes(operation) === false)
       throw invalid(`Operation ${operation} does not apply to a resource of type ${resourceType}. Use ALL, ${valid.join(', ')}.`)
+    checkHost(host)
     return { principal, host, permission, operation, resourceType, patternType, resourceName }
   })
+}
+
+function checkHost(host: string): void {
+  // Addresses are compared as text. An IPv6 address may have a zone, and an IPv4 address has no leading zeros.
+  const isAddress = host.includes(':') ? isIpAddress(host.replace(/%.+/, '')) : isIpAddress(host) && !/\b0\d/.test(host)
+  // The authorizer resolves no names, so a rule with a host name would never apply.
+  if (host !== WILDCARD && !isHostRange(host) && !isAddress)
+    throw invalid(`The host of an ACL must be an IP address, a CIDR range or '*', not ${host}.`)
+  const problem = hostProblem(host)
+  if (problem !== null) throw invalid(`${problem}, not as ${host}.`)
 }

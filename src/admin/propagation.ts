@@ -1,6 +1,7 @@
 import type { Millis, NodeId } from '../base/units.ts'
 import type { AdminClient, RetryOptions } from '../network/client/admin-client.ts'
 import { AdminError } from '../network/client/admin-error.ts'
+import { hasApplied, type ResourceChanges } from '../network/client/configs.ts'
 
 const propagationMsMax: Millis = 2_000
 
@@ -24,4 +25,9 @@ export async function awaitPropagation(
     .metadata([], options)
     .then(({ brokers }) => Promise.all(brokers.map((it) => awaitBroker(it.nodeId))))
     .catch(ignoreFailure)
+}
+
+/** Waits until the brokers describe a resource's altered properties. */
+export function awaitConfigs(client: AdminClient, resource: ResourceChanges): Promise<void> {
+  return awaitPropagation(client, (broker, attempt) => hasApplied(client, broker, resource, attempt))
 }

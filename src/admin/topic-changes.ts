@@ -4,7 +4,6 @@ import { ErrorCode } from '../protocol/errors.ts'
 import type { MetadataResponse } from '../protocol/messages/metadata.ts'
 import type { AdminClient } from '../network/client/admin-client.ts'
 import { check, onlyResult } from '../network/client/admin-error.ts'
-import type { ResourceChanges } from '../network/client/configs.ts'
 import { purgeTopicField, restoreTopicField, type TopicRestore } from '../protocol/deleted-topics.ts'
 import { awaitPropagation } from './propagation.ts'
 
@@ -29,8 +28,6 @@ export interface CreatedTopic {
 }
 
 const serverDefault = -1
-const topicResourceType = 2
-const topicConfigSource = 1
 /** DeleteTopics takes a name or an id from this version on. */
 const deleteByIdVersion = 6
 
@@ -113,20 +110,6 @@ export async function deleteTopic(
   const isGone = errorCode === ErrorCode.UNKNOWN_TOPIC_ID || errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
   if (!isGone) check(errorCode, action, errorMessage)
   await awaitTopicChange(client, name, (it) => it.errorCode !== ErrorCode.NONE || it.topicId !== id)
-}
-
-/** Waits until the brokers describe a topic's altered properties. */
-export function awaitTopicConfigs(client: AdminClient, { name, changes }: ResourceChanges): Promise<void> {
-  const resources = [{ resourceType: topicResourceType, resourceName: name, configurationKeys: changes.map((it) => it.name) }]
-  return awaitPropagation(client, async (broker, attempt) => {
-    const { results } = await client.toBroker(broker, apis.describeConfigs, { resources }, attempt)
-    return results
-      .flatMap((it) => it.configs)
-      .every(({ name: key, value, configSource }) => {
-        const wanted = changes.find((it) => it.name === key)?.value
-        return configSource === topicConfigSource ? value === wanted : wanted === undefined
-      })
-  })
 }
 
 type TopicMetadata = MetadataResponse['topics'][number]

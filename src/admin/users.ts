@@ -1,7 +1,7 @@
 import { apis } from '../protocol/apis.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import type { AlterUserScramCredentialsRequestDraft } from '../protocol/messages/alter-user-scram-credentials.ts'
-import { scramMechanismOfType, scramMechanismTypes } from '../network/security/sasl/scram-credential.ts'
+import { scramMechanismOfType, scramMechanisms, scramMechanismTypes } from '../network/security/sasl/scram-credential.ts'
 import { iterationsMax, iterationsMin, saltPassword, type ScramMechanism } from '../network/security/sasl/scram-keys.ts'
 import type { AdminClient } from '../network/client/admin-client.ts'
 import { AdminError, check, onlyResult } from '../network/client/admin-error.ts'
@@ -26,6 +26,35 @@ export async function listUsers(client: AdminClient, user: string | null = null)
     })
   })
   return credentials.sort((a, b) => ((a.user === b.user ? a.mechanism < b.mechanism : a.user < b.user) ? -1 : 1))
+}
+
+/** The credentials that a new password sets. By default these are all that the user has, so that none keeps the old password. */
+export async function planPassword(
+  client: AdminClient,
+  user: string,
+  { mechanism, iterations }: { readonly mechanism?: ScramMechanism | undefined; readonly iterations?: number } = {},
+): Promise<{ readonly exists: boolean; readonly credentials: readonly UserCredential[] }> {
+  if (user.startsWith('User:'))
+    throw new AdminError('INVALID_ARGUMENT', `Pass the name without the principal type: ${user.slice('User:'.length)}.`)
+  const existing = await listUsers(client, user)
+  const exists = existing.length > 0
+  const mechanisms = mechanism !== undefined ? [mechanism] : exists ? existing.map((it) => it.mechanism) : scramMechanisms
+  iterations ??= Math.max(iterationsMin, ...existing.map((it) => it.iterations))
+  return { exists, credentials: mechanisms.map((it) => ({ user, mechanism: it, iterations })) }
+}
+
+export async function setPasswords(client: AdminClient, credentials: readonly UserCredential[], password: string): Promise<void> {
+  for (const credential of loginLast(client, credentials)) await setPassword(client, credential, password)
+}
+
+export async function deleteCredentials(client: AdminClient, credentials: readonly UserCredential[]): Promise<void> {
+  for (const credential of loginLast(client, credentials)) await deleteCredential(client, credential)
+}
+
+/** A client that changes its own user cannot connect again once the credential of its login has changed. */
+function loginLast(client: AdminClient, credentials: readonly UserCredential[]): UserCredential[] {
+  const rank = (it: UserCredential): number => Number(it.mechanism === client.options.security?.sasl?.mechanism)
+  return credentials.toSorted((a, b) => rank(a) - rank(b))
 }
 
 /** Creates or replaces a credential. The password is salted here, and is not sent. */

@@ -120,7 +120,7 @@ function longOverride(configs: ConfigLayer, name: string): bigint | undefined {
   return 'value' in parsed && typeof parsed.value === 'bigint' ? parsed.value : undefined
 }
 
-const perListenerOnly: ReadonlySet<string> = new Set(
+export const perListenerOnly: ReadonlySet<string> = new Set(
   securityRows.map((key) => key.name).filter((name) => /^ssl\.(key\.password|keystore\.|truststore\.)/.test(name)),
 )
 

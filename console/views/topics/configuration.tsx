@@ -1,42 +1,14 @@
 import { useState } from 'preact/hooks'
-import type { ConfigAlteration } from '../../../src/admin/http/api/topic-changes.ts'
+import type { ConfigAlteration } from '../../../src/admin/http/api/config-changes.ts'
 import type { TopicConfigs } from '../../../src/admin/http/api/topics.ts'
 import { api, apiPath } from '../../lib/api.ts'
 import { useData } from '../../lib/data.ts'
-import { bytes, duration } from '../../lib/format.ts'
 import { useQueryParam } from '../../lib/router.ts'
-import { Badge, Button, Card, Checkbox, ConfirmDialog, Loaded, Notice, SearchField, Table, Text, TextField } from '../../ui/index.ts'
+import { Badge, Button, Card, Checkbox, ConfirmDialog, Loaded, SearchField, Table, Text, TextField } from '../../ui/index.ts'
 import { FormDialog } from '../lists/form-dialog.tsx'
+import { inUnits, PropertyChanges, sourceLabels, Value } from '../lists/properties.tsx'
 
 type Entry = TopicConfigs['configs'][number]
-
-const sourceLabels: Readonly<Record<string, string>> = {
-  DYNAMIC_TOPIC_CONFIG: 'Topic',
-  DYNAMIC_BROKER_CONFIG: 'Broker',
-  DYNAMIC_DEFAULT_BROKER_CONFIG: 'Cluster',
-  STATIC_BROKER_CONFIG: 'Broker file',
-  DEFAULT_CONFIG: 'Default',
-}
-
-/** A duration or size in everyday units; empty for other values. */
-function inUnits(name: string, value: string | null): string {
-  const format = name.endsWith('.ms') ? duration : name.endsWith('.bytes') ? bytes : null
-  if (format === null || value === null || !/^-?\d+$/.test(value)) return ''
-  if (Number(value) > Number.MAX_SAFE_INTEGER || (value === '-1' && name.startsWith('retention.'))) return 'unlimited'
-  return Number(value) >= 1000 ? format(Number(value)) : ''
-}
-
-function Value({ name, value }: { readonly name: string; readonly value: string | null }) {
-  if (value === null || value === '') return <span class="muted">Empty</span>
-  return (
-    <>
-      <span class="mono">
-        <Text value={value} />
-      </span>{' '}
-      <span class="muted small nowrap">{inUnits(name, value)}</span>
-    </>
-  )
-}
 
 export function Configuration({ topic }: { readonly topic: string }) {
   const configs = useData<TopicConfigs>(apiPath('topics', topic, 'configs'))
@@ -118,25 +90,7 @@ function EditProperty({ topic, entry, onDone, onClose }: EditPropertyProps) {
       title={`Alter topic ${topic}`}
       confirmLabel="Apply change"
       preview={() => send(true)}
-      impact={({ changes, warnings }) => (
-        <>
-          <Table
-            label="Changes"
-            rows={changes}
-            rowKey={(it) => it.name}
-            columns={[
-              { header: 'Property', cell: (it) => <span class="mono">{it.name}</span> },
-              { header: 'Current', cell: (it) => <Value name={it.name} value={it.oldValue} /> },
-              { header: 'New', cell: (it) => (it.newValue === null ? 'The default' : <Value name={it.name} value={it.newValue} />) },
-            ]}
-          />
-          {warnings.map((it) => (
-            <Notice key={it} tone="warn">
-              {it}
-            </Notice>
-          ))}
-        </>
-      )}
+      impact={(it) => <PropertyChanges {...it} />}
       apply={() => send(false)}
       onDone={onDone}
       onClose={onClose}

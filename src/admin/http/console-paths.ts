@@ -1,5 +1,5 @@
 /** The first path segment of each view of the console. */
-const viewSegments: ReadonlySet<string> = new Set(['', 'timeline', 'topics', 'groups', 'mirrors', 'maintenance'])
+const viewSegments: ReadonlySet<string> = new Set(['', 'timeline', 'topics', 'groups', 'mirrors', 'maintenance', 'security', 'settings'])
 const fileSegments: ReadonlySet<string> = new Set(['assets', 'favicon.svg', 'licenses.txt'])
 const monitoringSegments: ReadonlySet<string> = new Set(['metrics', 'health'])
 

@@ -1,8 +1,6 @@
-import { isIP } from 'node:net'
 import { type AclBinding, type AclName, aclNames, type AclSelection, bindingsOf, filtersOf } from '../../admin/acl-bindings.ts'
 import { createAcls, deleteAcls, listAcls } from '../../admin/acls.ts'
-import { hostProblem, isHostRange } from '../../network/security/acls/acl-host.ts'
-import { CLUSTER_NAME, WILDCARD } from '../../network/security/acls/acl.ts'
+import { CLUSTER_NAME } from '../../network/security/acls/acl.ts'
 import { type Context, usageError } from './context.ts'
 import { counted, table } from './output.ts'
 
@@ -32,18 +30,9 @@ export async function list(context: Context, flags: AclFlags): Promise<void> {
 
 export async function create(context: Context, flags: AclFlags): Promise<void> {
   const acls = bindingsOf(selectionOf(flags))
-  for (const { host } of acls) checkHost(host)
   if (flags.dryRun !== true) await createAcls(context.client, acls)
   context.print(acls, () => aclTable(acls))
   context.note(`${flags.dryRun === true ? 'Would create' : 'Created'} ${counted(acls.length, 'ACL')}.`)
-}
-
-function checkHost(host: string): void {
-  // The authorizer resolves no names, so a rule with a host name would never apply.
-  if (host !== WILDCARD && !isHostRange(host) && isIP(host) === 0)
-    throw usageError(`The host of an ACL must be an IP address, a CIDR range or '*', not ${host}.`)
-  const problem = hostProblem(host)
-  if (problem !== null) throw usageError(`${problem}, not as ${host}.`)
 }
 
 export async function remove(context: Context, flags: AclFlags): Promise<void> {

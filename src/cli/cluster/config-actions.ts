@@ -3,8 +3,8 @@ import {
   type ConfigChange,
   type ConfigEntry,
   type ConfigResource,
-  type ConfigSource,
   describeConfigs,
+  ownSource,
   resourceLabel,
 } from '../../network/client/configs.ts'
 import { closestName } from '../../base/spelling.ts'
@@ -28,20 +28,13 @@ export interface ChangeFlags extends ResourceFlags {
   readonly dryRun: boolean
 }
 
-const ownSources: Readonly<Record<ConfigResource['type'], ConfigSource>> = {
-  topic: 'DYNAMIC_TOPIC_CONFIG',
-  broker: 'DYNAMIC_BROKER_CONFIG',
-  group: 'DYNAMIC_GROUP_CONFIG',
-  'broker-logger': 'DYNAMIC_BROKER_LOGGER_CONFIG',
-}
-
 export async function describe(context: Context, names: readonly string[], flags: DescribeFlags): Promise<void> {
   const resource = resourceOf(flags)
   const entries = await entriesOf(context, resource)
   const configs =
     names.length > 0
       ? names.map((name) => entryNamed(entries, name, resource))
-      : entries.filter((it) => flags.all === true || flags.cluster === true || it.source === ownSources[resource.type])
+      : entries.filter((it) => flags.all === true || flags.cluster === true || it.source === ownSource(resource))
   context.print(configs, () =>
     table(
       ['NAME', 'VALUE', 'SOURCE'],

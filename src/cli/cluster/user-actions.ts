@@ -1,7 +1,6 @@
-import { deleteCredential, listUsers, setPassword } from '../../admin/users.ts'
-import { scramMechanisms } from '../../network/security/sasl/scram-credential.ts'
+import { deleteCredentials, listUsers, planPassword, setPasswords } from '../../admin/users.ts'
 import type { ScramMechanism } from '../../network/security/sasl/scram-keys.ts'
-import { CommandError, type Context, usageError } from './context.ts'
+import { CommandError, type Context } from './context.ts'
 import { table } from './output.ts'
 import { readPassword } from './password.ts'
 
@@ -30,16 +29,10 @@ export async function list(context: Context): Promise<void> {
 }
 
 export async function create(context: Context, user: string, { mechanism, iterations, passwordFile, dryRun }: CreateFlags): Promise<void> {
-  if (user.startsWith('User:')) throw usageError(`Pass the name without the principal type: ${user.slice('User:'.length)}.`)
-  const existing = (await listUsers(context.client, user)).map((it) => it.mechanism)
-  // Changing all of the user's credentials leaves none with the old password.
-  const mechanisms = mechanism !== undefined ? [mechanism] : existing.length > 0 ? existing : scramMechanisms
-  const credentials = mechanisms.map((it) => ({ user, mechanism: it, iterations }))
-  if (!dryRun) {
-    const password = await readPassword(context, user, passwordFile)
-    for (const credential of credentials) await setPassword(context.client, credential, password)
-  }
-  const [done, planned] = existing.length > 0 ? ['Changed the password of', 'Would change the password of'] : ['Created', 'Would create']
+  const { exists, credentials } = await planPassword(context.client, user, { mechanism, iterations })
+  const mechanisms = credentials.map((it) => it.mechanism)
+  if (!dryRun) await setPasswords(context.client, credentials, await readPassword(context, user, passwordFile))
+  const [done, planned] = exists ? ['Changed the password of', 'Would change the password of'] : ['Created', 'Would create']
   context.print(credentials, () => [`${dryRun ? planned : done} user ${user} (${mechanisms.join(', ')}).`])
 }
 
@@ -53,7 +46,7 @@ export async function remove(context: Context, user: string, { mechanism, ifExis
   const subject = `user ${user} (${credentials.map((it) => it.mechanism).join(', ')})`
   if (!dryRun) {
     await context.confirm(`Delete ${subject}?`, { optional: true })
-    for (const credential of credentials) await deleteCredential(context.client, credential)
+    await deleteCredentials(context.client, credentials)
   }
   context.print(credentials, () => [`${dryRun ? 'Would delete' : 'Deleted'} ${subject}.`])
 }

@@ -2,7 +2,7 @@ import { chunked, grouped } from '../../base/grouped.ts'
 import type { NodeId } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import type { AdminClient } from './admin-client.ts'
+import type { AdminClient, RetryOptions } from './admin-client.ts'
 import { AdminError, check } from './admin-error.ts'
 
 const resourceTypes = { topic: 2, broker: 4, 'broker-logger': 8, group: 32 } as const
@@ -28,6 +28,13 @@ export interface ConfigResource {
   readonly type: keyof typeof resourceTypes
   /** For a broker or its loggers, the id. The broker with the empty name holds the cluster-wide defaults. */
   readonly name: string
+}
+
+const ownSources: Readonly<Record<ConfigResource['type'], ConfigSource>> = {
+  topic: 'DYNAMIC_TOPIC_CONFIG',
+  broker: 'DYNAMIC_BROKER_CONFIG',
+  group: 'DYNAMIC_GROUP_CONFIG',
+  'broker-logger': 'DYNAMIC_BROKER_LOGGER_CONFIG',
 }
 
 export interface ConfigEntry {
@@ -109,6 +116,20 @@ export async function alterConfigs(
       check(errorCode, `alter the configuration of ${resourceLabel(resource)}`, errorMessage)
     }
   })
+}
+
+/** The source of the properties that are set on the resource itself. */
+export function ownSource({ type, name }: ConfigResource): ConfigSource {
+  return type === 'broker' && name === '' ? 'DYNAMIC_DEFAULT_BROKER_CONFIG' : ownSources[type]
+}
+
+/** Whether a broker describes the result of these settings and deletions. True if it refuses to describe the resource. */
+export async function hasApplied(client: AdminClient, broker: NodeId, resource: ResourceChanges, attempt: RetryOptions): Promise<boolean> {
+  const resources = [{ ...wireResource(resource), configurationKeys: resource.changes.map((it) => it.name) }]
+  const { results } = await client.toBroker(broker, apis.describeConfigs, { resources }, attempt)
+  if (results.some((it) => it.errorCode !== ErrorCode.NONE)) return true
+  const own = results.flatMap((it) => it.configs).filter((it) => sources[it.configSource] === ownSource(resource))
+  return resource.changes.every(({ name, value }) => own.find((it) => it.name === name)?.value === value)
 }
 
 /** Only a broker itself describes and validates its configuration. Brokers are served in parallel, and all finish before a rejection. */

@@ -6,13 +6,13 @@ import { test } from 'node:test'
 import { gzipSync } from 'node:zlib'
 import { root } from '../../rig/peers.mjs'
 
-const GZIPPED_BYTES_MAX = 150_000
+const GZIPPED_BYTES_MAX = 80_000
 
 const directory = join(root, 'dist', 'console')
 const read = (/** @type {string} */ name) => readFileSync(join(directory, name), 'utf8')
 const served = readdirSync(directory, { recursive: true, encoding: 'utf8' }).filter((name) => name.includes('.') && name !== 'licenses.txt')
 
-test('the console is under 150 kB gzipped', () => {
+test('the console is under 80 kB gzipped', () => {
   assert.ok(served.some((name) => name.endsWith('.js')))
   const total = served.reduce((sum, name) => sum + gzipSync(readFileSync(join(directory, name))).length, 0)
   assert.ok(total < GZIPPED_BYTES_MAX, `${total} bytes`)

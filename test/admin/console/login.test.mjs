@@ -1,14 +1,16 @@
-// Logging in to the console of a secured cluster, as a super user and as a user without ACLs.
+// The console of a secured cluster: logins, and the views for users, ACLs and broker settings.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createServer, request } from 'node:http'
 import { after, before, describe, test } from 'node:test'
 import { setPassword } from '../../../dist/admin/users.js'
-import { startBrowser, withoutChromium } from '../../rig/browser.mjs'
+import { assertNoSidewaysScroll, startBrowser, withoutChromium } from '../../rig/browser.mjs'
 import { startCluster, until } from '../../rig/cluster.mjs'
 import { basic, createData, scramOf, superUserOf } from '../../rig/console-users.mjs'
 
 const data = { topic: 'hidden-topic', group: 'hidden-group', value: 'hidden-value' }
+
+const press = (within, name) => within.getByRole('button', { name, exact: true }).click()
 
 describe('login', { skip: withoutChromium }, () => {
   let cluster, browser, admin, url
@@ -53,6 +55,87 @@ describe('login', { skip: withoutChromium }, () => {
     assert.doesNotMatch(await page.content(), /hidden-(topic|group|value)/)
   })
 
+  test('a consumer is created, lands on its topics, and loses its ACL and its login again', async (t) => {
+    const user = 'shop/<b>é%'
+    const page = await browser.open(t, `${url}/security`)
+    const dialog = page.getByRole('dialog')
+    const enterPassword = async (password) => {
+      await dialog.getByLabel('New password').fill(password)
+      await dialog.getByLabel('Repeat the password').fill(password)
+      await press(dialog, 'Review')
+      await dialog.getByText(/odradek user create .* --command-config client.properties$/).waitFor()
+      assert.ok(!(await page.content()).includes(password))
+    }
+    await logIn(page, 'admin')
+    await press(page, 'Change password: admin')
+    await enterPassword('never-applied')
+    await dialog.getByText('This broker logs in to other nodes as this user.').waitFor()
+    await press(dialog, 'Cancel')
+    await press(page, 'Create user')
+    await dialog.getByLabel('Name').fill(user)
+    await enterPassword(`${user}-secret`)
+    await press(dialog, 'Create user')
+    await page.getByRole('link', { name: user }).click()
+    await press(page, 'Create ACLs')
+    await dialog.getByLabel('Topic', { exact: true }).fill('hidden-')
+    await dialog.getByLabel('Group', { exact: true }).fill('shop-')
+    await dialog.getByLabel('Match names by prefix').check()
+    await press(dialog, 'Review')
+    await dialog.getByText('--consumer --topic hidden- --group shop- --resource-pattern-type prefixed').waitFor()
+    await press(dialog, 'Create ACLs')
+    const rows = page.getByRole('table', { name: 'ACLs' }).getByRole('row')
+    await rows.getByText('Group prefix shop-').waitFor()
+    await assertNoSidewaysScroll(page)
+
+    const consumer = await browser.open(t, url)
+    await logIn(consumer, user)
+    await consumer.getByRole('link', { name: data.topic }).waitFor()
+    await consumer
+      .getByRole('navigation', { name: 'Views' })
+      .filter({ hasText: /^TopicsGroups$/ })
+      .waitFor()
+
+    await page.getByLabel('Search resources').fill(data.topic)
+    await rows.getByText('Group prefix').waitFor({ state: 'detached' })
+    await press(rows.filter({ hasText: 'Read' }), 'Delete')
+    await press(dialog, 'Delete ACL')
+    await rows.filter({ hasText: 'Read' }).waitFor({ state: 'detached' })
+    await rows.filter({ hasText: 'Describe' }).waitFor()
+    await page.getByRole('link', { name: 'Users' }).click()
+    await assertNoSidewaysScroll(page)
+    await press(page, `Delete: ${user}`)
+    await dialog.getByText('The ACLs of this user remain').waitFor()
+    await dialog.getByLabel('to confirm').fill(user)
+    await press(dialog, 'Delete user')
+    await page.getByRole('link', { name: user }).waitFor({ state: 'detached' })
+    await consumer.getByLabel('User name').waitFor()
+  })
+
+  test('a broker setting is changed after a warning, and its override is removed', async (t) => {
+    const page = await browser.open(t, `${url}/settings`)
+    const dialog = page.getByRole('dialog')
+    await logIn(page, 'admin')
+    await page
+      .getByRole('row', { name: /sasl.jaas.config.* Hidden/ })
+      .first()
+      .waitFor()
+    await assertNoSidewaysScroll(page)
+    await page.getByLabel('Search properties').fill('log.retention')
+    await press(page, 'Edit log.retention.ms')
+    await dialog.getByLabel('Value').fill('1h')
+    await press(dialog, 'Review')
+    await dialog.getByText('Records beyond the lower retention.ms will be deleted').waitFor()
+    await dialog.getByText('odradek config set --cluster log.retention.ms=1h').waitFor()
+    await press(dialog, 'Apply change')
+    const override = page.getByRole('row', { name: /^log.retention.ms Override .*3600000.* Cluster/ })
+    await override.waitFor()
+    await press(page, 'Edit log.retention.ms')
+    await dialog.getByLabel('Remove the override').check()
+    await press(dialog, 'Review')
+    await press(dialog, 'Apply change')
+    await override.waitFor({ state: 'detached' })
+  })
+
   test('works behind a proxy that removes a path prefix and adds its own Authorization header', async (t) => {
     const prefix = '/tools/kafka'
     const proxy = createServer((incoming, outgoing) => {
@@ -84,7 +167,10 @@ describe('login', { skip: withoutChromium }, () => {
     await page.getByRole('button', { name: 'Log out' }).waitFor()
     const refusal = /lacks|requires the Describe/
     const views = [
-      ['/', refusal],
+      ['/', /no topics/i],
+      ['/security', refusal],
+      ['/security/acls', refusal],
+      ['/settings', refusal],
       ['/timeline', refusal],
       ['/groups', /no .*groups/i],
       ['/maintenance', refusal],

@@ -110,6 +110,8 @@ test('a read-only console refuses and logs every change', async () => {
   )
 })
 
+const resource = { resourceType: 'TOPIC', resourceName: topic }
+const binding = { principal: 'User:x', host: '*', permission: 'ALLOW', operation: 'READ', patternType: 'LITERAL', ...resource }
 /** A valid body for each change that takes one. */
 const bodies = {
   'POST /topics': { name: 'created' },
@@ -119,11 +121,15 @@ const bodies = {
   'POST /groups/{groupId}/reset': { to: 'start' },
   'POST /reassignments': { clusterId, moves: [{ topic, partition: 0, from: [1, 2, 3], to: [1, 2] }] },
   'PUT /reassignments/throttle': { bytesPerSecond: 1_000_000 },
+  'PATCH /broker-configs': { broker: null, set: [{ name: 'log.retention.ms', value: '1000' }] },
+  'PUT /users/{user}': { password: 'new-secret' },
+  'POST /acls': { principal: 'User:x', resources: [resource], operations: ['READ'] },
+  'POST /acls/delete': binding,
 }
 
 test('a user without ACLs gets an empty list or a refusal from every route', async () => {
   const api = apiOf(urlOf(1), { ...json, ...basic('nobody') })
-  const lists = ['/topics', '/groups']
+  const lists = ['/topics', '/groups', '/permissions']
   for (const route of guarded.filter((it) => !['/openapi.json', '/events'].includes(it.path))) {
     const name = `${route.method} ${route.path}`
     if (route.events !== undefined) {
@@ -156,11 +162,49 @@ test('DESCRIBE on the cluster shows no topic, and READ on a topic shows its reco
   await until('the ACL applies', async () => (await api.request('GET', '/cluster')).status === 200)
   for (const path of ['/cluster', '/incidents', '/mirrors', '/topics', '/brokers'])
     assert.ok(!JSON.stringify(await api.get(path)).includes(topic), path)
+  for (const [method, path] of [
+    ['PUT', '/users/{user}'],
+    ['DELETE', '/users/{user}'],
+    ['POST', '/acls'],
+  ]) {
+    for (const query of ['?dryRun=true', ''])
+      assert.equal((await api.request(method, path.replace('{user}', 'nobody') + query, bodies[`${method} ${path}`])).status, 403, path)
+  }
   await createAcls(admin, [{ ...acl, operation: 'READ', resourceType: 'TOPIC', resourceName: topic }])
   const read = () => api.request('GET', `/topics/${topic}/partitions/1/records/0`)
   await until('the record is readable', async () => JSON.stringify((await read()).body).includes(value))
   assert.equal((await api.request('POST', `/topics/${topic}/records`, { value: 'produced' })).status, 403)
   assert.equal((await api.request('DELETE', `/topics/${topic}`)).status, 403)
+})
+
+test('a broker setting applies to one broker or to all, and no secret is shown, changed or logged', async () => {
+  const api = apiOf(urlOf(1), basic('admin'))
+  const name = 'log.retention.ms'
+  const set = async (broker, text, query = '') =>
+    (await api.request('PATCH', `/broker-configs${query}`, { broker, set: [{ name, value: text }] })).body
+  const valueOn = async (id) => (await api.get(`/broker-configs?broker=${id}`)).configs.find((it) => it.name === name).value
+  await set(2, '900000000')
+  // The present retention comes from log.retention.hours, and is shorter.
+  assert.deepEqual((await set(null, '800000000', '?dryRun=true')).warnings, [`Broker 2 has its own ${name}, and keeps it.`])
+  assert.equal(await valueOn(1), null)
+  await set(null, '800000000')
+  assert.deepEqual(await Promise.all([1, 2, 3].map(valueOn)), ['800000000', '900000000', '800000000'])
+  assert.match((await set(9, '1')).message, /Broker 9 is not running/)
+  assert.equal((await set(undefined, '1')).code, 'INVALID_REQUEST')
+
+  assert.doesNotMatch(JSON.stringify(await api.get('/broker-configs')), /admin-secret/)
+  const secret = { name: 'listener.name.sasl_ssl.ssl.key.password', value: 'key-secret' }
+  assert.equal((await api.request('PATCH', '/broker-configs', { broker: 1, set: [secret] })).status, 400)
+  await until('the change is logged', () => logOf(1).includes(`set ${secret.name}: INVALID_CONFIG`))
+})
+
+test('a request that would grant or delete more than it names is refused, as is a host that cannot match', async () => {
+  const api = apiOf(urlOf(1), basic('admin'))
+  for (const mistake of [{ operations: [] }, { hosts: '192.0.2.1' }, { resources: [] }, { host: 'app.example' }, { host: '192.0.2.01' }])
+    assert.equal((await api.request('POST', '/acls', { ...bodies['POST /acls'], ...mistake })).status, 400, JSON.stringify(mistake))
+  for (const mistake of [{ patternType: 'MATCH' }, { host: undefined }])
+    assert.equal((await api.request('POST', '/acls/delete', { ...binding, ...mistake })).status, 400)
+  assert.equal((await api.request('POST', '/acls/delete', binding)).status, 404)
 })
 
 test('a login sets a cookie for this node, and a logout ends the session and its stream', async () => {

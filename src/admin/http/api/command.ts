@@ -5,12 +5,28 @@ import type { RequestContext } from './context.ts'
 /** The commands connect to these addresses without `-b`. */
 const defaultAddresses: ReadonlySet<string> = new Set(['localhost:9092', '127.0.0.1:9092'])
 
+type Client = Pick<RequestContext, 'admin'>
+
 /** The `odradek` command with these arguments, for a POSIX shell. It names the broker that the request's client uses. */
-export function commandLine({ admin }: Pick<RequestContext, 'admin'>, words: readonly string[]): string {
-  const address = admin.options.bootstrap.map(addressOf).join(',')
-  const options = defaultAddresses.has(address) ? [] : ['-b', address]
+export function commandLine(context: Client, words: readonly string[]): string {
+  const address = bootstrapOf(context)
+  const options = [...(defaultAddresses.has(address) ? [] : ['-b', address]), ...securityOptions(context)]
   const end = words.includes('--') ? words.indexOf('--') : words.length
   return ['odradek', ...words.toSpliced(end, 0, ...options)].map(shellQuoted).join(' ')
+}
+
+/** For a change that only one of Kafka's own tools can express. */
+export function kafkaCommandLine(context: Client, words: readonly string[]): string {
+  return [...words, '--bootstrap-server', bootstrapOf(context), ...securityOptions(context)].map(shellQuoted).join(' ')
+}
+
+function bootstrapOf({ admin }: Client): string {
+  return admin.options.bootstrap.map(addressOf).join(',')
+}
+
+/** The file is the user's own, so its name is only the customary one. */
+function securityOptions({ admin }: Client): string[] {
+  return (admin.options.security?.protocol ?? 'PLAINTEXT') === 'PLAINTEXT' ? [] : ['--command-config', 'client.properties']
 }
 
 /** An operand and its command's options, in an order that keeps the operand from being read as an option. */

@@ -40,6 +40,7 @@ const topic = v.object({
 })
 
 const mirrors = v.object({
+  exampleCommand: v.pipe(v.string(), v.description('Shows how to create a link on this cluster.')),
   links: v.array(link),
   topics: described(v.array(topic), 'Only those that the user may describe.'),
   warnings: v.array(v.object({ kind: v.picklist(problemKinds), message: v.string() })),
@@ -58,6 +59,7 @@ export const mirrorsRoute = route({
     const command = (verb: string, name: string): string => commandLine(context, ['mirror', verb, ...withOperand(name)])
     // Parsing drops the fields that the schema does not name.
     return v.parse(mirrors, {
+      exampleCommand: commandLine(context, ['mirror', 'create', 'east', '--from', 'east1:9092', '--topics', 'orders.*']),
       links: visible.links.map((it) => ({
         ...it,
         commands: { promote: command('promote', it.name), failover: command('failover', it.name) },

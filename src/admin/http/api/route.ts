@@ -67,6 +67,10 @@ export const booleanParam = v.pipe(
   v.boolean(),
 )
 
+/** The limit of a string in the protocol is 32,767 bytes, and a UTF-16 code unit takes up to three. */
+const textLengthMax = 10_000
+export const protocolText = v.pipe(v.string(), v.maxLength(textLengthMax))
+
 const pageItemsMax = 1_000
 
 /** The query parameters of a list that the server searches, sorts and pages. The first key is the default. */

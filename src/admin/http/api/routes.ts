@@ -1,3 +1,5 @@
+import { aclRoutes } from './acls.ts'
+import { brokerConfigRoutes } from './broker-configs.ts'
 import { devRoutes, servedRoutes } from './dev.ts'
 import { clusterRoute } from './cluster.ts'
 import { brokerRoutes } from './brokers.ts'
@@ -5,6 +7,7 @@ import { eventsRoute } from './events.ts'
 import { groupRoutes } from './groups.ts'
 import { mirrorsRoute } from './mirrors.ts'
 import { openApiRoute } from './openapi.ts'
+import { permissionsRoute } from './permissions.ts'
 import { recordRoutes } from './records.ts'
 import { reassignmentRoutes } from './reassignments.ts'
 import type { Route } from './route.ts'
@@ -12,6 +15,7 @@ import { sessionRoutes } from './session.ts'
 import { incidentsRoute } from './timeline.ts'
 import { topicChangeRoutes } from './topic-changes.ts'
 import { topicRoutes } from './topics.ts'
+import { userRoutes } from './users.ts'
 
 /** Every route of the API. The first match responds, so a fixed path precedes a path with a parameter in the same place. */
 export const apiRoutes: readonly Route[] = [
@@ -26,6 +30,10 @@ export const apiRoutes: readonly Route[] = [
   ...brokerRoutes,
   ...reassignmentRoutes,
   mirrorsRoute,
+  ...brokerConfigRoutes,
+  ...userRoutes,
+  ...aclRoutes,
+  permissionsRoute,
   eventsRoute,
   ...devRoutes,
   openApiRoute((node) => servedRoutes(apiRoutes, node)),

@@ -4,24 +4,21 @@ import { AdminError, onlyResult } from '../../../network/client/admin-error.ts'
 import { alterConfigs, describeConfigs, type ResourceChanges } from '../../../network/client/configs.ts'
 import { listGroupPage } from '../../groups/group-page.ts'
 import { totalOf } from '../../paging.ts'
-import { awaitTopicConfigs, createPartitions, createTopic, deleteTopic, previewTopic } from '../../topic-changes.ts'
+import { awaitConfigs } from '../../propagation.ts'
+import { createPartitions, createTopic, deleteTopic, previewTopic } from '../../topic-changes.ts'
 import { describeTopicDetails, summarizeTopic, topicSizes } from '../../topic-details.ts'
 import { configWarning, movedKeyShare, toleratedFailures } from '../../topic-impact.ts'
 import { describeTopics, type TopicDescription } from '../../topics.ts'
 import { commandLine, withOperand } from './command.ts'
+import { changesOf, configAlteration, configChanges, settings } from './config-changes.ts'
 import { change, type Shape } from './route.ts'
 import { remoteSize, topicName, topicParams } from './topics.ts'
 
 /** The preview of a deletion names this many groups, and counts the rest. */
 const namedGroupsMax = 10
-/** The limit of a string in the protocol is 32,767 bytes, and a UTF-16 code unit takes up to three. */
-const configLengthMax = 10_000
 
 const countUpTo = (max: number) => v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(max))
 const partitionCount = countUpTo(2 ** 31 - 1)
-const configText = v.pipe(v.string(), v.maxLength(configLengthMax))
-const settings = v.optional(v.array(v.object({ name: configText, value: configText })), [])
-const configChanges = v.object({ set: settings, delete: v.optional(v.array(configText), []) })
 const createdTopic = v.object({ name: v.string(), partitions: v.nullable(v.number()), replicationFactor: v.nullable(v.number()) })
 
 const topicCreation = v.object({
@@ -36,19 +33,6 @@ const topicCreation = v.object({
   ),
 })
 export type TopicCreation = Shape<typeof topicCreation>
-
-const configAlteration = v.object({
-  command: v.string(),
-  changes: v.array(
-    v.object({
-      name: v.string(),
-      oldValue: v.nullable(v.string()),
-      newValue: v.pipe(v.nullable(v.string()), v.description('Null returns the property to its default.')),
-    }),
-  ),
-  warnings: v.array(v.string()),
-})
-export type ConfigAlteration = Shape<typeof configAlteration>
 
 const partitionIncrease = v.object({
   command: v.string(),
@@ -82,12 +66,7 @@ async function describeTopic(admin: AdminClient, name: string): Promise<TopicDes
 }
 
 function resourceOf(name: string, body: Shape<typeof configChanges>): ResourceChanges {
-  const changes = [
-    ...body.set.map((it) => ({ ...it, operation: 'set' as const })),
-    ...body.delete.map((it) => ({ name: it, operation: 'delete' as const })),
-  ]
-  if (changes.length === 0) throw new AdminError('INVALID_ARGUMENT', 'Nothing to alter. Name a property in set or delete.')
-  return { type: 'topic', name, changes }
+  return { type: 'topic', name, changes: changesOf(body) }
 }
 
 export const topicChangeRoutes = [
@@ -152,7 +131,7 @@ export const topicChangeRoutes = [
     apply: async ({ admin }, { params: { topic }, body }) => {
       const resource = resourceOf(topic, body)
       await alterConfigs(admin, [resource])
-      await awaitTopicConfigs(admin, resource)
+      await awaitConfigs(admin, resource)
       return { name: topic }
     },
   }),

@@ -1,0 +1,78 @@
+// The properties of brokers with their documentation, and the consequences of changing them.
+import type { NodeId } from '../base/units.ts'
+import { boundAtStart, perListenerOnly } from '../config/alter.ts'
+import { isSensitive, type UpdateMode } from '../config/config-key.ts'
+import { documentationOf } from '../config/effective.ts'
+import { brokerKey, noLayer, topicValue } from '../config/layers.ts'
+import { serverSynonym, topicConfigs } from '../config/topic-configs.ts'
+import type { AdminClient } from '../network/client/admin-client.ts'
+import { alterConfigs, type ConfigEntry, describeConfigs, type ResourceChanges, type ResourceConfigs } from '../network/client/configs.ts'
+import { type ConfigDifference, configWarning } from './topic-impact.ts'
+
+export interface BrokerSetting extends Omit<ConfigEntry, 'isReadOnly'> {
+  readonly updateMode: UpdateMode
+  readonly documentation: string
+}
+
+export async function liveBrokers(client: AdminClient): Promise<NodeId[]> {
+  return (await client.metadata([])).brokers.map((it) => it.nodeId).sort((a, b) => a - b)
+}
+
+export async function describeBrokerSettings(client: AdminClient, broker: NodeId): Promise<BrokerSetting[]> {
+  const described = await describeConfigs(client, [{ type: 'broker', name: String(broker) }])
+  return described
+    .flatMap((it) => it.configs)
+    .map(({ isReadOnly, ...entry }) => {
+      const key = brokerKey(entry.name)
+      const updateMode =
+        key === undefined || isReadOnly || boundAtStart.has(entry.name) || perListenerOnly.has(entry.name) ? 'read-only' : key.mode
+      return { ...entry, updateMode, documentation: withoutMarkdown(documentationOf(key)) }
+    })
+}
+
+function withoutMarkdown(text: string): string {
+  return text.replace(/\[([^\]]+)\]\([^)]+\)/g, '$1').replaceAll('`', '')
+}
+
+/** As in DescribeConfigs, an unknown key counts as a secret. */
+export function mayBeSecret(name: string): boolean {
+  const key = brokerKey(name)
+  return key === undefined || isSensitive(key)
+}
+
+/** Validates a change to one broker or to the cluster defaults, and returns its effect on the live brokers. */
+export async function previewBrokerChanges(
+  client: AdminClient,
+  resource: ResourceChanges,
+): Promise<{ changes: ConfigDifference[]; warnings: string[] }> {
+  await alterConfigs(client, [resource], { validateOnly: true })
+  const isClusterWide = resource.name === ''
+  const names = isClusterWide ? (await liveBrokers(client)).map(String) : [resource.name]
+  const brokers = await describeConfigs(
+    client,
+    names.map((name) => ({ type: 'broker', name })),
+  )
+  const warnings = new Set<string | null>()
+  const changes = resource.changes.map(({ name, value: newValue = null }) => {
+    const entryOf = (broker: ResourceConfigs | undefined) => broker?.configs.find((it) => it.name === name)
+    const overriding = brokers.filter((it) => isClusterWide && entryOf(it)?.source === 'DYNAMIC_BROKER_CONFIG')
+    const affected = brokers.filter((it) => !overriding.includes(it))
+    for (const broker of overriding) warnings.add(`Broker ${broker.name} has its own ${name}, and keeps it.`)
+    for (const broker of affected) warnings.add(topicDefaultWarning(broker, name, newValue))
+    if (brokerKey(name)?.acted === false) warnings.add(`${name} is accepted for compatibility with Kafka, but has no effect.`)
+    return { name, oldValue: entryOf(affected[0] ?? brokers[0])?.value ?? null, newValue }
+  })
+  return { changes, warnings: [...warnings].filter((it) => it !== null) }
+}
+
+function topicDefaultWarning({ configs }: ResourceConfigs, brokerName: string, newValue: string | null): string | null {
+  const name = [...topicConfigs.keys()].find((it) => serverSynonym(it) === brokerName)
+  if (name === undefined) return null
+  const values = new Map(configs.flatMap((it) => (it.value === null ? [] : [[it.name, it.value] as const])))
+  // The current default may come from a synonym, such as log.retention.hours.
+  const oldValue = String(topicValue(noLayer, values, name))
+  const replicas = Number(values.get('default.replication.factor'))
+  const warning = configWarning({ name, oldValue, newValue }, replicas)
+  const topics = name === 'min.insync.replicas' ? `topic of replication factor ${replicas}` : 'topic'
+  return warning === null ? null : `In every ${topics} without its own ${name}: ${warning}`
+}

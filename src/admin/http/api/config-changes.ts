@@ -1,0 +1,31 @@
+// The body and the preview of a change to the properties of a topic or broker.
+import * as v from 'valibot'
+import { withoutUnit } from '../../../config/value-units.ts'
+import { AdminError } from '../../../network/client/admin-error.ts'
+import type { ConfigChange } from '../../../network/client/configs.ts'
+import { protocolText, type Shape } from './route.ts'
+
+export const settings = v.optional(v.array(v.object({ name: protocolText, value: protocolText })), [])
+export const configChanges = v.object({ set: settings, delete: v.optional(v.array(protocolText), []) })
+
+export const configAlteration = v.object({
+  command: v.string(),
+  changes: v.array(
+    v.object({
+      name: v.string(),
+      oldValue: v.nullable(v.string()),
+      newValue: v.pipe(v.nullable(v.string()), v.description('Null returns the property to its default.')),
+    }),
+  ),
+  warnings: v.array(v.string()),
+})
+export type ConfigAlteration = Shape<typeof configAlteration>
+
+export function changesOf(body: Shape<typeof configChanges>): ConfigChange[] {
+  const changes = [
+    ...body.set.map(({ name, value }) => ({ name, value: withoutUnit(name, value), operation: 'set' as const })),
+    ...body.delete.map((it) => ({ name: it, operation: 'delete' as const })),
+  ]
+  if (changes.length === 0) throw new AdminError('INVALID_ARGUMENT', 'Nothing to alter. Name a property in set or delete.')
+  return changes
+}
