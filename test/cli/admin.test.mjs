@@ -183,7 +183,7 @@ test('completion offers commands, and the topics of the cluster on the command l
     complete('topic', 'list', '--command-config', ''),
   ])
   assert.deepEqual(results, [
-    ['describe', 'delete', ':4', ''],
+    ['describe', 'delete', 'delete-records', ':4', ''],
     ['twice', ':4', ''],
     ['settings', ':4', ''],
     [':0', ''],
