@@ -94,6 +94,7 @@ function compile() {
  */
 const programEntries = [
   'cli/main.js',
+  'cli/embedded-node.js',
   'cli/server-command.js',
   'node/controller-thread.js',
   'node/backup-heartbeat/backup-heartbeat-thread.js',
@@ -102,6 +103,9 @@ const programEntries = [
   'admin/http/api/planner-thread.js',
 ]
 
+/** The directories of `odradek` and `odradek/testing`. */
+const libraries = ['api', 'testing']
+
 /**
  * Bundles the program into a few files, because loading 250 modules one by one takes a third of a node's start-up time. Unit tests and
  * profiles use the unbundled modules, and so does everything else on a platform where esbuild does not run.
@@ -109,9 +113,11 @@ const programEntries = [
 function bundle() {
   const app = join(dist, 'app')
   mkdirSync(app)
-  copyFileSync(join(dist, 'testing', 'index.d.ts'), join(app, 'testing.d.cts'))
-  // The `require` entry of odradek/testing, unless esbuild replaces it below.
-  writeFileSync(join(app, 'testing.cjs'), "module.exports = require('../testing/index.js')\n")
+  for (const name of libraries) {
+    copyFileSync(join(dist, name, 'index.d.ts'), join(app, `${name}.d.cts`))
+    // The `require` entry, unless esbuild replaces it below.
+    writeFileSync(join(app, `${name}.cjs`), `module.exports = require('../${name}/index.js')\n`)
+  }
   try {
     const { buildSync } = createRequire(import.meta.url)('esbuild')
     const build = (entries, options) =>
@@ -131,16 +137,18 @@ function bundle() {
         splitting: true,
         entryNames: '[name]',
         outdir: app,
-        external: entry === 'cli/main.js' ? ['*/server-command.js'] : [],
+        external: entry === 'cli/server-command.js' ? [] : ['*/server-command.js'],
       })
     build(['testing/cluster-thread.js'], { outfile: join(app, 'cluster-thread.js') })
-    // Jest's loader cannot require an ES module, so the facade is also compiled to CommonJS.
-    build(['testing/index.js'], {
-      format: 'cjs',
-      define: { 'import.meta.url': 'moduleUrl' },
-      banner: { js: "'use strict'\nconst moduleUrl = require('node:url').pathToFileURL(__filename).href" },
-      outfile: join(app, 'testing.cjs'),
-    })
+    // Jest's loader can neither require an ES module nor run import(), so the libraries are also compiled to CommonJS.
+    for (const name of libraries)
+      build([`${name}/index.js`], {
+        format: 'cjs',
+        supported: { 'dynamic-import': false },
+        define: { 'import.meta.url': 'moduleUrl' },
+        banner: { js: "'use strict'\nconst moduleUrl = require('node:url').pathToFileURL(__filename).href" },
+        outfile: join(app, `${name}.cjs`),
+      })
   } catch (error) {
     process.stderr.write(
       `The program was not bundled, so nodes start more slowly: ${error instanceof Error ? error.message : String(error)}\n`,

@@ -16,7 +16,7 @@ const integration = [
   /^test\/(broker|config|controller|log|metadata|protocol)\//,
   /^test\/(network\/abuse|node\/install|system\/(chaos|examples)|coordinators\/transactions)\//,
   /^test\/coordinators\/groups\/(accounting|record-bytes|record-definitions|kafka-takeover|kafkajs-rejoin|failover)\./,
-  /^test\/(admin|node\/deploy)\//,
+  /^test\/(admin|api|node\/deploy)\//,
   /^test\/network\/security\/(clients|differential|host-ranges)\./,
   /^test\/coordinators\/share\/differential\./,
   /^test\/cli\/(admin|admin-failures|brokers|demo|dev-plain|dev-secure|dev-terminal|records|records-faults|restore|signals)\./,
@@ -86,7 +86,7 @@ const againInFull = [
 const paired = [
   /^test\/(config|controller|protocol|system\/examples|node\/install|coordinators\/transactions)\//,
   /^test\/metadata\/zookeeper\/(?!cluster|server-settings)/,
-  /^test\/(admin|node\/deploy)\//,
+  /^test\/(admin|api|node\/deploy)\//,
   /^test\/cli\/(admin|admin-failures|records|records-faults)\./,
   /^test\/coordinators\/groups\/(assignors|record-bytes|record-definitions|kafka-takeover|log-compatibility)\./,
   /^test\/coordinators\/share\/differential\./,

@@ -39,6 +39,7 @@ const DIRECTORIES = {
   node: { layer: 5, ioClass: 'shell' },
   sim: { layer: 5, ioClass: 'shell' },
   cli: { layer: 6, ioClass: 'shell' },
+  api: { layer: 6, ioClass: 'shell' },
   testing: { layer: 6, ioClass: 'shell' },
 }
 /** Globals that pure and ported code must not use: the pattern, a description and the replacement. */
@@ -158,6 +159,8 @@ for (const file of sources) {
 
 // Unused files. Entry points are started by name, so nothing imports them.
 const ENTRIES = new Set([
+  'api/index.ts',
+  'cli/embedded-node.ts',
   'testing/index.ts',
   'testing/cluster-thread.ts',
   'cli/main.ts',

@@ -131,6 +131,7 @@ export const logEvents = {
   },
   'Log directories': {
     'log-directory-formatted': 'An empty directory was formatted at start-up. If it should hold data, check its mount.',
+    'log-directory-locked': 'An embedded node waits for another process to release a log directory.',
     'log-directory-failed': 'A log directory went offline. See [a failed disk](../operations/recovery.md#a-failed-disk).',
     'log-directory-offline': 'The broker starts without a log directory that it cannot use.',
     'log-directory-full': 'A log directory refuses records. See [a full disk](../operations/recovery.md#a-full-disk).',

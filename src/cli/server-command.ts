@@ -1,2 +1,3 @@
 // An entry point of the bundler: the server is bundled apart from the other commands (scripts/prepare.mjs).
 export { runServer } from '../node/server-main.ts'
+export { runEmbedded } from '../node/embedded/run-embedded.ts'

@@ -79,6 +79,15 @@ export function singleNodeProperties(variables: readonly VariableEntry[]): reado
   return singleNodeDefaults.filter((it) => !names.some((name) => it.startsWith(`${name}=`)))
 }
 
+/** The internal topics of a cluster that has one broker. */
+export const singleReplicaProperties = {
+  'offsets.topic.replication.factor': '1',
+  'transaction.state.log.replication.factor': '1',
+  'transaction.state.log.min.isr': '1',
+  'share.coordinator.state.topic.replication.factor': '1',
+  'share.coordinator.state.topic.min.isr': '1',
+}
+
 const singleNodeDefaults: readonly string[] = [
   'process.roles=broker,controller',
   'node.id=1',
@@ -87,9 +96,5 @@ const singleNodeDefaults: readonly string[] = [
   'advertised.listeners=PLAINTEXT://localhost:9092',
   'controller.listener.names=CONTROLLER',
   'log.dirs=/tmp/kraft-combined-logs',
-  'offsets.topic.replication.factor=1',
-  'transaction.state.log.replication.factor=1',
-  'transaction.state.log.min.isr=1',
-  'share.coordinator.state.topic.replication.factor=1',
-  'share.coordinator.state.topic.min.isr=1',
+  ...Object.entries(singleReplicaProperties).map(([name, value]) => `${name}=${value}`),
 ]

@@ -27,7 +27,7 @@ export async function withControllerPort(network: Listening, log: Log, config: S
   return { ...config, listeners: moved(config.listeners), controllerAdvertisedListeners: moved(config.controllerAdvertisedListeners) }
 }
 
-async function freePort(network: Listening, { host, port }: Pick<ListenerAddress, 'host' | 'port'>): Promise<number> {
+export async function freePort(network: Listening, { host, port }: Pick<ListenerAddress, 'host' | 'port'>): Promise<number> {
   try {
     const probe = await network.listen(host, port, (connection) => connection.destroy())
     await probe.close()

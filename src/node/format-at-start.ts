@@ -10,6 +10,8 @@ import { formatStorage } from './storage-format.ts'
 export interface ClusterIdSource {
   /** The id that the operator set, which formatted directories must have too. */
   readonly required: string | null
+  /** The name under which the operator set it. Default: CLUSTER_ID. */
+  readonly setting?: string
   /** Returns the id for a node that has no formatted directory. */
   forNewNode(): Promise<string>
 }
@@ -54,9 +56,9 @@ export async function formatEmptyDirectories(
   }
 }
 
-function checkRequired({ required }: ClusterIdSource, found: string, owner: string): void {
+function checkRequired({ required, setting = 'CLUSTER_ID' }: ClusterIdSource, found: string, owner: string): void {
   if (required === null || required === found) return
-  throw new StartProblem(exitCodes.directory, `${owner} belongs to cluster ${found}, but CLUSTER_ID is ${required}. Correct CLUSTER_ID.`)
+  throw new StartProblem(exitCodes.directory, `${owner} belongs to cluster ${found}, but ${setting} is ${required}. Correct ${setting}.`)
 }
 
 /** The metadata log directory records the node's mode and its votes, so an empty one beside formatted ones is not always a new disk. */

@@ -161,3 +161,16 @@ export function createDurably(disk: Disk, directory: string): void {
   disk.makeDirectory(directory)
   disk.syncDirectoryNow(parent)
 }
+
+/** Whether another process holds a directory's lock. Call it only while this process holds none. */
+export function isLockedByOther(disk: Disk, config: ServerConfig): boolean {
+  return directoriesOf(config).some((directory) => {
+    try {
+      disk.lock(join(directory, lockName)).release()
+      return false
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error
+      return error.code === 'EAGAIN'
+    }
+  })
+}

@@ -31,7 +31,7 @@ import { type NodePorts, nodePorts } from './system/ports.ts'
 import { Watchdog } from './watchdog/watchdog.ts'
 
 /** A graceful shutdown is abandoned after this time. */
-const stopMsMax: Millis = 20_000
+export const stopMsMax: Millis = 20_000
 /** Below this limit, Node.js and its threads leave too few descriptors to open a log. */
 const descriptorLimitMin = 64
 
@@ -61,10 +61,10 @@ export class NodeRun {
     this.onFailed = onFailed
   }
 
-  /** Call it first, so that liveness probes succeed during a long start. Rejects with StartProblem. */
-  async maybeServeHttp(mayFallBack: boolean): Promise<void> {
+  /** Call it first, so that liveness probes succeed during a long start. Resolves with the port. Rejects with StartProblem. */
+  async maybeServeHttp(mayFallBack: boolean): Promise<number | null> {
     const { httpListener } = this.config
-    if (httpListener === null) return
+    if (httpListener === null) return null
     const [{ httpsCertificate, serveHttp }, { HealthSource }] = await Promise.all([import('./serve-http.ts'), import('./health-source.ts')])
     const health = new HealthSource(this.ports, this.config, this)
     const certificate = this.config.httpSslEnable ? await httpsCertificate(this.ports, this.config) : {}
@@ -81,7 +81,7 @@ export class NodeRun {
       scrape: (it) => this.scrape(it),
       check: (it) => health.check(it),
     }
-    await serveHttp({ ...this.ports, ...certificate }, httpListener, node, mayFallBack)
+    return serveHttp({ ...this.ports, ...certificate }, httpListener, node, mayFallBack)
   }
 
   get isStopping(): boolean {

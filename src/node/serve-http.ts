@@ -18,7 +18,7 @@ export async function serveHttp(
   address: HostPort,
   node: ServedNode & ConsoleNode,
   mayFallBack: boolean,
-): Promise<void> {
+): Promise<number> {
   let monitoring: Respond | null = null
   let consoleApp: Promise<Respond> | null = null
   const listener = new HttpListener({ ...deps, pathPrefix: node.config.console.pathPrefix }, async (request, bindings) => {
@@ -41,6 +41,7 @@ export async function serveHttp(
   const host = address.host.includes(':') ? `[${address.host}]` : address.host || '0.0.0.0'
   const scheme = deps.certificate === undefined ? 'http' : 'https'
   deps.log.write('info', 'http-listening', `Serving metrics and health endpoints at ${scheme}://${host}:${port}`, { port, scheme })
+  return port
 }
 
 function bindAdvice(error: NodeJS.ErrnoException, { host, port }: HostPort): string {

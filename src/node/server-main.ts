@@ -5,11 +5,8 @@ import type { ServerConfig } from '../config/server-config.ts'
 import { childOfEnvironment, configOfChild, followSupervisor, reportStarted } from './brokers/child.ts'
 import { checkNoBrokerIsLeftOut, prepareDirectories } from './brokers/directories.ts'
 import { withControllerPort } from './controller-port.ts'
-import { exitCodes } from './exit-codes.ts'
-import { failureOf } from './failures.ts'
 import { jaasFileOf } from './jaas-file.ts'
-import { listenForStop, type StopRequests } from './stop-requests.ts'
-import { SystemClock } from './system/clock.ts'
+import { fail, failOnUncaughtErrors, handleSignals, stopNode } from './process-lifecycle.ts'
 import { type LogLines, logLinesFromEnvironment } from './system/log-lines.ts'
 import { NodeRun } from './node-run.ts'
 import { clusterIdOfEnsemble } from './parts.ts'
@@ -29,8 +26,7 @@ export async function runServer(given: ServerArguments, brokers?: number): Promi
   const fromEnv = usesEnvironment(given)
   const child = childOfEnvironment()
   const log = logLinesFromEnvironment(fromEnv ? logLevelOfEnvironment(process.env) : undefined, child?.nodeId)
-  process.on('uncaughtException', (error) => fail(log, error))
-  process.on('unhandledRejection', (error) => fail(log, error))
+  failOnUncaughtErrors(log)
   try {
     const ports = systemPorts(log)
     // The supervisor has logged the warnings about the configuration.
@@ -89,36 +85,4 @@ async function formatIfImplied(ports: Ports, config: ServerConfig, fromEnv: bool
   // The clock's timers do not keep the process alive, and between attempts to reach ZooKeeper no socket is open.
   const keepAlive = setInterval(() => {}, 60_000)
   await formatEmptyDirectories(ports, config, { required, forNewNode }).finally(() => clearInterval(keepAlive))
-}
-
-function fail(log: LogLines, error: unknown): never {
-  const { exitCode, message } = failureOf(error)
-  log.write('error', exitCode === exitCodes.failed ? 'node-failed' : 'node-cannot-start', message, { exitCode })
-  process.exit(exitCode)
-}
-
-function stopNode(log: LogLines, run: NodeRun): void {
-  void run.stop().then((orderly) => {
-    if (orderly) log.write('info', 'node-stopped', 'Shutdown completed.')
-    else log.write('error', 'node-stopped', 'The graceful shutdown timed out. Exiting.')
-    process.exit(orderly ? exitCodes.ok : exitCodes.failed)
-  })
-}
-
-function handleSignals(log: LogLines, stop: (reason: string) => void): StopRequests {
-  const requests = listenForStop(new SystemClock(), 'server', {
-    onStop: (why) => {
-      log.write('info', 'node-stopping', `Shutting down gracefully (${why}). Send the signal again to exit immediately.`)
-      stop(why)
-    },
-    onForce: (why) => {
-      log.write('warn', 'node-stopped', `Exiting immediately (${why}).`)
-      process.exit(exitCodes.failed)
-    },
-    onHangupIgnored: () =>
-      log.write('info', 'hangup-ignored', 'Ignoring SIGHUP: not attached to a terminal. Send SIGTERM to stop this node.'),
-  })
-  if (process.env['ODRADEK_EVENTS'] === 'ipc' && process.connected)
-    process.once('disconnect', () => requests.stop('the parent process has exited'))
-  return requests
 }

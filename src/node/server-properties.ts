@@ -26,9 +26,10 @@ export function loadServerConfig(
   log: Log,
   variables: readonly VariableEntry[] = [],
   jaasFile: JaasFileSource | null = null,
+  source = path ?? environmentName,
 ): ServerConfig {
-  const { config, problems, warnings } = readServerConfig(path, overrides, variables, jaasFile)
-  warn(path ?? environmentName, warnings, log)
+  const { config, problems, warnings } = readServerConfig(path, overrides, variables, jaasFile, source)
+  warn(source, warnings, log)
   if (config !== null) return config
   throw new StartProblem(exitCodes.usage, [`Invalid configuration:`, ...problems.map((it) => `  ${describeProblem(it)}`)].join('\n'))
 }
@@ -51,6 +52,7 @@ export function readServerConfig(
   overrides: readonly string[],
   variables: readonly VariableEntry[],
   jaasFile: JaasFileSource | null,
+  source = path ?? environmentName,
 ): ServerConfigReading {
   const over = overrides.map((text): PropertyEntry => {
     const at = text.indexOf('=')
@@ -66,7 +68,6 @@ export function readServerConfig(
   const parsed = parseWithProviders([...file.entries.filter(applies), ...fromEnv, ...over], systemProviders(process.env), (entries) =>
     parseServerConfig(entries, jaasFile),
   )
-  const source = path ?? environmentName
   const placed = (it: ConfigProblem): PlacedProblem => ({
     ...it,
     place: it.line === 0 ? (fromEnv.find(({ name }) => name === it.name)?.variable ?? source) : `${source}:${it.line}`,

@@ -81,3 +81,7 @@ export function isInMaintenance({ brokers }: ClusterState, id: NodeId): boolean 
 export function isReassigning({ adding, removing }: PartitionState): boolean {
   return adding.length > 0 || removing.length > 0
 }
+
+export function isVoter({ quorum }: Pick<HealthState, 'quorum'>, id: NodeId): boolean {
+  return quorum.kind === 'kraft' && quorum.voters.some((it) => it.id === id)
+}

@@ -1,5 +1,6 @@
 // The options that all cluster commands share. Every start of the program loads this file, so it imports only types from the rest.
 import { type Command, InvalidArgumentError, Option } from 'commander'
+import { defaultPort, parseAddresses } from '../../base/address.ts'
 import type { Millis } from '../../base/units.ts'
 import type { Endpoint } from '../../network/client/connections.ts'
 import { parseDuration } from '../option-parsers.ts'
@@ -17,19 +18,13 @@ export interface ClusterFlags {
 /** Runs a command's action, reports its error and sets the exit status: the number that `work` returns, or 0. */
 export type Run = (command: Command, work: (context: Context) => Promise<number | void>) => Promise<void>
 
-const defaultPort = 9092
 export const defaultBootstrap: readonly Endpoint[] = [{ host: '127.0.0.1', port: defaultPort }]
 const timeoutMsDefault: Millis = 15_000
 
-/** Parses `host:port,…`. As in Kafka, an address may start with a listener name, such as `PLAINTEXT://`. */
 export function parseEndpoints(text: string): Endpoint[] {
-  return text.split(',').map((address) => {
-    const [, bracketed, plain, port = defaultPort] = /^(?:[\w-]+:\/\/)?(?:\[([\w:.%]+)\]|([\w.-]+))(?::(\d+))?$/.exec(address.trim()) ?? []
-    const host = bracketed ?? plain
-    if (host === undefined || Number(port) < 1 || Number(port) > 65_535)
-      throw new InvalidArgumentError('Expected host:port, or several separated by commas. Write an IPv6 address as [::1]:9092.')
-    return { host, port: Number(port) }
-  })
+  const endpoints = parseAddresses(text)
+  if (endpoints !== null) return endpoints
+  throw new InvalidArgumentError('Expected host:port, or several separated by commas. Write an IPv6 address as [::1]:9092.')
 }
 
 /** Adds a subcommand with the shared options. The first of `formats` is the default of `--output`. */

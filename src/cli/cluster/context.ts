@@ -4,12 +4,8 @@ import { AdminError } from '../../network/client/admin-error.ts'
 import { jsonText } from '../../base/json.ts'
 import { shellQuoted } from '../../base/shell-quoted.ts'
 import type { Millis } from '../../base/units.ts'
-import type { PeerPorts } from '../../network/client/peer.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
-import { SystemClock } from '../../node/system/clock.ts'
-import { SystemEntropy } from '../../node/system/entropy.ts'
-import { systemHttp } from '../../node/system/http.ts'
-import { SystemNetwork } from '../../node/system/network.ts'
+import { clientPorts } from '../../node/system/client-ports.ts'
 import type { ClusterFlags } from './command.ts'
 import { escapeText } from './output.ts'
 import type { Terminal } from './terminal.ts'
@@ -42,7 +38,7 @@ export class Context {
   readonly signal: AbortSignal
   /** Connects on first use. `signal` cancels its calls. */
   readonly client: AdminClient
-  private readonly ports: PeerPorts
+  private readonly ports = clientPorts()
   private readonly connection: Connection
   private readonly clients: AdminClient[] = []
   private showsProgress = false
@@ -53,9 +49,6 @@ export class Context {
     this.flags = flags
     this.connection = connection
     this.signal = signal
-    // Failures reach the user as the command's error, so the network's log is dropped.
-    const network = new SystemNetwork({ write: () => {} })
-    this.ports = { clock: new SystemClock(), entropy: new SystemEntropy(), http: systemHttp, network }
     this.client = this.newClient({ signal })
   }
 

@@ -1,18 +1,11 @@
 import { hasCode } from '../../network/client/admin-error.ts'
-import { type HealthState, isInMaintenance } from '../../admin/health/cluster-state.ts'
+import { drainBroker, readDrainState } from '../../admin/drain.ts'
+import { isInMaintenance, isVoter } from '../../admin/health/cluster-state.ts'
 import { evaluateStop, partitionList } from '../../admin/health/evaluate.ts'
-import { readClusterState, readHealthState, readQuorum, waitForVoterFetches } from '../../admin/health/read-state.ts'
-import { checkMaintenance, endMaintenance, startMaintenance } from '../../admin/maintenance.ts'
-import {
-  checkRemovable,
-  drainLeaders,
-  findSyncProblem,
-  planLeaderDrain,
-  restoreLeaders,
-  summarizeNodes,
-  unregisterBroker,
-} from '../../admin/nodes.ts'
-import { assuming, ongoingMoves, planFor, requireBroker } from '../../admin/rebalance/rebalance.ts'
+import { readClusterState, readHealthState, readQuorum } from '../../admin/health/read-state.ts'
+import { endMaintenance, startMaintenance } from '../../admin/maintenance.ts'
+import { checkRemovable, findSyncProblem, restoreLeaders, summarizeNodes, unregisterBroker } from '../../admin/nodes.ts'
+import { assuming, ongoingMoves, planFor } from '../../admin/rebalance/rebalance.ts'
 import { maybeReleaseThrottles } from '../../admin/rebalance/throttles.ts'
 import type { NodeId } from '../../base/units.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
@@ -57,19 +50,11 @@ async function drainLeadership(context: Context, id: NodeId, flags: DrainFlags):
   const { hold = false } = flags
   if (flags.throttle !== undefined || flags.detach === true || flags.disableRackAware === true)
     throw usageError('--throttle, --detach and --disable-rack-aware need --replicas. Without it, only leadership moves.')
-  const read = async (): Promise<HealthState> => {
-    await waitForVoterFetches(context.client)
-    const state = await readHealthState(context.client)
-    if (!isVoter(state, id)) requireBroker(state, id)
-    if (hold && state.quorum.kind !== 'unavailable') checkMaintenance(state, id)
-    return state
-  }
+  const read = () => readDrainState(context.client, { id, hold })
   const state = await waitFor(context, flags, read, (it) => evaluateStop(it, id).reasons[0]?.message ?? null)
-  const { safe, reasons } = evaluateStop(state, id)
-  const led = state.partitions.filter((it) => it.leader === id).length
-  const stillLed = await moveLeaders(context, state, id, hold)
-  const leadersMoved = Math.max(0, led - (stillLed?.length ?? led))
-  context.print({ id, leadersMoved, leadersLeft: led - leadersMoved, safe, reasons, ...(hold && { inMaintenance: true }) }, () => [
+  const client = hold ? context.client : context.newClient()
+  const { safe, reasons, leadersMoved, leadersLeft, stillLed } = await drainBroker(client, state, { id, hold })
+  context.print({ id, leadersMoved, leadersLeft, safe, reasons, ...(hold && { inMaintenance: true }) }, () => [
     `Moved the leadership of ${counted(leadersMoved, 'partition')} off broker ${id}.`,
     ...(hold ? [maintenanceNote(context, id)] : []),
     ...(stillLed?.length ? [`It still leads ${partitionList(stillLed)}, with no other in-sync replica or an ongoing reassignment.`] : []),
@@ -80,12 +65,6 @@ async function drainLeadership(context: Context, id: NodeId, flags: DrainFlags):
   ])
   context.note(`The broker keeps its replicas. To move them too, run "${context.commandLine('node drain', id, '--replicas')}".`)
   return safe ? exitCodes.ok : exitCodes.unhealthy
-}
-
-/** Returns the partitions that the broker still leads, or null without an active controller. */
-async function moveLeaders(context: Context, state: HealthState, id: NodeId, hold: boolean): Promise<string[] | null> {
-  if (hold) return startMaintenance(context.client, state, id)
-  return state.quorum.kind === 'unavailable' ? null : drainLeaders(context.newClient(), id, planLeaderDrain(state, id))
 }
 
 function maintenanceNote(context: Context, id: NodeId): string {
@@ -156,8 +135,4 @@ export async function remove(context: Context, id: NodeId): Promise<void> {
   await unregisterBroker(client, id)
   context.print({ id, removed: true }, () => [`Removed broker ${id}.`])
   if (isVoter({ quorum }, id)) context.note(`Node ${id} is still a voter of the quorum. See "odradek quorum remove --help".`)
-}
-
-function isVoter({ quorum }: Pick<HealthState, 'quorum'>, id: NodeId): boolean {
-  return quorum.kind === 'kraft' && quorum.voters.some((it) => it.id === id)
 }

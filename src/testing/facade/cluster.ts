@@ -1,3 +1,4 @@
+import { asyncDispose } from '../../base/async-dispose.ts'
 import type { TopicPartition } from '../../base/units.ts'
 import { ClusterError } from '../cluster-error.ts'
 import type { Broker, Cluster, ClusterEvents, SecureCluster } from '../index.ts'
@@ -22,10 +23,6 @@ import { checkClusterOptions, checkTopic } from './options.ts'
 
 /** 100 years. */
 const advanceMsMax = 100 * 365 * 24 * 3_600_000
-
-/** Node 20 defines the symbol only in the main context. Babel and esbuild compile `await using` to the same fallback. */
-const asyncDispose: typeof Symbol.asyncDispose =
-  (Symbol as Partial<SymbolConstructor>).asyncDispose ?? (Symbol.for('Symbol.asyncDispose') as typeof Symbol.asyncDispose)
 
 export async function openCluster(options: unknown, entryUrl: string): Promise<Cluster> {
   const checked = checkClusterOptions(options)

@@ -1,4 +1,4 @@
-// Installs the package as a user does, runs `npx odradek dev`, and uses `odradek/testing` under each test runner. project/ holds the
+// Installs the package as a user does, runs `npx odradek dev`, and uses the libraries under each test runner. project/ holds the
 // user's files. Needs git, and the npm registry or a filled npm cache.
 import assert from 'node:assert/strict'
 import { execFile, spawnSync } from 'node:child_process'
@@ -51,7 +51,7 @@ function install(source) {
 async function runDev(project) {
   const port = await freeDevPort()
   // With --no, npx fails instead of downloading a package of this name.
-  const command = `cd "$0" && exec npx --no -- odradek dev --nodes 1 --port ${port} --data "$0/data"`
+  const command = `cd "$0" && exec npx --no -- odradek dev --nodes 1 --topic orders:6 --port ${port} --data "$0/data"`
   const dev = new DevProcess(['sh', '-c', command, project], { env })
   await dev.waitForOutput(/ready/i)
   assert.deepEqual(await produceAndConsume(stockClient([port]), 'greetings', 'hello'), ['hello'])
@@ -59,6 +59,7 @@ async function runDev(project) {
   const script = /<script[^>]* src="([^"]+)"/.exec(await (await fetch(url)).text())?.[1]
   assert.match((await fetch(new URL(script, url))).headers.get('content-type'), /javascript/)
   assert.equal((await fetch(`${url}/api/v1/topics/greetings`)).status, 200)
+  assert.equal((await fetch(`${url}/api/v1/topics/orders`)).status, 200)
   dev.child.kill('SIGTERM')
   await until('the cluster has stopped', () => processesOf(project).length === 0, { timeoutMs: 60_000 })
 }
@@ -77,16 +78,16 @@ if (runsAllVariants) {
     assert.deepEqual(run(clone, 'npm', 'ci').match(/Installing packages|Compiling …/g), ['Compiling …'])
     pack(clone)
   })
-}
 
-test('npx odradek dev serves a client after an installation from a git URL', async () => {
-  const repository = freshClone()
-  const git = (...args) => run(repository, 'git', '-c', 'user.name=test', '-c', 'user.email=test@example.com', ...args)
-  git('init')
-  git('add', '.')
-  git('commit', '--no-gpg-sign', '--no-verify', '-m', 'Add the sources')
-  await runDev(install(`git+${pathToFileURL(repository).href}`))
-})
+  test('npx odradek dev serves a client after an installation from a git URL', async () => {
+    const repository = freshClone()
+    const git = (...args) => run(repository, 'git', '-c', 'user.name=test', '-c', 'user.email=test@example.com', ...args)
+    git('init')
+    git('add', '.')
+    git('commit', '--no-gpg-sign', '--no-verify', '-m', 'Add the sources')
+    await runDev(install(`git+${pathToFileURL(repository).href}`))
+  })
+}
 
 describe('the tarball', () => {
   let tarball = ''
@@ -99,7 +100,7 @@ describe('the tarball', () => {
 
   test('npx odradek dev serves a client', () => runDev(project))
 
-  describe('odradek/testing', { concurrency: 2 }, () => {
+  describe('odradek and odradek/testing', { concurrency: 2 }, () => {
     const runnerTimeoutMs = 120_000
     const jest = ['node_modules/jest/bin/jest.js', '--detectOpenHandles', `--testTimeout=${runnerTimeoutMs}`]
 
@@ -114,7 +115,8 @@ describe('the tarball', () => {
 
     before(() => {
       cpSync(join(root, 'test', 'node', 'install', 'project'), project, { recursive: true })
-      cpSync(join(project, 'types', 'usage.mts'), join(project, 'types', 'usage.cts'))
+      for (const name of ['usage', 'node-api']) cpSync(join(project, 'types', `${name}.mts`), join(project, 'types', `${name}.cts`))
+      writeFileSync(join(project, 'node-api-manual.mjs'), samplesOf('docs/node-api.md', 'Example'))
       writeFileSync(join(project, 'vitest', 'manual.spec.ts'), samplesOf('docs/testing.md', 'Vitest'))
       writeFileSync(join(project, 'jest', 'manual.spec.js'), samplesOf('docs/testing.md', 'Jest'))
       run(project, 'npm', 'install', '--ignore-scripts', tarball)
@@ -132,25 +134,37 @@ describe('the tarball', () => {
 
     test('works under Jest with its default configuration, and leaves no open handle', async () => {
       const output = await node([...jest, '--runTestsByPath', 'jest/require.spec.cjs', 'jest/manual.spec.js'])
-      assert.match(output, /Tests: +5 passed, 5 total/)
+      assert.match(output, /Tests: +7 passed, 7 total/)
       assert.doesNotMatch(output, /open handle|did not exit/)
     })
 
-    test('works under Jest as an ES module, and leaves no open handle', async () => {
-      const output = await node(['--experimental-vm-modules', ...jest, '--runTestsByPath', 'jest/import.spec.mjs'])
-      assert.match(output, /Tests: +1 passed, 1 total/)
-      assert.doesNotMatch(output, /open handle|did not exit/)
-    })
+    if (runsAllVariants) {
+      test('works under Jest as an ES module, and leaves no open handle', async () => {
+        const output = await node(['--experimental-vm-modules', ...jest, '--runTestsByPath', 'jest/import.spec.mjs'])
+        assert.match(output, /Tests: +1 passed, 1 total/)
+        assert.doesNotMatch(output, /open handle|did not exit/)
+      })
+    }
 
-    test('has types for ES modules and CommonJS, and `await using` stops the cluster', async () => {
+    test('has types for ES modules and CommonJS, and `await using` stops a cluster or a node', async () => {
       await node(['node_modules/typescript/bin/tsc', '-p', 'types'])
       for (const file of ['usage.mjs', 'usage.cjs']) assert.equal(await node([join('types', 'build', file)]), '')
+      assert.match(await node([join('types', 'build', 'node-api.mjs')]), /^1$/m)
+      assert.match(await node([join('types', 'build', 'node-api.cjs')]), /^2$/m)
+    })
+
+    test("runs the Node API's example, which leaves the process unchanged and lets it exit", async () => {
+      const cwd = temporaryDirectory('application')
+      assert.match(await node([join(project, 'unchanged-process.mjs'), './node-api-manual.mjs'], { cwd }), /^true$/m)
     })
 
     test('prints nothing, writes no file, leaves the process unchanged and lets it exit', async () => {
       const empty = join(project, 'empty')
       mkdirSync(empty)
-      assert.equal(await node(['../unchanged-process.mjs'], { cwd: empty, variables: { TMPDIR: empty, HOME: empty } }), '')
+      assert.equal(
+        await node(['../unchanged-process.mjs', './failover.mjs'], { cwd: empty, variables: { TMPDIR: empty, HOME: empty } }),
+        '',
+      )
       assert.deepEqual(readdirSync(empty), [])
     })
   })

@@ -1,10 +1,9 @@
-// Uses a cluster and checks that the process is as it was before. It prints nothing, and must exit by itself.
+// Runs the module that the argument names, and checks that the process is as it was before. It must exit by itself.
 import assert from 'node:assert/strict'
 import { setImmediate } from 'node:timers/promises'
 import { cachedDataVersionTag } from 'node:v8'
 // Node itself wraps process.chdir when it first loads this module.
 import 'node:worker_threads'
-import { kafkajsFailover } from './scenarios.cjs'
 
 /** Getters are not called, because some of Node's replace themselves on first use. */
 function functionsOf(object) {
@@ -28,10 +27,9 @@ function snapshot() {
 }
 
 const before = snapshot()
-const { startCluster } = await import('odradek/testing')
-await kafkajsFailover(startCluster)
+await import(process.argv[2])
 await setImmediate()
 assert.deepEqual(snapshot(), before)
 
 // A cluster that is never stopped must not keep the process alive.
-await startCluster()
+await (await import('odradek/testing')).startCluster()

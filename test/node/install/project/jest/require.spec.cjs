@@ -23,3 +23,29 @@ test("results and errors are instances of the test's own classes", async () => {
     await cluster.stop()
   }
 })
+
+test('startNode and connectAdmin', async () => {
+  const { connectAdmin, startNode } = require('odradek')
+  const node = await startNode({ 'log.dirs': 'jest-data', listeners: 'PLAINTEXT://127.0.0.1:0' })
+  const { bootstrapServers } = node
+  try {
+    const admin = await connectAdmin({ bootstrapServers })
+    expect((await admin.health().finally(admin.close)).problems).toStrictEqual([])
+  } finally {
+    await node.stop()
+  }
+  await expect(connectAdmin({ bootstrapServers })).rejects.toMatchObject({ code: 'UNREACHABLE' })
+})
+
+test('connectAdmin loads TLS and SASL', async () => {
+  const cluster = await require('odradek/testing').startCluster({ secure: true })
+  const { ca, username, password } = cluster.admin
+  const login = { 'sasl.mechanism': 'SCRAM-SHA-256', 'sasl.username': username, 'sasl.password': password }
+  const config = { 'security.protocol': 'SASL_SSL', 'ssl.ca.pem': ca, ...login }
+  try {
+    const admin = await require('odradek').connectAdmin({ bootstrapServers: cluster.bootstrapServers, config })
+    expect(await admin.listGroups().finally(admin.close)).toStrictEqual([])
+  } finally {
+    await cluster.stop()
+  }
+})

@@ -1,0 +1,58 @@
+import { describeCluster } from '../admin/cluster.ts'
+import { asyncDispose } from '../base/async-dispose.ts'
+import { AdminClient } from '../network/client/admin-client.ts'
+import { clientPorts } from '../node/system/client-ports.ts'
+import * as operations from './admin-operations.ts'
+import { clientOptionsOf } from './admin-options.ts'
+import type { Admin, AdminOptions } from './index.ts'
+
+const keepAliveMs = 60_000
+
+export async function openAdmin(options: AdminOptions): Promise<Admin> {
+  const client = new AdminClient(clientPorts(), clientOptionsOf(options))
+  const pending = new Set<Promise<unknown>>()
+
+  function bound<Args extends unknown[], Result>(operation: (client: AdminClient, ...args: Args) => Promise<Result>) {
+    return async (...args: Args): Promise<Result> => {
+      const result = operation(client, ...args)
+      pending.add(result)
+      // The clock's timers do not keep the process alive, and between two attempts nothing else does.
+      const keepAlive = setInterval(() => {}, keepAliveMs)
+      try {
+        return await result
+      } finally {
+        clearInterval(keepAlive)
+        pending.delete(result)
+      }
+    }
+  }
+
+  async function close(): Promise<void> {
+    client.close()
+    await Promise.allSettled(pending)
+  }
+
+  try {
+    await bound(describeCluster)()
+  } catch (error) {
+    await close()
+    throw error
+  }
+  return {
+    health: bound(operations.health),
+    listTopics: bound(operations.listTopics),
+    describeTopic: bound(operations.describeTopic),
+    createTopic: bound(operations.createTopic),
+    createPartitions: bound(operations.createPartitions),
+    alterTopicConfig: bound(operations.alterTopicConfig),
+    deleteTopic: bound(operations.deleteTopic),
+    listGroups: bound(operations.listGroups),
+    describeGroup: bound(operations.describeGroup),
+    resetOffsets: bound(operations.resetOffsets),
+    deleteGroup: bound(operations.deleteGroup),
+    drain: bound(operations.drain),
+    undrain: bound(operations.undrain),
+    close,
+    [asyncDispose]: close,
+  }
+}

@@ -1,0 +1,230 @@
+// The public API of `odradek`. The declarations of this file are published alone, so its types must not refer to other files.
+/// <reference types="node" preserve="true" />
+
+/**
+ * Starts a durable node in a child process, and resolves when it serves clients. The node shuts down when this process ends. Without
+ * `process.roles` or `zookeeper.connect`, it is a cluster of one node on 127.0.0.1:9092, and only `log.dirs` is required.
+ *
+ * @example
+ * await using node = await startNode({ 'log.dirs': './data' })
+ * const kafka = new Kafka({ brokers: node.bootstrapServers })
+ */
+export async function startNode(properties: Properties, options?: NodeOptions): Promise<RunningNode> {
+  return (await import('./node.ts')).spawnNode(properties, options, import.meta.url)
+}
+
+/**
+ * Connects to a cluster. Rejects at once if no bootstrap server accepts the connection and the login.
+ *
+ * @example
+ * await using admin = await connectAdmin({ bootstrapServers: '127.0.0.1:9092' })
+ * const { lag } = await admin.describeGroup('billing')
+ */
+export async function connectAdmin(options: AdminOptions): Promise<Admin> {
+  return (await import('./admin.ts')).openAdmin(options)
+}
+
+/** Kafka configuration by key, such as `{ 'retention.ms': 60_000 }`. */
+export type Properties = Readonly<Record<string, string | number | boolean>>
+
+/** Compare `code`, which is stable. Messages may change. */
+export interface OdradekError extends Error {
+  /** Kafka's error name, such as `TOPIC_ALREADY_EXISTS`, or a local cause, such as `UNREACHABLE` or `PORT_UNAVAILABLE`. */
+  readonly code: string
+}
+
+export interface NodeOptions {
+  /** The id with which empty directories are formatted. A new KRaft node with `process.roles` requires it. */
+  readonly clusterId?: string | undefined
+  /** Receives the node's log from level `info` up. Default: warnings and errors go to standard error. */
+  readonly onLog?: ((entry: LogEntry) => void) | undefined
+  /** Cancels the start, which may be waiting for other nodes. It has no effect on a started node. */
+  readonly signal?: AbortSignal | undefined
+}
+
+export interface LogEntry {
+  readonly level: 'info' | 'warn' | 'error'
+  /** A stable id, such as `broker-ready`. */
+  readonly event: string
+  /** May contain unescaped text from clients. */
+  readonly message: string
+  readonly fields: Readonly<Record<string, string | number | boolean | null>>
+}
+
+/** Like a listening server, a node keeps this process alive until it stops. */
+export interface RunningNode {
+  readonly nodeId: number
+  readonly pid: number
+  /** The `host:port` of the first advertised listener. Empty for a node that is only a controller. */
+  readonly bootstrapServers: string[]
+  /** The port of `odradek.http.listener`, or null without that property. */
+  readonly httpPort: number | null
+  /** Resolves when the node has ended: with null after a clean shutdown, otherwise with the failure. Never rejects. */
+  readonly exited: Promise<OdradekError | null>
+  /** Performs a controlled shutdown, and resolves when the ports and directories are free. Rejects if the node has failed. */
+  stop(): Promise<void>
+  [Symbol.asyncDispose](): Promise<void>
+}
+
+export interface AdminOptions {
+  /** `host:port` addresses, as an array or separated by commas. */
+  readonly bootstrapServers: string | readonly string[]
+  /** The `security.protocol`, `ssl.*` and `sasl.*` properties of a Java or librdkafka client. Default: plaintext. */
+  readonly config?: Properties | undefined
+  /** Reads `config` from a file, as `--command-config` does. */
+  readonly configFile?: string | undefined
+  /** The time for one request, including its retries. Default: 30,000. */
+  readonly timeoutMs?: number | undefined
+}
+
+/** The operations of the command line. They reject with an {@link OdradekError}. */
+export interface Admin {
+  health(): Promise<Health>
+
+  /** Ordered by name. Includes internal topics. */
+  listTopics(): Promise<TopicSummary[]>
+  describeTopic(name: string): Promise<TopicDescription>
+  createTopic(name: string, options?: TopicOptions): Promise<void>
+  /** Raises the number of partitions to `count`. */
+  createPartitions(name: string, count: number): Promise<void>
+  /** Changes only the given keys. Null restores a key's default. */
+  alterTopicConfig(name: string, changes: Readonly<Record<string, string | number | boolean | null>>): Promise<void>
+  deleteTopic(name: string): Promise<void>
+
+  /** Ordered by id. */
+  listGroups(): Promise<GroupSummary[]>
+  describeGroup(groupId: string): Promise<GroupDescription>
+  /** Moves the committed offsets of a group that has no members. */
+  resetOffsets(groupId: string, options: ResetOptions): Promise<readonly OffsetChange[]>
+  deleteGroup(groupId: string): Promise<void>
+
+  /** Moves leadership off a broker; check `safe` before stopping it. `hold` keeps leadership off it, through restarts, until `undrain`. */
+  drain(brokerId: number, options?: { readonly hold?: boolean | undefined }): Promise<DrainResult>
+  /** Ends a hold, and gives the broker back the leadership of the partitions in which it is in sync. */
+  undrain(brokerId: number): Promise<{ readonly leadersElected: number }>
+
+  /** Closes the connections. Pending and later calls reject with `CANCELLED`; a drain first completes a leadership transfer. */
+  close(): Promise<void>
+  [Symbol.asyncDispose](): Promise<void>
+}
+
+export interface Health {
+  readonly healthy: boolean
+  readonly clusterId: string
+  readonly brokers: Readonly<Record<'up' | 'fenced' | 'unreachable', number>>
+  readonly partitions: Readonly<
+    Record<'total' | 'offline' | 'underMinIsr' | 'underReplicated' | 'nonPreferredLeader' | 'reassigning', number>
+  >
+  readonly problems: readonly Problem[]
+  /** Conditions that need attention, but leave the cluster healthy. */
+  readonly warnings: readonly Problem[]
+}
+
+export interface Problem {
+  /** Such as `under-min-isr`. Later releases add kinds. */
+  readonly kind: string
+  readonly message: string
+  readonly nodes: readonly number[]
+  /** As `topic-0`. */
+  readonly partitions: readonly string[]
+}
+
+export interface TopicOptions {
+  /** Default: `num.partitions`. */
+  readonly partitions?: number | undefined
+  /** Default: `default.replication.factor`. */
+  readonly replicationFactor?: number | undefined
+  readonly config?: Properties | undefined
+  /** Leaves an existing topic unchanged, instead of rejecting with `TOPIC_ALREADY_EXISTS`. */
+  readonly ifNotExists?: boolean | undefined
+}
+
+export interface TopicSummary {
+  readonly name: string
+  readonly isInternal: boolean
+  readonly partitions: number
+  readonly replicationFactor: number
+  readonly offlinePartitions: number
+  readonly underReplicatedPartitions: number
+}
+
+export interface TopicDescription {
+  readonly name: string
+  readonly id: string
+  readonly isInternal: boolean
+  readonly replicationFactor: number
+  /** The topic's own settings. Null if the user may not describe them. */
+  readonly config: Readonly<Record<string, string | null>> | null
+  readonly partitions: readonly PartitionDescription[]
+}
+
+/** The offsets and the size are null if the leader does not respond, or if the user may not read them. */
+export interface PartitionDescription {
+  readonly partition: number
+  readonly leader: number | null
+  readonly replicas: readonly number[]
+  readonly isr: readonly number[]
+  readonly startOffset: number | null
+  readonly endOffset: number | null
+  readonly sizeBytes: number | null
+}
+
+export interface GroupSummary {
+  readonly groupId: string
+  /** `classic`, `consumer`, `share` or `streams`. */
+  readonly type: string
+  /** Such as `Stable` or `Empty`. */
+  readonly state: string
+}
+
+export interface GroupDescription extends GroupSummary {
+  readonly members: readonly GroupMember[]
+  /** In records, summed over the partitions whose lag is known. */
+  readonly lag: number
+  readonly partitions: readonly PartitionLag[]
+}
+
+export interface GroupMember {
+  readonly memberId: string
+  readonly instanceId: string | null
+  readonly clientId: string
+  readonly host: string
+  readonly assignment: readonly { readonly topic: string; readonly partitions: readonly number[] }[]
+}
+
+export interface PartitionLag {
+  readonly topic: string
+  readonly partition: number
+  /** In a share group, the start offset. */
+  readonly committedOffset: number | null
+  /** Null if the leader does not respond. */
+  readonly endOffset: number | null
+  /** Null unless both offsets are known. */
+  readonly lag: number | null
+  /** The age of the next record to consume. Null if that record cannot be read. */
+  readonly lagSeconds: number | null
+}
+
+export interface ResetOptions {
+  /** A number is an offset. The result is limited to each partition's log. */
+  readonly to: 'start' | 'end' | number | Date
+  /** Default: the partitions that have a committed offset. */
+  readonly topics?: readonly string[] | undefined
+  /** Returns the changes without applying them. */
+  readonly dryRun?: boolean | undefined
+}
+
+export interface OffsetChange {
+  readonly topic: string
+  readonly partition: number
+  readonly committedOffset: number | null
+  readonly newOffset: number
+}
+
+export interface DrainResult {
+  /** Whether the cluster stays available without this broker. */
+  readonly safe: boolean
+  readonly reasons: readonly Problem[]
+  readonly leadersMoved: number
+  readonly leadersLeft: number
+}

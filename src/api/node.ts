@@ -1,0 +1,129 @@
+// The application's end of an embedded node (decision 0095). node/embedded/ is the other end.
+import { type ChildProcess, spawn } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import * as v from 'valibot'
+import { asyncDispose } from '../base/async-dispose.ts'
+import type { Millis } from '../base/units.ts'
+import type { StartedNode, StartRequest } from '../node/embedded/run-embedded.ts'
+import { exitCodes } from '../node/exit-codes.ts'
+import { textLine } from '../node/system/log-lines.ts'
+import { checked, optionsOf, properties, text } from './arguments.ts'
+import type { LogEntry, NodeOptions, OdradekError, Properties, RunningNode } from './index.ts'
+
+/** A node abandons its own shutdown earlier, so only a hung process reaches this limit. */
+const stopMsMax: Millis = 30_000
+
+const errorCodes: ReadonlyMap<number | null, string> = new Map([
+  [exitCodes.usage, 'INVALID_CONFIG'],
+  [exitCodes.directory, 'DIRECTORY_UNAVAILABLE'],
+  [exitCodes.port, 'PORT_UNAVAILABLE'],
+])
+/** At level `error`, these events give the reason for an exit. */
+const finalEvents: ReadonlySet<string> = new Set(['node-cannot-start', 'node-failed', 'node-stopped'])
+
+const nodeOptions = optionsOf({ clusterId: v.optional(text), onLog: v.optional(v.function()), signal: v.optional(v.instance(AbortSignal)) })
+
+class NodeError extends Error implements OdradekError {
+  override readonly name = 'NodeError'
+  readonly code: string
+  constructor(code: string, message: string) {
+    super(message)
+    this.code = code
+  }
+}
+
+/** `entryUrl` is the URL of the module that the caller imported. */
+export async function spawnNode(given: Properties, options: NodeOptions | undefined, entryUrl: string): Promise<RunningNode> {
+  const { clusterId = null, onLog = printProblem, signal } = checked('options', nodeOptions, options ?? {})
+  const request = { properties: checked('properties', properties, given), clusterId }
+  throwIfCancelled(signal)
+  const node = new NodeProcess(entryUrl, onLog)
+  signal?.addEventListener('abort', node.kill)
+  const started = await node.start(request)
+  signal?.removeEventListener('abort', node.kill)
+  if (started === null || signal?.aborted === true) {
+    const failure = await node.exited
+    throwIfCancelled(signal)
+    throw failure ?? new NodeError('NODE_FAILED', 'A signal stopped the node during its start.')
+  }
+  // An application that does not watch `exited` still learns of the failure.
+  void node.exited.then((failure) => failure && onLog({ level: 'error', event: 'node-failed', message: failure.message, fields: {} }))
+  const { exited, stop } = node
+  return { ...started, bootstrapServers: [...started.bootstrapServers], exited, stop, [asyncDispose]: stop }
+}
+
+class NodeProcess {
+  readonly exited: Promise<NodeError | null>
+  private readonly child: ChildProcess
+  private readonly started: Promise<StartedNode>
+  private reason: string | null = null
+
+  constructor(entryUrl: string, onLog: (entry: LogEntry) => void) {
+    // The application's loaders, debugger, coverage and `node --watch` are not meant for the node.
+    const { NODE_OPTIONS: _options, NODE_V8_COVERAGE: _coverage, WATCH_REPORT_DEPENDENCIES: _watch, ...env } = process.env
+    this.child = spawn(process.execPath, [programFile(entryUrl)], {
+      stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
+      env,
+      // In its own process group, the node misses the terminal's Ctrl-C, so the application can flush its producers first.
+      detached: true,
+      windowsHide: true,
+    })
+    this.child.on('error', (error) => (this.reason ??= `The node's process failed: ${error.message}.`))
+    this.started = new Promise((resolve) => {
+      this.child.on('message', (message: LogEntry | StartedNode) => {
+        if (!('event' in message)) resolve(message)
+        else if (message.level === 'error' && finalEvents.has(message.event)) this.reason ??= message.message
+        else onLog(message)
+      })
+    })
+    this.exited = new Promise((resolve) => {
+      // Unlike 'exit', 'close' follows the last message, and also follows a failed spawn.
+      this.child.once('close', (status, signal) => {
+        const reason = this.reason ?? `The node's process ended with ${signal ?? `exit status ${status}`}.`
+        resolve(status === exitCodes.ok ? null : new NodeError(errorCodes.get(status) ?? 'NODE_FAILED', reason))
+      })
+    })
+  }
+
+  /** Resolves with null if the process ends first. */
+  start(request: StartRequest): Promise<StartedNode | null> {
+    this.send(request)
+    return Promise.race([this.started, this.exited.then(() => null)])
+  }
+
+  readonly kill = (): void => void this.child.kill('SIGKILL')
+
+  readonly stop = async (): Promise<void> => {
+    this.send('stop')
+    const timer = setTimeout(() => {
+      this.reason ??= `The node did not shut down within ${stopMsMax / 1000} s, and was killed.`
+      this.kill()
+    }, stopMsMax)
+    const failure = await this.exited
+    clearTimeout(timer)
+    if (failure !== null) throw failure
+  }
+
+  /** Sending fails only if the process has ended, which `exited` reports. */
+  private send(message: StartRequest | 'stop'): void {
+    if (this.child.connected) this.child.send(message, () => {})
+  }
+}
+
+function throwIfCancelled(signal: AbortSignal | undefined): void {
+  if (signal?.aborted === true) throw new NodeError('CANCELLED', 'The start of the node was cancelled.')
+}
+
+function printProblem({ level, event, message }: LogEntry): void {
+  if (level !== 'info') process.stderr.write(`${textLine(new Date().toISOString(), level, event, message)}\n`)
+}
+
+/** The entry module is in dist/api or in dist/app. The bundle is missing on platforms where esbuild does not run. */
+function programFile(entryUrl: string): string {
+  const dist = dirname(dirname(fileURLToPath(entryUrl)))
+  const found = ['app', 'cli'].map((it) => join(dist, it, 'embedded-node.js')).find((it) => existsSync(it))
+  if (found !== undefined) return found
+  throw new NodeError('NODE_FAILED', `The node's program is missing from ${dist}. In a bundler, mark the package odradek as external.`)
+}

@@ -1,0 +1,72 @@
+import type { Network, Ports } from '../../base/ports.ts'
+import { singleReplicaProperties } from '../../config/environment.ts'
+import type { ServerConfig } from '../../config/server-config.ts'
+import { freePort } from '../controller-port.ts'
+import { exitCodes, StartProblem } from '../exit-codes.ts'
+import { jaasFileOf } from '../jaas-file.ts'
+import { loadServerConfig } from '../server-properties.ts'
+
+export type Properties = Readonly<Record<string, string>>
+
+/** Stands for the properties file in messages. */
+export const sourceName = 'startNode()'
+
+const loopback = '127.0.0.1'
+const topologyKeys = [
+  'process.roles',
+  'zookeeper.connect',
+  'controller.listener.names',
+  'controller.quorum.voters',
+  'controller.quorum.bootstrap.servers',
+]
+
+/** Whether the properties leave the cluster's layout to the defaults. */
+export function isSingleNode(properties: Properties): boolean {
+  return !topologyKeys.some((key) => key in properties)
+}
+
+/** Rejects with StartProblem. */
+export async function embeddedConfig({ network, log }: Pick<Ports, 'network' | 'log'>, given: Properties): Promise<ServerConfig> {
+  // Kafka's default is under /tmp, which is not durable.
+  if (!('log.dirs' in given || 'log.dir' in given))
+    throw new StartProblem(exitCodes.usage, `${sourceName} needs log.dirs, the directory for the node's data.`)
+  const all = isSingleNode(given) ? withSingleNodeDefaults(given, await freePort(network, { host: loopback, port: 0 })) : given
+  const lines = Object.entries(all).map(([name, value]) => `${name}=${value}`)
+  const config = loadServerConfig(null, lines, log, [], jaasFileOf(process.env), sourceName)
+  if (config.serverBrokers.count > 1)
+    throw new StartProblem(exitCodes.usage, `${sourceName} runs one node. Remove odradek.server.brokers, and call it once per node.`)
+  if (isSingleNode(given)) checkControllerProtocol(given, config)
+  return withFreePorts(network, config)
+}
+
+/** A plaintext listener that the application did not ask for would let local processes bypass its TLS or SASL. */
+function checkControllerProtocol(given: Properties, { listeners }: ServerConfig): void {
+  const isChosen = /(?:^|,)\s*CONTROLLER\s*:/i.test(given['listener.security.protocol.map'] ?? '')
+  if (isChosen || listeners.every((it) => it.protocol === 'PLAINTEXT')) return
+  throw new StartProblem(exitCodes.usage, `${sourceName} adds a listener CONTROLLER. Set its protocol in listener.security.protocol.map.`)
+}
+
+/** Replaces port 0 of the broker's listeners, because a broker registers the ports of its configuration. */
+async function withFreePorts(network: Network, config: ServerConfig): Promise<ServerConfig> {
+  const chosen = new Map<string, number>()
+  for (const it of config.listeners)
+    if (it.port === 0 && !config.controllerListenerNames.includes(it.name)) chosen.set(it.name, await freePort(network, it))
+  const filled = (listeners: ServerConfig['listeners']) => listeners.map((it) => ({ ...it, port: it.port || (chosen.get(it.name) ?? 0) }))
+  return { ...config, listeners: filled(config.listeners), advertisedListeners: filled(config.advertisedListeners) }
+}
+
+/** The controller's port may differ between starts, because a static quorum does not store it. */
+function withSingleNodeDefaults(given: Properties, controllerPort: number): Properties {
+  const { 'node.id': nodeId = given['broker.id'] ?? '1', listeners = `PLAINTEXT://${loopback}:9092` } = given
+  return {
+    ...singleReplicaProperties,
+    // No other replica could restore unflushed records after a power loss.
+    'log.flush.interval.messages': '1',
+    ...given,
+    'process.roles': 'broker,controller',
+    'node.id': nodeId,
+    listeners: `${listeners},CONTROLLER://${loopback}:${controllerPort}`,
+    'controller.listener.names': 'CONTROLLER',
+    'controller.quorum.voters': `${nodeId}@${loopback}:${controllerPort}`,
+  }
+}

@@ -1,0 +1,10 @@
+import type { PeerPorts } from '../../network/client/peer.ts'
+import { SystemClock } from './clock.ts'
+import { SystemEntropy } from './entropy.ts'
+import { systemHttp } from './http.ts'
+import { SystemNetwork } from './network.ts'
+
+/** The real ports for an admin client. Failures reach the user as an operation's error, so the network's log is dropped. */
+export function clientPorts(): PeerPorts {
+  return { clock: new SystemClock(), entropy: new SystemEntropy(), http: systemHttp, network: new SystemNetwork({ write: () => {} }) }
+}

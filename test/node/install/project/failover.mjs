@@ -1,0 +1,4 @@
+import { startCluster } from 'odradek/testing'
+import { kafkajsFailover } from './scenarios.cjs'
+
+await kafkajsFailover(startCluster)
