@@ -43,7 +43,8 @@ test('resets the offsets of a group, reports its lag and deletes it', async () =
   const kafka = new kafkajs.Kafka({ brokers: cluster.bootstrapServers, logLevel: kafkajs.logLevel.NOTHING, ...cluster.admin.kafkajs })
   const producer = kafka.producer()
   await producer.connect()
-  await producer.send({ topic: 'payments', messages: ['a', 'b', 'c'].map((value) => ({ value })) }).finally(producer.disconnect)
+  await producer.send({ topic: 'payments', messages: ['a', 'b', 'c'].map((value) => ({ value })) })
+  await producer.disconnect()
   await admin.resetOffsets('billing', { to: 1, topics: ['payments'] })
   const preview = async (to) => (await admin.resetOffsets('billing', { to, dryRun: true }))[0].newOffset
   assert.deepEqual([await preview('end'), await preview(new Date(0))], [3, 0])

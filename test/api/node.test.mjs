@@ -54,14 +54,16 @@ test('a node serves while its application is blocked, and frees its directory wh
   const application = spawnBound([process.execPath, '--eval', script], { cwd: root, stdio: ['ignore', 'pipe', 'inherit'] })
   t.after(() => application.kill('SIGKILL'))
   const admin = await connectAdmin({ bootstrapServers: String(await once(application.stdout, 'data')) })
-  await admin.createTopic('orders').finally(admin.close)
+  await admin.createTopic('orders')
+  await admin.close()
 
   const events = []
   const successor = start(t, properties, { onLog: (it) => events.push(it.event) })
   await until('the successor waits for the lock', () => events.includes('log-directory-locked'))
   application.kill('SIGKILL')
   const again = await connectAdmin({ bootstrapServers: (await successor).bootstrapServers })
-  assert.equal((await again.describeTopic('orders').finally(again.close)).name, 'orders')
+  t.after(() => again.close())
+  assert.equal((await again.describeTopic('orders')).name, 'orders')
 })
 
 test('a node of a larger cluster needs a cluster id, and its wait for the quorum can be cancelled', async (t) => {
