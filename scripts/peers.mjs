@@ -1,10 +1,12 @@
 // Fetches and builds the stock clients for the integration tests: Kafka's jars (Maven), the Java programs (javac), the franz-go program
 // (Go), the Python clients (pip) and MinIO (micromamba). Reports each missing tool, and exits 1 if any step fails.
-//   node scripts/peers.mjs [--tier=full]     the full tier also needs the jars of Kafka 4.3.1
+//   node scripts/peers.mjs [--tier=full]     the full tier also needs the jars of Kafka 4.3.1, and a schema registry
 //   node scripts/peers.mjs --download        leaves out the Java builds, which need no network
 import { existsSync } from 'node:fs'
 import {
+  apicurioJar,
   classArchive,
+  fetchApicurio,
   fetchJars,
   fetchKafka43Jars,
   fetchMinio,
@@ -19,6 +21,7 @@ import {
   oldPythonRequirements,
   onPath,
   python,
+  schemaPythonRequirements,
   streamsClassPath,
   streamsJarsComplete,
   without,
@@ -50,6 +53,10 @@ await step("Kafka 3.9's jars, for its znode decoders and clients", () => {
 if (process.argv.includes('--tier=full')) {
   await step("Kafka 4.3.1's jars, for mixed clusters", () => {
     if (!kafka43JarsComplete()) fetchKafka43Jars()
+  })
+  await step("Apicurio Registry and Confluent's Python serializers", () => {
+    if (!existsSync(apicurioJar)) fetchApicurio()
+    if (python(schemaPythonRequirements) === undefined) createPythonEnvironment(schemaPythonRequirements)
   })
 }
 await step('the jars of Kafka Streams', () => {

@@ -101,6 +101,7 @@ const programEntries = [
   'node/watchdog/watchdog-thread.js',
   'node/watchdog/watchdog-helper.js',
   'admin/http/api/planner-thread.js',
+  'admin/schema-registry/codec-thread.js',
 ]
 
 /** The directories of `odradek` and `odradek/testing`. */

@@ -28,6 +28,11 @@ export function jsonSyntaxProblem(text: string, error: unknown): string {
 
 /** JSON that parses to the same value, and also escapes the control and format characters that `JSON.stringify` leaves. */
 export function jsonText(value: unknown, indent = 0): string {
+  return escapedJson(JSON.stringify(value, null, indent))
+}
+
+/** The escapes of `jsonText`, for text that is already JSON. */
+export function escapedJson(json: string): string {
   const escapeUnit = (unit: string): string => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`
-  return JSON.stringify(value, null, indent).replace(/[\u007f-\u009f\u2028\u2029\p{Cf}]/gu, (it) => it.split('').map(escapeUnit).join(''))
+  return json.replace(/[\u007f-\u009f\u2028\u2029\p{Cf}]/gu, (it) => it.split('').map(escapeUnit).join(''))
 }

@@ -231,7 +231,7 @@ export class NetworkError extends Error {
   }
 }
 
-/** Requests to an OAuth identity provider. */
+/** Requests to an OAuth identity provider or a schema registry. */
 export interface Http {
   /** Never follows a redirect. A `file:` URL is read, with status 200. Rejects with NetworkError. */
   fetch(request: HttpRequest): Promise<HttpResponse>
@@ -243,6 +243,8 @@ export interface HttpRequest {
   readonly timeoutMs: Millis
   readonly responseBytesMax: number
   readonly tls: TlsSettings | undefined
+  readonly headers?: Readonly<Record<string, string>>
+  readonly signal?: AbortSignal
   /** Absent for GET. `form` is URL-encoded. */
   readonly post?: { readonly authorization: string; readonly form: string }
 }

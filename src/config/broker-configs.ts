@@ -8,6 +8,7 @@ import { networkRows } from './tables/network.ts'
 import { nodeRows } from './tables/node.ts'
 import { oauthRows } from './tables/oauth.ts'
 import { objectStoreKeys } from './tables/object-store.ts'
+import { schemaRegistryKeys } from './tables/schema-registry.ts'
 import { odradekRows } from './tables/odradek.ts'
 import { quorumRows } from './tables/quorum.ts'
 import { quotasAndMetricsRows } from './tables/quotas-and-metrics.ts'
@@ -42,6 +43,7 @@ export const brokerConfigs: ReadonlyMap<string, ConfigKey> = byName([
   uncleanRecoveryKey,
   ...Object.values(repairKeys),
   ...Object.values(objectStoreKeys),
+  ...schemaRegistryKeys,
 ])
 
 /** Broker keys that can only be set dynamically (QuotaConfig.brokerQuotaConfigs). */

@@ -3,6 +3,7 @@ import { CORDONED_LOG_DIRS, cordonedLogDirsProblem } from './cordoned-log-dirs.t
 import { checkGroups } from './group-configs.ts'
 import { connectionsProblem, parseHostPort } from './listeners.ts'
 import { objectStoreProblems } from './object-store-settings.ts'
+import { nodeRegistrySettings } from './schema-registry-settings.ts'
 import type { ReportProblem } from './primitives.ts'
 import type { ServerValues } from './server-values.ts'
 import { asNumber } from './values.ts'
@@ -17,6 +18,7 @@ export function crossCheck(values: ServerValues, report: ReportProblem): void {
   checkCordonedLogDirs(values, report)
   checkHttpListener(values, report)
   for (const { name, message } of objectStoreProblems(values.layer)) report(name, message)
+  nodeRegistrySettings(values.layer, report)
   checkGroups(values, report)
   checkZooKeeper(values, report)
   checkAuthorizer(values.layer, report)

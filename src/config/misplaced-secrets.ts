@@ -24,7 +24,7 @@ export function withoutMisplacedSecrets(entries: readonly PropertyEntry[], found
 }
 
 const secretKey =
-  /(?:ssl|sasl|basic|odradek)\.[\w.]*?(?:password|secret(?:\.access\.key)?|(?:keystore|private)\.key|key\.pem|jaas\.config|user\.info)(?!\.[a-z])/
+  /(?:ssl|sasl|basic|bearer|odradek)\.[\w.]*?(?:password|secret(?:\.access\.key)?|(?:keystore|private)\.key|key\.pem|jaas\.config|user\.info|(?<=bearer\.)auth\.token)(?!\.[a-z])/
 
 function cutAtSecret(text: string): string {
   const match = secretKey.exec(text)

@@ -157,13 +157,16 @@ function endpointOf({ values, entry, systemProperties, report }: OAuthSources, u
   }
 }
 
+export function isLoopbackUrl(url: URL): boolean {
+  return /^(?:localhost|127(?:\.\d+){3}|\[::1\])$/.test(url.hostname)
+}
+
 /** The messages do not quote the URL, which may contain a secret. */
 function urlProblem(text: string, allowed: readonly (string | null)[]): string | null {
   const url = URL.canParse(text) ? new URL(text) : null
   if (url === null || !['https:', 'http:', 'file:'].includes(url.protocol)) return 'is not an https, http or file URL'
   if (url.username !== '' || url.password !== '') return 'contains a user name or password; remove them'
-  const isLoopback = /^(?:localhost|127(?:\.\d+){3}|\[::1\])$/.test(url.hostname)
-  if (url.protocol === 'https:' || (url.protocol === 'http:' && isLoopback) || allowed.includes(text)) return null
+  if (url.protocol === 'https:' || (url.protocol === 'http:' && isLoopbackUrl(url)) || allowed.includes(text)) return null
   const risk = url.protocol === 'file:' ? 'is a file URL' : 'uses http, which anyone on the network can read and alter'
   return `${risk}; use https, or allow this exact URL with -D${allowedUrlsProperty}=URL in KAFKA_OPTS`
 }

@@ -1,5 +1,5 @@
 import type { Environment } from '../config/environment.ts'
-import type { ConfigProblem, PropertiesFile, PropertyEntry } from '../config/primitives.ts'
+import type { ConfigLayer, ConfigProblem, PropertiesFile, PropertyEntry } from '../config/primitives.ts'
 import { type ClientProperties, parseClientProperties } from '../config/client-security.ts'
 import { librdkafkaEntries, librdkafkaWarnings, withJavaNames } from '../config/librdkafka-properties.ts'
 import { hideMisplacedSecrets } from '../config/misplaced-secrets.ts'
@@ -14,15 +14,19 @@ interface Reporting {
   readonly errorOf: (message: string) => Error
 }
 
+interface ClientFile extends ClientProperties {
+  /** Creates the error for a problem that the caller finds. */
+  readonly refusal: (problems: readonly ConfigProblem[]) => Error
+  /** Confluent's keys without `schema.registry.`. Their references are resolved on demand, because few commands need them. */
+  readonly schemaRegistryOptions: () => ConfigLayer
+}
+
+const schemaRegistryKey = /^(?:schema\.registry\.|basic\.auth\.|bearer\.auth\.|config\.providers)/
 const quiet: Reporting = { warn: () => {}, errorOf: (message) => new Error(message) }
 const connectionKey = /^(?:ssl\.|sasl\.|config\.providers|security\.pro|bootstrap\.servers$|metadata\.broker\.list$)/
 
-/** Reads the properties of a Java or librdkafka client. `refusal` creates the error for a problem that the caller finds. */
-export function readClientProperties(
-  path: string,
-  env: Environment,
-  { warn, errorOf } = quiet,
-): ClientProperties & { readonly refusal: (problems: readonly ConfigProblem[]) => Error } {
+/** Reads the properties of a Java or librdkafka client. */
+export function readClientProperties(path: string, env: Environment, { warn, errorOf } = quiet): ClientFile {
   const file = hideMisplacedSecrets(readClientFile(path))
   const describe = ({ line, name, message }: ConfigProblem): string => {
     const written = file.entries.find((it) => it.line === line)?.name ?? name
@@ -48,8 +52,21 @@ export function readClientProperties(
   const parsed = parseClientProperties(entries, jaasFileOf(env))
   if ('problems' in parsed) throw refusal(parsed.problems.map(resolved.redact))
 
+  const schemaRegistryOptions = (): ConfigLayer => {
+    const own = resolveClientReferences(
+      file.entries.filter((it) => schemaRegistryKey.test(it.name)),
+      systemProviders(env),
+    )
+    for (const it of own.warnings) warn(describe(it))
+    return new Map(own.entries.map(({ name, value }) => [name.replace(/^schema\.registry\./, ''), value]))
+  }
   const servers = entries.findLast((it) => it.name === 'bootstrap.servers')
-  return { security: parsed.security, bootstrapServers: servers === undefined || servers.value === '' ? null : servers, refusal }
+  return {
+    security: parsed.security,
+    bootstrapServers: servers === undefined || servers.value === '' ? null : servers,
+    refusal,
+    schemaRegistryOptions,
+  }
 }
 
 /** The file is read once, because it may be a pipe. */

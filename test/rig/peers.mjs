@@ -87,6 +87,20 @@ export function fetchMinio() {
   runOrThrow('micromamba', ['create', '--yes', '--quiet', '--prefix', minioDirectory, ...channel, `minio-server=${minioVersion}`])
 }
 
+const apicurioVersion = '2.6.13.Final'
+const apicurioDirectory = join(cache, `apicurio-${apicurioVersion}`)
+export const apicurioJar = join(apicurioDirectory, `apicurio-registry-app-${apicurioVersion}-runner.jar`)
+export const schemaPythonRequirements = 'requirements-schemas.txt'
+
+export function fetchApicurio() {
+  const draft = `${apicurioDirectory}.${process.pid}`
+  mkdirSync(draft, { recursive: true })
+  const artifact = `io.apicurio:apicurio-registry-app:${apicurioVersion}:tar.gz:all`
+  runOrThrow('mvn', ['-q', '-B', 'dependency:copy', `-Dartifact=${artifact}`, `-DoutputDirectory=${draft}`])
+  runOrThrow('tar', ['xzf', `apicurio-registry-app-${apicurioVersion}-all.tar.gz`], { cwd: draft })
+  renameSync(draft, apicurioDirectory)
+}
+
 /** The class path of MirrorMaker 2. Only a benchmark needs its jars, so the first call fetches them. */
 export function mirrorMakerClassPath() {
   const directory = join(cache, 'mirror-maker-jars-4.3.1')
@@ -226,6 +240,10 @@ const missing = {
   },
   oldPython() {
     return python(oldPythonRequirements) === undefined ? `needs kafka-python 2.0.2; ${FETCH} (requires Python 3, pip and venv)` : undefined
+  },
+  schemaRegistry() {
+    const isInstalled = existsSync(apicurioJar) && python(schemaPythonRequirements) !== undefined
+    return isInstalled ? undefined : `needs Apicurio Registry and Confluent's Python serializers; ${FETCH} --tier=full`
   },
   kcat() {
     return onPath('kcat') === undefined ? 'needs kcat (Debian: apt-get install kcat)' : undefined

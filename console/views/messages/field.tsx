@@ -1,13 +1,33 @@
 import { useMemo, useState } from 'preact/hooks'
+import type { FieldSchema } from '../../../src/admin/records/decoded-record.ts'
 import type { BytesExcerpt } from '../../../src/admin/records/record-excerpt.ts'
 import { bytes, visible } from '../../lib/format.ts'
-import { Badge, CopyButton, Segmented } from '../../ui/index.ts'
+import { Badge, CopyButton, Notice, Segmented } from '../../ui/index.ts'
 import { bytesOf, type Format, hexBytes, hexDump, indentJson, isBinary, isJson, textOf } from './decode.ts'
 
 const lineCharsMax = 240
 const lineBytesMax = 48
 /** Longer JSON is indented but not coloured, because each coloured token is an element. */
 const colouredTokensMax = 20_000
+
+export const schemaTypeNames = { AVRO: 'Avro', PROTOBUF: 'Protobuf', JSON: 'JSON Schema' }
+
+function SchemaBadge({ schema }: { schema: FieldSchema | undefined }) {
+  if (schema === undefined) return null
+  if ('type' in schema)
+    return (
+      <>
+        <Badge title={`Schema ${schema.id}`}>{schemaTypeNames[schema.type]}</Badge>{' '}
+      </>
+    )
+  return (
+    <>
+      <Badge tone="warn" title={visible(schema.problem)}>
+        not decoded
+      </Badge>{' '}
+    </>
+  )
+}
 
 /** A key or value on one line. */
 export function FieldLine({
@@ -24,6 +44,7 @@ export function FieldLine({
   if (isBinary(field)) {
     return (
       <span class="mono">
+        <SchemaBadge schema={field.schema} />
         <Badge>hex</Badge> {hexBytes(bytesOf(field).subarray(0, lineBytesMax))}
         {field.sizeBytes > lineBytesMax && `… (${bytes(field.sizeBytes)})`}
       </span>
@@ -32,6 +53,7 @@ export function FieldLine({
   const isCut = field.isTruncated || field.data.length > charsMax
   return (
     <span class="mono">
+      <SchemaBadge schema={field.schema} />
       {visible(field.data.slice(0, charsMax))}
       {isCut && `… (${bytes(field.sizeBytes)})`}
     </span>
@@ -50,23 +72,29 @@ export function FieldViewer({ name, field, nullLabel = 'null' }: { name: string;
       </section>
     )
   }
+  const { schema } = field
+  const isDecoded = schema !== undefined && 'type' in schema
   const format = chosen ?? (hasJson ? 'json' : isBinary(field) ? 'hex' : 'text')
   const options: { value: Format; label: string }[] = [
     ...(hasJson ? [{ value: 'json', label: 'JSON' } as const] : []),
     { value: 'text', label: 'Text' },
-    { value: 'hex', label: 'Hex' },
+    ...(isDecoded ? [] : [{ value: 'hex', label: 'Hex' } as const]),
   ]
   return (
     <section aria-label={name}>
       <div class="row">
         <h3>{name}</h3>
+        <SchemaBadge schema={schema} />
         <span class="muted small grow">
+          {schema && `schema ${schema.id} · `}
           {field.isTruncated && `first ${bytes(bytesOf(field).length)} of `}
           {bytes(field.sizeBytes)}
+          {isDecoded && ' as JSON'}
         </span>
         <Segmented label={`Format of the ${name.toLowerCase()}`} value={format} onValue={setChosen} options={options} />
         {field.encoding === 'utf8' && !field.isTruncated && <CopyButton text={field.data} />}
       </div>
+      {schema && 'problem' in schema && <Notice tone="warn">Showing the stored bytes: {visible(schema.problem)}.</Notice>}
       <pre class={`record-field record-${format}`} tabIndex={0}>
         <Formatted field={field} format={format} />
       </pre>

@@ -1,8 +1,11 @@
 import { useState } from 'preact/hooks'
 import type { ProducedRecord, ProduceImpact } from '../../../src/admin/http/api/records.ts'
+import type { TopicSchemas } from '../../../src/admin/http/api/schemas.ts'
 import { api, apiPath } from '../../lib/api.ts'
+import { useData } from '../../lib/data.ts'
 import { bytes } from '../../lib/format.ts'
-import { Button, Checkbox, ConfirmDialog, Dialog, SelectField, Text, TextField } from '../../ui/index.ts'
+import { Button, Checkbox, ConfirmDialog, Dialog, Notice, SelectField, Text, TextField } from '../../ui/index.ts'
+import { useEncoding } from './encoding.tsx'
 
 interface Props {
   readonly topic: string
@@ -18,6 +21,10 @@ export function ProduceDialog({ topic, partitions, onProduced, onClose }: Props)
   const [partition, setPartition] = useState('')
   const [isTombstone, setTombstone] = useState(false)
   const [isReviewing, setReviewing] = useState(false)
+  const schemas = useData<TopicSchemas>(apiPath('topics', topic, 'schemas'))
+  const keyEncoding = useEncoding('key', schemas.data)
+  const valueEncoding = useEncoding('value', schemas.data)
+  const isLoading = schemas.data === undefined && schemas.error === undefined
   const headerLines = headerText.split('\n').filter((it) => it !== '')
   const areHeadersValid = headerLines.every((it) => it.includes('='))
 
@@ -27,6 +34,7 @@ export function ProduceDialog({ topic, partitions, onProduced, onClose }: Props)
       key: key === '' ? null : key,
       value: isTombstone ? null : value,
       headers,
+      encode: (keyEncoding.request ?? valueEncoding.request) && { key: keyEncoding.request, value: valueEncoding.request },
       partition: partition === '' ? undefined : Number(partition),
     }
     const path = apiPath('topics', topic, 'records')
@@ -53,7 +61,7 @@ export function ProduceDialog({ topic, partitions, onProduced, onClose }: Props)
   const footer = (
     <>
       <Button onClick={onClose}>Cancel</Button>
-      <Button variant="primary" type="submit" disabled={!areHeadersValid}>
+      <Button variant="primary" type="submit" disabled={!areHeadersValid || isLoading}>
         Review
       </Button>
     </>
@@ -62,8 +70,15 @@ export function ProduceDialog({ topic, partitions, onProduced, onClose }: Props)
     <>
       {' '}
       <Dialog title="Produce a record" onClose={onClose} onSubmit={() => setReviewing(true)} footer={footer}>
+        {schemas.error && !schemas.data && (
+          <Notice tone="warn" title="The record will not be encoded.">
+            <Text value={schemas.error.message} />
+          </Notice>
+        )}
         <TextField label="Key" value={key} onValue={setKey} hint="Leave it empty for a null key." mono autofocus />
+        {keyEncoding.controls}
         {!isTombstone && <TextField label="Value" value={value} onValue={setValue} multiline mono />}
+        {!isTombstone && valueEncoding.controls}
         <Checkbox label="Tombstone (null value)" checked={isTombstone} onValue={setTombstone} />
         <TextField
           label="Headers"

@@ -1,9 +1,10 @@
+import { useState } from 'preact/hooks'
 import type { RecordExcerpt } from '../../../src/admin/records/record-excerpt.ts'
 import { apiPath } from '../../lib/api.ts'
 import { useData } from '../../lib/data.ts'
 import { count, dateTime } from '../../lib/format.ts'
 import { href } from '../../lib/router.ts'
-import { CopyButton, Dialog, Facts, Loaded } from '../../ui/index.ts'
+import { Checkbox, CopyButton, Dialog, Facts, Loaded } from '../../ui/index.ts'
 import { FieldLine, FieldViewer } from './field.tsx'
 
 /** The last millisecond that a Date can hold. */
@@ -17,7 +18,10 @@ export function timestampText(timestamp: string | null): string {
 /** `place` is `PARTITION-OFFSET`. */
 export function RecordDialog({ topic, place, onClose }: { topic: string; place: string; onClose: () => void }) {
   const [partition = '', offset = ''] = place.split('-')
-  const record = useData<RecordExcerpt>(apiPath('topics', topic, 'partitions', partition, 'records', offset))
+  const [isStored, setStored] = useState(false)
+  const record = useData<RecordExcerpt>(apiPath('topics', topic, 'partitions', partition, 'records', offset), {
+    query: { decode: String(!isStored) },
+  })
   const link = location.origin + href(['topics', topic, 'messages'], { record: place })
   return (
     <Dialog title={`Partition ${partition}, offset ${offset}`} onClose={onClose}>
@@ -43,8 +47,11 @@ export function RecordDialog({ topic, place, onClose }: { topic: string; place: 
                 ],
               ]}
             />
-            <FieldViewer name="Key" field={key} />
-            <FieldViewer name="Value" field={value} nullLabel="null (tombstone)" />
+            {(isStored || [key, value].some((it) => it?.schema && 'type' in it.schema)) && (
+              <Checkbox label="Show the stored bytes" checked={isStored} onValue={setStored} />
+            )}
+            <FieldViewer key={`key ${isStored}`} name="Key" field={key} />
+            <FieldViewer key={`value ${isStored}`} name="Value" field={value} nullLabel="null (tombstone)" />
             <section aria-label="Headers">
               <div class="row">
                 <h3>Headers</h3>

@@ -1,5 +1,5 @@
 import { utf8TextOf } from './record-json.ts'
-import type { ConsumedRecord } from '../../network/client/records/topic-record.ts'
+import type { DecodedRecord, FieldSchema } from './decoded-record.ts'
 
 /** The start of a key or value. */
 export interface BytesExcerpt {
@@ -8,6 +8,7 @@ export interface BytesExcerpt {
   readonly isTruncated: boolean
   readonly encoding: 'utf8' | 'base64'
   readonly data: string
+  readonly schema?: FieldSchema
 }
 
 /** A record of bounded size. It holds no reference to the fetched bytes. */
@@ -33,13 +34,16 @@ export interface ExcerptLimits {
 export const listedRecordLimits: ExcerptLimits = { keyBytesMax: 256, valueBytesMax: 2_048, headersMax: 8, headerBytesMax: 128 }
 export const singleRecordLimits: ExcerptLimits = { keyBytesMax: 65_536, valueBytesMax: 1_048_576, headersMax: 128, headerBytesMax: 4_096 }
 
-export function recordExcerpt({ partition, offset, timestamp, key, value, headers }: ConsumedRecord, limits: ExcerptLimits): RecordExcerpt {
+export function recordExcerpt(
+  { partition, offset, timestamp, key, value, headers, schemas }: DecodedRecord,
+  limits: ExcerptLimits,
+): RecordExcerpt {
   return {
     partition,
     offset,
     timestamp: timestamp === -1 ? null : String(timestamp),
-    key: key && bytesExcerpt(key, limits.keyBytesMax),
-    value: value && bytesExcerpt(value, limits.valueBytesMax),
+    key: key && bytesExcerpt(key, limits.keyBytesMax, schemas?.key),
+    value: value && bytesExcerpt(value, limits.valueBytesMax, schemas?.value),
     headers: headers.slice(0, limits.headersMax).map((it) => ({
       key: bytesExcerpt(it.key, limits.headerBytesMax),
       value: it.value && bytesExcerpt(it.value, limits.headerBytesMax),
@@ -48,13 +52,13 @@ export function recordExcerpt({ partition, offset, timestamp, key, value, header
   }
 }
 
-function bytesExcerpt(bytes: Buffer, bytesMax: number): BytesExcerpt {
+function bytesExcerpt(bytes: Buffer, bytesMax: number, schema?: FieldSchema): BytesExcerpt {
   // A cut inside a UTF-8 sequence would make text look like binary data.
   let end = bytesMax
   while (end > bytesMax - 3 && ((bytes[end] ?? 0) & 0xc0) === 0x80) end -= 1
   const text = utf8TextOf(bytes.subarray(0, end))
-  const size = { sizeBytes: bytes.length, isTruncated: bytes.length > bytesMax }
+  const common = { sizeBytes: bytes.length, isTruncated: bytes.length > bytesMax, ...(schema && { schema }) }
   return text === null
-    ? { ...size, encoding: 'base64', data: bytes.toString('base64', 0, bytesMax) }
-    : { ...size, encoding: 'utf8', data: text }
+    ? { ...common, encoding: 'base64', data: bytes.toString('base64', 0, bytesMax) }
+    : { ...common, encoding: 'utf8', data: text }
 }

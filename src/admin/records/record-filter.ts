@@ -1,5 +1,5 @@
-import type { ConsumedRecord } from '../../network/client/records/topic-record.ts'
 import type { Pause } from '../../protocol/compression/work-budget.ts'
+import { type DecodedRecord, isDecoded } from './decoded-record.ts'
 import { type FieldCondition, hasField } from './json-field.ts'
 
 /** A record matches if it satisfies every part that is given. */
@@ -12,12 +12,18 @@ export interface RecordFilter {
   readonly field?: FieldCondition | undefined
 }
 
-type RecordContent = Pick<ConsumedRecord, 'key' | 'value' | 'headers'>
+type RecordContent = Pick<DecodedRecord, 'key' | 'value' | 'headers' | 'schemas'>
 
 export function* matchRecord(record: RecordContent, { text, key, field }: RecordFilter): Generator<Pause, boolean, undefined> {
-  if (key !== undefined && record.key?.equals(key) !== true) return false
+  if (key !== undefined && !hasKey(record, key)) return false
   if (field !== undefined && (record.value === null || !(yield* hasField(record.value, field)))) return false
   return text === undefined || (yield* containsText(record, text))
+}
+
+/** A key that was decoded to a JSON string also matches without its quotes. */
+function hasKey(record: RecordContent, key: Buffer): boolean {
+  if (record.key === null) return false
+  return record.key.equals(key) || (isDecoded(record, 'key') && record.key.equals(Buffer.from(JSON.stringify(key.toString()))))
 }
 
 const chunkBytes = 65_536

@@ -1,6 +1,7 @@
-import { jsonObjectOf, jsonSyntaxProblem } from '../../base/json.ts'
+import { escapedJson, jsonObjectOf, jsonSyntaxProblem, jsonText } from '../../base/json.ts'
 import { jsonChildren } from '../../base/json-source.ts'
 import { type ConsumedRecord, InvalidRecordError, type RawHeader, type RecordToProduce } from '../../network/client/records/topic-record.ts'
+import { type DecodedRecord, type FieldName, fieldNames, isDecoded } from './decoded-record.ts'
 
 /** A string for valid UTF-8, and base64 for any other bytes. */
 export type JsonBytes = string | { readonly base64: string }
@@ -38,30 +39,71 @@ export function recordToJson({ topic, partition, offset, timestamp, key, value, 
   }
 }
 
+/** A JsonRecord as one line. A decoded key or value is embedded as its own text, so that its numbers keep every digit. */
+export function recordJsonLine(record: DecodedRecord): string {
+  const { schemas } = record
+  if (schemas === undefined) return jsonText(recordToJson(record))
+  const embedded = new Set<string>(fieldNames.filter((name) => isDecoded(record, name)))
+  return objectText({ ...recordToJson(record), schemas }, embedded)
+}
+
+/** An object as JSON, in which the strings of the `embedded` members are already JSON. */
+export function objectText(object: object, embedded: ReadonlySet<string>): string {
+  const textOf = (name: string, value: unknown): string => (embedded.has(name) && typeof value === 'string' ? value : JSON.stringify(value))
+  return escapedJson(
+    `{${Object.entries(object)
+      .map(([name, value]) => `"${name}":${textOf(name, value)}`)
+      .join()}}`,
+  )
+}
+
 /**
  * Parses the text of a JsonRecord, in which only `value` is required, or a line of `kcat -J`. `topic` and `offset` are ignored. An unknown
- * field is an error, because ignoring it would lose data.
+ * field is an error, because ignoring it would lose data. The fields in `toEncode` stay JSON text, for a schema to encode.
  * @throws InvalidRecordError
  */
-export function parseJsonRecord(bytes: Buffer): RecordToProduce {
+export function parseJsonRecord(bytes: Buffer, toEncode: readonly FieldName[] = []): RecordToProduce {
   const { text, encoding } = decodeRecord(bytes)
   const fields = membersOf(text)
+  const schemas = fields.get('schemas')
+  fields.delete('schemas')
+  const decoded = schemas === undefined ? [] : decodedFields(schemas, toEncode)
   const isKcat = fields.has('payload') && !fields.has('value')
   const [valueName, timeName] = isKcat ? ['payload', 'ts'] : ['value', 'timestamp']
   if (!fields.has(valueName))
     throw new InvalidRecordError('"value" is missing; use null for a tombstone, or --input text to write each line as a value')
   checkFieldNames(fields, isKcat ? kcatFields : recordFields, isKcat ? 'a record of kcat' : 'a record')
+  const contentOf = (name: FieldName, member: string): Buffer | null => {
+    const json = fields.get(member)
+    const staysJson = json !== undefined && toEncode.includes(name) && (json !== 'null' || decoded.includes(name))
+    return staysJson ? Buffer.from(json, encoding) : bytesFromJson(json, member, encoding)
+  }
   return {
     partition: optionalInteger(fields.get('partition'), 'partition', 0),
     timestamp: optionalInteger(fields.get(timeName), timeName, -1),
-    key: bytesFromJson(fields.get('key'), 'key', encoding),
-    value: bytesFromJson(fields.get(valueName), valueName, encoding),
+    key: contentOf('key', 'key'),
+    value: contentOf('value', valueName),
     headers: headerPairs(fields.get('headers') ?? 'null').map(([name, value], index): RawHeader => {
       const key = bytesFromJson(name, `headers[${index}].key`, encoding)
       if (key === null) throw new InvalidRecordError(`"headers[${index}].key" is missing`)
       return { key, value: bytesFromJson(value, `headers[${index}].value`, encoding) }
     }),
   }
+}
+
+/** The fields that `consume` decoded. A copy must encode exactly these, or its readers would get another format. */
+function decodedFields(schemas: JsonText, toEncode: readonly FieldName[]): FieldName[] {
+  if (!schemas.startsWith('{')) throw new InvalidRecordError('"schemas" must be an object')
+  const members = membersOf(schemas)
+  return fieldNames.filter((name) => {
+    const schema = jsonObjectOf(members.get(name) ?? 'null') ?? {}
+    if ('problem' in schema && toEncode.includes(name)) throw new InvalidRecordError(`the ${name} was not decoded, so it cannot be encoded`)
+    if ('type' in schema && !toEncode.includes(name))
+      throw new InvalidRecordError(
+        `the ${name} was decoded with a schema; encode it with --${name}-schema, or remove "schemas" to write it as JSON`,
+      )
+    return 'type' in schema
+  })
 }
 
 /** Returns the text of a valid JSON object. kcat copies binary data into its strings, and ISO-8859-1 preserves those bytes. */
@@ -132,7 +174,7 @@ function pairsOf(items: readonly JsonText[]): [JsonText, JsonText][] {
   return pairs
 }
 
-function membersOf(object: JsonText): ReadonlyMap<string, JsonText> {
+function membersOf(object: JsonText): Map<string, JsonText> {
   const members = new Map<string, JsonText>()
   for (const [name, value] of pairsOf(jsonChildren(object))) members.set(stringOf(name), value)
   return members

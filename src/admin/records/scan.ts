@@ -156,7 +156,7 @@ export class Scan {
     for (const window of windows.values()) if (!reader.unavailable.has(window.scan.partition)) this.commit(window, mayGrow)
   }
 
-  private collect(window: Window, { record, isMatch }: ReadRecord, matchesMax: number): void {
+  private collect(window: Window, { decoded: record, isMatch }: ReadRecord, matchesMax: number): void {
     const index = window.recordCount++
     if (!this.isBackward || index === 0) window.reached = record.timestamp
     if (!isMatch) return
@@ -250,12 +250,18 @@ export class Scan {
 }
 
 /** The record at exactly this offset, also if its transaction is open or aborted. Null if the partition has no such record. */
-export async function readRecord(client: AdminClient, topic: string, partition: number, offset: Offset): Promise<RecordExcerpt | null> {
-  const reader = new TopicReader(client, { topic, readCommitted: false })
+export async function readRecord(
+  client: AdminClient,
+  topic: string,
+  partition: number,
+  offset: Offset,
+  decoder?: TopicReaderOptions['decoder'],
+): Promise<RecordExcerpt | null> {
+  const reader = new TopicReader(client, { topic, readCommitted: false, decoder })
   const ends = await reader.offsets(await selectPartitions(client, topic, [partition]), latestTimestamp)
   if (offset < (ends.get(partition) ?? 0)) {
     for await (const [read] of reader.read([{ topic, partition, offset, endOffset: offset + 1 }], true))
-      if (read?.record.offset === offset) return recordExcerpt(read.record, singleRecordLimits)
+      if (read?.record.offset === offset) return recordExcerpt(read.decoded, singleRecordLimits)
   }
   const [warning] = reader.warnings
   if (warning !== undefined) throw new AdminError(reader.unavailable.size > 0 ? 'LEADER_NOT_AVAILABLE' : 'CORRUPT_MESSAGE', warning.message)

@@ -66,7 +66,7 @@ export async function* tailRecords(client: AdminClient, options: TailOptions): A
     for await (const page of reader.read(ranges, false)) {
       if (clock.mono() >= second.endsAt) second = { endsAt: clock.mono() + secondMs, matched: counts.matched, bytesRead: reader.bytesRead }
       const records: RecordExcerpt[] = []
-      for (const { record, isMatch } of page) {
+      for (const { decoded: record, isMatch } of page) {
         isOverLimit = isMatch && counts.matched - second.matched >= options.recordsPerSecondMax
         if (isOverLimit) break
         positions.set(record.partition, record.offset + 1)

@@ -6,6 +6,7 @@ import { type AdminError, brokerError } from '../../network/client/admin-error.t
 import { listOffsets } from '../../network/client/offsets.ts'
 import { Fetcher, type OffsetRange } from '../../network/client/records/fetcher.ts'
 import { type ConsumedRecord, contentBytes } from '../../network/client/records/topic-record.ts'
+import type { DecodedRecord, RecordDecoder } from './decoded-record.ts'
 import { matchRecord, type RecordFilter } from './record-filter.ts'
 
 export interface TopicReaderOptions {
@@ -13,6 +14,8 @@ export interface TopicReaderOptions {
   readonly readCommitted: boolean
   /** Default: every record matches. */
   readonly filter?: RecordFilter | undefined
+  /** Runs before the filter. */
+  readonly decoder?: RecordDecoder | undefined
 }
 
 /** A part of the topic that was not read. */
@@ -23,6 +26,8 @@ export interface ReadWarning {
 
 export interface ReadRecord {
   readonly record: ConsumedRecord
+  /** The same record if it names no schema. */
+  readonly decoded: DecodedRecord
   readonly isMatch: boolean
 }
 
@@ -64,7 +69,7 @@ export class TopicReader {
   /** Yields the records of the ranges in pages, which are empty while nothing arrives. */
   async *read(ranges: readonly OffsetRange[], toEnd: boolean): AsyncGenerator<ReadRecord[], void, undefined> {
     const { client } = this
-    const { readCommitted, filter } = this.options
+    const { readCommitted, filter, decoder } = this.options
     const fetcher = new Fetcher(client, ranges, {
       toEnd,
       readCommitted,
@@ -83,15 +88,21 @@ export class TopicReader {
     let [counted, decodedBytes] = [0, 0]
     let slices = new TimeSlices(client.ports.clock)
     for await (const { records, progress } of fetcher.pages()) {
-      const page: ReadRecord[] = []
-      for (const record of records) {
-        decodedBytes += contentBytes(record)
-        page.push({ record, isMatch: filter === undefined || (await inSlices(matchRecord(record, filter))) })
-      }
+      for (const record of records) decodedBytes += contentBytes(record)
       const total = Math.max(decodedBytes, progress.bytesFetched)
       this.bytesRead += total - counted
       counted = total
-      yield page
+      let at = 0
+      for await (const part of decoder?.decode(records) ?? [records]) {
+        const page: ReadRecord[] = []
+        for (const decoded of part) {
+          const isMatch = filter === undefined || (await inSlices(matchRecord(decoded, filter)))
+          page.push({ record: records[at++] ?? decoded, decoded, isMatch })
+        }
+        yield page
+        // Rejects if the client has closed.
+        if (at < records.length) await client.sleep(0)
+      }
     }
 
     async function inSlices(search: Iterator<unknown, boolean>): Promise<boolean> {

@@ -1,4 +1,5 @@
 import type { ClientSecurity } from '../../config/client-security.ts'
+import type { ConfigLayer } from '../../config/primitives.ts'
 import type { Endpoint } from '../../network/client/connections.ts'
 import { readClientProperties } from '../../node/client-properties.ts'
 import { parseEndpoints } from './command.ts'
@@ -7,13 +8,19 @@ import type { Terminal } from './terminal.ts'
 
 export interface CommandConfig {
   readonly security: ClientSecurity
+  readonly schemaRegistryOptions: () => ConfigLayer
   /** Null if the file has none. They are parsed on demand, because `--bootstrap-server` overrides even an invalid value. */
   bootstrapServers(): readonly Endpoint[] | null
 }
 
 /** Reads the file of `--command-config`: the properties of a Java or librdkafka client. */
 export function readCommandConfig(path: string, env: Terminal['env'], warn: (message: string) => void): CommandConfig {
-  const { security, bootstrapServers: entry, refusal } = readClientProperties(path, env, { warn, errorOf: usageError })
+  const {
+    security,
+    bootstrapServers: entry,
+    refusal,
+    schemaRegistryOptions,
+  } = readClientProperties(path, env, { warn, errorOf: usageError })
   const bootstrapServers = (): readonly Endpoint[] | null => {
     if (entry === null) return null
     try {
@@ -22,5 +29,5 @@ export function readCommandConfig(path: string, env: Terminal['env'], warn: (mes
       throw refusal([{ ...entry, message: 'must be host:port, or several separated by commas, without quotes or an inline comment' }])
     }
   }
-  return { security, bootstrapServers }
+  return { security, bootstrapServers, schemaRegistryOptions }
 }

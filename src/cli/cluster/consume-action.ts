@@ -12,6 +12,8 @@ export interface ConsumeFlags extends OutputFlags {
   readonly from?: Position
   readonly maxRecords?: number
   readonly toEnd?: boolean
+  readonly schemaRegistry?: string
+  readonly decode?: boolean
   readonly idleTimeout?: Millis
   readonly partition?: readonly number[]
   readonly isolationLevel: 'read_uncommitted' | 'read_committed'
@@ -22,6 +24,7 @@ const decompressedBytesMax = 1024 * 1024 * 1024
 export async function consume(context: Context, topics: readonly string[], flags: ConsumeFlags): Promise<void> {
   const { group: groupId, toEnd = false, from = { type: toEnd ? 'start' : 'end' }, idleTimeout = Infinity } = flags
   const format = recordFormatter(context, flags)
+  const decoder = flags.decode === true ? (await import('./schemas.ts')).openDecoder(context, flags.schemaRegistry) : null
   const { stdout, stderr } = context.terminal
   const options: ReadOptions = {
     topic: topics,
@@ -52,7 +55,7 @@ export async function consume(context: Context, topics: readonly string[], flags
       context.note(
         `Offset ${reset.from} of ${partitionName(reset.topic, reset.partition)} is not in the log. Continuing at offset ${reset.to}.`,
       )
-    if (records.length > 0) await context.write(format(records))
+    if (records.length > 0) for await (const part of decoder?.decode(records) ?? [records]) await context.write(format(part))
     count += records.length
     if (toEnd && stderr.isTTY === true && isFile(stdout))
       context.progress(`${counted(count, 'record')} read, ${progress.offsetsRemaining} to go`)

@@ -4,6 +4,7 @@ import { AdminError } from '../../network/client/admin-error.ts'
 import { jsonText } from '../../base/json.ts'
 import { shellQuoted } from '../../base/shell-quoted.ts'
 import type { Millis } from '../../base/units.ts'
+import type { ConfigLayer } from '../../config/primitives.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
 import { clientPorts } from '../../node/system/client-ports.ts'
 import type { ClusterFlags } from './command.ts'
@@ -38,17 +39,26 @@ export class Context {
   readonly signal: AbortSignal
   /** Connects on first use. `signal` cancels its calls. */
   readonly client: AdminClient
+  /** From the file of `--command-config`. */
+  readonly schemaRegistryOptions: () => ConfigLayer
   private readonly ports = clientPorts()
   private readonly connection: Connection
   private readonly clients: AdminClient[] = []
   private showsProgress = false
   private nextProgressAt: Millis = 0
 
-  constructor(terminal: Terminal, flags: ClusterFlags, connection: Connection, signal: AbortSignal) {
+  constructor(
+    terminal: Terminal,
+    flags: ClusterFlags,
+    connection: Connection,
+    signal: AbortSignal,
+    schemaRegistryOptions = (): ConfigLayer => new Map(),
+  ) {
     this.terminal = terminal
     this.flags = flags
     this.connection = connection
     this.signal = signal
+    this.schemaRegistryOptions = schemaRegistryOptions
     this.client = this.newClient({ signal })
   }
 

@@ -1,19 +1,21 @@
 import { AdminError } from '../../network/client/admin-error.ts'
 import { Producer, RecordRefusedError } from '../../network/client/records/producer.ts'
-import { InvalidRecordError } from '../../network/client/records/topic-record.ts'
+import { InvalidRecordError, type RecordToProduce } from '../../network/client/records/topic-record.ts'
 import { exitCodes, StartProblem } from '../../node/exit-codes.ts'
 import { toByteEncodedStream } from '../../node/text-encoding.ts'
 import type { Codec } from '../../protocol/records/batch-header.ts'
 import { CommandError, type Context } from './context.ts'
 import { counted } from './output.ts'
 import { type InputFlags, RecordReader } from './record-reader.ts'
+import type { EncodeFlags, RecordEncoder } from './schemas.ts'
 
-export interface ProduceFlags extends InputFlags {
+export interface ProduceFlags extends InputFlags, EncodeFlags {
   readonly compression: Codec
 }
 
 export async function produce(context: Context, topic: string, flags: ProduceFlags): Promise<void> {
-  const reader = new RecordReader(flags, (it) => context.note(it))
+  const encoder = flags.encode === true ? await (await import('./schemas.ts')).openEncoder(context, topic, flags) : null
+  const reader = new RecordReader(flags, (it) => context.note(it), encoder?.fields)
   const { signal, terminal } = context
   const stopReading = (): void => void terminal.stdin.destroy()
   // After an interrupt, the lines that were read are still written.
@@ -33,15 +35,19 @@ export async function produce(context: Context, topic: string, flags: ProduceFla
     if (flags.input === 'text') context.note('The input is UTF-16, and is converted to UTF-8. Pass --raw to keep its bytes.')
   }
   const chunks: AsyncIterable<Buffer> = flags.raw === true ? terminal.stdin : toByteEncodedStream('standard input', terminal.stdin, onUtf16)
+  const append = async (records: Iterable<RecordToProduce>): Promise<void> => {
+    if (encoder === null) for (const record of records) producer.append(record, reader.lineNumber)
+    else await appendEncoded(producer, encoder, reader, records)
+  }
   let failure: unknown = null
   try {
     for await (const chunk of chunks) {
-      for (const record of reader.push(chunk)) producer.append(record, reader.lineNumber)
+      await append(reader.push(chunk))
       await producer.send()
       if (terminal.stderr.isTTY === true && terminal.stdin.isTTY !== true)
         context.progress(`${counted(producer.writtenCount, 'record')} written`)
     }
-    for (const record of reader.end()) producer.append(record, reader.lineNumber)
+    await append(reader.end())
   } catch (error) {
     failure = error
   }
@@ -57,6 +63,37 @@ export async function produce(context: Context, topic: string, flags: ProduceFla
   }
   if (context.flags.output === 'json') context.print({ topic, records: producer.writtenCount }, () => [])
   else if (terminal.stderr.isTTY === true) context.note(`Wrote ${counted(producer.writtenCount, 'record')} to ${topic}.`)
+}
+
+/** Encodes the records together, because each call crosses threads. The records before an invalid line are still appended. */
+async function appendEncoded(
+  producer: Producer,
+  encoder: RecordEncoder,
+  reader: RecordReader,
+  input: Iterable<RecordToProduce>,
+): Promise<void> {
+  const records: RecordToProduce[] = []
+  const lineNumbers: number[] = []
+  let readFailure: InvalidRecordError | null = null
+  try {
+    for (const record of input) {
+      records.push(record)
+      lineNumbers.push(reader.lineNumber)
+    }
+  } catch (error) {
+    if (!(error instanceof InvalidRecordError)) throw error
+    readFailure = error
+  }
+  let count = 0
+  try {
+    for await (const record of encoder.encode(records)) {
+      producer.append(record, lineNumbers[count] ?? 0)
+      count += 1
+    }
+  } catch (error) {
+    throw error instanceof InvalidRecordError ? new CommandError(describeFailure(error, lineNumbers[count] ?? 0)) : error
+  }
+  if (readFailure !== null) throw readFailure
 }
 
 function describeFailure(failure: unknown, lineNumber: number): string {

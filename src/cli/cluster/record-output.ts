@@ -1,6 +1,5 @@
-import { recordToJson } from '../../admin/records/record-json.ts'
+import { recordJsonLine } from '../../admin/records/record-json.ts'
 import type { ConsumedRecord } from '../../network/client/records/topic-record.ts'
-import { jsonText } from '../../base/json.ts'
 import { type Context, usageError } from './context.ts'
 import { compileFormat } from './format-string.ts'
 import { recordText } from './record-text.ts'
@@ -18,7 +17,7 @@ export function recordFormatter(
   if (context.flags.output === 'json') {
     if (raw || keySeparator !== undefined) throw usageError('--raw and --key-separator cannot be used with --output json.')
     if (format !== undefined) throw usageError('--format cannot be used with --output json.')
-    return (records) => records.map((it) => `${jsonText(recordToJson(it))}\n`).join('')
+    return (records) => records.map((it) => `${recordJsonLine(it)}\n`).join('')
   }
   const textOf = escaper(context)
   if (format !== undefined) {

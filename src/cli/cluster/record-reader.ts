@@ -1,4 +1,5 @@
 import { isUtf8 } from 'node:buffer'
+import type { FieldName } from '../../admin/records/decoded-record.ts'
 import { parseJsonRecord } from '../../admin/records/record-json.ts'
 import { InvalidRecordError, type RawHeader, type RecordToProduce } from '../../network/client/records/topic-record.ts'
 import { withoutByteOrderMark } from '../../node/text-encoding.ts'
@@ -22,6 +23,7 @@ const lineBytesMax = 128 * 1024 * 1024
 /** Turns the input of `produce` into records. Its generators throw InvalidRecordError. */
 export class RecordReader {
   private readonly flags: InputFlags
+  private readonly toEncode: readonly FieldName[]
   private readonly key: Buffer | null
   private readonly separator: Buffer | null
   private readonly headers: readonly RawHeader[]
@@ -31,11 +33,12 @@ export class RecordReader {
   /** Null after the first warning. */
   private warn: ((message: string) => void) | null
 
-  constructor(flags: InputFlags, warn: (message: string) => void) {
+  constructor(flags: InputFlags, warn: (message: string) => void, toEncode: readonly FieldName[] = []) {
     const { input, key, keySeparator } = flags
     if (input === 'json' && keySeparator !== undefined) throw usageError('--key-separator cannot be used with --input json.')
     if (input !== 'json' && flags.keepPartition === true) throw usageError('--keep-partition needs --input json.')
     this.flags = flags
+    this.toEncode = toEncode
     this.key = key === undefined ? null : Buffer.from(key)
     this.separator = keySeparator === undefined ? null : Buffer.from(keySeparator)
     this.headers = flags.header.map(parseHeader)
@@ -71,22 +74,23 @@ export class RecordReader {
     }
   }
 
-  /** Null for a blank line where a key is required. */
+  /** Null for a blank line where a key or JSON is required. */
   private fromText(line: Buffer): RecordToProduce | null {
     const { key, separator, headers } = this
     const { partition, keySeparator } = this.flags
     const problem = this.warn === null ? null : encodingProblem(line)
     if (problem !== null) this.warnOnce(`${problem}. Its bytes are written unchanged. Save text as UTF-8, or pass --raw for binary data.`)
+    if (this.toEncode.includes('value') && isBlank(line)) return null
     if (separator === null) return { key, value: line, headers, partition }
     const at = line.indexOf(separator)
-    if (at < 0 && line.every((byte) => byte === 0x20 || byte === 0x09)) return null
+    if (at < 0 && isBlank(line)) return null
     if (at < 0) throw new InvalidRecordError(`the key separator ${JSON.stringify(keySeparator)} is missing`)
     return { key: line.subarray(0, at), value: line.subarray(at + separator.length), headers, partition }
   }
 
   private fromJson(object: Buffer): RecordToProduce {
     const { keepPartition = false, partition } = this.flags
-    const record = parseJsonRecord(object)
+    const record = parseJsonRecord(object, this.toEncode)
     if (keepPartition && record.partition === undefined)
       throw new InvalidRecordError('"partition" is missing, and --keep-partition needs it')
     const unit = likelyEpochUnit(record.timestamp ?? 0)
@@ -106,6 +110,10 @@ export class RecordReader {
     this.warn?.(`Line ${this.lineNumber} ${message}`)
     this.warn = null
   }
+}
+
+function isBlank(line: Buffer): boolean {
+  return line.every((byte) => byte === 0x20 || byte === 0x09)
 }
 
 function encodingProblem(line: Buffer): string | null {

@@ -10,6 +10,10 @@ function parseSeparator(text: string): string {
   return text === '\\t' ? '\t' : text
 }
 
+function encodeOption(flags: string, description: string): Option {
+  return new Option(flags, description).implies({ encode: true })
+}
+
 export function addRecordCommands(program: Command, run: Run): void {
   clusterCommand(program, 'produce', 'write each line of standard input to a topic')
     .argument('<topic>', 'name of the topic')
@@ -31,6 +35,12 @@ export function addRecordCommands(program: Command, run: Run): void {
     .addOption(
       new Option('-z, --compression <codec>', 'compression codec').choices(['none', 'gzip', 'snappy', 'lz4', 'zstd']).default('none'),
     )
+    .addOption(encodeOption('--schema-registry <url>', 'encode JSON input as Avro, Protobuf or JSON Schema with this registry'))
+    .option('--encode', 'the same, with schema.registry.url of --command-config')
+    .addOption(encodeOption('--value-schema <subject>', 'subject or subject@version of the values, or none (default: <topic>-value)'))
+    .addOption(encodeOption('--key-schema <subject>', 'subject or subject@version of the keys (default: none)'))
+    .addOption(encodeOption('--value-message <name>', 'Protobuf message of the values (default: the first)'))
+    .addOption(encodeOption('--key-message <name>', 'Protobuf message of the keys (default: the first)'))
     .action((topic: string, flags: ProduceFlags, command: Command) =>
       run(command, async (context) => (await import('./produce-action.ts')).produce(context, topic, flags)),
     )
@@ -65,6 +75,10 @@ export function addRecordCommands(program: Command, run: Run): void {
       ).conflicts('keySeparator'),
     )
     .option('--raw', 'print the exact bytes, without escaping control characters')
+    .addOption(
+      new Option('--schema-registry <url>', 'decode Avro, Protobuf and JSON Schema records with this registry').implies({ decode: true }),
+    )
+    .option('--decode', 'the same, with schema.registry.url of --command-config')
     .action((topics: string[], flags: ConsumeFlags, command: Command) =>
       run(command, async (context) => (await import('./consume-action.ts')).consume(context, topics, flags)),
     )

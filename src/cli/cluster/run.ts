@@ -54,7 +54,7 @@ export async function openContext(
   const path = flags.commandConfig ?? ''
   const file = path === '' ? null : (await import('./command-config.ts')).readCommandConfig(path, terminal.env, warn)
   const bootstrap = flags.bootstrapServer ?? file?.bootstrapServers() ?? defaultBootstrap
-  return new Context(terminal, flags, { bootstrap, security: file?.security ?? plaintext }, signal)
+  return new Context(terminal, flags, { bootstrap, security: file?.security ?? plaintext }, signal, file?.schemaRegistryOptions)
 }
 
 function messageOf(error: unknown, { commandConfig = '' }: ClusterFlags): string {

@@ -15,8 +15,11 @@ export class AccessTokens {
   private readonly ports: Pick<Ports, 'clock' | 'entropy'> & { readonly http: Http }
   private readonly settings: OAuthLoginSettings
   private readonly token: RefreshedValue<string>
+  /** The configuration key that errors name. */
+  private readonly urlKey: string
 
-  constructor(ports: AccessTokens['ports'], settings: OAuthLoginSettings) {
+  constructor(ports: AccessTokens['ports'], settings: OAuthLoginSettings, urlKey = 'sasl.oauthbearer.token.endpoint.url') {
+    this.urlKey = urlKey
     this.ports = ports
     this.settings = settings
     this.token = new RefreshedValue(ports.clock, settings.endpoint, () => this.load())
@@ -64,6 +67,6 @@ export class AccessTokens {
   }
 
   private error(cause: string): LoginError {
-    return new LoginError('token', `cannot get a token from sasl.oauthbearer.token.endpoint.url: ${cause}`)
+    return new LoginError('token', `cannot get a token from ${this.urlKey}: ${cause}`)
   }
 }

@@ -9,25 +9,26 @@ import { toByteEncoding } from '../text-encoding.ts'
 
 /** Implements `Http.fetch`. Requests are rare, so each has its own connection. */
 export async function fetchUrl(request: HttpRequest): Promise<HttpResponse> {
-  const signal = AbortSignal.timeout(request.timeoutMs)
+  const timeout = AbortSignal.timeout(request.timeoutMs)
+  const signal = request.signal === undefined ? timeout : AbortSignal.any([timeout, request.signal])
   try {
     const url = new URL(request.url)
     if (url.protocol === 'file:') return { status: 200, body: await readBody(createReadStream(url, { signal }), request) }
     const response = await send(url, request, signal)
     return { status: response.statusCode ?? 0, body: await readBody(response, request) }
   } catch (error) {
-    if (signal.aborted) throw new NetworkError('ETIMEDOUT', `no complete response within ${request.timeoutMs} ms`)
+    if (timeout.aborted) throw new NetworkError('ETIMEDOUT', `no complete response within ${request.timeoutMs} ms`)
     if (error instanceof NetworkError || !(error instanceof Error)) throw error
     const code = (error as NodeJS.ErrnoException).code ?? 'EUNKNOWN'
     throw new NetworkError(code, error.message === '' ? code : error.message)
   }
 }
 
-async function send(url: URL, { post, tls }: HttpRequest, signal: AbortSignal): Promise<IncomingMessage> {
+async function send(url: URL, { post, tls, headers }: HttpRequest, signal: AbortSignal): Promise<IncomingMessage> {
   const postHeaders = post === undefined ? {} : { authorization: post.authorization, 'content-type': 'application/x-www-form-urlencoded' }
   const options = {
     method: post === undefined ? 'GET' : 'POST',
-    headers: { accept: 'application/json', ...postHeaders },
+    headers: { accept: 'application/json', ...headers, ...postHeaders },
     agent: false,
     signal,
   }

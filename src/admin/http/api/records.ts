@@ -6,7 +6,7 @@ import { Producer } from '../../../network/client/records/producer.ts'
 import { exportRecords } from '../../records/export.ts'
 import { parseFieldCondition } from '../../records/json-field.ts'
 import type { RecordFilter } from '../../records/record-filter.ts'
-import { parseJsonRecord } from '../../records/record-json.ts'
+import { objectText, parseJsonRecord } from '../../records/record-json.ts'
 import { readRecord, Scan, type ScanOptions } from '../../records/scan.ts'
 import { parsePlaces, stopReasons } from '../../records/scan-update.ts'
 import { tailRecords } from '../../records/tail.ts'
@@ -18,6 +18,7 @@ import { perNode, type RequestContext } from './context.ts'
 import { ApiError } from './errors.ts'
 import type { EventStream } from './event-stream.ts'
 import { change, described, integerParam, route, type Route, type Shape, streamRoute } from './route.ts'
+import { decoderOf, encodeOptions, encodeRecord, encodeRequest, fieldSchema } from './schemas.ts'
 import { topicParams } from './topics.ts'
 
 /** Per node. Each holds at most one fetch response per broker and one decompressed batch. */
@@ -41,6 +42,7 @@ const bytesExcerpt = v.object({
   isTruncated: v.boolean(),
   encoding: v.picklist(['utf8', 'base64']),
   data: v.string(),
+  schema: fieldSchema,
 })
 
 const recordExcerpt = v.object({
@@ -66,7 +68,12 @@ const update = v.object({
 })
 
 const exactFilter = v.optional(v.pipe(v.string(), v.maxLength(exactFilterCharsMax)))
+const decodeParam = described(
+  v.optional(v.picklist(['true', 'false']), 'true'),
+  'false ignores the schema registry, and returns the stored bytes.',
+)
 const readQuery = {
+  decode: decodeParam,
   partition: described(v.optional(v.array(integerParam(0, partitionMax))), 'Repeatable. Default: all.'),
   filter: described(
     v.optional(v.pipe(v.string(), v.maxLength(filterCharsMax)), ''),
@@ -106,6 +113,7 @@ const newRecord = v.strictObject({
   value: described(v.nullable(jsonBytes), 'Null is a tombstone.'),
   headers: v.optional(v.array(v.strictObject({ key: jsonBytes, value: v.nullable(jsonBytes) }))),
   partition: described(v.optional(v.pipe(v.number(), v.integer(), v.minValue(0), v.maxValue(partitionMax))), 'Default: by key.'),
+  encode: described(v.optional(encodeRequest), 'The fields whose text is JSON, to be encoded with the subject TOPIC-key or TOPIC-value.'),
 })
 
 const produceImpact = v.object({
@@ -155,9 +163,10 @@ function filterOf({ filter, key, field }: ReadQuery): RecordFilter | undefined {
   }
 }
 
-function readOptions(topic: string, query: ReadQuery) {
+function readOptions({ node }: RequestContext, topic: string, query: ReadQuery) {
   const { partition, isolationLevel, cursor } = query
-  return { topic, partitions: partition, filter: filterOf(query), cursor, readCommitted: isolationLevel === 'read_committed' }
+  const decoder = query.decode === 'true' ? decoderOf(node) : undefined
+  return { topic, decoder, partitions: partition, filter: filterOf(query), cursor, readCommitted: isolationLevel === 'read_committed' }
 }
 
 function startOf({ from, offset, timestamp }: Shape<typeof scanQuery>): ScanOptions['from'] {
@@ -168,10 +177,15 @@ function startOf({ from, offset, timestamp }: Shape<typeof scanQuery>): ScanOpti
 }
 
 /** Rejects a missing topic, which a producer might otherwise create. */
-async function planRecord({ admin }: RequestContext, topic: string, body: Shape<typeof newRecord>): Promise<RecordToProduce> {
+async function planRecord(
+  { admin, node }: RequestContext,
+  topic: string,
+  { encode, ...body }: Shape<typeof newRecord>,
+): Promise<RecordToProduce> {
   const partitions = await selectPartitions(admin, topic, body.partition === undefined ? undefined : [body.partition])
   try {
-    const record = parseJsonRecord(Buffer.from(JSON.stringify(body)))
+    const given = parseJsonRecord(Buffer.from(JSON.stringify(body)))
+    const record = encode === undefined ? given : await encodeRecord(node, topic, given, encode)
     return { ...record, partition: record.partition ?? (record.key === null ? undefined : partitionForKey(record.key, partitions.length)) }
   } catch (error) {
     throw error instanceof InvalidRecordError ? new ApiError(400, 'INVALID_RECORD', `The record is not valid: ${error.message}.`) : error
@@ -188,7 +202,7 @@ export const recordRoutes: readonly Route[] = [
     events: { update },
     open: (context, { params, query }, stream) => {
       const scan = new Scan(context.admin, {
-        ...readOptions(params.topic, query),
+        ...readOptions(context, params.topic, query),
         from: startOf(query),
         recordsMax: query.limit ?? scanRecordsDefault,
         bytesMax: query.bytesMax ?? scanBytesMax,
@@ -206,7 +220,7 @@ export const recordRoutes: readonly Route[] = [
     events: { update },
     open: (context, { params, query }, stream) => {
       const updates = tailRecords(context.admin, {
-        ...readOptions(params.topic, query),
+        ...readOptions(context, params.topic, query),
         recordsPerSecondMax: tailRecordsPerSecondMax,
         bytesPerSecondMax: tailBytesPerSecondMax,
         durationMsMax: tailDurationMsMax,
@@ -223,7 +237,7 @@ export const recordRoutes: readonly Route[] = [
     events: { update: exportUpdate },
     open: (context, { params, query }, stream) => {
       const updates = exportRecords(context.admin, {
-        ...readOptions(params.topic, query),
+        ...readOptions(context, params.topic, query),
         from: startOf(query),
         only: query.only === undefined ? undefined : parsePlaces(query.only, "Invalid 'only' in the query. Write a list such as 0-17_2-5."),
         outputBytesMax: query.bytesMax ?? exportBytesMax,
@@ -238,9 +252,11 @@ export const recordRoutes: readonly Route[] = [
     path: '/topics/{topic}/partitions/{partition}/records/{offset}',
     summary: 'Read one record',
     params: v.object({ ...topicParams.entries, partition: integerParam(0, partitionMax), offset: integerParam(0) }),
+    query: v.object({ decode: decodeParam }),
     response: recordExcerpt,
-    handle: async (context, { params: { topic, partition, offset } }) => {
-      const record = await asReader(context, 'record lookups', () => readRecord(context.admin, topic, partition, offset))
+    handle: async (context, { params: { topic, partition, offset }, query }) => {
+      const decoder = query.decode === 'true' ? decoderOf(context.node) : undefined
+      const record = await asReader(context, 'record lookups', () => readRecord(context.admin, topic, partition, offset, decoder))
       if (record !== null) return record
       const causes = 'It may have been deleted or compacted, or the offset may hold a transaction marker.'
       throw new ApiError(404, 'RECORD_NOT_FOUND', `Partition ${partition} has no record at offset ${offset}. ${causes}`)
@@ -257,10 +273,12 @@ export const recordRoutes: readonly Route[] = [
     response: producedRecord,
     preview: async (context, { params: { topic }, body }) => {
       const record = await planRecord(context, topic, body)
-      const { partition, ...content } = body
+      const { partition, encode, ...content } = body
       const options = ['-i', 'json', ...(partition === undefined ? [] : ['-p', String(partition)])]
+      if (encode !== undefined) options.push(...encodeOptions(context.node, topic, encode))
+      const line = objectText(content, new Set(Object.keys(encode ?? {})))
       const produce = commandLine(context, ['produce', ...withOperand(topic, options)])
-      const command = `printf '%s\\n' ${shellQuoted(JSON.stringify(content))} | ${produce}`
+      const command = `printf '%s\\n' ${shellQuoted(line)} | ${produce}`
       return { command, partition: record.partition ?? null, sizeBytes: contentBytes(record) }
     },
     apply: async (context, { params: { topic }, body }) => {

@@ -11,6 +11,7 @@ import { permissionsRoute } from './permissions.ts'
 import { recordRoutes } from './records.ts'
 import { reassignmentRoutes } from './reassignments.ts'
 import type { Route } from './route.ts'
+import { schemasRoute } from './schemas.ts'
 import { sessionRoutes } from './session.ts'
 import { incidentsRoute } from './timeline.ts'
 import { topicChangeRoutes } from './topic-changes.ts'
@@ -26,6 +27,7 @@ export const apiRoutes: readonly Route[] = [
   ...sessionRoutes,
   incidentsRoute,
   ...recordRoutes,
+  schemasRoute,
   clusterRoute,
   ...brokerRoutes,
   ...reassignmentRoutes,

@@ -1,0 +1,70 @@
+// The thread of CodecWorker. Only this thread loads the codecs and their packages.
+import { parentPort, workerData } from 'node:worker_threads'
+import type { Millis } from '../../base/units.ts'
+import type { SchemaCodec } from '../../schemas/codec.ts'
+import { compileSchema } from '../../schemas/compile.ts'
+import { BoundedCache } from './bounded-cache.ts'
+import type { Schema } from './registry-client.ts'
+import type { Problem } from './schema-cache.ts'
+import { joinMessageIndexes, splitMessageIndexes } from './wire-format.ts'
+
+/** Bytes cross threads as Latin-1 text, because cloning a Buffer copies all of its underlying memory. */
+export type CodecTask =
+  | { readonly type: 'decode'; readonly schema: Schema; readonly input: string }
+  | { readonly type: 'encode'; readonly schema: Schema; readonly input: string; readonly message: string | undefined }
+
+export type CodecResult = string | Problem
+
+const cachedCharsMax = 8 * 1024 * 1024
+const entryOverheadChars = 16 * 1024
+const problemCharsMax = 500
+/** After either limit, the thread returns the results that it has. */
+const sliceMs: Millis = 50
+const sliceCharsMax = 1024 * 1024
+
+const runningTask = workerData as Int32Array
+const codecs = new BoundedCache<string, SchemaCodec | Problem>(cachedCharsMax)
+
+function attempt<T>(work: () => T): T | Problem {
+  try {
+    return work()
+  } catch (error) {
+    return { problem: (error instanceof Error ? error.message : String(error)).slice(0, problemCharsMax).replace(/\.$/, '') }
+  }
+}
+
+function codecOf(schema: Schema): SchemaCodec | Problem {
+  const key = JSON.stringify(schema)
+  const codec = codecs.get(key) ?? attempt(() => compileSchema(schema))
+  codecs.set(key, codec, entryOverheadChars + schema.chars)
+  return codec
+}
+
+function convert(codec: SchemaCodec, task: CodecTask): string {
+  if (task.type === 'encode') {
+    const { payload, messageIndexes } = codec.encode(task.input, task.message)
+    return (messageIndexes === null ? payload : joinMessageIndexes(messageIndexes, payload)).toString('latin1')
+  }
+  const body = Buffer.from(task.input, 'latin1')
+  if (task.schema.type !== 'PROTOBUF') return codec.decode(body)
+  const { payload, messageIndexes } = splitMessageIndexes(body)
+  return codec.decode(payload, messageIndexes)
+}
+
+parentPort?.on('message', (tasks: readonly CodecTask[]) => {
+  const deadline = performance.now() + sliceMs
+  const used = new Map<Schema, SchemaCodec | Problem>()
+  const results: CodecResult[] = []
+  let chars = 0
+  for (const task of tasks) {
+    Atomics.store(runningTask, 0, results.length)
+    const codec = used.get(task.schema) ?? codecOf(task.schema)
+    used.set(task.schema, codec)
+    const result = 'problem' in codec ? codec : attempt(() => convert(codec, task))
+    results.push(result)
+    chars += typeof result === 'string' ? result.length : 0
+    if (chars > sliceCharsMax || performance.now() > deadline) break
+  }
+  parentPort?.postMessage(results)
+})
+parentPort?.postMessage('ready')

@@ -1,0 +1,97 @@
+import { once } from 'node:events'
+import { Worker } from 'node:worker_threads'
+import type { Clock, Timer } from '../../base/ports.ts'
+import type { Millis } from '../../base/units.ts'
+import { AdminError } from '../../network/client/admin-error.ts'
+import type { CodecResult, CodecTask } from './codec-thread.ts'
+import type { Problem } from './schema-cache.ts'
+
+export const taskTimeoutMs: Millis = 5_000
+const heapMbMax = 256
+const idleMs: Millis = 60_000
+
+/** The task at `index` exceeded a limit, and the thread was stopped. */
+interface Overrun extends Problem {
+  readonly index: number
+}
+
+/** Runs codecs in a thread with time and memory limits, because schemas and records are untrusted. The thread ends when it is idle. */
+export class CodecWorker {
+  private readonly clock: Clock
+  private readonly closed: AbortSignal
+  private readonly runningTask = new Int32Array(new SharedArrayBuffer(4))
+  private worker: Worker | null = null
+  private idleTimer: Timer | null = null
+  private last: Promise<unknown> = Promise.resolve()
+
+  constructor(clock: Clock, closed: AbortSignal) {
+    this.clock = clock
+    this.closed = closed
+    closed.addEventListener('abort', () => this.stop())
+  }
+
+  /** Returns the results of the first tasks: at least one. Concurrent callers alternate. */
+  run(tasks: readonly CodecTask[]): Promise<CodecResult[] | Overrun> {
+    if (tasks.length === 0) return Promise.resolve([])
+    const running = this.last.then(() => this.runSlice(tasks))
+    this.last = running.then(
+      () => {},
+      () => {},
+    )
+    return running
+  }
+
+  /** Yields the result of every task in order. */
+  async *results(tasks: readonly CodecTask[]): AsyncGenerator<CodecResult, undefined> {
+    for (let at = 0; at < tasks.length;) {
+      const slice = await this.run(tasks.slice(at))
+      if ('problem' in slice) yield* this.results(tasks.slice(at, at + slice.index))
+      yield* 'problem' in slice ? [slice] : slice
+      at += 'problem' in slice ? slice.index + 1 : slice.length
+    }
+  }
+
+  private async runSlice(tasks: readonly CodecTask[]): Promise<CodecResult[] | Overrun> {
+    this.idleTimer?.cancel()
+    const abort = new AbortController()
+    const cancel = (): void => abort.abort()
+    this.closed.addEventListener('abort', cancel)
+    let timer: Timer | undefined
+    try {
+      this.closed.throwIfAborted()
+      const worker = this.worker ?? (await this.start())
+      Atomics.store(this.runningTask, 0, 0)
+      timer = this.clock.after(taskTimeoutMs, cancel)
+      worker.postMessage(tasks)
+      const [results] = (await once(worker, 'message', { signal: abort.signal })) as [CodecResult[]]
+      worker.unref()
+      this.idleTimer = this.clock.after(idleMs, () => this.stop())
+      return results
+    } catch (error) {
+      const index = Atomics.load(this.runningTask, 0)
+      this.stop()
+      if (this.closed.aborted) throw new AdminError('CANCELLED', 'The operation was cancelled.')
+      if (abort.signal.aborted) return { index, problem: `a record of this schema took more than ${taskTimeoutMs} ms` }
+      if ((error as NodeJS.ErrnoException).code !== 'ERR_WORKER_OUT_OF_MEMORY') throw error
+      return { index, problem: 'a record of this schema exceeded the heap limit' }
+    } finally {
+      timer?.cancel()
+      this.closed.removeEventListener('abort', cancel)
+    }
+  }
+
+  private async start(): Promise<Worker> {
+    const options = { workerData: this.runningTask, resourceLimits: { maxOldGenerationSizeMb: heapMbMax }, execArgv: [] }
+    // An error event without a listener would stop the process.
+    const worker = new Worker(new URL('./codec-thread.js', import.meta.url), options).on('error', () => {})
+    this.worker = worker
+    await once(worker, 'message', { signal: this.closed })
+    return worker
+  }
+
+  private stop(): void {
+    this.idleTimer?.cancel()
+    void this.worker?.terminate()
+    this.worker = null
+  }
+}

@@ -1,0 +1,56 @@
+import type { Clock } from '../../base/ports.ts'
+import type { Millis } from '../../base/units.ts'
+import type { SchemaId } from '../records/decoded-record.ts'
+import { BoundedCache } from './bounded-cache.ts'
+import { type RegistryClient, retryAfterMs, type Schema } from './registry-client.ts'
+import { RegistryError } from './registry-error.ts'
+
+export interface Problem {
+  readonly problem: string
+}
+
+const cachedCharsMax = 16 * 1024 * 1024
+const entryOverheadChars = 2_048
+/** Ids are immutable, but a development registry reuses them after a restart. */
+const refreshAfterMs: Millis = 300_000
+const failedLookupsMax = 20
+const scopesMax = 1_000
+
+/** Schemas by id, and recent failures to get or use them. */
+export class SchemaCache {
+  private readonly clock: Clock
+  private readonly client: RegistryClient
+  private readonly entries = new BoundedCache<SchemaId, { readonly found: Schema | Problem; readonly expiresAt: Millis }>(cachedCharsMax)
+  private readonly failures = new BoundedCache<string, { count: number; readonly expiresAt: Millis }>(scopesMax)
+
+  constructor(clock: Clock, client: RegistryClient) {
+    this.clock = clock
+    this.client = client
+  }
+
+  /** Other binary data can look like a new schema id in every record, so the failed lookups of each `scope` have a rate limit. */
+  async get(id: SchemaId, scope: string): Promise<Schema | Problem> {
+    const now = this.clock.mono()
+    const entry = this.entries.get(id)
+    if (entry !== undefined && now < entry.expiresAt) return entry.found
+    const stale = entry !== undefined && 'schema' in entry.found ? entry.found : null
+    const recent = this.failures.get(scope)
+    const failures = recent !== undefined && now < recent.expiresAt ? recent : { count: 0, expiresAt: now + retryAfterMs }
+    this.failures.set(scope, failures)
+    if (failures.count >= failedLookupsMax)
+      return stale ?? { problem: `the schema was not requested, because the lookups of ${failedLookupsMax} other ids have just failed` }
+    try {
+      return this.set(id, await this.client.schema(id))
+    } catch (error) {
+      if (!(error instanceof RegistryError)) throw error
+      if (error.kind !== 'unavailable') failures.count += 1
+      return this.set(id, stale ?? { problem: error.message })
+    }
+  }
+
+  set(id: SchemaId, found: Schema | Problem): Schema | Problem {
+    const [lifetimeMs, chars] = 'schema' in found ? [refreshAfterMs, found.chars] : [retryAfterMs, 0]
+    this.entries.set(id, { found, expiresAt: this.clock.mono() + lifetimeMs }, entryOverheadChars + chars)
+    return found
+  }
+}

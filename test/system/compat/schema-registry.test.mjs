@@ -1,0 +1,47 @@
+// Records travel from Confluent's Python serializers through `consume` and `produce` to its deserializers, with a real Apicurio registry.
+import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { promisify } from 'node:util'
+import { cliFor } from '../../rig/cli.mjs'
+import { startCluster } from '../../rig/cluster.mjs'
+import { apicurioJar, python, root, schemaPythonRequirements, shortLivedJvm, without } from '../../rig/peers.mjs'
+import { freePorts, spawnBound, temporaryDirectory, until } from '../../rig/processes.mjs'
+import { createTopic } from '../../rig/records.mjs'
+
+const at = '"at":"2024-01-02T03:04:05.678901Z"'
+const values = {
+  avro: `{"id":"9223372036854775807","price":"-12345678901234567890.10",${at},"note":"größer"}`,
+  json: '{"id":9223372036854775807}',
+  proto: '{"tags":{"a":"b"}}',
+  nested: `{"id":"18446744073709551615","price":{"cents":"-5"},${at}}`,
+}
+
+test("Apicurio and Confluent's serializers", { skip: without('java', 'schemaRegistry') }, async (t) => {
+  const [port] = await freePorts(1)
+  const address = ['-Dquarkus.http.host=127.0.0.1', `-Dquarkus.http.port=${port}`]
+  const registry = spawnBound(['java', ...shortLivedJvm, ...address, '-jar', apicurioJar], { stdio: 'ignore' })
+  t.after(() => registry.kill('SIGKILL'))
+  const cluster = await startCluster({ nodes: 1, security: 'plaintext' })
+  t.after(() => cluster.stop())
+  for (const topic of Object.keys(values)) await Promise.all([topic, `${topic}-copy`].map((it) => createTopic(cluster, it)))
+  const url = `http://127.0.0.1:${port}/apis/ccompat/v7`
+  await until('the registry responds', async () => (await fetch(`${url}/subjects`)).ok, { timeoutMs: 120_000, everyMs: 250 })
+  const bootstrap = `127.0.0.1:${cluster.node(1).port}`
+  const args = [join(root, 'test/rig/python/schemas.py'), bootstrap, url, temporaryDirectory('protos')]
+  const runPython = (action) => promisify(execFile)(python(schemaPythonRequirements) ?? '', [...args, action])
+  const cli = cliFor(bootstrap)
+
+  await runPython('produce')
+  for (const [topic, value] of Object.entries(values)) {
+    await t.test(`${topic} is decoded and encoded`, async () => {
+      const input = await cli.ok(`consume ${topic} -e -o json --schema-registry ${url}`)
+      assert.ok(input.includes(`"value":${value},`), input)
+      const message = topic === 'nested' ? ' --value-message shop.Order.Line' : ''
+      await cli.ok(`produce ${topic}-copy -i json --schema-registry ${url} --value-schema ${topic}-value${message}`, { input })
+    })
+  }
+  await runPython('check')
+  assert.match((await cli.run(`produce avro-copy --schema-registry ${url}`)).stderr, /has no subject avro-copy-value/)
+})
