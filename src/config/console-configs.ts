@@ -53,3 +53,5 @@ export function httpsSettingsOf(config: ServerConfig): TlsSettings | undefined {
   const listeners = [...('value' in own ? [own.value] : []), ...config.listeners, { name: 'HTTP', protocol: 'SSL' } as const]
   return listeners.map((it) => tlsSettingsOf(config.staticConfig, it)).find((it) => it !== undefined && it.keystore !== null)
 }
+
+export const consoleClientId = 'odradek-console'

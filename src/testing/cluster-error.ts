@@ -15,3 +15,7 @@ export function suggestion(name: string, candidates: Iterable<string>): string {
   const close = closestName(name, candidates)
   return close === undefined ? '' : ` Did you mean ${JSON.stringify(close)}?`
 }
+
+export function counted(count: number, noun: string): string {
+  return count === 1 ? `1 ${noun}` : `${count} ${noun}s`
+}

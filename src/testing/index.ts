@@ -4,7 +4,7 @@ import type { Buffer } from 'node:buffer'
 import { openCluster } from './facade/cluster.ts'
 
 /**
- * Starts a cluster in a worker thread of this process, on free loopback ports. Resolves when all brokers, the given topics and the group
+ * Starts a cluster in a worker thread of this process, on loopback ports. Resolves when all brokers, the given topics and the group
  * coordinator are ready. A cluster keeps the process alive only while a call is pending.
  *
  * @example
@@ -31,6 +31,10 @@ export interface ClusterOptions {
   readonly combined?: boolean | undefined
   /** Stores the data in this directory, which `stop()` keeps. Default: the data is in memory. */
   readonly dataDir?: string | undefined
+  /** The port of broker 1. The other brokers take the following ports. Default: 0, which selects free ports. */
+  readonly port?: number | undefined
+  /** Serves the web console at {@link Cluster.consoleUrl}, on a free port or on the given one. Default: false. */
+  readonly console?: boolean | { readonly port?: number | undefined } | undefined
   /** Server configuration for every node. */
   readonly config?: Config | undefined
   /** Writes log lines of this level and above to standard error. Default: no output. */
@@ -71,6 +75,8 @@ export interface Cluster {
   readonly bootstrapServers: string[]
   readonly brokerIds: number[]
   readonly clusterId: string
+  /** Null without the `console` option. */
+  readonly consoleUrl: string | null
   readonly events: ClusterEvents
 
   /** Throws `UNKNOWN_BROKER` if there is no broker with this id. */
@@ -84,7 +90,23 @@ export interface Cluster {
   leaderOf(topic: string, partition: number): Promise<number>
   /** The topic's records, ordered by partition and then by offset. Injected failures do not affect this call. */
   records(topic: string, options?: RecordsOptions): Promise<TopicRecord[]>
+  /**
+   * Writes the records to an existing topic, idempotently and with acks=all. Resolves with their positions, in the given order.
+   *
+   * @example
+   * await cluster.produce('orders', [{ key: 'alice', value: JSON.stringify({ id: 1 }) }])
+   */
+  produce(topic: string, records: readonly NewRecord[], options?: WaitOptions): Promise<RecordPosition[]>
+  /** Deletes all records, also of a compacted topic. Offsets do not restart at 0, so running producers and consumers continue. */
+  clearTopic(topic: string, options?: WaitOptions): Promise<void>
 
+  /** Waits until the topic exists and has at least `count` records. Resolves with all of them, ordered as by `records`. */
+  waitForRecords(topic: string, count: number, options?: RecordsOptions & WaitOptions): Promise<TopicRecord[]>
+  /**
+   * Waits until the group is stable and has a position in each assigned partition, so that it receives later records even if it starts at
+   * the latest offset. With `members`, the group must have exactly that many members.
+   */
+  waitForAssignment(group: string, options?: WaitOptions & { readonly members?: number | undefined }): Promise<GroupMember[]>
   /** Like `leaderOf`, but also waits until the leader is a broker other than `not`. */
   waitForLeader(topic: string, partition: number, options?: WaitOptions & { readonly not?: number | undefined }): Promise<number>
   /** Waits until the ISR has exactly `size` members and all reachable brokers know it. Resolves with the members. */
@@ -220,6 +242,33 @@ export interface PartitionDescription {
   isr: number[]
 }
 
+export interface GroupMember {
+  memberId: string
+  clientId: string
+  /** Ordered by topic and then by partition. */
+  partitions: { topic: string; partition: number }[]
+}
+
+/** A string is written as UTF-8. */
+export type RecordData = string | Uint8Array | null
+
+export interface NewRecord {
+  readonly key?: RecordData | undefined
+  /** Null is a tombstone. */
+  readonly value: RecordData
+  /** An array can repeat a key. */
+  readonly headers?: Readonly<Record<string, RecordData>> | readonly { readonly key: string; readonly value: RecordData }[] | undefined
+  /** Default: the partition that the Java producer and kafkajs choose for the key, or 0 without a key. */
+  readonly partition?: number | undefined
+  /** Milliseconds since 1970. Default: the brokers' time, which includes `advanceClock`. */
+  readonly timestamp?: number | undefined
+}
+
+export interface RecordPosition {
+  partition: number
+  offset: number
+}
+
 export interface TopicRecord {
   topic: string
   partition: number
@@ -284,7 +333,7 @@ export type ClusterErrorCode =
   | 'INVALID_STATE'
   /** The message includes the last state that the wait saw. */
   | 'TIMEOUT'
-  /** The nodes could not start, for example because of a disk error. */
+  /** The nodes could not start, for example because of a disk error or a port that is in use. */
   | 'START_FAILED'
   | 'CLUSTER_STOPPED'
   /** A node or the worker thread failed by itself. `cause` holds the original error. */

@@ -5,6 +5,9 @@ import type {
   ClusterEvent,
   ClusterEventType,
   ClusterOptions,
+  GroupMember,
+  NewRecord,
+  RecordPosition,
   RequestFilter,
   TopicDescription,
   TopicOptions,
@@ -13,8 +16,9 @@ import type {
 
 export type Fault = 'kill' | 'stop' | 'restart' | 'pause' | 'resume' | 'isolate' | 'reconnect'
 
-export interface StartOptions extends Omit<ClusterOptions, 'topics'> {
+export interface StartOptions extends Omit<ClusterOptions, 'topics' | 'console'> {
   readonly brokers: number
+  readonly consolePort: number | undefined
   readonly topics: readonly NamedTopic[]
   readonly timeoutMs: Millis
 }
@@ -31,6 +35,19 @@ export interface InjectionRequest extends RequestFilter {
   readonly times: number
 }
 
+export interface EncodedRecord extends NewRecord {
+  readonly key: Uint8Array | null
+  readonly value: Uint8Array | null
+  readonly headers: readonly { readonly key: string; readonly value: Uint8Array | null }[]
+}
+
+export interface RecordSelection {
+  readonly topic: string
+  /** Undefined selects all partitions. */
+  readonly partition: number | undefined
+  readonly readCommitted: boolean
+}
+
 export interface Login {
   readonly ca: string
   readonly username: string
@@ -41,6 +58,7 @@ export interface Started {
   /** Null unless the cluster is secure. */
   readonly admin: Login | null
   readonly clusterId: string
+  readonly consoleUrl: string | null
   readonly brokers: readonly { readonly id: NodeId; readonly address: string }[]
 }
 
@@ -58,7 +76,11 @@ export interface Operations {
   createTopic(topic: NamedTopic, timeoutMs: Millis): Promise<void>
   createUser(username: string, password: string | undefined, timeoutMs: Millis): Promise<Login>
   describeTopic(name: string): TopicDescription
-  records(topic: string, partition: number | undefined, readCommitted: boolean, timeoutMs: Millis): Promise<TopicRecord[]>
+  produce(topic: string, records: readonly EncodedRecord[], timeoutMs: Millis): Promise<RecordPosition[]>
+  records(selection: RecordSelection, timeoutMs: Millis): Promise<TopicRecord[]>
+  clearTopic(topic: string, timeoutMs: Millis): Promise<void>
+  waitForRecords(selection: RecordSelection, count: number, timeoutMs: Millis): Promise<TopicRecord[]>
+  waitForAssignment(group: string, members: number | undefined, timeoutMs: Millis): Promise<GroupMember[]>
   waitForLeader(at: TopicPartition, not: NodeId | undefined, timeoutMs: Millis): Promise<NodeId>
   waitForIsr(at: TopicPartition, size: number, timeoutMs: Millis): Promise<NodeId[]>
   waitForCommittedOffset(group: string, at: TopicPartition, offset: Offset, timeoutMs: Millis): Promise<Offset>

@@ -40,7 +40,9 @@ test('invalid options are rejected before a thread starts', async (t) => {
   const cases = [
     [3, /options of startCluster must be an object, but is 3/],
     [{ broker: 3 }, /Unknown option "broker" .* Did you mean "brokers"\?/],
-    [{ port: 9 }, /The options are brokers, combined/],
+    [{ image: 9 }, /The options are brokers, combined/],
+    [{ port: 65_535, brokers: 2 }, /port must be an integer from 0 to 65534/],
+    [{ console: 8080 }, /console must be true, false or \{ port \}/],
     [{ brokers: '3' }, /brokers must be an integer from 1 to 32, but is '3'/],
     [{ brokers: 33 }, /from 1 to 32/],
     [{ combined: 1 }, /combined must be true or false/],

@@ -13,7 +13,7 @@ let cluster
 
 before(async () => {
   const topics = { orders: {}, payments: {}, faults: {} }
-  cluster = await startCluster({ secure: true, brokers: 3, topics })
+  cluster = await startCluster({ secure: true, console: true, brokers: 3, topics })
 })
 after(() => cluster.stop())
 
@@ -38,6 +38,24 @@ test('both clients work with the returned settings', async (t) => {
   t.after(() => producer.close())
   await producer.send({ messages: [{ topic: 'orders', value: 'platformatic' }] })
   assert.deepEqual(await stored('orders'), ['kafkajs', 'platformatic'])
+})
+
+test('the helpers need no credentials, and the console needs a login', async (t) => {
+  await cluster.createTopic('helped')
+  const consumer = client(cluster.admin.kafkajs, 5).consumer({ groupId: 'helped', maxWaitTimeInMs: 50 })
+  t.after(() => consumer.disconnect())
+  await consumer.subscribe({ topic: 'helped' })
+  await consumer.run({ eachMessage: async () => {} })
+  await cluster.waitForAssignment('helped')
+  await cluster.produce('helped', [{ value: 'a' }])
+  assert.equal((await cluster.waitForRecords('helped', 1)).length, 1)
+  await cluster.clearTopic('helped')
+  assert.deepEqual(await stored('helped'), [])
+
+  const url = `${cluster.consoleUrl}/api/v1/topics`
+  assert.equal((await fetch(url)).status, 401)
+  const response = await fetch(url, { headers: { Authorization: `Basic ${btoa(`admin:${cluster.admin.password}`)}` } })
+  assert.match(await response.text(), /"helped"/)
 })
 
 test('a client without TLS, the CA, a login or the password is refused', async () => {

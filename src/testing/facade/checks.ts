@@ -67,3 +67,11 @@ export function checkOptions<Key extends string>(name: string, value: unknown, k
 export function optional<T>(value: unknown, check: (value: unknown) => T): T | undefined {
   return value === undefined ? undefined : check(value)
 }
+
+export function checkPartitionIndex(partition: unknown): number {
+  return checkInteger('partition', partition, 0, int32Max)
+}
+
+export function timeoutOf(method: string, options: unknown): number {
+  return checkTimeout(checkOptions(`the options of ${method}`, options, ['timeoutMs']).timeoutMs)
+}

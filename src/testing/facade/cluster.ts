@@ -6,20 +6,22 @@ import type { Login, Started } from '../messages.ts'
 import {
   checkInteger,
   checkMillis,
-  checkOneOf,
   checkOptions,
+  checkPartitionIndex,
   checkString,
   checkTimeout,
   int32Max,
   invalid,
   optional,
   timeoutMsDefault,
+  timeoutOf,
 } from './checks.ts'
 import { clientSettings } from './client-settings.ts'
 import { ClusterWorker } from './cluster-worker.ts'
 import { EventHistory } from './event-history.ts'
 import { injectionMethods } from './injection.ts'
 import { checkClusterOptions, checkTopic } from './options.ts'
+import { recordMethods } from './records.ts'
 
 /** 100 years. */
 const advanceMsMax = 100 * 365 * 24 * 3_600_000
@@ -50,18 +52,17 @@ function createCluster(worker: ClusterWorker, started: Started, events: ClusterE
     bootstrapServers: brokers.map((it) => it.address),
     brokerIds: brokers.map((it) => it.id),
     clusterId: started.clusterId,
+    consoleUrl: started.consoleUrl,
     events,
     broker,
     createTopic: async (name, options) => worker.call('createTopic', checkTopic(name, options, brokers.length), timeoutMsDefault),
     describeTopic: async (name) => worker.call('describeTopic', checkString('topic', name)),
     leaderOf: async (topic, partition) => worker.call('waitForLeader', checkPartition(topic, partition), undefined, timeoutMsDefault),
-    records: async (topic, options) => {
-      const { partition, isolationLevel = 'read_uncommitted' } = checkOptions('the options of records', options, [
-        'partition',
-        'isolationLevel',
-      ])
-      const readCommitted = checkOneOf('isolationLevel', isolationLevel, ['read_uncommitted', 'read_committed']) === 'read_committed'
-      return worker.call('records', checkString('topic', topic), optional(partition, checkPartitionIndex), readCommitted, timeoutMsDefault)
+    ...recordMethods(worker),
+    waitForAssignment: async (group, options) => {
+      const { members, timeoutMs } = checkOptions('the options of waitForAssignment', options, ['members', 'timeoutMs'])
+      const count = optional(members, (it) => checkInteger('members', it, 1, int32Max))
+      return worker.call('waitForAssignment', checkString('group', group), count, checkTimeout(timeoutMs))
     },
     waitForLeader: async (topic, partition, options) => {
       const { not, timeoutMs } = checkOptions('the options of waitForLeader', options, ['not', 'timeoutMs'])
@@ -115,12 +116,4 @@ function createBroker(worker: ClusterWorker, id: number, address: string): Broke
 
 function checkPartition(topic: unknown, partition: unknown): TopicPartition {
   return { topic: checkString('topic', topic), partition: checkPartitionIndex(partition) }
-}
-
-function checkPartitionIndex(partition: unknown): number {
-  return checkInteger('partition', partition, 0, int32Max)
-}
-
-function timeoutOf(method: string, options: unknown): number {
-  return checkTimeout(checkOptions(`the options of ${method}`, options, ['timeoutMs']).timeoutMs)
 }

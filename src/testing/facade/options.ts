@@ -17,12 +17,15 @@ import {
 
 /** All brokers share one thread, and the connections between them grow with the square of their number. */
 const brokersMax = 32
+const portMax = 65_535
 
 export function checkClusterOptions(value: unknown): StartOptions {
   const options = checkOptions('the options of startCluster', value, [
     'brokers',
     'combined',
     'dataDir',
+    'port',
+    'console',
     'config',
     'logLevel',
     'secure',
@@ -34,6 +37,8 @@ export function checkClusterOptions(value: unknown): StartOptions {
     brokers,
     combined: optional(options.combined, (it) => checkBoolean('combined', it)),
     dataDir: optional(options.dataDir, (it) => resolve(checkString('dataDir', it))),
+    port: optional(options.port, (it) => checkInteger('port', it, 0, portMax + 1 - brokers)),
+    consolePort: optional(options.console, checkConsole),
     config: optional(options.config, (it) => checkConfig('config', it)),
     logLevel: optional(options.logLevel, (it) => checkOneOf('logLevel', it, ['debug', 'info', 'warn', 'error'] as const)),
     secure: optional(options.secure, (it) => checkBoolean('secure', it)),
@@ -58,6 +63,14 @@ export function checkTopic(topicName: unknown, value: unknown, brokers: number):
     replicationFactor,
     config: optional(options.config, (it) => checkConfig(`config of ${topic}`, it)),
   }
+}
+
+/** Returns the console's port, or undefined for no console. */
+function checkConsole(value: unknown): number | undefined {
+  if (typeof value === 'boolean') return value ? 0 : undefined
+  if (typeof value !== 'object') throw invalid('console', 'true, false or { port }', value)
+  const { port = 0 } = checkOptions('console', value, ['port'])
+  return checkInteger('console.port', port, 0, portMax)
 }
 
 function checkConfig(name: string, value: unknown): Config {

@@ -1,8 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { HttpListener } from '../../admin/http/listener.ts'
 import { containedErrorEvents } from '../../base/containment.ts'
 import { LogLevels } from '../../base/log-levels.ts'
 import type { Clock, Log, LogLevel, Ports } from '../../base/ports.ts'
-import type { Millis, NodeId } from '../../base/units.ts'
+import type { Millis, NodeId, Timestamp } from '../../base/units.ts'
 import type { BrokerNode } from '../../broker/broker-node.ts'
 import type { HostedPartition } from '../../broker/replicas/hosted-partition.ts'
 import { type ClientSecurity, interBrokerSecurity, plaintext } from '../../config/client-security.ts'
@@ -29,6 +30,10 @@ export interface HostOptions {
   readonly combined?: boolean | undefined
   /** An absolute path. Without it, the data stays in memory. */
   readonly dataDir?: string | undefined
+  /** The port of broker 1, which the other brokers' ports follow. Default: 0, for free ports. */
+  readonly port?: number | undefined
+  /** 0 selects a free port. Default: no console. */
+  readonly consolePort?: number | undefined
   readonly config?: ConfigOverrides | undefined
   /** Runs SASL_SSL and an authorizer. */
   readonly secure?: boolean | undefined
@@ -60,6 +65,7 @@ export class ClusterHost {
   readonly secrets: Secrets | null
   /** The cluster's own requests log in as the nodes do. */
   clientSecurity: ClientSecurity = plaintext
+  consoleUrl: string | null = null
   private readonly options: HostOptions
   private readonly buffers = new SendBuffers()
   private readonly clock: ClusterClock
@@ -70,6 +76,7 @@ export class ClusterHost {
   private readonly missedJump = new Set<HostedNode>()
   private nodes: readonly HostedNode[] = []
   private storage: ClusterStorage | null = null
+  private console: HttpListener | null = null
   private id = ''
   private lastImage = new ClusterImage()
   private closing: Promise<void> | null = null
@@ -80,6 +87,7 @@ export class ClusterHost {
     try {
       await host.createNodes()
       await host.startNodes()
+      if (options.consolePort !== undefined) await host.serveConsole(options.consolePort)
       return host
     } catch (error) {
       await host.release()
@@ -98,6 +106,11 @@ export class ClusterHost {
 
   get clusterId(): string {
     return this.id
+  }
+
+  /** The wall time of the nodes. */
+  now(): Timestamp {
+    return this.clock.wall()
   }
 
   address(id: NodeId): { readonly host: string; readonly port: number } {
@@ -228,10 +241,16 @@ export class ClusterHost {
   private async createNodes(): Promise<void> {
     const { options, clock, secrets } = this
     const { entropy } = this.clientPorts
+    const { port: firstPort = 0 } = options
     const layout = layoutOf(options.brokers, options.combined ?? false)
     // Each node has its own network, because each has its own certificates.
     const systemOf = (id: NodeId): SystemNetwork => new SystemNetwork(this.logOf(`node ${id}`), { buffers: this.buffers })
     const bound = layout.map((it) => ({ ...it, network: new NodeNetwork(systemOf(it.id), clock, this.networks) }))
+    // Fixed ports come first, so that the system cannot give one of them to a controller.
+    for (const { id, network } of bound.filter((it) => it.roles.includes('broker'))) {
+      const port = firstPort === 0 ? 0 : firstPort + id - 1
+      await network.bind('broker', port).catch(explainBindError(port, 'port'))
+    }
     for (const { network, roles } of bound) for (const role of roles) await network.bind(role)
     const root = options.dataDir ?? ClusterStorage.memoryRoot
     const configured = bound.map((it) => ({ ...it, config: nodeConfig(it, bound, root, options.config ?? {}, secrets) }))
@@ -266,6 +285,15 @@ export class ClusterHost {
       await Promise.all(nodes.map((it) => it.start()))
       await this.untilServing(nodes)
     }
+  }
+
+  private async serveConsole(port: number): Promise<void> {
+    const { consoleListener } = await import('./cluster-console.ts')
+    const { clock, network } = this.clientPorts
+    const brokers = this.brokerIds.map((id) => this.broker(id))
+    this.console = consoleListener(brokers, { clock, network, tlsStores: network.tlsStores }, this.logOf('console'))
+    const bound = await this.console.listen({ host: loopback, port }).catch(explainBindError(port, 'console.port'))
+    this.consoleUrl = `http://${loopback}:${bound}`
   }
 
   /** A paused or isolated controller may not know that it has been replaced, so the highest epoch decides. */
@@ -350,6 +378,7 @@ export class ClusterHost {
   }
 
   private async release(): Promise<void> {
+    this.console?.close()
     await Promise.all(this.nodes.map((it) => it.kill()))
     for (const network of this.networks) network.reset()
     this.storage?.close()
@@ -384,5 +413,15 @@ export class ClusterHost {
           writeLine(textLine(new Date().toISOString(), level, event, `[${source}] ${message}`))
       },
     }
+  }
+}
+
+function explainBindError(port: number, option: string): (error: NodeJS.ErrnoException) => never {
+  return (cause) => {
+    if (cause.code !== 'EADDRINUSE' || port === 0) throw cause
+    throw new Error(
+      `Port ${port} is in use, perhaps by a test that runs in parallel. Change the '${option}' option, or omit it to get a free port.`,
+      { cause },
+    )
   }
 }

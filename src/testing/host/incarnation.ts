@@ -35,6 +35,8 @@ export class Incarnation {
   failure: Error | null = null
   /** Resolves when the process has exited, and its files and locks are released. */
   readonly exited: Promise<void>
+  readonly config: ServerConfig
+  readonly ports: Ports
   private readonly deps: NodeDeps
   private readonly clock: ScopedClock
   private readonly process: SimulatedProcess
@@ -47,6 +49,9 @@ export class Incarnation {
     this.clock = new ScopedClock(deps.clock)
     this.process = new SimulatedProcess({ clock: this.clock, network: deps.network }, (error) => this.fail(error))
     this.disk = new ProcessDisk(deps.createDisk(), this.process)
+    const { config, entropy, log, network } = deps
+    this.config = config
+    this.ports = { ...this.process.ports({ disk: this.disk, entropy, log }), http: systemHttp, tlsStores: network.tlsStores }
     this.exited = new Promise<void>((resolve) => (this.onExit = resolve)).then(() => this.disk.release())
     this.start().catch((error: unknown) => this.fail(error))
   }
@@ -99,11 +104,7 @@ export class Incarnation {
   }
 
   private async start(): Promise<void> {
-    const { config, entropy, log } = this.deps
-    const ports = {
-      ...{ ...this.process.ports({ disk: this.disk, entropy, log }), http: systemHttp },
-      tlsStores: this.deps.network.tlsStores,
-    }
+    const { config, ports } = this
     const wrapHandlers = (handlers: Handlers): Handlers => this.deps.wrapHandlers(handlers, ports.clock)
     // A broker locks its directory itself.
     if (!config.processRoles.includes('broker')) lockDirectories((path) => this.disk.lock(path), config)

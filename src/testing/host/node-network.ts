@@ -76,11 +76,11 @@ export class NodeNetwork implements Network {
     return port.number
   }
 
-  /** Binds a free port the first time, and the same port afterwards. Rejects with NetworkError. */
-  async bind(role: Role): Promise<void> {
+  /** Binds `number` (0: a free port) the first time, and the same port afterwards. Rejects with NetworkError. */
+  async bind(role: Role, number = 0): Promise<void> {
     const known = this.ports.get(role)
     if (known !== undefined && known.listener !== null) return
-    const listener = await this.system.listen(loopback, known?.number ?? 0, (connection) => this.accept(role, connection))
+    const listener = await this.system.listen(loopback, known?.number ?? number, (connection) => this.accept(role, connection))
     this.ports.set(role, { role, number: listener.port, listener, onConnection: null })
   }
 

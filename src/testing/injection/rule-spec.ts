@@ -1,3 +1,4 @@
+import { consoleClientId } from '../../config/console-configs.ts'
 import { type Api, type ApiName, apis } from '../../protocol/apis.ts'
 import { ErrorCode, type ErrorName } from '../../protocol/errors.ts'
 import { isNodeClientId } from '../../network/server/admission.ts'
@@ -14,9 +15,9 @@ export const clientApis: ReadonlyMap<string, ApiName> = new Map(
 )
 export const errorNames = (Object.keys(ErrorCode) as ErrorName[]).filter((it) => it !== 'NONE')
 
-/** Rules never apply to the requests of brokers or of the testing package. */
+/** Rules never apply to the requests of brokers, of the console or of the testing package. */
 export function isInternalClient(clientId: string): boolean {
-  return clientId === internalClientId || isNodeClientId(clientId)
+  return clientId === internalClientId || clientId === consoleClientId || isNodeClientId(clientId)
 }
 
 /** Resolves the names of a request, and refuses a rule that could never work as asked. @throws ClusterError */

@@ -1,6 +1,6 @@
 import { passwordRequest } from '../../admin/users.ts'
 import { sleep } from '../../base/time-slices.ts'
-import type { Millis, Offset, TopicPartition } from '../../base/units.ts'
+import type { Millis, NodeId, Offset, TopicPartition } from '../../base/units.ts'
 import { AdminClient, type RetryOptions } from '../../network/client/admin-client.ts'
 import { AdminError, check, isRetriableError, onlyResult } from '../../network/client/admin-error.ts'
 import { printable } from '../../config/look-alikes.ts'
@@ -15,10 +15,13 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { scramMechanismTypes } from '../../network/security/sasl/scram-credential.ts'
 import { ClusterError } from '../cluster-error.ts'
 import type { ClusterHost } from '../host/cluster-host.ts'
-import type { ClusterErrorCode, TopicRecord } from '../index.ts'
-import type { NamedTopic } from '../messages.ts'
+import type { ClusterErrorCode, GroupMember, RecordPosition, TopicRecord } from '../index.ts'
+import type { EncodedRecord, NamedTopic } from '../messages.ts'
+import { readyMembers } from './assignment.ts'
 import { ClusterView } from './cluster-view.ts'
 import { type Deadline, Pending } from './deadline.ts'
+import type { FetchPositions } from './fetch-positions.ts'
+import { produce, withDefaults } from './produce.ts'
 
 /** The client id of the cluster's own requests. Injected failures never match it. */
 export const internalClientId = 'odradek-testing'
@@ -120,9 +123,29 @@ export class ClusterAdmin {
     }).catch(rethrowRefusal)
   }
 
-  /** Reads up to the high watermark or last stable offset at the time of the call, so it ends even while producers continue. */
-  async records(at: TopicPartition, readCommitted: boolean): Promise<TopicRecord[]> {
-    const records: TopicRecord[] = []
+  readyMembers(fetches: FetchPositions, group: string, count: number | undefined): Promise<GroupMember[] | Pending> {
+    return this.attempt((client) => readyMembers(client, fetches, group, count)).catch(rethrowRefusal)
+  }
+
+  async produce(topic: string, given: readonly EncodedRecord[]): Promise<RecordPosition[]> {
+    const { host, deadline } = this
+    const { partitions } = new ClusterView(host).topic(topic)
+    const records = given.map((it) => withDefaults(it, partitions.length, host.now()))
+    if (records.length === 0) return []
+    for (const partition of new Set(records.map((it) => it.partition)))
+      await deadline.until(() => new ClusterView(host).servingLeader({ topic, partition }))
+    const client = this.connect(new ClusterView(host).reachableBrokers(), Math.ceil(Math.max(requestMsMin, deadline.remainingMs)))
+    const result = await produce(client, topic, records).finally(client.close)
+    if (result instanceof Pending) throw deadline.timeout([result.seen, ...new ClusterView(host).faults()].join('; '))
+    return result
+  }
+
+  /**
+   * Reads up to the high watermark or last stable offset at the time of the call, so it ends even while producers continue. `known` is an
+   * earlier result, which is not fetched again.
+   */
+  async records(at: TopicPartition, readCommitted: boolean, known: readonly TopicRecord[] = []): Promise<TopicRecord[]> {
+    const records = [...known]
     await this.awaitReplication(at)
     const ranges = await this.fromLeader(at, (client) => resolvePosition(client, [at], { type: 'start' }, { readCommitted }))
     await this.fromLeader(at, async (client) => {
@@ -131,7 +154,7 @@ export class ClusterAdmin {
       for await (const page of new Fetcher(client, unread, { toEnd: true, readCommitted, decompressedBytesMax }).pages())
         records.push(...page.records.map(toTopicRecord))
     })
-    return records
+    return records.filter(({ offset }) => ranges.every((it) => offset >= it.logStartOffset))
   }
 
   close(): void {
@@ -141,9 +164,7 @@ export class ClusterAdmin {
 
   /** Without this wait, a record that was just acknowledged with acks=1 would be missing from some runs of a test. */
   private async awaitReplication(at: TopicPartition): Promise<void> {
-    const leader = await this.deadline.until(() => new ClusterView(this.host).servingLeader(at))
-    const hosted = [...this.host.partitions(leader)].find((it) => it.topic === at.topic && it.partition === at.partition)
-    if (hosted === undefined) return
+    const hosted = await this.deadline.until(() => new ClusterView(this.host).leaderReplica(at))
     const { replica, log } = hosted
     const end = log.logEndOffset
     const { clock } = this.host.clientPorts
@@ -162,22 +183,24 @@ export class ClusterAdmin {
     })
   }
 
+  private connect(brokers: readonly NodeId[], timeoutMs: Millis): AdminClient {
+    const { host } = this
+    const bootstrap = brokers.map((id) => host.address(id))
+    return new AdminClient(host.clientPorts, {
+      bootstrap,
+      clientId: internalClientId,
+      timeoutMs,
+      retryBackoffMs,
+      security: host.clientSecurity,
+    })
+  }
+
   private async attempt<T>(send: Send<T>): Promise<T | Pending> {
     const view = new ClusterView(this.host)
     const reachable = view.reachableBrokers()
     if (reachable.length === 0) return new Pending(view.faults().join('; '))
     if (this.connection?.brokers !== reachable.join()) this.close()
-    const bootstrap = reachable.map((id) => this.host.address(id))
-    this.connection ??= {
-      brokers: reachable.join(),
-      client: new AdminClient(this.host.clientPorts, {
-        bootstrap,
-        clientId: internalClientId,
-        timeoutMs: requestMsMax,
-        retryBackoffMs,
-        security: this.host.clientSecurity,
-      }),
-    }
+    this.connection ??= { brokers: reachable.join(), client: this.connect(reachable, requestMsMax) }
     try {
       const timeoutMs = Math.ceil(Math.min(requestMsMax, Math.max(requestMsMin, this.deadline.remainingMs)))
       return await send(this.connection.client, { timeoutMs, retry: false })

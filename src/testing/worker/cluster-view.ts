@@ -1,4 +1,6 @@
+import { closestName } from '../../base/spelling.ts'
 import { NO_NODE, type NodeId, partitionName, type TopicPartition } from '../../base/units.ts'
+import type { HostedPartition } from '../../broker/replicas/hosted-partition.ts'
 import type { PartitionImage } from '../../metadata/partition-image.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
 import { ClusterError, suggestion } from '../cluster-error.ts'
@@ -32,6 +34,19 @@ export class ClusterView {
     throw new ClusterError('UNKNOWN_TOPIC_OR_PARTITION', `Topic ${JSON.stringify(topic)} has no partition ${partition}. ${known}.`)
   }
 
+  /** All partitions of the topic, or only the given one. */
+  partitions(topic: string, only?: number): TopicPartition[] {
+    return (only === undefined ? [...this.topic(topic).partitions.keys()] : [only]).map((partition) => ({ topic, partition }))
+  }
+
+  /** Null if the topic exists. */
+  existence(name: string): Pending | null {
+    const { topics } = this.host.image()
+    if (topics.byName(name) !== undefined) return null
+    const close = closestName(name, topics.names())
+    return new Pending(`topic ${JSON.stringify(name)} does not exist${close === undefined ? '' : `, but ${JSON.stringify(close)} does`}`)
+  }
+
   /** The brokers that run and can reach the other nodes. */
   reachableBrokers(): NodeId[] {
     return this.host.brokerIds.filter((id) => this.faultOf(id) === null)
@@ -47,6 +62,13 @@ export class ClusterView {
     return this.propagation(at) ?? leader
   }
 
+  /** The replica on the serving leader. */
+  leaderReplica(at: TopicPartition): HostedPartition | Pending {
+    const leader = this.servingLeader(at)
+    if (leader instanceof Pending) return leader
+    return [...this.host.partitions(leader)].find((it) => it.topic === at.topic && it.partition === at.partition) ?? this.pending(at)
+  }
+
   /** Null if all reachable brokers have applied the partition's latest change. */
   propagation(at: TopicPartition): Pending | null {
     const { topicId, partition, partitionEpoch } = this.partition(at)
@@ -59,10 +81,10 @@ export class ClusterView {
   /** Null if every partition of the topics has a serving leader. */
   readiness(topics: Iterable<string>): Pending | null {
     for (const topic of topics) {
-      const image = this.host.image().topics.byName(topic)
-      if (image === undefined) return new Pending(`topic ${JSON.stringify(topic)} does not exist`)
-      for (const partition of image.partitions.keys()) {
-        const leader = this.servingLeader({ topic, partition })
+      const missing = this.existence(topic)
+      if (missing !== null) return missing
+      for (const at of this.partitions(topic)) {
+        const leader = this.servingLeader(at)
         if (leader instanceof Pending) return leader
       }
     }

@@ -51,7 +51,7 @@ export class Deadline {
     })
   }
 
-  private timeout(seen: string): ClusterError {
+  timeout(seen: string): ClusterError {
     return new ClusterError('TIMEOUT', `Timed out after ${this.timeoutMs} ms waiting for ${this.goal}. Last seen: ${seen}.`)
   }
 }

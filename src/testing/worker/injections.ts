@@ -1,6 +1,6 @@
 import { assert } from '../../base/assert.ts'
 import { apis } from '../../protocol/apis.ts'
-import { ClusterError } from '../cluster-error.ts'
+import { ClusterError, counted } from '../cluster-error.ts'
 import { FailureInjector, type InjectorDeps } from '../injection/failure-injector.ts'
 import type { Rule } from '../injection/rule.ts'
 import { isInternalClient, toRuleSpec } from '../injection/rule-spec.ts'
@@ -35,11 +35,11 @@ export class Injections {
     const call = `${methods[spec.action.kind]}('${apis[spec.api].name}')`
     const wanted = times ?? (spec.times === Infinity ? 1 : spec.times)
     if (wanted > spec.times)
-      throw new ClusterError('INVALID_ARGUMENT', `times is ${wanted}, but this ${call} fires at most ${timesText(spec.times)}.`)
-    await deadline(`${call} to fire ${timesText(wanted)}`).until(() => {
+      throw new ClusterError('INVALID_ARGUMENT', `times is ${wanted}, but this ${call} fires at most ${counted(spec.times, 'time')}.`)
+    await deadline(`${call} to fire ${counted(wanted, 'time')}`).until(() => {
       if (rule.fired >= wanted) return undefined
       if (!rule.isCancelled) return new Pending(progressOf(rule))
-      throw new ClusterError('INVALID_STATE', `${call} was cancelled after it fired ${rule.fired} of ${timesText(wanted)}.`)
+      throw new ClusterError('INVALID_STATE', `${call} was cancelled after it fired ${rule.fired} of ${counted(wanted, 'time')}.`)
     })
   }
 }
@@ -49,12 +49,8 @@ function progressOf({ spec, fired, taken, misses }: Rule): string {
   if (taken === 0 && misses.size === 0) return `no ${api} request from a client`
   const others = [...misses].map(([description, count]) => `${count} ${description}`).join(', ')
   return [
-    `it fired ${timesText(fired)}`,
+    `it fired ${counted(fired, 'time')}`,
     ...(taken > fired ? [`requests that wait for their result: ${taken - fired}`] : []),
     ...(others === '' ? [] : [`other ${api} requests: ${others}`]),
   ].join('; ')
-}
-
-function timesText(count: number): string {
-  return count === 1 ? '1 time' : `${count} times`
 }

@@ -1,12 +1,13 @@
 import { assert } from '../../base/assert.ts'
 import { type Millis, type NodeId, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
 import { adminUser, generatePassword } from '../../node/generated-security.ts'
-import { OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
-import { ClusterError } from '../cluster-error.ts'
+import { internalTopics, OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
+import { ClusterError, counted } from '../cluster-error.ts'
 import { ClusterHost } from '../host/cluster-host.ts'
 import { UsageError } from '../host/usage-error.ts'
-import type { ClusterEventType, TopicDescription, TopicRecord } from '../index.ts'
+import type { ClusterEventType, GroupMember, RecordPosition, TopicDescription, TopicRecord } from '../index.ts'
 import {
+  type EncodedRecord,
   failureData,
   type Fault,
   type InjectionRequest,
@@ -14,13 +15,16 @@ import {
   type Login,
   type NamedTopic,
   type Operations,
+  type RecordSelection,
   type Started,
   type StartOptions,
 } from '../messages.ts'
+import { clearPartition } from './clear-partition.ts'
 import { ClusterAdmin, internalClientId } from './cluster-admin.ts'
 import { ClusterView, describePartition } from './cluster-view.ts'
 import { Deadline, Pending } from './deadline.ts'
 import { EventSource } from './event-source.ts'
+import { FetchPositions } from './fetch-positions.ts'
 import { Injections } from './injections.ts'
 
 type Post = (message: FromWorker) => void
@@ -29,6 +33,7 @@ type Post = (message: FromWorker) => void
 export class RunningCluster implements Operations {
   private readonly host: ClusterHost
   private readonly injections: Injections
+  private readonly fetches: FetchPositions
   private readonly post: Post
   /** Null until the cluster is ready, so that the history holds only the changes during the test. */
   private events: EventSource | null = null
@@ -36,21 +41,26 @@ export class RunningCluster implements Operations {
   static async create(options: StartOptions, post: Post): Promise<RunningCluster> {
     let host: ClusterHost | undefined
     const injections = new Injections((id) => host?.brokerImage(id)?.topics)
+    const fetches = new FetchPositions()
     try {
       host = await ClusterHost.start({
         ...options,
         writeLine: (line) => post({ type: 'log', line }),
-        wrapHandlers: (id, handlers, clock) => injections.injector.wrap(id, handlers, clock),
+        wrapHandlers: (id, handlers, clock) => {
+          const observed = fetches.wrap(handlers, (topicId) => host?.brokerImage(id)?.topics.byId(topicId)?.name)
+          return injections.injector.wrap(id, observed, clock)
+        },
       })
-      return new RunningCluster(host, injections, post)
+      return new RunningCluster(host, injections, fetches, post)
     } catch (error) {
       throw new ClusterError(error instanceof UsageError ? 'INVALID_ARGUMENT' : 'START_FAILED', messageOf(error))
     }
   }
 
-  private constructor(host: ClusterHost, injections: Injections, post: Post) {
+  private constructor(host: ClusterHost, injections: Injections, fetches: FetchPositions, post: Post) {
     this.host = host
     this.injections = injections
+    this.fetches = fetches
     this.post = post
     host.onFailure(({ nodeId, error }) => post({ type: 'failed', error: failureData(`Node ${nodeId}`, error) }))
     host.onMetadata(() => this.sendEvents())
@@ -77,7 +87,12 @@ export class RunningCluster implements Operations {
     const admin = host.secrets === null ? null : await this.createUser(adminUser, host.secrets.adminPassword, timeoutMs)
     this.events = new EventSource(host, (events) => this.post({ type: 'events', events }))
     const addressOf = (id: NodeId): string => `${host.address(id).host}:${host.address(id).port}`
-    return { admin, clusterId: host.clusterId, brokers: host.brokerIds.map((id) => ({ id, address: addressOf(id) })) }
+    return {
+      admin,
+      clusterId: host.clusterId,
+      consoleUrl: host.consoleUrl,
+      brokers: host.brokerIds.map((id) => ({ id, address: addressOf(id) })),
+    }
   }
 
   sendEvents(): void {
@@ -144,14 +159,46 @@ export class RunningCluster implements Operations {
     return { name, partitions: partitions.flatMap((it) => (it === undefined ? [] : describePartition(it))) }
   }
 
-  async records(topic: string, only: number | undefined, readCommitted: boolean, timeoutMs: Millis): Promise<TopicRecord[]> {
-    const partitions = only === undefined ? [...this.view().topic(topic).partitions.keys()] : [only]
-    return this.withAdmin(this.deadline(timeoutMs, `the records of topic ${JSON.stringify(topic)}`), async (admin) => {
-      const records: TopicRecord[][] = []
-      if (readCommitted) await this.host.awaitMarkers()
-      for (const partition of partitions) records.push(await admin.records({ topic, partition }, readCommitted))
-      return records.flat()
-    })
+  produce(topic: string, records: readonly EncodedRecord[], timeoutMs: Millis): Promise<RecordPosition[]> {
+    refuseInternal(topic)
+    const deadline = this.deadline(timeoutMs, `a write to topic ${JSON.stringify(topic)}`)
+    return this.withAdmin(deadline, (admin) => admin.produce(topic, records))
+  }
+
+  async records(selection: RecordSelection, timeoutMs: Millis): Promise<TopicRecord[]> {
+    const deadline = this.deadline(timeoutMs, `the records of topic ${JSON.stringify(selection.topic)}`)
+    return (await this.withAdmin(deadline, (admin) => this.read(admin, selection))).flat()
+  }
+
+  async clearTopic(topic: string, timeoutMs: Millis): Promise<void> {
+    refuseInternal(topic)
+    const deadline = this.deadline(timeoutMs, `the deletion of the records of topic ${JSON.stringify(topic)}`)
+    const partitions = this.view().partitions(topic)
+    await this.host.awaitMarkers()
+    await Promise.all(partitions.map((at) => clearPartition(this.host, this.fetches, at, deadline)))
+  }
+
+  waitForRecords(selection: RecordSelection, count: number, timeoutMs: Millis): Promise<TopicRecord[]> {
+    const { topic, partition, readCommitted } = selection
+    const noun = readCommitted ? 'committed record' : 'record'
+    const place = partition === undefined ? `topic ${JSON.stringify(topic)}` : partitionName(topic, partition)
+    const deadline = this.deadline(timeoutMs, `${counted(count, noun)} in ${place}`)
+    let known: TopicRecord[][] = []
+    return this.withAdmin(deadline, (admin) =>
+      deadline.until(async () => {
+        const missing = this.view().existence(topic)
+        if (missing !== null) return missing
+        known = await this.read(admin, selection, known)
+        const records = known.flat()
+        return records.length >= count ? records : new Pending([counted(records.length, noun), ...this.view().faults()].join('; '))
+      }),
+    )
+  }
+
+  waitForAssignment(group: string, members: number | undefined, timeoutMs: Millis): Promise<GroupMember[]> {
+    const size = members === undefined ? '' : ` to ${counted(members, 'member')}`
+    const deadline = this.deadline(timeoutMs, `the assignment of group ${JSON.stringify(group)}${size}`)
+    return this.withAdmin(deadline, (admin) => deadline.until(() => admin.readyMembers(this.fetches, group, members)))
   }
 
   waitForLeader(at: TopicPartition, not: NodeId | undefined, timeoutMs: Millis): Promise<NodeId> {
@@ -188,6 +235,19 @@ export class RunningCluster implements Operations {
     )
   }
 
+  /** The records of each selected partition. `known` is an earlier result. */
+  private async read(
+    admin: ClusterAdmin,
+    { topic, partition, readCommitted }: RecordSelection,
+    known: readonly TopicRecord[][] = [],
+  ): Promise<TopicRecord[][]> {
+    const records: TopicRecord[][] = []
+    if (readCommitted) await this.host.awaitMarkers()
+    for (const [index, at] of this.view().partitions(topic, partition).entries())
+      records.push(await admin.records(at, readCommitted, known[index]))
+    return records
+  }
+
   private view(): ClusterView {
     return new ClusterView(this.host)
   }
@@ -204,6 +264,10 @@ export class RunningCluster implements Operations {
       admin.close()
     }
   }
+}
+
+function refuseInternal(topic: string): void {
+  if (internalTopics.has(topic)) throw new ClusterError('INVALID_ARGUMENT', `Topic ${topic} is internal. Only the brokers change it.`)
 }
 
 function nameOf({ topic, partition }: TopicPartition): string {

@@ -5,6 +5,7 @@ import type { Millis } from '../../../base/units.ts'
 import type { BrokerNode } from '../../../broker/broker-node.ts'
 import { Dialer } from '../../../network/client/dialer.ts'
 import type { ClientSecurity } from '../../../config/client-security.ts'
+import { consoleClientId } from '../../../config/console-configs.ts'
 import type { ListenerAddress } from '../../../config/listeners.ts'
 import type { SaslClientSettings, SaslServerMechanism } from '../../../config/sasl-settings.ts'
 import type { ServerConfig } from '../../../config/server-config.ts'
@@ -95,7 +96,7 @@ export class KafkaLogin {
     const current = initial && (tlsStores?.currentOf(initial) ?? initial)
     const tls = current && { ...current, owner: 'the console', keystore: null, keyPassword: { ...current.keyPassword, value: null } }
     const security: ClientSecurity = { owner: 'the console', protocol: this.listener.protocol, tls, sasl }
-    const options = { security, dialer: new Dialer(ports, security), clientId: 'odradek-console' }
+    const options = { security, dialer: new Dialer(ports, security), clientId: consoleClientId }
     return (signal, timeoutMs = requestTimeoutMs) =>
       new AdminClient(ports, { ...options, timeoutMs, bootstrap: [this.endpoint()], ...(signal === undefined ? {} : { signal }) })
   }

@@ -19,7 +19,7 @@ export interface ProducerOptions {
   /** Called when the producer has failed, so that a caller who waits for input can stop. `flush` rejects with the reason. */
   readonly onFailure?: () => void
   /** Called for each acknowledged batch. The offset is -1 if the broker does not know it, which can follow a retry. */
-  readonly onWritten?: (partition: number, baseOffset: Offset) => void
+  readonly onWritten?: (partition: number, baseOffset: Offset, recordIds: readonly number[]) => void
 }
 
 /** A broker refused the content of a record. */
@@ -261,7 +261,11 @@ export class Producer {
       queue.batch = null
       queue.sequence = addToSequence(queue.sequence, entries.length)
       this.writtenCount += entries.length
-      this.options.onWritten?.(queue.partition, baseOffset)
+      this.options.onWritten?.(
+        queue.partition,
+        baseOffset,
+        entries.map((it) => it.id),
+      )
       this.bufferedBytes -= sizeBytes
     } else if (isRetriable(errorCode)) {
       this.leaders.invalidate()
