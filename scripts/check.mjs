@@ -20,6 +20,7 @@ const formatted = [
   'console/**/*.{ts,tsx,css}',
   'examples/typescript/*.ts',
   'examples/testing/*.js',
+  'examples/nestjs/src/*.ts',
   'scripts/**/*.mjs',
   'test/**/*.{mjs,cjs,mts}',
   'bench/**/*.mjs',

@@ -1,4 +1,4 @@
-// Runs the example and the manual's samples of `odradek/testing`. test/node/install runs the samples for Vitest and Jest.
+// Runs the examples and the manual's samples of `odradek/testing`. test/node/install runs the samples for Vitest and Jest.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -19,22 +19,36 @@ describe('odradek/testing', { concurrency: 2 }, () => {
     symlinkSync(join(root, 'node_modules', 'kafkajs'), join(project, 'node_modules', 'kafkajs'), 'junction')
   })
 
-  /** Returns the standard output. @param {string} file */
-  async function run(file) {
-    const options = { cwd: project, env: { ...process.env, NODE_TEST_CONTEXT: undefined }, timeout: 120_000 }
-    const { stdout } = await promisify(execFile)(process.execPath, ['--test-reporter=tap', file], options).catch((error) =>
-      assert.fail(`${error.message}\n${error.stdout}`),
-    )
+  /** Returns the standard output. @param {string} cwd @param {string} command @param {...string} args */
+  async function execute(cwd, command, ...args) {
+    const options = { cwd, env: { ...process.env, NODE_TEST_CONTEXT: undefined }, timeout: 120_000 }
+    const { stdout } = await promisify(execFile)(command, args, options).catch((error) => assert.fail(`${error.message}\n${error.stdout}`))
     return stdout
   }
+
+  const run = (file) => execute(project, process.execPath, '--test-reporter=tap', file)
 
   test('the example passes its tests', async () => {
     assert.match(await run('billing.test.js'), /^# pass 2$/m)
   })
 
+  test('the NestJS example compiles and passes its tests', async () => {
+    const cwd = temporaryDirectory('nestjs')
+    cpSync(join(root, 'examples', 'nestjs'), cwd, { recursive: true, filter: (path) => !/(node_modules|package-lock\.json)$/.test(path) })
+    // Nest comes from the npm registry or cache, and the development dependencies from this checkout.
+    const { devDependencies, ...manifest } = JSON.parse(readFileSync(join(cwd, 'package.json'), 'utf8'))
+    writeFileSync(join(cwd, 'package.json'), JSON.stringify(manifest))
+    await execute(cwd, 'npm', 'install', '--prefix', cwd, '--prefer-offline', '--ignore-scripts', '--no-audit')
+    mkdirSync(join(cwd, 'node_modules', '@types'), { recursive: true })
+    for (const name of Object.keys(devDependencies))
+      symlinkSync(name === 'odradek' ? root : join(root, 'node_modules', name), join(cwd, 'node_modules', name), 'junction')
+    await execute(cwd, process.execPath, 'node_modules/typescript/bin/tsc')
+    assert.match(await run(join(cwd, 'build', 'billing.test.js')), /^# pass 2$/m)
+  })
+
   test('the recipes of the guide pass', async () => {
     writeFileSync(join(project, 'recipes.js'), samplesOf('docs/testing.md', 'Recipes'))
-    assert.match(await run('recipes.js'), /^# pass 6$/m)
+    assert.match(await run('recipes.js'), /^# pass 7$/m)
   })
 
   test('the sample of the README prints its record', async () => {
