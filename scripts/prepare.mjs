@@ -140,7 +140,7 @@ function bundle() {
         outdir: app,
         external: entry === 'cli/server-command.js' ? [] : ['*/server-command.js'],
       })
-    build(['testing/cluster-thread.js'], { outfile: join(app, 'cluster-thread.js') })
+    build(['testing/cluster-thread.js'], { splitting: true, entryNames: '[name]', outdir: app })
     // Jest's loader can neither require an ES module nor run import(), so the libraries are also compiled to CommonJS.
     for (const name of libraries)
       build([`${name}/index.js`], {
