@@ -67,3 +67,23 @@ test('invalid schemas are refused with the reason', () => {
   assert.throws(() => compile({ $ref: '#' }).encode('1'), /SchemaError: .*nested too deeply/)
   assert.throws(() => compileSchema({ type: 'JSON', schema: ' '.repeat(2 ** 23 + 1), references: [] }), /larger than 8 MiB/)
 })
+
+test('patterns may use the escapes of Java', () => {
+  const cases: [pattern: string, valid: string, invalid: string][] = [
+    ['^\\d{2}\\-\\_\\@\\.$', '12-_@.', '12-_@x'],
+    ['^[\\w-.]+[a\\-z]$', 'a-.-', 'a-.b'],
+    ['\\A\\Qa.b\\E\\z', 'a.b', 'axb'],
+    ['^\\p{XDigit}[\\p{Punct}\\h]\\Z', 'f_\n', 'g_'],
+    ['^\\pL\\p{IsGreek}\\x{1F600}\\{a}$', 'éλ😀{a}', 'él😀{a}'],
+  ]
+  for (const [pattern, valid, invalid] of cases) {
+    const codec = compile(
+      { $ref: 'a.json' },
+      { 'a.json': { items: { pattern }, patternProperties: { [pattern]: true }, additionalProperties: false } },
+    )
+    for (const it of [[valid], { [valid]: 1 }]) codec.encode(JSON.stringify(it))
+    assert.throws(() => codec.encode(JSON.stringify([invalid])), /does not match pattern/)
+    assert.throws(() => codec.encode(JSON.stringify({ [invalid]: 1 })), /does not allow it/)
+  }
+  assert.throws(() => compile({ pattern: '[a-z&&[^b]]' }).encode('"a"'), /cannot apply the JSON schema: Invalid regular expression/)
+})

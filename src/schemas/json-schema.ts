@@ -4,6 +4,7 @@ import { jsonChildren } from '../base/json-source.ts'
 import { type SchemaCodec, SchemaError, type SchemaSource } from './codec.ts'
 import { messageOf } from './error-text.ts'
 import { isObject, mismatch, parseExact, utf8Text } from './exact-json.ts'
+import { toJavaScriptPattern } from './java-pattern.ts'
 
 type SchemasByUrl = Record<string, Schema | boolean>
 
@@ -16,7 +17,7 @@ export function jsonSchemaCodec(source: SchemaSource): SchemaCodec {
   let lookup: SchemasByUrl | undefined
   function violationsOf(value: unknown): OutputUnit[] {
     try {
-      lookup ??= resolveReferences(schema, source)
+      lookup ??= translatePatterns(resolveReferences(schema, source))
       return validate(value, schema, draftOf(schema), lookup).errors
     } catch (error) {
       // The message for an unresolved reference continues with every URL in `lookup`.
@@ -65,6 +66,17 @@ function resolveReferences(root: Schema | boolean, source: SchemaSource): Schema
     const url = urls.get(part.$ref.replace(/#.*/, ''))
     const target = url === undefined ? undefined : lookup[url + new URL(part.__absolute_ref__).hash]
     if (target !== undefined) lookup[part.__absolute_ref__] ??= target
+  }
+  return lookup
+}
+
+/** Changes the schemas in place. */
+function translatePatterns(lookup: SchemasByUrl): SchemasByUrl {
+  for (const part of Object.values(lookup)) {
+    if (typeof part === 'boolean') continue
+    if (typeof part.pattern === 'string') part.pattern = toJavaScriptPattern(part.pattern)
+    if (part.patternProperties === undefined) continue
+    part.patternProperties = Object.fromEntries(Object.entries(part.patternProperties).map(([key, it]) => [toJavaScriptPattern(key), it]))
   }
   return lookup
 }

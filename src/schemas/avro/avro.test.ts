@@ -47,13 +47,11 @@ function samples(): fc.Arbitrary<Sample> {
       fc
         .constantFrom('A', 'B')
         .map((value) => ({ schema: { type: 'enum', name: `E${names++}`, symbols: ['A', 'B'] }, value, json: value })),
-      fc
-        .tuple(tie('any'), fc.nat(3))
-        .map(([it, count]) => ({
-          schema: { type: 'array', items: it.schema },
-          value: Array(count).fill(it.value),
-          json: Array(count).fill(it.json),
-        })),
+      fc.tuple(tie('any'), fc.nat(3)).map(([it, count]) => ({
+        schema: { type: 'array', items: it.schema },
+        value: Array(count).fill(it.value),
+        json: Array(count).fill(it.json),
+      })),
       tie('any').map((it) => ({
         schema: { type: 'map', values: ['null', it.schema] },
         value: { map: it.value, b: null },
@@ -61,13 +59,11 @@ function samples(): fc.Arbitrary<Sample> {
       })),
       tie('record'),
     ),
-    record: fc
-      .tuple(tie('any'), tie('any'))
-      .map(([a, b]) => ({
-        schema: record(`R${names++}`, { a: a.schema, b: [b.schema, 'null'] }),
-        value: { a: a.value, b: b.value },
-        json: { a: a.json, b: b.json },
-      })),
+    record: fc.tuple(tie('any'), tie('any')).map(([a, b]) => ({
+      schema: record(`R${names++}`, { a: a.schema, b: [b.schema, 'null'] }),
+      value: { a: a.value, b: b.value },
+      json: { a: a.json, b: b.json },
+    })),
   })).record
 }
 
@@ -89,6 +85,8 @@ test('numbers, logical types and unions have an exact JSON form', () => {
     ['float', 'cdcccc3d', '0.1'],
     ['float', '000080ff', '"-Infinity"'],
     ['bytes', '0102', '"AQI="'],
+    [logical('bytes', 'big-decimal'), '080407c604', '"19.90"'],
+    [logical('bytes', 'big-decimal'), '0602ff05', '"-1e3"'],
     [money, '0280', '"-1.28"'],
     [money, '040080', '"1.28"'],
     [logical('fixed', 'decimal', { name: 'D', size: 3, precision: 5, scale: 3 }), 'ffffff', '"-0.001"'],
@@ -169,6 +167,7 @@ test('invalid input is refused with the field and the reason', () => {
 test('malformed payloads and payloads that expand without bound are refused', () => {
   assert.throws(() => decode('int', '0000'), /ends after 1 of 2 bytes/)
   assert.throws(() => decode('int', 'ffffffff7f'), /more than 32 bits/)
+  assert.throws(() => decode(logical('bytes', 'big-decimal'), '040401'), /invalid length 2 in a big-decimal/)
   assert.throws(() => decode('string', '01'), /invalid length -1/)
   assert.throws(() => decode('string', '02ff'), /not valid UTF-8/)
   assert.throws(() => decode(['null'], '02'), /invalid union index 1/)

@@ -1,5 +1,7 @@
 // The JSON forms of `bytes` and `fixed`, and of their logical types.
+import { BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire'
 import { SchemaError } from '../codec.ts'
+import { decimalBytesMax, decimalScaleMax, digitsOf, formatDecimal, parseDecimal, unscaledBytes } from '../decimal.ts'
 import { type ExactJson, type ExactObject, isObject, mismatch, scaledInteger } from '../exact-json.ts'
 
 export interface BytesFormat {
@@ -8,13 +10,11 @@ export interface BytesFormat {
   fromJson(value: ExactJson): Buffer
 }
 
-const decimalBytesMax = 1024
-const decimalScaleMax = 1000
-
 /** `size` is null for `bytes`. Avro's specification requires that an unknown or invalid logical type is ignored. */
 export function bytesFormatOf(schema: ExactObject, size: number | null): BytesFormat {
   if (schema.logicalType === 'uuid' && size === 16) return uuid
   if (schema.logicalType === 'duration' && size === 12) return duration
+  if (schema.logicalType === 'big-decimal' && size === null) return bigDecimal
   if (schema.logicalType !== 'decimal') return base64
   const precision = Number(scaledInteger(schema.precision) ?? 0)
   const scale = Number(scaledInteger(schema.scale) ?? 0)
@@ -61,24 +61,34 @@ const duration: BytesFormat = {
 
 /** The bytes are the number times 10^`scale`, in big-endian two's complement. */
 function decimal(precision: number, scale: number, size: number | null): BytesFormat {
-  const digitsOf = (unscaled: bigint): string => String(unscaled).replace('-', '')
   return {
     kind: 'string',
-    toJson(bytes) {
-      if (bytes.length > decimalBytesMax) throw new SchemaError(`the decimal has more than ${decimalBytesMax} bytes`)
-      const unscaled = BigInt.asIntN(8 * bytes.length, BigInt(`0x0${bytes.toString('hex')}`))
-      const digits = digitsOf(unscaled).padStart(scale + 1, '0')
-      return `"${unscaled < 0n ? '-' : ''}${scale === 0 ? digits : `${digits.slice(0, -scale)}.${digits.slice(-scale)}`}"`
-    },
+    toJson: (bytes) => `"${formatDecimal(bytes, scale)}"`,
     fromJson(value) {
       const unscaled = scaledInteger(value, scale)
       if (unscaled === null || digitsOf(unscaled).length > precision)
         throw mismatch(`a decimal with at most ${precision - scale} digits before the point and ${scale} after it`, value)
-      const bytesNeeded = Math.floor((unscaled < 0n ? ~unscaled : unscaled).toString(2).length / 8) + 1
-      if (bytesNeeded > (size ?? decimalBytesMax)) throw mismatch(`a decimal that fits in ${size ?? decimalBytesMax} bytes`, value)
-      const length = size ?? bytesNeeded
-      const hex = BigInt.asUintN(8 * length, unscaled).toString(16)
-      return Buffer.from(hex.padStart(2 * length, '0'), 'hex')
+      return unscaledBytes(unscaled, size)
     },
   }
+}
+
+/** The bytes hold the unscaled number as Avro `bytes`, and the scale as an `int`. Protobuf's sint32 has the same encoding as that type. */
+const bigDecimal: BytesFormat = {
+  kind: 'string',
+  toJson(bytes) {
+    const reader = new BinaryReader(bytes)
+    const length = reader.sint32()
+    const end = reader.pos + length
+    if (length < 0 || end >= bytes.length) throw new SchemaError(`invalid length ${length} in a big-decimal`)
+    const rest = new BinaryReader(bytes.subarray(end))
+    const scale = rest.sint32()
+    if (rest.pos < rest.len) throw new SchemaError('the big-decimal continues after its scale')
+    return `"${formatDecimal(bytes.subarray(reader.pos, end), scale)}"`
+  },
+  fromJson(value) {
+    const { unscaled, scale } = parseDecimal(value)
+    const bytes = unscaledBytes(unscaled)
+    return Buffer.from(new BinaryWriter().sint32(bytes.length).raw(bytes).sint32(scale).finish())
+  },
 }

@@ -1,5 +1,5 @@
 // Converts between Protobuf's binary encoding and ProtoJSON.
-import { type DescMessage, fromBinary, toBinary } from '@bufbuild/protobuf'
+import { type DescMessage, fromBinary, type Registry, toBinary } from '@bufbuild/protobuf'
 import { assert } from '../../base/assert.ts'
 import type { SchemaCodec, SchemaSource } from '../codec.ts'
 import { linkSchema } from './linker.ts'
@@ -16,11 +16,7 @@ export function protobufCodec(source: SchemaSource): SchemaCodec {
     return type
   }
   return {
-    decode(payload, messageIndexes = []) {
-      const type = typeNamed(messages.nameAt(messageIndexes))
-      checkPayload(type, payload, registry)
-      return formatProtoJson(type, fromBinary(type, payload), registry)
-    },
+    decode: (payload, messageIndexes = []) => decodeAsOneOf(messages.namesAt(messageIndexes).map(typeNamed), payload, registry),
     encode(json, messageName) {
       const { name, indexes } = messages.find(messageName)
       const type = typeNamed(name)
@@ -28,4 +24,24 @@ export function protobufCodec(source: SchemaSource): SchemaCodec {
       return { payload: Buffer.from(toBinary(type, message)), messageIndexes: [...indexes] }
     },
   }
+}
+
+/** Chooses the type that fits the payload. If several fit and their JSON differs, returns all of them, because a guess could be wrong. */
+function decodeAsOneOf(types: readonly DescMessage[], payload: Buffer, registry: Registry): string {
+  const errors: unknown[] = []
+  const decoded = types.flatMap((type) => {
+    try {
+      const { hasUnknownFields } = checkPayload(type, payload, registry)
+      return [{ name: type.typeName, hasUnknownFields, json: formatProtoJson(type, fromBinary(type, payload), registry) }]
+    } catch (error) {
+      errors.push(error)
+      return []
+    }
+  })
+  const complete = decoded.filter((it) => !it.hasUnknownFields)
+  const best = complete.length > 0 ? complete : decoded
+  const [first] = best
+  if (first === undefined) throw errors[0]
+  if (best.every((it) => it.json === first.json)) return first.json
+  return `{"@ambiguous":{${best.map((it) => `${JSON.stringify(it.name)}:${it.json}`).join(',')}}}`
 }

@@ -1,7 +1,8 @@
 // Message indexes are a path through the nested messages of a file. Confluent's Python serializer counts the entry messages of map
-// fields, and the Java serializer does not when it normalizes. So the messages are counted as the registered schema lists them. The
-// other convention applies only to a path that is otherwise invalid.
+// fields, and the Java serializer does not when it normalizes. So a path can have two meanings when decoding. Encoding counts the
+// messages as the registered schema lists them.
 import type { DescriptorProto, FileDescriptorProto } from '@bufbuild/protobuf/wkt'
+import { grouped } from '../../base/grouped.ts'
 import { SchemaError } from '../codec.ts'
 import { generatedMapEntries } from './proto-text.ts'
 
@@ -18,19 +19,19 @@ const withMapEntries: Convention = () => true
 
 export class MessageIndexes {
   private readonly messages: readonly IndexedMessage[]
-  private readonly namesByPath: ReadonlyMap<string, string>
+  private readonly byPath: ReadonlyMap<string, readonly IndexedMessage[]>
 
   constructor(file: FileDescriptorProto) {
     const list = (isCounted: Convention): IndexedMessage[] => listMessages(file.messageType, { name: file.package, indexes: [] }, isCounted)
     this.messages = list(asRegistered)
-    const byRisingPriority = [...list(withMapEntries), ...list(withoutMapEntries), ...this.messages]
-    this.namesByPath = new Map(byRisingPriority.map((it) => [it.indexes.join(), it.name]))
+    this.byPath = grouped([...this.messages, ...list(withoutMapEntries), ...list(withMapEntries)], (it) => it.indexes.join())
   }
 
-  nameAt(indexes: readonly number[]): string {
-    const name = this.namesByPath.get(indexes.length === 0 ? '0' : indexes.join())
-    if (name === undefined) throw new SchemaError(`the schema has no message at the indexes [${indexes.join(', ')}]`)
-    return name
+  /** Every message that a serializer can mean by the path. */
+  namesAt(indexes: readonly number[]): string[] {
+    const found = this.byPath.get(indexes.length === 0 ? '0' : indexes.join())
+    if (found === undefined) throw new SchemaError(`the schema has no message at the indexes [${indexes.join(', ')}]`)
+    return [...new Set(found.map((it) => it.name))]
   }
 
   /** Accepts a full name, or its last parts if they are unique. Without a name, returns the first message. */

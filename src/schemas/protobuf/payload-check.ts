@@ -10,7 +10,8 @@ import { Traversal } from '../traversal.ts'
 /** The type of one value. With neither property, it is an enum. */
 export type ValueType = Pick<DescField, 'scalar' | 'message'>
 
-export function checkPayload(type: DescMessage, payload: Uint8Array, registry: Registry): void {
+export function checkPayload(type: DescMessage, payload: Uint8Array, registry: Registry): { readonly hasUnknownFields: boolean } {
+  let hasUnknownFields = false
   const traversal = new Traversal()
 
   function checkMessage(message: DescMessage, reader: BinaryReader): void {
@@ -22,6 +23,7 @@ export function checkPayload(type: DescMessage, payload: Uint8Array, registry: R
       const [number, wireType] = reader.tag()
       if (wireType === WireType.EndGroup) return
       const field = message.fields.find((it) => it.number === number) ?? registry.getExtensionFor(message, number)
+      hasUnknownFields ||= field === undefined
       traversal.enter(field?.name ?? `#${number}`, () => {
         if (field === undefined) reader.skip(wireType, number)
         else checkField(field, wireType, reader)
@@ -64,6 +66,7 @@ export function checkPayload(type: DescMessage, payload: Uint8Array, registry: R
   }
 
   traversal.run(() => checkMessage(type, new BinaryReader(payload)))
+  return { hasUnknownFields }
 }
 
 /** The message name in the type URL of an `Any`. */

@@ -1,7 +1,19 @@
-// ProtoJSON, with two corrections to the library's numbers: large integers in the input stay exact, and floats gain no digits.
-import { type DescMessage, fromJson, type JsonValue, type Message, type Registry, ScalarType, toJson } from '@bufbuild/protobuf'
+// ProtoJSON, with three changes to the library's numbers: large integers in the input stay exact, floats gain no digits, and
+// confluent.type.Decimal is a string.
+import {
+  type DescMessage,
+  fromJson,
+  type JsonObject,
+  type JsonValue,
+  type Message,
+  type Registry,
+  ScalarType,
+  toJson,
+} from '@bufbuild/protobuf'
 import { LosslessNumber } from 'lossless-json'
 import { type ExactJson, parseExact, scaledInteger, shortestFloat } from '../exact-json.ts'
+import { Traversal } from '../traversal.ts'
+import { decimalMessage, decimalText, isDecimal } from './confluent-decimal.ts'
 import { typeNameOf, type ValueType } from './payload-check.ts'
 
 type Json = ExactJson | JsonValue
@@ -10,16 +22,20 @@ type Json = ExactJson | JsonValue
 const floatMax = 3.4028234663852886e38
 
 export function formatProtoJson(type: DescMessage, message: Message, registry: Registry): string {
-  const json = mapNumbers(toJson(type, message, { registry, alwaysEmitImplicit: true }), type, registry, (text, field) => {
-    const number = Number(text)
+  const json = mapValues(toJson(type, message, { registry, alwaysEmitImplicit: true }), type, registry, (value, field) => {
+    if (isDecimal(field?.message)) return decimalText(value as JsonObject)
+    if (typeof value !== 'number') return undefined
     const isFloat = field?.scalar === ScalarType.FLOAT || field?.message?.typeName === 'google.protobuf.FloatValue'
-    return isFloat && Math.abs(number) < floatMax ? shortestFloat(number) : number
+    return isFloat && Math.abs(value) < floatMax ? shortestFloat(value) : value
   })
   return JSON.stringify(json)
 }
 
 export function parseProtoJson(type: DescMessage, input: string, registry: Registry): Message {
-  const json = mapNumbers(parseExact(input), type, registry, (text, field) => {
+  const json = mapValues(parseExact(input), type, registry, (value, field) => {
+    if (isDecimal(field?.message) && (typeof value === 'string' || value instanceof LosslessNumber)) return decimalMessage(value)
+    if (!(value instanceof LosslessNumber)) return undefined
+    const text = value.value
     // Any number may be quoted, except in a Struct, where a string is a different value.
     const staysNumber = isStruct(field?.message) || Math.abs(Number(text)) <= Number.MAX_SAFE_INTEGER
     return staysNumber || field?.scalar === ScalarType.STRING ? Number(text) : String(scaledInteger(text) ?? text)
@@ -31,25 +47,37 @@ function isStruct(type: DescMessage | undefined): boolean {
   return type?.file.name === 'google/protobuf/struct'
 }
 
-/** Replaces each number in a message's JSON. `field` is undefined for extensions and unknown names. */
-function mapNumbers(
+/** Replaces each value in a message's JSON, unless `convert` returns undefined. `field` is undefined for unknown names. */
+function mapValues(
   json: Json,
   root: DescMessage,
   registry: Registry,
-  convert: (text: string, field: ValueType | undefined) => number | string,
+  convert: (value: Json, field: ValueType | undefined) => JsonValue | undefined,
 ): JsonValue {
+  const traversal = new Traversal()
+  /** The payload check and the library limit the depth, and count it differently from JSON. */
+  function visitAt(step: string | number, value: Json, type: ValueType | undefined, isMap = false): JsonValue {
+    traversal.path.push(step)
+    const result = visit(value, type, isMap)
+    traversal.path.pop()
+    return result
+  }
   function visit(value: Json, type: ValueType | undefined, isMap = false): JsonValue {
-    if (typeof value === 'number' || value instanceof LosslessNumber) return convert(value.toString(), type)
+    if (Array.isArray(value)) return value.map((item, index) => visitAt(index, item, type))
+    const converted = isMap ? undefined : convert(value, type)
+    // A decimal of three bytes can have 1,000 digits.
+    if (typeof converted === 'string') traversal.countOutput(converted.length)
+    if (converted !== undefined) return converted
+    if (value instanceof LosslessNumber) return Number(value.value)
     if (typeof value !== 'object' || value === null) return value
-    if (Array.isArray(value)) return value.map((item) => visit(item, type))
     const typeUrl = !isMap && type?.message?.typeName === 'google.protobuf.Any' ? value['@type'] : undefined
     const message = typeof typeUrl === 'string' ? registry.getMessage(typeNameOf(typeUrl)) : type?.message
     const members = Object.entries<Json>(value).map(([name, member]) => {
-      if (isMap || isStruct(message)) return [name, visit(member, { scalar: type?.scalar, message })] as const
-      const field = message?.fields.find((it) => it.jsonName === name || it.name === name)
-      return [name, visit(member, field, field?.fieldKind === 'map')] as const
+      if (isMap || isStruct(message)) return [name, visitAt(name, member, { scalar: type?.scalar, message })] as const
+      const field = message?.fields.find((it) => it.jsonName === name || it.name === name) ?? registry.getExtension(name.slice(1, -1))
+      return [name, visitAt(name, member, field, field?.fieldKind === 'map')] as const
     })
     return Object.fromEntries(members)
   }
-  return visit(json, { scalar: undefined, message: root })
+  return traversal.run(() => visit(json, { scalar: undefined, message: root }))
 }

@@ -36,15 +36,20 @@ interface Outline {
   readonly positions: ReadonlyMap<string, number>
 }
 
-export function parseProtoText(text: string): FileDescriptorProto {
+/** protobufjs drops any declaration named `__proto__`, so it parses the text with this name instead. */
+const protoAlias = '__odradek_proto_alias__'
+const unaliased = (name: string): string => name.replaceAll(protoAlias, '__proto__')
+
+export function parseProtoText(source: string): FileDescriptorProto {
+  const text = source.replace(/\b__proto__\b/g, protoAlias)
   const parsed = protobuf.parse(text, { keepCase: true })
   const scope = parsed.package === undefined ? parsed.root : parsed.root.define(parsed.package)
   const outline = outlineOf(text, scope.fullName)
   const edition = EditionSchema.values.find((it) => it.name === `EDITION_${outline.version}`)
   return create(FileDescriptorProtoSchema, {
     ...(edition === undefined ? { syntax: outline.version } : { syntax: 'editions', edition: edition.number }),
-    package: parsed.package ?? '',
-    dependency: [...(parsed.imports ?? []), ...(parsed.weakImports ?? [])],
+    package: unaliased(parsed.package ?? ''),
+    dependency: [...(parsed.imports ?? []), ...(parsed.weakImports ?? [])].map(unaliased),
     messageType: scope.nestedArray.filter((it) => it instanceof protobuf.Type).map((it) => toMessage(it, outline)),
     ...enumsAndExtensions(scope),
     options: { features: featuresOf(parsed.root, scope) },
@@ -82,7 +87,7 @@ function toMessage(type: protobuf.Type, outline: Outline): DescriptorProto {
       return it instanceof protobuf.MapField ? [toMapEntry(it)] : []
     })
   return create(DescriptorProtoSchema, {
-    name: type.name,
+    name: unaliased(type.name),
     field: fields.map(toField),
     oneofDecl: type.oneofsArray.map(({ name }) => ({ name })),
     nestedType,
@@ -99,19 +104,19 @@ function enumsAndExtensions(scope: protobuf.Namespace): Pick<DescriptorProto, 'e
 }
 
 function toEnum(type: protobuf.Enum): EnumDescriptorProto {
-  const value = Object.entries(type.values).map(([name, number]) => ({ name, number }))
-  return create(EnumDescriptorProtoSchema, { name: type.name, value, options: { features: featuresOf(type) } })
+  const value = Object.entries(type.values).map(([name, number]) => ({ name: unaliased(name), number }))
+  return create(EnumDescriptorProtoSchema, { name: unaliased(type.name), value, options: { features: featuresOf(type) } })
 }
 
 function toField(field: protobuf.Field): FieldDescriptorProto {
   const packed: unknown = field.getOption('packed')
   const descriptor = create(FieldDescriptorProtoSchema, {
-    name: field.name,
+    name: unaliased(field.name),
     number: field.id,
     label: field.repeated || field.map ? Label.REPEATED : Label.OPTIONAL,
     ...typeOf(field.map ? mapEntryName(field.name) : field.type),
-    jsonName: field.jsonName ?? '',
-    extendee: field.extend ?? '',
+    jsonName: unaliased(field.jsonName ?? ''),
+    extendee: unaliased(field.extend ?? ''),
     proto3Optional: field.getOption('proto3_optional') === true,
     options: { ...(typeof packed === 'boolean' ? { packed } : {}), features: featuresOf(field) },
   })
@@ -144,7 +149,7 @@ function mapEntryName(fieldName: string): string {
 
 function typeOf(name: string): { type: FieldType } | { typeName: string } {
   const type = scalarTypes.get(name)
-  return type === undefined ? { typeName: name } : { type }
+  return type === undefined ? { typeName: unaliased(name) } : { type }
 }
 
 function featuresOf(...objects: protobuf.ReflectionObject[]): FeatureSet {

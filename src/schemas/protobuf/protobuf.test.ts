@@ -77,17 +77,23 @@ test('groups, extensions, required fields and the features of editions apply', (
   assert.equal(edition.encode('{"a":[1,2],"m":{},"c":0}').payload.toString('hex'), '0801080213141800')
 })
 
-test('message indexes count map entries only if the registered schema lists them', () => {
+test('after a map field, the payload decides which nested message the indexes mean', () => {
   const schema = `${proto3} package p; enum E { Z = 0; } message First {}
-    message Outer { map<string, int32> m = 1; message A { bool a = 1; } message B { bool b = 1; } }`
+    message Outer { map<string, int32> m = 1; message A { bool a = 1; string s = 2; } message B { bool b = 1; int32 n = 2; bool c = 3; } }`
   const text = compile(schema)
   const descriptor = compile(Buffer.from(toBinary(FileDescriptorProtoSchema, parseProtoText(schema))).toString('base64'))
-  const decodeNested = (codec: SchemaCodec): string[] => [0, 1, 2].map((index) => codec.decode(empty, [1, index]))
   assert.deepEqual(text.encode('{}').messageIndexes, [0])
   assert.deepEqual(text.encode('{}', 'A').messageIndexes, [1, 0])
   assert.deepEqual(descriptor.encode('{}', 'p.Outer.A').messageIndexes, [1, 1])
-  assert.deepEqual(decodeNested(text), ['{"a":false}', '{"b":false}', '{"b":false}'])
-  assert.deepEqual(decodeNested(descriptor), ['{"a":false}', '{"a":false}', '{"b":false}'])
+  for (const codec of [text, descriptor]) {
+    const decode = (hex: string, index: number): unknown => JSON.parse(codec.decode(Buffer.from(hex, 'hex'), [1, index]))
+    const a = { a: true, s: '' }
+    const b = { b: true, n: 0, c: false }
+    assert.deepEqual([decode('0801', 0), decode('0801', 2)], [a, b])
+    assert.deepEqual(decode('0801120178', 1), { ...a, s: 'x' })
+    assert.deepEqual(decode('08011801', 1), { ...b, c: true })
+    assert.deepEqual(decode('0801', 1), { '@ambiguous': { 'p.Outer.A': a, 'p.Outer.B': b } })
+  }
   assert.throws(() => text.decode(empty, [2]), /no message at the indexes \[2\]/)
   assert.throws(() => text.encode('{}', 'C'), /no message named C; use one of p.First, p.Outer, p.Outer.A, p.Outer.B$/)
 })
@@ -109,4 +115,26 @@ test('the defaults of empty messages count towards the limit on values', () => {
   const fields = Array.from({ length: 200 }, (_, index) => `int32 f${index} = ${index + 2};`).join('')
   const codec = compile(`${proto3} message M { repeated M m = 1; ${fields} }`)
   assert.throws(() => codec.decode(Buffer.from('0a00'.repeat(6000), 'hex')), /more than 1000000 values/)
+})
+
+test('confluent.type.Decimal is a decimal string that keeps its scale', () => {
+  const codec = compile(`${proto3} import "confluent/type/decimal.proto";
+    message M { confluent.type.Decimal d = 1; repeated confluent.type.Decimal list = 2; map<string, confluent.type.Decimal> by = 3; }`)
+  assert.equal(codec.encode('{"d":19.90}').payload.toString('hex'), '0a080a0207c610041802')
+  const json = '{"d":"-12345678901234567890.10","list":["0","12e3","1e-2000000000"],"by":{"value":"0.001"}}'
+  assert.equal(roundTrip(codec, json), json)
+  assert.equal(roundTrip(codec, '{"d":{"value":"B8Y=","scale":2},"list":[{}]}'), '{"d":"19.90","list":["0"],"by":{}}')
+  assert.throws(() => codec.encode('{"list":["1,5"]}'), { message: 'field list[0]: expected a decimal, got "1,5"' })
+})
+
+test('a declaration may be named __proto__', () => {
+  const cases: [body: string, input: string, output?: string][] = [
+    ['int32 __proto__ = 1;', '{"__proto__":7}', '{"Proto":7}'],
+    ['int32 a = 1 [json_name = "__proto__"];', '{"__proto__":7}'],
+    ['map<string, int32> __proto__ = 1;', '{"Proto":{"__proto__":7}}'],
+    ['oneof __proto__ { int32 a = 1; }', '{"a":7}'],
+    ['enum E { Z = 0; __proto__ = 1; } E e = 1;', '{"e":"__proto__"}'],
+    ['message __proto__ { int32 a = 1; } __proto__ m = 1;', '{"m":{"a":7}}'],
+  ]
+  for (const [body, input, output = input] of cases) assert.equal(roundTrip(compile(`${proto3} message M { ${body} }`), input), output)
 })
