@@ -64,7 +64,7 @@ test('--secure can be turned on and off, and its client settings survive restart
     assert.doesNotMatch(logs, /without-effect|no effect|backslash/)
     await t.test('the printed produce and consume commands work', async () => {
       const [produce, consume] = output.match(/(?<=^ {2}(?:produce|consume) +)\S.*/gm)
-      const { stdout } = await promisify(execFile)('sh', ['-c', `${produce} && ${consume} -e`], { timeout: 60_000 })
+      const { stdout } = await promisify(execFile)('sh', ['-c', `${produce} && ${consume} -e --group printed`], { timeout: 60_000 })
       assert.equal(stdout, 'first\nhello\n')
     })
     await t.test('the printed kcat command works', { skip: without('kcat') }, async () => {

@@ -123,9 +123,9 @@ test('consume --group does not commit records that a closed pipe has refused', a
 
 test('consume --group follows its coordinator through a failover, and reads added partitions', async () => {
   await cluster.createTopic('moving', { partitions: 1, replicationFactor: 3 })
-  await cli.ok('produce moving', { input: 'a\n' })
+  await cli.ok('produce moving', { input: 'skipped\na\n' })
   let printed = ''
-  const consuming = cli.ok('consume moving -g m --from-beginning -n 2', { onOutput: (text) => (printed += text) })
+  const consuming = cli.ok('consume moving -g m --from 1 -n 2', { onOutput: (text) => (printed += text) })
   await until('the first record is printed', () => printed !== '')
   const offsetsTopic = await cli.json('topic describe __consumer_offsets')
   // A group's partition is the Java hash of its id, which for one letter is the letter's code.

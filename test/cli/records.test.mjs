@@ -75,7 +75,7 @@ describe('produce and consume', { concurrency: 4 }, () => {
     const text = await cli.ok(String.raw`consume left right left --from-beginning -n 2 -f %t|%p|%o|%T|%k|%K|%s|%S|%h\t\x41%%\n`)
     assert.deepEqual(text.split('\n').sort(), ['', 'left|0|0|5|%s|2|é\\u001B|3|a=1,b=NULL\tA%', 'right|0|0|6||-1||-1|\tA%'])
     assert.equal(await cli.ok('consume left -e --raw -f %R%s'), '\0\0\0\x03é\u001b')
-    for (const flags of ['-f %z', '-f %s%', '-f %s\\q', '-f %R', '-f json', '-f %s -o json', '-g g -p 0'])
+    for (const flags of ['-f %z', '-f %s%', '-f %s\\q', '-f %R', '-f json', '-f %s -o json', '-g g -p 0', '--from 1 --from-beginning'])
       assert.equal((await cli.run(`consume left -e ${flags}`)).status, 64, flags)
   })
 

@@ -30,7 +30,8 @@ const assignmentWaitMs: Millis = 10_000
 export async function* readInGroup(client: AdminClient, options: GroupReadOptions): AsyncGenerator<RecordPage, void, undefined> {
   const topics = [...new Set([options.topic].flat())]
   // A misspelled topic must not rebalance the group.
-  await Promise.all(topics.map((it) => selectPartitions(client, it)))
+  const selected = await Promise.all(topics.map((it) => selectPartitions(client, it)))
+  const initialPartitions = new Set(selected.flat().map((it) => partitionName(it.topic, it.partition)))
   const { signal: _signal, ...withoutSignal } = client.options
   const uncancelled = new AdminClient(client.ports, withoutSignal)
   const membership = new Membership(options.groupId, topics)
@@ -43,7 +44,7 @@ export async function* readInGroup(client: AdminClient, options: GroupReadOption
       const session = new Session(uncancelled, generation)
       try {
         if (generation.partitions.length === 0) yield* awaitRebalance(client, session, options.toEnd ? assignmentWaitMs : Infinity)
-        else yield* readAssigned(await openFetcher(client, generation, options), session, budget)
+        else yield* readAssigned(await openFetcher(client, generation, initialPartitions, options), session, budget)
         if (budget.records === 0 || !session.mustRejoin()) return
       } finally {
         await session.end().catch((error: unknown) => {
@@ -77,11 +78,20 @@ async function* readAssigned(fetcher: Fetcher, session: Session, budget: { recor
   }
 }
 
-async function openFetcher(client: AdminClient, generation: Generation, options: GroupReadOptions): Promise<Fetcher> {
+/** A partition that was added after the start has only new records, so `from` must not skip any. */
+async function openFetcher(
+  client: AdminClient,
+  generation: Generation,
+  initialPartitions: ReadonlySet<string>,
+  options: GroupReadOptions,
+): Promise<Fetcher> {
   const { from, toEnd, readCommitted = false, decompressedBytesMax } = options
   const committed = await stableOffsets(client, generation)
   const defaults = await resolvePosition(client, generation.partitions, from, { readCommitted })
-  const ranges = defaults.map((it) => ({ ...it, offset: committed.get(partitionName(it.topic, it.partition)) ?? it.offset }))
+  const ranges = defaults.map((it) => {
+    const name = partitionName(it.topic, it.partition)
+    return { ...it, offset: committed.get(name) ?? (initialPartitions.has(name) ? it.offset : it.logStartOffset) }
+  })
   return new Fetcher(client, ranges, { toEnd, readCommitted, decompressedBytesMax })
 }
 

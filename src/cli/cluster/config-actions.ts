@@ -44,7 +44,7 @@ export async function describe(context: Context, names: readonly string[], flags
 }
 
 export function set(context: Context, texts: readonly string[], flags: ChangeFlags): Promise<void> {
-  return change(context, settingsOf(texts), flags)
+  return change(context, settingsOf(context, texts), flags)
 }
 
 export async function remove(context: Context, names: readonly string[], flags: ChangeFlags): Promise<void> {

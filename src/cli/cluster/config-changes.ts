@@ -1,16 +1,17 @@
 // Configuration changes as the `topic` and `config` commands take and report them.
 import { unitProblem, withoutUnit } from '../../config/value-units.ts'
 import { type ConfigChange, type ResourceChanges, resourceLabel } from '../../network/client/configs.ts'
-import { usageError } from './context.ts'
+import { type Context, usageError } from './context.ts'
 
 /** Parses `name=value` arguments. The value may contain `=` and `,`; brackets around it, which kafka-configs.sh needs, are removed. */
-export function settingsOf(texts: readonly string[]): Required<ConfigChange>[] {
+export function settingsOf(context: Context, texts: readonly string[]): Required<ConfigChange>[] {
   return texts.map((text) => {
     const [, name, written = ''] = /^\s*([^\s=]+)\s*=(.*)$/s.exec(text) ?? []
     if (name === undefined) throw usageError(`'${text}' has no value. Write name=value.`)
     const value = written.trim().replace(/^\[([^[\]]*)\]$/, '$1')
     const problem = unitProblem(name, value)
-    if (problem !== null) throw usageError(problem)
+    // Only the broker refuses a value: a plugin's property may have units of its own.
+    if (problem !== null) context.note(problem)
     return { name, operation: 'set', value: withoutUnit(name, value) }
   })
 }

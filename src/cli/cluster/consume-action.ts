@@ -10,6 +10,7 @@ import { type OutputFlags, recordFormatter } from './record-output.ts'
 export interface ConsumeFlags extends OutputFlags {
   readonly group?: string
   readonly from?: Position
+  readonly fromBeginning?: boolean
   readonly maxRecords?: number
   readonly toEnd?: boolean
   readonly schemaRegistry?: string
@@ -22,7 +23,8 @@ export interface ConsumeFlags extends OutputFlags {
 const decompressedBytesMax = 1024 * 1024 * 1024
 
 export async function consume(context: Context, topics: readonly string[], flags: ConsumeFlags): Promise<void> {
-  const { group: groupId, toEnd = false, from = { type: toEnd ? 'start' : 'end' }, idleTimeout = Infinity } = flags
+  const { group: groupId, toEnd = false, fromBeginning = false, idleTimeout = Infinity } = flags
+  const from: Position = flags.from ?? { type: toEnd || fromBeginning ? 'start' : 'end' }
   const format = recordFormatter(context, flags)
   const decoder = flags.decode === true ? (await import('./schemas.ts')).openDecoder(context, flags.schemaRegistry) : null
   const { stdout, stderr } = context.terminal
@@ -49,7 +51,7 @@ export async function consume(context: Context, topics: readonly string[], flags
       ? readRecords(context.client, options)
       : readInGroup(context.client, { ...options, groupId, onAssigned, onCommitRefused })
   for await (const { records, progress, reset } of pages) {
-    if (activeAt === null && flags.from === undefined && !toEnd && stderr.isTTY === true)
+    if (activeAt === null && flags.from === undefined && from.type === 'end' && stderr.isTTY === true)
       context.note('Waiting for new records. Pass --from start to read the existing ones.')
     if (reset !== undefined)
       context.note(

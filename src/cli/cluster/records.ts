@@ -57,7 +57,7 @@ export function addRecordCommands(program: Command, run: Run): void {
       'start, end, an offset, -N for the last N offsets, or a time (default: end; start with --to-end)',
       positionParser,
     )
-    .addOption(new Option('--from-beginning', 'same as --from start').implies({ from: { type: 'start' } }))
+    .addOption(new Option('--from-beginning', 'same as --from start').conflicts('from'))
     .option('-n, --max-records <n>', 'exit after this many records', integerParser(1, Number.MAX_SAFE_INTEGER))
     .option('-e, --to-end', 'exit at the current end of the topic')
     .option('--idle-timeout <duration>', 'exit when no record has arrived for this time', parseDuration)

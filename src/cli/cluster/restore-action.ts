@@ -23,7 +23,7 @@ export async function restore(context: Context, topics: readonly string[], flags
 
 async function restoreFrom(store: ObjectStore, context: Context, topics: readonly string[], flags: BucketRestoreFlags): Promise<number> {
   const { client } = context
-  const plan = await planRestore(client, store, { ...flags, topics, configs: settingsOf(flags.config ?? []) })
+  const plan = await planRestore(client, store, { ...flags, topics, configs: settingsOf(context, flags.config ?? []) })
   const pending = plan.topics.filter(isPending)
   const isBlocked = plan.topics.some((it) => it.state === 'exists')
   const preview = planLines(plan, client.ports.clock.wall())

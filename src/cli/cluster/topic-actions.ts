@@ -39,7 +39,7 @@ export interface ListFlags {
 
 export async function create(context: Context, name: string, flags: CreateFlags): Promise<void> {
   const { partitions, replicationFactor, replicaAssignment: assignment, dryRun } = flags
-  const topic = { name, partitions, replicationFactor, assignment, configs: settingsOf(flags.config ?? []) }
+  const topic = { name, partitions, replicationFactor, assignment, configs: settingsOf(context, flags.config ?? []) }
   try {
     const created = await createTopic(context.client, topic, { validateOnly: dryRun })
     const size =
@@ -118,7 +118,7 @@ function remoteCells(remote: RemoteTier | undefined): (string | number | null)[]
 export async function alter(context: Context, name: string, flags: AlterFlags): Promise<void> {
   const { client } = context
   const { dryRun } = flags
-  const changes = [...settingsOf(flags.config ?? []), ...deletionsOf(flags.deleteConfig ?? [])]
+  const changes = [...settingsOf(context, flags.config ?? []), ...deletionsOf(flags.deleteConfig ?? [])]
   if (flags.partitions === undefined && flags.replicationFactor === undefined && changes.length === 0)
     throw usageError('Nothing to alter. Pass --partitions, --replication-factor, --config or --delete-config.')
   const [topic] = await existingTopics(context, [name], flags)

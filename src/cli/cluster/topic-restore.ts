@@ -14,7 +14,7 @@ export async function restore(context: Context, name: string | undefined, flags:
   const { dryRun } = flags
   if (flags.replace === true && !dryRun)
     await context.confirm(`Delete the existing topic ${flags.as ?? name}, and restore the deleted one in its place?`, { optional: true })
-  const topic = await restoreTopic(context.client, name, { ...flags, configs: settingsOf(flags.config ?? []) })
+  const topic = await restoreTopic(context.client, name, { ...flags, configs: settingsOf(context, flags.config ?? []) })
   const { partitions, otherIds, abortedTransactions, hangingPartitions } = topic
   if (otherIds.length > 0)
     context.note(`Selected id ${topic.deletedId}. Other deleted topics of this name, for --id: ${otherIds.join(', ')}.`)

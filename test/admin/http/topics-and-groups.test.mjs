@@ -86,7 +86,7 @@ test('a preview changes no topic, and its command makes the change', async () =>
 })
 
 test('invalid topic changes are refused with the error name', async () => {
-  await send('POST', '/topics', { name: 'strict', partitions: 2 })
+  await send('POST', '/topics', { name: 'strict', partitions: 2, configs: [{ name: 'retention.ms', value: '7d' }] })
   assert.deepEqual(await refusal('POST', '/topics', { name: 'strict' }), [409, 'TOPIC_ALREADY_EXISTS'])
   assert.deepEqual(await refusal('POST', '/topics?dryRun=true', { name: 'x', replicationFactor: 4 }), [400, 'INVALID_REPLICATION_FACTOR'])
   assert.deepEqual(await refusal('POST', '/topics/strict/partitions', { count: 1 }), [400, 'INVALID_PARTITIONS'])

@@ -21,9 +21,13 @@ export const configAlteration = v.object({
 })
 export type ConfigAlteration = Shape<typeof configAlteration>
 
+export function withoutUnits(all: Shape<typeof settings>): Shape<typeof settings> {
+  return all.map(({ name, value }) => ({ name, value: withoutUnit(name, value) }))
+}
+
 export function changesOf(body: Shape<typeof configChanges>): ConfigChange[] {
   const changes = [
-    ...body.set.map(({ name, value }) => ({ name, value: withoutUnit(name, value), operation: 'set' as const })),
+    ...withoutUnits(body.set).map((it) => ({ ...it, operation: 'set' as const })),
     ...body.delete.map((it) => ({ name: it, operation: 'delete' as const })),
   ]
   if (changes.length === 0) throw new AdminError('INVALID_ARGUMENT', 'Nothing to alter. Name a property in set or delete.')

@@ -10,7 +10,7 @@ import { describeTopicDetails, summarizeTopic, topicSizes } from '../../topic-de
 import { configWarning, movedKeyShare, toleratedFailures } from '../../topic-impact.ts'
 import { describeTopics, type TopicDescription } from '../../topics.ts'
 import { commandLine, withOperand } from './command.ts'
-import { changesOf, configAlteration, configChanges, settings } from './config-changes.ts'
+import { changesOf, configAlteration, configChanges, settings, withoutUnits } from './config-changes.ts'
 import { change, type Shape } from './route.ts'
 import { remoteSize, topicName, topicParams } from './topics.ts'
 
@@ -85,7 +85,7 @@ export const topicChangeRoutes = [
     impact: topicCreation,
     response: createdTopic,
     preview: async (context, { body }) => {
-      const topic = await previewTopic(context.admin, body)
+      const topic = await previewTopic(context.admin, { ...body, configs: withoutUnits(body.configs) })
       const { replicationFactor: replicas, minInsyncReplicas: minIsr } = topic
       const options = [
         ...option('--partitions', body.partitions),
@@ -98,7 +98,7 @@ export const topicChangeRoutes = [
         toleratedFailures: replicas === null || minIsr === null ? null : toleratedFailures(replicas, minIsr),
       }
     },
-    apply: ({ admin }, { body }) => createTopic(admin, body),
+    apply: ({ admin }, { body }) => createTopic(admin, { ...body, configs: withoutUnits(body.configs) }),
   }),
   change({
     id: 'alterTopicConfigs',
