@@ -6,7 +6,7 @@ import { type AdminError, brokerError } from '../../network/client/admin-error.t
 import { listOffsets } from '../../network/client/offsets.ts'
 import { Fetcher, type OffsetRange } from '../../network/client/records/fetcher.ts'
 import { type ConsumedRecord, contentBytes } from '../../network/client/records/topic-record.ts'
-import type { DecodedRecord, RecordDecoder } from './decoded-record.ts'
+import { type DecodedRecord, fieldNames, type RecordDecoder } from './decoded-record.ts'
 import { matchRecord, type RecordFilter } from './record-filter.ts'
 
 export interface TopicReaderOptions {
@@ -48,6 +48,7 @@ export class TopicReader {
   readonly unavailable = new Set<number>()
   private readonly client: AdminClient
   private readonly options: TopicReaderOptions
+  private hasWarnedOfDecoding = false
 
   constructor(client: AdminClient, options: TopicReaderOptions) {
     this.client = client
@@ -97,6 +98,7 @@ export class TopicReader {
         const page: ReadRecord[] = []
         for (const decoded of part) {
           const isMatch = filter === undefined || (await inSlices(matchRecord(decoded, filter)))
+          if (filter !== undefined && !isMatch) this.warnIfNotDecoded(decoded, filter)
           page.push({ record: records[at++] ?? decoded, decoded, isMatch })
         }
         yield page
@@ -114,6 +116,19 @@ export class TopicReader {
         }
         if (step.done === true) return step.value
       }
+    }
+  }
+
+  /** Without this warning, a search or an export would look complete while the schema registry is down. */
+  private warnIfNotDecoded({ partition, offset, schemas }: DecodedRecord, filter: RecordFilter): void {
+    if (schemas === undefined || this.hasWarnedOfDecoding) return
+    for (const name of fieldNames) {
+      const schema = schemas[name]
+      const isSearched = (filter.text ?? (name === 'key' ? filter.key : filter.field)) !== undefined
+      if (!isSearched || schema === undefined || !('problem' in schema)) continue
+      const place = `the ${name} at offset ${offset} of partition ${partition}`
+      this.warn(partition, `The filter may have missed records that were not decoded, such as ${place}: ${schema.problem}.`)
+      this.hasWarnedOfDecoding = true
     }
   }
 

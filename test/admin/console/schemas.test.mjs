@@ -66,6 +66,12 @@ describe('records with schemas', () => {
     }
     const { lines } = await (await api.events('/topics/typed/records/export?key=b')).next('update', (it) => it.lines !== '')
     assert.equal(JSON.parse(lines).value, '\0\0\0\0\x02\x04\x06jam')
+    const warningsOf = async (query) => {
+      const updates = await api.events(`/topics/typed/records/export?${query}`)
+      return (await updates.next('update', (it) => it.stopReason !== null)).warnings.map((it) => it.message).join()
+    }
+    assert.match(await warningsOf('field=id%3D2'), /may have missed .* the value at offset 2 .*has no schema 99/)
+    assert.equal(await warningsOf('key=b'), '')
     const { body } = await api.request('POST', '/topics/typed/records', { value: '{"id":true}', encode: { value: {} } })
     assert.equal(body.code, 'INVALID_RECORD')
   })
