@@ -276,3 +276,23 @@ test("the image's health check follows HTTPS", async () => {
   assert.match((await check('live')).stdout, /"ok"/)
   await assert.rejects(check('unknown'), { code: 1 })
 })
+
+test('an anonymous caller changes no user, ACL or broker setting if another broker has a SASL listener', async (t) => {
+  const withSasl = ({ port, controllerPort }) => ({
+    listeners: `PLAINTEXT://127.0.0.1:${port},CONTROLLER://127.0.0.1:${controllerPort},CLIENT://127.0.0.1:0`,
+    'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,CLIENT:SASL_PLAINTEXT',
+    'sasl.enabled.mechanisms': 'SCRAM-SHA-512',
+    'listener.name.client.scram-sha-512.sasl.jaas.config': 'org.apache.kafka.common.security.scram.ScramLoginModule required;',
+  })
+  const perNode = async (addresses) => [{}, withSasl(addresses[1])]
+  const mixed = await startCluster({ nodes: 2, kind: 'odradek', security: 'plaintext', quorum: 'kraft', http: true, perNode })
+  t.after(() => mixed.stop())
+  const api = apiOf(mixed.node(1).httpUrl, json)
+  for (const name of ['PUT /users/{user}', 'DELETE /users/{user}', 'POST /acls', 'POST /acls/delete', 'PATCH /broker-configs']) {
+    const [method, path] = name.replace('{user}', 'visitor').split(' ')
+    for (const query of ['?dryRun=true', ''])
+      assert.equal((await api.request(method, path + query, bodies[name])).body.code, 'ACCESS_DENIED', name + query)
+  }
+  assert.deepEqual((await api.get('/users')).users, [])
+  assert.equal((await api.request('POST', '/topics', bodies['POST /topics'])).status, 200)
+})

@@ -6,7 +6,7 @@ import { createAcls, deleteAcls, listAcls } from '../../acls.ts'
 import { commandLine, kafkaCommandLine } from './command.ts'
 import type { RequestContext } from './context.ts'
 import { ApiError } from './errors.ts'
-import { requireAlterCluster } from './permissions.ts'
+import { requireAlterCluster, requireLoginIfSecured } from './permissions.ts'
 import { change, described, protocolText, route, type Shape } from './route.ts'
 
 const resourcesMax = 20
@@ -124,6 +124,7 @@ export const aclRoutes = [
     summary: 'Create an ACL for each combination of resource and operation, or the ACLs of a producer or consumer.',
     body: newAcls,
     audit: ({ body }) => optionsOf(body).join(' '),
+    guard: requireLoginIfSecured,
     impact: aclImpact,
     response: acls,
     preview(context, { body }) {
@@ -144,6 +145,7 @@ export const aclRoutes = [
     summary: 'Delete exactly one ACL.',
     body: v.object({ ...acl.entries, patternType: storedPattern }),
     audit: ({ body }) => optionsOf(body).join(' '),
+    guard: requireLoginIfSecured,
     impact: aclImpact,
     response: acls,
     async preview(context, { body }) {

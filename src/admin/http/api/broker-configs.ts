@@ -7,6 +7,7 @@ import { commandLine } from './command.ts'
 import { changesOf, configAlteration, configChanges } from './config-changes.ts'
 import type { RequestContext } from './context.ts'
 import { ApiError } from './errors.ts'
+import { requireLoginIfSecured } from './permissions.ts'
 import { change, described, integerParam, route, type Shape } from './route.ts'
 
 const brokerConfigs = v.object({
@@ -78,6 +79,7 @@ export const brokerConfigRoutes = [
         ...body.set.map(({ name, value }) => (mayBeSecret(name) ? `set ${name}` : `set ${name}=${value}`)),
         ...body.delete.map((it) => `delete ${it}`),
       ].join(', '),
+    guard: requireLoginIfSecured,
     impact: configAlteration,
     response: v.object({ broker: scope }),
     async preview(context, { body }) {

@@ -1,4 +1,5 @@
 import * as v from 'valibot'
+import { securityProtocols } from '../../../config/listeners.ts'
 import { CLUSTER_NAME } from '../../../network/security/acls/acl.ts'
 import type { RequestContext } from './context.ts'
 import { ApiError } from './errors.ts'
@@ -23,4 +24,22 @@ export const permissionsRoute = route({
 export function requireAlterCluster({ caller }: RequestContext, action: string): void {
   if (!caller.may('ALTER', 'Cluster', CLUSTER_NAME))
     throw new ApiError(403, 'CLUSTER_AUTHORIZATION_FAILED', `Cannot ${action}: this user lacks ALTER on the cluster.`)
+}
+
+/**
+ * The console admits anonymous callers by this broker's file alone, but users, ACLs and broker settings affect the whole cluster. Another
+ * node may use SASL, and a dynamic `ssl.client.auth` may require certificates on any TLS listener.
+ */
+export function requireLoginIfSecured({ caller, node, broker }: RequestContext): void {
+  if (caller.user !== null) return
+  const { brokers, controllers } = broker.metadata.image
+  const registered = [...brokers.all(), ...controllers.all()].flatMap((it) => it.endpoints)
+  const protocols = [...node.config.listeners.map((it) => it.protocol), ...registered.map((it) => securityProtocols[it.securityProtocol])]
+  if (protocols.every((it) => it === 'PLAINTEXT')) return
+  throw new ApiError(
+    403,
+    'ACCESS_DENIED',
+    'The cluster has a TLS or SASL listener, so changing users, ACLs or broker settings needs a login. ' +
+      'Use the command line, or the console of a broker with a SASL listener.',
+  )
 }

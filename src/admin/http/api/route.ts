@@ -115,6 +115,8 @@ export function change<
     readonly method: Exclude<Method, 'GET'>
     /** Details from the body for the audit line, which has the method and URL. No secrets and no record contents. */
     readonly audit?: (input: Input<Params, Query, Body>) => string
+    /** Throws to refuse both the preview and the change. */
+    readonly guard?: (context: RequestContext) => void
     readonly impact: Impact
     readonly response: Output
     readonly preview: (context: RequestContext, input: Input<Params, Query, Body>) => Awaitable<NoInfer<Shape<Impact>>>
@@ -126,7 +128,10 @@ export function change<
     async respond(request) {
       const { http, access } = request
       const context = await openContext(request)
-      const read = () => readInput(request, declaration, { dryRun: dryRunParam })
+      const read = () => {
+        declaration.guard?.(context)
+        return readInput(request, declaration, { dryRun: dryRunParam })
+      }
       if (parse(dryRunParam, http.req.query('dryRun'), 'dryRun') === true)
         return json(request, await declaration.preview(context, await read()))
       const { pathname, search } = new URL(http.req.url)

@@ -8,7 +8,7 @@ import { deleteCredentials, listUsers, planPassword, setPasswords, type UserCred
 import { commandLine, withOperand } from './command.ts'
 import type { RequestContext } from './context.ts'
 import { ApiError } from './errors.ts'
-import { requireAlterCluster } from './permissions.ts'
+import { requireAlterCluster, requireLoginIfSecured } from './permissions.ts'
 import { change, described, protocolText, route, type Shape } from './route.ts'
 
 const passwordLengthMax = 1_024
@@ -71,6 +71,7 @@ export const userRoutes = [
     summary: 'Create a SCRAM user with both mechanisms, or change the password of each mechanism that it has.',
     params: userParams,
     body: v.strictObject({ password }),
+    guard: requireLoginIfSecured,
     impact: userImpact,
     response: changedUser,
     async preview(context, { params: { user } }) {
@@ -93,6 +94,7 @@ export const userRoutes = [
     path: '/users/{user}',
     summary: "Delete a user's SCRAM credentials. Its ACLs remain.",
     params: userParams,
+    guard: requireLoginIfSecured,
     impact: userImpact,
     response: changedUser,
     async preview(context, { params: { user } }) {
