@@ -19,7 +19,7 @@ export function withDerivedControllerListener(addresses: Addresses): Addresses {
   let name = 'CONTROLLER'
   while (listeners.some((it) => it.name === name)) name = `ODRADEK_${name}`
   const preferred = bound.port + controllerPortOffset
-  const port = preferred > portMax || listeners.some((it) => it.port === preferred) ? 0 : preferred
+  const port = bound.port === 0 || preferred > portMax || listeners.some((it) => it.port === preferred) ? 0 : preferred
   return {
     ...addresses,
     listeners: [...listeners, { ...bound, name, port }],

@@ -4,7 +4,7 @@ import { clusterIdOfEnvironment, defaultClusterId, logLevelOfEnvironment } from 
 import type { ServerConfig } from '../config/server-config.ts'
 import { childOfEnvironment, configOfChild, followSupervisor, reportStarted } from './brokers/child.ts'
 import { checkNoBrokerIsLeftOut, prepareDirectories } from './brokers/directories.ts'
-import { withControllerPort } from './controller-port.ts'
+import { withListenerPorts } from './listener-ports.ts'
 import { jaasFileOf } from './jaas-file.ts'
 import { fail, failOnUncaughtErrors, handleSignals, stopNode } from './process-lifecycle.ts'
 import { type LogLines, logLinesFromEnvironment } from './system/log-lines.ts'
@@ -39,7 +39,7 @@ export async function runServer(given: ServerArguments, brokers?: number): Promi
         : configOfChild(child, load)
     if (child === null) checkNoBrokerIsLeftOut(ports.disk, loaded)
     if (child === null && loaded.serverBrokers.count > 1) return await runSupervisor(ports, log, loaded)
-    const config = await withControllerPort(ports.network, log, loaded)
+    const config = await withListenerPorts(ports.network, log, loaded)
     const run = new NodeRun(log, config, sources.path ?? environmentName, (error) => fail(log, error))
     const requests = handleSignals(log, () => stopNode(log, run))
     if (child !== null) followSupervisor((reason) => requests.stop(reason))

@@ -1,7 +1,7 @@
-import type { Network, Ports } from '../../base/ports.ts'
+import type { Ports } from '../../base/ports.ts'
 import { singleReplicaProperties } from '../../config/environment.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
-import { freePort } from '../controller-port.ts'
+import { freePort } from '../listener-ports.ts'
 import { exitCodes, StartProblem } from '../exit-codes.ts'
 import { jaasFileOf } from '../jaas-file.ts'
 import { loadServerConfig } from '../server-properties.ts'
@@ -36,7 +36,7 @@ export async function embeddedConfig({ network, log }: Pick<Ports, 'network' | '
   if (config.serverBrokers.count > 1)
     throw new StartProblem(exitCodes.usage, `${sourceName} runs one node. Remove odradek.server.brokers, and call it once per node.`)
   if (isSingleNode(given)) checkControllerProtocol(given, config)
-  return withFreePorts(network, config)
+  return config
 }
 
 /** A plaintext listener that the application did not ask for would let local processes bypass its TLS or SASL. */
@@ -44,15 +44,6 @@ function checkControllerProtocol(given: Properties, { listeners }: ServerConfig)
   const isChosen = /(?:^|,)\s*CONTROLLER\s*:/i.test(given['listener.security.protocol.map'] ?? '')
   if (isChosen || listeners.every((it) => it.protocol === 'PLAINTEXT')) return
   throw new StartProblem(exitCodes.usage, `${sourceName} adds a listener CONTROLLER. Set its protocol in listener.security.protocol.map.`)
-}
-
-/** Replaces port 0 of the broker's listeners, because a broker registers the ports of its configuration. */
-async function withFreePorts(network: Network, config: ServerConfig): Promise<ServerConfig> {
-  const chosen = new Map<string, number>()
-  for (const it of config.listeners)
-    if (it.port === 0 && !config.controllerListenerNames.includes(it.name)) chosen.set(it.name, await freePort(network, it))
-  const filled = (listeners: ServerConfig['listeners']) => listeners.map((it) => ({ ...it, port: it.port || (chosen.get(it.name) ?? 0) }))
-  return { ...config, listeners: filled(config.listeners), advertisedListeners: filled(config.advertisedListeners) }
 }
 
 /** The controller's port may differ between starts, because a static quorum does not store it. */

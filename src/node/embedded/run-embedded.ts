@@ -4,7 +4,7 @@ import type { Ports } from '../../base/ports.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { checkNoBrokerIsLeftOut } from '../brokers/directories.ts'
-import { withControllerPort } from '../controller-port.ts'
+import { withListenerPorts } from '../listener-ports.ts'
 import { exitCodes, StartProblem } from '../exit-codes.ts'
 import { isLockedByOther } from '../log-directories.ts'
 import { NodeRun, stopMsMax } from '../node-run.ts'
@@ -48,7 +48,7 @@ async function start(log: LogLines, request: StartRequest): Promise<void> {
   const loaded = await embeddedConfig(ports, request.properties)
   checkNoBrokerIsLeftOut(ports.disk, loaded)
   await waitForDirectories(ports, loaded)
-  const config = await withControllerPort(ports.network, log, loaded)
+  const config = await withListenerPorts(ports.network, log, loaded)
   run = new NodeRun(log, config, sourceName, (error) => fail(log, error))
   const httpPort = await run.maybeServeHttp(false)
   await format(ports, config, request)

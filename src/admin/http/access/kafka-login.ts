@@ -101,7 +101,7 @@ export class KafkaLogin {
       new AdminClient(ports, { ...options, timeoutMs, bootstrap: [this.endpoint()], ...(signal === undefined ? {} : { signal }) })
   }
 
-  /** The advertised address, which the certificate names. The registration has the real port of a listener on port 0. */
+  /** The advertised address, which the certificate names. */
   private endpoint(): Endpoint {
     const { config } = this.deps
     const isOwn = (it: { readonly name: string }): boolean => it.name === this.listener.name

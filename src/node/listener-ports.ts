@@ -6,10 +6,33 @@ import type { ServerConfig } from '../config/server-config.ts'
 type Listening = Pick<Network, 'listen'>
 
 /**
- * Chooses the port of a derived controller listener: the preferred port if it is free, otherwise any free port. The port may differ between
- * starts, because other nodes read it from ZooKeeper. Rejects with NetworkError.
+ * Chooses the ports that the configuration leaves open, because a node registers the ports of its configuration. Rejects with
+ * NetworkError.
  */
-export async function withControllerPort(network: Listening, log: Log, config: ServerConfig): Promise<ServerConfig> {
+export async function withListenerPorts(network: Listening, log: Log, given: ServerConfig): Promise<ServerConfig> {
+  const config = await withControllerPort(network, log, given)
+  const ports = new Map(config.listeners.map((it) => [it.name, it.port]))
+  for (const listener of config.listeners.filter((it) => it.port === 0)) {
+    let port = 0
+    // The system can return a port twice, because none is bound yet.
+    while ([...ports.values()].includes(port)) port = await freePort(network, listener)
+    ports.set(listener.name, port)
+  }
+  const filled = (listeners: readonly ListenerAddress[]): readonly ListenerAddress[] =>
+    listeners.map((it) => ({ ...it, port: it.port || (ports.get(it.name) ?? 0) }))
+  return {
+    ...config,
+    listeners: filled(config.listeners),
+    advertisedListeners: filled(config.advertisedListeners),
+    controllerAdvertisedListeners: filled(config.controllerAdvertisedListeners),
+  }
+}
+
+/**
+ * Chooses the port of a derived controller listener: the preferred port if it is free, otherwise any free port. The port may differ between
+ * starts, because other nodes read it from ZooKeeper.
+ */
+async function withControllerPort(network: Listening, log: Log, config: ServerConfig): Promise<ServerConfig> {
   const derived = derivedControllerListener(config)
   if (derived === undefined) return config
   const port = await freePort(network, derived)
