@@ -18,7 +18,7 @@ import { AdminClient } from '../network/client/admin-client.ts'
 import { hasCode } from '../network/client/admin-error.ts'
 import { alterConfigs, type ResourceChanges } from '../network/client/configs.ts'
 import type { Position } from '../network/client/records/positions.ts'
-import { checked, flag, integer, optionsOf, propertyValue, shortString, text } from './arguments.ts'
+import { checked, flag, integer, optionsOf, propertyValue, recordOf, shortString, text } from './arguments.ts'
 import type { DrainResult, GroupDescription, Health, OffsetChange, ResetOptions, TopicDescription, TopicSummary } from './index.ts'
 
 export { listGroups } from '../admin/groups/list-groups.ts'
@@ -28,7 +28,7 @@ const configValue = v.pipe(propertyValue, shortString)
 const topicOptions = optionsOf({
   partitions: v.optional(integer(1)),
   replicationFactor: v.optional(integer(1, replicationFactorMax)),
-  config: v.optional(v.record(text, configValue), {}),
+  config: v.optional(recordOf(configValue), {}),
   ifNotExists: flag,
 })
 /** ListOffsets gives negative timestamps other meanings. */
@@ -67,7 +67,7 @@ export async function createPartitions(client: AdminClient, name: unknown, count
 }
 
 export async function alterTopicConfig(client: AdminClient, name: unknown, changes: unknown): Promise<void> {
-  const entries = Object.entries(checked('changes', v.record(text, v.nullable(configValue)), changes))
+  const entries = Object.entries(checked('changes', recordOf(v.nullable(configValue)), changes))
   const resource: ResourceChanges = {
     type: 'topic',
     name: checked('name', text, name),

@@ -10,8 +10,13 @@ export const shortString = v.pipe(v.string(), v.maxBytes(stringBytesMax))
 export const text = v.pipe(shortString, v.nonEmpty('must not be empty'))
 export const flag = v.optional(v.boolean(), false)
 export const propertyValue = v.pipe(v.union([v.string(), v.number(), v.boolean()]), v.transform(String))
-/** The default message would quote a string, which may hold a secret. */
-export const properties = v.record(text, propertyValue, 'must be an object of keys and values')
+export const properties = recordOf(propertyValue)
+
+/** `v.record` alone would read a Map or a promise as empty, and its message would quote a string, which may hold a secret. */
+export function recordOf<Value extends v.GenericSchema>(value: Value) {
+  const isPlainObject = (it: unknown): boolean => Object.prototype.toString.call(it) === '[object Object]'
+  return v.pipe(v.unknown(), v.check(isPlainObject, 'must be an object of keys and values'), v.record(text, value))
+}
 
 export function integer(min: number, max = int32Max) {
   return v.pipe(v.number(), v.integer(), v.minValue(min), v.maxValue(max))

@@ -61,6 +61,8 @@ test('refuses invalid arguments', async () => {
   await refuses(admin.resetOffsets('billing', { to: new Date(NaN) }), /options\.to/)
   await refuses(admin.createTopic('audit', { partitions: 1.5 }), /options\.partitions/)
   await refuses(admin.deleteTopic(), /name/)
+  await refuses(admin.alterTopicConfig('orders', new Map([['retention.ms', 1]])), /changes: must be an object/)
+  await refuses(connect({ config: Promise.resolve(config) }), /options\.config: must be an object/)
   await refuses(connect({ bootstrapServers: [] }), /host:port/)
   await refuses(connect({ config: { 'ssl.ca.pem': cluster.admin.ca } }), /needs security\.protocol/)
   await refuses(connect({ configFile: join(temporaryDirectory('admin'), 'missing') }), /missing/)
