@@ -20,7 +20,6 @@ export interface BoundNode extends NodeLayout {
 }
 
 const addresses = "the cluster chooses its own listeners; read them from bootstrapServers, and see the 'port' and 'secure' options"
-const http = "use the 'console' option, which serves plain HTTP at consoleUrl"
 const ids = "brokers have the ids 1 to the 'brokers' option"
 const directories = "use the 'dataDir' option"
 const quorum = "the cluster runs its own KRaft controllers; see the 'combined' option"
@@ -32,8 +31,6 @@ const reserved: ReadonlyMap<string, string> = new Map([
   ['listener.security.protocol.map', addresses],
   ['inter.broker.listener.name', addresses],
   ['security.inter.broker.protocol', addresses],
-  ['odradek.http.listener', http],
-  ['odradek.http.ssl.enable', http],
   ['node.id', ids],
   ['broker.id', ids],
   ['log.dir', directories],
