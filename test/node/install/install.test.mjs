@@ -47,21 +47,37 @@ function install(source) {
   return project
 }
 
-/** @param {string} project */
-async function runDev(project) {
+/** Runs `npx odradek dev` until `use` ends. @param {string} project @param {(port: number, dev: DevProcess) => Promise<void>} use */
+async function withDev(project, use) {
   const port = await freeDevPort()
+  const data = temporaryDirectory('dev')
   // With --no, npx fails instead of downloading a package of this name.
-  const command = `cd "$0" && exec npx --no -- odradek dev --nodes 1 --topic orders:6 --port ${port} --data "$0/data"`
-  const dev = new DevProcess(['sh', '-c', command, project], { env })
-  await dev.waitForOutput(/ready/i)
+  const command = `cd "$0" && exec npx --no -- odradek dev --nodes 1 --topic orders:6 --port ${port} --data "$1"`
+  const dev = new DevProcess(['sh', '-c', command, project, data], { env })
+  try {
+    await dev.waitForOutput(/ready/i)
+    await use(port, dev)
+  } finally {
+    dev.child.kill('SIGTERM')
+    await until('the cluster has stopped', () => processesOf(data).length === 0, { timeoutMs: 60_000 })
+  }
+}
+
+/** @param {number} port @param {DevProcess} dev */
+async function useClientAndConsole(port, dev) {
   assert.deepEqual(await produceAndConsume(stockClient([port]), 'greetings', 'hello'), ['hello'])
   const url = await until('the URL of the console', () => /Console: (\S+)/.exec(dev.output)?.[1])
   const script = /<script[^>]* src="([^"]+)"/.exec(await (await fetch(url)).text())?.[1]
   assert.match((await fetch(new URL(script, url))).headers.get('content-type'), /javascript/)
   assert.equal((await fetch(`${url}/api/v1/topics/greetings`)).status, 200)
   assert.equal((await fetch(`${url}/api/v1/topics/orders`)).status, 200)
-  dev.child.kill('SIGTERM')
-  await until('the cluster has stopped', () => processesOf(project).length === 0, { timeoutMs: 60_000 })
+}
+
+/** Runs the project's consumer until it has all partitions, and kills it as a file watcher does. @param {string} project @param {number} port */
+async function joinAndKill(project, port) {
+  const consumer = new DevProcess([process.execPath, join(project, 'types', 'build', 'consumer.mjs'), `127.0.0.1:${port}`], { env })
+  await consumer.waitForOutput(/assigned 6 partitions/)
+  consumer.child.kill('SIGKILL')
 }
 
 /** Packs a checkout that is already built, and returns the tarball's path. @param {string} checkout */
@@ -85,7 +101,7 @@ if (runsAllVariants) {
     git('init')
     git('add', '.')
     git('commit', '--no-gpg-sign', '--no-verify', '-m', 'Add the sources')
-    await runDev(install(`git+${pathToFileURL(repository).href}`))
+    await withDev(install(`git+${pathToFileURL(repository).href}`), useClientAndConsole)
   })
 }
 
@@ -98,7 +114,7 @@ describe('the tarball', () => {
     project = install(tarball)
   })
 
-  test('npx odradek dev serves a client', () => runDev(project))
+  test('npx odradek dev serves a client', () => withDev(project, useClientAndConsole))
 
   describe('odradek and odradek/testing', { concurrency: 2 }, () => {
     const runnerTimeoutMs = 120_000
@@ -120,6 +136,7 @@ describe('the tarball', () => {
       writeFileSync(join(project, 'vitest', 'manual.spec.ts'), samplesOf('docs/testing.md', 'Vitest'))
       writeFileSync(join(project, 'jest', 'manual.spec.js'), samplesOf('docs/testing.md', 'Jest'))
       run(project, 'npm', 'install', '--ignore-scripts', tarball)
+      run(project, process.execPath, 'node_modules/typescript/bin/tsc', '-p', 'types')
     })
 
     test('works under node:test, with import and require', async () => {
@@ -147,11 +164,16 @@ describe('the tarball', () => {
     }
 
     test('has types for ES modules and CommonJS, and `await using` stops a cluster or a node', async () => {
-      await node(['node_modules/typescript/bin/tsc', '-p', 'types'])
       for (const file of ['usage.mjs', 'usage.cjs']) assert.equal(await node([join('types', 'build', file)]), '')
       assert.match(await node([join('types', 'build', 'node-api.mjs')]), /^1$/m)
       assert.match(await node([join('types', 'build', 'node-api.cjs')]), /^2$/m)
     })
+
+    test('npx odradek dev gives the partitions of a killed consumer to its successor', () =>
+      withDev(project, async (port) => {
+        await joinAndKill(project, port)
+        await joinAndKill(project, port)
+      }))
 
     test("runs the Node API's example, which leaves the process unchanged and lets it exit", async () => {
       const cwd = temporaryDirectory('application')

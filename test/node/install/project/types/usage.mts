@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { type Broker, type Cluster, type ClusterOptions, startCluster } from 'odradek/testing'
 
-const options: ClusterOptions = { config: { 'log.retention.ms': 60_000 }, topics: { orders: { partitions: 2 } } }
+const options: ClusterOptions = { console: true, config: { 'log.retention.ms': 60_000 }, topics: { orders: { partitions: 2 } } }
 
 /** Never called. Each line fails to compile if its type is missing. */
 export async function mistakes(cluster: Cluster): Promise<void> {
@@ -19,6 +19,12 @@ async function useAndDispose(): Promise<Cluster> {
   const leader: Broker = cluster.broker(await cluster.leaderOf('orders', 1))
   const servers: string[] = cluster.bootstrapServers
   assert.deepEqual(servers, [leader.address])
+  await cluster.produce('orders', [{ key: 'a', value: 'paid' }])
+  assert.equal((await cluster.waitForRecords('orders', 1))[0]?.value?.toString(), 'paid')
+  await cluster.clearTopic('orders')
+  assert.deepEqual(await cluster.records('orders'), [])
+  await assert.rejects(cluster.waitForAssignment('billing', { timeoutMs: 50 }), { code: 'TIMEOUT' })
+  assert.match(await (await fetch(cluster.consoleUrl ?? '')).text(), /<script/)
   return cluster
 }
 
