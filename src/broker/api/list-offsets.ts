@@ -95,7 +95,11 @@ class OffsetLookup {
     const partition = this.access(topic, request)
     if (typeof partition === 'number') return failed(request, partition)
     try {
-      return await this.offsetOf(partition, request)
+      const { leaderEpoch } = partition.replica
+      const result = await this.offsetOf(partition, request)
+      // A lookup by time waits for the disk or the store. A former leader has no valid high watermark, and may have truncated its log.
+      const isStillLeader = this.access(topic, request) === partition && partition.replica.leaderEpoch === leaderEpoch
+      return isStillLeader ? result : failed(request, ErrorCode.NOT_LEADER_OR_FOLLOWER)
     } catch (error) {
       if (error instanceof RemoteTimeoutError) return failed(request, ErrorCode.REQUEST_TIMED_OUT)
       if (!(error instanceof DiskError || error instanceof CorruptLogError)) throw error

@@ -55,6 +55,19 @@ describe('ListOffsets', () => {
     assert.deepEqual(await offsetOf(broker, -2), [0, -1, 0, 7])
   })
 
+  test('a lookup by time fails if the leadership changes while it runs', async () => {
+    for (const isLeaderAgain of [false, true]) {
+      const { broker, partition } = setUp()
+      partition.log.offsetForTimestamp = async () => {
+        partition.replica.highWatermark = 0
+        partition.isLeader = isLeaderAgain
+        if (isLeaderAgain) partition.replica.leaderEpoch += 2
+        return { timestamp: 40, offset: 4, leaderEpoch: 7 }
+      }
+      assert.equal((await offsetOf(broker, 35))[0], ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    }
+  })
+
   test('rejects unsupported timestamps, wrong epochs, non-local or unknown partitions, and duplicates', async () => {
     const { broker } = setUp()
     assert.equal((await offsetOf(broker, -3, 6))[0], ErrorCode.UNSUPPORTED_VERSION)
