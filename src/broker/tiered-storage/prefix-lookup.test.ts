@@ -22,7 +22,7 @@ const leader: LeaderLog = {
 }
 
 /** Uploads the end of a log that has one record, of its own producer, for each of `epochs`. */
-async function upload(startOffset: Offset, epochs: readonly Epoch[]): Promise<RemoteSegment> {
+async function upload(startOffset: Offset, epochs: readonly Epoch[], logStartOffset = 0): Promise<RemoteSegment> {
   const log = await new LogWorld().open()
   for (const [offset, epoch] of epochs.entries()) {
     if (offset === startOffset) log.roll(0)
@@ -30,6 +30,8 @@ async function upload(startOffset: Offset, epochs: readonly Epoch[]): Promise<Re
   }
   log.roll(0)
   const segment = log.exportSegment(startOffset)
+  const retained = new LeaderEpochCache(segment.epochs())
+  retained.truncateFromStart(logStartOffset)
   return uploadSegment(store, {
     folder: 'f/',
     id: epochs.join('-'),
@@ -37,7 +39,7 @@ async function upload(startOffset: Offset, epochs: readonly Epoch[]): Promise<Re
     startOffset,
     endOffset: epochs.length,
     data: { sizeBytes: log.closedSegments().at(-1)?.sizeBytes ?? 0, chunks: () => segment.chunks(1000) },
-    epochs: segment.epochs(),
+    epochs: retained.list(),
     aborted: [],
     producerSnapshot: await segment.producerSnapshot(),
   })
@@ -58,5 +60,13 @@ test('TS-6: a follower skips the segments of other histories and unreadable ones
     assert.deepEqual(prefix.epochs, leaderEpochs.list())
     assert.equal([...decodeProducers(prefix.producerSnapshot)].length, endOffset)
     bucket.objects.delete(indexesKey(nearest))
+  }
+})
+
+test("TS-6: a follower gets the epochs between its leader's log start and the uploader's", async () => {
+  for (const uploaderLogStart of [1, 2]) {
+    const prefix = await lookUp([await upload(2, [0, 2, 2], uploaderLogStart)])
+    assert.ok(typeof prefix !== 'string')
+    assert.deepEqual([prefix.logStartOffset, prefix.epochs], [0, leaderEpochs.list()])
   }
 })

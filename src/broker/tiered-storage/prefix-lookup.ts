@@ -1,5 +1,6 @@
 import { type ObjectStore, StoreError } from '../../base/object-store.ts'
 import { NO_EPOCH, type Offset } from '../../base/units.ts'
+import type { EpochStart } from '../../log/leader-epoch-cache.ts'
 import type { LogPrefix } from '../../log/log-prefix.ts'
 import type { RemoteSegment } from '../../log/remote/object-names.ts'
 import { loadManifest, loadProducerSnapshot } from '../../log/remote/segment-objects.ts'
@@ -36,13 +37,35 @@ export async function lookUpPrefix(lookup: PrefixLookup): Promise<LogPrefix | st
     try {
       const manifest = await loadManifest(store, segment)
       const producerSnapshot = await loadProducerSnapshot(store, segment, manifest)
-      return { logStartOffset, endOffset: segment.endOffset, epochs: manifest.epochs, producerSnapshot }
+      const epochs = await extendEpochs(manifest.epochs, logStartOffset, leader)
+      if (epochs === null) return `the leader did not return its epochs from offset ${logStartOffset}`
+      return { logStartOffset, endOffset: segment.endOffset, epochs, producerSnapshot }
     } catch (error) {
       if (!(error instanceof StoreError)) throw error
       reason = error.message
     }
   }
   return reason
+}
+
+/**
+ * A manifest's epochs begin at its uploader's log start, and a later leader may have a lower one. That leader supplies the epochs in
+ * between. Null if a request fails, or if its log start moves meanwhile.
+ */
+async function extendEpochs(stored: readonly EpochStart[], logStartOffset: Offset, leader: LeaderLog): Promise<readonly EpochStart[] | null> {
+  const [first, ...epochs] = stored
+  if (first === undefined || first.startOffset <= logStartOffset) return stored
+  for (let { epoch } = first, known = Infinity; known > logStartOffset; ) {
+    // An epoch starts where the previous one ends.
+    const previous = epoch === 0 ? { epoch: NO_EPOCH, endOffset: logStartOffset } : await leader.endOffsetForEpoch(epoch - 1)
+    if (previous === null) return null
+    // The leader's oldest records have no epoch.
+    if (previous.endOffset >= known) break
+    known = previous.endOffset
+    epochs.unshift({ epoch, startOffset: known })
+    epoch = previous.epoch
+  }
+  return (await leader.offset('earliest')) === logStartOffset ? epochs : null
 }
 
 /** Replicas roll at different offsets, so a segment of an earlier leader may end after `offset`. The nearest end comes first. */
