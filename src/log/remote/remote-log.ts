@@ -36,7 +36,7 @@ export interface SegmentReader {
   readonly indexes: SegmentIndexes
   isRequested(index: number): boolean
   /** Downloads the chunk unless it is requested already, and with it some of the next chunks below `untilOffset`. */
-  request(index: number, untilOffset: Offset): void
+  request(index: number, untilOffset: Offset, fetchBytes?: number): void
   chunk(index: number, waiter: RemoteWaiter | null): Buffer | undefined
   markConsumed(index: number): void
 }
@@ -102,7 +102,7 @@ export class RemoteLog {
     const { indexes } = reader
     const first = firstEndingAfter(indexes, fetch.offset)
     if (first < indexes.length) {
-      reader.request(first, Math.min(link.endOffset, fetch.localLogStartOffset))
+      reader.request(first, Math.min(link.endOffset, fetch.localLogStartOffset), fetch.maxBytes)
       if (reader.chunk(first, waiter) === undefined) return null
     }
     const read = cachedBatches(reader, first, fetch, link.endOffset)

@@ -17,7 +17,7 @@ const batchAt = (baseOffset: number, bytes: number, timestamp = 0) =>
 const batches = Array.from({ length: 100 }, (_, offset) => batchAt(offset, 100_000))
 const bytesOf = (from: number, until: number) => Buffer.concat(batches.slice(from, until))
 
-function remoteTier(dataCacheBytes = 40 * mebibyte) {
+function remoteTier(dataCacheBytes = 32 * mebibyte) {
   const clock = new ManualClock()
   const bucket = new MemoryBucket(clock)
   const store = bucket.open()
@@ -107,6 +107,13 @@ test('TS-8: readers that need ten times the cache and do not wait for a slow sto
   }
   await run(Promise.all(Array.from({ length: 50 }, (_, at) => poll(at * 2))))
   assert.equal(reader.stats.requests, 51)
+})
+
+test('a download covers a whole fetch although other readers have claimed the cache', async () => {
+  const { upload, run, read } = remoteTier(13 * mebibyte)
+  const offsets = Array.from({ length: 40 }, (_, at) => at * 4)
+  for (const offset of offsets) await upload(offset, offset + 4, Buffer.concat([0, 1, 2, 3].map((it) => batchAt(offset + it, 100_000))))
+  for (const it of await run(Promise.all(offsets.map((offset) => read(offset))))) assert.equal(it.endOffset - it.startOffset, 4)
 })
 
 test('TS-8: a corrupt or missing object is never served, and an overlapping copy replaces it', async () => {

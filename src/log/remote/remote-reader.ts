@@ -6,10 +6,12 @@ import { RemoteLog, type RemoteView, type SegmentReader } from './remote-log.ts'
 import { SegmentIndexes } from './segment-indexes.ts'
 import { downloadBytesMax, loadChunks, loadIndexes } from './segment-objects.ts'
 
-const dataCacheBytesDefault = 40 * 1024 * 1024
+const dataCacheBytesDefault = 32 * 1024 * 1024
 const indexesCacheBytes = 16 * 1024 * 1024
 /** A download takes at most this part of the spare memory, so downloads shrink as readers are added. */
-const spareShare = 1 / 8
+const spareShare = 1 / 5
+/** Without spare memory, a download still covers one fetch, up to this part of the cache. Smaller ones would multiply the requests. */
+const fetchShare = 1 / 32
 /** Small downloads keep the rate close to the quota. */
 const quotaSecondsPerDownload = 0.25
 
@@ -68,9 +70,9 @@ export class RemoteReader {
     return {
       indexes,
       isRequested,
-      request: (index, untilOffset) => {
+      request: (index, untilOffset, fetchBytes = 0) => {
         if (isRequested(index)) return
-        const fitting = indexes.chunksFrom(index, this.downloadBytes())
+        const fitting = indexes.chunksFrom(index, this.downloadBytes(fetchBytes))
         const last = fitting.findIndex((it, at) => it.endOffset >= untilOffset || isRequested(index + at + 1))
         const chunks = last < 0 ? fitting : fitting.slice(0, last + 1)
         this.data.request({
@@ -87,10 +89,10 @@ export class RemoteReader {
     }
   }
 
-  private downloadBytes(): number {
+  private downloadBytes(fetchBytes: number): number {
     return Math.min(
       downloadBytesMax,
-      this.data.spareBytes() * spareShare,
+      Math.max(this.data.spareBytes() * spareShare, Math.min(fetchBytes, this.dataCacheBytes * fetchShare)),
       this.deps.settings().fetchMaxBytesPerSecond * quotaSecondsPerDownload,
     )
   }
