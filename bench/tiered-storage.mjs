@@ -5,11 +5,11 @@
 //   read      one reader with 1 MiB per fetch, beside one GET after another of the same objects; medians of three rounds
 //   memory    the leader's peak RSS with --readers, each in its own range of offsets, and the progress of the slowest one
 // "start-up" restarts one node with 100 partitions, which have one remote segment each, and then --segments in all. It uses a directory
-// as the store, and writes the segments itself.
+// as the store, and writes the segments itself. With 100,000 segments, that step and each restart take about a minute.
 //   start-up  from the start of the process until a write is acknowledged, and until offset 0 of every partition is read; medians of three
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { get } from 'node:http'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
@@ -103,6 +103,8 @@ async function newReplicaMs(cluster, leader, follower) {
     assert.equal(responses[0].partitions[0].errorCode, 0)
     await until('the ISR has changed', async () => (await cluster.partitions(topic))[0].isr.length === replicas.length, patiently)
   }
+  // Otherwise the replica would share the disk with the earlier writes and deletions.
+  execFileSync('sync', ['--file-system', logDirOf(leader)])
   await waitUntilQuiet([leader.pid, follower.pid], 5)
   const began = performance.now()
   await reassign([leader.id, follower.id])
@@ -129,8 +131,13 @@ async function measurePartition() {
   const began = performance.now()
   const configs = `-c remote.storage.enable=true -c local.retention.bytes=${localSegmentCount * segmentBytes}`
   await cliFor(cluster.bootstrap).ok(`topic alter ${topic} ${configs}`)
-  // Retention keeps at least its limit, in whole segments.
-  await until('the old segments are only remote', () => segments(subject, topic).length <= localSegmentCount + 2, patiently)
+  // Retention keeps at least its limit, in whole segments. A deletion during the copy would make the new replica start again.
+  const bytesAfterOldest = () =>
+    segments(subject, topic)
+      .sort()
+      .slice(1)
+      .reduce((sum, path) => sum + statSync(path).size, 0)
+  await until('the old segments are only remote', () => bytesAfterOldest() < localSegmentCount * segmentBytes, patiently)
   print('upload', `${rateSince(began, partitionBytes).toFixed(0)} MB/s`)
   const tieredMs = await newReplicaMs(cluster, leader, third)
   print('replica', `${tieredMs.toFixed(0)} ms, without tiering ${untieredMs.toFixed(0)} ms: ${(untieredMs / tieredMs).toFixed(1)} times`)
