@@ -52,10 +52,14 @@ export async function lookUpPrefix(lookup: PrefixLookup): Promise<LogPrefix | st
  * A manifest's epochs begin at its uploader's log start, and a later leader may have a lower one. That leader supplies the epochs in
  * between. Null if a request fails, or if its log start moves meanwhile.
  */
-async function extendEpochs(stored: readonly EpochStart[], logStartOffset: Offset, leader: LeaderLog): Promise<readonly EpochStart[] | null> {
+async function extendEpochs(
+  stored: readonly EpochStart[],
+  logStartOffset: Offset,
+  leader: LeaderLog,
+): Promise<readonly EpochStart[] | null> {
   const [first, ...epochs] = stored
   if (first === undefined || first.startOffset <= logStartOffset) return stored
-  for (let { epoch } = first, known = Infinity; known > logStartOffset; ) {
+  for (let { epoch } = first, known = Infinity; known > logStartOffset;) {
     // An epoch starts where the previous one ends.
     const previous = epoch === 0 ? { epoch: NO_EPOCH, endOffset: logStartOffset } : await leader.endOffsetForEpoch(epoch - 1)
     if (previous === null) return null
