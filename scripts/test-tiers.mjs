@@ -123,7 +123,7 @@ export function batchOf(file) {
 }
 
 /** @param {string} file */
-export const downloadsPackages = (file) => /^test\/node\/(install|upgrade|deploy\/image)/.test(file)
+export const downloadsPackages = (file) => /^test\/(node\/(install|upgrade|deploy\/image)|system\/examples\/testing\.)/.test(file)
 
 /** `env` holds defaults: a variable that is already set wins. The files of `overZooKeeper` run once more, over a ZooKeeper ensemble. */
 export const tiers = {
