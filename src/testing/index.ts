@@ -75,7 +75,7 @@ export interface Cluster {
   readonly bootstrapServers: string[]
   readonly brokerIds: number[]
   readonly clusterId: string
-  /** Null without the `console` option. */
+  /** Null without the `console` option or `odradek.http.listener`. */
   readonly consoleUrl: string | null
   readonly events: ClusterEvents
 

@@ -19,6 +19,7 @@ export type Fault = 'kill' | 'stop' | 'restart' | 'pause' | 'resume' | 'isolate'
 export interface StartOptions extends Omit<ClusterOptions, 'topics' | 'console'> {
   readonly brokers: number
   readonly consolePort: number | undefined
+  readonly listenerPort?: number
   readonly topics: readonly NamedTopic[]
   readonly timeoutMs: Millis
 }

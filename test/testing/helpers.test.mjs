@@ -4,6 +4,7 @@ import { after, afterEach, before, test } from 'node:test'
 import { Consumer } from '@platformatic/kafka'
 import kafkajs from 'kafkajs'
 import { startCluster } from 'odradek/testing'
+import { freeDevPort } from '../cli/dev-process.mjs'
 import { freePorts, until } from '../rig/processes.mjs'
 
 const { Kafka, logLevel, Partitioners } = kafkajs
@@ -209,12 +210,33 @@ test('fixed ports are used, reported when taken, and released', async (t) => {
   const [port, consolePort] = await freePorts(2)
   const taken = Number(new URL(cluster.consoleUrl).port)
   await assert.rejects(startCluster({ port, console: { port: taken } }), { code: 'START_FAILED', message: /in use.*'console\.port'/ })
-  const warn = t.mock.method(process, 'emitWarning', () => {})
-  const fixed = await startCluster({ port, console: { port: consolePort }, config: { 'odradek.http.listener': `127.0.0.1:${taken}` } })
+  const fixed = await startCluster({ port, console: { port: consolePort } })
   t.after(fixed.stop)
   assert.deepEqual([fixed.bootstrapServers, fixed.consoleUrl], [[`127.0.0.1:${port}`], `http://127.0.0.1:${consolePort}`])
   await assert.rejects(startCluster({ port }), { code: 'START_FAILED', message: /in use.*'port'/ })
-  assert.match(warn.mock.calls[0].arguments[0], /ignores odradek\.http\.listener\. Use the 'console' option/)
   await fixed.broker(1).kill()
   assert.equal((await fetch(fixed.consoleUrl)).status, 503)
+})
+
+test('brokers take consecutive ports, and keep them across a restart', async (t) => {
+  const port = await freeDevPort()
+  const fixed = await startCluster({ brokers: 2, port })
+  t.after(fixed.stop)
+  assert.deepEqual(fixed.bootstrapServers, [`127.0.0.1:${port}`, `127.0.0.1:${port + 1}`])
+  await fixed.broker(2).restart()
+  await assert.rejects(startCluster({ port: port + 1 }), { code: 'START_FAILED', message: /in use/ })
+})
+
+test('an HTTP listener in config serves the console, or causes a warning', async (t) => {
+  const warn = t.mock.method(process, 'emitWarning', () => {})
+  const urlWith = async (listener, more) => {
+    const started = await startCluster({ config: { 'odradek.http.listener': listener, ...more } })
+    t.after(started.stop)
+    return started.consoleUrl
+  }
+  const url = await urlWith('127.0.0.1:0')
+  assert.match(await (await fetch(url)).text(), /<script/)
+  assert.equal(await urlWith(new URL(url).host), null)
+  assert.equal(await urlWith('127.0.0.1:0', { 'odradek.http.ssl.enable': true }), null)
+  assert.match(warn.mock.calls.map((it) => it.arguments[0]).join(), /port \d+ is not available.*only plain HTTP/)
 })

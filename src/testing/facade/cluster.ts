@@ -19,6 +19,7 @@ import {
 import { clientSettings } from './client-settings.ts'
 import { ClusterWorker } from './cluster-worker.ts'
 import { EventHistory } from './event-history.ts'
+import { warnOfIgnored } from './http-keys.ts'
 import { injectionMethods } from './injection.ts'
 import { checkClusterOptions, checkTopic } from './options.ts'
 import { recordMethods } from './records.ts'
@@ -31,7 +32,9 @@ export async function openCluster(options: unknown, entryUrl: string): Promise<C
   const history = new EventHistory()
   const worker = new ClusterWorker(entryUrl, history)
   try {
-    return createCluster(worker, await worker.call('start', checked), history.publicView(worker))
+    const started = await worker.call('start', checked)
+    if (checked.listenerPort !== undefined && started.consoleUrl === null) warnOfIgnored(`port ${checked.listenerPort} is not available`)
+    return createCluster(worker, started, history.publicView(worker))
   } catch (error) {
     await worker.end()
     throw error

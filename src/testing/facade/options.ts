@@ -14,11 +14,11 @@ import {
   optional,
   timeoutMsDefault,
 } from './checks.ts'
+import { takeHttpKeys } from './http-keys.ts'
 
 /** All brokers share one thread, and the connections between them grow with the square of their number. */
 const brokersMax = 32
 const portMax = 65_535
-const httpKeys = ['odradek.http.listener', 'odradek.http.ssl.enable']
 
 export function checkClusterOptions(value: unknown): StartOptions {
   const options = checkOptions('the options of startCluster', value, [
@@ -40,7 +40,7 @@ export function checkClusterOptions(value: unknown): StartOptions {
     dataDir: optional(options.dataDir, (it) => resolve(checkString('dataDir', it))),
     port: optional(options.port, (it) => checkInteger('port', it, 0, portMax + 1 - brokers)),
     consolePort: optional(options.console, checkConsole),
-    config: optional(options.config, (it) => withoutHttpKeys(checkConfig('config', it))),
+    ...optional(options.config, (it) => takeHttpKeys(checkConfig('config', it), options.console !== undefined)),
     logLevel: optional(options.logLevel, (it) => checkOneOf('logLevel', it, ['debug', 'info', 'warn', 'error'] as const)),
     secure: optional(options.secure, (it) => checkBoolean('secure', it)),
     topics: Object.entries(topics).map(([name, it]) => checkTopic(name, it, brokers)),
@@ -72,13 +72,6 @@ function checkConsole(value: unknown): number | undefined {
   if (typeof value !== 'object') throw invalid('console', 'true, false or { port }', value)
   const { port = 0 } = checkOptions('console', value, ['port'])
   return checkInteger('console.port', port, 0, portMax)
-}
-
-/** Warns instead of failing, because existing tests may pass a server's settings. */
-function withoutHttpKeys(config: Config): Config {
-  for (const key of httpKeys.filter((it) => it in config))
-    process.emitWarning(`startCluster ignores ${key}. Use the 'console' option, which serves plain HTTP at consoleUrl.`)
-  return Object.fromEntries(Object.entries(config).filter(([key]) => !httpKeys.includes(key)))
 }
 
 function checkConfig(name: string, value: unknown): Config {

@@ -34,6 +34,8 @@ export interface HostOptions {
   readonly port?: number | undefined
   /** 0 selects a free port. Default: no console. */
   readonly consolePort?: number | undefined
+  /** The console's port from `odradek.http.listener`. If it cannot be bound, `consoleUrl` stays null, and the facade warns. */
+  readonly listenerPort?: number
   readonly config?: ConfigOverrides | undefined
   /** Runs SASL_SSL and an authorizer. */
   readonly secure?: boolean | undefined
@@ -88,6 +90,7 @@ export class ClusterHost {
       await host.createNodes()
       await host.startNodes()
       if (options.consolePort !== undefined) await host.serveConsole(options.consolePort)
+      else if (options.listenerPort !== undefined) await host.serveConsole(options.listenerPort).catch(() => {})
       return host
     } catch (error) {
       await host.release()
