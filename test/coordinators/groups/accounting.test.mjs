@@ -9,7 +9,6 @@ import { Java } from '../../rig/java.mjs'
 import { without } from '../../rig/peers.mjs'
 import { WorkloadHistory } from './workload-history.mjs'
 import { coordinatorOf, readOffsets } from '../../rig/raw-groups.mjs'
-import { runsAllVariants } from '../../rig/variants.mjs'
 import { fastBrokerProperties, MemberProcess, nowMicros, protocols } from './workload.mjs'
 
 const partitions = [0, 1, 2, 3, 4, 5]
@@ -133,7 +132,7 @@ describe('a consume-and-commit workload under faults', { skip: without('java') }
     await cluster?.stop()
   })
 
-  for (const protocol of runsAllVariants ? ['classic', 'consumer'] : ['consumer']) {
+  for (const protocol of ['classic', 'consumer']) {
     test(`members of the ${protocol} protocol join, leave, are killed and are paused`, async (t) => {
       const load = new Workload(cluster, java, protocol)
       try {
