@@ -74,7 +74,7 @@ const againInFull = [
   campaign,
   /^test\/system\/compat\/(groups-franz-go|groups-python|transactions-streams)\./,
   /^test\/node\/install\//,
-  /^test\/system\/chaos\/chaos\./,
+  /^test\/system\/(chaos\/chaos|examples\/testing)\./,
   /^test\/log\/(differential|produce-differential)\./,
   /^dist\/metadata\/zookeeper\/quorum\/simulation\./,
 ]

@@ -8,6 +8,7 @@ import { promisify } from 'node:util'
 import { samplesOf } from '../../rig/doc-samples.mjs'
 import { root } from '../../rig/peers.mjs'
 import { temporaryDirectory } from '../../rig/processes.mjs'
+import { runsAllVariants } from '../../rig/variants.mjs'
 
 describe('odradek/testing', { concurrency: 2 }, () => {
   const project = temporaryDirectory('example')
@@ -32,19 +33,20 @@ describe('odradek/testing', { concurrency: 2 }, () => {
     assert.match(await run('billing.test.js'), /^# pass 2$/m)
   })
 
-  test('the NestJS example compiles and passes its tests', async () => {
-    const cwd = temporaryDirectory('nestjs')
-    cpSync(join(root, 'examples', 'nestjs'), cwd, { recursive: true, filter: (path) => !/(node_modules|package-lock\.json)$/.test(path) })
-    // Nest comes from the npm registry or cache, and the development dependencies from this checkout.
-    const { devDependencies, ...manifest } = JSON.parse(readFileSync(join(cwd, 'package.json'), 'utf8'))
-    writeFileSync(join(cwd, 'package.json'), JSON.stringify(manifest))
-    await execute(cwd, 'npm', 'install', '--prefix', cwd, '--prefer-offline', '--ignore-scripts', '--no-audit')
-    mkdirSync(join(cwd, 'node_modules', '@types'), { recursive: true })
-    for (const name of Object.keys(devDependencies))
-      symlinkSync(name === 'odradek' ? root : join(root, 'node_modules', name), join(cwd, 'node_modules', name), 'junction')
-    await execute(cwd, process.execPath, 'node_modules/typescript/bin/tsc')
-    assert.match(await run(join(cwd, 'build', 'billing.test.js')), /^# pass 2$/m)
-  })
+  if (runsAllVariants)
+    test('the NestJS example compiles and passes its tests', async () => {
+      const cwd = temporaryDirectory('nestjs')
+      cpSync(join(root, 'examples', 'nestjs'), cwd, { recursive: true, filter: (path) => !/(node_modules|package-lock\.json)$/.test(path) })
+      // Nest comes from the npm registry or cache, and the development dependencies from this checkout.
+      const { devDependencies, ...manifest } = JSON.parse(readFileSync(join(cwd, 'package.json'), 'utf8'))
+      writeFileSync(join(cwd, 'package.json'), JSON.stringify(manifest))
+      await execute(cwd, 'npm', 'install', '--prefix', cwd, '--prefer-offline', '--ignore-scripts', '--no-audit')
+      mkdirSync(join(cwd, 'node_modules', '@types'), { recursive: true })
+      for (const name of Object.keys(devDependencies))
+        symlinkSync(name === 'odradek' ? root : join(root, 'node_modules', name), join(cwd, 'node_modules', name), 'junction')
+      await execute(cwd, process.execPath, 'node_modules/typescript/bin/tsc')
+      assert.match(await run(join(cwd, 'build', 'billing.test.js')), /^# pass 2$/m)
+    })
 
   test('the recipes of the guide pass', async () => {
     writeFileSync(join(project, 'recipes.js'), samplesOf('docs/testing.md', 'Recipes'))
