@@ -195,6 +195,8 @@ export const logEvents = {
       'This broker loaded a partition of `__consumer_offsets`, `__transaction_state` or `__share_group_state` and is its coordinator.',
     'coordinator-unloaded': 'This broker stopped coordinating a partition of an internal topic.',
     'coordinator-load-failed': 'A partition of an internal topic cannot be read. Move its leadership to another replica.',
+    'coordinator-standby-suspended':
+      'A follower stopped replaying a coordinator’s partition, so a failover to it takes longer. If the state limit is the reason, raise `odradek.group.state.max.bytes` or `odradek.transaction.state.max.bytes`.',
     'coordinator-failed': 'A coordinator partition hit a bug and is reloaded with backoff. Report the stack trace.',
     'coordinator-batch-too-large':
       'The records of a group or transaction exceed `max.message.bytes` of the coordinator’s topic. Raise that setting.',

@@ -2,19 +2,21 @@ import type { Timer } from '../base/ports.ts'
 import { type Millis, NEVER } from '../base/units.ts'
 import type { BrokerContext } from './broker-context.ts'
 
+export type TaskPorts = Pick<BrokerContext['ports'], 'clock' | 'containedErrors'>
+
 const retryAfterBugMs: Millis = 10_000
 
 /** Runs an asynchronous step, which returns the delay until its next run. Runs never overlap. The first run needs `wake`. */
 export class RepeatingTask {
   isStopped = false
-  private readonly ports: BrokerContext['ports']
+  private readonly ports: TaskPorts
   private readonly name: string
   private readonly step: () => Promise<Millis>
   private timer: Timer | null = null
   private dueAt: Millis = NEVER
   private isRunning = false
 
-  constructor(ports: BrokerContext['ports'], name: string, step: () => Promise<Millis>) {
+  constructor(ports: TaskPorts, name: string, step: () => Promise<Millis>) {
     this.ports = ports
     this.name = name
     this.step = step

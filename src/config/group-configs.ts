@@ -10,6 +10,8 @@ export interface GroupConfigs {
   readonly groupCoordinatorRebalanceProtocols: readonly string[]
   /** `odradek.group.disconnect.timeout.ms`; -1 if disabled. */
   readonly groupDisconnectTimeoutMs: Millis
+  /** `odradek.coordinator.standby.min.bytes`; -1 if disabled. The transaction coordinator uses it too. */
+  readonly coordinatorStandbyMinBytes: number
 
   readonly groupMinSessionTimeoutMs: Millis
   readonly groupMaxSessionTimeoutMs: Millis
@@ -63,6 +65,7 @@ export function groupConfigsOf(values: ServerValues): GroupConfigs {
   return {
     groupCoordinatorRebalanceProtocols: values.list('group.coordinator.rebalance.protocols'),
     groupDisconnectTimeoutMs: values.number('odradek.group.disconnect.timeout.ms'),
+    coordinatorStandbyMinBytes: values.number('odradek.coordinator.standby.min.bytes'),
     groupMinSessionTimeoutMs: values.number('group.min.session.timeout.ms'),
     groupMaxSessionTimeoutMs: values.number('group.max.session.timeout.ms'),
     groupInitialRebalanceDelayMs: values.number('group.initial.rebalance.delay.ms'),

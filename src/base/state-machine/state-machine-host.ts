@@ -230,6 +230,13 @@ export class StateMachineHost<Command, Rec, Reply> {
     this.appliedEnd = lastOffset + 1
   }
 
+  /** Starts from a state machine that has replayed all records below `endOffset`. As with `onTail`, they may be uncommitted. */
+  adopt(stateMachine: HostedStateMachine<Command, Rec, Reply>, endOffset: Offset): void {
+    assert(this.log === null && this.appliedEnd === 0, 'only an unused host can adopt a state machine')
+    this.current = stateMachine
+    this.appliedEnd = endOffset
+  }
+
   /** Reports that all offsets below `endOffset` are committed. */
   commitTo(endOffset: Offset): void {
     if (endOffset <= this.committedEnd) return

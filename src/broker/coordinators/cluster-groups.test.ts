@@ -136,6 +136,33 @@ for (const power of [false, true]) {
   })
 }
 
+test('a new coordinator loads nothing that it replayed as a follower, even after a restart with no later commit', async () => {
+  const loads: string[] = []
+  const properties = { 'offsets.topic.num.partitions': '1', 'odradek.coordinator.standby.min.bytes': '1' }
+  const world = new ClusterWorld(3, 4, properties, {
+    onLine: ({ event, message }) => {
+      if (event === 'coordinator-loaded') loads.push(message)
+    },
+  })
+  await world.startAll()
+  await createTopic(world, 't', 1)
+  const before = await coordinator(world)
+  assert.equal(await commit(world, before, 7), ErrorCode.NONE)
+  await world.clock.advance(1_000)
+  for (const node of others(world, before)) {
+    await world.stop(node)
+    world.start(node)
+    await world.untilAllServe()
+    await world.until(() => world.partition(OFFSETS_TOPIC, 0)?.isr.length === 3, 10_000)
+  }
+  await world.clock.advance(1_000)
+  loads.length = 0
+  world.kill(before)
+  await world.clock.advance(2_000)
+  assert.equal(await committed(world, world.leaderOf(OFFSETS_TOPIC, 0)), 7)
+  assert.match(loads.join(), /^[^,]*\(0 bytes\)$/)
+})
+
 async function commitAsMember(
   world: ClusterWorld,
   node: NodeId,

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ContainedErrors } from '../../base/containment.ts'
 import { DiskError, type Log } from '../../base/ports.ts'
+import { sleep } from '../../base/time-slices.ts'
 import { NEVER } from '../../base/units.ts'
 import type { HostedStateMachine } from '../../base/state-machine/state-machine-host.ts'
 import type { ErrorName } from '../../protocol/errors.ts'
@@ -11,6 +12,8 @@ import { ManualClock } from '../../sim/manual-clock.ts'
 import { WakeQueue } from '../replicas/wake-queue.ts'
 import { CoordinatedPartition, type CoordinatorKind } from './coordinated-partition.ts'
 import { batch, FakeReplica } from './fixture.test.ts'
+import type { ReadableLog } from './log-loading.ts'
+import { Standbys } from './standbys.ts'
 
 type Command = 'begin' | 'read' | 'park' | { readonly add: number }
 type Reply = number | ErrorName
@@ -21,6 +24,9 @@ class Sum implements HostedStateMachine<Command, number, Reply> {
   begun = false
   alarm = NEVER
 
+  get usedBytes(): number {
+    return this.sum
+  }
   expectOffset(): void {}
   decide(_now: number, ticket: number, command: Command) {
     if (command === 'park') return { records: [], replies: [] }
@@ -40,7 +46,7 @@ class Sum implements HostedStateMachine<Command, number, Reply> {
   }
 }
 
-function setUp() {
+function setUp(logBytesMin = 0) {
   const clock = new ManualClock()
   const replica = new FakeReplica()
   const lines: string[] = []
@@ -55,6 +61,7 @@ function setUp() {
       stateMachines.push(stateMachine)
       return stateMachine
     },
+    takeStandby: () => standbys.take(replica),
     records: (_header: BatchHeader, bytes: Buffer, at: number) =>
       decodeRecords(bytes, at).map(({ value }) => {
         const number = Number(value?.toString())
@@ -69,6 +76,13 @@ function setUp() {
     activate: 'begin',
     postpone: () => 'read',
   }
+  const standbys = new Standbys<Command, number, Reply>({
+    ...kind,
+    ports: { clock, log, containedErrors: new ContainedErrors(log) },
+    logBytesMin,
+    create: () => new Sum(),
+    bytesMax: () => 100,
+  })
   const wakeQueue = new WakeQueue(clock)
   const partition = new CoordinatedPartition(replica, kind, {
     clock,
@@ -92,7 +106,16 @@ function setUp() {
     replica.replica.highWatermark = replica.log.logEndOffset
     partition.update()
   }
+  /** Replicates and commits the records, and gives the standby time to replay them. */
+  const follow = async (...records: number[]): Promise<void> => {
+    replica.holds(...records)
+    commit()
+    standbys.onTouched(replica)
+    await clock.advance(1_000)
+  }
   return {
+    standbys,
+    follow,
     lease,
     limits,
     clock,
@@ -360,4 +383,93 @@ test('stop fails all pending commands', async () => {
   submit('park')
   partition.stop()
   assert.deepEqual(replies, ['NOT_COORDINATOR'])
+})
+
+test('a new leader loads only the records after its standby, and responds once they are committed', async (t) => {
+  const { replica, follow, clock, lead, submit, commit, replies } = setUp()
+  await follow(1, 2)
+  replica.holds(4)
+  await clock.advance(1_000)
+  submit('read')
+  const read = t.mock.method(replica.log, 'read')
+  await lead(1)
+  submit('read')
+  assert.deepEqual([read.mock.callCount(), replies], [1, ['NOT_COORDINATOR']])
+  commit()
+  assert.deepEqual(replies, ['NOT_COORDINATOR', 7])
+})
+
+const logChanges: Readonly<Record<string, { readonly change: (replica: FakeReplica) => void; readonly sum: number }>> = {
+  truncated: { change: (replica) => replica.truncateTo(1), sum: 1 },
+  deleted: { change: (replica) => void (replica.log.logStartOffset = 1), sum: 2 },
+  'replaced after an unclean election': {
+    change: (replica) => {
+      replica.truncateTo(1)
+      replica.replica.leaderEpoch = 1
+      replica.holds(10, 20)
+    },
+    sum: 31,
+  },
+}
+for (const [name, { change, sum }] of Object.entries(logChanges)) {
+  test(`a standby forgets records that were ${name}`, async () => {
+    for (const followsAgain of [false, true]) {
+      const { replica, follow, lead, submit, commit, replies } = setUp()
+      await follow(1, 2)
+      change(replica)
+      if (followsAgain) await follow()
+      await lead(2)
+      commit()
+      submit('read')
+      assert.deepEqual(replies, [sum])
+    }
+  })
+}
+
+test('a standby read that ends after the election is not replayed', async (t) => {
+  const { replica, follow, clock, lead, submit, replies } = setUp()
+  await follow(1)
+  const { read } = replica.log
+  const log: ReadableLog = replica.log
+  t.mock.method(log, 'read', (offset: number) => sleep(clock, 5_000).then(() => read(offset)), { times: 1 })
+  await follow(2)
+  await lead(1)
+  await clock.advance(5_000)
+  submit('read')
+  assert.deepEqual(replies, [3])
+})
+
+test('a standby outside the ISR expires before the cleaner can remove a tombstone, and an idle one stays', async () => {
+  for (const isInSync of [false, true]) {
+    const { replica, follow, clock, standbys } = setUp()
+    replica.log.config.deleteRetentionMs = 60_000
+    await follow(1)
+    replica.replica.isInSyncFollower = isInSync
+    await clock.advance(31_000)
+    assert.equal(standbys.take(replica)?.nextOffset, isInSync ? 1 : undefined)
+  }
+})
+
+test('a standby is suspended by an unreadable record and by the memory limit', async () => {
+  for (const record of [NaN, 100]) {
+    const { replica, follow, lines, standbys } = setUp()
+    await follow(1, record)
+    await follow(2)
+    assert.deepEqual(lines, ['coordinator-standby-suspended'])
+    assert.equal(standbys.take(replica), null)
+  }
+})
+
+test('there is no standby if it is disabled, the log is small or the replica was removed', async () => {
+  for (const [logBytesMin, role] of [
+    [-1, 'follower'],
+    [1_000, 'follower'],
+    [0, 'none'],
+  ] as const) {
+    const { replica, follow, standbys } = setUp(logBytesMin)
+    await follow(1)
+    replica.replica.role = role
+    await follow()
+    assert.equal(standbys.take(replica), null)
+  }
 })

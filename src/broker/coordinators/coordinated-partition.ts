@@ -12,12 +12,15 @@ import { ErrorCode, type ErrorName, errorName } from '../../protocol/errors.ts'
 import type { BatchHeader } from '../../protocol/records/batch-header.ts'
 import type { Sleeper, WakeQueue } from '../replicas/wake-queue.ts'
 import { loadLog, type ReadableLog } from './log-loading.ts'
+import type { StandbyState } from './standby-state.ts'
 
 /** Adapts one type of coordinator to `CoordinatedPartition`: its state machine, record format and error responses. */
 export interface CoordinatorKind<Command, Rec, Reply> {
   /** For log messages: Kafka's words for the partition's state, and the things that are unavailable without it. */
   readonly names: { readonly state: string; readonly entities: string }
   create(): HostedStateMachine<Command, Rec, Reply>
+  /** The state that this broker replayed as a follower, if it has any. The load continues from there. */
+  takeStandby?(): StandbyState<Command, Rec, Reply> | null
   /** Decodes one batch. Throws if the batch is unreadable, which fails the load. */
   records(header: BatchHeader, bytes: Buffer, at: number): readonly Rec[]
   /** Encodes the records as one batch. */
@@ -100,7 +103,7 @@ type State =
  * One partition of a coordinator's topic on this broker, like a CoordinatorContext in Kafka's CoordinatorRuntime.
  *
  *   idle       -> loading(e)  this broker becomes leader in epoch e
- *   loading(e) -> active(e)   the whole log is replayed
+ *   loading(e) -> active(e)   the whole log is replayed, including the part that a standby has replayed
  *   loading(e) -> failed(e)   the log is unreadable
  *   active(e)  -> failed(e)   a write fails
  *   failed(e)  -> loading(e)  after a backoff, unless the data is corrupt
@@ -210,13 +213,14 @@ export class CoordinatedPartition<Command, Rec, Reply> implements Sleeper {
   private async load(epoch: Epoch): Promise<void> {
     const { clock, loadChunkBytes } = this.options
     const { host } = this
+    const startOffset = this.resumeFromStandby()
     const started = clock.mono()
     this.state = { kind: 'loading', epoch }
     const cancelled = (): boolean => this.host !== host || !this.leadsIn(epoch)
     // Reading and decoding fail on bad data; an error from the state machine is a bug.
     let inStateMachine = false
     try {
-      const loaded = await loadLog(this.hosted.log, { clock, chunkBytes: loadChunkBytes, cancelled }, (header, bytes, at) => {
+      const loaded = await loadLog(this.hosted.log, { clock, startOffset, chunkBytes: loadChunkBytes, cancelled }, (header, bytes, at) => {
         const records = this.kind.records(header, bytes, at)
         inStateMachine = true
         host.onTail(header.baseOffset, header.lastOffset, records)
@@ -236,6 +240,14 @@ export class CoordinatedPartition<Command, Rec, Reply> implements Sleeper {
       if (inStateMachine || error instanceof AssertionError) this.onUnexpectedError(error)
       else this.fail(epoch, error)
     }
+  }
+
+  /** Returns the first offset that is left to replay. */
+  private resumeFromStandby(): Offset {
+    const standby = this.kind.takeStandby?.() ?? null
+    if (standby === null) return this.hosted.log.logStartOffset
+    this.host.adopt(standby.stateMachine, standby.nextOffset)
+    return standby.nextOffset
   }
 
   private activate(epoch: Epoch): void {

@@ -1,6 +1,7 @@
 import type { Clock } from '../../base/ports.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { CoordinatedPartition } from './coordinated-partition.ts'
+import type { Standbys } from './standbys.ts'
 
 interface Entry<Coordinated> {
   readonly hosted: HostedPartition
@@ -12,16 +13,23 @@ export class CoordinatedPartitions<Command, Rec, Reply> {
   private readonly topic: string
   private readonly clock: Clock
   private readonly create: (hosted: HostedPartition) => CoordinatedPartition<Command, Rec, Reply>
+  private readonly standbys: Standbys<Command, Rec, Reply> | undefined
   /** By partition index. */
   private readonly entries = new Map<number, Entry<CoordinatedPartition<Command, Rec, Reply>>>()
   private readonly touched = new Set<HostedPartition>()
   private updateScheduled = false
   private stopped = false
 
-  constructor(topic: string, clock: Clock, create: (hosted: HostedPartition) => CoordinatedPartition<Command, Rec, Reply>) {
+  constructor(
+    topic: string,
+    clock: Clock,
+    create: (hosted: HostedPartition) => CoordinatedPartition<Command, Rec, Reply>,
+    standbys?: Standbys<Command, Rec, Reply>,
+  ) {
     this.topic = topic
     this.clock = clock
     this.create = create
+    this.standbys = standbys
   }
 
   get size(): number {
@@ -65,6 +73,7 @@ export class CoordinatedPartitions<Command, Rec, Reply> {
   /** Fails pending commands with NOT_COORDINATOR. */
   stop(): void {
     this.stopped = true
+    this.standbys?.stop()
     for (const coordinated of this.all()) coordinated.stop()
     this.entries.clear()
   }
@@ -77,6 +86,7 @@ export class CoordinatedPartitions<Command, Rec, Reply> {
   }
 
   private update(hosted: HostedPartition): void {
+    this.standbys?.onTouched(hosted)
     const coordinated = this.coordinatedFor(hosted)
     if (coordinated === undefined) return
     coordinated.update()

@@ -5,6 +5,7 @@ import type { AppendOutcome, ReadOutcome } from '../../log/outcomes.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { batchHeaders, stampBatch } from '../../protocol/records/batch-header.ts'
+import type { PartitionRole } from '../replication/partition-replica.ts'
 import type { CoordinatedReplica } from './coordinated-partition.ts'
 
 /** A fake replica whose leadership, ISR health and high watermark the test controls. */
@@ -16,14 +17,19 @@ export class FakeReplica implements CoordinatedReplica {
   readonly replica = {
     leaderEpoch: 0,
     highWatermark: 0,
+    role: 'follower' as PartitionRole,
+    isInSyncFollower: true,
     appendError: () => (!this.isLeader ? ErrorCode.NOT_LEADER_OR_FOLLOWER : this.inSync ? ErrorCode.NONE : ErrorCode.NOT_ENOUGH_REPLICAS),
   }
-  private readonly batches: { readonly bytes: Buffer; readonly last: Offset }[] = []
+  private batches: { readonly bytes: Buffer; readonly epoch: number; readonly last: Offset }[] = []
   readonly log = {
     topic: 'groups',
     partition: 0,
     logStartOffset: 0,
     logEndOffset: 0,
+    sizeBytes: 0,
+    config: { deleteRetentionMs: 86_400_000 },
+    epochForOffset: (offset: Offset): number => this.batches.find(({ last }) => last >= offset)?.epoch ?? -1,
     read: (offset: Offset): ReadOutcome => {
       const batch = this.batches.find(({ last }) => last >= offset)
       const records = batch === undefined ? [] : [batch.bytes]
@@ -36,9 +42,16 @@ export class FakeReplica implements CoordinatedReplica {
     const baseOffset = this.log.logEndOffset
     stampBatch(bytes, 0, baseOffset, this.replica.leaderEpoch)
     const { lastOffset, recordCount } = [...batchHeaders(bytes)][0]?.header ?? assert.fail('no batch')
-    this.batches.push({ bytes, last: lastOffset })
+    this.batches.push({ bytes, epoch: this.replica.leaderEpoch, last: lastOffset })
+    this.log.sizeBytes += bytes.length
     this.log.logEndOffset = lastOffset + 1
     return { kind: 'appended', baseOffset, lastOffset, logAppendTime: -1, bytes: bytes.length, recordCount }
+  }
+
+  truncateTo(offset: Offset): void {
+    this.batches = this.batches.filter(({ last }) => last < offset)
+    this.log.logEndOffset = offset
+    this.replica.highWatermark = Math.min(this.replica.highWatermark, offset)
   }
 
   /** Appends one batch per number, as an earlier leader would have. */

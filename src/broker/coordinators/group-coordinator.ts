@@ -19,7 +19,7 @@ import { overBudgetReply, refusedReply } from '../../coordinators/groups/replies
 import type { AppendOrigin } from '../../log/append-plan.ts'
 import { type ClusterChanges, changedPartitions } from '../../metadata/changes.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { type Codec, codecOf } from '../../protocol/records/batch-header.ts'
+import { type BatchHeader, type Codec, codecOf } from '../../protocol/records/batch-header.ts'
 import type { GroupCoordinatorPort } from '../api/groups/context.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import { OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
@@ -32,6 +32,7 @@ import { type BrokerView, BrokerGroupsContext } from './groups-context.ts'
 import { MemberConnections } from './member-connections.ts'
 import { partitionOfKey } from './partition-of-key.ts'
 import { ShareStateChanges, type ShareStateChangesDeps } from './share-state-changes.ts'
+import { Standbys } from './standbys.ts'
 import type { ClientStateLimits } from '../client-state/client-state-limits.ts'
 
 export interface GroupCoordinatorOptions extends BrokerView {
@@ -81,6 +82,7 @@ export class GroupCoordinator implements GroupCoordinatorPort {
   private readonly eventLog: GroupEventLog
   private readonly context: BrokerGroupsContext
   private readonly partitions: CoordinatedPartitions<GroupCommand, GroupLogRecord, GroupReply>
+  private readonly standbys: Standbys<GroupCommand, GroupLogRecord, GroupReply>
   private readonly stateChanges: ShareStateChanges
   private readonly unknownKeyTypes = new Set<number>()
   private readonly budget = new GroupBudget((visit) => {
@@ -103,10 +105,18 @@ export class GroupCoordinator implements GroupCoordinatorPort {
         return reply.response
       },
     })
+    this.standbys = new Standbys({
+      ports: options,
+      logBytesMin: options.config.coordinatorStandbyMinBytes,
+      create: () => new GroupStateMachine(this.context),
+      records: (header, bytes, at) => this.decodeBatch(header, bytes, at),
+      bytesMax: () => options.clientState.limitOf('groups'),
+    })
     this.partitions = new CoordinatedPartitions(
       OFFSETS_TOPIC,
       options.clock,
       (hosted) => new CoordinatedPartition(hosted, this.kind(hosted), this.partitionOptions(hosted)),
+      this.standbys,
     )
     this.memberConnections = options.config.groupDisconnectTimeoutMs < 0 ? undefined : this.trackMemberConnections()
   }
@@ -141,7 +151,8 @@ export class GroupCoordinator implements GroupCoordinatorPort {
     return {
       names: { state: 'offsets and group metadata', entities: 'groups' },
       create: () => new GroupStateMachine(context),
-      records: (header, bytes, at) => decodeGroupBatch(header, bytes, at, (keyType) => this.onUnknown(keyType)),
+      takeStandby: () => this.standbys.take(hosted),
+      records: (header, bytes, at) => this.decodeBatch(header, bytes, at),
       batch: (records) => encodeGroupBatch(records, options.clock.wall(), this.codec),
       append: (records, batch, now) => {
         const [first] = records
@@ -171,6 +182,10 @@ export class GroupCoordinator implements GroupCoordinatorPort {
       leaseUntil: () => this.options.leaseUntil(),
       onDiskError: (error) => this.options.onDiskError(hosted, error),
     }
+  }
+
+  private decodeBatch(header: BatchHeader, bytes: Buffer, at: number): readonly GroupLogRecord[] {
+    return decodeGroupBatch(header, bytes, at, (keyType) => this.onUnknown(keyType))
   }
 
   private onUnknown(keyType: number): void {

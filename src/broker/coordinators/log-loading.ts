@@ -21,6 +21,7 @@ export type TakeBatch = (header: BatchHeader, bytes: Buffer, at: number) => void
 
 export interface LoadOptions {
   readonly clock: Clock
+  readonly startOffset: Offset
   /** Bytes read and decoded before yielding to the event loop. */
   readonly chunkBytes: number
   /** Checked between chunks; true stops the load. */
@@ -33,13 +34,13 @@ export interface LoadedLog {
 }
 
 /**
- * Passes every batch to `take`, in order, up to the log end offset at the time of the call. Returns null if cancelled. Rejects with
+ * Passes the batches from `startOffset` to the current log end offset to `take`, in order. Returns null if cancelled. Rejects with
  * DiskError, CorruptLogError or an error from `take`. If retention or DeleteRecords advances the log start offset past the read position,
  * reading continues from there.
  */
 export async function loadLog(log: ReadableLog, options: LoadOptions, take: TakeBatch): Promise<LoadedLog | null> {
   const endOffset = log.logEndOffset
-  let next = log.logStartOffset
+  let next = options.startOffset
   let bytes = 0
   while (next < endOffset) {
     const outcome = await log.read(next, options.chunkBytes, endOffset, true)
@@ -52,7 +53,7 @@ export async function loadLog(log: ReadableLog, options: LoadOptions, take: Take
       next = outcome.logStartOffset
       continue
     }
-    for (const buffer of outcome.records) takeAll(buffer, take)
+    takeBatches(outcome.records, take)
     bytes += outcome.sizeBytes
     if (outcome.endOffset === next) break
     next = outcome.endOffset
@@ -62,10 +63,13 @@ export async function loadLog(log: ReadableLog, options: LoadOptions, take: Take
   return { endOffset, bytes }
 }
 
-function takeAll(buffer: Buffer, take: TakeBatch): void {
-  for (const { header, at } of batchHeaders(buffer)) {
-    if (!batchCrcIsValid(buffer, at, header.sizeBytes))
-      throw new MalformedError(`the batch at offset ${header.baseOffset} has an invalid checksum`)
-    take(header, buffer, at)
+/** @throws MalformedError if a checksum is invalid. */
+export function takeBatches(buffers: readonly Buffer[], take: TakeBatch): void {
+  for (const buffer of buffers) {
+    for (const { header, at } of batchHeaders(buffer)) {
+      if (!batchCrcIsValid(buffer, at, header.sizeBytes))
+        throw new MalformedError(`the batch at offset ${header.baseOffset} has an invalid checksum`)
+      take(header, buffer, at)
+    }
   }
 }

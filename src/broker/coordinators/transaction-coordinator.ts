@@ -32,6 +32,7 @@ import { BrokerChannel } from '../metadata/broker-channel.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import { CoordinatedPartition, type CoordinatorKind } from './coordinated-partition.ts'
 import { CoordinatedPartitions } from './coordinated-partitions.ts'
+import { Standbys } from './standbys.ts'
 import { type MarkerOwner, MarkerSender } from './marker-sender.ts'
 import { partitionOfKey } from './partition-of-key.ts'
 import type { Client } from '../client-state/clients.ts'
@@ -63,6 +64,7 @@ export class TransactionCoordinator implements TransactionCoordinatorPort {
   private readonly context: BrokerContext
   private readonly options: TransactionCoordinatorOptions
   private readonly deps: TransactionsDeps
+  private readonly standbys: Standbys<TransactionCommand, TransactionRecord, TransactionReply>
   private readonly partitions: CoordinatedPartitions<TransactionCommand, TransactionRecord, TransactionReply>
   private readonly channel: BrokerChannel
   private readonly sender: MarkerSender
@@ -76,7 +78,14 @@ export class TransactionCoordinator implements TransactionCoordinatorPort {
     this.options = options
     this.producerIds = options.producerIds
     this.deps = stateMachineDeps(context, options.producerIds, this.counts)
-    this.partitions = new CoordinatedPartitions(TRANSACTIONS_TOPIC, ports.clock, (hosted) => this.coordinate(hosted))
+    this.standbys = new Standbys({
+      ...this.kind(),
+      ports,
+      logBytesMin: config.coordinatorStandbyMinBytes,
+      create: () => new TransactionStateMachine(this.deps),
+      bytesMax: () => context.clientState.limitOf('transactions'),
+    })
+    this.partitions = new CoordinatedPartitions(TRANSACTIONS_TOPIC, ports.clock, (hosted) => this.coordinate(hosted), this.standbys)
     this.channel = new BrokerChannel(context, `broker-${config.nodeId}-txn-marker-sender`)
     this.sender = new MarkerSender({
       ...ports,
@@ -186,7 +195,7 @@ export class TransactionCoordinator implements TransactionCoordinatorPort {
     const { ports, config, wakeQueue } = this.context
     const coordinated: Coordinated = new CoordinatedPartition(
       hosted,
-      { ...this.kind(), ...this.markerHooks(() => coordinated) },
+      { ...this.kind(), ...this.markerHooks(() => coordinated), takeStandby: () => this.standbys.take(hosted) },
       {
         ...ports,
         wakeQueue,

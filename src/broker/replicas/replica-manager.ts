@@ -166,6 +166,7 @@ export class ReplicaManager {
       follow: (partition, leader, epoch) => {
         ports.log.write('debug', 'became-follower', `${partition.name}: became follower of broker ${leader} at leader epoch ${epoch}`)
         this.fetchers.follow(partition, leader, epoch)
+        events.onPartitionChanged(partition)
       },
       unfollow: (partition) => this.fetchers.unfollow(partition),
       isrChanged: (partition, isr) => {

@@ -5,6 +5,10 @@ import type { ConfigKey } from '../config-key.ts'
 
 /** Keys that Kafka does not have. All start with `odradek.`. */
 export const odradekRows: readonly ConfigKey[] = [
+  long('odradek.coordinator.standby.min.bytes', 262144, 'low', {
+    valid: atLeast(-1),
+    does: 'Size from which followers [replay a partition](limits.md#coordinator-standbys) of `__consumer_offsets` or `__transaction_state`, so that a new coordinator loads only the last records. -1 loads everything after the election, as Kafka does.',
+  }),
   int('odradek.server.brokers', 1, 'medium', {
     valid: between(1, serverBrokersMax),
     does: 'Number of [broker processes](../operations/deploy.md#use-every-core) that `odradek server` runs. `--brokers` overrides it.',

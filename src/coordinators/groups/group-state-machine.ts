@@ -90,6 +90,13 @@ export class GroupStateMachine implements HostedStateMachine<GroupCommand, Group
     for (const group of this.state.groups.values()) visit(group.groupId, groupBytes(group, this.state.offsets))
   }
 
+  /** The estimated memory of all groups. */
+  get usedBytes(): number {
+    let total = 0
+    this.measure((_groupId, bytes) => (total += bytes))
+    return total
+  }
+
   growthOf(groupId: string, command: GroupCommand): Growth | null {
     return growthOf(this.state, groupId, command)
   }

@@ -404,6 +404,7 @@ function propertiesOf(options: CampaignOptions): Record<string, string> {
     // An exclusion has to end well within `healMsMax`.
     'odradek.broker.stall.exclusion.max.ms': '10000',
     'offsets.topic.num.partitions': '1',
+    'odradek.coordinator.standby.min.bytes': options.seed % 2 === 0 ? '0' : '-1',
     'transaction.state.log.num.partitions': String(options.transactions?.statePartitions ?? 1),
     'min.insync.replicas': '2',
     'group.initial.rebalance.delay.ms': '100',

@@ -111,6 +111,13 @@ export const clusterMutants = [
     detectors: [cluster(40, groupFailovers)],
   },
   {
+    name: 'a standby coordinator keeps records that its log has replaced',
+    history: 'KIP-101: after an unclean election, the same offset can hold a different record',
+    rule: 'G-3',
+    edits: [{ file: 'broker/coordinators/standby-state.ts', find: ' === this.lastEpoch', replace: ' >= this.lastEpoch' }],
+    detectors: [{ test: 'broker/coordinators/coordinated-partition.test.ts' }],
+  },
+  {
     name: 'a coordinator serves reads without a lease',
     history:
       'A paused broker returns offsets that its successor has replaced (like the stale NATS leader whose lease outlived an election)',
