@@ -1,7 +1,6 @@
 import type { IncomingMessage, Server, ServerOptions, ServerResponse } from 'node:http'
-import { createServer as createSecureServer } from 'node:https'
 import type { Socket } from 'node:net'
-import { type SecureContextOptions, TLSSocket } from 'node:tls'
+import type { SecureContextOptions } from 'node:tls'
 import type { getRequestListener, Http2Bindings, HttpBindings } from '@hono/node-server'
 import { assert } from '../../base/assert.ts'
 import { lazyPackage } from '../../base/lazy-package.ts'
@@ -144,7 +143,7 @@ export class HttpListener {
   /** Node handles every pipelined request at once and buffers the responses, so a client that reads nothing has to be closed. */
   private admit(request: IncomingMessage, response: ServerResponse): boolean {
     // Node.js links a TLS socket to its TCP socket only through this undocumented property.
-    const socket: Socket = request.socket instanceof TLSSocket ? Reflect.get(request.socket, '_parent') : request.socket
+    const socket: Socket = this.deps.certificate === undefined ? request.socket : Reflect.get(request.socket, '_parent')
     const connection = this.connections.get(socket)
     this.connections.delete(socket)
     if (connection === undefined || connection.pending >= this.limits.pendingRequestsMax) {
@@ -160,7 +159,8 @@ export class HttpListener {
 
 function secureServer(options: ServerOptions, certificate: () => SecureContextOptions): Server {
   let current = certificate()
-  const server = createSecureServer({ ...options, ...current, handshakeTimeout: options.requestTimeout })
+  const https = process.getBuiltinModule('node:https')
+  const server = https.createServer({ ...options, ...current, handshakeTimeout: options.requestTimeout })
   return server.prependListener('connection', () => {
     if (certificate() === current) return
     current = certificate()
