@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 export const root = dirname(dirname(fileURLToPath(import.meta.url)))
@@ -95,14 +95,45 @@ function compile() {
 const programEntries = [
   'cli/main.js',
   'cli/embedded-node.js',
-  'cli/server-command.js',
-  'node/controller-thread.js',
+  'node/bundle/bundle-loader.js',
   'node/backup-heartbeat/backup-heartbeat-thread.js',
   'node/watchdog/watchdog-thread.js',
   'node/watchdog/watchdog-helper.js',
   'admin/http/api/planner-thread.js',
   'admin/schema-registry/codec-thread.js',
 ]
+
+/** The entry points that run with V8's code cache (decision 0105), and their exports. */
+const cachedEntries = {
+  'cli/server-command.js': ['runServer', 'runEmbedded'],
+  'node/controller-thread.js': [],
+  'testing/cluster-thread.js': [],
+}
+
+/** Writes one script in the form that src/node/bundle/bundle-loader.ts expects, and a module that runs it. */
+function bundleForCodeCache(build, entry, exports) {
+  const name = basename(entry, '.js')
+  const { outputFiles } = build([], {
+    // With `require`, every module gets an initializer named after its file, which profiles and coverage reports show.
+    stdin: { contents: `module.exports = require('./${entry}')`, resolveDir: dist },
+    format: 'cjs',
+    external: ['*/bundle-loader.js'],
+    define: { 'import.meta.url': 'moduleUrl' },
+    // V8 keeps the source in memory. Names are kept for stack traces.
+    minifyWhitespace: true,
+    lineLimit: 200,
+    write: false,
+  })
+  const code = outputFiles[0].text
+    .replaceAll(/\bimport\((?=\s*")/g, 'importPackage(')
+    // esbuild does not escape regular expressions, and a single wide character would double the memory of the source.
+    .replaceAll(/[\u0080-\uffff]/g, (it) => `\\u${it.charCodeAt(0).toString(16).padStart(4, '0')}`)
+  writeFileSync(join(dist, 'app', `${name}-bundle.js`), `(function (module, require, importPackage, moduleUrl) {'use strict';${code}})\n`)
+  writeFileSync(
+    join(dist, 'app', `${name}.js`),
+    `import { runBundle } from './bundle-loader.js'\nexport const { ${exports.join(', ')} } = runBundle(import.meta.url, './${name}-bundle.js')\n`,
+  )
+}
 
 /** The directories of `odradek` and `odradek/testing`. */
 const libraries = ['api', 'testing']
@@ -134,13 +165,8 @@ function bundle() {
         ...options,
       })
     for (const entry of programEntries)
-      build([entry], {
-        splitting: true,
-        entryNames: '[name]',
-        outdir: app,
-        external: entry === 'cli/server-command.js' ? [] : ['*/server-command.js'],
-      })
-    build(['testing/cluster-thread.js'], { splitting: true, entryNames: '[name]', outdir: app })
+      build([entry], { splitting: true, entryNames: '[name]', outdir: app, external: ['*/server-command.js'] })
+    for (const [entry, exports] of Object.entries(cachedEntries)) bundleForCodeCache(build, entry, exports)
     // Jest's loader can neither require an ES module nor run import(), so the libraries are also compiled to CommonJS.
     for (const name of libraries)
       build([`${name}/index.js`], {

@@ -2,11 +2,14 @@ import { parentPort, workerData } from 'node:worker_threads'
 import { assert } from '../base/assert.ts'
 import { LogLevels } from '../base/log-levels.ts'
 import type { Log } from '../base/ports.ts'
+import { configRules } from '../config/config-rules.ts'
+import { ControllerNode } from '../controller/controller-node.ts'
+import { saveCodeCacheWhenWarm } from './bundle/bundle-loader.ts'
 import type { FromController, ThreadStart, ToController } from './controller-messages.ts'
+import { withEnsembleDialer } from './ensemble-dialer.ts'
 import { failureOf } from './failures.ts'
 import { watchLoop } from './loop-watch.ts'
 import { prefetchPeerNames } from './names/peer-names.ts'
-import { createController } from './parts.ts'
 import { collectPeriodically } from './system/periodic-gc.ts'
 import { DescriptorBudget } from '../network/server/descriptor-budget.ts'
 import { nodePorts } from './system/ports.ts'
@@ -29,8 +32,19 @@ ports.disk.descriptors.onShortage(() => {
   return false
 })
 
+async function createController(): Promise<ControllerNode> {
+  const options = { ...start, rules: configRules(start.config.staticConfig) }
+  const { zookeeper } = start.config
+  if (zookeeper === null) return new ControllerNode(ports, options)
+  const [{ quorumFor }, withEnsemble] = await Promise.all([
+    import('../metadata/zookeeper/quorum/for-node.ts'),
+    withEnsembleDialer(ports, zookeeper),
+  ])
+  return new ControllerNode(ports, { ...options, quorum: quorumFor(withEnsemble, start.config, zookeeper, start.identity.clusterId) })
+}
+
 async function run(): Promise<void> {
-  const controller = await createController(ports, start)
+  const controller = await createController()
   collectPeriodically(ports.clock)
   parent?.on('message', (message: ToController) => {
     if (message.kind === 'status') post({ kind: 'status', status: controller.status() })
@@ -40,6 +54,7 @@ async function run(): Promise<void> {
   prefetchPeerNames(ports, start.config, () => controller.image)
   watchLoop(ports.clock, log, 'controller', start.config.brokerSessionTimeoutMs / 4)
   post({ kind: 'started' })
+  saveCodeCacheWhenWarm()
 }
 
 run().catch((error: unknown) => post({ kind: 'failed', ...failureOf(error) }))

@@ -13,6 +13,7 @@ import { beforeLoadingPackages } from '../base/lazy-package.ts'
 import { largeFrames } from '../protocol/frame-memory.ts'
 import type { ControllerStatus } from '../metadata/quorum/controller-status.ts'
 import { DescriptorBudget } from '../network/server/descriptor-budget.ts'
+import { saveCodeCacheWhenWarm } from './bundle/bundle-loader.ts'
 import { ControllerWorker } from './controller-worker.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
 import { checkFeatureLevels } from './feature-check.ts'
@@ -177,6 +178,7 @@ export class NodeRun {
     prefetchPeerNames(this.ports, config, () => broker.metadata.image)
     this.watchdog = new Watchdog(this.ports, broker)
     this.watchdog.start()
+    saveCodeCacheWhenWarm()
     // Testcontainers waits for these words of Kafka's BrokerLifecycleManager (Java, Go) and KafkaRaftServer (Python).
     this.ports.log.write(
       'info',

@@ -3,9 +3,7 @@ import type { BrokerNode } from '../broker/broker-node.ts'
 import type { BrokerNodeOptions } from '../broker/broker-options.ts'
 import type { ServerConfig, ZooKeeperConfig } from '../config/server-config.ts'
 import type { MetricWriter } from '../base/metrics/writer.ts'
-import type { ControllerNode } from '../controller/controller-node.ts'
-import type { PortsWithEnsemble } from '../metadata/zookeeper/quorum/for-node.ts'
-import type { ThreadStart } from './controller-messages.ts'
+import { withEnsembleDialer } from './ensemble-dialer.ts'
 import { suspendOptimizer } from './system/optimizer.ts'
 import type { NodePorts } from './system/ports.ts'
 import { heapLimitBytes } from './system/heap-limit.ts'
@@ -23,22 +21,7 @@ export interface NodePart extends MetricCollector {
   stop(): Promise<void>
 }
 
-// The imports are lazy, so a node loads only the code of its roles, and each thread only its own.
-
-export async function createController(ports: Ports, start: ThreadStart): Promise<ControllerNode> {
-  const [{ ControllerNode }, { configRules }] = await Promise.all([
-    import('../controller/controller-node.ts'),
-    import('../config/config-rules.ts'),
-  ])
-  const options = { ...start, rules: configRules(start.config.staticConfig) }
-  const { zookeeper } = start.config
-  if (zookeeper === null) return new ControllerNode(ports, options)
-  const [{ quorumFor }, withEnsemble] = await Promise.all([
-    import('../metadata/zookeeper/quorum/for-node.ts'),
-    withEnsembleDialer(ports, zookeeper),
-  ])
-  return new ControllerNode(ports, { ...options, quorum: quorumFor(withEnsemble, start.config, zookeeper, start.identity.clusterId) })
-}
+// The imports are lazy, so a node loads only the code of its roles.
 
 /** `onFatal` is called if the broker cannot continue. @throws DirectoryProblem */
 export async function createBroker(ports: NodePorts, config: ServerConfig, onFatal: (reason: string) => void): Promise<BrokerNode> {
@@ -72,12 +55,4 @@ export async function clusterIdOfEnsemble(ports: Ports, zookeeper: ZooKeeperConf
     withEnsembleDialer(ports, zookeeper),
   ])
   return clusterIdFor(withEnsemble, zookeeper, proposed)
-}
-
-/** Adds a TLS dialer if the ensemble needs one. Rejects with TlsSettingError if a keystore or truststore cannot be read. */
-async function withEnsembleDialer(ports: Ports, { tls }: ZooKeeperConfig): Promise<PortsWithEnsemble> {
-  if (tls === null) return ports
-  const { TlsDialer } = await import('./system/tls-dialer.ts')
-  await ports.tlsStores?.load(tls)
-  return { ...ports, toEnsemble: new TlsDialer(ports, tls) }
 }

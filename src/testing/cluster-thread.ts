@@ -1,6 +1,7 @@
 // The entry point of a cluster's worker thread. It executes the facade's calls, and reports events, log lines and failures.
 import { parentPort } from 'node:worker_threads'
 import { assert } from '../base/assert.ts'
+import { saveCodeCache } from '../node/bundle/bundle-loader.ts'
 import { ClusterError } from './cluster-error.ts'
 import { UsageError } from './host/usage-error.ts'
 import { type Calls, failureData, type FromWorker, type ToWorker } from './messages.ts'
@@ -15,7 +16,9 @@ let cluster: RunningCluster | null = null
 const lifecycle: Pick<Calls, 'start' | 'close'> = {
   start: async (options) => {
     cluster = await RunningCluster.create(options, post)
-    return cluster.prepare(options)
+    const prepared = await cluster.prepare(options)
+    await saveCodeCache()
+    return prepared
   },
   close: async () => {
     try {

@@ -192,7 +192,7 @@ test("the server's bundle contains no injection code", () => {
   }
   const server = codeOf('main.js', 'controller-thread.js', 'planner-thread.js', 'backup-heartbeat-thread.js')
   const injection = /FailureInjector|failNext|dropNextResponse|dist\/testing\//
-  assert.ok(server.includes('function brokerTable('))
+  assert.ok(/function\sbrokerTable\(/.test(server))
   assert.equal(injection.exec(server)?.[0], undefined)
   assert.ok(injection.test(codeOf('cluster-thread.js')))
 })

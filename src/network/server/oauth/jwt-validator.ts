@@ -1,4 +1,5 @@
-import { createLocalJWKSet, errors, type JWTPayload, jwtVerify, type JWTVerifyGetKey, type JWTVerifyOptions } from 'jose'
+import type * as Jose from 'jose'
+import type { JWTPayload, JWTVerifyGetKey, JWTVerifyOptions } from 'jose'
 import { jsonObjectOf } from '../../../base/json.ts'
 import { type Http, NetworkError, type Ports } from '../../../base/ports.ts'
 import { type Loaded, RefreshedValue } from '../../../base/refreshed-value.ts'
@@ -20,6 +21,7 @@ export const refetchIntervalMsMin: Millis = 5_000
  * always checked. Keys come only from the configured URL, never from a token's header. They stay in use while the provider is unreachable.
  */
 export class JwtValidator {
+  private readonly jose: typeof Jose
   private readonly ports: ValidatorPorts
   private readonly settings: OAuthValidatorSettings
   private readonly keys: RefreshedValue<JWTVerifyGetKey>
@@ -27,7 +29,8 @@ export class JwtValidator {
   private loggedProblem: string | null = null
 
   /** Starts to fetch the keys, so that a wrong URL is logged at start-up. */
-  constructor(ports: ValidatorPorts, settings: OAuthValidatorSettings) {
+  constructor(jose: typeof Jose, ports: ValidatorPorts, settings: OAuthValidatorSettings) {
+    this.jose = jose
     this.ports = ports
     this.settings = settings
     this.keys = new RefreshedValue(ports.clock, settings.endpoint, () => this.loadKeys())
@@ -43,7 +46,7 @@ export class JwtValidator {
     } catch (error) {
       if (error instanceof NetworkError) return { cause: `the signing keys are not available: ${error.message}` }
       // jose quotes unknown header parameters in this error, and throws TypeError for an unusable key.
-      if (error instanceof errors.JOSENotSupported) return { cause: 'the token has an unsupported header' }
+      if (error instanceof this.jose.errors.JOSENotSupported) return { cause: 'the token has an unsupported header' }
       return { cause: `the token is invalid: ${error instanceof Error ? error.message : String(error)}` }
     }
   }
@@ -53,7 +56,7 @@ export class JwtValidator {
       return await this.verifyWithKnownKeys(token)
     } catch (error) {
       // The provider may have rotated its keys.
-      if (!(error instanceof errors.JWKSNoMatchingKey)) throw error
+      if (!(error instanceof this.jose.errors.JWKSNoMatchingKey)) throw error
       const now = this.ports.clock.mono()
       if (this.refetch === null || now - this.refetch.at >= refetchIntervalMsMin) this.refetch = { at: now, done: this.keys.refresh() }
       await this.refetch.done
@@ -62,6 +65,7 @@ export class JwtValidator {
   }
 
   private async verifyWithKnownKeys(token: string): Promise<JWTPayload> {
+    const { errors, jwtVerify } = this.jose
     const keys = await this.keys.get()
     const { issuer, clockSkewSeconds } = this.settings
     const options: JWTVerifyOptions = {
@@ -111,7 +115,7 @@ export class JwtValidator {
       if (!Array.isArray(keys) || !keys.every((it) => typeof it === 'object' && it !== null && !Array.isArray(it)))
         throw new NetworkError('EHTTP', 'the response is not a JSON Web Key Set')
       this.loggedProblem = null
-      return { value: createLocalJWKSet({ keys }), refreshAfterMs: refreshMs, expiresAfterMs: NEVER }
+      return { value: this.jose.createLocalJWKSet({ keys }), refreshAfterMs: refreshMs, expiresAfterMs: NEVER }
     } catch (error) {
       if (error instanceof NetworkError) this.logOnce(error.message)
       throw error

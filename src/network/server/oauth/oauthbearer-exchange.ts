@@ -5,7 +5,9 @@ import type { JwtValidator, ValidatorPorts } from './jwt-validator.ts'
 
 /** Creates the OAUTHBEARER exchanges of one listener. They share a validator, whose code is loaded only for such a listener. */
 export function oauthBearerExchanges(ports: ValidatorPorts, settings: OAuthValidatorSettings): () => ServerExchange<Promise<ServerStep>> {
-  const validator = import('./jwt-validator.ts').then(({ JwtValidator }) => new JwtValidator(ports, settings))
+  // jose is only an ES module. In the bundle, a static import would become a `require`, which fails on Node 21 to 22.11.
+  const loading = Promise.all([import('jose'), import('./jwt-validator.ts')])
+  const validator = loading.then(([jose, { JwtValidator }]) => new JwtValidator(jose, ports, settings))
   return () => new OAuthBearerExchange(validator)
 }
 
