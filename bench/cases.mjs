@@ -9,20 +9,50 @@
  * @property {Tool} tool
  * @property {string} unit rates are better when higher, and all other units when lower
  * @property {boolean} needsJava
- * @property {Readonly<Record<string, number | boolean>>} settings
- * @property {number} warmUpSeconds of the case's own load; Kafka gets a multiple
- * @property {number} seconds the length of the measurement
- * @property {{ odradek: number, kafka: number }} setUpSeconds the expected time for everything else, such as filling a topic
+ * @property {Readonly<Record<string, number | boolean>>} settings with `megabytes`, all windows read one topic of that size
+ * @property {boolean} warmsUp false for the cases that start processes, which are always cold
+ * @property {number} leadInSeconds unmeasured load at the start of each window
+ * @property {number} seconds the length of a measured window
+ * @property {{ odradek: number, kafka: number }} setUpSeconds the expected time for everything else in a window, such as creating a topic
+ * @property {{ of: string, properties: Record<string, number> }} [kafkaVariant] repeats another case on Kafka alone, with these settings
  * @property {readonly Figure[]} figures
  */
 
-/** @param {Omit<Case, 'needsJava' | 'figures' | 'setUpSeconds' | 'warmUpSeconds'> & Partial<Case>} given @returns {Case} */
-const defineCase = (given) => ({ needsJava: true, warmUpSeconds: 0, setUpSeconds: { odradek: 3, kafka: 4 }, figures: [], ...given })
+/** @param {Pick<Case, 'name' | 'title' | 'tool' | 'unit' | 'settings'> & Partial<Case>} given @returns {Case} */
+const defineCase = (given) => ({
+  needsJava: true,
+  warmsUp: true,
+  leadInSeconds: 1,
+  seconds: 20,
+  setUpSeconds: { odradek: 1, kafka: 2 },
+  figures: [],
+  ...given,
+})
 
 const cpuPerMB = (/** @type {string} */ what) => ({ title: `Broker CPU, ${what}`, unit: 'ms/MB', path: ['brokers', 'cpuMsPerMB'] })
 const kibRecords = { partitions: 6, recordSize: 1024 }
-const filling = { odradek: 4, kafka: 6 }
-const killing = { odradek: 6, kafka: 28 }
+const producing = { odradek: 5, kafka: 7 }
+
+/** Odradek's defaults for failure detection. */
+const odradekTimeouts = {
+  'broker.heartbeat.interval.ms': 200,
+  'broker.session.timeout.ms': 1300,
+  'controller.quorum.election.backoff.max.ms': 500,
+  'controller.quorum.election.timeout.ms': 500,
+  'controller.quorum.fetch.timeout.ms': 700,
+  'replica.lag.time.max.ms': 10_000,
+}
+
+const failover = defineCase({
+  name: 'failover',
+  title: 'Write outage after kill -9 of the leader',
+  tool: 'produce-failover',
+  unit: 'ms',
+  settings: { intervalMs: 5 },
+  warmsUp: false,
+  leadInSeconds: 3,
+  setUpSeconds: { odradek: 3, kafka: 18 },
+})
 
 /**
  * In execution order. The idle cluster costs more once it has the internal topics of transactions and groups, so those cases come late.
@@ -37,8 +67,7 @@ export const cases = [
     unit: 'MB/s',
     needsJava: false,
     settings: { ...kibRecords, batchBytes: 16_000 },
-    warmUpSeconds: 2,
-    seconds: 8,
+    setUpSeconds: producing,
     figures: [cpuPerMB('producing 16 KB batches')],
   }),
   defineCase({
@@ -48,10 +77,7 @@ export const cases = [
     unit: 'MB/s',
     needsJava: false,
     settings: { ...kibRecords, batchBytes: 128_000 },
-    // A longer warm-up would leave Kafka with more unwritten pages than Odradek when its measurement starts
-    warmUpSeconds: 0.5,
-    seconds: 8,
-    setUpSeconds: filling,
+    setUpSeconds: producing,
     figures: [cpuPerMB('producing 128 KB batches')],
   }),
   defineCase({
@@ -60,8 +86,7 @@ export const cases = [
     tool: 'java-produce',
     unit: 'MB/s',
     settings: kibRecords,
-    warmUpSeconds: 2,
-    seconds: 8,
+    setUpSeconds: producing,
   }),
   defineCase({
     name: 'raw-fetch',
@@ -70,10 +95,15 @@ export const cases = [
     unit: 'MB/s',
     needsJava: false,
     settings: { ...kibRecords, megabytes: 400 },
-    warmUpSeconds: 1,
-    seconds: 5,
-    setUpSeconds: filling,
     figures: [cpuPerMB('fetching from the page cache')],
+  }),
+  defineCase({
+    name: 'five-readers',
+    title: 'Fetch from the page cache, sum of five readers',
+    tool: 'raw-fetch',
+    unit: 'MB/s',
+    needsJava: false,
+    settings: { ...kibRecords, megabytes: 400, readers: 5 },
   }),
   defineCase({
     name: 'consume-1k',
@@ -81,9 +111,6 @@ export const cases = [
     tool: 'java-consume',
     unit: 'MB/s',
     settings: { ...kibRecords, megabytes: 400 },
-    warmUpSeconds: 2,
-    seconds: 6,
-    setUpSeconds: filling,
   }),
   defineCase({
     name: 'consume-100',
@@ -91,9 +118,6 @@ export const cases = [
     tool: 'java-consume',
     unit: 'records/s',
     settings: { partitions: 6, recordSize: 100, megabytes: 300 },
-    warmUpSeconds: 1.5,
-    seconds: 6,
-    setUpSeconds: filling,
   }),
   defineCase({
     name: 'end-to-end-p99',
@@ -101,8 +125,6 @@ export const cases = [
     tool: 'java-end-to-end',
     unit: 'ms',
     settings: { partitions: 1, recordSize: 512 },
-    warmUpSeconds: 2,
-    seconds: 8,
   }),
   defineCase({
     name: 'ack-p99',
@@ -110,8 +132,6 @@ export const cases = [
     tool: 'java-latency',
     unit: 'ms',
     settings: { ...kibRecords, ratePerSecond: 5000 },
-    warmUpSeconds: 2,
-    seconds: 10,
   }),
   defineCase({
     name: 'tls-produce',
@@ -119,8 +139,7 @@ export const cases = [
     tool: 'java-produce',
     unit: 'MB/s',
     settings: { ...kibRecords, tls: true },
-    warmUpSeconds: 5,
-    seconds: 7,
+    setUpSeconds: producing,
   }),
   defineCase({
     name: 'tls-consume',
@@ -128,9 +147,6 @@ export const cases = [
     tool: 'java-consume',
     unit: 'MB/s',
     settings: { ...kibRecords, megabytes: 300, tls: true },
-    warmUpSeconds: 3,
-    seconds: 6,
-    setUpSeconds: filling,
   }),
   defineCase({
     name: 'partitions',
@@ -139,8 +155,7 @@ export const cases = [
     unit: 'MB/s',
     needsJava: false,
     settings: { partitions: 1000, recordSize: 1024, batchBytes: 16_000 },
-    warmUpSeconds: 4,
-    seconds: 6,
+    leadInSeconds: 12,
     setUpSeconds: { odradek: 19, kafka: 60 },
     figures: [
       cpuPerMB('producing 16 KB batches to 1,000 partitions'),
@@ -153,8 +168,7 @@ export const cases = [
     tool: 'transaction-rate',
     unit: 'transactions/s',
     settings: { partitions: 3, recordSize: 1024, producers: 16 },
-    warmUpSeconds: 10,
-    seconds: 8,
+    leadInSeconds: 3,
     setUpSeconds: { odradek: 4, kafka: 8 },
   }),
   defineCase({
@@ -163,7 +177,7 @@ export const cases = [
     tool: 'share-rate',
     unit: 'records/s',
     settings: { partitions: 6, recordSize: 100, batchBytes: 16_000, consumers: 4, records: 2_500_000 },
-    warmUpSeconds: 7,
+    leadInSeconds: 11,
     seconds: 7,
     setUpSeconds: { odradek: 12, kafka: 14 },
   }),
@@ -174,26 +188,19 @@ export const cases = [
     unit: 's',
     needsJava: false,
     settings: {},
+    warmsUp: false,
     seconds: 4,
     setUpSeconds: { odradek: 4, kafka: 22 },
     figures: [{ title: 'Resident memory of three idle nodes', unit: 'MiB', path: ['rssMiB'] }],
   }),
-  defineCase({
-    name: 'failover',
-    title: 'Write outage after kill -9 of the leader',
-    tool: 'produce-failover',
-    unit: 'ms',
-    settings: { intervalMs: 5 },
-    seconds: 10,
-    setUpSeconds: { odradek: 4, kafka: 20 },
-  }),
+  failover,
   defineCase({
     name: 'share-failover',
     title: 'Share consumer outage after kill -9 of the leader',
     tool: 'share-failover',
     unit: 'ms',
     settings: { partitions: 1, recordSize: 100, batchBytes: 2_000, consumers: 1, maxPollRecords: 10, pollPauseMs: 5 },
-    seconds: 12,
+    warmsUp: false,
     setUpSeconds: { odradek: 10, kafka: 36 },
   }),
   defineCase({
@@ -202,25 +209,35 @@ export const cases = [
     tool: 'transaction-failover',
     unit: 'ms',
     settings: { partitions: 3, recordSize: 1024, producers: 1 },
-    seconds: 10,
-    setUpSeconds: killing,
+    warmsUp: false,
+    setUpSeconds: { odradek: 6, kafka: 28 },
   }),
+  {
+    ...failover,
+    name: 'failover-tuned',
+    title: "Write outage after kill -9, Kafka with Odradek's timeouts",
+    kafkaVariant: { of: failover.name, properties: odradekTimeouts },
+  },
 ]
 
-const quickCases = new Set(['raw-16k', 'raw-128k', 'java-1k', 'raw-fetch', 'ack-p99'])
+const caseSets = {
+  quick: ['raw-16k', 'raw-128k', 'java-1k', 'raw-fetch', 'ack-p99'],
+  default: ['raw-16k', 'java-1k', 'raw-fetch', 'five-readers', 'consume-1k', 'end-to-end-p99', 'start-up', 'failover', 'failover-tuned'],
+  all: cases.map(({ name }) => name),
+}
 
 /**
- * The cases whose names start with one of the prefixes. Without a prefix: all cases, or a few in a quick run.
+ * The cases whose names start with one of the prefixes, or without a prefix the cases of the set.
  * @param {readonly string[]} prefixes
- * @param {boolean} quick
+ * @param {keyof typeof caseSets} [set]
  * @throws if a prefix matches no case
  */
-export function selectCases(prefixes, quick) {
+export function selectCases(prefixes, set = 'default') {
   for (const prefix of prefixes) {
     if (!cases.some(({ name }) => name.startsWith(prefix))) {
       throw new Error(`no case name starts with ${prefix}; the cases are ${cases.map(({ name }) => name).join(', ')}`)
     }
   }
   if (prefixes.length > 0) return cases.filter(({ name }) => prefixes.some((prefix) => name.startsWith(prefix)))
-  return cases.filter(({ name }) => !quick || quickCases.has(name))
+  return cases.filter(({ name }) => caseSets[set].includes(name))
 }

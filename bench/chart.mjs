@@ -1,7 +1,7 @@
 // An SVG bar chart of ratios, for light and dark backgrounds. Each case has one bar that starts at 1 on a logarithmic scale. A bar to the
 // right means that Odradek is better, whether the case wants a high or a low result.
 
-/** @typedef {{ title: string, better: number }} Line `better`: the factor by which Odradek is better (below 1: worse) */
+/** @typedef {{ title: string, better: number, range?: { min: number, max: number } }} Line `better`: the factor by which Odradek is better (below 1: worse) */
 
 const width = 1030
 const labelWidth = 420
@@ -18,6 +18,7 @@ const style = `
     .head { font-size: 15px; font-weight: 600 }
     .grid { stroke: #d0d7de; stroke-width: 1 }
     .one { stroke: #57606a; stroke-width: 1.5 }
+    .range { stroke: #24292f; fill: none }
     .won { fill: #1a7f64 }
     .lost { fill: #bc4c00 }
     @media (prefers-color-scheme: dark) {
@@ -25,6 +26,7 @@ const style = `
       .small { fill: #9198a1 }
       .grid { stroke: #3d444d }
       .one { stroke: #9198a1 }
+      .range { stroke: #e6edf3 }
       .won { fill: #3fb68b }
       .lost { fill: #e3893f }
     }`
@@ -48,7 +50,7 @@ export function verdictText(better) {
 }
 
 /** @param {Line} line @param {number} index */
-function row({ title, better }, index) {
+function row({ title, better, range }, index) {
   const y = top + index * rowHeight
   const from = Math.min(x(1), x(better))
   const length = Math.max(1, Math.abs(x(better) - x(1)))
@@ -57,6 +59,7 @@ function row({ title, better }, index) {
   return [
     `<text x="${labelWidth - 12}" y="${middle}" text-anchor="end">${escaped(title)}</text>`,
     bar,
+    ...(range === undefined ? [] : [`<path class="range" d="M${x(range.min)} ${y + rowHeight / 2 - 4}v8m0 -4H${x(range.max)}m0 -4v8"/>`]),
     `<text x="${width - figureWidth + 12}" y="${middle}"${better < 1 ? ' class="lost"' : ''}>${verdictText(better)}</text>`,
   ]
 }

@@ -57,7 +57,7 @@ export function produceFailover(job) {
       const acknowledgedAt = []
       peer.on('acks', ({ acks }) => acknowledgedAt.push(...acks.map(([, , micros]) => micros / 1000)))
       await peer.run('loadStart', { bootstrap: subject.bootstrap, topic, partitions: [0], intervalMs: settings.intervalMs })
-      await sleep(beforeKillMs)
+      await sleep(Math.max(beforeKillMs, job.warmUpSeconds * 1000))
       const kill = await choose(await subject.cluster.leaderOf(topic))
       const killedAt = Number(process.hrtime.bigint()) / 1e6
       kill()

@@ -3,7 +3,7 @@ import { CommandProcess } from '../test/rig/command-process.mjs'
 import { javaClassPath, log4j } from '../test/rig/peers.mjs'
 import { Meter } from './meter.mjs'
 import { percentiles } from './results.mjs'
-import { cost, fill, million, withTopic } from './workload-helpers.mjs'
+import { cost, million, withTopic } from './workload-helpers.mjs'
 
 /** @typedef {import('./workload-helpers.mjs').Job} Job */
 /** @typedef {import('./workload-helpers.mjs').Outcome} Outcome */
@@ -49,8 +49,4 @@ export const javaEndToEnd = latencyWorkload('timedEndToEnd')
 export const javaProduce = (job) => withTopic(job.subject, job.settings.partitions, (topic) => throughput('timedProduce', topic, job))
 
 /** @type {(job: Job) => Promise<Outcome>} */
-export const javaConsume = (job) =>
-  withTopic(job.subject, job.settings.partitions, async (topic) => {
-    await fill(topic, job, job.settings.megabytes * million * job.scale)
-    return throughput('timedConsume', topic, job)
-  })
+export const javaConsume = (job) => throughput('timedConsume', job.filledTopic, job)

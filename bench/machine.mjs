@@ -53,6 +53,21 @@ export async function freeBytes(directory) {
   return bavail * bsize
 }
 
+const freeSpaceCheckMs = 250
+
+/**
+ * Rejects before `work` fills the disk. The caller must then stop whatever `work` uses.
+ * @template T @param {string} directory @param {number} freeBytesMin @param {Promise<T>} work @returns {Promise<T>}
+ */
+export async function whileSpaceLasts(directory, freeBytesMin, work) {
+  const finished = Promise.allSettled([work])
+  while (!(await Promise.race([finished, sleep(freeSpaceCheckMs)]))) {
+    if ((await freeBytes(directory)) < freeBytesMin)
+      throw new Error(`${directory} is nearly full. Set TMPDIR to a directory on a larger disk, or lower --scale.`)
+  }
+  return work
+}
+
 /** About the amount that a produce case writes with three replicas, and the memory that is left for other processes. */
 const memoryWritten = 4 * 2 ** 30
 const memoryLeft = 4 * 2 ** 30

@@ -1,6 +1,6 @@
 // Reads the resource usage of a cluster's processes from Linux's /proc: CPU time, resident memory, and bytes through system calls and to
 // disk.
-import { readFileSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 /** USER_HZ, which is 100 on every architecture that Node supports. */
@@ -87,6 +87,22 @@ export class Meter {
     if (this.spent.length < this.pids.length) throw new Error('a process exited during the measurement')
     return this.spent.reduce((sum, node) => sum + node[what], 0)
   }
+}
+
+/** The CPU seconds so far of HotSpot's JIT compiler threads; 0 for other programs. @param {readonly number[]} pids */
+export function compilerSeconds(pids) {
+  let seconds = 0
+  for (const pid of pids) {
+    for (const thread of readdirSync(`/proc/${pid}/task`)) {
+      try {
+        const stat = readFileSync(`/proc/${pid}/task/${thread}/stat`, 'utf8')
+        if (/\(C[12] Compiler/.test(stat)) seconds += cpuSecondsOf(stat).own
+      } catch {
+        // The thread has exited
+      }
+    }
+  }
+  return seconds
 }
 
 const quietSampleSeconds = 0.4

@@ -3,6 +3,7 @@ import { cases } from './cases.mjs'
 import { chart, verdictText } from './chart.mjs'
 import { backgroundCpuMax, median, summaryOf } from './results.mjs'
 import { kafkaHeap, minInsync, replicas } from './subject.mjs'
+import { timesBetter } from './warm-up.mjs'
 
 /** @typedef {import('./results.mjs').Results} Results */
 /** @typedef {import('./results.mjs').Summary} Summary */
@@ -27,15 +28,22 @@ function systemsOf({ measured }) {
   return [...new Set(['odradek', ...measured.map(({ system }) => system)])].sort((a, b) => rank(a) - rank(b))
 }
 
-/** One row for each figure. `better` is the factor by which Odradek is better than the second system. @param {Results} results */
+/** The factor by which Odradek's median is better, and its range between the extreme rounds. @param {string} unit @param {(Summary | null)[]} summaries */
+function compare(unit, [ours, theirs]) {
+  if (!ours?.median || !theirs?.median) return { better: null, range: undefined }
+  const ends = [timesBetter(unit, ours.min, theirs.max), timesBetter(unit, ours.max, theirs.min)]
+  const range = ours.rounds > 1 || theirs.rounds > 1 ? { min: Math.min(...ends), max: Math.max(...ends) } : undefined
+  return { better: timesBetter(unit, ours.median, theirs.median), range }
+}
+
+/** One row for each figure, which compares Odradek with the second system. @param {Results} results */
 function rowsOf(results) {
   const systems = systemsOf(results)
-  const rows = cases.flatMap(({ name, title, unit, figures }) =>
+  const rows = cases.flatMap(({ name, title, unit, figures, kafkaVariant }) =>
     [{ title, unit, path: undefined }, ...figures].map((figure) => {
-      const summaries = systems.map((system) => summaryOf(results, name, system, figure.path))
-      const [ours, theirs] = summaries.map((it) => it?.median)
-      const better = ours && theirs ? (figure.unit.endsWith('/s') ? ours / theirs : theirs / ours) : null
-      return { ...figure, name, summaries, better }
+      const caseNames = systems.map((system) => (system === 'kafka' ? name : (kafkaVariant?.of ?? name)))
+      const summaries = systems.map((system, at) => summaryOf(results, caseNames[at], system, figure.path))
+      return { ...figure, name, caseNames, summaries, ...compare(figure.unit, summaries) }
     }),
   )
   const isShown = ({ name, path, summaries }) =>
@@ -45,20 +53,36 @@ function rowsOf(results) {
 }
 
 /** @param {Results} results @param {ReturnType<typeof rowsOf>[number]} row */
-function cellsOf(results, { name, title, unit, summaries, better }) {
+function cellsOf(results, { caseNames, title, unit, summaries, better, range }) {
   const figures = systemsOf(results).map((system, at) => {
     const summary = summaries[at]
-    const own = results.measured.filter((it) => it.name === name && it.system === system)
+    const own = results.measured.filter((it) => it.name === caseNames[at] && it.system === system)
     if (!summary) return own.some(({ value }) => value === null) ? 'failed' : '–'
     const kills = own.flatMap(({ details }) => details.kills ?? []).length
     const notes = [
       ...(summary.rounds > 1 ? [`${figureText(summary.min)}–${figureText(summary.max)}`] : []),
       ...(kills > 0 ? [kills === 1 ? '1 kill' : `${kills} kills`] : []),
+      ...(own.some(({ warmUp }) => warmUp?.isCapped) ? ['warm-up capped'] : []),
     ]
     return `${figureText(summary.median)} ${unit}${notes.length === 0 ? '' : ` (${notes.join(', ')})`}`
   })
   const verdict = better === null ? '–' : verdictText(better)
-  return [title, ...figures, better !== null && better < 1 ? `**${verdict}**` : verdict]
+  const overlap = range !== undefined && range.min <= 1 && range.max >= 1 ? ' (ranges overlap)' : ''
+  return [title, ...figures, (better !== null && better < 1 ? `**${verdict}**` : verdict) + overlap]
+}
+
+/** Lists every warm-up window, so that a reader can check that the results had stopped improving. @param {Results} results */
+function warmUpSection(results) {
+  const rows = cases.flatMap(({ name, title, unit }) =>
+    systemsOf(results).flatMap((system) => {
+      const own = results.measured.filter((it) => it.name === name && it.system === system && it.warmUp !== undefined)
+      if (own.length === 0) return []
+      const { seconds, windows } = own[0].warmUp
+      const series = (/** @type {{ value: number }[]} */ all) => `${all.map(({ value }) => figureText(value)).join('; ')} ${unit}`
+      return [[title, nameOf(results, system), `${Math.round(seconds)} s`, series(windows), series(own)]]
+    }),
+  )
+  return rows.length === 0 ? [] : ['', '## Warm-up', '', ...table(['Case', 'System', 'Warm-up', 'Warm-up windows', 'Rounds'], rows)]
 }
 
 /** @param {Results} results */
@@ -71,14 +95,13 @@ function warnings({ measured, quick }) {
   return [
     ...(quick ? ['This was a quick run, with short cases and little warm-up, which penalizes Kafka most. Do not quote its figures.'] : []),
     ...failed.map(({ name, system, round, why }) => `Failed: ${name}, ${system}, round ${round}: ${(why ?? '').split('\n')[0]}`),
-    ...(failed.length === 0 ? [] : ['The cases after a failure used a new cluster with a third of the warm-up.']),
     ...listOf(
       `Other processes used more than ${backgroundCpuMax * 100} % of a core during`,
       ({ strangers }) => strangers > backgroundCpuMax,
     ),
     ...listOf(`The idle cluster used more than ${idleCoresMax * 100} % of a core during`, ({ idleCores = 0 }) => idleCores > idleCoresMax),
     ...listOf('A controller was elected or a broker lost leadership during', ({ elections = 0 }) => elections > 0),
-    ...listOf('Shortened to keep the time limit', ({ scale = 1 }) => !quick && scale < 1),
+    ...listOf('The time limit ended the warm-up, so the system may be faster than shown, in', ({ warmUp }) => warmUp?.isCapped === true),
     ...(measured.some(({ fileSystem }) => fileSystem === 'tmpfs') ? ['Data on tmpfs excludes the cost of a disk.'] : []),
   ]
 }
@@ -105,7 +128,7 @@ export function report(results) {
   const rows = rowsOf(results)
   const names = systemsOf(results).map((system) => nameOf(results, system))
   const title = `Odradek compared with ${names[1] ?? 'no other system'}`
-  const lines = rows.flatMap(({ better, ...row }) => (better === null ? [] : [{ title: row.title, better }]))
+  const lines = rows.filter(({ better }) => better !== null)
   const lost = lines.filter(({ better }) => better < 1).map((line) => line.title)
   const page = [
     `# ${title}`,
@@ -120,6 +143,7 @@ export function report(results) {
     '',
     ...(lost.length === 0 ? [] : [`${names[1]} is ahead in: ${lost.join('; ')}.`, '']),
     ...conditions(results),
+    ...warmUpSection(results),
   ]
-  return { page: `${page.join('\n')}\n`, svg: chart(lines, `${title} (logarithmic scale)`) }
+  return { page: `${page.join('\n')}\n`, svg: chart(lines, `${title} (logarithmic scale; bars show medians, lines show ranges)`) }
 }

@@ -1,4 +1,4 @@
-// The results file. It is JSON and is rewritten after every case, so that an interrupted run can resume. It is the only input of the
+// The results file. It is JSON and is rewritten after every round, so that an interrupted run can resume. It is the only input of the
 // report.
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 
@@ -13,6 +13,8 @@ import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
  * @property {number} seconds the duration, including set-up
  * @property {number} strangers the cores that unrelated processes used during the case
  * @property {number} [idleCores] the cores that the clusters of the other systems used
+ * @property {number} [compilerCores] the cores that the JIT compilers of the measured JVMs used
+ * @property {import('./warm-up.mjs').WarmUp} [warmUp] the warm-up before this round and its neighbours
  * @property {number} [scale] the factor applied to the case's durations
  * @property {number} [elections] controller and leader elections during the case (`Subject.epochs`); omitted if unknown
  * @property {string} [fileSystem] the file system of the brokers' data
@@ -110,6 +112,7 @@ export function percentiles(values) {
 /** @typedef {{ median: number, min: number, max: number, rounds: number }} Summary */
 
 /**
+ * Summarizes the rounds of a case, or the kills of all its rounds.
  * @param {Results} results @param {string} name @param {System} system
  * @param {readonly string[]} [path] selects a number in the details instead of the case's value
  * @returns {Summary | null} null if no round succeeded
@@ -117,7 +120,11 @@ export function percentiles(values) {
 export function summaryOf(results, name, system, path) {
   const values = results.measured
     .filter((it) => it.name === name && it.system === system)
-    .map((it) => (path === undefined ? it.value : path.reduce((found, key) => found?.[key], /** @type {any} */ (it.details))))
+    .flatMap((it) =>
+      path === undefined
+        ? (it.details.kills?.map(({ ms }) => ms) ?? it.value)
+        : path.reduce((found, key) => found?.[key], /** @type {any} */ (it.details)),
+    )
     .filter((value) => typeof value === 'number')
   if (values.length === 0) return null
   return { median: median(values), min: Math.min(...values), max: Math.max(...values), rounds: values.length }

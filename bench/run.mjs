@@ -7,12 +7,14 @@ import { root, without } from '../test/rig/peers.mjs'
 import { baselineSupports, startBaseline } from './baseline/baseline.mjs'
 import { selectCases } from './cases.mjs'
 import { startPeer } from './java.mjs'
-import { prefaultMemory, fileSystemOf, loadAverage, machine, freeBytes, versions } from './machine.mjs'
-import { BackgroundCpu, Meter, waitUntilQuiet } from './meter.mjs'
-import { chartName, report } from './report.mjs'
+import { prefaultMemory, fileSystemOf, loadAverage, machine, freeBytes, versions, whileSpaceLasts } from './machine.mjs'
+import { BackgroundCpu, compilerSeconds, Meter, waitUntilQuiet } from './meter.mjs'
+import { chartName, figureText, report } from './report.mjs'
 import { isMeasured, readResults, resume, backgroundCpuMax, withMeasured, writeResults } from './results.mjs'
 import * as schedule from './schedule.mjs'
 import { hasTls, isBuild, Subject } from './subject.mjs'
+import { warmUntilSteady, warmUpWindowShare } from './warm-up.mjs'
+import { fill, million } from './workload-helpers.mjs'
 import { warmUp, workloads } from './workloads.mjs'
 
 /** @typedef {import('./subject.mjs').System} System */
@@ -20,10 +22,14 @@ import { warmUp, workloads } from './workloads.mjs'
 /** @typedef {import('./cases.mjs').Case} Case */
 /** @typedef {import('./results.mjs').Measured} Measured */
 /** @typedef {import('./schedule.mjs').Step} Step */
+/** @typedef {import('./workload-helpers.mjs').Job} Job */
 
 const outputDirectory = join(root, '.build', 'bench')
 const GiB = 2 ** 30
 const bytesNeeded = 24 * GiB
+const freeBytesMin = 2 * GiB
+const firstLoadSeconds = 8
+const fillSeconds = 30
 const quickScale = 0.15
 /** Kafka is busy for many seconds after the deletion of 1,000 partitions. */
 const quietWaitSeconds = { usual: 4, afterManyPartitions: 25 }
@@ -51,8 +57,9 @@ function options(argv) {
   const values = optionsOf(
     {
       quick: { type: 'boolean', default: false },
+      all: { type: 'boolean', default: false },
       only: { type: 'string', default: '' },
-      rounds: { type: 'string', default: '1' },
+      rounds: { type: 'string' },
       again: { type: 'string', default: '0' },
       scale: { type: 'string' },
       systems: { type: 'string', default: 'odradek,kafka' },
@@ -68,12 +75,18 @@ function options(argv) {
   if (!(scale > 0 && scale <= 100)) throw new Error('--scale must be above 0 and at most 100')
   const systems = [...new Set(words(values.systems).map(systemOf))]
   if (systems.length === 0) throw new Error('--systems needs at least one system')
-  const [rounds, again] = [wholeNumber('--rounds', values.rounds, 1), wholeNumber('--again', values.again, 0)]
+  const [rounds, again] = [wholeNumber('--rounds', values.rounds ?? (values.quick ? '1' : '3'), 1), wholeNumber('--again', values.again, 0)]
   return { ...values, rounds, again, scale, only: words(values.only), systems }
 }
 
 /** @param {Case} it @param {System} system */
-const supports = (it, system) => (system === 'bare' ? baselineSupports(it) : !it.settings.tls || hasTls(system))
+function supports(it, system) {
+  if (it.kafkaVariant !== undefined) return system === 'kafka'
+  return system === 'bare' ? baselineSupports(it) : !it.settings.tls || hasTls(system)
+}
+
+/** @param {Step} step */
+const hasOwnCluster = (step) => step.system === 'bare' || step.case.kafkaVariant !== undefined
 
 class Run {
   /** @param {ReturnType<typeof options>} given @param {string} file @param {import('./results.mjs').Results} results @param {readonly Step[]} steps */
@@ -82,11 +95,8 @@ class Run {
     this.file = file
     this.results = results
     this.steps = steps
-    this.systems = [...new Set(steps.flatMap(({ systems }) => systems))]
-    const { rounds, again, scale } = given
     this.startedAt = nowSeconds()
-    this.deadline =
-      this.startedAt + schedule.roundSecondsMax * rounds * (1 + again) * Math.max(1, this.systems.length / 2) * Math.max(1, scale)
+    this.deadline = this.startedAt + schedule.runSecondsMax(steps, given.scale)
     /** The running clusters. @type {Map<System, Measurable>} */
     this.subjects = new Map()
     /** @type {ReturnType<typeof startPeer> | undefined} */
@@ -94,10 +104,6 @@ class Run {
     this.failures = 0
     /** Whether the previous measurement used many partitions. */
     this.wasManyPartitions = false
-  }
-
-  get secondsLeft() {
-    return this.deadline - nowSeconds()
   }
 
   /** @param {string} text */
@@ -111,28 +117,34 @@ class Run {
 
   async all() {
     try {
-      // Odradek's warm-up comes last, so that Kafka's compiler threads can finish their queue meanwhile
-      for (const system of this.systems.toReversed().filter((it) => it !== 'bare'))
-        await this.start(system, this.given.scale).catch((error) => this.discard(system, error))
+      // All clusters start first, so that each system is measured beside the idle others
+      const stepBySystem = new Map(this.steps.filter((step) => !hasOwnCluster(step)).map((step) => [step.system, step]))
+      for (const [system, step] of stepBySystem) await this.subjectFor(step).catch((error) => this.discard(system, error))
       for (const [at, step] of this.steps.entries()) {
-        const scale = schedule.scaleToFit(this.steps.slice(at), this.given.scale, this.secondsLeft)
-        for (const system of step.systems) await this.runCase(step, system, scale)
+        const limit = schedule.warmUpLimit(this.steps.slice(at), this.given.scale, this.deadline - nowSeconds())
+        if (hasOwnCluster(step)) await this.stop(step.system)
+        await this.runStep(step, this.given.quick ? 0 : limit)
+        if (hasOwnCluster(step)) await this.stop(step.system)
       }
     } finally {
-      await Promise.all([this.peer?.kill(), ...this.systems.map((system) => this.stop(system))])
+      await Promise.all([this.peer?.kill(), ...[...this.subjects.keys()].map((system) => this.stop(system))])
     }
   }
 
-  /** Starts and warms up a cluster. @param {System} system @param {number} scale @param {Case} [it] the no-op baseline serves one case */
-  start(system, scale, it) {
-    return schedule.withinLimit(schedule.startSeconds(system, scale), this.secondsLeft, async () => {
-      this.progress(`starting and warming up ${system}`)
-      const tls = this.steps.some((step) => step.case.settings.tls && step.systems.includes(system))
-      const subject = await (system === 'bare' && it !== undefined ? startBaseline(it) : Subject.start(system, { tls }))
-      this.subjects.set(system, subject)
-      await warmUp(subject, schedule.clusterWarmUpFor(system, scale), this.javaPeer())
-      return subject
-    })
+  /** @param {Step} step */
+  async subjectFor(step) {
+    return this.subjects.get(step.system) ?? schedule.withinLimit(schedule.startSeconds, () => this.start(step))
+  }
+
+  /** @param {Step} step */
+  async start({ case: it, system }) {
+    this.progress(`starting ${system}`)
+    const tls = this.steps.some((step) => step.case.settings.tls && step.system === system)
+    const subject = await (system === 'bare' ? startBaseline(it) : Subject.start(system, { tls, overrides: it.kafkaVariant?.properties }))
+    this.subjects.set(system, subject)
+    // Under full load, cold JVMs could miss the short timeouts of a variant
+    if (it.kafkaVariant === undefined) await warmUp(subject, firstLoadSeconds)
+    return subject
   }
 
   /** @param {System} system */
@@ -153,68 +165,88 @@ class Run {
     await this.stop(system)
   }
 
-  /**
-   * With --again, repeats a measurement that other processes disturbed, and keeps the least disturbed one.
-   * @param {Step} step @param {System} system @param {number} scale
-   */
-  async runCase(step, system, scale) {
-    this.progress(`${step.case.name}, ${system}${this.given.rounds > 1 ? `, round ${step.round}` : ''}`)
-    let measured = await this.measure(step, system, scale)
-    for (let left = this.given.again; left > 0 && measured.strangers > backgroundCpuMax; left -= 1) {
-      print('    measuring again')
-      const next = await this.measure(step, system, scale)
-      if (next.value !== null && next.strangers < measured.strangers) measured = next
+  /** Warms up and measures one case on one system. A failure is recorded, and ends only this step. @param {Step} step @param {number} warmUpSecondsMax */
+  async runStep(step, warmUpSecondsMax) {
+    const { case: it, system } = step
+    this.progress(`${it.name}, ${system}`)
+    const since = nowSeconds()
+    let [round] = step.rounds
+    try {
+      const subject = await this.subjectFor(step)
+      const job = await schedule.withinLimit(fillSeconds, () => this.prepareJob(subject, it))
+      const warmUpWindow = () => this.runWindow(step, { ...job, seconds: warmUpWindowShare * job.seconds }, 'warm-up')
+      const warmedUp = it.warmsUp ? await warmUntilSteady(warmUpWindow, it.unit, warmUpSecondsMax) : undefined
+      if (warmedUp?.isCapped) print('    the time limit ended the warm-up')
+      for (round of step.rounds) this.record(step, { ...(await this.runRound(step, job, round)), round, warmUp: warmedUp })
+      if (job.filledTopic !== undefined) await subject.remove(job.filledTopic)
+    } catch (error) {
+      this.failures += 1
+      await this.discard(system, error)
+      this.record(step, { round, seconds: nowSeconds() - since, strangers: 0, value: null, why: messageOf(error), details: {} })
     }
-    if (system === 'bare') await this.stop(system)
-    if (measured.value === null) this.failures += 1
-    this.results = withMeasured(this.results, measured)
+  }
+
+  /** @param {Measurable} subject @param {Case} it @returns {Promise<Job>} */
+  async prepareJob(subject, { settings, unit, leadInSeconds, seconds }) {
+    const { scale } = this.given
+    const times = { warmUpSeconds: scale * leadInSeconds, seconds: scale * seconds }
+    const job = { subject, peer: this.javaPeer(), settings, unit, ...times, scale: Math.min(1, scale) }
+    if (settings.megabytes === undefined) return job
+    const filledTopic = await subject.topic(settings.partitions)
+    await fill(filledTopic, job, settings.megabytes * million * job.scale)
+    return { ...job, filledTopic }
+  }
+
+  /** @param {Step} step @param {Omit<Measured, 'name' | 'system'>} result */
+  record({ case: { name }, system }, result) {
+    const conditions = { scale: this.given.scale, build: this.results.versions.odradek, fileSystem: fileSystemOf(tmpdir()) }
+    this.results = withMeasured(this.results, { name, system, ...conditions, ...result })
     writeResults(this.file, this.results)
   }
 
-  /** A failure is recorded, and does not stop the run. @param {Step} step @param {System} system @param {number} scale @returns {Promise<Measured>} */
-  async measure({ case: it, round }, system, scale) {
-    const since = nowSeconds()
-    const common = { name: it.name, system, round, scale, build: this.results.versions.odradek, fileSystem: fileSystemOf(tmpdir()) }
-    try {
-      const isReplacement = !this.subjects.has(system) && system !== 'bare'
-      const subject = this.subjects.get(system) ?? (await this.start(system, isReplacement ? scale / 3 : scale, it))
-      const expected = schedule.caseSeconds(it, system, scale)
-      const outcome = await schedule.withinLimit(expected, this.secondsLeft, () => this.observe(subject, it, scale))
-      const others = `other processes used ${outcome.strangers.toFixed(2)} cores, idle clusters ${outcome.idleCores.toFixed(2)}`
-      print(`    ${outcome.value.toPrecision(4)} ${it.unit}; ${others}`)
-      return { ...common, seconds: nowSeconds() - since, ...outcome }
-    } catch (error) {
-      await this.discard(system, error)
-      return { ...common, seconds: nowSeconds() - since, strangers: 0, value: null, why: messageOf(error), details: {} }
+  /** With --again, repeats a window that other processes disturbed, and keeps the least disturbed one. @param {Step} step @param {Job} job @param {number} round */
+  async runRound(step, job, round) {
+    let kept = await this.runWindow(step, job, `round ${round}`)
+    for (let left = this.given.again; left > 0 && kept.strangers > backgroundCpuMax; left -= 1) {
+      const next = await this.runWindow(step, job, `round ${round} again`)
+      if (next.strangers < kept.strangers) kept = next
     }
+    return kept
   }
 
-  /** Runs the workload, and records what may have disturbed it. @param {Measurable} subject @param {Case} it @param {number} scale */
-  async observe(subject, it, scale) {
+  /** @param {Step} step @param {Job} job @param {string} label */
+  async runWindow(step, job, label) {
+    const since = nowSeconds()
+    const work = schedule.withinLimit(schedule.windowSeconds(step, this.given.scale), () => this.observe(step.case, job))
+    const outcome = await whileSpaceLasts(tmpdir(), freeBytesMin, work)
+    const [others, idle, compilers] = [outcome.strangers, outcome.idleCores, outcome.compilerCores].map((cores) => cores.toFixed(2))
+    print(
+      `    ${label}: ${figureText(outcome.value)} ${job.unit}; cores: other processes ${others}, idle clusters ${idle}, JVM compilers ${compilers}`,
+    )
+    return { ...outcome, seconds: nowSeconds() - since }
+  }
+
+  /** Runs the workload, and records what may have disturbed it. @param {Case} it @param {Job} job */
+  async observe(it, job) {
+    const { subject, peer } = job
+    const peerPids = peer === undefined ? [] : [peer.child.pid ?? 0]
     const pidsOf = (/** @type {Measurable[]} */ subjects) => subjects.flatMap(({ pids }) => pids)
-    const ownPids = () => [...pidsOf([...this.subjects.values()]), ...(this.peer === undefined ? [] : [this.peer.child.pid ?? 0])]
-    const peer = this.javaPeer()
+    const ownPids = () => [...pidsOf([...this.subjects.values()]), ...peerPids]
     await waitUntilQuiet(ownPids(), this.wasManyPartitions ? quietWaitSeconds.afterManyPartitions : quietWaitSeconds.usual)
     this.wasManyPartitions = it.tool === 'many-partitions'
-    if (it.tool.endsWith('-produce')) await prefaultMemory(Math.min(1, scale))
+    if (it.tool.endsWith('-produce')) await prefaultMemory(job.scale)
     const epochs = async () => (it.tool.endsWith('-failover') ? null : subject.epochs())
     const before = await epochs()
     const since = nowSeconds()
     const background = new BackgroundCpu(ownPids)
     const idle = new Meter(pidsOf([...this.subjects.values()].filter((other) => other !== subject)))
-    const warmUpSeconds = scale * schedule.warmUpFor(subject.system, it.warmUpSeconds)
-    const job = {
-      subject,
-      peer,
-      settings: it.settings,
-      unit: it.unit,
-      warmUpSeconds,
-      seconds: scale * it.seconds,
-      scale: Math.min(1, scale),
-    }
+    const compiled = () => compilerSeconds([...subject.pids, ...peerPids])
+    const compiledBefore = compiled()
     const outcome = await workloads[it.tool](job)
     idle.end()
-    const disturbance = { strangers: background.cores(), idleCores: idle.sum('cpuSeconds') / (nowSeconds() - since) }
+    const seconds = nowSeconds() - since
+    const compilerCores = Math.max(0, compiled() - compiledBefore) / seconds
+    const disturbance = { strangers: background.cores(), idleCores: idle.sum('cpuSeconds') / seconds, compilerCores }
     const after = await epochs()
     return { ...outcome, ...disturbance, ...(before === null || after === null ? {} : { elections: after - before }) }
   }
@@ -252,7 +284,8 @@ export async function bench(argv) {
     writePage(readResults(given.report), given.out)
     return 0
   }
-  const cases = selectCases(given.only, given.quick)
+  const usualSet = given.list ? 'all' : 'default'
+  const cases = selectCases(given.only, given.all ? 'all' : given.quick ? 'quick' : usualSet)
   if (given.list) {
     for (const { name, title, unit } of cases) print(`${name.padEnd(16)} ${title} (${unit})`)
     return 0
@@ -270,7 +303,7 @@ export async function bench(argv) {
   const { rounds, scale } = given
   const results = resume(file, {
     began: new Date().toISOString(),
-    quick: scale < 1,
+    quick: given.quick || scale < 1,
     rounds,
     loadBefore,
     machine: machine(),
@@ -279,8 +312,8 @@ export async function bench(argv) {
   const isWanted = (/** @type {Case} */ it, /** @type {System} */ system, /** @type {number} */ round) =>
     (hasJava || !it.needsJava) && supports(it, system) && !isMeasured(results, it.name, system, round)
   const run = new Run(given, file, results, schedule.planSteps(cases, systems, rounds, isWanted))
-  const seconds = run.systems.reduce((sum, system) => sum + schedule.startSeconds(system, scale), schedule.stepsSeconds(run.steps, scale))
-  print(`About ${Math.round(seconds)} s. Results go to ${file}; pass that file to --json to resume an interrupted run.`)
+  const [least, most] = [schedule.stepsSeconds(run.steps, scale), schedule.runSecondsMax(run.steps, scale)].map((it) => Math.ceil(it / 60))
+  print(`About ${least} to ${most} minutes. Results go to ${file}; pass that file to --json to resume an interrupted run.`)
   await run.all()
   writePage(run.results, given.out)
   return run.failures === 0 ? 0 : 1

@@ -1,70 +1,63 @@
 // The order and the time limits of a run. Each case runs on every system before the next case starts.
-// A run ends by its deadline: when it is late, the remaining cases are shortened, equally for all systems, and no time limit reaches beyond
-// the deadline.
+// A late run shortens its warm-ups, and never its measured windows.
+import { warmUpWindowShare, warmUpWindowsMin } from './warm-up.mjs'
 
 /** @typedef {import('./cases.mjs').Case} Case */
 /** @typedef {import('./subject.mjs').System} System */
-/** @typedef {{ case: Case, round: number, systems: readonly System[] }} Step */
+/** @typedef {{ case: Case, system: System, rounds: readonly number[] }} Step one warm-up, and directly after it one window for each round */
 
-/** For one round of two systems. Stopping the clusters adds a few seconds. */
-export const roundSecondsMax = 990
-const clusterWarmUpSeconds = 30
-const baselineWarmUpSeconds = 5
-/** The JVM's optimizing compiler needs longer than V8's. */
-const kafkaWarmUpFactor = 3
-const shorteningMin = 0.3
-/** A measurement fails after twice its expected time plus this margin. */
-const marginSeconds = 50
+/** The expected time to start a cluster and give it its first load. */
+export const startSeconds = 45
+const warmUpSecondsMax = 360
+/** The least time that a run allows for all warm-ups that need more than the minimum. */
+const spareSecondsMin = 780
+/** A window fails after twice its expected time plus this margin. */
+const marginSeconds = 90
 
-/** @param {System} system @param {number} seconds Odradek's warm-up */
-export const warmUpFor = (system, seconds) => (system === 'kafka' ? kafkaWarmUpFactor : 1) * seconds
+/** The expected seconds of one window, with its set-up. @param {Step} step @param {number} scale @param {number} [share] of the case's window */
+export const windowSeconds = ({ case: it, system }, scale, share = 1) =>
+  it.setUpSeconds[system === 'kafka' ? 'kafka' : 'odradek'] + scale * (it.leadInSeconds + share * it.seconds)
 
-/** @param {System} system @param {number} scale */
-export const clusterWarmUpFor = (system, scale) =>
-  scale * warmUpFor(system, system === 'bare' ? baselineWarmUpSeconds : clusterWarmUpSeconds)
+/** @param {Step} step @param {number} scale */
+const warmUpSecondsMin = (step, scale) => (step.case.warmsUp ? warmUpWindowsMin * windowSeconds(step, scale, warmUpWindowShare) : 0)
 
-/** The expected seconds to start and warm up a cluster. @param {System} system @param {number} scale */
-export const startSeconds = (system, scale) => (system === 'kafka' ? 32 : 10) + clusterWarmUpFor(system, scale)
-
-/** The expected seconds of one measurement. @param {Case} it @param {System} system @param {number} scale */
-export const caseSeconds = (it, system, scale) =>
-  it.setUpSeconds[system === 'kafka' ? 'kafka' : 'odradek'] + scale * (warmUpFor(system, it.warmUpSeconds) + it.seconds)
-
-/** @param {readonly Step[]} steps @param {number} scale */
+/** The expected seconds with the shortest warm-ups. @param {readonly Step[]} steps @param {number} scale */
 export const stepsSeconds = (steps, scale) =>
-  steps.flatMap((step) => step.systems.map((system) => caseSeconds(step.case, system, scale))).reduce((sum, it) => sum + it, 0)
+  steps.reduce((sum, step) => sum + warmUpSecondsMin(step, scale) + step.rounds.length * windowSeconds(step, scale), 0)
+
+/** The time within which a run aims to end. @param {readonly Step[]} steps @param {number} scale */
+export function runSecondsMax(steps, scale) {
+  const seconds = stepsSeconds(steps, scale)
+  return seconds + Math.max(scale * spareSecondsMin, seconds / 3)
+}
+
+/** The time limit of the first step's warm-up. It leaves half of the spare time to later steps. @param {readonly Step[]} steps @param {number} scale @param {number} secondsLeft */
+export function warmUpLimit(steps, scale, secondsLeft) {
+  const spare = secondsLeft - stepsSeconds(steps, scale)
+  const least = warmUpSecondsMin(steps[0], scale)
+  return Math.max(least, Math.min(scale * warmUpSecondsMax, least + spare / 2))
+}
 
 /**
- * The rounds of a case follow each other, with the order of the systems reversed in every other round.
  * @param {readonly Case[]} cases
  * @param {readonly System[]} systems
- * @param {number} rounds
+ * @param {number} roundCount
  * @param {(it: Case, system: System, round: number) => boolean} isWanted
  * @returns {Step[]}
  */
-export function planSteps(cases, systems, rounds, isWanted) {
-  const stepOf = (/** @type {Case} */ it, /** @type {number} */ round) => ({
-    case: it,
-    round,
-    systems: (round % 2 === 1 ? systems : systems.toReversed()).filter((system) => isWanted(it, system, round)),
-  })
-  return cases.flatMap((it) => Array.from({ length: rounds }, (_, at) => stepOf(it, at + 1))).filter((step) => step.systems.length > 0)
-}
-
-/** The scale, at most `scale`, at which the steps fit into the time left. @param {readonly Step[]} steps @param {number} scale @param {number} secondsLeft */
-export function scaleToFit(steps, scale, secondsLeft) {
-  const fixed = stepsSeconds(steps, 0)
-  const share = (secondsLeft - fixed) / (stepsSeconds(steps, scale) - fixed)
-  return scale * Math.min(1, Math.max(shorteningMin, share))
+export function planSteps(cases, systems, roundCount, isWanted) {
+  const rounds = Array.from({ length: roundCount }, (_, at) => at + 1)
+  return cases
+    .flatMap((it) => systems.map((system) => ({ case: it, system, rounds: rounds.filter((round) => isWanted(it, system, round)) })))
+    .filter((step) => step.rounds.length > 0)
 }
 
 /**
- * Runs `work` unless the deadline has passed, and rejects when its time limit is over. The caller must then stop whatever `work` uses.
- * @template T @param {number} expectedSeconds @param {number} secondsLeft @param {() => Promise<T>} work @returns {Promise<T>}
+ * Rejects when the time limit of `work` is over. The caller must then stop whatever `work` uses.
+ * @template T @param {number} expectedSeconds @param {() => Promise<T>} work @returns {Promise<T>}
  */
-export function withinLimit(expectedSeconds, secondsLeft, work) {
-  if (secondsLeft <= 0) return Promise.reject(new Error('the run reached its time limit before this case'))
-  const seconds = Math.min(2 * expectedSeconds + marginSeconds, secondsLeft)
+export function withinLimit(expectedSeconds, work) {
+  const seconds = 2 * expectedSeconds + marginSeconds
   let timer
   const expired = new Promise((_, reject) => {
     timer = setTimeout(() => reject(new Error(`not finished after ${Math.round(seconds)} s`)), seconds * 1000)

@@ -16,8 +16,6 @@ import { fill, producePlan, requireNoErrors, withTopic } from './workload-helper
  * @property {(isEnough: (deliveries: Delivery[], now: number) => boolean) => Promise<Delivery[]>} collect the deliveries since the mark
  */
 
-/** Two heartbeat intervals, after which every member has its partitions. */
-const assignmentSeconds = 11
 /** The consumer goes on while the last killed node restarts. */
 const spareBacklogSeconds = 25
 const warmUpBatchesPerSecond = 400
@@ -72,7 +70,8 @@ export function shareRate(job) {
   const amount = settings.records * job.scale
   return withConsumers(job, async ({ topic, pause, mark, collect }) => {
     const warmUp = { ...settings, ratePerSecond: warmUpBatchesPerSecond }
-    const plan = await producePlan(subject, topic, warmUp, Math.max(job.warmUpSeconds, assignmentSeconds * job.scale))
+    // The lead-in lasts two heartbeat intervals, after which every member has its partitions
+    const plan = await producePlan(subject, topic, warmUp, job.warmUpSeconds)
     requireNoErrors(await generate({ ...plan, warmUpSeconds: 0 }))
     await collect((deliveries) => deliveries.length > 0)
     await pause(true)

@@ -1,4 +1,4 @@
-// Estimates the throughput of larger clusters from the CPU costs in a results file of `npm run bench`.
+// Estimates the throughput of larger clusters from the CPU costs in a results file of `npm run bench -- --only raw,partitions`.
 //   node bench/sizing.mjs --results FILE
 //   --hosts 3,30 --brokers 8     the cluster sizes, and the brokers on each host; a broker uses one core
 //   --replicas 1000              partition replicas on each broker
@@ -23,7 +23,8 @@ const loads = [
 export function costsOf(results, load) {
   const figure = (/** @type {string} */ name, /** @type {string[]} */ ...path) => {
     const summary = summaryOf(results, name, 'odradek', path)
-    if (summary === null) throw new Error(`the results lack the case ${name} for odradek`)
+    if (summary === null)
+      throw new Error(`the results lack the case ${name} for odradek; add it with npm run bench -- --only ${name} --json FILE`)
     return summary.median
   }
   const [empty, idle] = [figure('partitions', 'emptyPercent') / 100, figure('partitions', 'idlePercent') / 100]

@@ -53,11 +53,16 @@ export class Subject {
     this.epochTopic = undefined
   }
 
-  /** @param {System} system @param {{ tls?: boolean, start?: boolean }} [options] `start: false` only formats the nodes */
-  static async start(system, { tls = false, start = true } = {}) {
+  /** @param {System} system @param {{ tls?: boolean, start?: boolean, overrides?: object }} [options] `start: false` only formats the nodes */
+  static async start(system, { tls = false, start = true, overrides = {} } = {}) {
     const listener = tls ? await tlsListener() : undefined
     const kind = isBuild(system) ? addBuild(system) : system
-    const cluster = await startCluster({ kind, start, properties: { ...properties, ...listener?.properties }, perNode: listener?.perNode })
+    const cluster = await startCluster({
+      kind,
+      start,
+      properties: { ...properties, ...listener?.properties, ...overrides },
+      perNode: listener?.perNode,
+    })
     return Object.assign(new Subject(system, cluster), { tls: listener?.client })
   }
 

@@ -12,7 +12,8 @@ import { generate } from './generator/generator.mjs'
  * @property {Subject} subject
  * @property {Record<string, any>} settings
  * @property {string} unit
- * @property {number} warmUpSeconds
+ * @property {string} [filledTopic] the topic of a case that only reads
+ * @property {number} warmUpSeconds the lead-in of the window
  * @property {number} seconds the length of the measurement
  * @property {number} scale a factor for the amount of prefilled data
  * @property {import('../test/rig/command-process.mjs').CommandProcess} peer the JVM of the Java clients
@@ -20,7 +21,7 @@ import { generate } from './generator/generator.mjs'
 
 export const million = 1e6
 const warmUpSeconds = 2
-/** The limit of value bytes in one raw case. Replication triples it on disk. */
+/** The default limit of value bytes in one plan. Replication triples it on disk. */
 const bytesMax = 4e9
 export const limits = { maxWaitMs: 500, maxBytes: 52_428_800, partitionMaxBytes: 1_048_576 }
 /** @template T @param {Subject} subject @param {number} partitions @param {(topic: string) => Promise<T>} work @returns {Promise<T>} */

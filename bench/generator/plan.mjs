@@ -49,6 +49,7 @@ export function assignConnections(leaders, connections) {
  * @property {readonly PartitionLeader[]} leaders
  * @property {number} connections
  * @property {'beginning' | 'tail'} from beginning: read the existing records once; tail: read new records
+ * @property {number} [readers] each has its own connections and reads every partition; 1 by default
  * @property {boolean} [repeats] starts again from the beginning of a partition at its end
  * @property {{ maxWaitMs: number, maxBytes: number, partitionMaxBytes: number }} limits
  * @property {number} warmUpSeconds precedes the measurement of a tail fetch

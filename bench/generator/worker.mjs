@@ -188,7 +188,8 @@ async function consumers(plan, fetches) {
   const ends = await offsets(plan.topic, [...plan.leaders], -1)
   const begins = plan.from === 'tail' ? ends : await offsets(plan.topic, [...plan.leaders], -2)
   const loops = []
-  for (const { port, partitions } of assignConnections(plan.leaders, plan.connections)) {
+  const readers = Array.from({ length: plan.readers ?? 1 }, () => assignConnections(plan.leaders, plan.connections))
+  for (const { port, partitions } of readers.flat()) {
     const positions = partitions.map((partition) => ({
       partition,
       offset: begins.get(partition) ?? 0,

@@ -5,7 +5,7 @@ import { startBaseline } from '../../../bench/baseline/baseline.mjs'
 import { selectCases } from '../../../bench/cases.mjs'
 import { fill, segments } from '../../../bench/workload-helpers.mjs'
 
-const [given] = selectCases(['raw-16k'], false)
+const [given] = selectCases(['raw-16k'])
 assert.ok(given !== undefined)
 
 test('every baseline process stores all acknowledged bytes', async (t) => {

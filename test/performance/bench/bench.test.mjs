@@ -68,6 +68,7 @@ describe('the load generator against one node', { skip }, () => {
     // The log also contains the requests that were in flight at the end
     const most = produced.records + 3 * 5 * (produced.records / produced.requests)
     assert.ok(fetched.records >= produced.records && fetched.records <= most, `${fetched.records} of ${produced.records}`)
+    assert.ok((await generate({ ...reading(where), readers: 5 })).records > 4 * fetched.records)
   })
 
   test('at a fixed rate, every due request is counted, however slow the machine is', async () => {

@@ -12,6 +12,7 @@ const rows = (page) =>
     .filter((line) => line.startsWith('|'))
     .slice(2)
 const cpu = (/** @type {number} */ cpuMsPerMB) => ({ details: { brokers: { cpuMsPerMB } } })
+const kills = (/** @type {number[]} */ ...outages) => ({ details: { kills: outages.map((ms) => ({ ms })) } })
 
 test('a rate is better when higher, a cost when lower, and a lost case is marked', () => {
   const { page, svg } = report(resultsOf(measurement('raw-16k', 'kafka', 100, cpu(30)), measurement('raw-16k', 'odradek', 80, cpu(10))))
@@ -25,25 +26,41 @@ test('a rate is better when higher, a cost when lower, and a lost case is marked
 
 test('another build is compared as Kafka is, with the median and range of its rounds', () => {
   const rounds = [10, 40, 20].map((value, at) => measurement('raw-16k', '/old/dist', value, { round: at + 1 }))
-  const { page } = report(resultsOf(measurement('raw-16k', 'bare', 90), ...rounds, measurement('raw-16k', 'odradek', 30)))
-  assert.deepEqual(rows(page), ['| Produce 16 KB batches | 30 MB/s | 20 MB/s (10–40) | 90 MB/s | 1.50 × better |'])
+  const { page, svg } = report(resultsOf(measurement('raw-16k', 'bare', 90), ...rounds, measurement('raw-16k', 'odradek', 30)))
+  assert.deepEqual(rows(page), ['| Produce 16 KB batches | 30 MB/s | 20 MB/s (10–40) | 90 MB/s | 1.50 × better (ranges overlap) |'])
+  assert.match(svg, /<path class="range" d="M[\d.]+ /)
 })
 
 test('a failed case is named, and has no ratio and no bar', () => {
   const failed = measurement('failover', 'kafka', null, { why: 'not finished\nmore' })
-  const { page, svg } = report(resultsOf(measurement('failover', 'odradek', 150, { details: { kills: [{}, {}, {}] } }), failed))
-  assert.deepEqual(rows(page), ['| Write outage after kill -9 of the leader | 150 ms (3 kills) | failed | – |'])
+  const { page, svg } = report(resultsOf(measurement('failover', 'odradek', 150, kills(100, 150, 400)), failed))
+  assert.deepEqual(rows(page), ['| Write outage after kill -9 of the leader | 150 ms (100–400, 3 kills) | failed | – |'])
   assert.match(page, /^> Failed: failover, kafka, round 1: not finished$/m)
   assert.doesNotMatch(svg, /<rect/)
 })
 
-test('only a disturbed, shortened or quick run has warnings', () => {
+test('both configurations of Kafka are compared with the same kills of Odradek', () => {
+  const kafka = [measurement('failover', 'kafka', 10_000, kills(10_000)), measurement('failover-tuned', 'kafka', 2000, kills(2000))]
+  assert.deepEqual(rows(report(resultsOf(measurement('failover', 'odradek', 200, kills(200)), ...kafka)).page), [
+    '| Write outage after kill -9 of the leader | 200 ms (1 kill) | 10,000 ms (1 kill) | 50 × better |',
+    "| Write outage after kill -9, Kafka with Odradek's timeouts | 200 ms (1 kill) | 2,000 ms (1 kill) | 10 × better |",
+  ])
+})
+
+test('the warm-up windows are listed, and a capped warm-up is marked beside its figure', () => {
+  const warmUp = { windows: [{ value: 5 }, { value: 7 }], seconds: 25, isCapped: true }
+  const { page } = report(resultsOf(measurement('raw-16k', 'kafka', 18, { warmUp })))
+  assert.match(page, /^> The time limit ended the warm-up.*: raw-16k \(kafka\)\.$/m)
+  assert.equal(rows(page)[0], '| Produce 16 KB batches | – | 18 MB/s (warm-up capped) | – |')
+  assert.equal(rows(page).at(-1), '| Produce 16 KB batches | Kafka 2 | 25 s | 5; 7 MB/s | 18 MB/s |')
+})
+
+test('only a disturbed or quick run has warnings', () => {
   const pageWith = (/** @type {object} */ rest) => report(resultsOf(measurement('raw-16k', 'odradek', 1, rest))).page
   assert.doesNotMatch(pageWith({ elections: 0, scale: 1, fileSystem: 'ext4' }), /^>/m)
   assert.match(pageWith({ strangers: 0.5 }), /^> Other processes .*: raw-16k \(odradek\)\.$/m)
   assert.match(pageWith({ idleCores: 1 }), /^> The idle cluster used more/m)
   assert.match(pageWith({ elections: 1 }), /^> A controller was elected/m)
-  assert.match(pageWith({ scale: 0.5 }), /^> Shortened/m)
   assert.match(pageWith({ fileSystem: 'tmpfs' }), /^> Data on tmpfs/m)
   assert.match(report({ ...resultsOf(), quick: true }).page, /^> This was a quick run/m)
 })

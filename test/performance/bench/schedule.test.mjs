@@ -1,43 +1,69 @@
 import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { test } from 'node:test'
 import { cases, selectCases } from '../../../bench/cases.mjs'
-import { planSteps, roundSecondsMax, scaleToFit, startSeconds, stepsSeconds, withinLimit } from '../../../bench/schedule.mjs'
+import { whileSpaceLasts } from '../../../bench/machine.mjs'
+import { planSteps, runSecondsMax, stepsSeconds, warmUpLimit, withinLimit } from '../../../bench/schedule.mjs'
 
 const systems = ['odradek', 'kafka']
-const steps = planSteps(cases, systems, 1, () => true)
+const steps = planSteps(selectCases([]), systems, 3, (it, system) => it.kafkaVariant === undefined || system === 'kafka')
+const hang = () => new Promise(() => {})
 
 test('cases have distinct names, and are selected by prefix', () => {
   assert.equal(new Set(cases.map(({ name }) => name)).size, cases.length)
   assert.deepEqual(
-    selectCases(['start'], true).map(({ name }) => name),
+    selectCases(['start']).map(({ name }) => name),
     ['start-up'],
   )
-  assert.throws(() => selectCases(['nothing'], true), /no case name starts with nothing/)
+  assert.throws(() => selectCases(['nothing']), /no case name starts with nothing/)
 })
 
-test('the systems alternate within each case, in reverse order in every other round', () => {
-  const planned = planSteps(selectCases(['raw-1'], false), systems, 2, ({ name }, system) => name === 'raw-16k' || system === 'kafka')
+test('the missing rounds of a case follow each other on one system, and the systems alternate', () => {
+  const planned = planSteps(
+    selectCases(['raw-1']),
+    systems,
+    3,
+    ({ name }, system, round) => name === 'raw-16k' || (system === 'kafka' && round > 1),
+  )
   assert.deepEqual(
-    planned.map((step) => `${step.case.name} ${step.systems.join()}`),
-    ['raw-16k odradek,kafka', 'raw-16k kafka,odradek', 'raw-128k kafka', 'raw-128k kafka'],
+    planned.map((step) => `${step.case.name} ${step.system} ${step.rounds.join()}`),
+    ['raw-16k odradek 1,2,3', 'raw-16k kafka 1,2,3', 'raw-128k kafka 2,3'],
   )
 })
 
-test('the default run is planned to fit into its time limit unshortened', () => {
-  const seconds = startSeconds('odradek', 1) + startSeconds('kafka', 1) + stepsSeconds(steps, 1)
-  assert.ok(seconds <= roundSecondsMax, `${seconds} s`)
+test('the default run has windows of 20 s, and fits into 45 minutes even if every warm-up reaches its limit', () => {
+  assert.ok(steps.every((step) => !step.case.warmsUp || step.case.seconds >= 20))
+  let elapsed = 0
+  for (const [at, step] of steps.entries()) {
+    if (step.case.warmsUp) elapsed += warmUpLimit(steps.slice(at), 1, runSecondsMax(steps, 1) - elapsed)
+    elapsed += stepsSeconds([{ ...step, case: { ...step.case, warmsUp: false } }], 1)
+  }
+  assert.ok(elapsed <= 45 * 60, `${elapsed} s`)
 })
 
-test('a late run is shortened to the time left, but not to nothing', () => {
-  const planned = stepsSeconds(steps, 1)
-  assert.equal(scaleToFit(steps, 1, planned + 100), 1)
-  assert.equal(Math.round(stepsSeconds(steps, scaleToFit(steps, 1, planned - 100))), Math.round(planned - 100))
-  assert.ok(scaleToFit(steps, 1, 0) > 0)
+test('a late run still has time for three warm-up windows', () => {
+  assert.ok(warmUpLimit(steps, 1, -100) >= 30)
 })
 
-test('work that hangs fails at the deadline, and no work starts after it', async () => {
-  const hang = () => new Promise(() => {})
-  await assert.rejects(withinLimit(100, 0.01, hang), /not finished/)
-  await assert.rejects(withinLimit(100, 0, assert.fail), /time limit/)
-  assert.equal(await withinLimit(100, 100, async () => 7), 7)
+test("the tuned failover case gives Kafka Odradek's defaults", () => {
+  const reference = readFileSync(new URL('../../../docs/reference/configuration.md', import.meta.url), 'utf8')
+  const [{ kafkaVariant }] = selectCases(['failover-tuned'])
+  for (const [key, value] of Object.entries(kafkaVariant.properties)) {
+    const row = reference.split('\n').find((line) => line.startsWith(`| \`${key}\``))
+    assert.ok(row?.includes(`| \`${value}\` (Kafka:`), key)
+  }
+})
+
+test('work that hangs fails at its time limit', async (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] })
+  const hung = withinLimit(100, hang)
+  t.mock.timers.runAll()
+  await assert.rejects(hung, /not finished/)
+  assert.equal(await withinLimit(100, async () => 7), 7)
+})
+
+test('a window fails before the disk is full', async () => {
+  await assert.rejects(whileSpaceLasts(tmpdir(), Number.POSITIVE_INFINITY, hang()), /nearly full/)
+  assert.equal(await whileSpaceLasts(tmpdir(), 0, Promise.resolve(7)), 7)
 })

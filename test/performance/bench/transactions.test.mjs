@@ -22,8 +22,8 @@ test('the pause counts from the kill, and a commit that was in flight does not h
   assert.throws(() => longestPause([900], 1000), /after the kill/)
 })
 
-test('the transaction cases need Java and a real cluster, and the one that kills a broker runs last', () => {
-  const selected = selectCases(['txn'], false)
+test('the transaction cases need Java and a real cluster, and the one that kills a broker is the last on its cluster', () => {
+  const selected = selectCases(['txn'])
   assert.ok(selected.every((it) => it.needsJava && !baselineSupports(it)))
-  assert.equal(cases.at(-1)?.tool, 'transaction-failover')
+  assert.equal(cases.findLast((it) => it.kafkaVariant === undefined)?.tool, 'transaction-failover')
 })
