@@ -15,17 +15,10 @@ export interface EpochStart {
  */
 export class LeaderEpochCache {
   private entries: EpochStart[]
-  /** Counts changes, so that the log can detect a stale checkpoint file. */
-  private changes = 0
 
   constructor(entries: readonly EpochStart[]) {
     this.entries = []
     for (const entry of entries) this.assign(entry.epoch, entry.startOffset)
-    this.changes = 0
-  }
-
-  get version(): number {
-    return this.changes
   }
 
   get latestEpoch(): Epoch {
@@ -37,6 +30,25 @@ export class LeaderEpochCache {
   }
 
   /**
+   * The entries for the checkpoint file. They omit a last epoch without batches, which loading would drop, so the election of an idle
+   * partition writes no file. A sole entry stays: it shows loading where to rebuild epochs if a crash has moved the log start back.
+   */
+  checkpointEntries(logEndOffset: Offset): readonly EpochStart[] {
+    return this.entries.slice(0, this.checkpointLength(logEndOffset))
+  }
+
+  /** Whether an earlier result of `checkpointEntries` still holds. Entries are immutable, and the list changes only at its ends. */
+  matchesCheckpoint(saved: readonly EpochStart[], logEndOffset: Offset): boolean {
+    const length = this.checkpointLength(logEndOffset)
+    return saved.length === length && saved[0] === this.entries[0] && saved.at(-1) === this.entries.at(length - 1)
+  }
+
+  private checkpointLength(logEndOffset: Offset): number {
+    const { length } = this.entries
+    return length > 1 && this.entries.at(-1)?.startOffset === logEndOffset ? length - 1 : length
+  }
+
+  /**
    * Adds an epoch, and removes conflicting entries: those with an equal or later epoch or start offset. Returns whether anything changed.
    */
   assign(epoch: Epoch, startOffset: Offset): boolean {
@@ -45,7 +57,6 @@ export class LeaderEpochCache {
     if (latest !== undefined && latest.epoch === epoch && startOffset >= latest.startOffset) return false
     this.dropWhileLast((entry) => entry.epoch >= epoch || entry.startOffset >= startOffset)
     this.entries.push({ epoch, startOffset })
-    this.changes += 1
     return true
   }
 
@@ -86,7 +97,6 @@ export class LeaderEpochCache {
     const spanning = this.entries[below - 1]
     if (spanning === undefined || (below === 1 && spanning.startOffset === startOffset)) return false
     this.entries = [{ epoch: spanning.epoch, startOffset }, ...this.entries.slice(below)]
-    this.changes += 1
     return true
   }
 
@@ -102,7 +112,6 @@ export class LeaderEpochCache {
     }
     if (kept === this.entries.length) return false
     this.entries.length = kept
-    this.changes += 1
     return true
   }
 }

@@ -7,7 +7,7 @@ import type { Millis, Offset, Timestamp, Uuid } from '../base/units.ts'
 import type { IncrementalCrcCheck } from '../protocol/records/incremental-crc.ts'
 import { type AppendPlan, maxTimestampOf } from './append-plan.ts'
 import { formatEpochs, formatPartitionMetadata } from './checkpoints.ts'
-import { LeaderEpochCache } from './leader-epoch-cache.ts'
+import { type EpochStart, LeaderEpochCache } from './leader-epoch-cache.ts'
 import type { LogConfig } from './log-config.ts'
 import { createPrefixMarker, encodePrefix, type LogPrefix, prefixFileName, removePrefixFiles } from './log-prefix.ts'
 import { explainUnreadable, OldFormatError } from './old-format.ts'
@@ -91,7 +91,7 @@ export class LocalLog {
   private failedWith: DiskError | null = null
   private isClosed = false
   /** Directory entries have changed since the directory was last fsynced. */
-  private directoryUnsynced = true
+  private directoryUnsynced: boolean
   /** The cleaner has replaced segments since the directory was last fsynced. */
   private replacementsUnsynced = false
   /** The offsets that flushes in progress will report as durable. A truncation lowers them. */
@@ -99,8 +99,8 @@ export class LocalLog {
   /** Resolves when the most recently requested flush has succeeded or failed. */
   private lastFlush: Promise<void> = Promise.resolve()
   private chunked: ChunkedAppend | null = null
-  /** The version of `epochs` in the checkpoint file. */
-  private savedEpochsVersion: number
+  /** The entries of `epochs` in the checkpoint file. */
+  private savedEpochs: readonly EpochStart[]
   private hasWarnedOfOldFormat = false
 
   constructor(ports: LogPorts, options: PartitionLogOptions, loaded: LoadedLog) {
@@ -117,7 +117,8 @@ export class LocalLog {
     this.start = loaded.logStartOffset
     this.end = loaded.logEndOffset
     this.flushed = Math.min(Math.max(loaded.recoveryPoint, this.localLogStartOffset), this.end)
-    this.savedEpochsVersion = this.epochs.version
+    this.savedEpochs = this.epochs.checkpointEntries(this.end)
+    this.directoryUnsynced = !loaded.isDirectoryDurable
     this.cleanedUpTo = options.cleanedOffset ?? null
     for (const [i, segment] of this.segments.entries()) {
       segment.unsynced = this.segmentEnd(i) > this.flushed
@@ -716,25 +717,25 @@ export class LocalLog {
   }
 
   get epochsAreUnsaved(): boolean {
-    return this.savedEpochsVersion !== this.epochs.version
+    return !this.epochs.matchesCheckpoint(this.savedEpochs, this.end)
   }
 
   epochsText(): string {
-    return formatEpochs(this.epochs.list())
+    return formatEpochs(this.epochs.checkpointEntries(this.end))
   }
 
   /** Writes leader-epoch-checkpoint atomically, without fsync: recovery rebuilds the entries above the recovery point. Throws DiskError. */
   saveEpochs(): void {
     if (!this.epochsAreUnsaved) return
     writeSmall(this.ports.disk, this.epochPath, this.epochsText())
-    this.savedEpochsVersion = this.epochs.version
+    this.savedEpochs = this.epochs.checkpointEntries(this.end)
     this.directoryUnsynced = true
   }
 
   /** Replacing a file durably also fsyncs its directory, and with it all earlier creations, renames and deletions. */
   private saveEpochsAndSyncDirectory(): void {
     this.ports.disk.replaceSmallSync(this.epochPath, this.epochsText())
-    this.savedEpochsVersion = this.epochs.version
+    this.savedEpochs = this.epochs.checkpointEntries(this.end)
   }
 
   /** Writes partition.metadata. The next flush makes it durable. Throws DiskError. */
@@ -871,9 +872,9 @@ export class LocalLog {
     const { files } = this.options.shared
     // An empty log needs no epoch checkpoint: the next startup would only remove its entries again.
     if (this.end > 0 && this.epochsAreUnsaved) {
-      const { version } = this.epochs
+      const entries = this.epochs.checkpointEntries(this.end)
       await disk.replaceSmall(this.epochPath, this.epochsText())
-      this.savedEpochsVersion = version
+      this.savedEpochs = entries
     }
     if (!this.directoryUnsynced) return
     this.directoryUnsynced = false
@@ -960,7 +961,7 @@ export class LocalLog {
     const epochs = new LeaderEpochCache(current.epochs.list())
     const { producers } = current
     this.sealActive()
-    writeSmall(ports.disk, this.epochPath, formatEpochs(epochs.list()))
+    writeSmall(ports.disk, this.epochPath, formatEpochs(epochs.checkpointEntries(this.end)))
     if (this.end > 0) this.snapshots.write(this.end, producers.list())
     const snapshots = new ProducerSnapshots(ports.disk, directory, ports.disk.list(this.directory))
     // Windows cannot rename a directory with open files.
@@ -969,7 +970,16 @@ export class LocalLog {
 
     const segments = this.segments.map((segment) => segment.movedTo(directory))
     const offsets = { logStartOffset: this.start, logEndOffset: this.end, recoveryPoint: current.flushed }
-    const loaded = { ...offsets, segments, prefix: this.prefix, epochs, producers, snapshots, suspectedCorruption: null }
+    const loaded = {
+      ...offsets,
+      segments,
+      prefix: this.prefix,
+      epochs,
+      producers,
+      snapshots,
+      suspectedCorruption: null,
+      isDirectoryDurable: false,
+    }
     const promoted = new LocalLog(ports, { ...options, directory, cleanedOffset: this.cleanedUpTo }, loaded)
     promoted.config = current.config
     for (const [i, segment] of segments.entries()) if (this.segments[i]?.indexesUnsynced === true) segment.indexesUnsynced = true

@@ -33,6 +33,8 @@ export interface LoadedLog {
   readonly snapshots: ProducerSnapshots
   /** Evidence of corruption that does not prevent the log from opening. */
   readonly suspectedCorruption: CorruptLogError | null
+  /** A clean shutdown has fsynced the directory, and loading has changed nothing in it. */
+  readonly isDirectoryDurable: boolean
 }
 
 /** The mutable state of one recovery. */
@@ -46,6 +48,7 @@ interface Recovery extends LoadedLog {
   logEndOffset: Offset
   recoveryPoint: Offset
   suspectedCorruption: CorruptLogError | null
+  isDirectoryDurable: boolean
   /** The number of offset gaps between the batches scanned so far. */
   gaps: number
 }
@@ -81,6 +84,7 @@ async function loadInto(producers: ProducerState, ports: LogPorts, options: Part
   const { directory } = options
   const files = options.shared.files
   const now = ports.clock.wall()
+  const namesBefore = options.cleanShutdown ? disk.list(directory).join() : null
   const names = isNew ? new Set<string>() : cleanUpLeftovers(disk, files, directory)
   const segments = segmentBases(names).map((base) => Segment.load(files, disk, directory, base, names, now))
   const epochs = readEpochs(ports, options, names)
@@ -104,6 +108,7 @@ async function loadInto(producers: ProducerState, ports: LogPorts, options: Part
     producers,
     snapshots,
     suspectedCorruption: null,
+    isDirectoryDurable: false,
     gaps: 0,
   }
   const hasRecords = segments.some((segment) => segment.size > 0)
@@ -117,6 +122,7 @@ async function loadInto(producers: ProducerState, ports: LogPorts, options: Part
   startAtLogStart(recovery)
   await completeEpochs(recovery)
   reconcileEpochs(recovery, epochs)
+  recovery.isDirectoryDurable &&= disk.list(directory).join() === namesBefore
   return recovery
 }
 
@@ -250,6 +256,8 @@ async function findCleanEnd(recovery: Recovery): Promise<void> {
   }
   if (!(await loadActiveTransactionIndex(last, end.nextOffset))) return findEnd(recovery, segments.length - 1)
   recovery.logEndOffset = end.nextOffset
+  // A recovery point of 0 does not prove that the log was ever flushed.
+  recovery.isDirectoryDurable = recovery.options.cleanShutdown && end.nextOffset > 0
   if (recovery.prefix !== null || segments.some((segment) => segment.size > 0)) await loadProducers(recovery, end.nextOffset)
 }
 
@@ -490,7 +498,10 @@ function reconcileEpochs(recovery: Recovery, found: ReturnType<typeof parseEpoch
   epochs.truncateFromStart(recovery.logStartOffset)
   const text = formatEpochs(epochs.list())
   const known = formatEpochs(found ?? [])
-  if (text !== known) writeSmall(ports.disk, `${options.directory}/${epochFileName}`, text)
+  if (text !== known) {
+    writeSmall(ports.disk, `${options.directory}/${epochFileName}`, text)
+    recovery.isDirectoryDurable = false
+  }
   // A snapshot of lost batches would be used as soon as the log has grown past its offset.
   snapshots.removeAbove(recovery.logEndOffset)
   snapshots.removeStray(new Set(segments.map((segment) => segment.baseOffset)))

@@ -327,6 +327,42 @@ test('a log that has always been empty writes no leader-epoch-checkpoint', async
   assert.match(world.disk.readSmall('logs/t-0/leader-epoch-checkpoint').toString(), /\n4 0\n$/)
 })
 
+test('a leader epoch is checkpointed only once it has a batch, but counts for truncation at once', async () => {
+  const world = new LogWorld()
+  const log = await world.open()
+  log.appendAsLeader(buildTestBatch({ records: 1 }), 1, 0)
+  await log.flush()
+  const { changes } = world.disk
+  log.assignEpochStart(2, 1)
+  log.saveEpochs()
+  log.truncateTo(1)
+  log.assignEpochStart(4, 1)
+  await log.flush()
+  assert.equal(world.disk.changes, changes)
+  assert.deepEqual(log.endOffsetForEpoch(3), { epoch: 1, endOffset: 1 })
+  log.appendAsLeader(buildTestBatch(), 4, 0)
+  await log.close()
+  assert.equal(world.disk.readSmall('logs/t-0/leader-epoch-checkpoint').toString(), '0\n2\n1 0\n4 1\n')
+})
+
+test('an idle log closes without an fsync, unless loading has recovered it or changed its directory', async () => {
+  const world = new LogWorld()
+  const first = await world.open()
+  first.appendAsLeader(buildTestBatch({ records: 1 }), 1, 0)
+  await first.close()
+  const syncsOnClose = async (cleanShutdown: boolean): Promise<boolean> => {
+    const log = await world.open({ cleanShutdown, recoveryPoint: 1 })
+    log.assignEpochStart(2, 1)
+    const { changes } = world.disk
+    await log.close()
+    return world.disk.changes > changes
+  }
+  assert.equal(await syncsOnClose(true), false)
+  assert.equal(await syncsOnClose(false), true)
+  world.disk.replaceSmallSync(`logs/t-0/${'0'.repeat(20)}.log.cleaned`, '')
+  assert.equal(await syncsOnClose(true), true)
+})
+
 test('a mirrored append refuses a decreasing leader epoch', async () => {
   const log = await new LogWorld().open()
   log.appendMirrored(buildTestBatch({ records: 1, leaderEpoch: 4 }), 5)
