@@ -65,6 +65,21 @@ for (const withController of [true, false]) {
   })
 }
 
+test('a failover and a restart that are applied one replica at a time leave every partition replicating', async () => {
+  const world = new ClusterWorld(3, 1, {}, { metadataPerSlice: 1 })
+  await world.startAll()
+  const all = Array.from({ length: 12 }, (_, partition) => ({ topic: 't', partition }))
+  await createTopic(world, 't', 3, { 'min.insync.replicas': '2' }, all.length)
+  const client = world.client()
+  const writeAll = (text: string) => world.run(Promise.all(all.map((it) => client.produce(it, value(text), limit))))
+  world.kill(1)
+  await writeAll('a')
+  world.start(1)
+  await world.until(() => all.every((it) => world.partition('t', it.partition)?.isr.length === 3), 5_000)
+  await writeAll('b')
+  for (const { partition } of all) assert.deepEqual(textsOf(world.recordsOf(1, 't', partition)), ['a', 'b'])
+})
+
 test('a paused leader is fenced; after it resumes, its appends are never acknowledged and it truncates to the new leader', async () => {
   const world = await cluster(4)
   await createTopic(world, 't', 3, { 'min.insync.replicas': '2' })

@@ -103,7 +103,7 @@ export class BackgroundTasks {
 
   /** The high watermark to checkpoint for a log; null if the log is not a hosted replica yet. */
   highWatermarkOf = (log: PartitionLog): Offset | null => {
-    const hosted = this.hosted.byName(log.topic, log.partition)
+    const hosted = this.hosted.peekByName(log.topic, log.partition)
     if (hosted === undefined) return null
     if (hosted.log === log) return hosted.replica.highWatermark
     // A future log may lag behind the high watermark.
@@ -165,7 +165,7 @@ export class BackgroundTasks {
   private async eachPartition(task: Task, work: (partition: HostedPartition) => void, partitions = [...this.hosted.all()]): Promise<void> {
     const slices = new TimeSlices(this.clock)
     for (const partition of partitions) {
-      const isHosted = this.hosted.get(partition.topicId, partition.partition) === partition
+      const isHosted = this.hosted.peek(partition.topicId, partition.partition) === partition
       if (this.stopped || !isHosted || partition.directory.failure !== null) continue
       await this.attempt(task, partition, () => work(partition))
       if (slices.isOver) await slices.next()

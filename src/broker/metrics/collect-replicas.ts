@@ -57,7 +57,7 @@ export async function collectOfflineReplicas(
   let offline = 0
   for (const { id, partitions } of view.image.topics.all()) {
     partitions.forEach((state, index) => {
-      if (state?.replicas.includes(config.nodeId) === true && hosted.get(id, index) === undefined) offline += 1
+      if (state?.replicas.includes(config.nodeId) === true && hosted.peek(id, index) === undefined) offline += 1
     })
     if (slices.isOver) await slices.next()
   }

@@ -238,7 +238,7 @@ export class FetchLoop {
    */
   private async applyInSlices(actions: readonly FetchAction<Buffer>[]): Promise<void> {
     for (const action of actions) {
-      const partition = this.deps.hosted.get(action.topicId, action.partition)
+      const partition = this.deps.hosted.peek(action.topicId, action.partition)
       if (partition !== undefined) await this.queues.enqueue(partition, () => this.applyLargeAction(partition, action))
       if (action.type === 'append') largeFrames.release(action.records)
       await yieldToEventLoop(this.deps.ports.clock)
@@ -260,7 +260,7 @@ export class FetchLoop {
   }
 
   private apply(action: FetchAction): void {
-    const partition = this.deps.hosted.get(action.topicId, action.partition)
+    const partition = this.deps.hosted.peek(action.topicId, action.partition)
     if (partition === undefined || partition.replica.leaderEpoch !== action.leaderEpoch || partition.isLeader) {
       this.fetcher.unfollow(action.topicId, action.partition)
       return

@@ -72,6 +72,8 @@ export class HostedPartition implements Sleeper {
   addingReplicas: readonly NodeId[] = []
   /** From the latest fetch response; null before the first. */
   leaderHighWatermark: Offset | null = null
+  /** The monotonic time of the last append, as leader or follower. */
+  lastAppendAt: Millis = -Infinity
   /** The running move to another log directory, if any. */
   move: { readonly future: PartitionLog | null; truncated(): void } | null = null
   /** Null unless the topic is tiered. */
@@ -357,6 +359,7 @@ export class HostedPartition implements Sleeper {
   }
 
   private stepAppended(): void {
+    this.lastAppendAt = this.deps.clock.mono()
     this.groupCommit.update()
     this.step({ type: 'appended', logEndOffset: this.log.logEndOffset, durableOffset: this.groupCommit.offset })
   }

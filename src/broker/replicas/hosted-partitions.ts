@@ -15,6 +15,7 @@ import type { LeaderRecoveryState, PartitionReplicaOptions } from '../replicatio
 import { HostedPartition, type PartitionDeps } from './hosted-partition.ts'
 import { logOpenFailure } from '../log-dirs/log-loading.ts'
 import type { DirectoryAssignments } from '../log-dirs/directory-assignments.ts'
+import { AssignmentQueue } from './assignment-queue.ts'
 import { OpenQueue } from './open-queue.ts'
 import { RemovalQueue } from './removal-queue.ts'
 import { removeUnhosted, removeUnassignedLogs, quarantineUnopenedLog, discardOrphanedFutures } from './leftover-logs.ts'
@@ -45,11 +46,13 @@ export interface HostedPartitionsOptions {
   /** A log could not be opened or created because the directory is full. The owner must call `openMissing` once there is free space. */
   readonly onOutOfSpace: (directory: LogDirectory) => void
   readonly onBurst: OnBurst | undefined
+  readonly assignmentsPerSlice: number | undefined
 }
 
 /**
- * The partitions that have a replica on this broker, kept in line with the metadata. Open replicas see each change synchronously. New
- * replicas are opened one at a time, and start from the metadata that is current when they are open.
+ * The partitions that have a replica on this broker, kept in line with the metadata. Open replicas see a large change in time slices
+ * (`AssignmentQueue`), or when they are looked up. New replicas are opened one at a time, and start from the metadata that is current when
+ * they are open.
  */
 export class HostedPartitions {
   /** The partitions whose retention was lowered recently, with the monotonic time. The retention task removes the entries. */
@@ -63,14 +66,24 @@ export class HostedPartitions {
   private readonly failedDirectories = new Set<LogDirectory>()
   private readonly openQueue: OpenQueue
   private readonly removals: RemovalQueue
+  private readonly assignmentQueue: AssignmentQueue<HostedPartition>
 
   constructor(options: HostedPartitionsOptions) {
     this.options = options
     this.openQueue = new OpenQueue(options.deps.clock, options.onBurst)
     this.removals = new RemovalQueue(options.deps.clock)
+    this.assignmentQueue = new AssignmentQueue(options.deps.clock, (it) => this.assignCurrent(it), options.assignmentsPerSlice)
   }
 
+  /** Applies the replica's queued metadata change first, so that a request never sees a state older than the image. */
   get(topicId: Uuid, partition: number): HostedPartition | undefined {
+    const hosted = this.peek(topicId, partition)
+    // The change may quarantine the replica.
+    return hosted !== undefined && this.assignmentQueue.finishOne(hosted) ? this.peek(topicId, partition) : hosted
+  }
+
+  /** Like `get`, without side effects: the replica may lag behind the image. For scans of all partitions, and for work in progress. */
+  peek(topicId: Uuid, partition: number): HostedPartition | undefined {
     return this.byTopic.get(topicId)?.get(partition)
   }
 
@@ -79,6 +92,12 @@ export class HostedPartitions {
     return found === undefined ? undefined : this.get(found.id, partition)
   }
 
+  peekByName(topic: string, partition: number): HostedPartition | undefined {
+    const found = this.options.image.topics.byName(topic)
+    return found === undefined ? undefined : this.peek(found.id, partition)
+  }
+
+  /** The replicas may lag behind the image, as with `peek`. */
   *all(): Iterable<HostedPartition> {
     for (const ofTopic of this.byTopic.values()) yield* ofTopic.values()
   }
@@ -117,7 +136,8 @@ export class HostedPartitions {
     this.applyConfigs(changes)
     for (const topic of changes.topicsDeleted.values()) this.onTopicDeleted(topic)
     this.options.deletedLogs.onMetadataApplied()
-    for (const change of changedPartitions(changes)) this.onPartition(change.topic, change.after)
+    for (const change of changedPartitions(changes)) this.onPartitionChanged(change.topic, change.after)
+    this.assignmentQueue.start()
     for (const { type, name } of changes.configs) if (type === ResourceType.TOPIC) this.applyMirrorState(name)
     if (changes.brokers.size > 0) this.onBrokersChanged()
   }
@@ -131,6 +151,7 @@ export class HostedPartitions {
       else this.configure(hosted)
     }
     this.tryRemoving('logs that are not assigned to this broker', () => this.removeLeftovers())
+    this.assignmentQueue.clear()
     this.resyncing = true
     this.reconcileAll()
     this.resyncing = false
@@ -170,8 +191,7 @@ export class HostedPartitions {
     if (topic === undefined) return
     const mirror = mirrorOf(image, name)
     for (const hosted of this.byTopic.get(topic.id)?.values() ?? []) {
-      const state = this.assignedState(topic.id, hosted.partition)
-      if (state !== undefined && (mirror !== null || hosted.mirror !== null)) this.assign(hosted, state)
+      if (mirror !== null || hosted.mirror !== null) this.assignCurrent(hosted)
     }
   }
 
@@ -187,8 +207,21 @@ export class HostedPartitions {
     for (const partition of this.all()) if (partition.isLeader) partition.step({ type: 'brokersChanged' })
   }
 
+  /** A mirror's replica does not wait, because its leader epoch and its mirror state change together. */
+  private onPartitionChanged(topic: TopicImage, state: PartitionImage): void {
+    const hosted = this.peek(topic.id, state.partition)
+    if (hosted?.mirror === null && state.replicas.includes(this.options.brokerId)) this.assignmentQueue.add(hosted, state)
+    else this.onPartition(topic, state)
+  }
+
+  /** Does nothing if the replica has been closed. */
+  private assignCurrent(hosted: HostedPartition): void {
+    const state = this.assignedState(hosted.topicId, hosted.partition)
+    if (state !== undefined && this.peek(hosted.topicId, hosted.partition) === hosted) this.assign(hosted, state)
+  }
+
   private onPartition(topic: TopicImage, state: PartitionImage): void {
-    const hosted = this.get(topic.id, state.partition)
+    const hosted = this.peek(topic.id, state.partition)
     if (!state.replicas.includes(this.options.brokerId)) {
       if (hosted !== undefined) this.drop(hosted)
       else this.removeUnhosted({ topic: topic.name, partition: state.partition })
@@ -201,7 +234,7 @@ export class HostedPartitions {
 
   /** Corruption was found in an open log. */
   onCorruption(topic: string, partition: number, error: CorruptLogError): void {
-    const hosted = this.byName(topic, partition)
+    const hosted = this.peekByName(topic, partition)
     if (hosted === undefined) return
     this.options.moves.onRemoved(hosted)
     if (!this.options.quarantine.onCorruption(hosted, error)) return
@@ -253,7 +286,7 @@ export class HostedPartitions {
   openMissing(): void {
     if (!this.started) return
     for (const { topic, state } of partitionsOf(this.options.image)) {
-      if (this.get(topic.id, state.partition) === undefined) this.onPartition(topic, state)
+      if (this.peek(topic.id, state.partition) === undefined) this.onPartition(topic, state)
     }
   }
 
@@ -289,7 +322,7 @@ export class HostedPartitions {
   /** The metadata may change before and while the log opens, so it is read again afterwards. */
   private async openOne(topic: TopicImage, partition: number): Promise<void> {
     const before = this.assignedState(topic.id, partition)
-    if (this.stopped || before === undefined || this.get(topic.id, partition) !== undefined) return
+    if (this.stopped || before === undefined || this.peek(topic.id, partition) !== undefined) return
     this.removals.finishOne(partitionName(topic.name, partition))
     let log: PartitionLog
     let directory: LogDirectory | undefined
@@ -383,7 +416,7 @@ export class HostedPartitions {
   private onTopicDeleted(topic: TopicImage): void {
     for (const state of topic.partitions) {
       if (state === undefined) continue
-      const hosted = this.get(topic.id, state.partition)
+      const hosted = this.peek(topic.id, state.partition)
       if (hosted === undefined) this.removeUnhosted({ topic: topic.name, partition: state.partition })
       else this.removals.add(hosted.name, this.release(hosted))
     }
@@ -443,6 +476,7 @@ export class HostedPartitions {
     // Metadata keeps arriving for a while, and a reopened replica would write to a log that is being closed.
     this.stopped = true
     this.quarantineTimer?.cancel()
+    this.assignmentQueue.clear()
     this.options.moves.stop()
     this.removals.finish()
     for (const hosted of [...this.all()]) hosted.close()

@@ -102,6 +102,7 @@ export class ReplicaManager {
       log: ports.log,
       onOutOfSpace: (directory) => events.onOutOfSpace(directory),
       onBurst: options.onBurst,
+      assignmentsPerSlice: options.metadataPerSlice,
     })
     this.leaderThrottle = new LeaderThrottle({
       clock: ports.clock,

@@ -129,7 +129,7 @@ export class RemoteLogManager {
     const folderConfig = (): string | undefined => view.image.configs.ofTopic(hosted.topic).get(remoteFolderKey)
     const initialConfig = folderConfig()
     const isCurrent = (): boolean =>
-      this.deps.replicas.hosted.byName(hosted.topic, hosted.partition) === hosted &&
+      this.deps.replicas.hosted.peekByName(hosted.topic, hosted.partition) === hosted &&
       hosted.log.config.remoteStorageEnable &&
       folderConfig() === initialConfig
     const folder = remoteFolderOf(view.image, hosted.topic)

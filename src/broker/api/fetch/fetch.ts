@@ -334,7 +334,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
    */
   private upToDate(result: Found): Found {
     const { partition, data } = result
-    const hosted = this.deps.hosted.get(partition.topicId, partition.partition)
+    const hosted = this.deps.hosted.peek(partition.topicId, partition.partition)
     if (data.errorCode !== ErrorCode.NONE || hosted === undefined || offsetsFor(hosted, partition, this.fetcher) === null) return result
     // The log start offset stays: a newer one may be beyond these records.
     return { ...result, data: { ...withLogOffsets(hosted, data), logStartOffset: data.logStartOffset ?? NO_OFFSET } }
@@ -384,7 +384,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
     const { leaderThrottle } = this.deps
     const { replicaId } = this.fetcher
     for (const { partition, data, read } of results) {
-      const hosted = this.deps.hosted.get(partition.topicId, partition.partition)
+      const hosted = this.deps.hosted.peek(partition.topicId, partition.partition)
       hosted?.traffic.onFetch(data.errorCode ?? ErrorCode.NONE)
       if (hosted === undefined || read === null || read.sizeBytes === 0 || data.errorCode !== ErrorCode.NONE) continue
       if (isFollower(this.fetcher)) {
@@ -470,7 +470,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
       return this.session.throttled()
     }
     const offsetsOf = (requested: SessionPartition): FetchedPartition | null => {
-      const hosted = this.deps.hosted.get(requested.topicId, requested.partition)
+      const hosted = this.deps.hosted.peek(requested.topicId, requested.partition)
       return hosted === undefined ? null : offsetsFor(hosted, requested, this.fetcher)
     }
     this.recordSent(results)
