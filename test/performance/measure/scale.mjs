@@ -1,8 +1,10 @@
 // Measures three nodes with many partitions of 3 replicas: creation under load, failover after SIGKILL, restart and shutdown.
-//   node test/performance/measure/scale.mjs [--partitions 10000] [--rounds 1] [--profile DIRECTORY]
+//   node test/performance/measure/scale.mjs [--partitions 10000] [--rounds 1] [--only standby|active|shutdown] [--profile DIRECTORY]
 // A round kills one node that is not the active controller, and then the one that is. TMPDIR sets the data location.
+// --only measures the creation and that one event, without a restart.
 // Failover is the time from the signal until each of 60 partitions, spread evenly, has acknowledged a write with acks=all. The client
 // retries every 10 ms and requests no metadata. Every partition holds a record and has been checkpointed before the first kill.
+// These 60 have traffic until the signal. A second time is for 60 idle partitions, which are written next.
 // Each line ends with the elections, the longest event-loop delay of any thread, and the CPU time of the nodes that ran throughout.
 // --profile writes a CPU profile of each thread for each line, which slows the nodes.
 import { readFileSync } from 'node:fs'
@@ -21,16 +23,18 @@ import { loadIntoThreads, sampleThreads } from './threads.mjs'
 const values = optionsOf({
   partitions: { type: 'string', default: '10000' },
   rounds: { type: 'string', default: '1' },
+  only: { type: 'string', default: '' },
   profile: { type: 'string', default: '' },
 })
+if (!['', 'standby', 'active', 'shutdown'].includes(values.only)) throw new Error('--only must be standby, active or shutdown')
 const count = Number(values.partitions)
 /** The most partitions that one request may create. */
 const partitionsPerTopic = 10_000
 const partitionsPerProduce = 500
 const probeCount = 60
 const retryMs = 10
-/** `replica.high.watermark.checkpoint.interval.ms`. The first checkpoint creates a leader epoch file for every partition. */
-const checkpointIntervalMs = 5000
+/** After this time without a write, a partition has been checkpointed and counts as idle. */
+const idleAfterMs = 10_000
 const timeoutMs = 120_000
 
 const all = Array.from({ length: count }, (_, at) => ({
@@ -39,7 +43,10 @@ const all = Array.from({ length: count }, (_, at) => ({
 }))
 const topics = [...new Set(all.map((it) => it.topic))]
 // Runs of three neighbours, because leaders rotate among the nodes. The last run is the last to be opened.
-const probes = all.filter((_, at) => (count - 1 - at) % Math.ceil((3 * count) / probeCount) < 3)
+const probesOf = (/** @type {number} */ run) =>
+  all.filter((_, at) => Math.floor(((count - 1 - at) % Math.ceil((3 * count) / probeCount)) / 3) === run)
+const probes = probesOf(0)
+let kills = 0
 const batchOf = (/** @type {number} */ bytes) => buildBatch({ timestamp: Date.now() }, [{ value: Buffer.alloc(bytes) }])
 const seconds = (/** @type {number} */ ms) => `${(ms / 1000).toFixed(2)} s`
 
@@ -169,8 +176,7 @@ async function settle() {
   for (let elected = 0; elected < count; elected += partitionsPerTopic)
     await cluster.ask('electLeaders', 2, { electionType: 0, topicPartitions: null, timeoutMs })
   await untilEveryPartition((it) => it.isrNodes.length === 3 && it.leaderId === it.replicaNodes[0])
-  await writeTo(cluster.nodes, probes)
-  await sleep(2000)
+  for (const endsAt = performance.now() + 2000; performance.now() < endsAt; await sleep(100)) await writeTo(cluster.nodes, probes)
 }
 
 /** @param {string} name @param {Node} node */
@@ -179,11 +185,14 @@ async function measureKill(name, node) {
   await phase(`SIGKILL of ${name}`, others, async () => {
     node.kill('SIGKILL')
     const failoverMs = await timed(() => writeTo(others, probes))
+    kills += 1
+    const idleMs = failoverMs + (await timed(() => writeTo(others, probesOf(kills))))
     // The stall and the CPU time include the work that follows the first acknowledgements.
     await sleep(1000)
-    return `failover ${seconds(failoverMs)}`
+    return `failover ${seconds(failoverMs)}, idle partitions ${seconds(idleMs)}`
   })
   await node.waitDown()
+  if (values.only !== '') return
   await phase('  restart', others, async () => {
     const inSyncMs = await timed(() => node.restart().then(() => untilEveryPartition((it) => it.isrNodes.length === 3)))
     return `in every ISR after ${seconds(inSyncMs)}`
@@ -209,15 +218,14 @@ async function measureShutdown() {
 try {
   process.stdout.write(`${count} partitions of 3 replicas on three nodes\n`)
   await measureCreation()
-  await sleep(checkpointIntervalMs)
-  for (let round = 0; round < Number(values.rounds); round += 1) {
+  await sleep(idleAfterMs)
+  const rounds = Array.from({ length: Number(values.rounds) }, () => ['standby', 'active']).flat()
+  for (const event of values.only === '' ? [...rounds, 'shutdown'] : [values.only]) {
     await settle()
-    await measureKill('a node with a standby controller', await standby())
-    await settle()
-    await measureKill('the node with the active controller', await cluster.activeController())
+    if (event === 'standby') await measureKill('a node with a standby controller', await standby())
+    else if (event === 'active') await measureKill('the node with the active controller', await cluster.activeController())
+    else await measureShutdown()
   }
-  await settle()
-  await measureShutdown()
   process.stdout.write(`load average ${loadavg()[0]?.toFixed(1)}\n`)
 } catch (error) {
   process.stderr.write(`${cluster.logTails()}\n`)
