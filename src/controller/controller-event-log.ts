@@ -113,8 +113,9 @@ export class ControllerEventLog {
     const lost = lostBrokers(records)
     const leaving = leavingBrokers(records)
     for (const move of moves.values()) {
-      const isControlledShutdown = leaving.has(move.from) || image.brokers.byId(move.from)?.inControlledShutdown === true
-      yield this.moveLine(move, isControlledShutdown, lost.has(move.from))
+      const from = image.brokers.byId(move.from)
+      const isControlledShutdown = leaving.has(move.from) || from?.inControlledShutdown === true
+      yield this.moveLine(move, isControlledShutdown, lost.has(move.from) || from?.fenced === true)
     }
   }
 
@@ -142,7 +143,7 @@ function lostBrokers(records: readonly MetadataRecord[]): ReadonlySet<NodeId> {
   return lost
 }
 
-/** Brokers that enter controlled shutdown with these records. Their leaderships move in the same batch. */
+/** Brokers that enter controlled shutdown with these records. */
 function leavingBrokers(records: readonly MetadataRecord[]): ReadonlySet<NodeId> {
   const leaving = new Set<NodeId>()
   for (const record of records) {

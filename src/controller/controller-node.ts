@@ -116,6 +116,7 @@ export class ControllerNode {
       nodeId: config.nodeId,
       clusterId: identity.clusterId,
       partitionsPerTopicMax: this.quorum.partitionsPerTopicMax,
+      failoverSliceSize: options.recordsPerSlice ?? recordsPerSliceDefault,
       sessionTimeoutMs: config.brokerSessionTimeoutMs,
       heartbeatIntervalMs: config.brokerHeartbeatIntervalMs,
       stallExclusionMaxMs: config.brokerStallExclusionMaxMs,

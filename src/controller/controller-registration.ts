@@ -11,6 +11,7 @@ import { superUsersRemedy } from '../network/security/acls/acl.ts'
 import type { QuorumEndpoint, QuorumLeader } from '../metadata/quorum/metadata-quorum.ts'
 import { mirroringFeature } from '../metadata/mirrors.ts'
 import { tieringFeature } from '../metadata/tiered-topics.ts'
+import { slicedFailoverFeature } from './state/brokers/sliced-failover.ts'
 
 const retryMs: Millis = 200
 /** The retry interval while metadata.version does not support controller registration. */
@@ -117,6 +118,7 @@ export class ControllerRegistration {
         ...supportedFeatures.map((it) => ({ name: it.name, minSupportedVersion: it.min, maxSupportedVersion: it.max })),
         mirroringFeature,
         tieringFeature,
+        slicedFailoverFeature,
       ],
     }
   }

@@ -13,6 +13,8 @@ export interface HostedStateMachine<Command, Rec, Reply> extends StateMachine<Co
    * unaffected by `pending`. Returns null if the command has to wait.
    */
   respondWhileBusy?(now: Millis, command: Command, pending: readonly Rec[]): Reply | null
+  /** Whether the command must wait for work that `wake` completes over several decisions. Such commands keep their order. */
+  mustDefer?(command: Command): boolean
   /** The exclusive end offset of the records that this response depends on. Null if it may depend on any replayed record. */
   dependsOn?(command: Command, reply: Reply): Offset | null
   /** Responds to the parked commands whose wait has ended. Unlike `wake`, it also runs while the log cannot be written. */
@@ -131,6 +133,8 @@ export class StateMachineHost<Command, Rec, Reply> {
   private nextTicket: Ticket = 1
   /** Commands for which the state machine has not produced a response. */
   private readonly parked = new TurnoverMap<Ticket, Parked<Command, Reply>>()
+  /** Commands that `mustDefer` has held back, oldest first. */
+  private readonly deferred: Parked<Command, Reply>[] = []
   /** Responses that wait for the commit, ordered by `after`. */
   private pendingResponses: PendingResponse<Command, Reply>[] = []
   private readonly recordsPerSlice: number
@@ -172,9 +176,9 @@ export class StateMachineHost<Command, Rec, Reply> {
     return this.committedEnd
   }
 
-  /** The number of parked commands and unsent responses. */
+  /** The number of parked and deferred commands and unsent responses. */
   get waiting(): number {
-    return this.parked.size + this.pendingResponses.length
+    return this.parked.size + this.deferred.length + this.pendingResponses.length
   }
 
   private *replayInSlices(records: Iterable<Rec>, perSlice: number): Generator<void, void> {
@@ -287,7 +291,7 @@ export class StateMachineHost<Command, Rec, Reply> {
 
   private refuseAll(rejected: RejectedBatch<Command, Reply> | undefined): void {
     const author = this.pendingResponses.find((it) => it.hasRecords && it.after === rejected?.endOffset)
-    const waiting: Parked<Command, Reply>[] = [...this.pendingResponses, ...this.parked.values()]
+    const waiting: Parked<Command, Reply>[] = [...this.pendingResponses, ...this.parked.values(), ...this.deferred.splice(0)]
     this.pendingResponses = []
     this.parked.clear()
     for (const it of waiting)
@@ -308,6 +312,7 @@ export class StateMachineHost<Command, Rec, Reply> {
       this.release()
       return
     }
+    if (this.current.mustDefer?.(command) === true) return void this.deferred.push({ command, respond })
     const ticket = this.nextTicket
     this.nextTicket += 1
     this.parked.set(ticket, { command, respond })
@@ -362,7 +367,9 @@ export class StateMachineHost<Command, Rec, Reply> {
       const log = this.log
       if (log === null || now < this.current.wakeAt()) return
       this.current.expectOffset(log.nextOffset())
-      if (!this.execute(log, now, this.current.wake(now)) || this.sliced.isRunning) return
+      if (!this.execute(log, now, this.current.wake(now))) return
+      for (const { command, respond } of this.deferred.splice(0)) this.submit(now, command, respond)
+      if (this.sliced.isRunning) return
     }
   }
 

@@ -246,6 +246,16 @@ test('a controlled shutdown that is never approved times out with a warning', as
   lifecycle.stop()
 })
 
+test('the timeout of a controlled shutdown counts from its latest progress', async () => {
+  const { controller, lifecycle } = await setUp()
+  await controller.run(lifecycle.start(-1))
+  const from = controller.clock.mono()
+  for (const ms of [200, 400]) controller.clock.after(ms, () => lifecycle.onShutdownProgress())
+  await controller.run(lifecycle.controlledShutdown(300))
+  assert.ok(controller.clock.mono() - from >= 700 && controller.clock.mono() - from < 720)
+  lifecycle.stop()
+})
+
 test('a controlled shutdown ends early when no controller responds', async () => {
   const { controller, lifecycle } = await setUp()
   await controller.run(lifecycle.start(-1))

@@ -5,6 +5,7 @@ import { sleep } from '../../base/time-slices.ts'
 import { type Millis, NO_OFFSET, type NodeId, type Offset, type Uuid } from '../../base/units.ts'
 import { lossCheckKey } from '../../metadata/quorum-recovery.ts'
 import { apis } from '../../protocol/apis.ts'
+import { type BusyPartitions, busyPartitionsField } from '../../protocol/busy-partitions.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { type UnreachableBroker, unreachableBrokersField } from '../../protocol/unreachable-brokers.ts'
 import { type LogEnd, logEndsField, logEndsRequestField, type RequestedLogs } from '../../protocol/log-end-fields.ts'
@@ -45,6 +46,7 @@ export interface LifecycleOptions {
   /** Null while they are unknown, which leaves the controller's list unchanged. */
   readonly cordonedLogDirs: () => readonly Uuid[] | null
   readonly unreachableBrokers?: () => readonly UnreachableBroker[]
+  readonly busyPartitions?: () => BusyPartitions
   readonly storageReport?: () => StorageReport
   readonly logEnds?: (requested: RequestedLogs) => readonly LogEnd[]
   /** The metadata lacks part of this broker's registration, and the current metadata version could store it. */
@@ -70,7 +72,7 @@ const shutdownPollMs: Millis = 10
 /** A lasting heartbeat or registration failure is logged again at this interval. */
 const failureLogIntervalMs: Millis = 60_000
 
-/** A controlled shutdown is abandoned after this many heartbeats have timed out. */
+/** A controlled shutdown is abandoned after this many heartbeats have timed out without progress in between. */
 const shutdownTimeoutsMax = 2
 
 const waitsForControllers = 'A majority of the controllers must be running.'
@@ -94,6 +96,8 @@ export class BrokerLifecycle {
   state: LifecycleState = 'starting'
   /** The epoch of the latest registration; -1 before the first. */
   brokerEpoch = -1
+  /** Counts the calls of `onShutdownProgress`. */
+  shutdownSteps = 0
   private readonly ports: Ports
   private readonly channel: ControllerChannel
   private readonly options: LifecycleOptions
@@ -105,9 +109,11 @@ export class BrokerLifecycle {
   private readonly rejectionLogLimiter = new LogRateLimiter(failureLogIntervalMs)
   private isStorageRequested = false
   private requestedLogs: RequestedLogs = []
+  private hasBusyPartitions = false
   private inFlight = false
   private isHeartbeatQueued = false
   private shutdownTimeouts = 0
+  private restartShutdownTimer: (() => void) | null = null
   private onRunning: (() => void) | null = null
   private onShutdownApproved: (() => void) | null = null
 
@@ -147,25 +153,40 @@ export class BrokerLifecycle {
     if (this.state === 'running') this.sendHeartbeat()
   }
 
-  /** Requests a controlled shutdown. Resolves when the controller has moved leadership away, or after `timeoutMs`. */
+  /** A broker became inactive. Heartbeats name the busy partitions that wait for its removal, until none is left. */
+  onFailoverStarted(): void {
+    this.hasBusyPartitions = true
+    if (this.busyPartitions().length > 0) this.sendHeartbeat()
+  }
+
+  /** The controller has moved more partitions off this broker, or off one whose failover comes first. */
+  onShutdownProgress(): void {
+    this.shutdownSteps += 1
+    this.shutdownTimeouts = 0
+    this.restartShutdownTimer?.()
+  }
+
+  /** Requests a controlled shutdown. Resolves when the controller has moved leadership away, or after `timeoutMs` without progress. */
   async controlledShutdown(timeoutMs: Millis): Promise<void> {
     if (this.state === 'starting' || this.state === 'stopped') return
     this.state = 'shutting-down'
+    let timer: Timer | undefined
     await new Promise<void>((resolve) => {
-      const timer = this.ports.clock.after(timeoutMs, () => {
-        this.ports.log.write(
-          'warn',
-          'shutdown-unanswered',
-          `The controller did not approve the controlled shutdown within ${timeoutMs} ms; shutting down anyway`,
-        )
-        resolve()
-      })
-      this.onShutdownApproved = () => {
-        timer.cancel()
+      const giveUp = (): void => {
+        const message = `The controller did not approve the controlled shutdown, and moved no partition for ${timeoutMs} ms; shutting down anyway`
+        this.ports.log.write('warn', 'shutdown-unanswered', message)
         resolve()
       }
+      this.onShutdownApproved = resolve
+      this.restartShutdownTimer = () => {
+        timer?.cancel()
+        timer = this.ports.clock.after(timeoutMs, giveUp)
+      }
+      this.restartShutdownTimer()
       this.sendHeartbeat()
     })
+    this.restartShutdownTimer = null
+    timer?.cancel()
   }
 
   stop(): void {
@@ -268,10 +289,18 @@ export class BrokerLifecycle {
     return now >= this.leaseUntil && this.options.isUnfencedInMetadata() ? NO_OFFSET : this.options.metadataOffset()
   }
 
+  private busyPartitions(): BusyPartitions {
+    const partitions = this.hasBusyPartitions && this.state === 'running' ? (this.options.busyPartitions?.() ?? []) : []
+    this.hasBusyPartitions = partitions.length > 0
+    return partitions
+  }
+
   private takePrivateFields(): Tagged {
     let fields = unreachableBrokersField(this.options.unreachableBrokers?.() ?? [])
     if (this.requestedLogs.length > 0) fields = logEndsField.write({ logs: this.options.logEnds?.(this.requestedLogs) ?? [] }, fields)
     this.requestedLogs = []
+    const partitions = this.busyPartitions()
+    if (partitions.length > 0) fields = busyPartitionsField.write({ partitions }, fields)
     const report = this.isStorageRequested ? this.options.storageReport?.() : undefined
     this.isStorageRequested = false
     return report === undefined ? fields : storageReportField.write(report, fields)

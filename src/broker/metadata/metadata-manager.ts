@@ -8,6 +8,7 @@ import type { PeerVersions } from '../../network/client/negotiation.ts'
 import { hasCordonedDirectories } from '../../metadata/metadata-version.ts'
 import { logEnds } from '../replicas/log-ends.ts'
 import { ControllerChannel } from './controller-channel.ts'
+import { busyPartitions } from './failover-progress.ts'
 import { BrokerLifecycle } from './lifecycle.ts'
 import { type MetadataSubscribers, MetadataPublisher } from './metadata-publisher.ts'
 import { aliveBroker, isUnfenced, lacksDirectories, registrationOf, sessionTimesOf, storedTopicsOf } from './registration.ts'
@@ -133,6 +134,7 @@ export class MetadataManager {
       offlineLogDirs: () => directories.filter((it) => it.failure !== null).map((it) => it.identity?.directoryId ?? NO_UUID),
       cordonedLogDirs: () => this.cordonedDirectoryIds(),
       unreachableBrokers: () => this.context.links.unreachable,
+      busyPartitions: () => busyPartitions(ports.clock.mono(), view.image, this.subscribers().replicas.hosted.all()),
       storageReport: () => storageReport(this.context, this.subscribers().replicas.hosted.all()),
       logEnds: (requested) => logEnds(requested, view.image, this.subscribers().replicas),
       isRegistrationIncomplete: () => lacksDirectories(view.image, config.nodeId),

@@ -9,6 +9,7 @@ import type { BrokerContext } from '../broker-context.ts'
 import type { GroupCoordinator } from '../coordinators/group-coordinator.ts'
 import type { StartupGate } from '../listeners/startup-gate.ts'
 import type { ReplicaManager } from '../replicas/replica-manager.ts'
+import { advancesFailover, startsFailover } from './failover-progress.ts'
 import type { HistoryRecorder } from './history-recorder.ts'
 import type { BrokerLifecycle } from './lifecycle.ts'
 import { type MetadataLoaderOptions, MetadataLoader } from './metadata-loader.ts'
@@ -91,6 +92,8 @@ export class MetadataPublisher {
     const cordonedBefore = view.cordonedLogDirs
     const changes = view.apply(batch.lastOffset, records)
     this.history.onBatch(batch, changes, moveStarts(changes, view.image))
+    if (startsFailover(changes)) lifecycle.onFailoverStarted()
+    if (lifecycle.state === 'shutting-down' && advancesFailover(changes, view.image)) lifecycle.onShutdownProgress()
     if (this.replicasState !== 'waiting') {
       replicas.hosted.apply(changes)
       warnAboutIneffectiveConfigs(this.log, view.config.nodeId, records)

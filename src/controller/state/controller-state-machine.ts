@@ -9,8 +9,9 @@ import type { MetadataRecord, RecordType } from '../../metadata/record-types.ts'
 import { BrokenLinks } from './brokers/broken-links.ts'
 import { brokerHeartbeat } from './brokers/broker-heartbeat.ts'
 import { registerBroker } from './brokers/broker-registration.ts'
-import { fenceBroker } from './brokers/fencing.ts'
+import { continueFailover, fenceBroker } from './brokers/fencing.ts'
 import { Sessions, type SilentNode } from './brokers/sessions.ts'
+import { SlicedFailover } from './brokers/sliced-failover.ts'
 import { Stalls } from './brokers/stalls.ts'
 import { unregisterBroker } from './brokers/unregister-broker.ts'
 import { activate } from './cluster/activation.ts'
@@ -52,6 +53,15 @@ const brokerRecords: ReadonlySet<RecordType> = new Set([
   'brokerRegistrationChange',
 ])
 
+/** These commands change no partition and no broker while a sliced failover runs. */
+const commandsDuringFailover: ReadonlySet<ControllerCommand['api']> = new Set([
+  'activate',
+  'brokerHeartbeat',
+  'brokerConnectionLost',
+  'allocateProducerIds',
+  'listPartitionReassignments',
+])
+
 /** Receives the events that leave no trace in the records, for metrics and the log. */
 export interface ControllerObserver {
   readonly log: Log
@@ -72,7 +82,7 @@ const lateWakeMsMin: Millis = 100
  *  3. A decision never changes a partition twice, because both changes would start from the same state. Brokers are therefore fenced
  *     one at a time.
  *  4. A partition's leader is in its ISR and active. ISR members are unfenced, except that without ELR the last member never leaves the
- *     ISR (see partition-change.ts).
+ *     ISR (see partition-change.ts). A sliced failover suspends this for one broker, and nothing else changes a partition meanwhile.
  *
  * Kafka's active controller also writes a NoOpRecord every 500 ms so that metrics show the quorum committing. Odradek omits it, because it
  * would wake every node of an idle cluster twice a second.
@@ -105,6 +115,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
       image,
       index,
       sessions: new Sessions(settings),
+      failover: new SlicedFailover(image, index, settings.failoverSliceSize),
       links,
       stalls,
       reportedLogs: new ReportedLogs(image),
@@ -158,6 +169,13 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     return out.size === 0 ? reply : null
   }
 
+  mustDefer(command: ControllerCommand): boolean {
+    const { failover } = this.state
+    if (!failover.isRunning) return false
+    if (command.api === 'fence' && this.image.brokers.isActive(command.brokerId)) failover.expedite()
+    return !commandsDuringFailover.has(command.api)
+  }
+
   /**
    * A broker sends its next heartbeat only after this response. A response that keeps it unfenced must therefore not wait for unrelated
    * records on a slow disk.
@@ -192,6 +210,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     const { settings, sessions } = this.state
     sessions.begin(now, this.image.brokers.all(), silent, this.state.nextOffset - 1)
     if (replacedLeadsUntil > now) sessions.postponeAll(replacedLeadsUntil)
+    this.state.failover.resume()
     this.state.links.clear()
     this.state.stalls.clear()
     this.state.reportedLogs.clear()
@@ -213,6 +232,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
 
   wakeAt(): Millis {
     if (!this.isActive) return NEVER
+    if (this.state.failover.isRunning) return this.state.failover.nextSliceAt
     return Math.min(
       this.nextExpiry()?.at ?? NEVER,
       this.state.links.nextRoundAt,
@@ -237,10 +257,14 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     const out = this.newBatch(now)
     const due = this.wakeAt()
     if (now < due) return { records: [], replies: [] }
-    const { sessions } = this.state
+    const { sessions, failover } = this.state
     const late = now - due
     const expired = this.nextExpiry()
-    if (expired !== null && expired.at <= now) {
+    const hasExpired = expired !== null && expired.at <= now
+    if (failover.isRunning) {
+      if (hasExpired) failover.expedite()
+      continueFailover(this.state, now, out)
+    } else if (hasExpired) {
       // Heartbeats that arrived during the stall are still unread, so allow time to process them.
       if (late > lateWakeMsMin) sessions.extendAll(late)
       else this.fenceSilent(expired.id, out)

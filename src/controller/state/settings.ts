@@ -29,6 +29,8 @@ export interface ControllerSettings {
   readonly leaderRebalanceIntervalMs: Millis
   /** The limit for CreatePartitions, if the metadata store limits the size of a topic. */
   readonly partitionsPerTopicMax: number
+  /** The partitions in one metadata batch of a large failover. */
+  readonly failoverSliceSize: number
   /** `unclean.leader.election.interval.ms` */
   readonly uncleanElectionIntervalMs: Millis
   /** The `metadata.version` written to an empty log. */
@@ -49,6 +51,7 @@ export const defaultControllerSettings: Omit<ControllerSettings, 'nodeId' | 'clu
   leaderRebalanceIntervalMs: 300_000,
   uncleanElectionIntervalMs: 300_000,
   partitionsPerTopicMax: Infinity,
+  failoverSliceSize: 1_000,
   bootstrapMetadataVersion: METADATA_VERSION_LATEST,
   staticConfig: new Map(),
   supportedFeatures,

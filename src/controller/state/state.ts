@@ -19,6 +19,7 @@ import { ELR_VERSION } from '../../metadata/supported-features.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
 import type { BrokenLinks } from './brokers/broken-links.ts'
 import type { Sessions } from './brokers/sessions.ts'
+import type { SlicedFailover } from './brokers/sliced-failover.ts'
 import type { Stalls } from './brokers/stalls.ts'
 import type { ConfigRules } from './configs/config-rules.ts'
 import type { ChangeContext } from './partitions/partition-change.ts'
@@ -36,6 +37,7 @@ export interface ControllerState {
   readonly image: ClusterImage
   readonly index: PartitionIndex
   readonly sessions: Sessions
+  readonly failover: SlicedFailover
   readonly links: BrokenLinks
   readonly stalls: Stalls
   readonly reportedLogs: ReportedLogs

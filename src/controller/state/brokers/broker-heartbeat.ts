@@ -2,6 +2,7 @@ import { unreachable } from '../../../base/assert.ts'
 import type { Millis, NodeId, Offset } from '../../../base/units.ts'
 import { type BrokerImage, isActive } from '../../../metadata/brokers-image.ts'
 import { hasCordonedDirectories } from '../../../metadata/metadata-version.ts'
+import { busyPartitionsField } from '../../../protocol/busy-partitions.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { unreachableBrokersOf } from '../../../protocol/unreachable-brokers.ts'
 import { excludedBrokersField } from '../../../protocol/excluded-brokers.ts'
@@ -35,9 +36,12 @@ export function brokerHeartbeat(state: ControllerState, now: Millis, request: Re
   state.sessions.touch(now, broker, request.currentMetadataOffset)
   recordLinks(state, now, request)
   const from = phaseOf(broker)
-  onDirectories(state, broker, request, out)
+  // During a sliced failover a heartbeat changes no metadata. The broker repeats its requests in every heartbeat.
+  const { failover } = state
+  if (failover.isRunning) failover.prioritize(busyPartitionsField.read(request)?.partitions ?? [])
+  else onDirectories(state, broker, request, out)
   // One decision must not change a partition twice. Failed directories go first; the state transition waits for the next heartbeat.
-  const to = out.size > 0 ? from : nextPhase(state, broker, from, request)
+  const to = failover.isRunning || out.size > 0 ? from : nextPhase(state, broker, from, request)
   if (to !== from) enter(state, broker, to, out)
   if (out.size > 0) state.sessions.setHeartbeatRecordsEnd(broker.id, state.nextOffset + out.size)
   if (to === 'controlled shutdown') recordShutdownOffset(state, broker, out)

@@ -1,5 +1,5 @@
 import { assert } from '../../../base/assert.ts'
-import type { NodeId } from '../../../base/units.ts'
+import type { Millis, NodeId } from '../../../base/units.ts'
 import type { BrokerImage } from '../../../metadata/brokers-image.ts'
 import { directoryOf, type PartitionImage } from '../../../metadata/partition-image.ts'
 import { partitionChange, type PartitionTarget } from '../partitions/partition-change.ts'
@@ -11,7 +11,7 @@ import { changeContext, type ControllerState, type RecordBatch, uncleanElectionA
  * leader cannot change the ISR, because AlterPartition checks the epoch. The broker is unfenced only after it replays these records.
  */
 export function fenceBroker(state: ControllerState, broker: BrokerImage, out: RecordBatch): void {
-  removeFromIsrs(state, broker.id, state.index.inIsrOf(broker.id), out)
+  removeFromIsrs(state, broker.id, state.failover.begin(broker.id), out)
   out.add('brokerRegistrationChange', { brokerId: broker.id, brokerEpoch: broker.epoch, fenced: 1 })
   state.sessions.setFenceOffset(broker.id, state.nextOffset + out.size - 1)
 }
@@ -26,8 +26,19 @@ export function unfenceBroker(state: ControllerState, broker: BrokerImage, out: 
 
 /** Moves leadership first. The broker keeps serving requests until the other brokers have seen the change. */
 export function beginControlledShutdown(state: ControllerState, broker: BrokerImage, out: RecordBatch): void {
-  removeFromIsrs(state, broker.id, state.index.inIsrOf(broker.id), out)
+  removeFromIsrs(state, broker.id, state.failover.begin(broker.id), out)
   out.add('brokerRegistrationChange', { brokerId: broker.id, brokerEpoch: broker.epoch, inControlledShutdown: 1 })
+}
+
+/** Writes the next slice of a large fencing or controlled shutdown. */
+export function continueFailover(state: ControllerState, now: Millis, out: RecordBatch): void {
+  const slice = state.failover.nextSlice(now)
+  if (slice === null) return
+  removeFromIsrs(state, slice.broker, slice.partitions, out)
+  if (out.size === 0) return
+  const lastOffset = state.nextOffset + out.size - 1
+  if (state.image.brokers.byId(slice.broker)?.fenced === true) state.sessions.setFenceOffset(slice.broker, lastOffset)
+  else state.sessions.setShutdownOffset(slice.broker, lastOffset)
 }
 
 /**

@@ -1,0 +1,36 @@
+// The broker's view of a failover that the controller writes in slices (decision 0102).
+import { type Millis, NO_NODE } from '../../base/units.ts'
+import { isActive } from '../../metadata/brokers-image.ts'
+import { changedPartitions, type ClusterChanges } from '../../metadata/changes.ts'
+import type { ClusterImage } from '../../metadata/image.ts'
+import type { BusyPartitions } from '../../protocol/busy-partitions.ts'
+import type { HostedPartition } from '../replicas/hosted-partition.ts'
+
+/** A partition counts as busy for this long after an append. */
+const busyForMs: Millis = 10_000
+const partitionsPerReportMax = 500
+
+/** The busy partitions that still wait for an inactive broker's removal, most recently written first. */
+export function busyPartitions(now: Millis, image: ClusterImage, hosted: Iterable<HostedPartition>): BusyPartitions {
+  const waiting: HostedPartition[] = []
+  for (const replica of hosted) {
+    if (now - replica.lastAppendAt > busyForMs) continue
+    const state = image.partition(replica.topicId, replica.partition)
+    if (state !== undefined && state.leader !== NO_NODE && state.isr.some((id) => !image.brokers.isActive(id))) waiting.push(replica)
+  }
+  return waiting
+    .sort((a, b) => b.lastAppendAt - a.lastAppendAt)
+    .slice(0, partitionsPerReportMax)
+    .map(({ topicId, partition }) => ({ topicId, partition }))
+}
+
+/** Whether a broker was fenced or began a controlled shutdown. */
+export function startsFailover(changes: ClusterChanges): boolean {
+  return [...changes.brokers.values()].some(({ before, after }) => isActive(before) && !isActive(after))
+}
+
+/** Whether a partition changed that had an inactive broker in its ISR. */
+export function advancesFailover(changes: ClusterChanges, image: ClusterImage): boolean {
+  for (const { before } of changedPartitions(changes)) if (before?.isr.some((id) => !image.brokers.isActive(id)) === true) return true
+  return false
+}
