@@ -6,7 +6,7 @@ services:
     image: odradek
     pull_policy: never
     restart: unless-stopped
-    stop_grace_period: 2m
+    stop_grace_period: 15m
     ulimits:
       nofile: 100000
     # The listeners accept every client, so they are published on loopback only.

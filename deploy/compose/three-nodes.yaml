@@ -6,7 +6,7 @@ x-node: &node
   image: odradek
   pull_policy: never
   restart: unless-stopped
-  stop_grace_period: 2m
+  stop_grace_period: 15m
   ulimits:
     nofile: 100000
   healthcheck:

@@ -27,7 +27,8 @@ spec:
         prometheus.io/port: '9644'
     spec:
       # SIGTERM starts a controlled shutdown, so no preStop hook is needed.
-      terminationGracePeriodSeconds: 120
+      # Only a backstop: the node ends its own shutdown after 20 s without progress.
+      terminationGracePeriodSeconds: 900
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
@@ -120,6 +121,8 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+            # A hung node cannot end its own shutdown.
+            terminationGracePeriodSeconds: 120
           # Holds a rolling update and an eviction until this broker is back in every ISR.
           readinessProbe:
             httpGet: { path: /health/in-sync, port: http }

@@ -12,7 +12,7 @@ import { textLine } from '../node/system/log-lines.ts'
 import { checked, optionsOf, properties, text } from './arguments.ts'
 import type { LogEntry, NodeOptions, OdradekError, Properties, RunningNode } from './index.ts'
 
-/** A node abandons its own shutdown earlier, so only a hung process reaches this limit. */
+/** The limit on time without progress. A node abandons its own shutdown earlier, so only a hung process reaches this limit. */
 const stopMsMax: Millis = 30_000
 
 const errorCodes: ReadonlyMap<number | null, string> = new Map([
@@ -59,6 +59,7 @@ class NodeProcess {
   private readonly child: ChildProcess
   private readonly started: Promise<StartedNode>
   private reason: string | null = null
+  private stopTimer: NodeJS.Timeout | undefined
 
   constructor(entryUrl: string, onLog: (entry: LogEntry) => void) {
     // The application's loaders, debugger, coverage and `node --watch` are not meant for the node.
@@ -73,8 +74,9 @@ class NodeProcess {
     this.child.on('error', (error) => (this.reason ??= `The node's process failed: ${error.message}.`))
     this.started = new Promise((resolve) => {
       this.child.on('message', (message: LogEntry | StartedNode) => {
-        if (!('event' in message)) resolve(message)
-        else if (message.level === 'error' && finalEvents.has(message.event)) this.reason ??= message.message
+        if (!('event' in message)) return resolve(message)
+        if (message.event === 'shutdown-progress') this.stopTimer?.refresh()
+        if (message.level === 'error' && finalEvents.has(message.event)) this.reason ??= message.message
         else onLog(message)
       })
     })
@@ -97,12 +99,12 @@ class NodeProcess {
 
   readonly stop = async (): Promise<void> => {
     this.send('stop')
-    const timer = setTimeout(() => {
-      this.reason ??= `The node did not shut down within ${stopMsMax / 1000} s, and was killed.`
+    this.stopTimer ??= setTimeout(() => {
+      this.reason ??= `The node's shutdown made no progress for ${stopMsMax / 1000} s, so the node was killed.`
       this.kill()
     }, stopMsMax)
     const failure = await this.exited
-    clearTimeout(timer)
+    clearTimeout(this.stopTimer)
     if (failure !== null) throw failure
   }
 

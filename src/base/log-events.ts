@@ -12,6 +12,7 @@ export const logEvents = {
     'broker-exited': 'The process of one of several brokers has ended. Its own last lines give the reason.',
     'brokers-started': 'All brokers of `odradek server --brokers N` are serving.',
     'brokers-stopped': 'All brokers of `odradek server --brokers N` have exited. The line gives the exit status.',
+    'shutdown-progress': 'A long shutdown is still moving leadership or closing logs.',
     'node-stopped': 'The node has stopped. Above info level, the shutdown was not clean.',
     'node-cannot-start': 'The node exits because of its configuration, a directory or a port. Apply the remedy in the message.',
     'node-failed': 'The node exits because of a fatal error. Restart it, and report the message if it shows a stack trace.',

@@ -91,6 +91,7 @@ export class BrokerNode {
   private readonly isolation: IsolationMonitor
   private readonly mirrors: MirrorService
   private hasStarted = false
+  private isClosingLogs = false
   private stopping: Promise<void> | null = null
 
   /** Opens and locks the log directories. @throws DirectoryProblem */
@@ -174,6 +175,11 @@ export class BrokerNode {
     return this.stopping
   }
 
+  /** `steps` grows while the controller moves this broker's partitions. */
+  get shutdownProgress(): { readonly steps: number; readonly isClosingLogs: boolean } {
+    return { steps: this.metadataManager.lifecycle.shutdownSteps, isClosingLogs: this.isClosingLogs }
+  }
+
   private async shutDown(): Promise<void> {
     await this.metadataManager.beginShutdown()
     this.mirrors.stop()
@@ -194,6 +200,7 @@ export class BrokerNode {
     await this.listeners.stop()
     await this.metadataManager.stop()
     this.context.wakeQueue.stop()
+    this.isClosingLogs = true
     await this.logDirs.close(highWatermarks, this.metadataManager.lifecycle.brokerEpoch)
   }
 

@@ -1,6 +1,5 @@
 import type { LogLevels } from '../base/log-levels.ts'
 import type { Log } from '../base/ports.ts'
-import type { Millis } from '../base/units.ts'
 import type { BrokerNode } from '../broker/broker-node.ts'
 import type { BrokerStatus } from '../broker/broker-status.ts'
 import type { ServerConfig } from '../config/server-config.ts'
@@ -23,16 +22,16 @@ import { writeCertificateMetrics } from './metrics/certificate-metrics.ts'
 import type { Scraper } from './metrics/scraper.ts'
 import { prefetchPeerNames } from './names/peer-names.ts'
 import { createBroker } from './parts.ts'
+import { shutdownStallMsMax, watchShutdown } from './shutdown-watch.ts'
 import { logStart } from './start-log.ts'
 import { isDevNode, maybeConnectToSupervisor } from './supervisor-channel.ts'
 import { collectPeriodically } from './system/periodic-gc.ts'
 import { descriptorLimitReader } from './system/descriptor-limit.ts'
+import { diskActivity } from './system/disk-activity.ts'
 import { suspendOptimizer } from './system/optimizer.ts'
 import { type NodePorts, nodePorts } from './system/ports.ts'
 import { Watchdog } from './watchdog/watchdog.ts'
 
-/** A graceful shutdown is abandoned after this time. */
-export const stopMsMax: Millis = 20_000
 /** Below this limit, Node.js and its threads leave too few descriptors to open a log. */
 const descriptorLimitMin = 64
 
@@ -134,7 +133,7 @@ export class NodeRun {
     return scraper.scrape([...parts, { collectMetrics }], options)
   }
 
-  /** Stops the broker first, so that it can transfer its leaderships while the controller still runs. Resolves with false on timeout. */
+  /** Stops the broker first, so that it can transfer its leaderships while the controller still runs. Resolves with false if it stalls. */
   stop(): Promise<boolean> {
     this.stopping ??= this.stopGracefully()
     return this.stopping
@@ -142,17 +141,21 @@ export class NodeRun {
 
   private async stopGracefully(): Promise<boolean> {
     this.stopped.abort()
-    let timer: NodeJS.Timeout | undefined
-    const late = new Promise<boolean>((resolve) => {
-      timer = setTimeout(() => resolve(false), stopMsMax)
-    })
-    const orderly = async (): Promise<boolean> => {
+    const orderly = async (): Promise<void> => {
       await this.broker?.stop()
       await this.controller?.stop()
       this.ports.disk.releaseEarlyLocks()
-      return true
     }
-    return Promise.race([orderly(), late]).finally(() => clearTimeout(timer))
+    // The clock's timers do not keep the process alive, and a stalled shutdown must not exit with status 0.
+    const keepAlive = setInterval(() => {}, shutdownStallMsMax)
+    return watchShutdown(this.ports, orderly(), () => this.shutdownProgress()).finally(() => clearInterval(keepAlive))
+  }
+
+  /** Disk calls count only while the logs close. Before that, client traffic would hide a stall. */
+  private shutdownProgress(): number {
+    if (this.broker === null) return 0
+    const { steps, isClosingLogs } = this.broker.shutdownProgress
+    return steps + (isClosingLogs ? diskActivity.syncsAndCloses : 0)
   }
 
   private async startController(identities: Identities): Promise<void> {

@@ -20,7 +20,7 @@ export function fail(log: LogLines, error: unknown): never {
 export function stopNode(log: LogLines, run: NodeRun): void {
   void run.stop().then((orderly) => {
     if (orderly) log.write('info', 'node-stopped', 'Shutdown completed.')
-    else log.write('error', 'node-stopped', 'The graceful shutdown timed out. Exiting.')
+    else log.write('error', 'node-stopped', 'The graceful shutdown timed out without progress. Exiting.')
     process.exit(orderly ? exitCodes.ok : exitCodes.failed)
   })
 }

@@ -16,7 +16,7 @@ import { programName } from './program-name.ts'
 import type { SecureFiles } from './secure-files.ts'
 import { EventPrinter } from './event-printer.ts'
 
-/** Nodes that take longer than this to stop are killed, so that no process is left behind. */
+/** Stopping nodes are killed after this long without progress, so that no process is left behind. */
 const stopTimeoutMs = 30_000
 
 /** Runs the cluster until the quit key or a signal stops it. `program` is the CLI entry file that the nodes run. */
@@ -122,6 +122,7 @@ class DevCluster {
   private readonly restarting = new Set<NodeProcess>()
   private announced = false
   private ending = false
+  private stopTimer: NodeJS.Timeout | undefined
   private releaseKeys: () => void = () => {}
   private end: () => void = () => {}
 
@@ -147,6 +148,7 @@ class DevCluster {
           onEvent: (node, event) => {
             // During shutdown the nodes report losing each other, which is expected.
             if (!this.ending || event.level === 'error') this.printer.event(node.place.id, event)
+            if (event.event === 'shutdown-progress') this.stopTimer?.refresh()
             if (event.event === 'broker-ready') this.onReady(node.place.id)
             if (event.event === 'http-listening') this.sendOrigins()
           },
@@ -317,9 +319,9 @@ class DevCluster {
     this.releaseKeys()
     this.load.close()
     this.printer.note('stopping all nodes')
-    const deadline = setTimeout(() => this.killAll(), stopTimeoutMs)
+    this.stopTimer = setTimeout(() => this.killAll(), stopTimeoutMs)
     await Promise.all(this.nodes.map((node) => node.stop()))
-    clearTimeout(deadline)
+    clearTimeout(this.stopTimer)
     await this.ensemble?.stop()
     this.layout.release()
     this.printer.note('all nodes are down')

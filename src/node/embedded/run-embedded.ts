@@ -7,7 +7,7 @@ import { checkNoBrokerIsLeftOut } from '../brokers/directories.ts'
 import { withListenerPorts } from '../listener-ports.ts'
 import { exitCodes, StartProblem } from '../exit-codes.ts'
 import { isLockedByOther } from '../log-directories.ts'
-import { NodeRun, stopMsMax } from '../node-run.ts'
+import { NodeRun } from '../node-run.ts'
 import { clusterIdOfEnsemble } from '../parts.ts'
 import { fail, failOnUncaughtErrors, handleSignals, stopNode } from '../process-lifecycle.ts'
 import { LogLines } from '../system/log-lines.ts'
@@ -29,6 +29,7 @@ export interface StartedNode {
 }
 
 const lockPollMs: Millis = 50
+const lockWaitMsMax: Millis = 20_000
 
 /** Runs the node of `startNode()` until the application stops it or exits. The process exits with one of `exitCodes`. */
 export function runEmbedded(request: StartRequest): void {
@@ -61,8 +62,8 @@ async function start(log: LogLines, request: StartRequest): Promise<void> {
 /** A restarted application may find its previous node still shutting down. After the wait, the start reports a lock that remains. */
 async function waitForDirectories({ clock, disk, log }: Ports, config: ServerConfig): Promise<void> {
   if (!isLockedByOther(disk, config)) return
-  log.write('warn', 'log-directory-locked', `Another process holds a log directory. Waiting up to ${stopMsMax / 1000} s for its exit.`)
-  const deadline = clock.mono() + stopMsMax
+  log.write('warn', 'log-directory-locked', `Another process holds a log directory. Waiting up to ${lockWaitMsMax / 1000} s for its exit.`)
+  const deadline = clock.mono() + lockWaitMsMax
   while (isLockedByOther(disk, config) && clock.mono() < deadline) await sleep(lockPollMs)
 }
 

@@ -1,6 +1,7 @@
 import { closeSync, fsyncSync, openSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import type { Log } from '../../base/ports.ts'
+import { diskActivity } from './disk-activity.ts'
 import { syncSlots } from './slots.ts'
 
 /** The file system has no fsync for directories, as with some network and virtual machine shares. None of these reports a lost write. */
@@ -34,6 +35,7 @@ export class DirectorySync {
     const handle = await open(path, 'r')
     try {
       await syncSlots.run(() => handle.sync())
+      diskActivity.syncsAndCloses += 1
     } catch (error) {
       this.onFailure(path, error)
     } finally {

@@ -1,6 +1,8 @@
-/** Counters for this thread's blocking disk calls. */
+/** Counters for this thread's disk calls. */
 export const diskActivity = {
-  /** One element: the number of such calls in progress. Other threads may read it. */
+  /** One element: the number of blocking calls in progress. Other threads may read it. */
   calls: new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT)),
   bytesWritten: 0,
+  /** Completed closes of files, and asynchronous fsyncs of files and directories. */
+  syncsAndCloses: 0,
 }

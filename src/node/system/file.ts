@@ -80,6 +80,7 @@ export class SystemFile implements File {
       this.pendingCalls += 1
       try {
         await syncSlots.run(() => this.call<undefined>('fdatasync', (done) => fdatasync(fd, (error) => done(error, undefined))))
+        diskActivity.syncsAndCloses += 1
       } finally {
         this.endCall()
       }
@@ -121,6 +122,7 @@ export class SystemFile implements File {
 
   private closeNow(): void {
     runBlocking('close', this.path, () => closeDeferringFree(this.fd))
+    diskActivity.syncsAndCloses += 1
   }
 
   /** Returns the unwritten remainder. A full disk causes a short write, and the next write reports the error. */
