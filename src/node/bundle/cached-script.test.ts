@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { chownSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { cacheDirectoryOf } from './bundle-loader.ts'
 import { CachedScript, cacheFilesMax } from './cached-script.ts'
@@ -49,6 +49,19 @@ test('an empty, zeroed, truncated or corrupt cache is replaced', async (t) => {
     assert.equal(await run(), 'invalid 42 saved')
     assert.equal(await run(), 'loaded 42 loaded')
   }
+})
+
+test('a copy of a script does not use the cache of the original, whose path would appear in stack traces', async (t) => {
+  const [original, copy] = [fixture(t), fixture(t)]
+  await original.run()
+  assert.equal(await copy.run(dirname(original.path)), 'missing 42 saved')
+})
+
+test("another user's cache is neither run nor replaced", { skip: process.geteuid?.() !== 0 && 'chown needs root' }, async (t) => {
+  const { cacheFiles, run } = fixture(t)
+  await run()
+  for (const file of cacheFiles()) chownSync(file, 1234, 1234)
+  assert.equal(await run(), 'missing 42 missing')
 })
 
 test('a script runs if the cache is disabled or cannot be written', async (t) => {

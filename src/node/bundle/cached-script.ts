@@ -21,8 +21,9 @@ export class CachedScript {
   /** A `cacheDirectory` of null disables the cache. */
   constructor(path: string, cacheDirectory: string | null) {
     const { source, checksum } = withFileBytes(path, (bytes) => ({ source: bytes.toString('latin1'), checksum: crc32c(bytes) }))
-    // V8 itself compares only the length of the source.
-    const key = [basename(path), checksum, process.version, process.platform, process.arch, this.v8Tag].join('-')
+    // V8 itself compares only the length of the source, and not Node's build options. Stack traces show the path stored in the cache.
+    const installation = crc32c(Buffer.from(JSON.stringify([path, process.config.variables])))
+    const key = [basename(path), checksum, installation, process.version, process.platform, process.arch, this.v8Tag].join('-')
     this.cachePath = join(cacheDirectory ?? '', key + suffix)
     this.script = (cacheDirectory === null ? null : this.load(source, path)) ?? new Script(source, { filename: path })
   }
@@ -44,7 +45,8 @@ export class CachedScript {
 
   private load(source: string, filename: string): Script | null {
     try {
-      const script = withFileBytes(this.cachePath, (bytes) => {
+      const script = withFileBytes(this.cachePath, (bytes, uid) => {
+        if (!isTrustedOwner(uid)) throw new Error(`${this.cachePath} belongs to another user.`)
         const cachedData = bytes.subarray(checksumBytes)
         return cachedData.length > 0 && bytes.readUInt32BE() === crc32c(cachedData) ? new Script(source, { filename, cachedData }) : null
       })
@@ -67,6 +69,11 @@ export class CachedScript {
       await file.close()
     }
   }
+}
+
+/** NODE_COMPILE_CACHE may name a directory that several users share. Windows reports 0 for every file. */
+function isTrustedOwner(uid: number): boolean {
+  return uid === 0 || uid === process.geteuid?.()
 }
 
 /** Deletes all cache files at the limit. Those still in use are written again. */
