@@ -12,7 +12,7 @@ import type { LogConfig } from './log-config.ts'
 import { createPrefixMarker, encodePrefix, type LogPrefix, prefixFileName, removePrefixFiles } from './log-prefix.ts'
 import { explainUnreadable, OldFormatError } from './old-format.ts'
 import { type LogPorts, partitionMetadataName, type PartitionLogOptions } from './options.ts'
-import { CorruptLogError } from './outcomes.ts'
+import { CorruptLogError, type TombstoneRemovals } from './outcomes.ts'
 import { producerAppendOf } from './producers/producer-append.ts'
 import { decodeProducers, ProducerSnapshots } from './producers/producer-snapshots.ts'
 import type { ProducerState } from './producers/producer-state.ts'
@@ -94,6 +94,7 @@ export class LocalLog {
   private directoryUnsynced: boolean
   /** The cleaner has replaced segments since the directory was last fsynced. */
   private replacementsUnsynced = false
+  private removedTombstones: TombstoneRemovals = { count: 0, endOffset: 0 }
   /** The offsets that flushes in progress will report as durable. A truncation lowers them. */
   private readonly flushes = new Set<{ target: Offset }>()
   /** Resolves when the most recently requested flush has succeeded or failed. */
@@ -667,6 +668,14 @@ export class LocalLog {
     this.tail.dropBelow(this.segments[at + 1]?.baseOffset ?? 0)
     this.directoryUnsynced = true
     this.replacementsUnsynced = true
+  }
+
+  get tombstoneRemovals(): TombstoneRemovals {
+    return this.removedTombstones
+  }
+
+  markTombstonesRemoved(endOffset: Offset): void {
+    this.removedTombstones = { count: this.removedTombstones.count + 1, endOffset: Math.max(this.removedTombstones.endOffset, endOffset) }
   }
 
   get hasUnsyncedReplacements(): boolean {

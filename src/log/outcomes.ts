@@ -2,6 +2,13 @@ import type { Int64 } from '../base/int64.ts'
 import type { Epoch, Offset, Timestamp } from '../base/units.ts'
 import type { ErrorCode } from '../protocol/errors.ts'
 
+/** The cleaner's removals of expired tombstones and transaction markers since the log was opened. */
+export interface TombstoneRemovals {
+  readonly count: number
+  /** All removed tombstones and markers were below this offset. */
+  readonly endOffset: Offset
+}
+
 /** The result of a leader's append. */
 export type AppendOutcome = Appended | Duplicate | Refused
 

@@ -32,6 +32,7 @@ import type {
   Read,
   ReadOutcome,
   TimestampedOffset,
+  TombstoneRemovals,
 } from './outcomes.ts'
 import { LogReader } from './log-reader.ts'
 import { loadLog } from './log-loader.ts'
@@ -129,6 +130,10 @@ export class PartitionLog {
   /** The entry for cleaner-offset-checkpoint. Null if the log was never cleaned. */
   get cleanedOffset(): Offset | null {
     return this.local.cleanedOffset
+  }
+
+  get tombstoneRemovals(): TombstoneRemovals {
+    return this.local.tombstoneRemovals
   }
 
   get sizeBytes(): number {

@@ -402,6 +402,13 @@ test('a new leader loads only the records after its standby, and responds once t
 const logChanges: Readonly<Record<string, { readonly change: (replica: FakeReplica) => void; readonly sum: number }>> = {
   truncated: { change: (replica) => replica.truncateTo(1), sum: 1 },
   deleted: { change: (replica) => void (replica.log.logStartOffset = 1), sum: 2 },
+  'compacted away with a tombstone that it had not replayed': {
+    change: (replica) => {
+      replica.holds(-3, 10)
+      replica.removeTombstones(3)
+    },
+    sum: 10,
+  },
   'replaced after an unclean election': {
     change: (replica) => {
       replica.truncateTo(1)
@@ -439,15 +446,29 @@ test('a standby read that ends after the election is not replayed', async (t) =>
   assert.deepEqual(replies, [3])
 })
 
-test('a standby outside the ISR expires before the cleaner can remove a tombstone, and an idle one stays', async () => {
-  for (const isInSync of [false, true]) {
-    const { replica, follow, clock, standbys } = setUp()
-    replica.log.config.deleteRetentionMs = 60_000
-    await follow(1)
-    replica.replica.isInSyncFollower = isInSync
-    await clock.advance(31_000)
-    assert.equal(standbys.take(replica)?.nextOffset, isInSync ? 1 : undefined)
+test('a standby survives the removal of tombstones that it has replayed, but not a directory move', async () => {
+  for (const isMoved of [false, true]) {
+    const { replica, follow, standbys } = setUp()
+    await follow(1, -1, 2)
+    replica.removeTombstones(2)
+    if (isMoved) replica.log = { ...replica.log }
+    assert.equal(standbys.take(replica)?.nextOffset, isMoved ? undefined : 3)
   }
+})
+
+test('a load starts again if the cleaner removes a tombstone ahead of it', async (t) => {
+  const { replica, clock, lead, submit, commit, replies } = setUp()
+  replica.holds(1, -1, 10)
+  const { read } = replica.log
+  t.mock.method(replica.log, 'read', (offset: number) => {
+    if (offset === 1) replica.removeTombstones(2)
+    return read(offset)
+  })
+  await lead(1)
+  await clock.advance(10)
+  commit()
+  submit('read')
+  assert.deepEqual(replies, [10])
 })
 
 test('a standby is suspended by an unreadable record and by the memory limit', async () => {

@@ -104,7 +104,7 @@ type State =
  *
  *   idle       -> loading(e)  this broker becomes leader in epoch e
  *   loading(e) -> active(e)   the whole log is replayed, including the part that a standby has replayed
- *   loading(e) -> failed(e)   the log is unreadable
+ *   loading(e) -> failed(e)   the log is unreadable, or the cleaner removed a tombstone ahead of the load
  *   active(e)  -> failed(e)   a write fails
  *   failed(e)  -> loading(e)  after a backoff, unless the data is corrupt
  *   any state  -> idle        this broker is not the leader in epoch e
@@ -226,7 +226,8 @@ export class CoordinatedPartition<Command, Rec, Reply> implements Sleeper {
         host.onTail(header.baseOffset, header.lastOffset, records)
         inStateMachine = false
       })
-      if (loaded === null || cancelled()) return this.update()
+      if (cancelled()) return this.update()
+      if (loaded === null) return this.reloadAfter(0)
       inStateMachine = true
       this.activate(epoch)
       const ms = Math.round(clock.mono() - started)

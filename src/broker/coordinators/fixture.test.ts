@@ -22,13 +22,13 @@ export class FakeReplica implements CoordinatedReplica {
     appendError: () => (!this.isLeader ? ErrorCode.NOT_LEADER_OR_FOLLOWER : this.inSync ? ErrorCode.NONE : ErrorCode.NOT_ENOUGH_REPLICAS),
   }
   private batches: { readonly bytes: Buffer; readonly epoch: number; readonly last: Offset }[] = []
-  readonly log = {
+  log = {
     topic: 'groups',
     partition: 0,
     logStartOffset: 0,
     logEndOffset: 0,
     sizeBytes: 0,
-    config: { deleteRetentionMs: 86_400_000 },
+    tombstoneRemovals: { count: 0, endOffset: 0 },
     epochForOffset: (offset: Offset): number => this.batches.find(({ last }) => last >= offset)?.epoch ?? -1,
     read: (offset: Offset): ReadOutcome => {
       const batch = this.batches.find(({ last }) => last >= offset)
@@ -46,6 +46,12 @@ export class FakeReplica implements CoordinatedReplica {
     this.log.sizeBytes += bytes.length
     this.log.logEndOffset = lastOffset + 1
     return { kind: 'appended', baseOffset, lastOffset, logAppendTime: -1, bytes: bytes.length, recordCount }
+  }
+
+  /** Removes all batches below `endOffset`, as if they were values and their expired tombstones. */
+  removeTombstones(endOffset: Offset): void {
+    this.batches = this.batches.filter(({ last }) => last >= endOffset)
+    this.log.tombstoneRemovals = { count: this.log.tombstoneRemovals.count + 1, endOffset }
   }
 
   truncateTo(offset: Offset): void {

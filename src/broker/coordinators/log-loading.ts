@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.ts'
 import type { Clock } from '../../base/ports.ts'
 import type { Offset } from '../../base/units.ts'
-import type { ReadOutcome } from '../../log/outcomes.ts'
+import type { ReadOutcome, TombstoneRemovals } from '../../log/outcomes.ts'
 import { yieldToEventLoop } from '../../base/time-slices.ts'
 import { MalformedError } from '../../protocol/reader.ts'
 import { batchCrcIsValid, batchHeaders, type BatchHeader } from '../../protocol/records/batch-header.ts'
@@ -12,6 +12,7 @@ export interface ReadableLog {
   readonly partition: number
   readonly logStartOffset: Offset
   readonly logEndOffset: Offset
+  readonly tombstoneRemovals: TombstoneRemovals
   /** Returns whole batches. Rejects with DiskError or CorruptLogError. */
   read(offset: Offset, maxBytes: number, untilOffset: Offset, minOneMessage: boolean): ReadOutcome | Promise<ReadOutcome>
 }
@@ -34,17 +35,18 @@ export interface LoadedLog {
 }
 
 /**
- * Passes the batches from `startOffset` to the current log end offset to `take`, in order. Returns null if cancelled. Rejects with
- * DiskError, CorruptLogError or an error from `take`. If retention or DeleteRecords advances the log start offset past the read position,
- * reading continues from there.
+ * Passes the batches from `startOffset` to the current log end offset to `take`, in order. Returns null if cancelled, or if
+ * the load must start again (`mayMissTombstone`). Rejects with DiskError, CorruptLogError or an error from `take`. If retention or
+ * DeleteRecords advances the log start offset past the read position, reading continues from there.
  */
 export async function loadLog(log: ReadableLog, options: LoadOptions, take: TakeBatch): Promise<LoadedLog | null> {
   const endOffset = log.logEndOffset
+  const removalsAtStart = log.tombstoneRemovals
   let next = options.startOffset
   let bytes = 0
   while (next < endOffset) {
     const outcome = await log.read(next, options.chunkBytes, endOffset, true)
-    if (options.cancelled()) return null
+    if (options.cancelled() || mayMissTombstone(log, removalsAtStart, next)) return null
     if (outcome.kind !== 'read') {
       assert(
         outcome.logStartOffset > next,
@@ -61,6 +63,14 @@ export async function loadLog(log: ReadableLog, options: LoadOptions, take: Take
     if (options.cancelled()) return null
   }
   return { endOffset, bytes }
+}
+
+/**
+ * Whether the cleaner may have removed a tombstone or marker ahead of a replay, which would then keep a deleted key or an open transaction.
+ * Even a short replay is at risk, because a replica copies delete horizons from its leader. Check this after every read.
+ */
+export function mayMissTombstone({ tombstoneRemovals }: ReadableLog, atStart: TombstoneRemovals, nextOffset: Offset): boolean {
+  return tombstoneRemovals.count > atStart.count && tombstoneRemovals.endOffset > nextOffset
 }
 
 /** @throws MalformedError if a checksum is invalid. */

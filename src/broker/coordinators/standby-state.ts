@@ -1,12 +1,12 @@
 import type { HostedStateMachine } from '../../base/state-machine/state-machine-host.ts'
-import { type Epoch, type Millis, NO_EPOCH, type Offset, type Timestamp } from '../../base/units.ts'
+import { type Epoch, NO_EPOCH, type Offset } from '../../base/units.ts'
+import type { TombstoneRemovals } from '../../log/outcomes.ts'
 import type { BatchHeader } from '../../protocol/records/batch-header.ts'
-import type { ReadableLog } from './log-loading.ts'
+import { mayMissTombstone, type ReadableLog } from './log-loading.ts'
 
 /** The part of `PartitionLog` that a standby needs. */
 export interface StandbyLog extends ReadableLog {
   readonly sizeBytes: number
-  readonly config: { readonly deleteRetentionMs: Millis }
   epochForOffset(offset: Offset): Epoch
 }
 
@@ -23,18 +23,19 @@ const unmeasuredFractionMax = 1 / 4
 export class StandbyState<Command, Rec, Reply> {
   readonly stateMachine: SizedStateMachine<Command, Rec, Reply>
   nextOffset: Offset
-  /** The last time at which no committed record was left to replay, or else the start of the replay. */
-  caughtUpAt: Timestamp
+  private readonly log: StandbyLog
+  private readonly removalsAtStart: TombstoneRemovals
   private readonly startOffset: Offset
   private lastEpoch: Epoch = NO_EPOCH
   private measuredBytes = 0
   private unmeasuredBytes = 0
 
-  constructor(stateMachine: SizedStateMachine<Command, Rec, Reply>, startOffset: Offset, now: Timestamp) {
+  constructor(stateMachine: SizedStateMachine<Command, Rec, Reply>, log: StandbyLog) {
     this.stateMachine = stateMachine
-    this.startOffset = startOffset
-    this.nextOffset = startOffset
-    this.caughtUpAt = now
+    this.log = log
+    this.removalsAtStart = log.tombstoneRemovals
+    this.startOffset = log.logStartOffset
+    this.nextOffset = log.logStartOffset
   }
 
   replay(header: BatchHeader, records: readonly Rec[]): void {
@@ -54,10 +55,10 @@ export class StandbyState<Command, Rec, Reply> {
   }
 
   /** Whether replaying the rest of `log` gives the same state as loading all of it. */
-  canContinueWith(log: StandbyLog, now: Timestamp): boolean {
+  canContinueWith(log: StandbyLog): boolean {
+    // A move to another log directory replaces the log, and the new one counts its own removals.
+    if (log !== this.log || mayMissTombstone(log, this.removalsAtStart, this.nextOffset)) return false
     if (log.logStartOffset !== this.startOffset || log.logEndOffset < this.nextOffset) return false
-    // The cleaner removes tombstones and transaction markers after delete.retention.ms. Half of it allows for clock skew.
-    if (now - this.caughtUpAt >= log.config.deleteRetentionMs / 2) return false
     // An unclean election can replace committed records. Logs with the same leader epoch at an offset agree up to it (KIP-101).
     return this.nextOffset === this.startOffset || log.epochForOffset(this.nextOffset - 1) === this.lastEpoch
   }

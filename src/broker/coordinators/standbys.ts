@@ -37,8 +37,6 @@ const pausePerReplayTime = 2
 /** Standbys poll, so that many commits share one read. */
 const pollMs: Millis = 500
 const retryMs: Millis = 600_000
-/** With a shorter `delete.retention.ms`, the state would keep expiring before it has caught up. */
-const deleteRetentionMsMin: Millis = 60_000
 
 /**
  * Replays one coordinator's topic on its in-sync followers, so that a new leader loads only the last records (decision 0104).
@@ -79,7 +77,7 @@ export class Standbys<Command, Rec, Reply> {
 
   private validStateOf(hosted: StandbyReplica): StandbyState<Command, Rec, Reply> | null {
     const state = this.standbys.get(hosted)?.state
-    return state?.canContinueWith(hosted.log, this.options.ports.clock.wall()) === true ? state : null
+    return state?.canContinueWith(hosted.log) === true ? state : null
   }
 
   /** Replays one chunk per partition, so that a long log does not delay the others. Returns the delay until the next round. */
@@ -104,15 +102,11 @@ export class Standbys<Command, Rec, Reply> {
     const { replica, log } = hosted
     if (replica.role === 'none') this.standbys.delete(hosted)
     standby.state = this.validStateOf(hosted)
-    // A follower outside the ISR may copy tombstones that are about to expire, so it never counts as caught up.
-    if (!replica.isInSyncFollower || clock.mono() < standby.retryAt || log.config.deleteRetentionMs < deleteRetentionMsMin) return false
-    const now = clock.wall()
-    const state = (standby.state ??= new StandbyState(this.options.create(), log.logStartOffset, now))
+    if (!replica.isInSyncFollower || clock.mono() < standby.retryAt) return false
+    const state = (standby.state ??= new StandbyState(this.options.create(), log))
     const { highWatermark } = replica
-    if (state.nextOffset < highWatermark && !(await this.replayChunk(standby, state))) return false
-    if (state.nextOffset < highWatermark) return this.validStateOf(hosted) === state
-    state.caughtUpAt = now
-    return false
+    if (state.nextOffset >= highWatermark || !(await this.replayChunk(standby, state))) return false
+    return state.nextOffset < highWatermark
   }
 
   /** Returns false if nothing was replayed. */

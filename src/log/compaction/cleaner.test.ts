@@ -95,11 +95,13 @@ test('a tombstone is removed delete.retention.ms after the first pass that saw i
   world.clock.now = start + 50_999
   await clean(world, log)
   assert.deepEqual(await recordsOf(log), ['1 b=1', '2 a', '3 c=1', '4 d=1'])
+  assert.equal(log.tombstoneRemovals.count, 0)
   append(log, ['e=1'])
   log.roll(start)
   world.clock.now = start + 51_000
   await clean(world, log)
   assert.deepEqual(await recordsOf(log), ['1 b=1', '3 c=1', '4 d=1', '5 e=1'])
+  assert.deepEqual(log.tombstoneRemovals, { count: 1, endOffset: 4 })
 })
 
 test('the max timestamp of a rewritten batch belongs to a retained record', async () => {

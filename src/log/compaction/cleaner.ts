@@ -78,6 +78,7 @@ async function clean(run: CleaningRun, plan: CleaningPlan, highWatermark: Offset
     if (run.isAborted) rewriter.discard(cleaned)
     run.checkAborted()
     log.replaceSegments(cleaned, group)
+    if (rewriter.expiredEndOffset !== null) log.markTombstonesRemoved(rewriter.expiredEndOffset)
     run.acceptOwnChanges()
   }
   // The cleaned offset may rise only after the renames are durable. Otherwise a power failure could restore values whose tombstones a later

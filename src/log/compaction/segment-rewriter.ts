@@ -42,6 +42,8 @@ export interface RewriteRules {
  */
 export class SegmentRewriter {
   readonly stats: CleanerStats = { bytesBefore: 0, bytesAfter: 0, recordsBefore: 0, batchesRewritten: 0, batchesInFallbackCodec: 0 }
+  /** The end of the last batch that lost records after its delete horizon, in the latest group. Null if there is none. */
+  expiredEndOffset: Offset | null = null
   private readonly run: CleaningRun
   private readonly rules: RewriteRules
   private readonly ends: TransactionEnds
@@ -69,6 +71,7 @@ export class SegmentRewriter {
     if (first === undefined || last === undefined) return null
     this.run.checkAborted()
     const cleaned = Segment.createCleaned(log.options.shared.files, log.directory, first, group.at(-1) ?? first)
+    this.expiredEndOffset = null
     const rewrittenBefore = this.stats.batchesRewritten
     try {
       for (const segment of group) await this.rewriteSegment(segment, cleaned, segment === last)
@@ -125,6 +128,7 @@ export class SegmentRewriter {
       }
       const result = await this.filterBatch(found, this.shouldDiscard(found, cleaned), isLast && found.endPosition === segment.size)
       this.updateStats(header, result)
+      if (result.kind !== 'kept' && this.isExpired(header)) this.expiredEndOffset = header.lastOffset + 1
       if (result.kind === 'kept') this.put(header, Buffer.from(batch))
       else if (result.kind === 'rewritten') this.put(readBatchHeader(result.batch, 0), result.batch)
       if (this.outputBytes >= outputBytesMax) await this.write(cleaned)
@@ -133,9 +137,13 @@ export class SegmentRewriter {
     await this.write(cleaned)
   }
 
+  private isExpired(header: BatchHeader): boolean {
+    return header.hasDeleteHorizon && header.baseTimestamp <= this.rules.now
+  }
+
   private async filterBatch({ header, batch }: BatchInSegment, shouldDiscard: boolean, isLastBatch: boolean): Promise<FilterResult> {
     const retention = {
-      discardRecords: header.isControl ? shouldDiscard && header.hasDeleteHorizon && header.baseTimestamp <= this.rules.now : shouldDiscard,
+      discardRecords: header.isControl ? shouldDiscard && this.isExpired(header) : shouldDiscard,
       markerOfEmptyTransaction: header.isControl && shouldDiscard,
       remainder: this.remainderOf(header, isLastBatch),
     }

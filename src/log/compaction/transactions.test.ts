@@ -29,6 +29,7 @@ test('aborted records are removed and supersede nothing; a marker is removed onc
   log.roll(start)
   await clean(world, log)
   assert.deepEqual(await recordsOf(log), ['0 a=1', '7 d=2', '8 c=2', '9 e=1', '10 f=1'])
+  assert.equal(log.tombstoneRemovals.endOffset, 6)
 })
 
 test('the cleaner stops before the first record of an open transaction', async () => {
