@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { newRecord } from '../../../metadata/new-record.ts'
 import { supportedFeatures } from '../../../metadata/supported-features.ts'
 import { busyPartitionsField } from '../../../protocol/busy-partitions.ts'
 import { formatPartition, TestController } from '../fixture.test.ts'
@@ -78,7 +79,41 @@ for (const elr of [true, false]) {
       assert.deepEqual(outcomes, ['done', 'refused', 'done'])
     }
   })
+
+  test(`an ISR change and an unclean restart between two slices give the result of single batches (ELR ${elr})`, () => {
+    const [atomic, sliced] = [false, true].map((isSliced) => {
+      const { controller, fence, states } = setUp({ isSliced, elr })
+      const { topicId, leaderEpoch, partitionEpoch } = controller.partition('t', 14)
+      const partitions = [{ partitionIndex: 14, leaderEpoch, partitionEpoch, newIsr: [1], leaderRecoveryState: 0 }]
+      const shrink = { brokerId: 1, brokerEpoch: controller.epochs.get(1) ?? -1, topics: [{ topicId, partitions }] }
+      fence(1)
+      controller.pass(300)
+      for (const send of [() => controller.call('alterPartition', shrink, 2), () => controller.register(1)]) {
+        if (isSliced) assert.throws(send, /no response/)
+        else send()
+      }
+      controller.pass(500)
+      assert.notEqual(controller.image.brokers.byId(1)?.epoch, shrink.brokerEpoch)
+      const { leader, isr, eligibleLeaderReplicas } = controller.partition('t', 14)
+      assert.deepEqual([leader, isr, eligibleLeaderReplicas], [3, [3], []])
+      return states()
+    })
+    assert.deepEqual(sliced, atomic)
+  })
 }
+
+test('a failover is completed even if a controller of an earlier release was active in between', () => {
+  const { controller, changed, fence } = setUp()
+  fence(1)
+  controller.pass(250)
+  controller.host.resign()
+  const downgraded = { controllerId: 101, incarnationId: controller.prng.uuid(), zkMigrationReady: false, endPoints: [] }
+  controller.log.push(newRecord('registerController', controller.image.metadataVersion, { ...downgraded, features: kafkaFeatures }))
+  controller.host.onSnapshot(controller.log.length, controller.log)
+  controller.lead()
+  controller.pass(1_000)
+  assert.equal(changed().length, assignments.length)
+})
 
 test('a broker is unfenced only after it has replayed the last slice', () => {
   const { controller, fence } = setUp()

@@ -64,10 +64,9 @@ export class SlicedFailover {
     return this.sliceOf(broker, internal.filter((it) => it !== undefined).values())
   }
 
-  /** Starts a controller term. */
+  /** Starts a controller term. Unfinished work is completed even if another controller has lost the feature since. */
   resume(): void {
     this.running = null
-    if (!this.isSupported()) return
     for (const broker of this.image.brokers.all()) {
       if (isActive(broker)) continue
       for (const key of this.index.inIsrOf(broker.id)) if (this.isPending(broker.id, key)) return this.start(broker.id)
