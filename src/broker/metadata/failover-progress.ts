@@ -4,17 +4,15 @@ import { isActive } from '../../metadata/brokers-image.ts'
 import { changedPartitions, type ClusterChanges } from '../../metadata/changes.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import type { BusyPartitions } from '../../protocol/busy-partitions.ts'
-import type { HostedPartition } from '../replicas/hosted-partition.ts'
+import { type HostedPartition, isBusy } from '../replicas/hosted-partition.ts'
 
-/** A partition counts as busy for this long after an append. */
-const busyForMs: Millis = 10_000
 const partitionsPerReportMax = 500
 
 /** The busy partitions that still wait for an inactive broker's removal, most recently written first. */
 export function busyPartitions(now: Millis, image: ClusterImage, hosted: Iterable<HostedPartition>): BusyPartitions {
   const waiting: HostedPartition[] = []
   for (const replica of hosted) {
-    if (now - replica.lastAppendAt > busyForMs) continue
+    if (!isBusy(now, replica)) continue
     const state = image.partition(replica.topicId, replica.partition)
     if (state !== undefined && state.leader !== NO_NODE && state.isr.some((id) => !image.brokers.isActive(id))) waiting.push(replica)
   }

@@ -4,14 +4,12 @@ import type { Millis } from '../../base/units.ts'
 import type { PartitionImage } from '../../metadata/partition-image.ts'
 import { internalTopics } from '../../protocol/internal-topics.ts'
 import type { PartitionReplica } from '../replication/partition-replica.ts'
-import type { HostedPartition } from './hosted-partition.ts'
+import { type HostedPartition, isBusy } from './hosted-partition.ts'
 
 /** Each new follower adds an entry to the next fetch, which costs both brokers more than the slice itself. */
 const perSliceDefault = 500
 /** Node's shortest timer. With 0, no simulated request could arrive between two slices. */
 const pauseMs: Millis = 1
-/** A replica has traffic for this long after an append. */
-const trafficWindowMs: Millis = 10_000
 
 export interface QueuedReplica extends Pick<HostedPartition, 'topic' | 'isLeader' | 'lastAppendAt'> {
   readonly replica: Pick<PartitionReplica, 'leaderEpoch'>
@@ -31,7 +29,7 @@ export class AssignmentQueue<Replica extends QueuedReplica> {
   private readonly clock: Clock
   private readonly assign: (replica: Replica) => void
   private readonly perSlice: number
-  private readonly withTraffic = new Set<Replica>()
+  private readonly busy = new Set<Replica>()
   /** These come before ISR changes: a request updates the leader, but cannot make a follower fetch. */
   private readonly withNewEpoch = new Set<Replica>()
   private readonly others = new Set<Replica>()
@@ -48,7 +46,7 @@ export class AssignmentQueue<Replica extends QueuedReplica> {
     const isNewEpoch = state.leaderEpoch !== hosted.replica.leaderEpoch
     this.remove(hosted)
     if ((hosted.isLeader && isNewEpoch) || state.leader < 0 || internalTopics.has(hosted.topic)) this.assign(hosted)
-    else if (this.clock.mono() - hosted.lastAppendAt < trafficWindowMs) this.withTraffic.add(hosted)
+    else if (isBusy(this.clock.mono(), hosted)) this.busy.add(hosted)
     else if (isNewEpoch) this.withNewEpoch.add(hosted)
     else this.others.add(hosted)
   }
@@ -72,15 +70,15 @@ export class AssignmentQueue<Replica extends QueuedReplica> {
   }
 
   private get byPriority(): readonly Set<Replica>[] {
-    return [this.withTraffic, this.withNewEpoch, this.others]
+    return [this.busy, this.withNewEpoch, this.others]
   }
 
   private get isEmpty(): boolean {
-    return this.withTraffic.size + this.withNewEpoch.size + this.others.size === 0
+    return this.busy.size + this.withNewEpoch.size + this.others.size === 0
   }
 
   private remove(hosted: Replica): boolean {
-    return !this.isEmpty && (this.withTraffic.delete(hosted) || this.withNewEpoch.delete(hosted) || this.others.delete(hosted))
+    return !this.isEmpty && (this.busy.delete(hosted) || this.withNewEpoch.delete(hosted) || this.others.delete(hosted))
   }
 
   private runSlice(): void {

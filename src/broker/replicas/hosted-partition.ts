@@ -54,6 +54,13 @@ export interface PartitionDeps {
  */
 const truncationBytes = 64 * 1024
 
+const busyForMs: Millis = 10_000
+
+/** Whether the replica had an append recently. A failover moves busy partitions first. */
+export function isBusy(now: Millis, { lastAppendAt }: Pick<HostedPartition, 'lastAppendAt'>): boolean {
+  return now - lastAppendAt < busyForMs
+}
+
 export type ProduceDone = (error: ErrorCode) => void
 
 /**
