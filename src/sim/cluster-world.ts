@@ -105,6 +105,8 @@ export interface ClusterWorldOptions {
   readonly descriptorLimit?: number
   readonly longAppends?: LongAppendOptions
   readonly metadataPerSlice?: number
+  /** Overrides `metadataPerSlice` for brokers. They queue replica changes only if their slices are smaller than the controller's. */
+  readonly brokerMetadataPerSlice?: number
   /** How long committed metadata takes to reach a node's broker; read for each batch. */
   readonly metadataDelayMs?: (id: NodeId) => Millis
   readonly responseBytesMax?: number
@@ -271,6 +273,7 @@ export class ClusterWorld {
       openObjectStore: ({ url }) => Promise.resolve(this.bucket.open(ports.clock, id, url)),
     }
     const { zookeeper } = node.config
+    const metadataPerSlice = this.options.brokerMetadataPerSlice ?? this.options.metadataPerSlice
     const incarnation: NodeIncarnation = {
       process,
       controller: new ControllerNode(ports, {
@@ -283,7 +286,7 @@ export class ClusterWorld {
       broker: new BrokerNode(ports, node.config, {
         onFatal: (reason) => (incarnation.failure ??= reason),
         ...(this.options.longAppends === undefined ? {} : { longAppends: this.options.longAppends }),
-        ...(this.options.metadataPerSlice === undefined ? {} : { metadataPerSlice: this.options.metadataPerSlice }),
+        ...(metadataPerSlice === undefined ? {} : { metadataPerSlice }),
         ...(this.options.wrapHandlers === undefined ? {} : { wrapHandlers: this.options.wrapHandlers }),
         ...(this.options.responseBytesMax === undefined ? {} : { responseBytesMax: this.options.responseBytesMax }),
         mirroring: { MirrorManager },

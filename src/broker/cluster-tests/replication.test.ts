@@ -66,7 +66,7 @@ for (const withController of [true, false]) {
 }
 
 test('a failover and a restart that are applied one replica at a time leave every partition replicating', async () => {
-  const world = new ClusterWorld(3, 1, {}, { metadataPerSlice: 1 })
+  const world = new ClusterWorld(3, 1, {}, { brokerMetadataPerSlice: 1 })
   await world.startAll()
   const all = Array.from({ length: 12 }, (_, partition) => ({ topic: 't', partition }))
   await createTopic(world, 't', 3, { 'min.insync.replicas': '2' }, all.length)
@@ -78,6 +78,20 @@ test('a failover and a restart that are applied one replica at a time leave ever
   await world.until(() => all.every((it) => world.partition('t', it.partition)?.isr.length === 3), 5_000)
   await writeAll('b')
   for (const { partition } of all) assert.deepEqual(textsOf(world.recordsOf(1, 't', partition)), ['a', 'b'])
+})
+
+test('a follower that is unfenced before its leaders have applied the ISR shrink rejoins every idle partition', async () => {
+  const world = new ClusterWorld(3, 1, {}, { brokerMetadataPerSlice: 1 })
+  await world.startAll()
+  const all = Array.from({ length: 30 }, (_, partition) => partition)
+  await createTopic(world, 't', 3, {}, all.length)
+  await world.clock.advance(1_000)
+  const everyIsrIs = (size: number) => () => all.every((it) => world.partition('t', it)?.isr.length === size)
+  const follower = world.activeController() === 1 ? 2 : 1
+  world.freeze(follower)
+  await world.until(everyIsrIs(2), 5_000)
+  world.thaw(follower)
+  await world.until(everyIsrIs(3), 20_000)
 })
 
 test('a paused leader is fenced; after it resumes, its appends are never acknowledged and it truncates to the new leader', async () => {
