@@ -137,6 +137,8 @@ export class CampaignRun {
       longAppends: { fromBytes: options.longAppendBytes, pieceBytes: Math.ceil(options.longAppendBytes / 4) },
       // Seeds that split small appends into slices also apply metadata one record at a time.
       metadataPerSlice: options.longAppendBytes < 1_000_000 ? 1 : 200,
+      // With the controller's larger slices, this fills the brokers' assignment queues.
+      brokerMetadataPerSlice: 1,
       controllers: options.partial?.controllers ?? options.nodes,
       hasInternalListener: options.partial?.hasInternalListener ?? false,
       ...quorumSettings,
