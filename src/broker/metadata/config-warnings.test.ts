@@ -47,6 +47,8 @@ const readByName = [
   ...Object.values(repairKeys).map((it) => it.name),
   'unclean.leader.election.enable',
   'odradek.unclean.recovery.enable',
+  'remote.log.delete.on.disable',
+  'remote.storage.enable',
   'ssl.cipher.suites',
   'ssl.enabled.protocols',
   'ssl.endpoint.identification.algorithm',
