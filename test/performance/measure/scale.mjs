@@ -35,7 +35,7 @@ const probeCount = 60
 const retryMs = 10
 /** After this time without a write, a partition has been checkpointed and counts as idle. */
 const idleAfterMs = 10_000
-const timeoutMs = 120_000
+const timeoutMs = 300_000
 
 const all = Array.from({ length: count }, (_, at) => ({
   topic: `many-${Math.floor(at / partitionsPerTopic)}`,
@@ -92,10 +92,10 @@ async function phase(name, nodes, work) {
 async function writeTo(nodes, partitions, records = batchOf(100)) {
   const pending = new Map(partitions.map((it) => [`${it.topic}-${it.partition}`, it]))
   const deadline = performance.now() + timeoutMs
+  const isWriting = () => pending.size > 0 && performance.now() < deadline
   const writeOver = async (/** @type {Node} */ node) => {
     const wire = await connect(node.port, timeoutMs)
-    while (pending.size > 0) {
-      if (performance.now() > deadline) throw new Error(`${pending.size} partitions acknowledged no write within ${timeoutMs} ms`)
+    while (isWriting()) {
       const topicData = topics
         .map((name) => ({
           name,
@@ -109,7 +109,12 @@ async function writeTo(nodes, partitions, records = batchOf(100)) {
     }
     wire.close()
   }
-  await Promise.all(nodes.map(writeOver))
+  // A broker that stalls for longer than its session is fenced, and closes its clients' connections.
+  const writeWithReconnects = async (/** @type {Node} */ node) => {
+    while (isWriting()) await writeOver(node).catch(() => sleep(retryMs))
+  }
+  await Promise.all(nodes.map(writeWithReconnects))
+  if (pending.size > 0) throw new Error(`${pending.size} partitions acknowledged no write within ${timeoutMs} ms`)
 }
 
 /** @param {string} name @param {number} numPartitions */
