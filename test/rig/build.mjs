@@ -8,7 +8,7 @@ export const dist = resolve(process.env.ODRADEK_DIST ?? join(root, 'dist'))
 /** @param {string} path */
 export const load = (path) => import(pathToFileURL(join(dist, path)).href)
 
-export const { apis } = await load('protocol/apis.js')
+export const { apis, isKafkaApi } = await load('protocol/apis.js')
 export const { readResponse, writeRequest } = await load('protocol/frames.js')
 export const { ErrorCode, isRetriable } = await load('protocol/errors.js')
 export const { buildBatch } = await load('protocol/records/batch-builder.js')

@@ -5,6 +5,7 @@ import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
+import { isKafkaApi } from '../../rig/build.mjs'
 import { freePorts, startCluster, until } from '../../rig/cluster.mjs'
 import { root } from '../../rig/peers.mjs'
 import { apis, connect } from '../../rig/wire.mjs'
@@ -209,14 +210,16 @@ export function compareWithRecording(kind, isRecording) {
     assert.ok(lines.length === 0, `${lines.length} responses differ from Kafka's:\n${lines.join('\n')}`)
   }
 
-  test('every API has a request on each listener that serves it', () => {
+  test('every Kafka API has a request on each listener that serves it', () => {
     const covered = new Set([
       ...probes.map(({ listener, api }) => `${listener} ${api}`),
       ...adminRequests.map(({ api }) => `broker ${api}`),
     ])
-    const served = Object.entries(apis).flatMap(([api, { listeners }]) => listeners.map((listener) => `${listener} ${api}`))
+    const served = Object.entries(apis)
+      .filter(([, { key }]) => isKafkaApi(key))
+      .flatMap(([api, { listeners }]) => listeners.map((listener) => `${listener} ${api}`))
     assert.deepEqual(
-      served.filter((it) => !covered.has(it) && !/ sasl|DelegationToken|Mirror/.test(it)),
+      served.filter((it) => !covered.has(it) && !/ sasl|DelegationToken/.test(it)),
       [],
     )
   })
