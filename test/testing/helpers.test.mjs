@@ -144,6 +144,24 @@ test('after waitForAssignment, a consumer that starts at the latest offset misse
   }
 })
 
+test('a consumer that starts after a coordinator move joins only once', async (t) => {
+  const moved = await startCluster({ brokers: 3, topics: { late: { partitions: 1 } } })
+  const client = new Kafka({ brokers: moved.bootstrapServers, logLevel: logLevel.NOTHING })
+  const consumer = client.consumer({ groupId: 'late', maxWaitTimeInMs: 10 })
+  t.after(() => consumer.disconnect().finally(moved.stop))
+  const coordinator = await moved.leaderOf('__consumer_offsets', 0)
+  await moved.broker(coordinator).kill()
+  await moved.waitForIsr('__consumer_offsets', 0, 2)
+  await moved.heal()
+  const counts = { joins: 0, fetches: 0 }
+  consumer.on(consumer.events.GROUP_JOIN, () => (counts.joins += 1))
+  consumer.on(consumer.events.REQUEST, ({ payload }) => payload.apiName === 'Fetch' && (counts.fetches += 1))
+  await consumer.subscribe({ topic: 'late' })
+  await consumer.run({ eachMessage: async () => {} })
+  await until('the consumer has fetched ten times', () => counts.fetches >= 10)
+  assert.equal(counts.joins, 1)
+})
+
 test('waitForAssignment waits for the number of members', async (t) => {
   await cluster.createTopic('shared', { partitions: 2 })
   await consume(t, 'pair', 'shared')

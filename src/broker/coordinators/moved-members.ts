@@ -3,6 +3,7 @@ import { PeerError } from '../../network/client/peer.ts'
 import { parseAssignment } from '../../coordinators/groups/subscriptions/consumer-protocol.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { onlyLoadedMembersField } from '../../protocol/loaded-members.ts'
 import type { BrokerRequests } from '../metadata/broker-channel.ts'
 import { partitionOfKey } from './partition-of-key.ts'
 
@@ -61,7 +62,8 @@ async function listMovedGroups(brokers: BrokerRequests, move: CoordinatorMove): 
 }
 
 async function describeMembers(brokers: BrokerRequests, coordinator: NodeId, groupIds: readonly string[]): Promise<MovedMember[] | null> {
-  const { groups } = await brokers.request(coordinator, apis.describeGroups, { groups: groupIds }, { timeoutMs })
+  const request = { groups: groupIds, ...onlyLoadedMembersField.write({}) }
+  const { groups } = await brokers.request(coordinator, apis.describeGroups, request, { timeoutMs })
   if (groups.some((it) => notReady.has(it.errorCode))) return null
   return groups
     .flatMap((it) => (standardAssignors.has(it.protocolData) ? [] : it.members))

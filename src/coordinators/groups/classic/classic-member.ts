@@ -44,6 +44,8 @@ export class ClassicMember {
   awaitingSync: PendingResponse | null = null
   /** True until the first JoinGroup response. The client may not know its member id yet, so it cannot send heartbeats. */
   isNew = false
+  /** False for a member that was loaded from the log, until it takes part in a rebalance. */
+  hasJoinedHere = false
 
   constructor(fields: ClassicMemberFields) {
     this.memberId = fields.memberId

@@ -108,6 +108,7 @@ export class ClassicMembers {
   awaitJoin(member: ClassicMember, waiting: PendingResponse): PendingResponse | null {
     const before = this.releaseJoin(member)
     member.awaitingJoin = waiting
+    member.hasJoinedHere = true
     this.awaiting += 1
     return before
   }

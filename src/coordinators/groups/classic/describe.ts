@@ -1,4 +1,5 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { onlyLoadedMembersField } from '../../../protocol/loaded-members.ts'
 import type { GroupResponse } from '../commands.ts'
 import type { ResultBuilder, TicketedCommand } from '../result-builder.ts'
 import type { GroupsState } from '../state.ts'
@@ -19,9 +20,10 @@ export function describeGroups(
   result: ResultBuilder,
   { ticket, request, context }: TicketedCommand<'describeGroups'>,
 ): void {
+  const onlyLoaded = onlyLoadedMembersField.read(request) !== null
   const groups = request.groups.map((groupId) => {
     const group = state.groups.get(groupId)
-    if (group?.type === 'classic') return describe(group)
+    if (group?.type === 'classic') return describe(group, onlyLoaded)
     return notFound(
       groupId,
       context.version,
@@ -38,10 +40,11 @@ function notFound(groupId: string, version: number, errorMessage: string): Descr
     : { errorCode: ErrorCode.GROUP_ID_NOT_FOUND, errorMessage, ...dead }
 }
 
-function describe(group: ClassicGroup): Described {
+function describe(group: ClassicGroup, onlyLoaded: boolean): Described {
   const { groupId, protocolType, protocolName, state: groupState } = group
   const isStable = groupState === 'Stable'
-  const members = [...group.members.all()].map((member) => ({
+  const listed = [...group.members.all()].filter((it) => !onlyLoaded || !it.hasJoinedHere)
+  const members = listed.map((member) => ({
     memberId: member.memberId,
     groupInstanceId: member.groupInstanceId,
     clientId: member.clientId,
