@@ -148,7 +148,10 @@ test('a consumer that starts after a coordinator move joins only once', async (t
   const moved = await startCluster({ brokers: 3, topics: { late: { partitions: 1 } } })
   const client = new Kafka({ brokers: moved.bootstrapServers, logLevel: logLevel.NOTHING })
   const consumer = client.consumer({ groupId: 'late', maxWaitTimeInMs: 10 })
-  t.after(() => consumer.disconnect().finally(moved.stop))
+  t.after(async () => {
+    await consumer.disconnect()
+    await moved.stop()
+  })
   const coordinator = await moved.leaderOf('__consumer_offsets', 0)
   await moved.broker(coordinator).kill()
   await moved.waitForIsr('__consumer_offsets', 0, 2)
