@@ -22,7 +22,8 @@ const longQueueMin = 1_000
 export class OpenQueue {
   private readonly clock: Clock
   private readonly onBurst: OnBurst | undefined
-  private readonly waiting: (() => Promise<void>)[] = []
+  /** A set, because `shift` copies an array of tens of thousands of entries. */
+  private readonly waiting = new Set<{ readonly open: () => Promise<void> }>()
   private running: Promise<void> | null = null
   private isAwaited = false
   private endBurst: (() => void) | undefined
@@ -34,7 +35,7 @@ export class OpenQueue {
 
   /** More partitions are queued than one time slice can open. */
   get hasBacklog(): boolean {
-    return this.waiting.length > perSliceMax
+    return this.waiting.size > perSliceMax
   }
 
   get isEmpty(): boolean {
@@ -42,8 +43,8 @@ export class OpenQueue {
   }
 
   add(open: () => Promise<void>): void {
-    this.waiting.push(open)
-    if (this.waiting.length >= burstPartitionsMin) this.endBurst ??= this.onBurst?.()
+    this.waiting.add({ open })
+    if (this.waiting.size >= burstPartitionsMin) this.endBurst ??= this.onBurst?.()
     this.running ??= this.openAll()
   }
 
@@ -57,8 +58,9 @@ export class OpenQueue {
   private async openAll(): Promise<void> {
     let endsAt = this.clock.mono() + sliceMsMin
     let opened = 0
-    for (let open = this.waiting.shift(); open !== undefined; open = this.waiting.shift()) {
-      await open()
+    for (const next of this.waiting) {
+      this.waiting.delete(next)
+      await next.open()
       opened += 1
       if (opened < perSliceMax && this.clock.mono() < endsAt) continue
       endsAt = await this.nextSlice()
@@ -74,7 +76,7 @@ export class OpenQueue {
     const yieldedAt = this.clock.mono()
     await yieldToEventLoop(this.clock)
     const now = this.clock.mono()
-    if (this.isAwaited || this.waiting.length > longQueueMin) return now + sliceMsMax
+    if (this.isAwaited || this.waiting.size > longQueueMin) return now + sliceMsMax
     return now + Math.min(sliceMsMax, Math.max(sliceMsMin, (now - yieldedAt) * share))
   }
 }
