@@ -1,11 +1,11 @@
 // An SVG bar chart of ratios, for light and dark backgrounds. Each case has one bar that starts at 1 on a logarithmic scale. A bar to the
 // right means that Odradek is better, whether the case wants a high or a low result.
 
-/** @typedef {{ title: string, better: number, range?: { min: number, max: number } }} Line `better`: the factor by which Odradek is better (below 1: worse) */
+/** @typedef {{ title: string, better: number, range?: { min: number, max: number }, isUnclear?: boolean }} Line `better`: the factor by which Odradek is better (below 1: worse) */
 
 const width = 1030
 const labelWidth = 420
-const figureWidth = 120
+const figureWidth = 130
 const rowHeight = 26
 const top = 50
 const bottom = 30
@@ -43,14 +43,19 @@ function x(ratio) {
   return Math.round((labelWidth + share * (width - labelWidth - figureWidth)) * 10) / 10
 }
 
-/** @param {number} better the factor by which Odradek is better */
-export function verdictText(better) {
+/** @param {Line} line */
+export const isLost = ({ better, isUnclear }) => better < 1 && !isUnclear
+
+/** @param {Line} line */
+export function verdictText({ better, isUnclear }) {
+  if (isUnclear) return 'within the noise'
   const factor = Math.max(better, 1 / better)
   return `${factor.toFixed(factor >= 10 ? 0 : factor >= 2 ? 1 : 2)} × ${better >= 1 ? 'better' : 'worse'}`
 }
 
 /** @param {Line} line @param {number} index */
-function row({ title, better, range }, index) {
+function row(line, index) {
+  const { title, better, range, isUnclear } = line
   const y = top + index * rowHeight
   const from = Math.min(x(1), x(better))
   const length = Math.max(1, Math.abs(x(better) - x(1)))
@@ -58,9 +63,9 @@ function row({ title, better, range }, index) {
   const bar = `<rect class="${better >= 1 ? 'won' : 'lost'}" x="${from}" y="${y + 5}" width="${length.toFixed(1)}" height="${rowHeight - 10}" rx="2"/>`
   return [
     `<text x="${labelWidth - 12}" y="${middle}" text-anchor="end">${escaped(title)}</text>`,
-    bar,
+    ...(isUnclear ? [] : [bar]),
     ...(range === undefined ? [] : [`<path class="range" d="M${x(range.min)} ${y + rowHeight / 2 - 4}v8m0 -4H${x(range.max)}m0 -4v8"/>`]),
-    `<text x="${width - figureWidth + 12}" y="${middle}"${better < 1 ? ' class="lost"' : ''}>${verdictText(better)}</text>`,
+    `<text x="${width - figureWidth + 12}" y="${middle}"${isLost(line) ? ' class="lost"' : ''}>${verdictText(line)}</text>`,
   ]
 }
 

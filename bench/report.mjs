@@ -1,6 +1,6 @@
 // Renders the table and the chart from a results file.
 import { cases } from './cases.mjs'
-import { chart, verdictText } from './chart.mjs'
+import { chart, isLost, verdictText } from './chart.mjs'
 import { backgroundCpuMax, median, summaryOf } from './results.mjs'
 import { kafkaHeap, minInsync, replicas } from './subject.mjs'
 import { timesBetter } from './warm-up.mjs'
@@ -28,13 +28,24 @@ function systemsOf({ measured }) {
   return [...new Set(['odradek', ...measured.map(({ system }) => system)])].sort((a, b) => rank(a) - rank(b))
 }
 
-/** The factor by which Odradek's median is better, and its range between the extreme rounds. @param {string} unit @param {(Summary | null)[]} summaries */
-function compare(unit, [ours, theirs]) {
+/**
+ * The factor by which Odradek's median is better, and its range between the extreme rounds.
+ * @param {string} unit @param {(Summary | null)[]} summaries @param {number[][]} warmUps the values of each system's warm-up windows
+ */
+function compare(unit, [ours, theirs], warmUps) {
   if (!ours?.median || !theirs?.median) return { better: null, range: undefined }
   const ends = [timesBetter(unit, ours.min, theirs.max), timesBetter(unit, ours.max, theirs.min)]
   const range = ours.rounds > 1 || theirs.rounds > 1 ? { min: Math.min(...ends), max: Math.max(...ends) } : undefined
-  return { better: timesBetter(unit, ours.median, theirs.median), range }
+  // A shared machine can be slow during all rounds of one system, so the warm-up windows count too
+  const reaches = (/** @type {number[]} */ values, /** @type {Summary} */ { min, max }) =>
+    values.some((value) => timesBetter(unit, value, min) >= 1 || timesBetter(unit, value, max) >= 1)
+  const isUnclear = reaches([ours.min, ours.max, ...warmUps[0]], theirs) && reaches([theirs.min, theirs.max, ...warmUps[1]], ours)
+  return { better: timesBetter(unit, ours.median, theirs.median), range, isUnclear }
 }
+
+/** @param {Results} results @param {string} name @param {System} system */
+const warmUpValues = ({ measured }, name, system) =>
+  measured.find((it) => it.name === name && it.system === system)?.warmUp?.windows.map(({ value }) => value) ?? []
 
 /** One row for each figure, which compares Odradek with the second system. @param {Results} results */
 function rowsOf(results) {
@@ -43,7 +54,8 @@ function rowsOf(results) {
     [{ title, unit, path: undefined }, ...figures].map((figure) => {
       const caseNames = systems.map((system) => (system === 'kafka' ? name : (kafkaVariant?.of ?? name)))
       const summaries = systems.map((system, at) => summaryOf(results, caseNames[at], system, figure.path))
-      return { ...figure, name, caseNames, summaries, ...compare(figure.unit, summaries) }
+      const warmUps = systems.map((system) => (figure.path === undefined ? warmUpValues(results, name, system) : []))
+      return { ...figure, name, caseNames, summaries, ...compare(figure.unit, summaries, warmUps) }
     }),
   )
   const isShown = ({ name, path, summaries }) =>
@@ -53,7 +65,8 @@ function rowsOf(results) {
 }
 
 /** @param {Results} results @param {ReturnType<typeof rowsOf>[number]} row */
-function cellsOf(results, { caseNames, title, unit, summaries, better, range }) {
+function cellsOf(results, row) {
+  const { caseNames, title, unit, summaries } = row
   const figures = systemsOf(results).map((system, at) => {
     const summary = summaries[at]
     const own = results.measured.filter((it) => it.name === caseNames[at] && it.system === system)
@@ -66,9 +79,8 @@ function cellsOf(results, { caseNames, title, unit, summaries, better, range }) 
     ]
     return `${figureText(summary.median)} ${unit}${notes.length === 0 ? '' : ` (${notes.join(', ')})`}`
   })
-  const verdict = better === null ? '–' : verdictText(better)
-  const overlap = range !== undefined && range.min <= 1 && range.max >= 1 ? ' (ranges overlap)' : ''
-  return [title, ...figures, (better !== null && better < 1 ? `**${verdict}**` : verdict) + overlap]
+  if (row.better === null) return [title, ...figures, '–']
+  return [title, ...figures, isLost(row) ? `**${verdictText(row)}**` : verdictText(row)]
 }
 
 /** Lists every warm-up window, so that a reader can check that the results had stopped improving. @param {Results} results */
@@ -118,7 +130,7 @@ function conditions(results) {
   return [
     `- ${machine.processors} × ${machine.processor}, ${machine.memoryGiB} GiB, ${machine.system}, data on ${distinct(measured.map((it) => it.fileSystem)) || 'an unknown file system'}; load average ${loadBefore} at the start (${began.slice(0, 10)}).`,
     `- Odradek ${builds} on Node ${versions.node}; Apache Kafka ${versions.kafka} on Java ${versions.java}, with a heap of ${kafkaHeap} for each broker.`,
-    `- Three nodes share the machine with their clients. Replication factor ${replicas}, \`min.insync.replicas=${minInsync}\`, \`acks=all\`. ${rounds === 1 ? 'One round.' : `Medians and ranges of up to ${rounds} rounds.`}`,
+    `- Three nodes share the machine with their clients. Replication factor ${replicas}, \`min.insync.replicas=${minInsync}\`, \`acks=all\`. ${rounds === 1 ? 'One round.' : `Medians and ranges of up to ${rounds} rounds, or of their kills.`}`,
     ...(idle.length === 0 ? [] : [`- The idle cluster used a median of ${idle.join(', and ')}.`]),
   ]
 }
@@ -129,7 +141,7 @@ export function report(results) {
   const names = systemsOf(results).map((system) => nameOf(results, system))
   const title = `Odradek compared with ${names[1] ?? 'no other system'}`
   const lines = rows.filter(({ better }) => better !== null)
-  const lost = lines.filter(({ better }) => better < 1).map((line) => line.title)
+  const lost = lines.filter(isLost).map((line) => line.title)
   const page = [
     `# ${title}`,
     '',

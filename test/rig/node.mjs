@@ -64,7 +64,7 @@ function odradek(main) {
 }
 
 /**
- * Measurements run Kafka with the JVM flags of its own scripts. In a test Kafka lives for seconds, and the optimizing JIT compiler would
+ * Measurements run Kafka with the collector of its own scripts. In a test Kafka lives for seconds, and the optimizing JIT compiler would
  * cost a third of that time for no gain.
  */
 const javaTuning = isTestRun ? [...shortLivedJvm, ...classArchiveFlags] : ['-XX:+UseG1GC', '-XX:MaxGCPauseMillis=20']

@@ -27,8 +27,18 @@ test('a rate is better when higher, a cost when lower, and a lost case is marked
 test('another build is compared as Kafka is, with the median and range of its rounds', () => {
   const rounds = [10, 40, 20].map((value, at) => measurement('raw-16k', '/old/dist', value, { round: at + 1 }))
   const { page, svg } = report(resultsOf(measurement('raw-16k', 'bare', 90), ...rounds, measurement('raw-16k', 'odradek', 30)))
-  assert.deepEqual(rows(page), ['| Produce 16 KB batches | 30 MB/s | 20 MB/s (10–40) | 90 MB/s | 1.50 × better (ranges overlap) |'])
+  assert.deepEqual(rows(page), ['| Produce 16 KB batches | 30 MB/s | 20 MB/s (10–40) | 90 MB/s | within the noise |'])
   assert.match(svg, /<path class="range" d="M[\d.]+ /)
+})
+
+test('no lead is claimed over a system that did as well during its warm-up', () => {
+  const reportWith = (/** @type {number} */ value) => {
+    const warmUp = { windows: [{ value: 20 }, { value }], seconds: 25, isCapped: false }
+    return report(resultsOf(measurement('end-to-end-p99', 'odradek', 6), measurement('end-to-end-p99', 'kafka', 12, { warmUp })))
+  }
+  assert.match(rows(reportWith(5).page)[0], /\| within the noise \|$/)
+  assert.doesNotMatch(reportWith(5).svg, /<rect/)
+  assert.match(rows(reportWith(7).page)[0], /\| 2\.0 × better \|$/)
 })
 
 test('a failed case is named, and has no ratio and no bar', () => {
