@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ClusterImage } from '../metadata/image.ts'
+import { encodeRecord } from '../metadata/record-frame.ts'
 import { createTopic } from '../sim/cluster-requests.ts'
 import { ClusterWorld } from '../sim/cluster-world.ts'
 import { ManualClock } from '../sim/manual-clock.ts'
@@ -66,6 +67,25 @@ test('no snapshot is written while a batch is partly replayed', async () => {
   replayed.isFullyReplayed = false
   await snapshots.stop()
   assert.deepEqual(written, [7])
+})
+
+test('a snapshot has the state at its offset, although the image changes while the quorum writes it', async () => {
+  const world = await withTopic()
+  const image = world.image()
+  const before = [...image.toRecords()].map((record) => encodeRecord(record))
+  let unwritten: Iterable<readonly Buffer[]> = []
+  const quorum = {
+    bytesSinceSnapshot: 100,
+    highWatermark: 7,
+    writeSnapshot: (_: number, batches: typeof unwritten) => Promise.resolve(void (unwritten = batches)),
+  } as unknown as MetadataQuorum
+  const replayed = { image, isFullyReplayed: true, appliedOffset: 7, committedOffset: 7 }
+  const config = { metadataLogMaxRecordBytesBetweenSnapshots: 10, metadataLogMaxSnapshotIntervalMs: 0 }
+  new ControllerSnapshots({ clock: new ManualClock(), log: { write: () => {} } }, config, quorum, replayed).onCommitted()
+  await createTopic(world, 'later', 1, {}, 1)
+  await world.until(() => image.topics.byName('later') !== undefined, 1_000)
+  await world.stop(2)
+  assert.deepEqual([...unwritten].flat(), before)
 })
 
 test('a batch that is replayed in several slices is snapshotted afterwards, even if no more records arrive', async () => {

@@ -4,6 +4,7 @@ import type { Offset } from '../base/units.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { ClusterImage } from '../metadata/image.ts'
 import { encodeRecord } from '../metadata/record-frame.ts'
+import type { MetadataRecord } from '../metadata/record-types.ts'
 import { unsupportedLevels } from '../metadata/supported-features.ts'
 import type { MetadataQuorum } from '../metadata/quorum/metadata-quorum.ts'
 
@@ -101,7 +102,8 @@ export class ControllerSnapshots {
     this.timer?.cancel()
     this.timer = null
     try {
-      await this.quorum.writeSnapshot(appliedOffset, [...snapshotBatches(image)])
+      // The records are taken at once, because the image keeps changing. The quorum encodes them as it writes, in time slices.
+      await this.quorum.writeSnapshot(appliedOffset, snapshotBatches([...image.toRecords()]))
       log.write('info', 'metadata-snapshot', `Wrote a metadata snapshot at offset ${appliedOffset}`)
     } catch (error) {
       if (error instanceof AssertionError) throw error
@@ -110,14 +112,7 @@ export class ControllerSnapshots {
   }
 }
 
-function* snapshotBatches(image: ClusterImage): Iterable<readonly Buffer[]> {
-  let batch: Buffer[] = []
-  for (const record of image.toRecords()) {
-    batch.push(encodeRecord(record))
-    if (batch.length === snapshotBatchRecords) {
-      yield batch
-      batch = []
-    }
-  }
-  if (batch.length > 0) yield batch
+function* snapshotBatches(records: readonly MetadataRecord[]): Iterable<readonly Buffer[]> {
+  for (let at = 0; at < records.length; at += snapshotBatchRecords)
+    yield records.slice(at, at + snapshotBatchRecords).map((it) => encodeRecord(it))
 }

@@ -192,8 +192,8 @@ export function* encodeSnapshot(content: SnapshotContent): Generator<Buffer> {
   yield snapshotFooterBatch(stamp())
 }
 
-/** Bytes to write before yielding to the event loop, so that a large snapshot does not delay votes and fetches. */
-const bytesPerSlice = 1024 * 1024
+/** Bytes to encode and write before yielding to the event loop, so that a large snapshot does not delay votes and fetches. */
+const bytesPerSlice = 128 * 1024
 
 export interface SnapshotWriting {
   /** Awaited after every `bytesPerSlice` bytes. */
