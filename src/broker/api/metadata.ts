@@ -125,7 +125,7 @@ function topicEntry(broker: BrokerContext, topic: TopicImage, request: RequestOf
     name: topic.name,
     topicId: topic.id,
     isInternal: isInternalTopic(topic.name),
-    partitions: topic.partitions.flatMap((partition) => (partition === undefined ? [] : [partitionEntry(image, partition, options)])),
+    partitions: topic.partitions.filter((it) => it !== undefined).map((partition) => partitionEntry(image, partition, options)),
     topicAuthorizedOperations: operationsOn(topic.name, request, context),
   }
 }

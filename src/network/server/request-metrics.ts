@@ -54,6 +54,7 @@ export class ApiMetrics {
     // The API key determines the response's type.
     if (apiKey === apis.produce.key) found = this.countInProduce(response as ResponseDraftOf<'produce'>)
     else if (apiKey === apis.fetch.key) found = this.countInFetch(response as ResponseDraftOf<'fetch'>)
+    else if (apiKey === apis.metadata.key) found = this.countInMetadata(response as ResponseDraftOf<'metadata'>)
     else found = this.countInAny(response)
     if (found === 0) this.withoutError += 1
   }
@@ -71,7 +72,16 @@ export class ApiMetrics {
     return found
   }
 
-  /** Error codes are fields of the response, or of the structs in its arrays. */
+  private countInMetadata(response: ResponseDraftOf<'metadata'>): number {
+    let found = this.count(response.errorCode)
+    for (const topic of response.topics ?? []) {
+      found += this.count(topic.errorCode)
+      for (const { errorCode } of topic.partitions ?? []) found += this.count(errorCode)
+    }
+    return found
+  }
+
+  /** Error codes are fields of the response, or of the structs in its arrays. This is too slow for a response with all partitions. */
   private countInAny(struct: object): number {
     let found = 0
     for (const name in struct) {
