@@ -24,7 +24,7 @@ export interface BrokerNodeOptions {
   readonly tiering?: { readonly RemoteLogManager: typeof RemoteLogManager; readonly timing?: Partial<TieringTiming> | undefined }
   readonly onBurst?: OnBurst
   readonly longAppends?: LongAppendOptions
-  /** Maximum number of metadata records decoded, and of replicas updated, per time slice. */
+  /** Maximum number of metadata records decoded, and of replicas updated or added to a fetch, per time slice. */
   readonly metadataPerSlice?: number
   /** Maximum number of partition files open at once. */
   readonly openFilesMax?: () => number

@@ -42,7 +42,9 @@ export class AlterPartitionManager {
   private readonly brokerEpoch: () => number
   /** A request is lost whenever the active controller moves, and its proposals are sent again. */
   private readonly failure: LastingFailure
-  private pending: PendingProposal[] = []
+  /** The newest unsent proposal of each partition. */
+  private readonly pending = new Map<string, PendingProposal>()
+  private readonly superseded: PendingProposal[] = []
   private sending = false
   private scheduled = false
 
@@ -61,7 +63,10 @@ export class AlterPartitionManager {
   }
 
   propose(partition: Proposer, proposal: Proposal): void {
-    this.pending.push({ partition, proposal })
+    const key = `${proposal.topicId}:${partition.partition}`
+    const older = this.pending.get(key)
+    if (older !== undefined) this.superseded.push(older)
+    this.pending.set(key, { partition, proposal })
     if (this.sending || this.scheduled) return
     this.scheduled = true
     this.clock.endOfIteration(() => {
@@ -73,16 +78,22 @@ export class AlterPartitionManager {
   private async drain(): Promise<void> {
     if (this.sending) return
     this.sending = true
-    while (this.pending.length > 0) {
-      const queued = this.pending
-      this.pending = []
-      const batch = newestOfEach(queued)
-      const newest = new Set(batch)
-      for (const it of queued) if (!newest.has(it)) complete(it, { error: ErrorCode.OPERATION_NOT_ATTEMPTED })
-      this.pending = [...batch.slice(proposalsPerRequestMax), ...this.pending]
-      await this.send(batch.slice(0, proposalsPerRequestMax))
+    while (this.pending.size > 0) {
+      const batch = this.takeBatch()
+      for (const it of this.superseded.splice(0)) complete(it, { error: ErrorCode.OPERATION_NOT_ATTEMPTED })
+      await this.send(batch)
     }
     this.sending = false
+  }
+
+  private takeBatch(): readonly PendingProposal[] {
+    const batch: PendingProposal[] = []
+    for (const [key, proposal] of this.pending) {
+      if (batch.length === proposalsPerRequestMax) break
+      batch.push(proposal)
+      this.pending.delete(key)
+    }
+    return batch
   }
 
   private async send(batch: readonly PendingProposal[]): Promise<void> {
@@ -126,10 +137,6 @@ export class AlterPartitionManager {
       })),
     }
   }
-}
-
-function newestOfEach(queued: readonly PendingProposal[]): readonly PendingProposal[] {
-  return [...new Map(queued.map((it) => [`${it.proposal.topicId}:${it.partition.partition}`, it])).values()]
 }
 
 function complete({ partition, proposal }: PendingProposal, result: IsrResponse): void {

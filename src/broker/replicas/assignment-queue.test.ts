@@ -56,3 +56,15 @@ test('a cleared queue assigns nothing more', async () => {
   await clock.advance(10)
   assert.deepEqual(assigned, ['a'])
 })
+
+test('unchanged replicas keep their places when all are queued again', async () => {
+  const { clock, assigned, queue } = createQueue()
+  const replicas = [replicaOf('a'), replicaOf('b'), replicaOf('c')]
+  for (let change = 0; change < 2; change++) {
+    for (const replica of replicas) queue.addUnchanged(replica)
+    queue.start()
+  }
+  assert.deepEqual(assigned, ['a'])
+  await clock.advance(10)
+  assert.deepEqual(assigned, ['a', 'b', 'c', 'a'])
+})

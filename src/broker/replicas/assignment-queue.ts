@@ -51,6 +51,13 @@ export class AssignmentQueue<Replica extends QueuedReplica> {
     else this.others.add(hosted)
   }
 
+  /** Queues a replica whose partition has not changed. One that is already queued keeps its place, so that none starves. */
+  addUnchanged(hosted: Replica): void {
+    if (this.byPriority.some((queue) => queue.has(hosted))) return
+    if (isBusy(this.clock.mono(), hosted)) this.busy.add(hosted)
+    else this.others.add(hosted)
+  }
+
   /** Runs the first slice now, so that a small change has no delay. */
   start(): void {
     if (this.timer === null) this.runSlice()

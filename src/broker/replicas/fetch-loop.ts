@@ -170,13 +170,10 @@ export class FetchLoop {
     if (now < this.repeatAt) return
     const { maxWaitMs, replicaId } = this.options
     this.repeatAt = now + maxWaitMs
-    this.isCaughtUp = true
-    for (const { topicId, partition, replica, log } of this.followed) {
-      if (replica.highWatermark < log.logEndOffset) this.isCaughtUp = false
-      if (replica.isr.includes(replicaId)) continue
-      this.isCaughtUp = false
-      this.fetcher.repeat(now, topicId, partition)
-    }
+    const followed = [...this.followed]
+    const outOfSync = followed.filter(({ replica }) => !replica.isr.includes(replicaId))
+    this.isCaughtUp = outOfSync.length === 0 && followed.every(({ replica, log }) => replica.highWatermark >= log.logEndOffset)
+    this.fetcher.repeat(now, outOfSync)
   }
 
   private arm(now: Millis): void {

@@ -67,12 +67,15 @@ export class HostedPartitions {
   private readonly openQueue: OpenQueue
   private readonly removals: RemovalQueue
   private readonly assignmentQueue: AssignmentQueue<HostedPartition>
+  /** The leaders that have yet to react to a change of the brokers. They check a follower's eligibility in the image, so they can wait. */
+  private readonly brokerChangeQueue: AssignmentQueue<HostedPartition>
 
   constructor(options: HostedPartitionsOptions) {
     this.options = options
     this.openQueue = new OpenQueue(options.deps.clock, options.onBurst)
     this.removals = new RemovalQueue(options.deps.clock)
     this.assignmentQueue = new AssignmentQueue(options.deps.clock, (it) => this.assignCurrent(it), options.assignmentsPerSlice)
+    this.brokerChangeQueue = new AssignmentQueue(options.deps.clock, notifyOfBrokers, options.assignmentsPerSlice)
   }
 
   /** Applies the replica's queued metadata change first, so that a request never sees a state older than the image. */
@@ -204,7 +207,8 @@ export class HostedPartitions {
   }
 
   onBrokersChanged(): void {
-    for (const partition of this.all()) if (partition.isLeader) partition.step({ type: 'brokersChanged' })
+    for (const hosted of this.all()) if (hosted.isLeader) this.brokerChangeQueue.addUnchanged(hosted)
+    this.brokerChangeQueue.start()
   }
 
   /** A mirror's replica does not wait, because its leader epoch and its mirror state change together. */
@@ -477,11 +481,16 @@ export class HostedPartitions {
     this.stopped = true
     this.quarantineTimer?.cancel()
     this.assignmentQueue.clear()
+    this.brokerChangeQueue.clear()
     this.options.moves.stop()
     this.removals.finish()
     for (const hosted of [...this.all()]) hosted.close()
     this.byTopic.clear()
   }
+}
+
+function notifyOfBrokers(hosted: HostedPartition): void {
+  if (hosted.isLeader) hosted.step({ type: 'brokersChanged' })
 }
 
 function* partitionsOf(image: ClusterImage): Iterable<{ readonly topic: TopicImage; readonly state: PartitionImage }> {

@@ -5,6 +5,8 @@ import type { HostedPartition } from './hosted-partition.ts'
 import { AppendQueues } from '../api/produce/long-appends.ts'
 import { FetchLoop, type FetchLoopOptions, type FetchLoopDeps } from './fetch-loop.ts'
 
+const additionsMaxDefault = 1_000
+
 const fetchTimeouts = {
   /** Short, so that the follower reaches a restarted leader promptly. */
   retryBackoffMs: 50,
@@ -16,7 +18,7 @@ const fetchTimeouts = {
 const idleWaitFactor = 4
 const idleWaitMsMax = ({ replicaLagTimeMaxMs }: ServerConfig): Millis => Math.floor(replicaLagTimeMaxMs / 5)
 
-export function fetcherOptions(config: ServerConfig): FetchLoopOptions {
+export function fetcherOptions(config: ServerConfig, additionsMax = additionsMaxDefault): FetchLoopOptions {
   // The request carries its wait as an int32, and the request timeout is added to it.
   const maxWaitMs = Math.max(0, config.replicaFetchWaitMaxMs)
   return {
@@ -26,6 +28,7 @@ export function fetcherOptions(config: ServerConfig): FetchLoopOptions {
     minBytes: config.replicaFetchMinBytes,
     maxBytes: config.replicaFetchResponseMaxBytes,
     partitionMaxBytes: config.replicaFetchMaxBytes,
+    additionsMax,
     ...fetchTimeouts,
   }
 }

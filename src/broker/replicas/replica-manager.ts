@@ -125,7 +125,7 @@ export class ReplicaManager {
         isKafka: (broker) => isKafkaBroker(view.image, broker),
         onDiskError: (partition, error) => events.onDiskError(partition, error),
       },
-      fetcherOptions(config),
+      fetcherOptions(config, options.metadataPerSlice),
     )
     this.sessions = new FetchSessions({
       slotsMax: config.maxIncrementalFetchSessionCacheSlots,

@@ -30,6 +30,8 @@ const requestsInFlightMax = 2
  *   open --session error, failure, unexpected response--> none: the next full request names the old id, so the broker closes it
  */
 export class ClientFetchSession {
+  /** The response to the last full request had no session id. */
+  isDenied = false
   private id = noSessionId
   /** The epoch of the next request; 0 requests a new session. */
   private epoch = initialSessionEpoch
@@ -39,9 +41,9 @@ export class ClientFetchSession {
   private readonly inFlight: InFlightRequest[] = []
   private requests = 0
 
-  /** Whether any partition has changes that have not been sent to the leader. */
-  get hasChanges(): boolean {
-    return this.changed.size > 0
+  /** The number of partitions with changes that have not been sent to the leader. */
+  get changeCount(): number {
+    return this.changed.size
   }
 
   get isWaiting(): boolean {
@@ -116,6 +118,7 @@ export class ClientFetchSession {
   private opened(request: InFlightRequest, response: Borrowed<FetchResponse>): void {
     const onResponse = response.responses.reduce((sum, topic) => sum + topic.partitions.length, 0)
     this.id = response.sessionId
+    this.isDenied = response.sessionId === noSessionId
     this.epoch =
       response.sessionId !== noSessionId && onResponse === request.partitions ? nextSessionEpoch(initialSessionEpoch) : initialSessionEpoch
   }

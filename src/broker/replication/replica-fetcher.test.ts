@@ -9,17 +9,10 @@ import { toResponse } from '../../sim/replication/fetch-messages.ts'
 const topicId = 'topicAAAAAAAAAAAAAAAAA'
 const brokerEpoch = 9
 const retryBackoffMs = 100
+const options = { replicaId: 2, maxWaitMs: 500, idleWaitMs: 2000, minBytes: 1, maxBytes: 1000, partitionMaxBytes: 100, retryBackoffMs }
 
 function newFetcher(...partitions: readonly number[]): ReplicaFetcher {
-  const fetcher = new ReplicaFetcher({
-    replicaId: 2,
-    maxWaitMs: 500,
-    idleWaitMs: 2000,
-    minBytes: 1,
-    maxBytes: 1000,
-    partitionMaxBytes: 100,
-    retryBackoffMs,
-  })
+  const fetcher = new ReplicaFetcher(options)
   for (const partition of partitions) fetcher.follow(at(partition))
   return fetcher
 }
@@ -235,16 +228,55 @@ test('a response from an earlier leader epoch of a partition is ignored', () => 
 
 test("an idle partition's position is resent only after the maximum wait and after the previous response", () => {
   const fetcher = inSession(0, 1)
-  fetcher.repeat(499, topicId, 0)
+  fetcher.repeat(499, [at(0)])
   assert.deepEqual(named(sent(fetcher, 499)), [])
-  fetcher.repeat(500, topicId, 0)
+  fetcher.repeat(500, [at(0)])
   assert.deepEqual(named(sent(fetcher, 500)), [[0, 10]])
-  fetcher.repeat(1_200, topicId, 0)
+  fetcher.repeat(1_200, [at(0)])
   assert.equal(fetcher.nextRequest(1_200, brokerEpoch), null, 'the previous response is still pending')
   fetcher.onResponse(1_200, response(77))
   fetcher.onResponse(1_200, response(77))
-  fetcher.repeat(1_200, topicId, 0)
+  fetcher.repeat(1_200, [at(0)])
   assert.deepEqual(named(sent(fetcher, 1_200)), [[0, 10]])
+})
+
+/** Follows seven partitions with a limit of two. `exchange` completes one request, and returns its partitions. */
+function limitedFetcher({ isLeaderKafka = false, sessionId = 77 } = {}) {
+  const fetcher = Object.assign(new ReplicaFetcher({ ...options, additionsMax: 2 }), { isLeaderKafka })
+  const followed = [0, 1, 2, 3, 4, 5, 6].map((partition) => at(partition))
+  for (const partition of followed) fetcher.follow(partition)
+  const exchange = (now: number): string => {
+    const partitions = named(sent(fetcher, now)).map(([partition]) => partition)
+    fetcher.onResponse(now, response(sessionId, ...partitions.map((partition) => data(partition))))
+    return partitions.join()
+  }
+  return { fetcher, followed, exchange }
+}
+
+test('many new partitions are added over several requests, in order, unless the leader is Kafka or denies a session', () => {
+  assert.deepEqual([0, 0, 0, 0].map(limitedFetcher().exchange), ['0,1,2,3', '4,5', '6', ''])
+  assert.equal(limitedFetcher({ isLeaderKafka: true }).exchange(0), '0,1,2,3,4,5,6')
+  assert.deepEqual([0, 0].map(limitedFetcher({ sessionId: 0 }).exchange), ['0,1,2,3', '0,1,2,3,4,5,6'])
+})
+
+test('after a failure or a session error, many partitions return over several requests', () => {
+  const { fetcher, exchange } = limitedFetcher()
+  for (let request = 0; request < 3; request++) exchange(0)
+  fetcher.onFailure(0)
+  assert.deepEqual([500, 500, 500].map(exchange), ['0,1,2,3', '4,5', '6'])
+  sent(fetcher, 500)
+  fetcher.onResponse(500, errorResponse(ErrorCode.FETCH_SESSION_ID_NOT_FOUND))
+  assert.deepEqual([500, 500, 500].map(exchange), ['0,1,2,3', '4,5', '6'])
+})
+
+test('the positions of many replicas outside the ISR are resent in turns', () => {
+  const { fetcher, followed, exchange } = limitedFetcher()
+  for (let request = 0; request < 3; request++) exchange(0)
+  const turns = [500, 1_000, 1_500, 2_000, 2_500].map((now) => {
+    fetcher.repeat(now, followed)
+    return exchange(now)
+  })
+  assert.deepEqual(turns, ['0,1', '2,3', '4,5', '6', '0,1'])
 })
 
 test('a thousand idle partitions produce an empty request', () => {

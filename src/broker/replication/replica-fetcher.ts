@@ -24,6 +24,11 @@ export interface ReplicaFetcherOptions {
   readonly partitionMaxBytes: number
   /** `replica.fetch.backoff.ms`: after a failed request, and for a partition after an error. See `backoffMs`. */
   readonly retryBackoffMs: Millis
+  /**
+   * Limits the new, the retried and the repeated partitions of a request, each to this number; unlimited if absent. The leader handles a
+   * request without yielding, so tens of thousands would delay its heartbeats until it is fenced.
+   */
+  readonly additionsMax?: number
 }
 
 /** The position of the local log, which the next fetch acknowledges. */
@@ -85,7 +90,7 @@ export type FetchAction<Bytes extends BorrowedBytes = BorrowedBytes> =
  *   ready --append, truncate, …--> busy --positioned--> ready
  *   busy --flushing--> flushing --positioned--> ready
  *   ready, busy or flushing --throttle--> throttled --positioned--> ready
- *   ready --retriable error, or follow() with a start time--> delayed --timeout--> ready
+ *   ready --retriable error, or follow() that must wait--> delayed --timeout--> ready
  *   delayed --suspend--> delayed, until the given time or `positioned`
  *   ready --FENCED_LEADER_EPOCH--> fenced --follow() with a higher epoch--> ready
  *
@@ -118,6 +123,8 @@ export class ReplicaFetcher {
   private isIdle = false
   /** No request is sent before this time. */
   private pausedUntil: Millis = -Infinity
+  /** The index at which the next call of `repeat` continues. */
+  private repeatFrom = 0
 
   constructor(options: ReplicaFetcherOptions) {
     this.options = options
@@ -136,8 +143,8 @@ export class ReplicaFetcher {
     if (ofTopic === undefined) this.topics.set(partition.topicId, (ofTopic = new Map()))
     ofTopic.set(partition.partition, added)
     this.count += 1
-    if (from === undefined) this.session.change(added)
-    else this.delayUntil(from, added)
+    if (from === undefined && this.session.changeCount < this.additionsMax) this.session.change(added)
+    else this.delayUntil(from ?? -Infinity, added)
   }
 
   unfollow(topicId: Uuid, partition: number): void {
@@ -175,7 +182,7 @@ export class ReplicaFetcher {
     this.releaseDelayed(now)
     if (!this.wantsRequest()) return null
     const { idleWaitMs, minBytes, maxBytes, partitionMaxBytes, replicaId } = this.options
-    const idles = mayIdle && this.isIdle && !this.isLeaderKafka && !this.session.hasChanges
+    const idles = mayIdle && this.isIdle && !this.isLeaderKafka && this.session.changeCount === 0
     const maxWaitMs = idles ? idleWaitMs : this.options.maxWaitMs
     const part = this.session.next(now, () => this.readyPartitions(), partitionMaxBytes)
     return { replicaState: { replicaId, replicaEpoch: brokerEpoch }, maxWaitMs, minBytes, maxBytes, isolationLevel: 0, ...part }
@@ -189,6 +196,7 @@ export class ReplicaFetcher {
     if (request === 'stale') return []
     if (request !== 'refused') this.lastCompleted = request
     if (request === 'refused') {
+      this.limitFullRequest()
       if (response.errorCode !== ErrorCode.FETCH_SESSION_ID_NOT_FOUND) this.pausedUntil = now + this.options.retryBackoffMs
       return []
     }
@@ -205,6 +213,7 @@ export class ReplicaFetcher {
   /** The connection failed or a request timed out. Abandons all requests in flight. */
   onFailure(now: Millis): void {
     this.session.reset()
+    this.limitFullRequest()
     this.pausedUntil = now + this.backoffMs(this.failures)
     this.failures += 1
   }
@@ -234,12 +243,16 @@ export class ReplicaFetcher {
   }
 
   /**
-   * Resends the partition's position if it was last sent at least `maxWaitMs` ago. This is for a replica outside the ISR: the leader may
-   * have discarded its progress, and an incremental fetch that omits the partition does not restore it.
+   * Resends the positions that were last sent at least `maxWaitMs` ago. This is for replicas outside the ISR: the leader may have discarded
+   * their progress, and an incremental fetch that omits a partition does not restore it. A long list is covered over several calls.
    */
-  repeat(now: Millis, topicId: Uuid, partition: number): void {
-    const found = this.find(topicId, partition)
-    if (found?.isQuietSince(now - this.options.maxWaitMs, this.lastCompleted) === true) this.session.change(found)
+  repeat(now: Millis, partitions: readonly Pick<PartitionToFetch, 'topicId' | 'partition'>[]): void {
+    const from = this.repeatFrom < partitions.length ? this.repeatFrom : 0
+    this.repeatFrom = from + this.additionsMax
+    for (const { topicId, partition } of partitions.slice(from, this.repeatFrom)) {
+      const found = this.find(topicId, partition)
+      if (found?.isQuietSince(now - this.options.maxWaitMs, this.lastCompleted) === true) this.session.change(found)
+    }
   }
 
   /**
@@ -287,12 +300,17 @@ export class ReplicaFetcher {
     return null
   }
 
+  /** With a Kafka leader, or without a session, each further request would wait for a long poll. */
+  private get additionsMax(): number {
+    return this.isLeaderKafka || this.session.isDenied ? Infinity : (this.options.additionsMax ?? Infinity)
+  }
+
   private find(topicId: Uuid, partition: number): FetchedPartition | undefined {
     return this.topics.get(topicId)?.get(partition)
   }
 
   private wantsRequest(): boolean {
-    if (this.session.isWaiting) return this.session.hasChanges
+    if (this.session.isWaiting) return this.session.changeCount > 0
     return this.count - this.busy - this.flushingPartitions.size - this.delayed.size - this.throttled - this.fenced > 0
   }
 
@@ -302,14 +320,21 @@ export class ReplicaFetcher {
     }
   }
 
+  /** After the loss of a session, the partitions enter the next one as gradually as new ones. */
+  private limitFullRequest(): void {
+    for (const partition of [...this.readyPartitions()].slice(this.additionsMax)) this.delayUntil(-Infinity, partition)
+  }
+
   private releaseDelayed(now: Millis): void {
     if (now < this.nextReadyAt) return
     this.nextReadyAt = NEVER
+    let left = this.additionsMax
     for (const partition of this.delayed) {
-      if (partition.readyAt > now) {
+      if (partition.readyAt > now || left === 0) {
         this.nextReadyAt = Math.min(this.nextReadyAt, partition.readyAt)
         continue
       }
+      left -= 1
       this.leaveState(partition)
       this.session.change(partition)
     }

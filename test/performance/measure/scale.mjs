@@ -132,10 +132,11 @@ async function startLoad() {
   let longestMs = 0
   const records = batchOf(16_000)
   const writers = (await cluster.partitions('load')).map(async ({ partition, leader }) => {
-    const wire = await connect(cluster.node(leader).port)
+    let wire = await connect(cluster.node(leader).port)
+    const reconnect = async () => void (wire = await connect(cluster.node(leader).port))
     const body = { acks: -1, timeoutMs: 30_000, topicData: [{ name: 'load', partitionData: [{ index: partition, records }] }] }
     while (isRunning) {
-      const waitedMs = await timed(() => wire.call('produce', 9, body, timeoutMs))
+      const waitedMs = await timed(() => wire.call('produce', 9, body, timeoutMs).catch(reconnect))
       longestMs = Math.max(longestMs, waitedMs)
     }
     wire.close()
