@@ -140,7 +140,8 @@ test('a fourth broker joins, and a cancelled rebalance leaves no throttle', asyn
   assert.ok(plan.bytesToCopy >= 9 * seedBytes)
   // Kafka's throttle allows bursts that are larger than this topic.
   if (underTest === 'kafka') return
-  await cli.ok('rebalance apply --throttle 1KB --detach')
+  // Under load, a new plan could move other partitions. Cancelling it would reorder replicas that the saved plan does not put right.
+  await cli.ok(['rebalance', 'apply', join(cluster.dataDir, 'plan.json'), '--throttle', '1KB', '--detach'])
   const { moves, bytesCopied, bytesTotal } = await cli.json('rebalance status')
   assert.ok(moves.length > 0 && bytesCopied < bytesTotal)
   await until('the rate is set', async () => (await throttles()).includes('follower.replication.throttled.rate=1000'))
