@@ -25,7 +25,7 @@ export interface ReplicaFetcherOptions {
   /** `replica.fetch.backoff.ms`: after a failed request, and for a partition after an error. See `backoffMs`. */
   readonly retryBackoffMs: Millis
   /**
-   * Limits the new, the retried and the repeated partitions of a request, each to this number; unlimited if absent. The leader handles a
+   * Limits the new, the delayed and the repeated partitions of a request, each to this number; unlimited if absent. The leader handles a
    * request without yielding, so tens of thousands would delay its heartbeats until it is fenced.
    */
   readonly additionsMax?: number
