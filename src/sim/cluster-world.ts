@@ -51,6 +51,7 @@ const ballastBytes = 128 * 1024
 /** One incarnation of a node's process, from its start to its exit. */
 export interface NodeIncarnation {
   readonly process: SimulatedProcess
+  /** Never started on a node that is only a controller. */
   readonly broker: BrokerNode
   /** Never started on a node that is only a broker. */
   readonly controller: ControllerNode
@@ -117,6 +118,8 @@ export interface ClusterWorldOptions {
   readonly ensemble?: ModelOptions
   /** With KRaft, nodes with a higher id are only brokers. Default: every node is a controller. */
   readonly controllers?: number
+  /** With KRaft, the `controllers` run no broker. */
+  readonly hasSeparateRoles?: boolean
   /** Brokers reach each other through a second listener. Default: they share the listener of the clients. */
   readonly hasInternalListener?: boolean
 }
@@ -131,7 +134,7 @@ export function placeOf(id: NodeId): Place {
   return `node ${id}`
 }
 
-/** A cluster of combined broker and controller nodes on one simulated network, each with its own disk. */
+/** A cluster of nodes on one simulated network, each with its own disk. */
 export class ClusterWorld {
   readonly clusterId: string
   readonly clock: ManualClock
@@ -164,11 +167,11 @@ export class ClusterWorld {
     const voters = controllers.map((id) => `${id}@${this.host}:${controllerPort + id}`).join(',')
     const quorumProperties = {
       ...(this.ensemble === null
-        ? { 'process.roles': 'broker,controller', 'controller.quorum.voters': voters }
+        ? { 'controller.quorum.voters': voters }
         : { 'zookeeper.connect': `${this.ensemble.connect}/kafka`, 'zookeeper.session.timeout.ms': String(zookeeperSessionMs) }),
     }
     for (const id of ids) {
-      const roles = controllers.includes(id) ? {} : { 'process.roles': 'broker' }
+      const roles = this.ensemble === null ? { 'process.roles': this.rolesOf(id).join() } : {}
       const config = configOf(id, { ...quorumProperties, ...roles, ...this.listenerProperties(id), ...properties })
       const disk = new MemoryDisk()
       this.format(disk, config)
@@ -177,7 +180,12 @@ export class ClusterWorld {
     }
   }
 
+  private rolesOf(id: NodeId): readonly string[] {
+    return [...(this.hasBroker(id) ? ['broker'] : []), ...(this.hasController(id) ? ['controller'] : [])]
+  }
+
   private listenerProperties(id: NodeId): Record<string, string> {
+    if (!this.hasBroker(id)) return { listeners: `CONTROLLER://${this.host}:${controllerPort + id}` }
     const controller = this.hasController(id) ? `,CONTROLLER://${this.host}:${controllerPort + id}` : ''
     const listeners = `PLAINTEXT://${this.host}:${brokerPort + id}${controller}`
     if (this.options.hasInternalListener !== true) return { listeners }
@@ -234,6 +242,18 @@ export class ClusterWorld {
     writeFormattedMarker(disk, config.metadataLogDir, kind)
   }
 
+  /** Replaces one directory of a stopped node with an empty, automatically formatted one, as a start without its volume does. */
+  formatVolume(id: NodeId, directory: string): void {
+    const { disk, config } = this.node(id)
+    disk.removeTree(directory)
+    this.formatDirectory(disk, config, directory)
+    if (directory === config.metadataLogDir) {
+      writeBootstrap(disk, directory, bootstrapRecords(METADATA_VERSION_LATEST), this.clock.wall())
+      writeFormattedMarker(disk, directory, 'automatic')
+    }
+    for (const path of withParents(directory)) disk.syncDirectoryNow(path)
+  }
+
   /** Changes the configuration of a stopped node. */
   reconfigure(id: NodeId, changes: Partial<ServerConfig>): void {
     const node = this.node(id)
@@ -252,6 +272,14 @@ export class ClusterWorld {
 
   hasController(id: NodeId): boolean {
     return id <= (this.options.controllers ?? Infinity)
+  }
+
+  hasBroker(id: NodeId): boolean {
+    return this.options.hasSeparateRoles !== true || !this.hasController(id)
+  }
+
+  get brokerIds(): NodeId[] {
+    return [...this.nodes.keys()].filter((id) => this.hasBroker(id))
   }
 
   /** Starts a node's process on its existing disk. The result's `started` becomes true when the node is serving. */
@@ -305,7 +333,10 @@ export class ClusterWorld {
       failure: null,
     }
     node.incarnation = incarnation
-    Promise.all([this.hasController(id) ? incarnation.controller.start() : null, incarnation.broker.start()]).then(
+    Promise.all([
+      this.hasController(id) ? incarnation.controller.start() : null,
+      this.hasBroker(id) ? incarnation.broker.start() : null,
+    ]).then(
       () => (incarnation.started = true),
       (error: unknown) => (incarnation.failure ??= reasonOf(error)),
     )
@@ -350,13 +381,15 @@ export class ClusterWorld {
   async stop(id: NodeId, limitMs: Millis = 15_000): Promise<void> {
     const { incarnation, disk } = this.node(id)
     if (incarnation === null) return
-    await this.run(
-      incarnation.broker.stop().then(() => (this.hasController(id) ? incarnation.controller.stop() : undefined)),
-      limitMs,
-    )
+    await this.run(this.stopRoles(id, incarnation), limitMs)
     incarnation.process.kill()
     this.node(id).incarnation = null
     disk.kill()
+  }
+
+  /** The controlled shutdown of the node's broker, and then of its controller. */
+  stopRoles(id: NodeId, { broker, controller }: NodeIncarnation): Promise<void> {
+    return (this.hasBroker(id) ? broker.stop() : Promise.resolve()).then(() => (this.hasController(id) ? controller.stop() : undefined))
   }
 
   endpoint(id: NodeId): Endpoint {
@@ -364,7 +397,7 @@ export class ClusterWorld {
   }
 
   get endpoints(): Endpoint[] {
-    return [...this.nodes.keys()].map((id) => this.endpoint(id))
+    return this.brokerIds.map((id) => this.endpoint(id))
   }
 
   interBrokerEndpoint(id: NodeId): Endpoint {

@@ -120,7 +120,7 @@ export class Nodes {
       this.kill(id)
       if (how === '') stopped()
     }
-    const work = life.broker.stop().then(() => life.controller.stop())
+    const work = this.world.stopRoles(id, life)
     work.then(
       () => end(''),
       (error: unknown) => end(`: ${String(error)}`),
