@@ -5,7 +5,7 @@ import { ErrorCode } from '../protocol/errors.ts'
 import {
   fullDirectoryField,
   type HealthReport,
-  healthReportField,
+  healthReportOf,
   healthRequestField,
   type TieredTopicHealth,
   tieredTopicsField,
@@ -64,7 +64,7 @@ export async function describeLogs(
       failure: null,
       directories,
       cannotReach: unreachableBrokersOf(response),
-      report: healthReportField.read(response) ?? undefined,
+      report: healthReportOf(response) ?? undefined,
       tieredTopics: tieredTopicsField.read(response)?.topics,
       sizes,
       remote,

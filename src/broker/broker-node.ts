@@ -476,6 +476,7 @@ export class BrokerNode {
       shareOffsets: { persister: this.shareState.persister, endOffsets: this.exporterMetrics.endOffsets },
       gate: this.listeners.gate,
       isolation: this.isolation,
+      findings: () => [],
       wrapHandlers: options.wrapHandlers,
       directories: servedDirectories(ports.disk, directories, hosted, moves, (it) => this.tiering?.partitionOf(it)?.status()),
       onDiskError: (partition, error) => this.logDirs.onDiskError(partition, error),

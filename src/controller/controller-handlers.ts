@@ -117,7 +117,8 @@ function updateFeaturesHandler(deps: ControllerHandlerDeps): Handler<'updateFeat
 
 function listReassignmentsHandler(deps: ControllerHandlerDeps): Handler<'listPartitionReassignments'> {
   const list = stateMachineHandler(deps, 'listPartitionReassignments')
-  return async (request, context) => withHealthReport(request, await list(request, context), deps.image(), deps.tlsStores)
+  return async (request, context) =>
+    withHealthReport(request, await list(request, context), { image: deps.image(), tlsStores: deps.tlsStores })
 }
 
 function heartbeatHandler(deps: ControllerHandlerDeps): Handler<'brokerHeartbeat'> {

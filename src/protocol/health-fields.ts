@@ -1,6 +1,6 @@
 // The tagged fields in which nodes report maintenance, certificates, full disks and tiering to `health` (decision 0082).
 import { PrivateField } from './private-field.ts'
-import { array, bool, int64, type Message, string, structs } from './schema.ts'
+import { array, bool, int64, type Message, string, structs, type Tagged } from './schema.ts'
 
 /** In a DescribeLogDirs or ListPartitionReassignments request: asks the broker or the active controller for its report. */
 export const healthRequestField = new PrivateField('HealthRequest', 20_450, {})
@@ -17,7 +17,26 @@ export const healthReportField = new PrivateField('HealthReport', 20_451, {
     isExpired: bool('0+'),
   }),
 })
-export type HealthReport = Message<typeof healthReportField.schema>
+
+/** Beside the report: the conditions that the node itself has found. `kind` is a problem kind of `health`, and `message` has the remedy. */
+export const findingsField = new PrivateField('Findings', 21_110, {
+  findings: structs('0+', {
+    kind: string('0+'),
+    message: string('0+'),
+    nodes: array('0+', 'int32'),
+    partitions: array('0+', 'string'),
+    /** The cluster stays healthy. */
+    isWarning: bool('0+'),
+  }),
+})
+export type NodeFinding = Message<typeof findingsField.schema>['findings'][number]
+
+export type HealthReport = Message<typeof healthReportField.schema> & { readonly findings?: readonly NodeFinding[] }
+
+export function healthReportOf(response: Tagged): HealthReport | null {
+  const report = healthReportField.read(response)
+  return report && { ...report, ...findingsField.read(response) }
+}
 
 /** In a directory's result of DescribeLogDirs, if the request asks for the report: the directory rejects appends for lack of space. */
 export const fullDirectoryField = new PrivateField('FullDirectory', 20_440, {})

@@ -6,7 +6,7 @@ import { brokersText, capitalized } from '../history/wording.ts'
 import { type BrokerState, type HealthState, isReassigning, isUp, type PartitionState, type VoterState } from './cluster-state.ts'
 import { diskFindings } from './disk-findings.ts'
 import { mirrorWarnings } from './mirror-findings.ts'
-import { certificateFindings, maintenanceWarnings } from './report-findings.ts'
+import { certificateFindings, maintenanceWarnings, nodeFindings } from './report-findings.ts'
 import { tieringWarnings } from './tiering-findings.ts'
 
 export const problemKinds = [
@@ -33,6 +33,8 @@ export const problemKinds = [
   'mirror-fenced',
   'remote-storage-failing',
   'remote-upload-lag',
+  'recovery-in-progress',
+  'other',
 ] as const
 export type ProblemKind = (typeof problemKinds)[number]
 
@@ -75,6 +77,7 @@ export function evaluateHealth(state: HealthState): Health {
   const certificates = certificateFindings(state)
   const problems = [
     ...quorumProblems(state),
+    ...nodeFindings(state, { isWarning: false }, problemKinds),
     ...brokers.flatMap(brokerProblems),
     ...disks.filter((it) => it.kind === 'disk-full'),
     ...linkProblems(brokers),
@@ -109,6 +112,7 @@ export function evaluateHealth(state: HealthState): Health {
     },
     problems,
     warnings: [
+      ...nodeFindings(state, { isWarning: true }, problemKinds),
       ...maintenanceWarnings(state),
       ...certificates.filter((it) => it.kind === 'certificate-expiring'),
       ...disks.filter((it) => it.kind === 'disk-nearly-full'),

@@ -7,7 +7,7 @@ import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { check, hasCode } from '../../network/client/admin-error.ts'
-import { type HealthReport, healthReportField, healthRequestField } from '../../protocol/health-fields.ts'
+import { type HealthReport, healthReportOf, healthRequestField } from '../../protocol/health-fields.ts'
 import { describeCluster } from '../cluster.ts'
 import { describeConfigs } from '../../network/client/configs.ts'
 import { type BrokerLogs, describeLogs } from '../log-dirs.ts'
@@ -119,7 +119,7 @@ async function askController(
 export async function readControllerHealth(client: AdminClient, timeoutMs?: Millis): Promise<ControllerHealth> {
   const status = await readControllerStatus(client, timeoutMs)
   check(status.errorCode, 'read the status of the active controller', status.errorMessage)
-  return { blockedRepairs: repairStatusField.read(status)?.blocked ?? [], controllerReport: healthReportField.read(status) }
+  return { blockedRepairs: repairStatusField.read(status)?.blocked ?? [], controllerReport: healthReportOf(status) }
 }
 
 /** Null if the request is refused. */

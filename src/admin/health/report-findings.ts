@@ -1,7 +1,19 @@
 // The problems and warnings that follow from the nodes' health reports. Pure.
 import { grouped } from '../../base/grouped.ts'
 import type { HealthState } from './cluster-state.ts'
-import type { Problem } from './evaluate.ts'
+import type { Problem, ProblemKind } from './evaluate.ts'
+
+/** The findings that nodes have worded themselves, each once. One from a later release has the kind `other`. */
+export function nodeFindings(state: HealthState, { isWarning }: { readonly isWarning: boolean }, kinds: readonly ProblemKind[]): Problem[] {
+  const all = [state.controllerReport, ...state.brokers.map((it) => it.report)].flatMap((it) => it?.findings ?? [])
+  const distinct = new Map(all.filter((it) => it.isWarning === isWarning).map((it) => [it.message, it]))
+  return [...distinct.values()].map(({ kind, message, nodes, partitions }) => ({
+    kind: kinds.find((it) => it === kind) ?? 'other',
+    message,
+    nodes,
+    partitions,
+  }))
+}
 
 export function maintenanceWarnings({ brokers, partitions, controllerReport }: HealthState): Problem[] {
   return brokers

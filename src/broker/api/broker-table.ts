@@ -66,6 +66,7 @@ import { shareFetchHandler } from './share/share-fetch.ts'
 import { type ShareCoordinatorPort, shareStateHandlers } from './share/share-state-handlers.ts'
 import type { TransactionCoordinatorPort } from './transactions/context.ts'
 import { transactionHandlers } from './transactions/transaction-handlers.ts'
+import type { NodeFinding } from '../../protocol/health-fields.ts'
 import type { ClientStateLimits } from '../client-state/client-state-limits.ts'
 
 /** The parts of the broker that its handlers use. */
@@ -100,6 +101,8 @@ export interface BrokerParts {
   readonly markerWriter: MarkerWriter
   readonly moves: ReplicaMoves
   readonly deletedLogs: DeletedLogs
+  /** The conditions that `health` names. */
+  readonly findings: () => readonly NodeFinding[]
   readonly wrapHandlers: BrokerNodeOptions['wrapHandlers']
   kraftVersion(): number
   onDiskError(partition: HostedPartition, error: DiskError): void
@@ -178,6 +181,7 @@ function contextOf({
   moves,
   deletedLogs,
   links,
+  findings,
 }: BrokerParts): GroupHandlersContext {
   return {
     brokerId: view.config.nodeId,
@@ -201,6 +205,7 @@ function contextOf({
     clock: ports.clock,
     entropy: ports.entropy,
     tlsStores: ports.tlsStores,
+    findings,
     log: ports.log,
     controller: channel,
     controllerVersions,

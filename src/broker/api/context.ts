@@ -9,6 +9,7 @@ import type { ClusterImage } from '../../metadata/image.ts'
 import type { PeerVersions } from '../../network/client/negotiation.ts'
 import type { Api } from '../../protocol/apis.ts'
 import type { ErrorCode } from '../../protocol/errors.ts'
+import type { NodeFinding } from '../../protocol/health-fields.ts'
 import type { Draft, Message, Schema } from '../../protocol/schema.ts'
 import type { UnreachableBroker } from '../../protocol/unreachable-brokers.ts'
 import type { RemoteStatus } from '../../protocol/remote-status.ts'
@@ -107,6 +108,7 @@ export interface BrokerContext {
   readonly entropy: Entropy
   readonly log: Log
   readonly tlsStores?: TlsStores | undefined
+  readonly findings?: () => readonly NodeFinding[]
   readonly controller: ControllerRequests
   /** The active controller's API versions, if they are known. */
   readonly controllerVersions?: () => PeerVersions | null

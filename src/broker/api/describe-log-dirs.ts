@@ -38,7 +38,7 @@ export function describeLogDirsHandler(broker: BrokerContext): Handler<'describe
     const unreachable = hasTaggedFields ? (broker.unreachableBrokers?.() ?? []) : []
     const response = { errorCode: ErrorCode.NONE, results, ...unreachableBrokersField(unreachable) }
     if (!wantsHealth) return response
-    return withHealthReport(request, withTieredTopics(response, broker.directories), broker.image, broker.tlsStores)
+    return withHealthReport(request, withTieredTopics(response, broker.directories), broker)
   }
 }
 

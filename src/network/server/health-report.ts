@@ -1,12 +1,37 @@
 import type { TlsStores } from '../../base/ports.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { brokersInMaintenance } from '../../metadata/maintenance.ts'
-import { healthReportField, healthRequestField } from '../../protocol/health-fields.ts'
+import { recoveryOffsetKey, recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
+import { findingsField, healthReportField, healthRequestField, type NodeFinding } from '../../protocol/health-fields.ts'
 import type { Tagged } from '../../protocol/schema.ts'
 
+export interface HealthSources {
+  readonly image: ClusterImage
+  readonly tlsStores?: TlsStores | undefined
+  /** The conditions that this node's parts have found. */
+  readonly findings?: (() => readonly NodeFinding[]) | undefined
+}
+
+/** A string in a response holds 32,767 bytes. */
+const messageLengthMax = 4_000
+
 /** Adds this node's health report to the response, if the request asks for it. */
-export function withHealthReport<R extends Tagged>(request: Tagged, response: R, image: ClusterImage, stores: TlsStores | undefined): R {
+export function withHealthReport<R extends Tagged>(request: Tagged, response: R, sources: HealthSources): R {
   if (healthRequestField.read(request) === null) return response
-  const certificates = stores?.certificates().filter((it) => it.needsRenewal) ?? []
-  return { ...response, ...healthReportField.write({ brokersInMaintenance: brokersInMaintenance(image), certificates }, response) }
+  const { image } = sources
+  const certificates = sources.tlsStores?.certificates().filter((it) => it.needsRenewal) ?? []
+  const report = healthReportField.write({ brokersInMaintenance: brokersInMaintenance(image), certificates }, response)
+  const findings = [...metadataFindings(image), ...(sources.findings?.() ?? [])]
+  if (findings.length === 0) return { ...response, ...report }
+  const bounded = findings.map((it) => ({ ...it, message: it.message.slice(0, messageLengthMax) }))
+  return { ...response, ...findingsField.write({ findings: bounded }, report) }
+}
+
+/** The conditions that follow from the metadata alone. Every node reports them alike. */
+function metadataFindings(image: ClusterImage): readonly NodeFinding[] {
+  if (recoveryOffsetOf(image) === null) return []
+  const message =
+    'A recovery of the metadata is in progress, so retention and compaction are paused. When all brokers are back and the lost changes ' +
+    `are repeated, end it with "odradek config delete --cluster ${recoveryOffsetKey}".`
+  return [{ kind: 'recovery-in-progress', message, nodes: [], partitions: [], isWarning: true }]
 }
