@@ -4,7 +4,7 @@ import { ErrorCode } from '../protocol/errors.ts'
 import type { MetadataResponse } from '../protocol/messages/metadata.ts'
 import type { AdminClient } from '../network/client/admin-client.ts'
 import { check, onlyResult } from '../network/client/admin-error.ts'
-import { purgeTopicField, restoreTopicField, type TopicRestore } from '../protocol/deleted-topics.ts'
+import { invalidReplicationFactor, purgeTopicField, restoreTopicField, type TopicRestore } from '../protocol/deleted-topics.ts'
 import { awaitPropagation } from './propagation.ts'
 
 export interface NewTopic {
@@ -63,8 +63,7 @@ async function sendCreation(client: AdminClient, topic: NewTopic, validateOnly: 
   const { name, partitions = serverDefault, replicationFactor = serverDefault, assignment = [], configs = [] } = topic
   const action = `create topic ${name}`
   const assignments = assignment.map((brokerIds, partitionIndex) => ({ partitionIndex, brokerIds }))
-  // A controller that skips the field refuses the replication factor, and so creates no empty topic.
-  const restore = topic.restore && { replicationFactor: 0, ...restoreTopicField.write(topic.restore) }
+  const restore = topic.restore && { replicationFactor: invalidReplicationFactor, ...restoreTopicField.write(topic.restore) }
   const topics = [{ name, numPartitions: partitions, replicationFactor, assignments, configs, ...restore }]
   const response = await client.toController(
     apis.createTopics,

@@ -102,6 +102,8 @@ export const logEvents = {
     'partition-unknown-after-recovery': 'The metadata that `quorum recover` kept does not assign a local log, which is kept as `-stray`.',
     'partition-gone': 'A partition is not assigned to this broker any more, and its log is removed or kept as `-stray`.',
     'deleted-topic-erased': 'The kept logs of a deleted topic are erased, because they expired, were purged, or disk space is low.',
+    'deleted-topic-purged': 'A user purges the kept logs of a deleted topic. The line names the principal.',
+    'deleted-log-reserved': 'A user restores a partition of a deleted topic. The line names the principal.',
     'deleted-log-restored': 'A replica of a restored topic has adopted its deleted or stray log.',
     'deleted-log-failed': 'A log of a deleted topic could not be kept, listed, recovered or purged.',
     'partition-lost':

@@ -222,6 +222,8 @@ export const apis = {
     configs: conditional('DESCRIBE_CONFIGS', 'Topic', "To see the new topic's configs, partition count and replication factor."),
     restore: conditional('ALTER', 'Cluster', 'In addition, for `topic restore`.'),
     replace: conditional('DELETE', 'Topic', 'In addition, for `topic restore --replace`.'),
+    rename: conditional('READ', 'Topic', "In addition, on a tiered topic's first name, to restore it under another."),
+    checkRestore: conditional('CLUSTER_ACTION', 'Cluster', 'Instead, to check or cancel a restore, which only brokers do.'),
   }),
   deleteTopics: api(deleteTopicsRequest, deleteTopicsResponse, 'forwarded', {
     cluster: conditional('DELETE', 'Cluster', 'To delete any topic.'),
@@ -262,8 +264,16 @@ export const apis = {
   deleteAcls: api(deleteAclsRequest, deleteAclsResponse, 'forwarded', altersCluster),
   describeConfigs: api(describeConfigsRequest, describeConfigsResponse, 'both', onConfigs('DESCRIBE_CONFIGS')),
   alterConfigs: api(alterConfigsRequest, alterConfigsResponse, 'forwarded', onConfigs('ALTER_CONFIGS')),
-  alterReplicaLogDirs: api(alterReplicaLogDirsRequest, alterReplicaLogDirsResponse, 'broker', { cluster: onCluster('ALTER') }),
-  describeLogDirs: api(describeLogDirsRequest, describeLogDirsResponse, 'broker', { cluster: onCluster('DESCRIBE') }),
+  alterReplicaLogDirs: api(alterReplicaLogDirsRequest, alterReplicaLogDirsResponse, 'broker', {
+    cluster: onCluster('ALTER'),
+    restore: conditional('DESCRIBE', 'Topic', "In addition, on a deleted topic's name, for `topic restore`."),
+    rename: conditional('READ', 'Topic', "In addition, on a deleted topic's name, for `topic restore --as`."),
+    purge: conditional('DELETE', 'Topic', "In addition, on a deleted topic's name or on the cluster, for `topic delete --purge`."),
+  }),
+  describeLogDirs: api(describeLogDirsRequest, describeLogDirsResponse, 'broker', {
+    cluster: onCluster('DESCRIBE'),
+    deleted: conditional('DESCRIBE', 'Topic', 'In addition, for each deleted topic that `topic restore` lists. The list omits the others.'),
+  }),
   saslAuthenticate: openApi(saslAuthenticateRequest, saslAuthenticateResponse, 'both', authentication),
   createPartitions: api(createPartitionsRequest, createPartitionsResponse, 'forwarded', {
     topic: conditional('ALTER', 'Topic', 'For each topic.'),

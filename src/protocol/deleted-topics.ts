@@ -30,7 +30,10 @@ export type ListedReplica = Message<typeof deletedReplicasField.schema>['replica
 const transactionFields = { producerId: int64('0+'), producerEpoch: int16('0+'), coordinatorEpoch: int32('0+') }
 export type OpenTransaction = StructOf<typeof transactionFields>
 
-/** In an AlterReplicaLogDirs request: recovers a deleted replica, and reserves it for the topic that will be created with `newTopicId`. */
+/**
+ * In an AlterReplicaLogDirs request: recovers a deleted replica, and reserves it for the topic that will be created with `newTopicId`. A dry
+ * run passes the zero id, which reserves nothing.
+ */
 export const reserveReplicaField = new PrivateField('ReserveReplica', 20_421, {
   topicId: uuid('0+'),
   partition: int32('0+'),
@@ -66,3 +69,35 @@ export const restoreTopicField = new PrivateField('RestoreTopic', 20_425, {
   partitions: structs('0+', { replicas: array('0+', 'int32'), isr: array('0+', 'int32'), leaderEpoch: int32('0+') }),
 })
 export type TopicRestore = Message<typeof restoreTopicField.schema>
+
+/**
+ * Beside `deletedReplicasField` in a request: the names that the client is about to restore or purge. The request fails without the right
+ * on one of them, so the client can tell a denial from a topic that is gone.
+ */
+export const intendedUseField = new PrivateField('IntendedUse', 21_400, {
+  topics: array('0+', 'string'),
+  /** `restore`, `rename` (a restore under another name) or `purge`. */
+  use: string('0+'),
+})
+export interface IntendedUse {
+  readonly topics: readonly string[]
+  readonly use: 'restore' | 'rename' | 'purge'
+}
+
+/** In the only topic of a CreateTopics request, which has the new name: the controller opens a restore, and chooses the new topic id. */
+export const openRestoreField = new PrivateField('OpenRestore', 21_401, { name: string('0+'), id: uuid('0+') })
+
+/** In the only topic of a broker's CreateTopics request: asks for the state of a restore, and may cancel it first. */
+export const checkRestoreField = new PrivateField('CheckRestore', 21_402, { topicId: uuid('0+'), cancel: bool('0+') })
+
+/** In the result for `openRestoreField` and `checkRestoreField`. */
+export const restoreStateField = new PrivateField('RestoreState', 21_403, {
+  topicId: uuid('0+'),
+  /** The name that the topic will get; empty unless the restore is open. */
+  name: string('0+'),
+  isCreated: bool('0+'),
+})
+export type RestoreState = Message<typeof restoreStateField.schema>
+
+/** A controller that does not know a topic's private field refuses this replication factor, and so creates no empty topic. */
+export const invalidReplicationFactor = 0

@@ -3,7 +3,13 @@ import type { NodeId, Timestamp, Uuid } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, check, hasCode } from '../../network/client/admin-error.ts'
 import { apis } from '../../protocol/apis.ts'
-import { deletedReplicasField, type ListedReplica, purgeReplicasField } from '../../protocol/deleted-topics.ts'
+import {
+  deletedReplicasField,
+  type IntendedUse,
+  intendedUseField,
+  type ListedReplica,
+  purgeReplicasField,
+} from '../../protocol/deleted-topics.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Tagged } from '../../protocol/schema.ts'
 import { describeCluster } from '../cluster.ts'
@@ -32,9 +38,10 @@ export interface DeletedTopics {
 
 type BrokerReplica = ListedReplica & { readonly broker: NodeId }
 
-export async function listDeletedTopics(client: AdminClient): Promise<DeletedTopics> {
+/** Omits the topics that the user may not describe. Rejects if the user lacks the right for `intended`. */
+export async function listDeletedTopics(client: AdminClient, intended?: IntendedUse): Promise<DeletedTopics> {
   const brokers = (await describeCluster(client)).brokers.map((it) => it.id)
-  const lists = await Promise.all(brokers.map((it) => listOnBroker(client, it)))
+  const lists = await Promise.all(brokers.map((it) => listOnBroker(client, it, intended)))
   const byTopic = grouped(
     lists.flatMap((it) => it.replicas),
     (it) => it.topicId,
@@ -46,11 +53,15 @@ export async function listDeletedTopics(client: AdminClient): Promise<DeletedTop
   }
 }
 
-async function listOnBroker(client: AdminClient, broker: NodeId): Promise<{ replicas: BrokerReplica[]; isWhole: boolean }> {
+async function listOnBroker(
+  client: AdminClient,
+  broker: NodeId,
+  intended?: IntendedUse,
+): Promise<{ replicas: BrokerReplica[]; isWhole: boolean }> {
   try {
-    const request = { topics: [], ...deletedReplicasField.write({ replicas: [] }) }
+    const request = { topics: [], ...deletedReplicasField.write({ replicas: [] }, intended && intendedUseField.write(intended)) }
     const response = await client.toBroker(broker, apis.describeLogDirs, request, { retry: false })
-    check(response.errorCode, 'list deleted topics')
+    check(response.errorCode, intended === undefined ? 'list deleted topics' : actionOf(intended))
     const listed = deletedReplicasField.read(response)
     return {
       replicas: listed?.replicas.map((it) => ({ ...it, broker })) ?? [],
@@ -60,6 +71,10 @@ async function listOnBroker(client: AdminClient, broker: NodeId): Promise<{ repl
     if (!hasCode(error, 'UNREACHABLE', 'REQUEST_TIMED_OUT', 'BROKER_NOT_AVAILABLE')) throw error
     return { replicas: [], isWhole: false }
   }
+}
+
+function actionOf({ topics, use }: IntendedUse): string {
+  return `${use === 'purge' ? 'purge' : 'restore'} topic ${topics.join(', ')}${use === 'rename' ? ' under another name' : ''}`
 }
 
 function summarize(id: Uuid, replicas: readonly BrokerReplica[]): DeletedTopic {
@@ -78,11 +93,17 @@ function summarize(id: Uuid, replicas: readonly BrokerReplica[]): DeletedTopic {
   }
 }
 
-/** Erases the listed replicas of a topic that is already deleted. */
+/** Erases the listed replicas of a topic that is already deleted. A restore that has not yet created its topic then fails. */
 export async function purgeDeletedTopic(client: AdminClient, { name, id, replicas }: DeletedTopic): Promise<void> {
-  for (const broker of new Set(replicas.map((it) => it.broker)))
-    await alterDeletedReplicas(client, broker, `purge topic ${name}`, purgeReplicasField.write({ topicIds: [id] }))
-  if ((await listDeletedTopics(client)).topics.some((it) => it.id === id))
+  try {
+    for (const broker of new Set(replicas.map((it) => it.broker)))
+      await alterDeletedReplicas(client, broker, `purge topic ${name}`, purgeReplicasField.write({ topicIds: [id] }))
+  } catch (error) {
+    if (!hasCode(error, 'REASSIGNMENT_IN_PROGRESS')) throw error
+    const reason = 'a restore has taken its logs, or no controller is available to cancel the restore'
+    throw new AdminError(error.code, `Cannot purge topic ${name}: ${reason}. List the topics, and try again.`)
+  }
+  if ((await listDeletedTopics(client, { topics: [name], use: 'purge' })).topics.some((it) => it.id === id))
     throw new AdminError('KAFKA_STORAGE_ERROR', `Cannot purge topic ${name}: some logs are left. Check the brokers' logs, and try again.`)
 }
 

@@ -1,10 +1,19 @@
 import { grouped } from '../../base/grouped.ts'
 import { NO_UUID, type NodeId, type Offset, type Uuid } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
-import { AdminError, hasCode } from '../../network/client/admin-error.ts'
+import { AdminError, check, hasCode, onlyResult } from '../../network/client/admin-error.ts'
 import { latestTimestamp, listOffsets } from '../../network/client/offsets.ts'
-import { type Reservation, reservedReplicaField, reserveReplicaField } from '../../protocol/deleted-topics.ts'
+import { apis } from '../../protocol/apis.ts'
+import {
+  invalidReplicationFactor,
+  openRestoreField,
+  type Reservation,
+  reservedReplicaField,
+  reserveReplicaField,
+  restoreStateField,
+} from '../../protocol/deleted-topics.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { restoredTopicId } from '../../protocol/restored-topic-id.ts'
 import { createTopic } from '../topic-changes.ts'
 import { alterDeletedReplicas, type DeletedTopic, listDeletedTopics } from './deleted-topics.ts'
 import { endIfHanging, missingMarkers } from './open-transactions.ts'
@@ -53,7 +62,7 @@ const unlimitedRetention: Configs = ['retention.ms', 'retention.bytes'].map((nam
  */
 export async function restoreTopic(client: AdminClient, deletedName: string, options: RestoreOptions = {}): Promise<RestoredTopic> {
   const { as: name = deletedName, dryRun = false } = options
-  const cluster = await listDeletedTopics(client)
+  const cluster = await listDeletedTopics(client, { topics: [deletedName], use: name === deletedName ? 'restore' : 'rename' })
   const named = cluster.topics.filter((it) => it.name === deletedName)
   const hint = cluster.unavailable.length === 0 ? '' : ` Unavailable brokers, which may have its logs: ${cluster.unavailable.join(', ')}.`
   const deleted = options.id === undefined ? (named.find((it) => it.sizeBytes > 0) ?? named[0]) : named.find((it) => it.id === options.id)
@@ -64,7 +73,7 @@ export async function restoreTopic(client: AdminClient, deletedName: string, opt
     const remedy = 'Pass --as with another name, or --replace to delete the existing topic.'
     throw new AdminError('TOPIC_ALREADY_EXISTS', `Cannot restore topic ${deletedName}: topic ${name} already exists. ${remedy}`)
   }
-  const restore = new Restore(client, deleted, name)
+  const restore = new Restore(client, deleted, name, await openRestore(client, deleted, name), dryRun)
   const copies = await restore.reserveAll()
   const byPartition = grouped(copies, (it) => it.partition)
   const fallback = planPartition([...byPartition.values()][0] ?? [], cluster, []).replicas
@@ -121,6 +130,21 @@ async function idOf(client: AdminClient, name: string): Promise<Uuid> {
   return (await client.metadata([name])).topics.find((it) => it.errorCode === ErrorCode.NONE)?.topicId ?? NO_UUID
 }
 
+/** Returns the new topic's id. Kafka and older releases open no restore, so there a purge can still overtake it. */
+async function openRestore(client: AdminClient, deleted: DeletedTopic, name: string): Promise<Uuid> {
+  const action = `restore topic ${deleted.name}`
+  const topic = { name, numPartitions: 1, replicationFactor: invalidReplicationFactor, assignments: [], configs: [] }
+  const response = await client.toController(
+    apis.createTopics,
+    { topics: [{ ...topic, ...openRestoreField.write(deleted) }], validateOnly: true, timeoutMs: client.brokerTimeoutMs },
+    { errorCodes: (it) => it.topics.map(({ errorCode }) => errorCode) },
+  )
+  const result = onlyResult(response.topics, action)
+  const isUnsupported = result.errorCode === ErrorCode.INVALID_REPLICATION_FACTOR || result.errorCode === ErrorCode.TOPIC_ALREADY_EXISTS
+  if (!isUnsupported) check(result.errorCode, action, result.errorMessage)
+  return restoreStateField.read(result)?.topicId ?? restoredTopicId(client.randomUuid(), deleted)
+}
+
 /** The requests of one attempt. */
 class Restore {
   readonly abortedProducers = new Set<number>()
@@ -129,12 +153,14 @@ class Restore {
   private readonly deleted: DeletedTopic
   private readonly name: string
   private readonly newTopicId: Uuid
+  private readonly isDryRun: boolean
 
-  constructor(client: AdminClient, deleted: DeletedTopic, name: string) {
+  constructor(client: AdminClient, deleted: DeletedTopic, name: string, newTopicId: Uuid, isDryRun: boolean) {
     this.client = client
     this.deleted = deleted
     this.name = name
-    this.newTopicId = client.randomUuid()
+    this.newTopicId = newTopicId
+    this.isDryRun = isDryRun
   }
 
   /** Each broker recovers one log at a time. */
@@ -195,7 +221,8 @@ class Restore {
   }
 
   private async reserve(broker: NodeId, partition: number, markers: Reservation['markers'] = [], markerEpoch = -1): Promise<Copy | null> {
-    const { client, deleted, newTopicId } = this
+    const { client, deleted } = this
+    const newTopicId = this.isDryRun ? NO_UUID : this.newTopicId
     const field = reserveReplicaField.write({ topicId: deleted.id, partition, newTopicId, markers, markerEpoch })
     const reserved = reservedReplicaField.read(await alterDeletedReplicas(client, broker, `restore topic ${deleted.name}`, field))
     return reserved && { ...reserved, broker, deletedAt: deleted.deletedAt }

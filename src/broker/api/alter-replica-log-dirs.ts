@@ -1,6 +1,6 @@
 import type { Handler, ResponseDraftOf } from '../../network/server/handlers.ts'
-import { purgeReplicasField, reservedReplicaField, reserveReplicaField } from '../../protocol/deleted-topics.ts'
 import type { BrokerContext } from './context.ts'
+import { alterDeletedReplicas } from './deleted-topics.ts'
 
 type TopicResult = NonNullable<ResponseDraftOf<'alterReplicaLogDirs'>['results']>[number]
 type Result = NonNullable<TopicResult['partitions']>[number]
@@ -11,17 +11,9 @@ type Result = NonNullable<TopicResult['partitions']>[number]
  * A request with a private field reserves or purges deleted replicas instead.
  */
 export function alterReplicaLogDirsHandler(broker: BrokerContext): Handler<'alterReplicaLogDirs'> {
-  return async (request) => {
-    const reservation = reserveReplicaField.read(request)
-    if (reservation !== null) {
-      const reserved = (await broker.deletedLogs?.reserve(reservation)) ?? null
-      return { results: [], ...(reserved && reservedReplicaField.write(reserved)) }
-    }
-    const purge = purgeReplicasField.read(request)
-    if (purge !== null) {
-      for (const topicId of purge.topicIds) broker.deletedLogs?.purge(topicId)
-      return { results: [] }
-    }
+  return async (request, context) => {
+    const aboutDeleted = alterDeletedReplicas(broker, request, context)
+    if (aboutDeleted !== null) return aboutDeleted
     const byTopic = new Map<string, Result[]>()
     for (const { path, topics } of request.dirs) {
       for (const { name, partitions } of topics) {

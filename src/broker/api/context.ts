@@ -115,7 +115,7 @@ export interface BrokerContext {
   partition(topic: string, partition: number): ServedPartition | undefined
   readonly directories: readonly ServedDirectory[]
   readonly unreachableBrokers?: () => readonly UnreachableBroker[]
-  readonly deletedLogs?: Pick<DeletedLogs, 'list' | 'reserve' | 'purge'>
+  readonly deletedLogs?: Pick<DeletedLogs, 'list' | 'nameOf' | 'reserve' | 'purge' | 'reservations'>
   /** Starts moving one replica for AlterReplicaLogDirs. */
   moveReplica(topic: string, partition: number, path: string): Promise<ErrorCode>
 }

@@ -10,6 +10,7 @@ import { unreachableBrokersField } from '../../protocol/unreachable-brokers.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../network/server/handlers.ts'
 import { deletedReplicasField } from '../../protocol/deleted-topics.ts'
 import type { BrokerContext, ServedDirectory, FutureReplica, ServedPartition } from './context.ts'
+import { listDeletedReplicas } from './deleted-topics.ts'
 import { withTieredTopics } from './tiered-topics-report.ts'
 
 type Result = NonNullable<ResponseDraftOf<'describeLogDirs'>['results']>[number]
@@ -22,9 +23,9 @@ const unknownBytes = -1
  * DescribeLogDirs (35), versions 1–5: the replicas, their sizes and the free space of each log directory (ReplicaManager.describeLogDirs).
  */
 export function describeLogDirsHandler(broker: BrokerContext): Handler<'describeLogDirs'> {
-  return (request, { apiVersion }) => {
+  return (request, context) => {
     const wanted = wantedOf(request)
-    const hasTaggedFields = apiVersion >= 2
+    const hasTaggedFields = context.apiVersion >= 2
     const cordoned = hasCordonedDirectories(broker.image.metadataVersion)
       ? cordonedLogDirsOf(mergeLayers(broker.layers), broker.config.logDirs)
       : []
@@ -33,8 +34,7 @@ export function describeLogDirsHandler(broker: BrokerContext): Handler<'describe
       ...resultOf(directory, wanted, cordoned.includes(directory.path), hasTaggedFields),
       ...(wantsHealth && directory.isFull && fullDirectoryField.write({})),
     }))
-    if (deletedReplicasField.read(request) !== null)
-      return { errorCode: ErrorCode.NONE, results, ...deletedReplicasField.write({ replicas: broker.deletedLogs?.list() ?? [] }) }
+    if (deletedReplicasField.read(request) !== null) return { results, ...listDeletedReplicas(broker, request, context) }
     const unreachable = hasTaggedFields ? (broker.unreachableBrokers?.() ?? []) : []
     const response = { errorCode: ErrorCode.NONE, results, ...unreachableBrokersField(unreachable) }
     if (!wantsHealth) return response

@@ -244,16 +244,18 @@ test('a transaction that ends during the restore gets its marker, and an unknown
     return toController(...request)
   })
   const restoring = restoreTopic(client, 't')
-  // The first CreateTopics request only validates.
-  await world.until(() => held.length === 1, 2_000)
-  held[0]?.()
-  await world.until(() => held.length === 2, 2_000)
+  // The first CreateTopics request opens the restore, and the second only validates.
+  for (const index of [0, 1]) {
+    await world.until(() => held.length > index, 2_000)
+    held[index]?.()
+  }
+  await world.until(() => held.length === 3, 2_000)
   await endCommitted(true)
   await endAborted(false)
   await endLate(true)
   await world.clock.advance(200)
   await initProducer('late')
-  held[1]?.()
+  held[2]?.()
   const { hangingPartitions, partitions } = await world.run(restoring)
   assert.deepEqual([hangingPartitions, partitions[0]?.mayLoseRecords], [[0], true])
   assert.deepEqual(await readCommitted(world), { lastStableOffset: 3, aborted: [0, 2] })

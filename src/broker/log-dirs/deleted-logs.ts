@@ -1,5 +1,5 @@
 import { DiskError } from '../../base/ports.ts'
-import type { Uuid } from '../../base/units.ts'
+import { NO_UUID, type Timestamp, type Uuid } from '../../base/units.ts'
 import { type DeletedMetadata, unknownMetadata } from '../../log/directory/deletion-manifest.ts'
 import type { KeptLog } from '../../log/directory/kept-logs.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
@@ -7,9 +7,11 @@ import { CorruptLogError } from '../../log/outcomes.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
 import { recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
 import type { ListedReplica, Reservation, ReservedReplica } from '../../protocol/deleted-topics.ts'
+import type { ControllerRequests } from '../api/context.ts'
 import type { BrokerContext } from '../broker-context.ts'
 import { selectExpired } from './deleted-log-expiry.ts'
 import { lowWatermark } from './free-space-state.ts'
+import { RestoreReservations } from './restore-reservations.ts'
 
 /** Deleted logs are erased below this multiple of the low watermark, so that the space is free before the directory counts as full. */
 const spareFactor = 3
@@ -18,10 +20,12 @@ const spareFactor = 3
 export class DeletedLogs {
   /** Set by tiered storage, which purges the topic's remote objects. */
   onPurged: ((topicId: Uuid) => void) | null = null
+  readonly reservations: RestoreReservations
   private readonly context: BrokerContext
 
-  constructor(context: BrokerContext) {
+  constructor(context: BrokerContext, controller: ControllerRequests) {
     this.context = context
+    this.reservations = new RestoreReservations(context, controller)
   }
 
   /** The metadata to keep with a log that is being removed. Null if the log is not kept, as after a reassignment. */
@@ -68,10 +72,16 @@ export class DeletedLogs {
   /** Queues the logs for deletion that have expired, or whose space is needed. Throws DiskError. */
   expire(directory: LogDirectory): void {
     const { ports, view } = this.context
-    const kept = directory.kept.all().filter((it) => !it.isStray && !directory.kept.isReserved(it.path) && !this.isInUse(it))
+    const now = ports.clock.wall()
+    const kept = this.restorable(directory).filter((it) => !it.isStray && it.reserving === null && !isRecentlyReserved(it, now))
     if (kept.length === 0) return
-    const deletedUntil = ports.clock.wall() - view.config.deletedTopicRetentionMs
-    for (const { logs, reason } of selectExpired(kept, deletedUntil, this.missingBytes(directory))) this.erase(directory, logs, reason)
+    const deletedUntil = now - view.config.deletedTopicRetentionMs
+    for (const { logs, reason } of selectExpired(kept, deletedUntil, this.missingBytes(directory))) {
+      const reserved = logs.filter((it) => directory.kept.isReserved(it.path))
+      // The next call erases the logs whose restore could be cancelled.
+      for (const log of reserved) void this.reservations.release(directory, log)
+      if (reserved.length === 0) this.erase(directory, logs, reason)
+    }
   }
 
   private missingBytes(directory: LogDirectory): number {
@@ -93,14 +103,28 @@ export class DeletedLogs {
     })
   }
 
-  /** Reserves this broker's newest usable log of the partition. Resolves with null if it has none. */
+  /** The name of a deleted topic of which this broker keeps a log. */
+  nameOf(topicId: Uuid): string | undefined {
+    return this.logsOf(topicId)[0]?.log.manifest.topic
+  }
+
+  private logsOf(topicId: Uuid): readonly { readonly directory: LogDirectory; readonly log: KeptLog }[] {
+    return this.online().flatMap((directory) =>
+      directory.kept
+        .all()
+        .filter((log) => log.manifest.topicId === topicId && !this.isInUse(log))
+        .map((log) => ({ directory, log })),
+    )
+  }
+
+  /** Reserves this broker's newest usable log of the partition, and cancels an earlier restore of it. Resolves with null if it has none. */
   async reserve(reservation: Reservation): Promise<ReservedReplica | null> {
     const { ports, settings } = this.context
-    const candidates = this.online()
-      .flatMap((directory) => this.restorable(directory).map((log) => ({ directory, log })))
-      .filter(({ log }) => log.manifest.topicId === reservation.topicId && log.manifest.partition === reservation.partition)
+    const candidates = this.logsOf(reservation.topicId)
+      .filter(({ log }) => log.manifest.partition === reservation.partition)
       .sort((a, b) => b.log.manifest.deletedAt - a.log.manifest.deletedAt)
     for (const { directory, log } of candidates) {
+      if (reservation.newTopicId !== NO_UUID) await this.reservations.release(directory, log, reservation.newTopicId)
       // A follower's copy of a compacted log has offset gaps, which recovery accepts only with compaction on.
       const config = { ...settings.of(log.manifest.topic).log, cleanupCompact: true }
       try {
@@ -113,12 +137,19 @@ export class DeletedLogs {
     return null
   }
 
-  purge(topicId: Uuid): void {
+  /** Cancels the topic's restores, and erases its logs. Resolves with false, and erases nothing, if a restore still holds one of them. */
+  async purge(topicId: Uuid): Promise<boolean> {
+    const found = this.logsOf(topicId)
+    await Promise.all(found.map(({ directory, log }) => this.reservations.release(directory, log)))
+    const left = this.logsOf(topicId)
+    const isAdopted = ({ log }: (typeof found)[number]) => log.manifest.reservedFor.length > 0
+    if (found.some(isAdopted) || left.some(({ directory, log }) => directory.kept.isReserved(log.path))) return false
     this.onPurged?.(topicId)
     for (const directory of this.online()) {
-      const logs = this.restorable(directory).filter((it) => it.manifest.topicId === topicId && it.reserving === null)
+      const logs = left.filter((it) => it.directory === directory).map((it) => it.log)
       this.attempt(`purge deleted logs in ${directory.path}`, () => this.erase(directory, logs, 'it was purged'))
     }
+    return true
   }
 
   private erase(directory: LogDirectory, logs: readonly KeptLog[], reason: string): void {
@@ -152,4 +183,8 @@ export class DeletedLogs {
       this.context.ports.log.write('warn', 'deleted-log-failed', `Failed to ${action}: ${error.message}`)
     }
   }
+}
+
+function isRecentlyReserved({ manifest }: KeptLog, now: Timestamp): boolean {
+  return manifest.reservedFor.length > 0 && manifest.reservedUntil > now
 }

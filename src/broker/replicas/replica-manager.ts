@@ -73,7 +73,7 @@ export class ReplicaManager {
       isCordoned,
       onOutOfSpace: (directory) => events.onOutOfSpace(directory),
     })
-    this.deletedLogs = new DeletedLogs(context)
+    this.deletedLogs = new DeletedLogs(context, metadata.channel)
     this.hosted = new HostedPartitions({
       brokerId,
       replica: {

@@ -176,7 +176,7 @@ async function alreadyDeleted(context: Context, names: readonly string[]): Promi
   const existing = await describeTopics(context.client, null)
   const missing = names.filter((name) => !existing.some((it) => it.name === name))
   if (missing.length === 0) return []
-  const { topics, unavailable } = await listDeletedTopics(context.client)
+  const { topics, unavailable } = await listDeletedTopics(context.client, { topics: missing, use: 'purge' })
   if (unavailable.length > 0) context.note(`Unavailable brokers keep their logs until they expire: ${unavailable.join(', ')}.`)
   return topics.filter((it) => missing.includes(it.name))
 }

@@ -40,6 +40,7 @@ import { type ControllerState, RecordBatch } from './state.ts'
 import { createPartitions } from './topics/create-partitions.ts'
 import { createTopics } from './topics/create-topics.ts'
 import { deleteTopics } from './topics/delete-topics.ts'
+import { OpenRestores } from './topics/open-restores.ts'
 import { ReportedLogs } from './unclean-recovery/reported-logs.ts'
 import { UncleanRecovery } from './unclean-recovery/unclean-recovery.ts'
 import { updateRemoteDeletion } from './tiering/remote-folders.ts'
@@ -119,6 +120,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
       links,
       stalls,
       reportedLogs: new ReportedLogs(image),
+      restores: new OpenRestores(image, entropy),
       topicRules: new Map(),
       nextOffset: 0,
     }
@@ -214,6 +216,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     this.state.links.clear()
     this.state.stalls.clear()
     this.state.reportedLogs.clear()
+    this.state.restores.clear()
     this.repair = new ReplicaRepair(this.state, now, this.observer?.log)
     this.drain = new MaintenanceDrain(this.state)
     this.isActive = true

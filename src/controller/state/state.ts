@@ -25,6 +25,7 @@ import type { ConfigRules } from './configs/config-rules.ts'
 import type { ChangeContext } from './partitions/partition-change.ts'
 import type { PartitionIndex, PartitionKey } from './partitions/partition-index.ts'
 import type { ControllerSettings } from './settings.ts'
+import type { OpenRestores } from './topics/open-restores.ts'
 import type { ReportedLogs } from './unclean-recovery/reported-logs.ts'
 
 const UNCLEAN_ELECTION = 'unclean.leader.election.enable'
@@ -41,6 +42,7 @@ export interface ControllerState {
   readonly links: BrokenLinks
   readonly stalls: Stalls
   readonly reportedLogs: ReportedLogs
+  readonly restores: OpenRestores
   /** A cache of topic configs by topic name, cleared for each decision. */
   readonly topicRules: Map<string, TopicRules>
   /** The offset that the first record of the current decision will get. */

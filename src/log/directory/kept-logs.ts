@@ -1,4 +1,4 @@
-import { type Millis, partitionName, type Uuid } from '../../base/units.ts'
+import { type Millis, NO_UUID, partitionName, type Uuid } from '../../base/units.ts'
 import type { Reservation, ReservedReplica } from '../../protocol/deleted-topics.ts'
 import { endTransactionBatch } from '../../protocol/records/control-batches.ts'
 import { isStrayName } from '../directory-names.ts'
@@ -7,9 +7,8 @@ import type { LogPorts, PartitionLogOptions } from '../options.ts'
 import { PartitionLog } from '../partition-log.ts'
 import { type DeletionManifest, encodeManifest, manifestName, manifestOfStray, readManifest } from './deletion-manifest.ts'
 
-/** How long a reserved log is safe from expiry and from a lack of disk space. */
+/** After this time, a broker that wants to erase a reserved log cancels the restore. */
 const reservationMs: Millis = 15 * 60_000
-const reservationsMax = 16
 
 export interface KeptLog {
   readonly path: string
@@ -79,15 +78,26 @@ export class KeptLogs {
     this.byPath.delete(path)
   }
 
+  /** A reserved log must be neither erased nor moved. Only `release` ends a reservation. */
   isReserved(path: string): boolean {
     const log = this.byPath.get(path)
-    return log !== undefined && (log.reserving !== null || log.manifest.reservedUntil > this.ports.clock.wall())
+    return log !== undefined && (log.reserving !== null || log.manifest.reservedFor.length > 0)
   }
 
-  /** Recovers and flushes the log, and durably reserves it. Resolves with null if the log is gone. Also rejects with CorruptLogError. */
+  /** Call this only when the topic can no longer adopt the log. The manifest file keeps the reservation, so a restart releases it again. */
+  release(log: KeptLog, topicId: Uuid): void {
+    if (this.reservedFor(topicId, log.manifest.partition) === log) this.reserved.delete(partitionName(topicId, log.manifest.partition))
+    log.manifest = { ...log.manifest, reservedFor: log.manifest.reservedFor.filter((it) => it !== topicId) }
+  }
+
+  /**
+   * Recovers and flushes the log, and durably reserves it. Resolves with null if the log is gone or is reserved for another topic. Also
+   * rejects with CorruptLogError.
+   */
   async reserve(log: KeptLog, reservation: Reservation, config: LogConfig): Promise<ReservedReplica | null> {
     while (log.reserving !== null) await log.reserving
-    if (!this.byPath.has(log.path)) return null
+    const { newTopicId } = reservation
+    if (!this.byPath.has(log.path) || (newTopicId !== NO_UUID && log.manifest.reservedFor.some((it) => it !== newTopicId))) return null
     const reserved = this.reserveNow(log, reservation, config).finally(() => (log.reserving = null))
     log.reserving = reserved.catch(() => undefined)
     return reserved
@@ -110,8 +120,7 @@ export class KeptLogs {
       isComplete,
       logEndOffset: log.logEndOffset,
       recoveryPoint: log.recoveryPoint,
-      reservedFor: [...new Set([...before.reservedFor, reservation.newTopicId])].slice(-reservationsMax),
-      reservedUntil: clock.wall() + reservationMs,
+      ...(reservation.newTopicId !== NO_UUID && { reservedFor: [reservation.newTopicId], reservedUntil: clock.wall() + reservationMs }),
     }
     await disk.replaceSmall(`${kept.path}/${manifestName}`, encodeManifest(manifest))
     await disk.syncDirectory(this.options.path)

@@ -5,12 +5,12 @@ import { hasDirectories } from '../../../metadata/metadata-version.ts'
 import { isControllerKey } from '../../../metadata/controller-keys.ts'
 import { restoredMirror } from '../mirrors/restored-mirror.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
-import { isRefused, type Outcome, refused } from '../outcome.ts'
+import { done, isRefused, type Outcome, refused } from '../outcome.ts'
 import { partitionsPerRequestMax } from '../settings.ts'
 import { deadLetterRefusal } from '../configs/dead-letter-support.ts'
 import { MIN_ISR } from '../configs/min-isr.ts'
 import { chooseLeader, type ControllerState, directoryFor, isElrEnabled, type RecordBatch } from '../state.ts'
-import { restoreTopicField, type TopicRestore } from '../../../protocol/deleted-topics.ts'
+import { restoreStateField, restoreTopicField, type TopicRestore } from '../../../protocol/deleted-topics.ts'
 import { manualAssignmentProblem } from './manual-assignment.ts'
 import { chargeMutations } from './mutation-quota.ts'
 import { placeReplicas, usableBrokers } from './placement.ts'
@@ -38,6 +38,9 @@ const METADATA_TOPIC = '__cluster_metadata'
 
 /** CreateTopics (19) v2–7, ReplicationControlManager.createTopics. Topics succeed or fail independently, but share one record batch. */
 export function createTopics(state: ControllerState, request: Request, context: RequestContext, out: RecordBatch): Response {
+  const only = request.topics.length === 1 ? request.topics[0] : undefined
+  const restoreState = only && state.restores.handle(only)
+  if (only && restoreState) return { topics: [{ name: only.name, ...done, ...restoreStateField.write(restoreState) }] }
   if (partitionsWanted(state, request) > partitionsPerRequestMax) {
     const error = refused('POLICY_VIOLATION', 'Excessively large number of partitions per request.')
     return { topics: request.topics.map(({ name }) => ({ name, ...error })) }
@@ -108,7 +111,7 @@ function createTopic(state: ControllerState, topic: Topic, context: RequestConte
   const configs = configsOf(state, { ...topic, configs: topic.configs.filter((it) => restore === null || !isControllerKey(it.name)) })
   if ('errorCode' in configs) return configs
   const partitions =
-    restore !== null ? restored(state, restore) : topic.assignments.length > 0 ? assigned(state, topic) : placed(state, topic)
+    restore !== null ? restored(state, topic.name, restore) : topic.assignments.length > 0 ? assigned(state, topic) : placed(state, topic)
   if ('errorCode' in partitions) return partitions
   const mirror = restoredMirror(state, topic, partitions, { isTiered: enablesTiering(configs) })
   if ('errorCode' in mirror) return mirror
@@ -118,6 +121,7 @@ function createTopic(state: ControllerState, topic: Topic, context: RequestConte
   if (throttled !== null) return throttled
   const topicId = restore?.topicId ?? newTopicId(state)
   if (out !== null) {
+    if (restore !== null) state.restores.end(topicId)
     const replaced = state.image.topics.byName(topic.name)
     if (replaced !== undefined) {
       out.add('removeTopic', { topicId: replaced.id })
@@ -190,10 +194,19 @@ function assigned(state: ControllerState, topic: Topic): readonly NewPartition[]
 }
 
 /** The partitions of a restored topic. Only the given ISR members have all records. */
-function restored(state: ControllerState, { topicId, replacedTopicId, partitions }: TopicRestore): readonly NewPartition[] | Outcome {
+function restored(
+  state: ControllerState,
+  name: string,
+  { topicId, replacedTopicId, partitions }: TopicRestore,
+): readonly NewPartition[] | Outcome {
   if (replacedTopicId !== NO_UUID && !state.settings.deleteTopicEnable)
     return refused('TOPIC_DELETION_DISABLED', 'Topic deletion is disabled.')
   if (topicId === NO_UUID || state.image.topics.byId(topicId) !== undefined) return refused('INVALID_REQUEST', 'The topic id is in use.')
+  if (!state.restores.mayCreate(topicId, name))
+    return refused(
+      'INVALID_REQUEST',
+      'The restore was cancelled by a purge, an expiry, another restore or a change of the controller. No topic was changed. Run it again.',
+    )
   if (partitions.length === 0 || partitions.length > partitionsPerRequestMax)
     return refused('INVALID_PARTITIONS', `A restored topic has 1 to ${partitionsPerRequestMax} partitions.`)
   const created: NewPartition[] = []

@@ -1,9 +1,11 @@
 import { NO_UUID, type Uuid } from '../../../base/units.ts'
 import { ResourceType } from '../../../config/alter.ts'
+import { remoteFolderKey } from '../../../config/effective-topic-config.ts'
+import { parseRemoteFolder } from '../../../metadata/tiered-topics.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { restoreTopicField } from '../../../protocol/deleted-topics.ts'
-import type { Tagged } from '../../../protocol/schema.ts'
+import { checkRestoreField, openRestoreField, restoreTopicField } from '../../../protocol/deleted-topics.ts'
+import type { RequestOf } from '../handlers.ts'
 import type { Access } from './access.ts'
 import { type Denial, denialOf } from './denials.ts'
 import { type EntryCheck, type Guard, type Guards, mapOutcome } from './guard.ts'
@@ -25,13 +27,17 @@ const firstCreateTopicsWithConfigs = 5
 /** Kafka reports an invalid name in the request before a missing right. The controller refuses such entries without looking at its topics. */
 const createTopics: Guard<'createTopics'> = (request, call) => {
   const { access, context } = call
-  const { cluster, topic, configs, restore, replace } = apis.createTopics.rules
+  const { cluster, topic, configs, restore, replace, rename, checkRestore } = apis.createTopics.rules
   const mayCreateAny = access.has(cluster)
   const repeated = repeatedNames(request.topics)
-  const outcome = call.filterEntries<Named & Tagged>(request, (entry) => {
+  const outcome = call.filterEntries<RequestOf<'createTopics'>['topics'][number]>(request, (entry) => {
     const { name } = entry
+    if (checkRestoreField.read(entry) !== null) return access.authorize(checkRestore) ? null : denialOf.Cluster
     const restored = restoreTopicField.read(entry)
-    if (restored !== null && !access.authorize(restore)) return denialOf.Cluster
+    if ((restored ?? openRestoreField.read(entry)) !== null && !access.authorize(restore)) return denialOf.Cluster
+    // The remote segments come with the folder, without a broker's reservation.
+    const folder = restored && parseRemoteFolder(entry.configs.find((it) => it.name === remoteFolderKey)?.value ?? '')
+    if (folder !== null && folder.topic !== name && !access.authorize(rename, folder.topic)) return denialOf.Topic
     if (restored !== null && restored.replacedTopicId !== NO_UUID && !access.authorize(replace, name)) return denialOf.Topic
     return mayCreateAny || repeated.has(name) || name === metadataTopic || access.authorize(topic, name)
       ? null
