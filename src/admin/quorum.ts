@@ -3,6 +3,7 @@ import { type Millis, NO_UUID, type NodeId, type Uuid } from '../base/units.ts'
 import { KRAFT_VERSION } from '../metadata/supported-features.ts'
 import { apis } from '../protocol/apis.ts'
 import type { DescribeQuorumResponse } from '../protocol/messages/describe-quorum.ts'
+import { replacedVotersField } from '../protocol/quorum-fields.ts'
 import type { AdminClient, RetryOptions } from '../network/client/admin-client.ts'
 import { AdminError, check, hasCode, onlyResult } from '../network/client/admin-error.ts'
 import { describeConfigs } from '../network/client/configs.ts'
@@ -39,6 +40,8 @@ export interface QuorumDescription {
   readonly observers: readonly QuorumReplica[]
   /** How many more voters can fail before the quorum loses its majority. */
   readonly toleratedFailures: number
+  /** The voters at whose address a node with another node id or directory id has responded. Missing if there are none. */
+  readonly replacedVoters?: readonly NodeId[]
 }
 
 export type QuorumType = 'dynamic' | 'static' | 'zookeeper'
@@ -93,6 +96,7 @@ function quorumOf(response: DescribeQuorumResponse): QuorumDescription {
       }))
       .sort((a, b) => a.id - b.id)
   const voters = replicas(currentVoters, response.nodes)
+  const replaced = replacedVotersField.read(response)
   return {
     leaderId,
     leaderEpoch,
@@ -100,6 +104,7 @@ function quorumOf(response: DescribeQuorumResponse): QuorumDescription {
     voters,
     observers: replicas(observers, []),
     toleratedFailures: Math.max(0, spareVoters(voters)),
+    ...(replaced === null ? {} : { replacedVoters: replaced.ids }),
   }
 }
 

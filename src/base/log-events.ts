@@ -239,6 +239,7 @@ export const logEvents = {
     'quorum-not-voter': 'This controller started as an observer. Add it with `kafka-metadata-quorum add-controller`, or enable auto-join.',
     'quorum-awaits-voters': 'A newly formatted controller waits for the named voters, which may hold the metadata. Start them.',
     'quorum-voter-replaced': 'A voter of a dynamic quorum was formatted again, or another node has its address. It cannot vote.',
+    'metadata-log-missing': 'A controller has lost its `__cluster_metadata-0`. It helps to elect no log that may lack its records.',
     'quorum-old-voter': 'A controller from before `quorum recover` asked for votes or claimed to lead. Stop it and format it.',
     'quorum-voters': 'The voters of a dynamic quorum, logged at start-up and after each change.',
     'voter-change-rejected': "The quorum leader rejected this controller's request to join or to update its address. It is retried.",

@@ -1,4 +1,4 @@
-import type { Offset } from '../base/units.ts'
+import type { Epoch, Offset } from '../base/units.ts'
 import type { ClusterImage } from './image.ts'
 
 /**
@@ -27,3 +27,8 @@ export const recoveryGaps = {
   epochs: 1_000_000,
   producerIds: 1_000_000_000,
 } as const
+
+/** Whether `epoch` belongs to the quorum that `quorum recover` replaced. No voter misses this many elections. */
+export function isBeforeRecovery(epoch: Epoch, currentEpoch: Epoch): boolean {
+  return currentEpoch - epoch >= recoveryGaps.epochs / 2
+}

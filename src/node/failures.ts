@@ -17,6 +17,7 @@ const selfExplanatoryErrors: ReadonlySet<string> = new Set([
   'NoStoppedClusterError',
   'MigrationTargetError',
   'MetadataLogError',
+  'QuorumStateError',
   'ZnodeError',
 ])
 

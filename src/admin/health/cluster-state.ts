@@ -45,7 +45,10 @@ export interface PartitionState extends TopicPartition {
   readonly bytes: number
 }
 
-export type VoterState = Pick<QuorumReplica, 'id' | 'isCaughtUp' | 'lastCaughtUpAgoMs'>
+export interface VoterState extends Pick<QuorumReplica, 'id' | 'isCaughtUp' | 'lastCaughtUpAgoMs'> {
+  /** Set if another disk has responded at the voter's address. An `observer` follows this quorum; a `stranger` does not. */
+  readonly replacedBy?: 'observer' | 'stranger'
+}
 
 export type QuorumState =
   | { readonly kind: 'kraft'; readonly leader: NodeId; readonly epoch: number; readonly voters: readonly VoterState[] }

@@ -33,6 +33,21 @@ test('a reassignment, a non-preferred leader and a single replica are healthy', 
   assert.deepEqual([health.healthy, health.partitions.nonPreferredLeader, health.partitions.reassigning], [true, 1, 1])
 })
 
+test('a voter whose address has another disk is named, with the remedy', () => {
+  const voters = (['observer', 'stranger'] as const).map((replacedBy, at) => ({
+    id: at + 2,
+    isCaughtUp: false,
+    lastCaughtUpAgoMs: 0,
+    replacedBy,
+  }))
+  const { problems } = evaluateHealth(cluster({ quorum: { kind: 'kraft', leader: 1, epoch: 1, voters } }))
+  assert.deepEqual(
+    problems.map((it) => `${it.kind} ${it.nodes.join()}`),
+    ['voter-replaced 2', 'voter-replaced 3'],
+  )
+  assert.match(problems.map((it) => it.message).join('\n'), /quorum remove 2.*\n.*second cluster/)
+})
+
 test('each problem names its cause', () => {
   const directories = [{ path: '/d', isOffline: true, isCordoned: false }]
   const health = evaluateHealth(

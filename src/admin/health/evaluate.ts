@@ -12,6 +12,7 @@ import { tieringWarnings } from './tiering-findings.ts'
 export const problemKinds = [
   'quorum-unavailable',
   'voter-behind',
+  'voter-replaced',
   'broker-fenced',
   'broker-unreachable',
   'link-broken',
@@ -173,10 +174,19 @@ function quorumProblems({ quorum }: HealthState): readonly Problem[] {
   if (quorum.kind === 'zookeeper') return []
   return quorum.voters
     .filter((it) => !it.isCaughtUp)
-    .map(({ id, lastCaughtUpAgoMs }) => {
+    .map(({ id, lastCaughtUpAgoMs, replacedBy }) => {
+      if (replacedBy !== undefined) return problem('voter-replaced', [id], replacedVoterMessage(id, replacedBy))
       const since = lastCaughtUpAgoMs === null ? 'since the last election' : `for ${Math.round(lastCaughtUpAgoMs / 1000)} s`
       return problem('voter-behind', [id], `Controller ${id} has not caught up with the quorum leader ${since}.`)
     })
+}
+
+function replacedVoterMessage(id: NodeId, replacedBy: VoterState['replacedBy']): string {
+  const cause = `The node at the address of controller ${id} has another disk than that voter`
+  return replacedBy === 'observer'
+    ? `${cause}, so it cannot vote. Run "odradek quorum remove ${id}", and then "odradek quorum add" on that node.`
+    : `${cause}, and does not follow this quorum. If it was formatted with --standalone, it is a second cluster with the same id. ` +
+        'Mount its original volume, or see "A second cluster" in the recovery runbooks.'
 }
 
 function majorityProblems(state: HealthState, id: NodeId): readonly Problem[] {

@@ -12,10 +12,10 @@ import { describeCluster } from '../cluster.ts'
 import { describeConfigs } from '../../network/client/configs.ts'
 import { type BrokerLogs, describeLogs } from '../log-dirs.ts'
 import { describeMirrors, type MirrorsDescription } from '../mirrors/describe-mirrors.ts'
-import { describeQuorum, quorumType } from '../quorum.ts'
+import { describeQuorum, type QuorumDescription, type QuorumReplica, quorumType } from '../quorum.ts'
 import { listReassignments, nameOf, type Reassignment } from '../rebalance/reassignments.ts'
 import { describeTopics } from '../topics.ts'
-import { type BrokerState, type ClusterState, type HealthState, isUp, type QuorumState } from './cluster-state.ts'
+import { type BrokerState, type ClusterState, type HealthState, isUp, type QuorumState, type VoterState } from './cluster-state.ts'
 import { type BlockedRepair, repairStatusField } from '../../protocol/repair-fields.ts'
 
 export type ControllerHealth = Pick<HealthState, 'blockedRepairs' | 'controllerReport'>
@@ -190,17 +190,22 @@ export async function readQuorum(client: AdminClient): Promise<QuorumState> {
     return controllerId < 0 ? { kind: 'unavailable' } : { kind: 'zookeeper', leader: controllerId }
   }
   try {
-    const { leaderId: leader, leaderEpoch: epoch, voters } = await describeQuorum(client, { timeoutMs: probeTimeoutMs(client) })
+    const quorum = await describeQuorum(client, { timeoutMs: probeTimeoutMs(client) })
+    const { leaderId: leader, leaderEpoch: epoch, voters } = quorum
     // Over ZooKeeper, the active controller is listed as the only voter, although any broker can replace it.
     if (voters.length === 1 && (await quorumType(client)) === 'zookeeper') return { kind: 'zookeeper', leader }
-    return {
-      kind: 'kraft',
-      leader,
-      epoch,
-      voters: voters.map(({ id, isCaughtUp, lastCaughtUpAgoMs }) => ({ id, isCaughtUp, lastCaughtUpAgoMs })),
-    }
+    return { kind: 'kraft', leader, epoch, voters: voters.map((it) => voterState(quorum, it)) }
   } catch (error) {
     if (!hasCode(error, 'NOT_CONTROLLER')) throw error
     return { kind: 'unavailable' }
   }
+}
+
+function voterState(
+  { replacedVoters = [], observers }: QuorumDescription,
+  { id, isCaughtUp, lastCaughtUpAgoMs }: QuorumReplica,
+): VoterState {
+  if (!replacedVoters.includes(id)) return { id, isCaughtUp, lastCaughtUpAgoMs }
+  const replacedBy = observers.some((it) => it.id === id && it.isCaughtUp) ? 'observer' : 'stranger'
+  return { id, isCaughtUp: false, lastCaughtUpAgoMs, replacedBy }
 }

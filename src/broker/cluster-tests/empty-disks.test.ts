@@ -93,20 +93,31 @@ test('a running survivor is never outvoted, and one empty voter rejoins', async 
   }
 })
 
-test('an empty voter does not elect a stale voter while the complete one is down', async () => {
-  const world = await withRecord()
-  await world.stop(1)
-  await world.clock.advance(2_000)
-  await createTopic(world, 'later', 2)
-  world.kill(3)
-  restartEmpty(world, [2])
-  world.start(1)
-  await world.clock.advance(4_000)
-  assert.equal(world.activeController(), null)
-  world.start(3)
-  await world.untilAllServe()
-  assert.notEqual(world.partition('later', 0), undefined)
-})
+const lossesOfVoter2: Record<string, (world: ClusterWorld) => void> = {
+  'formatted at its start': (world) => restartEmpty(world, [2]),
+  'formatted by hand': (world) => restartEmpty(world, [2], 'manual'),
+  'without its metadata log': (world) => {
+    world.kill(2)
+    world.node(2).disk.removeTree(`${world.node(2).config.metadataLogDir}/__cluster_metadata-0`)
+    world.start(2)
+  },
+}
+
+for (const [loss, restart] of Object.entries(lossesOfVoter2))
+  test(`a voter ${loss} does not elect a stale voter while the complete one is down`, async () => {
+    const world = await withRecord()
+    await world.stop(1)
+    await world.clock.advance(2_000)
+    await createTopic(world, 'later', 2)
+    world.kill(3)
+    restart(world)
+    world.start(1)
+    await world.clock.advance(17_000)
+    assert.equal(world.activeController(), null)
+    world.start(3)
+    await world.untilAllServe()
+    assert.notEqual(world.partition('later', 0), undefined)
+  })
 
 test('a survivor keeps its logs when manually formatted voters have started a shorter or a longer history', async () => {
   const world = await withRecord()

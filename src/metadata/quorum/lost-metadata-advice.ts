@@ -15,7 +15,7 @@ export const divergedAdvice =
   'The other controllers have lost metadata, or have started a new cluster with the same id. This node stops and keeps its logs. ' +
   `Restore the controllers' disks, or ${recoveryAdvice}. To give up its records instead, see "Nodes with empty disks" in the recovery runbooks.`
 
-/** Explains why a quorum with formatted voters has no leader. */
+/** Explains why a quorum with formatted voters has no leader, or lacks a voter. */
 export class FormattedVoterWarnings {
   private readonly ports: Pick<Ports, 'clock' | 'log'>
   private readonly quietUntil: Millis
@@ -36,12 +36,13 @@ export class FormattedVoterWarnings {
     this.ports.log.write('warn', 'quorum-awaits-voters', `This controller is newly formatted, and waits for ${reason}.`)
   }
 
-  /** The voter rejected a Vote request with INVALID_VOTER_KEY. */
-  onVoterReplaced(id: NodeId): void {
+  /** The voter rejected a request with INVALID_VOTER_KEY. */
+  onVoterReplaced(id: NodeId, isLeader: boolean): void {
     if (!this.isDue()) return
-    const message =
-      `The node at the address of voter ${id} has another node id or directory id, so it cannot vote. ` +
-      `If a majority of the voters have lost their disks, ${recoveryAdvice}.`
+    const remedy = isLeader
+      ? 'Mount its original volume, or follow "A lost controller" in the recovery runbooks'
+      : `If a majority of the voters have lost their disks, ${recoveryAdvice}`
+    const message = `The node at the address of voter ${id} has another node id or directory id, so it cannot vote. ${remedy}.`
     this.ports.log.write('warn', 'quorum-voter-replaced', message, { voter: id })
   }
 

@@ -1,5 +1,6 @@
 import { type Disk, DiskError } from '../../base/ports.ts'
 import { type Epoch, NO_NODE, NO_UUID, type NodeId } from '../../base/units.ts'
+import { crc32c } from '../../protocol/records/crc32c.ts'
 import type { DurableState } from '../raft/messages.ts'
 
 /** `quorum-state` in the metadata partition's directory: one line of JSON (QuorumStateData, FileQuorumStateStore). */
@@ -40,7 +41,9 @@ export function readQuorumState(disk: Disk, directory: string): StoredQuorumStat
 }
 
 function parse(path: string, text: string): StoredQuorumState {
-  const state = parseObject(path, text)
+  const { odradekChecksum, ...state } = parseObject(path, text)
+  if (odradekChecksum !== undefined && odradekChecksum !== checksumOf(state))
+    throw new QuorumStateError(`${path} does not match its checksum. ${advice}`)
   const int = (name: string): number => {
     const value = state[name]
     if (typeof value !== 'number' || !Number.isSafeInteger(value))
@@ -101,8 +104,17 @@ export function formatQuorumState(state: DurableState, voters: StateVoters): str
     ...(isOwnVote ? { odradekOwnVote: { epoch: state.epoch, ...state.voted } } : {}),
   }
   if (voters.isDynamic) {
-    return JSON.stringify({ ...election, votedDirectoryId: voted?.directoryId ?? NO_UUID, odradekVoters: voters.ids, data_version: 1 })
+    return withChecksum({ ...election, votedDirectoryId: voted?.directoryId ?? NO_UUID, odradekVoters: voters.ids, data_version: 1 })
   }
   const currentVoters = voters.ids.map((voterId) => ({ voterId }))
-  return JSON.stringify({ clusterId: '', ...election, appliedOffset: 0, currentVoters, data_version: 0 })
+  return withChecksum({ clusterId: '', ...election, appliedOffset: 0, currentVoters, data_version: 0 })
+}
+
+/** Kafka and earlier releases ignore the checksum, and drop it when they rewrite the file. */
+function withChecksum(state: object): string {
+  return JSON.stringify({ ...state, odradekChecksum: checksumOf(state) })
+}
+
+function checksumOf(state: object): number {
+  return crc32c(Buffer.from(JSON.stringify(state)))
 }

@@ -6,14 +6,15 @@ import type { DurableState, LogLoss, RaftEffect, WriteId } from '../raft/message
 import type { RaftOptions } from '../raft/roles.ts'
 import type { SurveyOptions } from '../raft/voter-survey.ts'
 import type { VoterSet } from '../raft/voters.ts'
-import { recordBoot } from './boot-marker.ts'
+import { hasBooted, recordBoot } from './boot-marker.ts'
 import { controlBatch, dataBatch, leaderChangeBatch } from './metadata-batch.ts'
 import { DurablePoint, durablePointFileName } from './durable-point.ts'
-import { readSurveyWaitMs, removeFormattedMarker } from './formatted-marker.ts'
+import { readSurveyWaitMs, removeFormattedMarker, writeFormattedMarker } from './formatted-marker.ts'
 import { discardLog, isCorruption, MetadataLog, MetadataLogError, metadataTopic } from './metadata-log.ts'
 import { formatQuorumState, quorumStateFileName, readQuorumState } from './quorum-state.ts'
 import type { RaftNodeOptions } from './raft-node-options.ts'
 import type { InboundResponse } from './raft-wire.ts'
+import { checkNoSecondQuorum } from './second-quorum.ts'
 import { dynamicQuorumRecords, encodeVoters } from './voters-record.ts'
 
 export interface StoragePorts {
@@ -77,7 +78,10 @@ export class QuorumStorage {
 
   /** Rejects with DiskError, CorruptLogError, MetadataLogError, QuorumStateError. */
   async open(): Promise<LogOutline> {
-    if (this.directory === null) return EMPTY_LOG
+    const { directory: parent, checksForLoss = true } = this.options
+    if (this.directory === null || parent === null) return EMPTY_LOG
+    checkNoSecondQuorum(this.ports.disk, this.directory, checksForLoss)
+    if (checksForLoss) this.noteRemovedLog(parent, this.directory)
     await createDirectoryDurably(this.ports.disk, this.directory)
     // The log and its snapshots hold SCRAM credentials and dynamic passwords.
     this.ports.disk.restrictAccess(this.directory)
@@ -89,7 +93,20 @@ export class QuorumStorage {
     const { log, outline } = await this.openLog(this.directory, point)
     this.log = log
     if (!isReadable) this.assumeLoss(point, outline)
+    // A survey needs the voters. In a dynamic quorum they were lost with the log, while the directory id still gives this node a vote.
+    const knowsVoters = this.options.voters.length > 0 || log.votersRecords().length > 0
+    if (checksForLoss && !knowsVoters && readSurveyWaitMs(this.ports.disk, parent) !== null)
+      point.recordLoss(point.loss ?? { endOffset: 0, epoch: 0 })
     return outline
+  }
+
+  /** A controller whose log has been removed from its formatted directory is treated as newly formatted. */
+  private noteRemovedLog(parent: string, directory: string): void {
+    const { disk, log } = this.ports
+    if (!hasBooted(disk, parent) || [durablePointFileName, quorumStateFileName].some((name) => disk.exists(`${directory}/${name}`))) return
+    writeFormattedMarker(disk, parent, 'automatic')
+    const message = `${directory} is missing or empty, although this controller has run before. It fetches the log from the other voters.`
+    log.write('warn', 'metadata-log-missing', message)
   }
 
   /** Describes the acknowledged records that this voter has lost; null if it has lost none. */

@@ -143,6 +143,19 @@ test('quorum-state keeps the epoch and the vote but no leader, and a corrupt fil
   }
 })
 
+test('quorum-state is rejected after a change of any one digit', () => {
+  const disk = new MemoryDisk()
+  disk.makeDirectory('/data')
+  for (const isDynamic of [false, true]) {
+    const state = { epoch: 14, leaderId: -1, voted: { id: 3, directoryId: NO_UUID } }
+    const text = formatQuorumState(state, { ids: [1, 2, 3], isDynamic, localId: 3 })
+    for (const { index, 0: digit } of text.matchAll(/\d/g)) {
+      disk.replaceSmallSync('/data/quorum-state', `${text.slice(0, index)}${Number(digit) ^ 1}${text.slice(index + 1)}`)
+      assert.throws(() => readQuorumState(disk, '/data'), QuorumStateError)
+    }
+  }
+})
+
 test("quorum-state shows Kafka the next epoch instead of a node's vote for itself", () => {
   const disk = new MemoryDisk()
   disk.makeDirectory('/data')

@@ -1,6 +1,7 @@
 import { METADATA_TOPIC_ID, NO_NODE, NO_UUID } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { firstBatchField } from '../../protocol/metadata-loss-fields.ts'
+import { brokerFetchField, replacedVotersField } from '../../protocol/quorum-fields.ts'
 import type { RaftReply, RaftRequest } from '../raft/messages.ts'
 import type { HandlersOf, RequestOf, ResponseDraftOf } from '../../network/server/handlers.ts'
 import { metadataTopic } from './metadata-log.ts'
@@ -148,6 +149,7 @@ async function fetch(node: MetadataLogServer, request: RequestOf<'fetch'>, versi
       highWatermark: requested.highWatermark,
       maxWaitMs: request.maxWaitMs,
       firstBatchCrc: firstBatchField.read(request)?.crc,
+      isFromBroker: brokerFetchField.read(request) !== null,
     },
     // Kafka's replicas set only the request's limit, and leave the partition's at 0.
     requested.partitionMaxBytes > 0 ? Math.min(request.maxBytes, requested.partitionMaxBytes) : request.maxBytes,
@@ -236,7 +238,9 @@ function describeQuorum(node: MetadataLogServer, request: RequestOf<'describeQuo
     nodeId: voter.id,
     listeners: found.listeners?.get(voter.id) ?? [{ name: node.listenerName, host: voter.host, port: voter.port }],
   }))
-  return { errorCode: ErrorCode.NONE, topics: [{ topicName: metadataTopic, partitions: [partition] }], nodes }
+  const { replacedVoters: ids = [] } = found
+  const tags = ids.length === 0 ? {} : replacedVotersField.write({ ids })
+  return { errorCode: ErrorCode.NONE, topics: [{ topicName: metadataTopic, partitions: [partition] }], nodes, ...tags }
 }
 
 /** Only the leader can describe the quorum. The client finds it through a broker's Metadata response, or tries the next controller. */

@@ -87,6 +87,8 @@ export interface QuorumDescription {
   readonly observers: readonly DescribedReplica[]
   /** All endpoints of each voter in the voter set. Absent in ZooKeeper mode. */
   readonly listeners?: ReadonlyMap<NodeId, readonly VoterEndpoint[]>
+  /** The voters at whose address another node or disk has responded since their last fetch. */
+  readonly replacedVoters?: readonly NodeId[]
 }
 
 export interface DescribedReplica {

@@ -4,7 +4,7 @@ import { DiskError, type Ports, type Timer } from '../../base/ports.ts'
 import { Prng } from '../../base/prng.ts'
 import { type Epoch, type Millis, NEVER, NO_NODE, NO_UUID, type NodeId, type Offset, type Timestamp } from '../../base/units.ts'
 import { yieldToEventLoop } from '../../base/time-slices.ts'
-import { recoveryGaps } from '../quorum-recovery.ts'
+import { isBeforeRecovery } from '../quorum-recovery.ts'
 import { DivergedLogError } from '../raft/follower.ts'
 import type { LogOutline, OffsetAndEpoch } from '../raft/log-shape.ts'
 import type {
@@ -40,6 +40,7 @@ import {
 } from './raft-node-options.ts'
 import { RaftPeers } from './raft-peers.ts'
 import type { InboundResponse } from './raft-wire.ts'
+import { recordSecondQuorum, SecondQuorumCheck, secondQuorumError } from './second-quorum.ts'
 import { writeSnapshotFile } from './snapshot-file.ts'
 import { notRunning, VoterChanges } from './voter-changes.ts'
 
@@ -67,6 +68,9 @@ export class RaftNode implements ControllerQuorum {
   private readonly pendingRequests: PendingRaftRequests
   private readonly delivery: QuorumDelivery
   private readonly warnings: FormattedVoterWarnings
+  private readonly secondQuorum: SecondQuorumCheck
+  /** When each voter's address last rejected a request for that voter, in this epoch. */
+  private readonly replacedAt = new Map<NodeId, Millis>()
   private machine: Raft | null = null
   private known: QuorumLeader = { id: NO_NODE, epoch: 0, endpoint: null }
   private timer: Timer | null = null
@@ -77,7 +81,8 @@ export class RaftNode implements ControllerQuorum {
   private inbound: InboundResponse | null = null
   private snapshotting = false
   private lastOldVoter: NodeId = NO_NODE
-  private status: 'new' | 'running' | 'stopping' | 'stopped' = 'new'
+  /** While `checking`, the log is open, but the machine waits for the `SecondQuorumCheck`. */
+  private status: 'new' | 'checking' | 'running' | 'stopping' | 'stopped' = 'new'
   private stopping: Promise<void> | null = null
   private onShutdown: (() => void) | null = null
 
@@ -110,6 +115,10 @@ export class RaftNode implements ControllerQuorum {
       onFailed: (call, refused) => this.input({ kind: 'failed', call, refused }),
     })
     this.voterChanges = new VoterChanges(ports, options, { peers: this.peers, addresses: this.addresses }, (input) => this.input(input))
+    this.secondQuorum = new SecondQuorumCheck(ports, options, sender, {
+      onOtherQuorum: (evidence) => this.onOtherQuorum(evidence),
+      onAlone: () => this.run(),
+    })
   }
 
   /** A controller keeps the log on disk, also while it is not a voter. */
@@ -186,6 +195,13 @@ export class RaftNode implements ControllerQuorum {
     if (machine.kraftVersion > 0) this.onDynamicVoters(machine.voters)
     if (this.isController && !machine.isVoter)
       this.ports.log.write('warn', 'quorum-not-voter', notVoterAdvice(this.options, machine.voters))
+    const { directory } = this.storage
+    if (directory === null || !this.secondQuorum.onLogOpened(machine, directory)) return this.run()
+    this.status = 'checking'
+    this.secondQuorum.beforeFirstElection(machine.epoch)
+  }
+
+  private run(): void {
     this.status = 'running'
     const snapshot = this.log.latestSnapshot
     if (snapshot !== null) this.delivery.enqueueSnapshot(snapshot)
@@ -218,6 +234,10 @@ export class RaftNode implements ControllerQuorum {
   }
 
   private async shutDown(): Promise<void> {
+    if (this.status === 'checking') {
+      this.close()
+      return this.log.close()
+    }
     if (this.status !== 'running') return this.close()
     this.status = 'stopping'
     const done = new Promise<void>((resolve) => (this.onShutdown = resolve))
@@ -244,6 +264,7 @@ export class RaftNode implements ControllerQuorum {
     this.storage.stop()
     this.peers.close()
     this.voterChanges.close()
+    this.secondQuorum.close()
     this.pendingRequests.completeAll(this.unavailableReply())
     this.onShutdown?.()
   }
@@ -315,7 +336,8 @@ export class RaftNode implements ControllerQuorum {
 
   /** A leader keeps serving requests during shutdown, because it needs the followers' fetches to commit its last records. */
   handleRequest(request: RaftRequest, maxBytes: number, leaderEndpoint: QuorumEndpoint | null = null): Promise<OutboundResponse> {
-    if (this.machine === null || this.isStopped()) return Promise.resolve({ reply: this.unavailableReply(), records: [], chunk: null })
+    const rejection = this.rejectionOf(request)
+    if (rejection !== null) return Promise.resolve({ reply: rejection, records: [], chunk: null })
     this.maybeReportOldVoter(request)
     if ('leaderId' in request) this.addresses.onLeaderReported(request.leaderId, request.epoch, leaderEndpoint)
     return this.pendingRequests.register(maxBytes, (ticket) =>
@@ -323,8 +345,14 @@ export class RaftNode implements ControllerQuorum {
     )
   }
 
-  private withFirstBatch(request: RaftRequest): RaftRequest {
-    return request.kind === 'fetch' ? { ...request, firstBatchCrc: this.log.firstBatchCrc } : request
+  /** Returns null if the request goes to the machine. */
+  private rejectionOf(request: RaftRequest): RaftReply | null {
+    if (this.machine === null || this.isStopped()) return this.unavailableReply()
+    return this.secondQuorum.onRequest(this.machine, request) ?? (this.status === 'checking' ? this.unavailableReply() : null)
+  }
+
+  private withDriverFields(request: RaftRequest): RaftRequest {
+    return request.kind === 'fetch' ? { ...request, firstBatchCrc: this.log.firstBatchCrc, isFromBroker: !this.isController } : request
   }
 
   private compareFirstBatch(request: RaftRequest): RaftRequest {
@@ -333,9 +361,8 @@ export class RaftNode implements ControllerQuorum {
     return { ...request, hasOtherFirstBatch: true }
   }
 
-  /** No voter misses this many elections, so the sender belongs to the quorum that `quorum recover` replaced. */
   private maybeReportOldVoter(request: RaftRequest): void {
-    if (this.epoch - request.epoch < recoveryGaps.epochs / 2) return
+    if (!isBeforeRecovery(request.epoch, this.epoch)) return
     const id = request.kind === 'vote' ? request.candidate.id : 'leaderId' in request ? request.leaderId : null
     if (id === null || id === this.lastOldVoter) return
     this.lastOldVoter = id
@@ -370,6 +397,7 @@ export class RaftNode implements ControllerQuorum {
       voters: voters.map(described),
       observers: observers.map(described),
       listeners,
+      replacedVoters: voters.filter((it) => it.lastFetchAt < (this.replacedAt.get(it.replica.id) ?? -1)).map((it) => it.replica.id),
     }
   }
 
@@ -385,7 +413,10 @@ export class RaftNode implements ControllerQuorum {
 
   private onResponse(call: CallId, inbound: InboundResponse, from: NodeId): void {
     const { response } = inbound
-    if (response.kind === 'vote' && response.error === 'INVALID_VOTER_KEY') this.warnings.onVoterReplaced(from)
+    if (response.error === 'INVALID_VOTER_KEY') {
+      this.replacedAt.set(from, this.ports.clock.mono())
+      this.warnings.onVoterReplaced(from, response.kind === 'beginQuorumEpoch')
+    }
     this.addresses.onLeaderReported(response.leaderId, response.epoch, inbound.leaderEndpoint)
     this.inbound = inbound
     this.input({ kind: 'response', call, response })
@@ -398,7 +429,7 @@ export class RaftNode implements ControllerQuorum {
 
   private drive(step: (machine: Raft, now: Millis) => readonly RaftEffect[]): void {
     const { machine } = this
-    if (machine === null || this.isStopped()) return
+    if (machine === null || this.isStopped() || this.status === 'checking') return
     try {
       for (const effect of step(machine, this.ports.clock.mono())) this.perform(effect)
       this.maybeUpdateLeaderEndpoint()
@@ -414,7 +445,7 @@ export class RaftNode implements ControllerQuorum {
   }
 
   private onError(error: unknown): void {
-    if (error instanceof DivergedLogError) return this.onDiverged(error)
+    if (error instanceof DivergedLogError) return this.endProcess(new MetadataLogError(`${error.message}. ${divergedAdvice}`))
     if (!(error instanceof DiskError)) throw asFatal('the metadata quorum', error)
     this.ports.log.write('error', 'metadata-log-failed', `The metadata log in ${error.path} failed: ${error.message}`, { code: error.code })
     this.abandon()
@@ -422,11 +453,21 @@ export class RaftNode implements ControllerQuorum {
     this.options.onFailure(error)
   }
 
-  /** Ends the process. The error is thrown from a timer, where no caller can contain it. */
-  private onDiverged({ message }: DivergedLogError): void {
+  private onOtherQuorum(evidence: string): void {
+    try {
+      if (this.storage.directory !== null) recordSecondQuorum(this.ports.disk, this.storage.directory, evidence)
+    } catch (error) {
+      // Without the marker, the next start has to meet the other quorum again.
+      if (!(error instanceof DiskError)) throw error
+    }
+    this.endProcess(secondQuorumError(evidence))
+  }
+
+  /** The error is thrown from a timer, where no caller can contain it. */
+  private endProcess(error: MetadataLogError): void {
     this.abandon()
     this.ports.clock.after(0, () => {
-      throw new MetadataLogError(`${message}. ${divergedAdvice}`)
+      throw error
     })
   }
 
@@ -449,7 +490,7 @@ export class RaftNode implements ControllerQuorum {
   private perform(effect: RaftEffect): void {
     switch (effect.kind) {
       case 'send':
-        return this.peers.send(effect.call, effect.to, this.withFirstBatch(effect.request), effect.timeoutMs)
+        return this.peers.send(effect.call, effect.to, this.withDriverFields(effect.request), effect.timeoutMs)
       case 'reply':
         return this.pendingRequests.reply(this.log, effect.ticket, effect.reply)
       case 'persistState':
@@ -512,6 +553,7 @@ export class RaftNode implements ControllerQuorum {
 
   private onLeaderChange(id: NodeId, epoch: Epoch): void {
     this.addresses.onEpoch(epoch)
+    this.replacedAt.clear()
     this.voterChanges.onLeaderChange(id, epoch)
     const leader = { id, epoch, endpoint: this.endpointOf(id) }
     this.known = leader

@@ -4,6 +4,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import type { FetchResponse as FetchBody } from '../../protocol/messages/fetch.ts'
 import type { FetchSnapshotResponse as FetchSnapshotBody } from '../../protocol/messages/fetch-snapshot.ts'
 import { firstBatchField } from '../../protocol/metadata-loss-fields.ts'
+import { brokerFetchField } from '../../protocol/quorum-fields.ts'
 import { MalformedError } from '../../protocol/reader.ts'
 import { superUsersRemedy } from '../../network/security/acls/acl.ts'
 import type { Peer } from '../../network/client/peer.ts'
@@ -196,6 +197,7 @@ async function sendFetch(peer: Peer, sender: RaftSender, request: FetchRequest, 
     replicaDirectoryId: request.replica.directoryId,
     highWatermark: request.highWatermark,
   }
+  const tags = request.firstBatchCrc === undefined ? {} : firstBatchField.write({ crc: request.firstBatchCrc })
   const draft = {
     clusterId: sender.clusterId,
     replicaState: { replicaId: request.replica.id, replicaEpoch: -1 },
@@ -203,7 +205,7 @@ async function sendFetch(peer: Peer, sender: RaftSender, request: FetchRequest, 
     minBytes: 0,
     maxBytes: metadataBatchBytesMax,
     topics: [{ topicId: METADATA_TOPIC_ID, partitions: [partition] }],
-    ...(request.firstBatchCrc === undefined ? {} : firstBatchField.write({ crc: request.firstBatchCrc })),
+    ...(request.isFromBroker === true ? brokerFetchField.write({}, tags) : tags),
   }
   return readFetch(await peer.requestNegotiated(apis.fetch, draft, { timeoutMs }))
 }

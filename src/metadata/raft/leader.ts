@@ -1,6 +1,6 @@
 import { assert } from '../../base/assert.ts'
 import type { Ticket } from '../../base/machine.ts'
-import { type Millis, NEVER, type NodeId, type Offset } from '../../base/units.ts'
+import { type Millis, NEVER, NO_NODE, type NodeId, type Offset } from '../../base/units.ts'
 import type { RaftCore } from './core.ts'
 import type { FetchReply, FetchRequest, FetchSnapshotRequest, RaftError, ReplicaState } from './messages.ts'
 import {
@@ -109,7 +109,10 @@ function leaderOnlyError(core: RaftCore, epoch: number): RaftError | null {
   return core.role.kind === 'leader' ? null : 'NOT_LEADER_OR_FOLLOWER'
 }
 
-export function onFetch(core: RaftCore, now: Millis, ticket: Ticket, request: FetchRequest): void {
+export function onFetch(core: RaftCore, now: Millis, ticket: Ticket, received: FetchRequest): void {
+  // A static quorum knows its voters by id alone. A broker with such an id stores nothing, and must not acknowledge records for the voter.
+  const isNamesake = received.isFromBroker === true && core.voters.has(received.replica)
+  const request = isNamesake ? { ...received, replica: { ...received.replica, id: NO_NODE } } : received
   if (core.voters.has(request.replica)) core.timeouts.onVoterFetch(request.replica.id, request.maxWaitMs)
   const isValid = request.fetchOffset >= 0 && request.lastFetchedEpoch >= 0 && request.epoch >= 0 && request.maxWaitMs >= 0
   const error = isValid ? leaderOnlyError(core, request.epoch) : 'INVALID_REQUEST'

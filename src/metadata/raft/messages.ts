@@ -64,6 +64,8 @@ export interface FetchRequest {
   readonly firstBatchCrc?: number | undefined
   /** The recipient has another batch at offset 0, so equal offsets and epochs do not mean equal records. */
   readonly hasOtherFirstBatch?: boolean
+  /** The sender is a broker, so it is no voter, whatever its id. The driver sets it. */
+  readonly isFromBroker?: boolean
 }
 
 export interface FetchSnapshotRequest {

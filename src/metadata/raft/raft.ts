@@ -156,6 +156,16 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
     return this.core.isVoter
   }
 
+  get isOnlyVoter(): boolean {
+    return this.core.isOnlyVoter
+  }
+
+  /** Whether no leader has written to the log since `storage format` or `quorum recover` created it. */
+  get isLogUnused(): boolean {
+    const { history, log, voted, epoch } = this.core
+    return history.isBootstrap || (log.endOffset === log.startOffset && epoch === log.lastEpoch && voted === null)
+  }
+
   /** The level in effect, committed or not. */
   get kraftVersion(): number {
     return this.core.history.kraftVersion
@@ -300,7 +310,8 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
         return onFetchSnapshotResponse(core, now, call, response)
       case 'beginQuorumEpoch':
         onBeginQuorumEpochResult(core, now, call, response.error === 'NONE')
-        learn(core, now, response.epoch, response.leaderId)
+        // The epoch of a node with another directory id may belong to another quorum.
+        if (response.error !== 'INVALID_VOTER_KEY') learn(core, now, response.epoch, response.leaderId)
         return
       case 'endQuorumEpoch':
         onEndQuorumEpochResult(core, now, call, true)

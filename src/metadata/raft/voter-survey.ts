@@ -1,10 +1,10 @@
-import type { Millis, NodeId, Offset } from '../../base/units.ts'
+import { type Millis, NEVER, type NodeId, type Offset } from '../../base/units.ts'
 import type { OffsetAndEpoch } from './log-shape.ts'
 
 export interface SurveyOptions {
   /** A voter that is not newly formatted has rebooted, and its disk may be a restored copy. */
   readonly isFormatted: boolean
-  /** After this time, a voter that has not reported counts as empty. */
+  /** After this time, a voter that has not reported counts as empty (but see invariant 5). */
   readonly waitMs: Millis
 }
 
@@ -24,11 +24,13 @@ export interface AwaitedVoters {
  * 2. It votes only after all other voters have reported, and only for a log that is as recent as all of theirs.
  * 3. The survey ends when its own durable log meets that condition, or reaches a leader's high watermark.
  * 4. After a reboot it also ends after `waitMs`, whatever was reported, so a majority still suffices.
+ * 5. After a format, `waitMs` applies only while every reported log is empty. Otherwise the cluster is not new, and the previous disk may
+ *    have voted for the silent voter, or acknowledged its records.
  */
 export class VoterSurvey {
   readonly isFormatted: boolean
   private readonly logEnds = new Map<NodeId, OffsetAndEpoch>()
-  private readonly silentUntil: Millis
+  private silentUntil: Millis
   private committed: Offset = Infinity
 
   constructor(now: Millis, { isFormatted, waitMs }: SurveyOptions) {
@@ -40,6 +42,7 @@ export class VoterSurvey {
   onReport(voter: NodeId, logEnd: OffsetAndEpoch): boolean {
     const isFirst = !this.logEnds.has(voter)
     this.logEnds.set(voter, logEnd)
+    if (this.isFormatted && logEnd.offset > 0) this.silentUntil = NEVER
     return isFirst
   }
 

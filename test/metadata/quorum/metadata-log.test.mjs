@@ -107,7 +107,8 @@ for (const expected of [
 }
 
 test('quorum-state is JSON with the fields of version 0', async () => {
-  const state = JSON.parse(textOf(await metadataFiles(0), 'quorum-state'))
+  const { odradekChecksum, ...state } = JSON.parse(textOf(await metadataFiles(0), 'quorum-state'))
+  assert.ok(Number.isInteger(odradekChecksum))
   assert.deepEqual(Object.keys(state), [
     'clusterId',
     'leaderId',

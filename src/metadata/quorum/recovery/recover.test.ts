@@ -36,9 +36,9 @@ async function produce(world: ClusterWorld, topic: string, value: string): Promi
   client.close()
 }
 
-function recover(world: ClusterWorld, disk: MemoryDisk, excludedBrokers: readonly NodeId[] = []) {
-  const { directoryId } = parseMetaProperties(world.node(1).disk.readSmall('/metadata/meta.properties').toString())
-  const voter = { id: 1, directoryId, endpoints: [{ name: 'CONTROLLER', ...world.controllerEndpoint(1) }] }
+function recover(world: ClusterWorld, disk: MemoryDisk, excludedBrokers: readonly NodeId[] = [], id: NodeId = 1) {
+  const { directoryId } = parseMetaProperties(world.node(id).disk.readSmall('/metadata/meta.properties').toString())
+  const voter = { id, directoryId, endpoints: [{ name: 'CONTROLLER', ...world.controllerEndpoint(id) }] }
   return recoverQuorum({ clock: world.clock, disk }, readStoredMetadata(disk, directory), { directory, voter, excludedBrokers })
 }
 
@@ -124,6 +124,22 @@ test('old voters that formed a second quorum are reported, and give it up, once 
   await world.until(() => world.partition('t', 0)?.isr.length === 3, 10_000)
   assert.equal(world.activeController(), 1)
   for (const id of [1, 2, 3]) assert.deepEqual(textsOf(world.recordsOf(id, 't', 0)), ['a', 'b', 'c'])
+})
+
+test('of two survivors that were recovered separately, the one that starts later stops', async () => {
+  const world = await startWorld()
+  const controllerQuorumBootstrapServers = [1, 2, 3].map((id) => world.controllerEndpoint(id))
+  for (const id of [1, 2, 3]) world.kill(id)
+  for (const id of [1, 2]) {
+    world.reconfigure(id, { controllerQuorumVoters: [], controllerQuorumBootstrapServers })
+    await world.run(recover(world, world.node(id).disk, [], id))
+  }
+  world.start(1)
+  await world.clock.advance(100)
+  world.start(2)
+  await assert.rejects(world.clock.advance(2_000), /with leader 1\. This node would form a second cluster/)
+  world.kill(2)
+  await world.until(() => world.node(1).incarnation?.started === true && world.leaderOf('t', 0) === 1, 10_000)
 })
 
 test('a recovered quorum can be recovered again, and one broker is enough to elect leaders', async () => {

@@ -1,0 +1,9 @@
+// The tagged fields with which the metadata quorum distinguishes its voters from other nodes with their ids (decision 0113).
+import { PrivateField } from './private-field.ts'
+import { array } from './schema.ts'
+
+/** In a Fetch request for the metadata log: the sender is a broker. */
+export const brokerFetchField = new PrivateField('BrokerFetch', 21_700, {})
+
+/** In a DescribeQuorum response: the voters at whose address a node with another node id or directory id has responded. */
+export const replacedVotersField = new PrivateField('ReplacedVoters', 21_701, { ids: array('0+', 'int32') })
