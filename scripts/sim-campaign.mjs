@@ -11,7 +11,7 @@ const progressMs = 10_000
 /** Each worker repeats one in this many seeds, to check determinism. */
 const repeatEvery = 100
 /** Each has its own directory in src/sim, and no fault plan. */
-export const scenarioWorkloads = ['mirroring', 'tiered-storage']
+export const scenarioWorkloads = ['mirroring', 'tiered-storage', 'restores']
 
 function load(dist, name, directory = 'campaign') {
   return import(pathToFileURL(join(dist, 'sim', directory, `${name}.js`)).href)
@@ -118,6 +118,7 @@ function progressOf(totals) {
     `${(totals.events / seconds).toFixed(0)} events/s`,
     `${faults} faults, ${totals.acknowledged} records acknowledged, ${totals.commits} transactions committed`,
     ...(totals.moves > 0 ? [`${totals.moves} automatic moves`] : []),
+    ...[...totals.outcomes].map(([name, count]) => `${count} ${name}`),
   ].join('; ')
 }
 

@@ -12,6 +12,7 @@
 //   … --workload repair                                              lose brokers for good, with replica repair and balancing on
 //   … --workload mirroring                                           run two clusters through mirroring, switches and failbacks
 //   … --workload tiered-storage                                      tier a topic to a faulty store, and restore it into a new cluster
+//   … --workload restores                                            restore older disks and metadata, unmount volumes, and cut all power
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { optionsOf } from './options.mjs'
@@ -43,7 +44,7 @@ if (quorum !== 'kraft' && quorum !== 'zookeeper') {
   process.exit(64)
 }
 if (!['mixed', 'share', 'partial', 'repair', ...scenarioWorkloads].includes(workload)) {
-  process.stderr.write('--workload takes mixed, share, partial, repair, mirroring or tiered-storage\n')
+  process.stderr.write('--workload takes mixed, share, partial, repair, mirroring, tiered-storage or restores\n')
   process.exit(64)
 }
 if (scenarioWorkloads.includes(workload) && values.shrink) {

@@ -18,6 +18,14 @@ export class MemoryDirectory {
     this.beginSync()()
   }
 
+  syncTree(): void {
+    this.sync()
+    for (const node of this.entries.values()) {
+      if (node instanceof MemoryDirectory) node.syncTree()
+      else node.sync()
+    }
+  }
+
   /** Starts an fsync. The current entries become durable when the returned function is called. */
   beginSync(): () => void {
     const entries = new Map(this.entries)

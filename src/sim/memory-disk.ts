@@ -101,6 +101,13 @@ export class MemoryDisk implements Disk {
     this.root.crash(prng)
   }
 
+  /** Simulates an orderly reboot: all writes become durable, and the boot id changes. */
+  reboot(): void {
+    this.kill()
+    this.boots += 1
+    this.root.syncTree()
+  }
+
   open(path: string, options: { readonly create: boolean }): File {
     this.count('open')
     this.needDescriptors(path)

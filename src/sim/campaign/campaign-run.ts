@@ -57,6 +57,8 @@ export interface RunReport {
   readonly simulatedMs: Millis
   readonly events: number
   readonly faults: ReadonlyMap<string, number>
+  /** Counts of events that show what the faults have exercised, by their plural name. */
+  readonly outcomes?: ReadonlyMap<string, number>
   readonly acknowledged: number
   /** The number of acknowledged transaction commits. */
   readonly commits: number

@@ -10,12 +10,24 @@ export interface CampaignTotals {
   commits: number
   moves: number
   readonly faults: Map<string, number>
+  readonly outcomes: Map<string, number>
   /** The failed seeds, with the rule that each violated. */
   readonly findings: { readonly seed: number; readonly rule: string }[]
 }
 
 export function emptyTotals(): CampaignTotals {
-  return { seeds: 0, simulatedMs: 0, wallMs: 0, events: 0, acknowledged: 0, commits: 0, moves: 0, faults: new Map(), findings: [] }
+  return {
+    seeds: 0,
+    simulatedMs: 0,
+    wallMs: 0,
+    events: 0,
+    acknowledged: 0,
+    commits: 0,
+    moves: 0,
+    faults: new Map(),
+    outcomes: new Map(),
+    findings: [],
+  }
 }
 
 export function addReport(totals: CampaignTotals, report: RunReport): void {
@@ -26,6 +38,7 @@ export function addReport(totals: CampaignTotals, report: RunReport): void {
   totals.commits += report.commits
   totals.moves += report.moves
   for (const [kind, count] of report.faults) totals.faults.set(kind, (totals.faults.get(kind) ?? 0) + count)
+  for (const [name, count] of report.outcomes ?? []) totals.outcomes.set(name, (totals.outcomes.get(name) ?? 0) + count)
 }
 
 export const resultsHeader = `# Cluster simulation results

@@ -1,0 +1,55 @@
+import type { Prng } from '../../base/prng.ts'
+import type { Millis } from '../../base/units.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { AdminError } from '../../network/client/admin-error.ts'
+import { sleep } from '../campaign/clients/client.ts'
+import type { EventLog } from '../campaign/event-log.ts'
+import type { Nodes } from '../campaign/nodes.ts'
+import type { ClusterWorld } from '../cluster-world.ts'
+
+/** The parts of a run that the clients, the faults and the operator share. */
+export interface RunContext {
+  readonly world: ClusterWorld
+  readonly nodes: Nodes
+  readonly eventLog: EventLog
+  readonly prng: Prng
+}
+
+const commandTimeoutMs: Millis = 3_000
+
+/** Runs one command with a new client, as the command line does. Resolves with null if the cluster refuses it or does not respond. */
+export async function command<T>(
+  { world, eventLog }: RunContext,
+  description: string,
+  run: (client: AdminClient) => Promise<T>,
+): Promise<T | null> {
+  const client = world.admin('', commandTimeoutMs)
+  try {
+    return await run(client)
+  } catch (error) {
+    if (!(error instanceof AdminError)) throw error
+    eventLog.record('client', `failed to ${description}: ${error.message}`, true)
+    return null
+  } finally {
+    client.close()
+  }
+}
+
+/** Resolves with whether `isDone` became true in time. */
+export async function waitFor({ world }: RunContext, isDone: () => boolean, limitMs: Millis): Promise<boolean> {
+  const deadline = world.clock.mono() + limitMs
+  while (!isDone() && world.clock.mono() < deadline) await sleep(world, 20)
+  return isDone()
+}
+
+export function shuffled<T>(prng: Prng, items: readonly T[]): T[] {
+  return items
+    .map((item) => ({ item, key: prng.fraction() }))
+    .sort((a, b) => a.key - b.key)
+    .map(({ item }) => item)
+}
+
+/** At least one of the items, in random order. */
+export function someOf<T>(prng: Prng, items: readonly T[]): T[] {
+  return shuffled(prng, items).slice(0, prng.between(1, items.length))
+}

@@ -1,0 +1,76 @@
+import { assert } from '../../base/assert.ts'
+import type { NodeId } from '../../base/units.ts'
+import type { ClusterWorld } from '../cluster-world.ts'
+import { type DirectoryImage, imageOf, restoreImage } from '../disk-image.ts'
+import { logsIn, type StoredLog } from './stored-records.ts'
+
+/** Storage that is backed up and restored as a whole. Faults and the checker know a cluster's storage only through this interface. */
+export interface Medium {
+  readonly name: string
+  /** The node that must be down while the medium is replaced, if any. */
+  readonly node: NodeId | null
+  readonly holdsMetadata: boolean
+  readonly holdsLogs: boolean
+  /** Returns the function that puts the medium back into its present state. */
+  takeImage(): () => void
+  storedLogs(): readonly StoredLog[]
+}
+
+/** One log directory or metadata directory. */
+export class Volume implements Medium {
+  readonly name: string
+  readonly node: NodeId
+  readonly holdsMetadata: boolean
+  readonly holdsLogs: boolean
+  private readonly world: ClusterWorld
+  /** The volume's content while it is not mounted. */
+  private unmounted: DirectoryImage | null = null
+
+  constructor(world: ClusterWorld, node: NodeId, directory: string) {
+    const { config } = world.node(node)
+    this.world = world
+    this.name = directory
+    this.node = node
+    this.holdsMetadata = world.ensemble === null && world.hasController(node) && directory === config.metadataLogDir
+    this.holdsLogs = world.hasBroker(node) && config.logDirs.includes(directory)
+  }
+
+  takeImage(): () => void {
+    const image = this.read()
+    return () => this.write(image)
+  }
+
+  storedLogs(): readonly StoredLog[] {
+    return [...logsIn(this.read(), this.name), ...(this.unmounted === null ? [] : logsIn(this.unmounted, `unmounted ${this.name}`))]
+  }
+
+  /** The node finds an empty directory, and formats it. */
+  unmount(): void {
+    this.unmounted = this.read()
+    this.world.formatVolume(this.node, this.name)
+  }
+
+  /** Hides the files that the node has written without its volume. */
+  mount(): void {
+    assert(this.unmounted !== null, `${this.name} is not mounted`)
+    this.write(this.unmounted)
+    this.unmounted = null
+  }
+
+  private read(): DirectoryImage {
+    return imageOf(this.world.node(this.node).disk, this.name)
+  }
+
+  private write(image: DirectoryImage): void {
+    const { disk, incarnation } = this.world.node(this.node)
+    assert(incarnation === null, `node ${this.node} is down`)
+    restoreImage(disk, this.name, image)
+  }
+}
+
+export function volumesOf(world: ClusterWorld): readonly Volume[] {
+  return [...world.nodes.values()].flatMap(({ id, config }) => {
+    const directories = new Set([...(world.hasBroker(id) ? config.logDirs : []), config.metadataLogDir])
+    return [...directories].map((directory) => new Volume(world, id, directory))
+  })
+}

@@ -1,0 +1,182 @@
+import { Prng } from '../../base/prng.ts'
+import type { Millis } from '../../base/units.ts'
+import type { RunReport } from '../campaign/campaign-run.ts'
+import { sleep } from '../campaign/clients/client.ts'
+import { CorruptionTracker } from '../campaign/corruption-tracker.ts'
+import { Digest } from '../campaign/digest.ts'
+import { EventLog } from '../campaign/event-log.ts'
+import { NetworkFaults } from '../campaign/network-faults.ts'
+import { Nodes } from '../campaign/nodes.ts'
+import { ClusterWorld, type LogLine } from '../cluster-world.ts'
+import { checkRule } from '../violation.ts'
+import { Applications } from './applications.ts'
+import { Changes } from './changes.ts'
+import type { RunContext } from './context.ts'
+import { RestoreFaults } from './faults.ts'
+import { volumesOf } from './media.ts'
+import { Operator } from './operator.ts'
+import { propertiesOf, type RestoreFault, type RestoresOptions } from './options.ts'
+import { RecordChecker } from './record-checker.ts'
+
+/** Interval between checks for processes that have exited. */
+const tickMs: Millis = 25
+/** `health` can pass just before a node notices the fault. The final checks then start again. */
+const verificationsMax = 4
+
+/** One seed's scenario. For each fault: take a backup, change the cluster, inject the fault, apply the remedies and read everything. */
+export class RestoresRun {
+  readonly eventLog = new EventLog(() => this.context.world.clock.mono())
+  private readonly options: RestoresOptions
+  private readonly context: RunContext
+  private readonly checker: RecordChecker
+  private readonly applications: Applications
+  private readonly changes: Changes
+  private readonly operator: Operator
+  private readonly faults: RestoreFaults
+  private readonly digest = new Digest()
+  private readonly faultCounts = new Map<string, number>()
+  private readonly outcomes = new Map<string, number>()
+  private healedMs: Millis = 0
+  private failure: Error | null = null
+
+  constructor(options: RestoresOptions) {
+    this.options = options
+    const { eventLog } = this
+    const prng = new Prng(options.seed + 47_000_011)
+    const world = this.createWorld(prng)
+    const nodes = new Nodes(world, new NetworkFaults(world.network), eventLog, [], new CorruptionTracker(world))
+    this.context = { world, nodes, eventLog, prng }
+    const media = volumesOf(world)
+    this.checker = new RecordChecker(media, () => world.clock.mono())
+    this.applications = new Applications(this.context, this.checker)
+    this.changes = new Changes(this.context, this.applications, this.checker)
+    this.operator = new Operator(this.context, (remedy) => increment(this.outcomes, remedy))
+    const { checker, applications, changes, operator } = this
+    this.faults = new RestoreFaults(this.context, { media, checker, applications, changes, operator })
+  }
+
+  private createWorld(prng: Prng): ClusterWorld {
+    const { seed, quorum, brokers, separateControllers, diskDelayMs } = this.options
+    const world = new ClusterWorld(brokers + separateControllers, seed, propertiesOf(this.options), {
+      quorum,
+      ...(quorum === 'kraft' ? { controllers: separateControllers || 3, hasSeparateRoles: separateControllers > 0 } : {}),
+      onLine: (line) => this.onLine(line),
+      survivesCrashes: true,
+    })
+    for (const node of world.nodes.values()) {
+      node.disk.syncsLate = true
+      if (diskDelayMs > 0) node.diskDelayMs = () => prng.fraction() * diskDelayMs
+    }
+    world.network.onDelivered = (from, to, bytes) => this.digest.add(world.clock.mono(), `${from}>${to}`, bytes)
+    return world
+  }
+
+  private onLine(line: LogLine): void {
+    this.eventLog.onLine(line)
+    if (line.event === 'unclean-recovery') increment(this.outcomes, 'unclean recoveries')
+  }
+
+  onUncaught(error: unknown): void {
+    this.failure ??= error instanceof Error ? error : new Error(String(error))
+  }
+
+  /** @throws Violation */
+  async run(): Promise<RunReport> {
+    const { world, nodes } = this.context
+    await world.startAll(20_000)
+    const scenario = { isDone: false }
+    this.runScenario().then(
+      () => (scenario.isDone = true),
+      (error: unknown) => this.onUncaught(error),
+    )
+    while (!scenario.isDone) {
+      await world.clock.advance(tickMs)
+      if (this.failure !== null) throw this.failure
+      nodes.reapExited()
+    }
+    return this.report()
+  }
+
+  private async runScenario(): Promise<void> {
+    await this.changes.createTopic()
+    await this.changes.createTopic()
+    for (const kind of this.options.faults) {
+      this.applications.start()
+      await this.prepare(kind)
+      increment(this.faultCounts, kind)
+      await this.faults.inject(kind)
+      await this.continueUnaware()
+      await this.recoverAndVerify()
+    }
+  }
+
+  private async prepare(kind: RestoreFault): Promise<void> {
+    const { world, nodes, prng } = this.context
+    const byRunbook = kind === 'rollback'
+    await sleep(world, prng.between(200, 800))
+    await this.changes.run(prng.between(0, 2))
+    if (byRunbook) {
+      for (const id of nodes.ids) nodes.start(id)
+      await this.operator.recover()
+    }
+    await this.faults.takeBackup({ byRunbook })
+    await sleep(world, prng.between(0, 500))
+    await this.changes.run(prng.between(0, 5))
+  }
+
+  /** Applications and their owners go on before the operator looks at the cluster. */
+  private async continueUnaware(): Promise<void> {
+    const { world, prng, eventLog } = this.context
+    eventLog.record('campaign', 'the fault has ended')
+    await sleep(world, prng.pick([0, 500, 2_000]))
+    if (prng.chance(0.7)) return
+    await this.applications.listTopics()
+    await this.changes.changeTopic()
+  }
+
+  /** D-1 and D-2. @throws Violation */
+  private async recoverAndVerify(): Promise<void> {
+    const { world, eventLog } = this.context
+    const { operator, applications, checker } = this
+    const begin = world.clock.mono()
+    for (let attempt = 1; ; attempt += 1) {
+      await operator.recover()
+      await applications.stop()
+      await applications.listTopics()
+      const errors = await applications.produceToAll()
+      const read = await applications.readAll()
+      const missing = read === null ? [] : checker.missingFrom(read)
+      if (!(await operator.isHealthy())) {
+        checkRule(attempt < verificationsMax, 'D-2', () => 'the cluster does not stay healthy')
+        continue
+      }
+      checkRule(errors.length === 0 && read !== null, 'D-2', () => `health passes, but clients fail: ${errors[0] ?? 'a read has failed'}`)
+      checker.checkNoneMissing(missing)
+      break
+    }
+    this.healedMs = Math.max(this.healedMs, world.clock.mono() - begin)
+    eventLog.record('campaign', 'the cluster is healthy, and every record is accounted for')
+  }
+
+  private report(): RunReport {
+    const { clock } = this.context.world
+    const acknowledged = this.checker.acknowledged.length
+    return {
+      seed: this.options.seed,
+      digest: this.digest.text,
+      simulatedMs: clock.mono(),
+      events: clock.events,
+      faults: this.faultCounts,
+      outcomes: new Map([...this.outcomes, ['records destroyed with their media', this.checker.destroyedCount]]),
+      acknowledged,
+      commits: 0,
+      moves: 0,
+      operations: acknowledged,
+      healedMs: this.healedMs,
+    }
+  }
+}
+
+function increment(counts: Map<string, number>, name: string): void {
+  counts.set(name, (counts.get(name) ?? 0) + 1)
+}
