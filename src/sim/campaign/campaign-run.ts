@@ -2,7 +2,7 @@ import { DiskError } from '../../base/ports.ts'
 import { Prng } from '../../base/prng.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
 import { createTopic } from '../cluster-requests.ts'
-import { ClusterWorld } from '../cluster-world.ts'
+import { ClusterWorld, type LogLine } from '../cluster-world.ts'
 import { examine } from '../history/checker.ts'
 import { HistoryRecorder } from '../history/recorder.ts'
 import { defaultLink } from '../network-links.ts'
@@ -14,6 +14,7 @@ import { Digest } from './digest.ts'
 import { EnsembleChecker } from './ensemble-checker.ts'
 import type { EnsembleOptions } from './ensemble-options.ts'
 import type { PlannedFault } from './fault-kinds.ts'
+import { falseAlarmIn } from './false-alarms.ts'
 import { Faults } from './faults.ts'
 import { Nodes } from './nodes.ts'
 import { type CampaignOptions, hasSilentFaults } from './options.ts'
@@ -134,7 +135,7 @@ export class CampaignRun {
     const world = new ClusterWorld(options.nodes, options.seed, propertiesOf(options), {
       network: { latencyMs: options.latencyMs, pieceBytesMax: options.pieceBytesMax, seed: options.seed },
       rateOf: (id) => options.clockRates.get(id) ?? 1,
-      onLine: (line) => this.eventLog.onLine(line),
+      onLine: (line) => this.onLine(line),
       survivesCrashes: true,
       longAppends: { fromBytes: options.longAppendBytes, pieceBytes: Math.ceil(options.longAppendBytes / 4) },
       // Seeds that split small appends into slices also apply metadata one record at a time.
@@ -151,6 +152,12 @@ export class CampaignRun {
     }
     world.network.onDelivered = (from, to, bytes) => this.digest.add(world.clock.mono(), `${from}>${to}`, bytes)
     return world
+  }
+
+  /** The data-loss policy leaves a complete leader, so only a corrupt replica has reason to be set aside. */
+  private onLine(line: LogLine): void {
+    this.eventLog.onLine(line)
+    this.uncaught ??= falseAlarmIn(line, { hasOlderMetadata: false, hasEndangeredRecords: this.corruption.wasCorrupted(line.node) })
   }
 
   /** @throws Violation */

@@ -24,6 +24,7 @@ export class CorruptionTracker {
   private readonly world: ClusterWorld
   private found: Corruption[] = []
   private readonly expected = new Set<NodeId>()
+  private readonly everCorrupted = new Set<NodeId>()
 
   constructor(world: ClusterWorld) {
     this.world = world
@@ -43,12 +44,18 @@ export class CorruptionTracker {
   add(node: NodeId, path: string, position: number, bad: Buffer, isComing = false): void {
     const file = this.world.node(node).disk.fileAt(path)
     if (file === undefined) return
+    this.everCorrupted.add(node)
     this.found.push({ node, path, file, position, bad: Buffer.from(bad), marked: file.mark(position, bad.length, isComing) })
   }
 
   /** The node has corrupt data, or is about to. */
   isCorrupt(node: NodeId): boolean {
     return this.expected.has(node) || this.present().some((it) => it.node === node)
+  }
+
+  /** The node has had corrupt data at some point in this run. */
+  wasCorrupted(node: NodeId): boolean {
+    return this.everCorrupted.has(node)
   }
 
   /** Whether the replica in this partition directory has corrupt bytes. */

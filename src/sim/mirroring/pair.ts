@@ -5,6 +5,7 @@ import { AdminError } from '../../network/client/admin-error.ts'
 import { prngFor } from '../campaign/clients/client.ts'
 import { Digest } from '../campaign/digest.ts'
 import { EventLog } from '../campaign/event-log.ts'
+import { falseAlarmIn } from '../campaign/false-alarms.ts'
 import { between, NetworkFaults } from '../campaign/network-faults.ts'
 import type { LogLine } from '../cluster-world.ts'
 import { checkRule } from '../violation.ts'
@@ -135,7 +136,12 @@ export class Pair {
       'odradek.broker.stall.exclusion.max.ms': '5000',
       ...(this.options.cleanupPolicy === null ? {} : cleanupProperties),
     }
-    const onLine = (line: LogLine) => this.eventLog.onLine({ ...line, message: `(${name}) ${line.message}` })
+    // After a forced switch, the old primary may hold committed records that the new one lacks.
+    const hasEndangeredRecords = this.options.switches.some((it) => it !== 'promote')
+    const onLine = (line: LogLine) => {
+      this.eventLog.onLine({ ...line, message: `(${name}) ${line.message}` })
+      this.uncaught ??= falseAlarmIn(line, { hasOlderMetadata: false, hasEndangeredRecords })
+    }
     const world = this.sites.add(name, { ...cluster, properties, onLine, survivesCrashes: true })
     return new ObservedSite(name, world, networkFaults, this.eventLog)
   }

@@ -5,6 +5,7 @@ import { sleep } from '../campaign/clients/client.ts'
 import { CorruptionTracker } from '../campaign/corruption-tracker.ts'
 import { Digest } from '../campaign/digest.ts'
 import { EventLog } from '../campaign/event-log.ts'
+import { falseAlarmIn } from '../campaign/false-alarms.ts'
 import { NetworkFaults } from '../campaign/network-faults.ts'
 import { Nodes } from '../campaign/nodes.ts'
 import { ClusterWorld, type LogLine } from '../cluster-world.ts'
@@ -74,6 +75,9 @@ export class RestoresRun {
   private onLine(line: LogLine): void {
     this.eventLog.onLine(line)
     if (line.event === 'unclean-recovery') increment(this.outcomes, 'unclean recoveries')
+    const kinds = [...this.faultCounts.keys()]
+    const hasOlderMetadata = kinds.some((it) => it !== 'powerLoss' && it !== 'rollback')
+    this.failure ??= falseAlarmIn(line, { hasOlderMetadata, hasEndangeredRecords: kinds.length > 0 })
   }
 
   onUncaught(error: unknown): void {

@@ -2,6 +2,7 @@ import type { Millis } from '../../base/units.ts'
 import type { RunReport } from '../campaign/campaign-run.ts'
 import { Digest } from '../campaign/digest.ts'
 import { EventLog } from '../campaign/event-log.ts'
+import { falseAlarmIn } from '../campaign/false-alarms.ts'
 import { NetworkFaults } from '../campaign/network-faults.ts'
 import { allPartitions, transactionalTopic } from '../campaign/transactions/context.ts'
 import { createTopic } from '../cluster-requests.ts'
@@ -43,7 +44,10 @@ export class TieringRun {
       nodes: options.nodes,
       quorum: options.quorum,
       properties: brokerPropertiesOf(options),
-      onLine: (line) => this.eventLog.onLine(line),
+      onLine: (line) => {
+        this.eventLog.onLine(line)
+        this.uncaught ??= falseAlarmIn(line, { hasOlderMetadata: false, hasEndangeredRecords: isUnclean(options) })
+      },
       survivesCrashes: true,
       tieringTiming,
     })
