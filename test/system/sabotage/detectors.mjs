@@ -8,6 +8,7 @@ import { runSeed as runPair } from '../../../src/sim/mirroring/run-seed.ts'
 import { simulateQuorumPowerLoss } from '../../../src/sim/quorum-power-loss.ts'
 import { drawVoterChanges, oneFollowerIsolated } from '../../../src/sim/raft-simulation-options.ts'
 import { simulate } from '../../../src/sim/raft-simulation.ts'
+import { runSeed as runRestores } from '../../../src/sim/restores/run-seed.ts'
 import { simulateReplication } from '../../../src/sim/replication/simulate-replication.ts'
 
 /** @typedef {{ rule: string, line: string }} Finding `rule`: the invariant or the error class; `line`: the first line of the message */
@@ -62,6 +63,7 @@ const simulations = {
     return findingOfSeed(result)
   },
   mirroring: async (seed, overrides) => findingOfSeed(await runPair(seed, { overrides })),
+  restores: async (seed, overrides) => findingOfSeed(await runRestores(seed, { overrides })),
 }
 
 /** @returns {Promise<Finding | null>} */
