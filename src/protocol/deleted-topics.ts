@@ -101,3 +101,25 @@ export type RestoreState = Message<typeof restoreStateField.schema>
 
 /** A controller that does not know a topic's private field refuses this replication factor, and so creates no empty topic. */
 export const invalidReplicationFactor = 0
+
+/** In an AlterReplicaLogDirs request: the broker's group coordinators stage a deleted topic's offsets. A zero `newTopicId` only reports. */
+export const stageOffsetsField = new PrivateField('StageOffsets', 21_404, {
+  name: string('0+'),
+  topicId: uuid('0+'),
+  newName: string('0+'),
+  newTopicId: uuid('0+'),
+  replacedTopicId: uuid('0+'),
+  /** The end offsets of the restored and the replaced topic; -1 if the latter is missing. */
+  partitions: structs('0+', { endOffset: int64('0+'), replacedEndOffset: int64('0+') }),
+})
+export type OffsetsRestore = Message<typeof stageOffsetsField.schema>
+
+/** In the response to `stageOffsetsField`. */
+export const stagedOffsetsField = new PrivateField('StagedOffsets', 21_405, {
+  /** The partition count of `__consumer_offsets`, and the partitions that this broker has finished. */
+  partitionCount: int32('0+'),
+  partitions: array('0+', 'int32'),
+  /** `maySkip`: the group has members whose position in the replaced topic may be beyond its restored offset. */
+  groups: structs('0+', { groupId: string('0+'), maySkip: bool('0+') }),
+})
+export type StagedOnBroker = Message<typeof stagedOffsetsField.schema>

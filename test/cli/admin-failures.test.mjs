@@ -59,7 +59,7 @@ test('a new user logs in, and can do what its ACLs allow', async () => {
   await fails(alice, 'topic list', 1, /^Authentication with .* failed/)
 })
 
-test('a restore needs ALTER on the cluster, and DELETE on a topic that it replaces', async () => {
+test('a restore needs ALTER on the cluster, DELETE on a topic that it replaces, and READ on one that it renames', async () => {
   await admin.ok('config set --cluster odradek.deleted.topic.retention.ms=600000')
   for (const action of ['create', 'delete', 'create']) await admin.ok(`topic ${action} kept`)
   await admin.ok(['user', 'create', 'carol', '--password-file', fileWith('secret')])
@@ -73,6 +73,8 @@ test('a restore needs ALTER on the cluster, and DELETE on a topic that it replac
   await fails(carol, 'topic restore kept --replace', 1, /TOPIC_AUTHORIZATION_FAILED/)
   await allow('--topic kept --operation Delete')
   await carol.ok('topic restore kept --replace')
+  assert.match(await carol.ok('topic restore kept --replace'), /^Topic kept is already restored/)
+  await fails(carol, 'topic restore kept --as copy', 1, /under another name.*TOPIC_AUTHORIZATION_FAILED/)
   await carol.ok('topic delete kept --purge')
 })
 

@@ -108,9 +108,15 @@ export async function purgeDeletedTopic(client: AdminClient, { name, id, replica
 }
 
 /** AlterReplicaLogDirs reports a missing right only per partition, so the request names one. No broker can move it. */
-export async function alterDeletedReplicas(client: AdminClient, broker: NodeId, action: string, field: Tagged): Promise<Tagged> {
+export async function alterDeletedReplicas(
+  client: AdminClient,
+  broker: NodeId,
+  action: string,
+  field: Tagged,
+  options: { readonly retry?: boolean } = {},
+): Promise<Tagged> {
   const dirs = [{ path: '', topics: [{ name: '', partitions: [0] }] }]
-  const response = await client.toBroker(broker, apis.alterReplicaLogDirs, { dirs, ...field })
+  const response = await client.toBroker(broker, apis.alterReplicaLogDirs, { dirs, ...field }, options)
   for (const { errorCode } of response.results.flatMap((it) => it.partitions)) check(errorCode, action)
   return response
 }

@@ -13,14 +13,17 @@ import {
   restoreStateField,
 } from '../../protocol/deleted-topics.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { restoredTopicId } from '../../protocol/restored-topic-id.ts'
+import type { MetadataResponse } from '../../protocol/messages/metadata.ts'
+import { isRestoredFrom, restoredTopicId } from '../../protocol/restored-topic-id.ts'
 import { createTopic } from '../topic-changes.ts'
 import { alterDeletedReplicas, type DeletedTopic, listDeletedTopics } from './deleted-topics.ts'
+import { type StagedGroups, stageGroupOffsets } from './group-offsets.ts'
 import { endIfHanging, missingMarkers } from './open-transactions.ts'
 import { type Copy, type PartitionPlan, planPartition } from './partition-plan.ts'
 import { isSwitched, parseMirror, topicMirrorKey } from '../../metadata/mirrors.ts'
 
 type Configs = Copy['configs']
+type ExistingTopic = MetadataResponse['topics'][number]
 
 export interface RestoreOptions {
   /** Selects one of several deleted topics of the name. Default: the latest one that has records. */
@@ -37,9 +40,18 @@ export interface RestoreOptions {
 
 export interface RestoredTopic {
   readonly name: string
-  readonly deletedId: Uuid
+  /** Null if the topic was restored before, and `id` was not given. */
+  readonly deletedId: Uuid | null
+  /** An earlier run has restored the topic, so this one has changed nothing. The other fields describe the topic as it is now. */
+  readonly alreadyRestored: boolean
   /** The other deleted topics of the same name. */
   readonly otherIds: readonly Uuid[]
+  /** The classic, consumer and streams groups whose committed offsets are restored. */
+  readonly groups: readonly string[]
+  /** False if some group coordinators were unavailable, or run Kafka or an older release. */
+  readonly hasAllGroups: boolean
+  /** The partitions that had not reached their end offset when the wait for them ended. */
+  readonly pendingPartitions: readonly number[]
   /** False if the settings were lost. Retention is then unlimited. */
   readonly hasSettings: boolean
   readonly abortedTransactions: number
@@ -58,17 +70,20 @@ const unlimitedRetention: Configs = ['retention.ms', 'retention.bytes'].map((nam
 
 /**
  * Restores a deleted topic (decision 0079). The brokers reserve its logs for a new topic id, and one metadata batch then creates that topic.
- * An interrupted restore has therefore either happened or can be repeated.
+ * An interrupted restore has therefore either happened or can be repeated. The new id shows the topic's origin, so a repeat is recognized.
  */
 export async function restoreTopic(client: AdminClient, deletedName: string, options: RestoreOptions = {}): Promise<RestoredTopic> {
   const { as: name = deletedName, dryRun = false } = options
   const cluster = await listDeletedTopics(client, { topics: [deletedName], use: name === deletedName ? 'restore' : 'rename' })
   const named = cluster.topics.filter((it) => it.name === deletedName)
+  const existing = await existingTopic(client, name)
+  if (existing !== undefined && isRestoredFrom(existing.topicId, deletedName, options.id))
+    return repeated(client, name, existing, named, options.id)
   const hint = cluster.unavailable.length === 0 ? '' : ` Unavailable brokers, which may have its logs: ${cluster.unavailable.join(', ')}.`
   const deleted = options.id === undefined ? (named.find((it) => it.sizeBytes > 0) ?? named[0]) : named.find((it) => it.id === options.id)
   if (deleted === undefined)
     throw new AdminError('UNKNOWN_TOPIC_OR_PARTITION', `Cannot restore topic ${deletedName}: no broker keeps such a deleted topic.${hint}`)
-  const replacedTopicId = await idOf(client, name)
+  const replacedTopicId = existing?.topicId ?? NO_UUID
   if (replacedTopicId !== NO_UUID && options.replace !== true) {
     const remedy = 'Pass --as with another name, or --replace to delete the existing topic.'
     throw new AdminError('TOPIC_ALREADY_EXISTS', `Cannot restore topic ${deletedName}: topic ${name} already exists. ${remedy}`)
@@ -82,6 +97,8 @@ export async function restoreTopic(client: AdminClient, deletedName: string, opt
   const stored = (copies.find((it) => it.isComplete) ?? copies.find((it) => it.partitionCount > 0))?.configs
   const configs = merged(stored ?? unlimitedRetention, options.configs ?? [])
   await restore.create(plans, configs, replacedTopicId, true)
+  const staged = await restore.stageOffsets(plans, existing)
+  if (options.allowDataLoss !== true) refuseSkipping(deletedName, staged)
   if (!dryRun) {
     const endsTransactions = !isMirror(configs)
     if (endsTransactions) for (const [at, plan] of plans.entries()) plans[at] = await restore.endTransactions(plan)
@@ -92,7 +109,11 @@ export async function restoreTopic(client: AdminClient, deletedName: string, opt
   return {
     name,
     deletedId: deleted.id,
+    alreadyRestored: false,
     otherIds: named.filter((it) => it !== deleted).map((it) => it.id),
+    groups: staged.groups,
+    hasAllGroups: staged.isComplete,
+    pendingPartitions: restore.pendingPartitions,
     hasSettings: stored !== undefined,
     abortedTransactions: restore.abortedProducers.size,
     hangingPartitions: [...restore.hangingPartitions],
@@ -102,6 +123,36 @@ export async function restoreTopic(client: AdminClient, deletedName: string, opt
       endOffset: source?.logEndOffset ?? 0,
       mayLoseRecords,
     })),
+  }
+}
+
+async function repeated(
+  client: AdminClient,
+  name: string,
+  topic: ExistingTopic,
+  named: readonly DeletedTopic[],
+  id?: Uuid,
+): Promise<RestoredTopic> {
+  const ends = await endOffsets(client, name, topic.partitions.length)
+  return {
+    name,
+    deletedId: id ?? null,
+    alreadyRestored: true,
+    otherIds: named.filter((it) => !isRestoredFrom(topic.topicId, it.name, it.id)).map((it) => it.id),
+    groups: [],
+    hasAllGroups: true,
+    pendingPartitions: ends.flatMap((it, at) => (it < 0 ? [at] : [])),
+    hasSettings: true,
+    abortedTransactions: 0,
+    hangingPartitions: [],
+    partitions: topic.partitions
+      .map(({ partitionIndex: partition, replicaNodes: replicas }) => ({
+        partition,
+        replicas,
+        endOffset: ends[partition] ?? -1,
+        mayLoseRecords: false,
+      }))
+      .sort((a, b) => a.partition - b.partition),
   }
 }
 
@@ -120,14 +171,42 @@ function refuseDataLoss(name: string, plans: readonly PartitionPlan[], hint: str
   )
 }
 
+/** Brokers of Kafka or an older release have kept no offsets, so waiting for them would not help. */
+function refuseSkipping(name: string, { isComplete, unsupported, skippingGroups }: StagedGroups): void {
+  if (!isComplete && unsupported.length === 0)
+    throw new AdminError(
+      'COORDINATOR_NOT_AVAILABLE',
+      `Cannot restore topic ${name}: some group coordinators are unavailable, so their groups would lose their offsets. Start the brokers ` +
+        'of __consumer_offsets, or pass --allow-data-loss to restore without those offsets.',
+    )
+  if (skippingGroups.length > 0)
+    throw new AdminError(
+      'NON_EMPTY_GROUP',
+      `Cannot restore topic ${name}: the consumers of group(s) ${skippingGroups.join(', ')} would continue at their position in the ` +
+        'replaced topic, and could skip records. Stop them first, or pass --allow-data-loss.',
+    )
+}
+
 /** Replication throttles are left out, because their reassignment has ended. */
 function merged(stored: Configs, overrides: Configs): Configs {
   const isKept = ({ name }: Configs[number]) => !name.endsWith('.throttled.replicas') && !overrides.some((it) => it.name === name)
   return [...stored.filter(isKept), ...overrides]
 }
 
-async function idOf(client: AdminClient, name: string): Promise<Uuid> {
-  return (await client.metadata([name])).topics.find((it) => it.errorCode === ErrorCode.NONE)?.topicId ?? NO_UUID
+async function existingTopic(client: AdminClient, name: string): Promise<ExistingTopic | undefined> {
+  return (await client.metadata([name])).topics.find((it) => it.errorCode === ErrorCode.NONE)
+}
+
+/** By partition; -1 if the leader does not respond. It asks only once. */
+async function endOffsets(client: AdminClient, topic: string, partitionCount: number): Promise<readonly Offset[]> {
+  const partitions = Array.from({ length: partitionCount }, (_, partition) => ({ topic, partition }))
+  const ends = partitions.map(() => -1)
+  try {
+    for (const it of await listOffsets(client, partitions, latestTimestamp, { retry: false })) ends[it.partition] = it.offset ?? -1
+  } catch (error) {
+    if (!(error instanceof AdminError)) throw error
+  }
+  return ends
 }
 
 /** Returns the new topic's id. Kafka and older releases open no restore, so there a purge can still overtake it. */
@@ -149,6 +228,7 @@ async function openRestore(client: AdminClient, deleted: DeletedTopic, name: str
 class Restore {
   readonly abortedProducers = new Set<number>()
   readonly hangingPartitions = new Set<number>()
+  pendingPartitions: readonly number[] = []
   private readonly client: AdminClient
   private readonly deleted: DeletedTopic
   private readonly name: string
@@ -173,6 +253,19 @@ class Restore {
     const copies = (await Promise.all(byBroker)).flat()
     if (copies.length === 0) throw this.storageError('none of its logs is usable')
     return copies
+  }
+
+  async stageOffsets(plans: readonly PartitionPlan[], replaced: ExistingTopic | undefined): Promise<StagedGroups> {
+    const { client, deleted, name } = this
+    const replacedEnds = await endOffsets(client, name, replaced?.partitions.length ?? 0)
+    return stageGroupOffsets(client, {
+      name: deleted.name,
+      topicId: deleted.id,
+      newName: name,
+      newTopicId: this.isDryRun ? NO_UUID : this.newTopicId,
+      replacedTopicId: replaced?.topicId ?? NO_UUID,
+      partitions: plans.map(({ source }, at) => ({ endOffset: source?.logEndOffset ?? 0, replacedEndOffset: replacedEnds[at] ?? -1 })),
+    })
   }
 
   /** Only the source gets the markers, in an epoch of their own. The other replicas fetch them, so all logs stay identical. */
@@ -203,21 +296,18 @@ class Restore {
       if (hasCode(error, 'INVALID_REPLICATION_FACTOR'))
         throw new AdminError('UNSUPPORTED_VERSION', `Cannot restore topic ${name}: the active controller runs Kafka or an older release.`)
       // The request was sent again after its response was lost.
-      if (!hasCode(error, 'TOPIC_ALREADY_EXISTS') || (await idOf(client, name)) !== topicId) throw error
+      if (!hasCode(error, 'TOPIC_ALREADY_EXISTS') || (await existingTopic(client, name))?.topicId !== topicId) throw error
     }
   }
 
   /** The high watermarks reach the log ends when the followers have fetched. The restore has succeeded, so a timeout is no error. */
   async awaitReadable(plans: readonly PartitionPlan[]): Promise<void> {
-    const { client, name: topic } = this
-    const partitions = plans.map((_, partition) => ({ topic, partition }))
-    const isBehind = async (timeoutMs: number) => {
-      const ends = await listOffsets(client, partitions, latestTimestamp, { timeoutMs })
-      return ends.some((it, at) => (it.offset ?? -1) < (plans[at]?.source?.logEndOffset ?? 0))
+    const { client, name } = this
+    const pending = async () => {
+      const ends = await endOffsets(client, name, plans.length)
+      return ends.flatMap((end, at) => (end < (plans[at]?.source?.logEndOffset ?? 0) ? [at] : []))
     }
-    await client.retrying({}, isBehind, Boolean).catch((error: unknown) => {
-      if (!(error instanceof AdminError)) throw error
-    })
+    this.pendingPartitions = await client.retrying({}, pending, (it) => it.length > 0)
   }
 
   private async reserve(broker: NodeId, partition: number, markers: Reservation['markers'] = [], markerEpoch = -1): Promise<Copy | null> {

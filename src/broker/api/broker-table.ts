@@ -213,6 +213,7 @@ function contextOf({
     directories,
     unreachableBrokers: () => links.unreachable,
     deletedLogs,
+    stageOffsets: (restore) => groups.stageOffsets(restore),
     moveReplica: (topic, partition, path) => moves.request(topic, partition, path),
     groups,
     verifier,

@@ -8,6 +8,7 @@ import type { EpochEnd, ProducerDescription, TimestampedOffset } from '../../log
 import type { ClusterImage } from '../../metadata/image.ts'
 import type { PeerVersions } from '../../network/client/negotiation.ts'
 import type { Api } from '../../protocol/apis.ts'
+import type { OffsetsRestore, StagedOnBroker } from '../../protocol/deleted-topics.ts'
 import type { ErrorCode } from '../../protocol/errors.ts'
 import type { NodeFinding } from '../../protocol/health-fields.ts'
 import type { Draft, Message, Schema } from '../../protocol/schema.ts'
@@ -116,6 +117,7 @@ export interface BrokerContext {
   readonly directories: readonly ServedDirectory[]
   readonly unreachableBrokers?: () => readonly UnreachableBroker[]
   readonly deletedLogs?: Pick<DeletedLogs, 'list' | 'nameOf' | 'reserve' | 'purge' | 'reservations'>
+  readonly stageOffsets?: (restore: OffsetsRestore) => Promise<StagedOnBroker>
   /** Starts moving one replica for AlterReplicaLogDirs. */
   moveReplica(topic: string, partition: number, path: string): Promise<ErrorCode>
 }

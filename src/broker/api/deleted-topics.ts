@@ -7,10 +7,13 @@ import { apis } from '../../protocol/apis.ts'
 import {
   deletedReplicasField,
   intendedUseField,
+  type OffsetsRestore,
   purgeReplicasField,
   type Reservation,
   reservedReplicaField,
   reserveReplicaField,
+  stagedOffsetsField,
+  stageOffsetsField,
 } from '../../protocol/deleted-topics.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Tagged } from '../../protocol/schema.ts'
@@ -39,6 +42,8 @@ function authorizeUse(access: Access, use: string, name: string): boolean {
 export function alterDeletedReplicas(broker: BrokerContext, request: Tagged, context: RequestContext): Promise<AlterResponse> | null {
   const reservation = reserveReplicaField.read(request)
   if (reservation !== null) return reserve(broker, reservation, context)
+  const offsets = stageOffsetsField.read(request)
+  if (offsets !== null) return stageOffsets(broker, offsets, context)
   const purged = purgeReplicasField.read(request)
   return purged === null ? null : purge(broker, purged.topicIds, context)
 }
@@ -59,6 +64,15 @@ async function reserve({ deletedLogs, log }: BrokerContext, reservation: Reserva
     log.write('info', 'deleted-log-reserved', message, { principal: context.principal.text, topic, topicId, partition })
   }
   return { results: [], ...reservedReplicaField.write(reserved) }
+}
+
+async function stageOffsets(broker: BrokerContext, restore: OffsetsRestore, context: RequestContext): Promise<AlterResponse> {
+  const { name, newName, newTopicId } = restore
+  if (!authorizeUse(accessOf(context), name === newName ? 'restore' : 'rename', name)) return failed(ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+  // Offsets under the id of an existing topic would move its groups without the right to commit.
+  if (broker.image.topics.byId(newTopicId) !== undefined) return failed(ErrorCode.TOPIC_ALREADY_EXISTS)
+  const staged = await broker.stageOffsets?.(restore)
+  return { results: [], ...(staged && stagedOffsetsField.write(staged)) }
 }
 
 async function purge({ deletedLogs, log }: BrokerContext, topicIds: readonly Uuid[], context: RequestContext): Promise<AlterResponse> {

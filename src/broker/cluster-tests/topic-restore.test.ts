@@ -1,12 +1,18 @@
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
-import { listDeletedTopics, purgeDeletedTopic } from '../../admin/restore/deleted-topics.ts'
+import { test, type TestContext } from 'node:test'
+import { alterDeletedReplicas, listDeletedTopics, purgeDeletedTopic } from '../../admin/restore/deleted-topics.ts'
 import { type RestoreOptions, restoreTopic } from '../../admin/restore/restore-topic.ts'
 import { deleteTopic } from '../../admin/topic-changes.ts'
 import { NO_UUID, type NodeId } from '../../base/units.ts'
+import { keptOffsetKey } from '../../coordinators/groups/records/kept-offset.ts'
 import { manifestName } from '../../log/directory/deletion-manifest.ts'
 import { AdminClient } from '../../network/client/admin-client.ts'
+import { type Acl, CLUSTER_NAME } from '../../network/security/acls/acl.ts'
+import { allow, deny } from '../../network/security/acls/fixture.test.ts'
 import { apis } from '../../protocol/apis.ts'
+import { purgeReplicasField, reserveReplicaField } from '../../protocol/deleted-topics.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import { OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { ask, batchOf, createTopic, produceRaw, requestMs, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld, type ClusterWorldOptions } from '../../sim/cluster-world.ts'
@@ -43,9 +49,9 @@ async function start(world: ClusterWorld, id: NodeId): Promise<void> {
   await world.clock.advance(200)
 }
 
-async function assignTo(world: ClusterWorld, replicas: readonly NodeId[]): Promise<void> {
-  await ask(world, 1, apis.alterPartitionReassignments, { topics: [{ name: 't', partitions: [{ partitionIndex: 0, replicas }] }] })
-  await untilIsr(world, replicas.length)
+async function assignTo(world: ClusterWorld, replicas: readonly NodeId[], name = 't'): Promise<void> {
+  await ask(world, 1, apis.alterPartitionReassignments, { topics: [{ name, partitions: [{ partitionIndex: 0, replicas }] }] })
+  await untilIsr(world, replicas.length, name)
 }
 
 async function assertReplicas(world: ClusterWorld, texts: readonly string[], topic = 't'): Promise<void> {
@@ -259,4 +265,322 @@ test('a transaction that ends during the restore gets its marker, and an unknown
   const { hangingPartitions, partitions } = await world.run(restoring)
   assert.deepEqual([hangingPartitions, partitions[0]?.mayLoseRecords], [[0], true])
   assert.deepEqual(await readCommitted(world), { lastStableOffset: 3, aborted: [0, 2] })
+})
+
+type Cluster = Awaited<ReturnType<typeof cluster>>
+
+/** Starts a restore with a client of its own, and stops it before its request number `stopAt`, or before it creates the topic. */
+async function pausedRestore(t: TestContext, { world }: Cluster, options: RestoreOptions = {}, stopAt: number | 'creation' = 'creation') {
+  const client = world.admin()
+  const state: { requests: number; isDone: boolean; resume?: () => void } = { requests: 0, isDone: false }
+  const pause = (isCreation: boolean) =>
+    (stopAt === 'creation' ? isCreation : state.requests++ >= stopAt) ? new Promise<void>((resolve) => (state.resume = resolve)) : undefined
+  const [toController, toBroker] = [client.toController.bind(client), client.toBroker.bind(client)]
+  t.mock.method(client, 'toController', async (...request: Parameters<typeof toController>) => {
+    await pause('validateOnly' in request[1] && request[1]['validateOnly'] === false)
+    return toController(...request)
+  })
+  t.mock.method(client, 'toBroker', async (...request: Parameters<typeof toBroker>) => {
+    await pause(false)
+    return toBroker(...request)
+  })
+  const restoring = restoreTopic(client, 't', options).finally(() => (state.isDone = true))
+  await world.until(() => state.resume !== undefined || state.isDone, 10_000)
+  return {
+    isDone: state.isDone,
+    resume() {
+      state.resume?.()
+      return world.run(restoring)
+    },
+  }
+}
+
+/** Moves the wall clock, which decides about expiry, and runs the background tasks once. */
+async function skipTime(t: TestContext, world: ClusterWorld, ms: number): Promise<void> {
+  const wall = world.clock.wall.bind(world.clock)
+  const mocked = t.mock.method(world.clock, 'wall', () => wall() + ms)
+  await world.clock.advance(3_000)
+  mocked.mock.restore()
+}
+
+const hourMs = 3_600_000
+
+for (const quorum of ['kraft', 'zookeeper'] as const) {
+  test(`${quorum}: a purge cancels a paused restore, which then replaces nothing`, async (t) => {
+    const started = await cluster(2, {}, { quorum })
+    const { world, client, remove, list } = started
+    await write(world, 'a')
+    await remove()
+    await createTopic(world, 't', 2)
+    await write(world, 'other')
+    const paused = await pausedRestore(t, started, { replace: true })
+    for (const topic of await list()) await world.run(purgeDeletedTopic(client, topic))
+    await assert.rejects(paused.resume(), /restore was cancelled/)
+    await assertReplicas(world, ['other'])
+  })
+}
+
+for (const cause of ['its retention has passed', 'disk space is low']) {
+  test(`a restore that pauses until its logs are erased because ${cause} fails`, async (t) => {
+    const started = await cluster(1, { 'odradek.log.dir.low.space.bytes': '100000' })
+    const { world, remove } = started
+    await write(world, 'x'.repeat(300_000))
+    await remove()
+    const paused = await pausedRestore(t, started)
+    const { disk } = world.node(1)
+    if (cause === 'disk space is low') disk.spaceBytes = disk.usedSpace() + 200_000
+    await skipTime(t, world, 60_000)
+    assert.equal(filesOf(world, 1).length, 1)
+    await skipTime(t, world, cause === 'disk space is low' ? hourMs / 2 : 2 * hourMs)
+    assert.ok(world.lines.some((it) => it.includes(cause)))
+    await assert.rejects(paused.resume(), /restore was cancelled/)
+    assert.equal(world.partition('t', 0), undefined)
+  })
+}
+
+test('a broker that has not seen the restored topic yet loses its log to no purge, expiry or second restore', async (t) => {
+  let delayMs = 0
+  const started = await cluster(2, {}, { quorum: 'kraft', metadataDelayMs: (id) => (id === 2 ? delayMs : 0) })
+  const { world, client, remove, restore, list } = started
+  await assignTo(world, [2])
+  await write(world, 'a')
+  await remove()
+  const [deleted = assert.fail()] = await list()
+  delayMs = 60_000
+  assert.deepEqual((await restore()).pendingPartitions, [0])
+  await assert.rejects(world.run(purgeDeletedTopic(client, deleted)), /a restore has taken its logs/)
+  await assert.rejects(restore({ as: 'twice' }), /none of its logs is usable/)
+  await skipTime(t, world, 2 * hourMs)
+  world.kill(2)
+  delayMs = 0
+  await start(world, 2)
+  await assertReplicas(world, ['a'])
+})
+
+test('a second restore or a new controller cancels a paused restore, and a dry run does not', async (t) => {
+  const started = await cluster(2, {}, { quorum: 'kraft' })
+  const { world, remove, restore } = started
+  await write(world, 'a')
+  await remove()
+  const first = await pausedRestore(t, started, { as: 'first' })
+  const second = await pausedRestore(t, started, { as: 'second' })
+  await assert.rejects(first.resume(), /restore was cancelled/)
+  world.kill(1)
+  await start(world, 1)
+  await assert.rejects(second.resume(), /restore was cancelled/)
+  const third = await pausedRestore(t, started)
+  await restore({ dryRun: true })
+  await third.resume()
+  await assertReplicas(world, ['a'])
+})
+
+/** Topic t has the records a, b and c. Groups commit without being members. */
+async function groupCluster(nodes: number, properties: Readonly<Record<string, string>> = {}, options: ClusterWorldOptions = {}) {
+  const offsetsTopic = { 'offsets.topic.num.partitions': '1', 'offsets.topic.replication.factor': String(nodes) }
+  const started = await cluster(nodes, { ...offsetsTopic, ...properties }, options)
+  const { world } = started
+  for (const text of ['a', 'b', 'c']) await write(world, text)
+  await ask(world, 1, apis.findCoordinator, { keyType: 0, coordinatorKeys: ['any'] })
+  await untilIsr(world, nodes, OFFSETS_TOPIC)
+  const coordinator = () => world.leaderOf(OFFSETS_TOPIC, 0)
+  const commit = async (groupId: string, committedOffset: number, member = { memberId: '', generationIdOrMemberEpoch: -1 }) => {
+    const topics = [{ name: 't', partitions: [{ partitionIndex: 0, committedOffset, committedMetadata: groupId }] }]
+    const response = await ask(world, coordinator(), apis.offsetCommit, { groupId, ...member, topics }, 9)
+    assert.equal(response.topics[0]?.partitions[0]?.errorCode, ErrorCode.NONE)
+  }
+  const fetchOffset = async (groupId: string, name = 't') => {
+    const groups = [{ groupId, topics: [{ name, partitionIndexes: [0] }] }]
+    const [group] = (await ask(world, coordinator(), apis.offsetFetch, { groups }, 9)).groups
+    return group?.errorCode === ErrorCode.NONE ? group.topics[0]?.partitions[0]?.committedOffset : { error: group?.errorCode }
+  }
+  /** Returns the member of a new consumer group that subscribes to t. */
+  const join = async (groupId: string) => {
+    const request = { groupId, memberId: 'm', memberEpoch: 0, rebalanceTimeoutMs: 1_000, subscribedTopicNames: ['t'], topicPartitions: [] }
+    const { memberEpoch } = await ask(world, coordinator(), apis.consumerGroupHeartbeat, request)
+    const leave = () => ask(world, coordinator(), apis.consumerGroupHeartbeat, { groupId, memberId: 'm', memberEpoch: -1 })
+    return { memberId: 'm', generationIdOrMemberEpoch: memberEpoch, leave }
+  }
+  return { ...started, coordinator, commit, fetchOffset, join }
+}
+
+for (const quorum of ['kraft', 'zookeeper'] as const) {
+  test(`${quorum}: offsets return after commits to a new topic of the name, a compaction, a coordinator move and a restart`, async () => {
+    const compacting = { 'log.roll.ms': '500', 'log.cleaner.backoff.ms': '200', 'log.cleaner.min.cleanable.ratio': '0' }
+    const { world, remove, restore, coordinator, commit, fetchOffset, join } = await groupCluster(3, compacting, { quorum })
+    const member = await join('consumer')
+    await commit('consumer', 2, member)
+    await member.leave()
+    await commit('classic', 1)
+    await remove()
+    assert.equal(await fetchOffset('classic'), -1)
+    await createTopic(world, 't', 1)
+    for (const text of ['w', 'x', 'y', 'z']) await write(world, text)
+    for (const groupId of ['classic', 'new', 'classic']) {
+      await commit(groupId, 4)
+      await world.clock.advance(1_000)
+    }
+    await world.until(() => (world.recordsOf(coordinator(), OFFSETS_TOPIC, 0)[0]?.offset ?? 0) > 0, 5_000)
+    const moved = coordinator()
+    await world.stop(moved)
+    await start(world, moved)
+    assert.deepEqual((await restore({ replace: true })).groups, ['classic', 'consumer'])
+    const offsetsOf = async (name: string) => [
+      await fetchOffset('classic', name),
+      await fetchOffset('consumer', name),
+      await fetchOffset('new', name),
+    ]
+    assert.deepEqual(await offsetsOf('t'), [1, 2, -1])
+    for (const id of [1, 2, 3]) world.kill(id)
+    await world.startAll(30_000)
+    await untilIsr(world, 3, OFFSETS_TOPIC)
+    await restore({ as: 'replaced' })
+    assert.deepEqual(await offsetsOf('t'), [1, 2, -1])
+    assert.deepEqual(await offsetsOf('replaced'), [4, -1, 4])
+  })
+}
+
+test('an offset is capped at the restored records, outlives an expired group, and ends with a deleted group', async () => {
+  const { world, remove, restore, commit, fetchOffset } = await groupCluster(1, { 'offsets.retention.check.interval.ms': '1000' })
+  await commit('ahead', 9)
+  await commit('deleted', 1)
+  await remove()
+  await ask(world, 1, apis.deleteGroups, { groupsNames: ['deleted'] })
+  await world.clock.advance(2_000)
+  assert.deepEqual((await ask(world, 1, apis.listGroups, {})).groups, [])
+  assert.deepEqual((await restore({ dryRun: true })).groups, ['ahead'])
+  assert.equal(await fetchOffset('ahead'), -1)
+  await restore()
+  assert.deepEqual([await fetchOffset('ahead'), await fetchOffset('deleted')], [3, -1])
+})
+
+test('kept offsets expire an hour after the logs', async (t) => {
+  const { world, remove, commit } = await groupCluster(1, { 'offsets.retention.check.interval.ms': '1000' })
+  await commit('g', 1)
+  await remove()
+  const isKept = () => world.recordsOf(1, OFFSETS_TOPIC, 0).findLast((it) => it.key?.readInt16BE() === keptOffsetKey.apiKey)?.value !== null
+  await skipTime(t, world, 1.9 * hourMs)
+  assert.equal(isKept(), true)
+  await skipTime(t, world, 2 * hourMs)
+  assert.equal(isKept(), false)
+})
+
+test('offsets that need several batches all return', async () => {
+  const { world, remove, restore, commit, fetchOffset } = await groupCluster(1, { 'message.max.bytes': '500' })
+  const groupIds = Array.from({ length: 20 }, (_, index) => `group-${index}`)
+  for (const groupId of groupIds) await commit(groupId, 2)
+  await remove()
+  assert.equal((await restore()).groups.length, groupIds.length)
+  await world.clock.advance(500)
+  for (const groupId of groupIds) assert.equal(await fetchOffset(groupId), 2)
+})
+
+test('a restore refuses to go without a coordinator, and one that missed the deletion or the restore catches up', async (t) => {
+  const started = await groupCluster(2, {}, { quorum: 'kraft' })
+  const { world, remove, restore, commit, fetchOffset } = started
+  await assignTo(world, [1])
+  await assignTo(world, [2], OFFSETS_TOPIC)
+  await commit('g', 2)
+  await world.stop(2)
+  await remove()
+  await createTopic(world, 't', 1)
+  await assert.rejects(restore({ replace: true }), /coordinators are unavailable/)
+  await start(world, 2)
+  await untilIsr(world, 1, OFFSETS_TOPIC)
+  await commit('g', 0)
+  const paused = await pausedRestore(t, started, { replace: true })
+  // The coordinator cannot know whether the consumer has already seen the restored topic.
+  assert.deepEqual(await fetchOffset('g'), { error: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS })
+  await world.stop(2)
+  await paused.resume()
+  await start(world, 2)
+  await untilIsr(world, 1, OFFSETS_TOPIC)
+  assert.equal(await fetchOffset('g'), 2)
+})
+
+test('a topic is not replaced under a consumer that would skip restored records', async () => {
+  const { world, remove, restore, commit, fetchOffset, join } = await groupCluster(1)
+  await commit('g', 1)
+  await remove()
+  await createTopic(world, 't', 1)
+  const member = await join('g')
+  await write(world, 'x')
+  await restore({ replace: true, dryRun: true })
+  await write(world, 'y')
+  await assert.rejects(restore({ replace: true }), /group\(s\) g would continue/)
+  await member.leave()
+  await restore({ replace: true })
+  assert.equal(await fetchOffset('g'), 1)
+})
+
+test('a repeat finishes a restore that was interrupted before any of its requests, and a further one changes nothing', async (t) => {
+  const started = await groupCluster(1)
+  const { world, remove, restore, commit, fetchOffset } = started
+  for (let stopAt = 0, isDone = false; !isDone; stopAt++) {
+    await commit('g', 1)
+    await remove()
+    await createTopic(world, 't', 1)
+    await write(world, 'other')
+    ;({ isDone } = await pausedRestore(t, started, { replace: true }, stopAt))
+    await restore({ replace: true })
+    assert.equal(await fetchOffset('g'), 1)
+    await commit('g', 2)
+    assert.equal((await restore({ replace: true })).alreadyRestored, true)
+    assert.equal(await fetchOffset('g'), 2)
+    await assertReplicas(world, ['a', 'b', 'c'])
+  }
+})
+
+test('a repeat ignores the logs of a broker that has returned and of older topics, whatever its options', async () => {
+  const { world, remove, restore, list } = await cluster(2, {}, { quorum: 'kraft' })
+  await write(world, 'older')
+  await remove()
+  await createTopic(world, 't', 2)
+  await write(world, 'a')
+  await world.stop(2)
+  await remove()
+  const [latest, older] = (await list()).map((it) => it.id)
+  await restore({ as: 'u' })
+  await write(world, 'b', 'u')
+  await start(world, 2)
+  for (const options of [{}, { replace: true }, { replace: true, allowDataLoss: true, id: latest }, { dryRun: true }])
+    assert.equal((await restore({ as: 'u', ...options })).alreadyRestored, true)
+  await assertReplicas(world, ['a', 'b'], 'u')
+  await restore({ as: 'u', replace: true, id: older })
+  await assertReplicas(world, ['older'], 'u')
+})
+
+test("brokers enforce the ACLs of a deleted topic's name, and log the principal", async () => {
+  const authorizer = { 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer' }
+  const { world, client, remove, restore, list } = await cluster(
+    1,
+    { ...authorizer, 'allow.everyone.if.no.acl.found': 'true' },
+    { quorum: 'zookeeper' },
+  )
+  await write(world, 'a')
+  await createTopic(world, 'hidden', 1)
+  for (const name of ['t', 'hidden']) await remove(false, name)
+  const [hiddenTopic = assert.fail(), deleted = assert.fail()] = (await list()).toSorted((a, b) => a.name.localeCompare(b.name))
+  const acls: Acl[] = [allow('ALL', 'Topic', 't'), deny('READ', 'Topic', 't'), deny('DELETE', 'Topic', 't'), deny('ALL', 'Topic', 'hidden')]
+  acls.push(allow('ALL', 'Cluster', CLUSTER_NAME), deny('DELETE', 'Cluster', CLUSTER_NAME))
+  await ask(world, 1, apis.createAcls, {
+    creations: acls.map((it) => ({ ...it, resourcePatternType: it.patternType, principal: 'User:ANONYMOUS' })),
+  })
+  await world.clock.advance(500)
+  const denied = { code: 'TOPIC_AUTHORIZATION_FAILED' }
+  assert.deepEqual(await list(), [deleted])
+  await assert.rejects(restore({ as: 'copy' }), denied)
+  await assert.rejects(world.run(restoreTopic(client, 'hidden')), denied)
+  // A client need not list the topics first.
+  for (const { id: topicId } of [deleted, hiddenTopic]) {
+    const reservation = { topicId, partition: 0, newTopicId: client.randomUuid(), markers: [], markerEpoch: -1 }
+    for (const field of [reserveReplicaField.write(reservation), purgeReplicasField.write({ topicIds: [topicId] })])
+      await assert.rejects(world.run(alterDeletedReplicas(client, 1, 'test', field)), denied)
+  }
+  await restore()
+  await assertReplicas(world, ['a'])
+  await createTopic(world, 'u', 1)
+  await remove(false, 'u')
+  for (const topic of await list()) await world.run(purgeDeletedTopic(client, topic))
+  assert.match(world.lines.join('\n'), /User:ANONYMOUS from \S+ is restoring partition 0 of deleted topic t /)
+  assert.match(world.lines.join('\n'), /User:ANONYMOUS from \S+ is purging deleted topic u /)
 })

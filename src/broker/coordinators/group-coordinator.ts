@@ -2,7 +2,7 @@ import { assert } from '../../base/assert.ts'
 import type { ContainedErrors } from '../../base/containment.ts'
 import type { DiskError, Log } from '../../base/ports.ts'
 import { replyTo } from '../../base/reply-to.ts'
-import { type Millis, NEVER } from '../../base/units.ts'
+import { type Millis, NEVER, type Uuid } from '../../base/units.ts'
 import type {
   ApiCommandOf,
   ApiReply,
@@ -18,6 +18,7 @@ import { GroupBudget } from '../../coordinators/groups/memory/group-budget.ts'
 import { overBudgetReply, refusedReply } from '../../coordinators/groups/replies.ts'
 import type { AppendOrigin } from '../../log/append-plan.ts'
 import { type ClusterChanges, changedPartitions } from '../../metadata/changes.ts'
+import type { OffsetsRestore, StagedOnBroker } from '../../protocol/deleted-topics.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { type BatchHeader, type Codec, codecOf } from '../../protocol/records/batch-header.ts'
 import type { GroupCoordinatorPort } from '../api/groups/context.ts'
@@ -62,6 +63,7 @@ const leasedReads: Names = new Set([
   'streamsGroupDescribe',
   'shareGroupDescribe',
   'describeShareGroupOffsets',
+  'stageOffsets',
 ])
 /** These commands are served from memory even below min ISR, so that a brief ISR shrink does not disrupt members. */
 const reads: Names = new Set([...leasedReads, 'heartbeat', 'activate', 'topicsChanged', 'skipTime'])
@@ -240,6 +242,23 @@ export class GroupCoordinator implements GroupCoordinatorPort {
     return Promise.all(this.partitions.all().map((coordinated) => submit(coordinated, command)))
   }
 
+  /** Stages the offsets of a deleted topic in the partitions that this broker coordinates. A partition that fails is left out. */
+  async stageOffsets(restore: OffsetsRestore): Promise<StagedOnBroker> {
+    const partitionCount = this.options.image.topics.byName(OFFSETS_TOPIC)?.partitions.length ?? 0
+    const all = await Promise.all(Array.from({ length: partitionCount }, (_, partition) => this.stageIn(partition, restore)))
+    return { partitionCount, partitions: all.flatMap((it, at) => (it === null ? [] : [at])), groups: all.flatMap((it) => it ?? []) }
+  }
+
+  private async stageIn(partition: number, restore: OffsetsRestore): Promise<StagedOnBroker['groups'] | null> {
+    const coordinated = this.partitions.get(partition)
+    if (coordinated === undefined) return null
+    const reply = await replyTo<GroupReply>((resolve) => coordinated.submit({ api: 'stageOffsets', restore }, resolve))
+    assert(reply.api === 'stageOffsets', `stageOffsets got a response for ${reply.api}`)
+    const { errorCode, isComplete, groups } = reply.response
+    if (errorCode !== ErrorCode.NONE) return null
+    return isComplete ? groups : this.stageIn(partition, restore)
+  }
+
   /** The groups that this broker coordinates. Empty without a lease, because another broker may report them. */
   views(): GroupView[] {
     if (this.options.clock.mono() >= this.options.leaseUntil()) return []
@@ -261,7 +280,7 @@ export class GroupCoordinator implements GroupCoordinatorPort {
     for (const topic of changes.topicsCreated.values()) names.add(topic.name)
     for (const topic of changes.topicsDeleted.values()) names.add(topic.name)
     for (const change of changedPartitions(changes)) if (change.before === undefined) names.add(change.topic.name)
-    this.notifyTopicsChanged(names)
+    this.notifyTopicsChanged(names, new Map(Array.from(changes.topicsDeleted.values(), (it) => [it.name, it.id])))
   }
 
   /** Called when a snapshot replaces the whole image. */
@@ -269,8 +288,8 @@ export class GroupCoordinator implements GroupCoordinatorPort {
     this.notifyTopicsChanged(new Set([...before, ...this.options.image.topics.names()]))
   }
 
-  private notifyTopicsChanged(names: ReadonlySet<string>): void {
-    if (names.size > 0) this.partitions.broadcast({ api: 'topicsChanged', names })
+  private notifyTopicsChanged(names: ReadonlySet<string>, deletedIds?: ReadonlyMap<string, Uuid>): void {
+    if (names.size > 0) this.partitions.broadcast({ api: 'topicsChanged', names, deletedIds })
   }
 
   wakeAt(): Millis {

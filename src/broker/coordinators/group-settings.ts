@@ -23,6 +23,7 @@ export function groupSettingsOf(config: ServerConfig, groupVersion: number, reco
     groupConsumerRegexRefreshIntervalMs: config.groupConsumerRegexRefreshIntervalMs,
     offsetMetadataMaxBytes: config.offsetMetadataMaxBytes,
     offsetsRetentionMs: config.offsetsRetentionMs,
+    deletedTopicRetentionMs: config.deletedTopicRetentionMs,
     recordBatchBytesMax,
   }
 }

@@ -1,5 +1,5 @@
 import { listDeletedTopics } from '../../admin/restore/deleted-topics.ts'
-import { type RestoreOptions, restoreTopic } from '../../admin/restore/restore-topic.ts'
+import { type RestoredTopic, type RestoreOptions, restoreTopic } from '../../admin/restore/restore-topic.ts'
 import { settingsOf } from './config-changes.ts'
 import type { Context } from './context.ts'
 import { counted, formatBytes, table } from './output.ts'
@@ -15,7 +15,8 @@ export async function restore(context: Context, name: string | undefined, flags:
   if (flags.replace === true && !dryRun)
     await context.confirm(`Delete the existing topic ${flags.as ?? name}, and restore the deleted one in its place?`, { optional: true })
   const topic = await restoreTopic(context.client, name, { ...flags, configs: settingsOf(context, flags.config ?? []) })
-  const { partitions, otherIds, abortedTransactions, hangingPartitions } = topic
+  if (topic.alreadyRestored) return printRepeat(context, topic)
+  const { partitions, otherIds, abortedTransactions, hangingPartitions, pendingPartitions } = topic
   if (otherIds.length > 0)
     context.note(`Selected id ${topic.deletedId}. Other deleted topics of this name, for --id: ${otherIds.join(', ')}.`)
   if (!topic.hasSettings)
@@ -25,15 +26,30 @@ export async function restore(context: Context, name: string | undefined, flags:
     context.note(
       `A transaction may hang in partition(s) ${hangingPartitions.join(', ')}. Check with kafka-transactions describe-producers.`,
     )
+  if (!topic.hasAllGroups)
+    context.note('Some group coordinators are unavailable, or run Kafka or an older release. Reset the offsets of their groups.')
+  if (pendingPartitions.length > 0)
+    context.note(
+      `Partition(s) ${pendingPartitions.join(', ')} do not serve all records yet. Check their end offsets with odradek topic describe.`,
+    )
   context.print({ ...topic, restored: !dryRun }, () => [
-    `${dryRun ? 'Would restore' : 'Restored'} topic ${topic.name} with ${counted(partitions.length, 'partition')}. ` +
-      'The committed offsets of consumer groups are not restored.',
+    `${dryRun ? 'Would restore' : 'Restored'} topic ${topic.name} with ${counted(partitions.length, 'partition')}.`,
+    topic.groups.length === 0
+      ? 'No committed offsets were found. A consumer group starts where its auto.offset.reset says.'
+      : `Groups that continue at their committed offsets: ${topic.groups.join(', ')}.`,
+    'The start offsets of share groups are not restored. Reset them before their consumers start.',
     '',
     ...table(
       ['PARTITION', 'REPLICAS', 'END-OFFSET', 'DATA-LOSS'],
       partitions.map((it) => [it.partition, it.replicas, it.endOffset, it.mayLoseRecords ? 'possible' : 'no']),
     ),
   ])
+}
+
+function printRepeat(context: Context, topic: RestoredTopic): void {
+  if (topic.otherIds.length > 0)
+    context.note(`To replace it with another deleted topic, pass --replace and --id: ${topic.otherIds.join(', ')}.`)
+  context.print({ ...topic, restored: false }, () => [`Topic ${topic.name} is already restored. Nothing was changed.`])
 }
 
 async function list(context: Context): Promise<void> {

@@ -75,12 +75,16 @@ export function addTopicCommands(program: Command, run: Run): void {
       run(command, async (it) => (await import('./topic-delete-records.ts')).removeRecords(it, name, flags)),
     )
 
-  clusterCommand(topic, 'restore', 'restore a deleted topic with its records and settings, or list the topics that can be restored')
+  clusterCommand(
+    topic,
+    'restore',
+    'restore a deleted topic with its records, settings and group offsets, or list the topics that can be restored',
+  )
     .argument('[name]', 'name of the deleted topic; omit it for the list')
     .option('--id <id>', 'select one of several deleted topics of this name (default: the latest that has records)')
     .option('--as <name>', 'restore the topic under another name')
     .option('--replace', 'delete an existing topic of the same name in the same step')
-    .option('--allow-data-loss', 'restore even if the available logs may lack acknowledged records')
+    .option('--allow-data-loss', 'restore even if the available logs may lack acknowledged records, or a group may skip some')
     .addOption(listOption('-c, --config <name=value>', 'override a topic property (repeatable)'))
     .addOption(dryRunOption())
     .addOption(yesOption())

@@ -1,5 +1,6 @@
-import type { Millis, Timestamp } from '../../base/units.ts'
+import type { Millis, Timestamp, Uuid } from '../../base/units.ts'
 import type { apis } from '../../protocol/apis.ts'
+import type { OffsetsRestore, StagedOnBroker } from '../../protocol/deleted-topics.ts'
 import type { ErrorCode } from '../../protocol/errors.ts'
 import type { Draft, Message } from '../../protocol/schema.ts'
 import type { EndTransactionRecord } from './records/group-record.ts'
@@ -67,6 +68,20 @@ export interface ActivateCommand {
 export interface TopicsChangedCommand {
   readonly api: 'topicsChanged'
   readonly names: ReadonlySet<string>
+  /** The ids of the deleted topics by name, if they are known. */
+  readonly deletedIds?: ReadonlyMap<string, Uuid> | undefined
+}
+
+/** Prepares the offsets of a deleted topic for `topic restore`. */
+export interface StageOffsetsCommand {
+  readonly api: 'stageOffsets'
+  readonly restore: OffsetsRestore
+}
+
+export interface StagedOffsets extends Pick<StagedOnBroker, 'groups'> {
+  readonly errorCode: ErrorCode
+  /** False if the batch was full. */
+  readonly isComplete: boolean
 }
 
 /** Checks for expired offsets and groups (`offsets.retention.check.interval.ms`). */
@@ -111,7 +126,7 @@ export interface CompleteShareStateChangeCommand {
 
 export type InternalCommand =
   PostponeCommand | SkipTimeCommand | ActivateCommand | TopicsChangedCommand | ExpireCommand | RemoveDisconnectedCommand
-export type GroupCommand = ApiCommand | CompleteTransactionCommand | CompleteShareStateChangeCommand | InternalCommand
+export type GroupCommand = ApiCommand | CompleteTransactionCommand | CompleteShareStateChangeCommand | StageOffsetsCommand | InternalCommand
 
 export interface ApiReplyOf<K extends GroupApi> {
   readonly api: K
@@ -128,4 +143,9 @@ export interface CompletionReply<Api> {
   readonly api: Api
   readonly response: ErrorCode
 }
-export type GroupReply = ApiReply | CompletionReply<'completeTransaction'> | CompletionReply<'completeShareStateChange'> | InternalReply
+export type GroupReply =
+  | ApiReply
+  | CompletionReply<'completeTransaction'>
+  | CompletionReply<'completeShareStateChange'>
+  | { readonly api: 'stageOffsets'; readonly response: StagedOffsets }
+  | InternalReply

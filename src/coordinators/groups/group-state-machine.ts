@@ -22,11 +22,11 @@ import { isConsumerRecord, replayConsumerGroup } from './consumer/replay.ts'
 import { onTopicsChanged } from './consumer/topics-changed.ts'
 import { removeDisconnected } from './disconnected-members.ts'
 import type { GroupDeadline } from './group-deadline.ts'
-import { groupBytes, type Growth, growthOf } from './memory/estimates.ts'
+import { groupBytes, type Growth, growthOf, keptOffsetBytes } from './memory/estimates.ts'
 import type { VisitGroupSize } from './memory/group-budget.ts'
 import { onOffsetsDeadline } from './offsets/deadlines.ts'
 import { deleteGroups } from './offsets/delete-groups.ts'
-import { deleteOffsetsOfTopics } from './offsets/deleted-topics.ts'
+import { activateOffsets, deleteOffsetsOfTopics, expireKeptOffsets } from './offsets/deleted-topics.ts'
 import { expireOffsets } from './offsets/expiry.ts'
 import { listGroups } from './offsets/list-groups.ts'
 import { offsetCommit, txnOffsetCommit } from './offsets/offset-commit.ts'
@@ -34,6 +34,7 @@ import { offsetDelete } from './offsets/offset-delete.ts'
 import { offsetFetch } from './offsets/offset-fetch.ts'
 import { OffsetStore } from './offsets/offset-store.ts'
 import { replayOffset } from './offsets/replay.ts'
+import { stageOffsets } from './offsets/stage-offsets.ts'
 import type { TopicOffsets } from './offsets/topic-offsets.ts'
 import type { GroupLogRecord } from './records/group-record.ts'
 import { ResultBuilder } from './result-builder.ts'
@@ -88,6 +89,8 @@ export class GroupStateMachine implements HostedStateMachine<GroupCommand, Group
 
   measure(visit: VisitGroupSize): void {
     for (const group of this.state.groups.values()) visit(group.groupId, groupBytes(group, this.state.offsets))
+    const { kept } = this.state.offsets
+    for (const groupId of kept.groupIds()) visit(groupId, keptOffsetBytes(groupId, kept))
   }
 
   /** The estimated memory of all groups. */
@@ -111,6 +114,8 @@ export class GroupStateMachine implements HostedStateMachine<GroupCommand, Group
       case 'offsetCommit':
       case 'pendingOffset':
         return replayOffset(state, record)
+      case 'keptOffset':
+        return state.offsets.kept.replay(record.key, record.value)
       case 'endTransaction':
         return state.offsets.endTransaction(record)
       case 'groupMetadata':
@@ -131,12 +136,13 @@ export class GroupStateMachine implements HostedStateMachine<GroupCommand, Group
         activateConsumerGroups(state, result)
         activateStreamsGroups(state, result)
         activateShareGroups(state, result)
+        activateOffsets(state, result)
         break
       case 'topicsChanged':
         onTopicsChanged(state, command.names)
         onShareTopicsChanged(state, result)
         onStreamsTopicsChanged(state, command.names)
-        deleteOffsetsOfTopics(state, result, command.names)
+        deleteOffsetsOfTopics(state, result, command.names, command.deletedIds)
         break
       case 'postpone':
         state.deadlines.deferUntil(now + Math.min(command.byMs, postponeMaxMs))
@@ -149,7 +155,11 @@ export class GroupStateMachine implements HostedStateMachine<GroupCommand, Group
         break
       case 'expire':
         expireOffsets(state, result, command.wallTime)
+        expireKeptOffsets(state, result, command.wallTime)
         break
+      case 'stageOffsets':
+        result.respond(ticket, { api: command.api, response: stageOffsets(state, result, command.restore) })
+        return result
       case 'txnOffsetCommit':
         return txnOffsetCommit(state, { ...command, ticket })
       case 'completeShareStateChange':
@@ -235,6 +245,7 @@ export class GroupStateMachine implements HostedStateMachine<GroupCommand, Group
         return onStreamsDeadline(this.state, result, deadline)
       case 'offsetsExpiry':
       case 'offsetsOfDeletedTopics':
+      case 'keptOffsetsExpiry':
         return onOffsetsDeadline(this.state, result, deadline)
       default:
         return onConsumerDeadline(this.state, result, deadline)

@@ -17,6 +17,8 @@ export function refusedReply(command: GroupCommand, error: ErrorName): GroupRepl
       return { api: command.api, response: ErrorCode[error] }
     case 'completeShareStateChange':
       return { api: command.api, response: ErrorCode[error] }
+    case 'stageOffsets':
+      return { api: command.api, response: { errorCode: ErrorCode[error], isComplete: false, groups: [] } }
     default:
       return refusedApi(command, ErrorCode[error])
   }

@@ -21,6 +21,8 @@ export interface GroupSettings {
 
   readonly offsetMetadataMaxBytes: number
   readonly offsetsRetentionMs: Millis
+  /** `odradek.deleted.topic.retention.ms`. Without it, the offsets of a deleted topic are not kept. */
+  readonly deletedTopicRetentionMs?: Millis
 
   /** `max.message.bytes` of the offsets topic: the largest batch that can be written. */
   readonly recordBatchBytesMax: number

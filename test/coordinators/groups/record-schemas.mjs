@@ -13,10 +13,12 @@ export function withoutGroupCoordinator() {
   return `needs the jars of Apache Kafka ${kafkaVersion}; run node scripts/peers.mjs (requires Maven), or set KAFKA_JARS to their directory`
 }
 
-/** The record types of __consumer_offsets as `{ type, key, value }`, where `key` and `value` are schemas. */
+/** Kafka's record types of __consumer_offsets as `{ type, key, value }`, where `key` and `value` are schemas. */
 export async function recordTypes() {
   const { groupRecordTypes } = await load('coordinators', 'groups', 'records', 'group-record.js')
-  return Object.entries(groupRecordTypes).map(([type, { key, value }]) => ({ type, key, value }))
+  return Object.entries(groupRecordTypes)
+    .filter(([type]) => type !== 'keptOffset')
+    .map(([type, { key, value }]) => ({ type, key, value }))
 }
 
 /** The record types of __share_group_state, in the same form. */

@@ -1,5 +1,6 @@
 import type { MemberProtocol } from '../classic/classic-member.ts'
 import type { GroupCommand, GroupRequest } from '../commands.ts'
+import type { KeptOffsets } from '../offsets/kept-offsets.ts'
 import type { OffsetStore } from '../offsets/offset-store.ts'
 import type { Group, GroupsState } from '../state.ts'
 
@@ -11,6 +12,7 @@ const bytesPer = {
   topic: 400,
   offset: 100,
   pendingOffset: 600,
+  keptOffset: 400,
   assignedPartition: 150,
   subtopology: 2000,
   taskOffset: 100,
@@ -22,6 +24,11 @@ const bytesPer = {
 /** The estimated memory of a group, with its members and offsets. */
 export function groupBytes(group: Group, offsets: OffsetStore): number {
   return bytesPer.group + textBytes(group.groupId) + membershipBytes(group) + offsetBytes(group.groupId, offsets)
+}
+
+/** The estimated memory of a group's offsets of deleted topics. */
+export function keptOffsetBytes(groupId: string, kept: KeptOffsets): number {
+  return sum(kept.ofGroup(groupId), ({ value }) => bytesPer.keptOffset + groupId.length + value.topic.length + value.metadata.length)
 }
 
 function membershipBytes(group: Group): number {

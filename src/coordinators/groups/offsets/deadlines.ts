@@ -2,7 +2,7 @@ import { unreachable } from '../../../base/assert.ts'
 import type { OffsetsDeadline } from '../group-deadline.ts'
 import type { ResultBuilder } from '../result-builder.ts'
 import type { GroupsState } from '../state.ts'
-import { deleteOffsetsOfTopics } from './deleted-topics.ts'
+import { deleteOffsetsOfTopics, expireKeptOffsets } from './deleted-topics.ts'
 import { expireIn } from './expiry.ts'
 
 export function onOffsetsDeadline(state: GroupsState, result: ResultBuilder, deadline: OffsetsDeadline): void {
@@ -10,7 +10,9 @@ export function onOffsetsDeadline(state: GroupsState, result: ResultBuilder, dea
     case 'offsetsExpiry':
       return expireIn(state, result, deadline.groupIds, state.deps.wallTime())
     case 'offsetsOfDeletedTopics':
-      return deleteOffsetsOfTopics(state, result, deadline.names)
+      return deleteOffsetsOfTopics(state, result, deadline.names, deadline.deletedIds)
+    case 'keptOffsetsExpiry':
+      return expireKeptOffsets(state, result, state.deps.wallTime())
     default:
       return unreachable(deadline)
   }

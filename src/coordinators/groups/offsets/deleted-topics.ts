@@ -1,53 +1,125 @@
+// The offsets of a deleted topic are kept for `topic restore` (decision 0110). Each step is one atomic batch for each offset:
+//
+//   committed --its topic is deleted-->              kept under the topic's id
+//   kept      --a restore (`stageOffsets`)-->        also staged: kept under the id that the restored topic will get
+//   kept      --a topic with that id exists-->       committed
+//   kept      --expiry, or its group is deleted-->   gone
+import { type Millis, NO_UUID, type Timestamp, type Uuid } from '../../../base/units.ts'
 import type { GroupRecord } from '../records/group-record.ts'
 import type { ResultBuilder } from '../result-builder.ts'
 import type { GroupsState } from '../state.ts'
 import { cleanupPauseMs } from './expiry.ts'
+import type { KeptOffset } from './kept-offsets.ts'
 import { BatchSpace } from './record-size.ts'
-import { offsetTombstone } from './tombstones.ts'
+import { keptTombstone, offsetTombstone } from './tombstones.ts'
 import { isOfAnotherTopic } from './topic-offsets.ts'
 
+/** Offsets are kept this much longer than logs, because brokers date a deletion differently, and a restore delays the expiry of logs. */
+const keptLongerMs: Millis = 3_600_000
+
+/** The ids of deleted topics by name. Offsets from older logs have no topic id of their own. */
+export type DeletedIds = ReadonlyMap<string, Uuid>
+
 /**
- * Removes the committed and pending offsets of deleted topics (OffsetMetadataManager.onTopicsDeleted). `names` lists all changed topics. A
- * topic that still exists keeps its offsets, except those of an earlier topic with the same name.
+ * Removes the committed and pending offsets of deleted topics (OffsetMetadataManager.onTopicsDeleted), and commits those of restored topics.
+ * `names` lists all changed topics. A topic that still exists keeps its offsets, except those of an earlier topic with the same name.
  *
  * Subscriptions are ignored, because further commits for a deleted topic are rejected before they reach the coordinator. Writes one batch,
  * and schedules the remainder if the batch is full.
  */
-export function deleteOffsetsOfTopics(state: GroupsState, result: ResultBuilder, names: Iterable<string>): void {
+export function deleteOffsetsOfTopics(state: GroupsState, result: ResultBuilder, names: Iterable<string>, deletedIds?: DeletedIds): void {
   const changed = [...names]
-  const space = new BatchSpace(state.deps.settings.recordBatchBytesMax)
-  for (const record of staleOffsets(state, changed)) {
-    if (!space.take([record])) {
-      const key = `offsets/deletedTopics/${changed.join()}`
-      state.deadlines.set(key, result.now + cleanupPauseMs, { kind: 'offsetsOfDeletedTopics', names: changed })
-      return
-    }
-    result.write(record)
-  }
+  if (writeBatch(state, result, changes(state, changed, deletedIds))) return
+  const deadline = { kind: 'offsetsOfDeletedTopics', names: changed, deletedIds } as const
+  state.deadlines.set(`offsets/deletedTopics/${changed.join()}`, result.now + cleanupPauseMs, deadline)
 }
 
-function* staleOffsets(state: GroupsState, names: readonly string[]): Generator<GroupRecord> {
+/** Catches up with the topics that were created again or restored while the partition had no active coordinator. */
+export function activateOffsets(state: GroupsState, result: ResultBuilder): void {
+  const { offsets, deps } = state
+  const ids = new Map<string, Uuid | undefined>()
+  const recreated = new Set<string>()
+  for (const groupId of isKeeping(state) ? offsets.groupIds() : []) {
+    for (const [name, committed] of offsets.topicsOf(groupId)) {
+      if (!ids.has(name)) ids.set(name, deps.topics.byName(name)?.id)
+      if (committed.hasAnotherTopicThan(ids.get(name) ?? NO_UUID)) recreated.add(name)
+    }
+  }
+  deleteOffsetsOfTopics(state, result, recreated)
+}
+
+/** Writes one batch, and schedules the remainder if the batch is full. */
+export function expireKeptOffsets(state: GroupsState, result: ResultBuilder, wallTime: Timestamp): void {
+  const { deletedTopicRetentionMs = 0, offsetsRetentionMs } = state.deps.settings
+  const keptMs = deletedTopicRetentionMs + keptLongerMs
+  // A restore of stray logs, which do not expire, can pause for longer than that.
+  const isExpired = ({ value }: KeptOffset) => wallTime >= value.keptAt + (value.isStaged ? Math.max(keptMs, offsetsRetentionMs) : keptMs)
+  const tombstones = [...state.offsets.kept.all()].filter(isExpired).map(({ key }) => [keptTombstone(key)])
+  if (!writeBatch(state, result, tombstones))
+    state.deadlines.set('offsets/keptExpiry', result.now + cleanupPauseMs, { kind: 'keptOffsetsExpiry' })
+}
+
+/** Adds the changes to the decision's batch, each as a whole. Returns false if some are left for another batch. */
+export function writeBatch(state: GroupsState, result: ResultBuilder, all: Iterable<readonly GroupRecord[]>): boolean {
+  const space = new BatchSpace(state.deps.settings.recordBatchBytesMax)
+  space.take(result.records)
+  for (const records of all) {
+    if (space.take(records)) for (const record of records) result.write(record)
+    else if (result.records.length > 0) return false
+    // The change fits in no batch, so a retry cannot succeed. Its tombstone is written alone.
+    else result.write(...records.filter((it) => it.value === null && space.take([it])))
+  }
+  return true
+}
+
+function isKeeping({ deps }: GroupsState): boolean {
+  return (deps.settings.deletedTopicRetentionMs ?? 0) > 0
+}
+
+/** Restored offsets come last, because they take the keys of the replaced topic's offsets. */
+function* changes(state: GroupsState, names: readonly string[], deletedIds?: DeletedIds): Generator<readonly GroupRecord[]> {
   for (const groupId of state.offsets.groupIds()) {
-    for (const name of names) yield* staleCommitted(state, groupId, name)
+    for (const name of names) yield* staleCommitted(state, groupId, name, deletedIds?.get(name))
   }
   for (const groupId of state.offsets.transactional.groups()) {
     for (const name of names) yield* stalePending(state, groupId, name)
   }
-}
-
-function* staleCommitted(state: GroupsState, groupId: string, topic: string): Generator<GroupRecord> {
-  const offsets = state.offsets.topicsOf(groupId).get(topic)
-  if (offsets === undefined) return
-  const present = state.deps.topics.byName(topic)
-  for (const [partition, committed] of offsets.entries()) {
-    if (present === undefined || isOfAnotherTopic(committed, present.id)) yield offsetTombstone(groupId, topic, partition)
+  for (const kept of state.offsets.kept.all()) {
+    const topic = state.deps.topics.byId(kept.key.topicId)
+    if (topic !== undefined) yield [...restoredCommit(state, kept, topic.name), keptTombstone(kept.key)]
   }
 }
 
-function* stalePending(state: GroupsState, groupId: string, topic: string): Generator<GroupRecord> {
+function* staleCommitted(state: GroupsState, group: string, topic: string, deletedId?: Uuid): Generator<readonly GroupRecord[]> {
+  const offsets = state.offsets.topicsOf(group).get(topic)
+  if (offsets === undefined) return
+  const present = state.deps.topics.byName(topic)
+  const keptAt = state.deps.wallTime()
+  for (const [partition, committed] of offsets.entries()) {
+    const topicId = committed.topicId === NO_UUID ? (deletedId ?? NO_UUID) : committed.topicId
+    if (present !== undefined && !isOfAnotherTopic({ ...committed, topicId }, present.id)) continue
+    const tombstone = offsetTombstone(group, topic, partition)
+    const { offset, leaderEpoch, metadata } = committed
+    const value = { topic, offset, leaderEpoch, metadata, keptAt, isStaged: false, replacedTopicId: NO_UUID }
+    yield isKeeping(state) && topicId !== NO_UUID
+      ? [{ type: 'keptOffset', key: { groupId: group, topicId, partition }, value }, tombstone]
+      : [tombstone]
+  }
+}
+
+function* stalePending(state: GroupsState, groupId: string, topic: string): Generator<readonly GroupRecord[]> {
   const present = state.deps.topics.byName(topic)
   for (const [partition, pending] of state.offsets.transactional.ofTopic(groupId, topic)) {
     const isStale = present === undefined || [...pending].every(({ value }) => isOfAnotherTopic(value, present.id))
-    if (isStale && !state.offsets.has(groupId, topic, partition)) yield offsetTombstone(groupId, topic, partition)
+    if (isStale && !state.offsets.has(groupId, topic, partition)) yield [offsetTombstone(groupId, topic, partition)]
   }
+}
+
+/** Nothing is committed if the group has already committed to the restored topic, or if a share group has taken its id. */
+function restoredCommit(state: GroupsState, { key, value }: KeptOffset, topic: string): readonly GroupRecord[] {
+  const { groupId: group, topicId, partition } = key
+  if (state.groups.get(group)?.type === 'share' || state.offsets.get(group, topic, partition)?.topicId === topicId) return []
+  const { offset, leaderEpoch, metadata } = value
+  const committed = { offset, leaderEpoch, metadata, commitTimestamp: state.deps.wallTime(), expireTimestamp: -1, topicId }
+  return [{ type: 'offsetCommit', key: { group, topic, partition }, value: committed }]
 }

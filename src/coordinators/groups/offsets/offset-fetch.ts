@@ -1,4 +1,4 @@
-import { NO_EPOCH, NO_OFFSET, NO_UUID, type Uuid } from '../../../base/units.ts'
+import { type Millis, NO_EPOCH, NO_OFFSET, NO_UUID, type Uuid } from '../../../base/units.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { GroupRequest, GroupResponse } from '../commands.ts'
 import type { ResultBuilder, TicketedCommand } from '../result-builder.ts'
@@ -10,6 +10,9 @@ type RequestedTopic = NonNullable<RequestedGroup['topics']>[number]
 type GroupResult = NonNullable<GroupResponse<'offsetFetch'>['groups']>[number]
 type TopicResult = NonNullable<GroupResult['topics']>[number]
 type PartitionResult = NonNullable<TopicResult['partitions']>[number]
+
+/** How long a restore may take from staging its offsets until this coordinator sees the topic, without any consumer missing them. */
+const restoreWaitMs: Millis = 30_000
 
 /**
  * OffsetFetch, in the shape of versions 8 to 10. A missing offset is -1 without an error, also for an unknown group. Only a coordinator
@@ -32,12 +35,26 @@ function fetchGroup(state: GroupsState, request: RequestedGroup, requireStable: 
   const error = state.groups.get(groupId)?.fetchError(memberId, memberEpoch) ?? ErrorCode.GROUP_ID_NOT_FOUND
   const exists = error !== ErrorCode.GROUP_ID_NOT_FOUND
   if (exists && error !== ErrorCode.NONE) return { groupId, topics: [], errorCode: error }
+  if (topics !== null && awaitsRestore(state, groupId, topics))
+    return { groupId, topics: [], errorCode: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS }
   const context = { state, groupId, requireStable, offsets: exists ? state.offsets.topicsOf(groupId) : new Map<string, TopicOffsets>() }
   return {
     groupId,
     topics: topics === null ? allTopics(context) : topics.map((topic) => requestedPartitions(context, topic)),
     errorCode: ErrorCode.NONE,
   }
+}
+
+/** A consumer can learn of a restored topic before its coordinator does. Without its offset, it would reset its position and skip records. */
+function awaitsRestore(state: GroupsState, groupId: string, topics: readonly RequestedTopic[]): boolean {
+  for (const { key, value } of state.offsets.kept.ofGroup(groupId)) {
+    if (!value.isStaged || !topics.some((it) => it.name === value.topic)) continue
+    const currentId = currentTopicId(state, value.topic)
+    // The topic exists, but its offsets need more than one batch.
+    if (currentId === key.topicId) return true
+    if (currentId === value.replacedTopicId && Math.abs(state.deps.wallTime() - value.keptAt) < restoreWaitMs) return true
+  }
+  return false
 }
 
 interface FetchContext {

@@ -1,4 +1,5 @@
 import type { EndTransactionRecord, GroupKey, GroupValue, PendingOffsetRecord } from '../records/group-record.ts'
+import { KeptOffsets } from './kept-offsets.ts'
 import { PendingOffsets } from './pending-offsets.ts'
 import { type CommittedOffset, TopicOffsets } from './topic-offsets.ts'
 
@@ -13,6 +14,7 @@ const noTopics: ReadonlyMap<string, TopicOffsets> = new Map()
  *  2. Pending offsets are never returned to clients, which can only learn that one exists (`isPending`).
  */
 export class OffsetStore {
+  readonly kept = new KeptOffsets()
   private readonly groups = new Map<string, Topics>()
   private readonly pending = new PendingOffsets()
   private count = 0

@@ -1,12 +1,18 @@
 import type { GroupRecord } from '../records/group-record.ts'
+import type { KeptOffsetKey } from '../records/kept-offset.ts'
 import type { OffsetStore } from './offset-store.ts'
 
 export function offsetTombstone(groupId: string, topic: string, partition: number): GroupRecord {
   return { type: 'offsetCommit', key: { group: groupId, topic, partition }, value: null }
 }
 
-/** Tombstones for all offsets of the group. Pending offsets are included, so that committing their transaction cannot restore them. */
+export function keptTombstone(key: KeptOffsetKey): GroupRecord {
+  return { type: 'keptOffset', key, value: null }
+}
+
+/** Tombstones for all offsets of the group, including the pending and kept ones, so that no commit or restore brings them back. */
 export function* offsetTombstonesOf(store: OffsetStore, groupId: string): Generator<GroupRecord> {
+  for (const { key } of store.kept.ofGroup(groupId)) yield keptTombstone(key)
   for (const [topic, offsets] of store.topicsOf(groupId)) {
     for (const partition of offsets.partitions()) yield offsetTombstone(groupId, topic, partition)
   }

@@ -57,6 +57,12 @@ export class TopicOffsets {
     return this.positionOf(partition) >= 0
   }
 
+  /** Whether `isOfAnotherTopic` holds for any offset. It creates no objects, because a new coordinator calls it for all groups. */
+  hasAnotherTopicThan(topicId: Uuid): boolean {
+    const isAnother = (id: Uuid) => id !== topicId && id !== NO_UUID && topicId !== NO_UUID
+    return this.texts?.some((text, at) => at % textStride === 1 && isAnother(text)) ?? isAnother(this.topicId)
+  }
+
   get(partition: number): CommittedOffset | null {
     const position = this.positionOf(partition)
     return position < 0 ? null : this.at(position)

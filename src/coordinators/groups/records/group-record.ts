@@ -16,6 +16,7 @@ import {
   consumerGroupTargetAssignmentMetadataValue,
 } from './consumer-group.ts'
 import { groupMetadataKey, groupMetadataValue } from './group-metadata.ts'
+import { keptOffsetKey, keptOffsetValue } from './kept-offset.ts'
 import { offsetCommitKey, offsetCommitValue } from './offset-commit.ts'
 import {
   shareGroupCurrentMemberAssignmentKey,
@@ -75,6 +76,7 @@ export const groupRecordTypes = {
   streamsGroupTargetAssignmentMember: { key: streamsGroupTargetAssignmentMemberKey, value: streamsGroupTargetAssignmentMemberValue },
   streamsGroupCurrentMemberAssignment: { key: streamsGroupCurrentMemberAssignmentKey, value: streamsGroupCurrentMemberAssignmentValue },
   streamsGroupTopology: { key: streamsGroupTopologyKey, value: streamsGroupTopologyValue },
+  keptOffset: { key: keptOffsetKey, value: keptOffsetValue },
 } as const
 
 export type GroupRecordType = keyof typeof groupRecordTypes

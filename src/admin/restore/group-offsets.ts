@@ -1,0 +1,54 @@
+import type { NodeId } from '../../base/units.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { isRetriableError } from '../../network/client/admin-error.ts'
+import { type OffsetsRestore, stagedOffsetsField, stageOffsetsField } from '../../protocol/deleted-topics.ts'
+import { alterDeletedReplicas } from './deleted-topics.ts'
+
+export interface StagedGroups {
+  /** The groups that get offsets. */
+  readonly groups: readonly string[]
+  /** The groups whose running consumers could skip restored records. */
+  readonly skippingGroups: readonly string[]
+  /** False if further groups may have had offsets. */
+  readonly isComplete: boolean
+  /** The brokers that run Kafka or an older release, and so keep no offsets. */
+  readonly unsupported: readonly NodeId[]
+}
+
+/**
+ * Has every group coordinator stage the deleted topic's offsets (decision 0110). It asks all brokers until each partition of
+ * `__consumer_offsets` has responded, because the user may lack the right to look up that topic's leaders.
+ */
+export async function stageGroupOffsets(client: AdminClient, restore: OffsetsRestore): Promise<StagedGroups> {
+  const finished = new Set<number>()
+  const maySkip = new Map<string, boolean>()
+  const unsupported = new Set<NodeId>()
+  let partitionCount: number | undefined
+  const askBroker = async (broker: NodeId) => {
+    try {
+      const field = stageOffsetsField.write(restore)
+      const staged = stagedOffsetsField.read(
+        await alterDeletedReplicas(client, broker, `restore topic ${restore.name}`, field, { retry: false }),
+      )
+      if (staged === null) return void unsupported.add(broker)
+      partitionCount = Math.max(partitionCount ?? 0, staged.partitionCount)
+      for (const partition of staged.partitions) finished.add(partition)
+      for (const group of staged.groups) maySkip.set(group.groupId, group.maySkip)
+    } catch (error) {
+      if (!isRetriableError(error)) throw error
+    }
+  }
+  const isComplete = () => finished.size === partitionCount
+  await client.retrying(
+    {},
+    async () => Promise.all((await client.metadata([])).brokers.map((it) => askBroker(it.nodeId))),
+    () => !isComplete() && unsupported.size === 0,
+  )
+  const groups = [...maySkip.keys()].sort()
+  return {
+    groups,
+    skippingGroups: groups.filter((it) => maySkip.get(it)),
+    isComplete: isComplete(),
+    unsupported: [...unsupported],
+  }
+}
