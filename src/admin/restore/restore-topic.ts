@@ -104,6 +104,7 @@ export async function restoreTopic(client: AdminClient, deletedName: string, opt
     if (endsTransactions) for (const [at, plan] of plans.entries()) plans[at] = await restore.endTransactions(plan)
     await restore.create(plans, configs, replacedTopicId, false)
     await restore.awaitReadable(plans)
+    await restore.checkAdopted(plans)
     if (endsTransactions) for (const plan of plans) await restore.endHangingTransactions(plan)
   }
   return {
@@ -308,6 +309,36 @@ class Restore {
       return ends.flatMap((end, at) => (end < (plans[at]?.source?.logEndOffset ?? 0) ? [at] : []))
     }
     this.pendingPartitions = await client.retrying({}, pending, (it) => it.length > 0)
+  }
+
+  /** A reservation does not protect a log from a replaced disk, from a removal by hand, or from a purge on an older release. */
+  async checkAdopted(plans: readonly PartitionPlan[]): Promise<void> {
+    const sources = this.pendingPartitions.flatMap((at) => plans[at]?.source ?? []).filter((it) => it.sizeBytes > 0)
+    const lost = []
+    for (const [broker, own] of grouped(sources, (it) => it.broker)) lost.push(...(await this.emptyReplicas(broker, own)))
+    if (lost.length === 0) return
+    throw new AdminError(
+      'KAFKA_STORAGE_ERROR',
+      `Topic ${this.name} was created, but partition(s) ${lost.join(', ')} are empty, because their logs disappeared during the restore. ` +
+        'Check the disks of their brokers, and list the deleted topics for other copies.',
+    )
+  }
+
+  /** Empty if the broker is unavailable, or has not seen the new topic yet. */
+  private async emptyReplicas(broker: NodeId, sources: readonly Copy[]): Promise<readonly number[]> {
+    const { client, name } = this
+    const once = { retry: false }
+    try {
+      const { topics } = await client.toBroker(broker, apis.metadata, { topics: [{ name }], allowAutoTopicCreation: false }, once)
+      if (topics[0]?.topicId !== this.newTopicId) return []
+      const request = { topics: [{ topic: name, partitions: sources.map((it) => it.partition) }] }
+      const { results } = await client.toBroker(broker, apis.describeLogDirs, request, once)
+      const replicas = results.flatMap((it) => it.topics).flatMap((it) => it.partitions)
+      return replicas.filter((it) => !it.isFutureKey && it.partitionSize === 0).map((it) => it.partitionIndex)
+    } catch (error) {
+      if (error instanceof AdminError) return []
+      throw error
+    }
   }
 
   private async reserve(broker: NodeId, partition: number, markers: Reservation['markers'] = [], markerEpoch = -1): Promise<Copy | null> {

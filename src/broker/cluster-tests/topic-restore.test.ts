@@ -374,6 +374,19 @@ test('a second restore or a new controller cancels a paused restore, and a dry r
   await assertReplicas(world, ['a'])
 })
 
+test('a restore fails if its reserved log was removed by hand', async (t) => {
+  const started = await cluster(2, {}, { quorum: 'kraft' })
+  const { world, remove } = started
+  await assignTo(world, [2])
+  await write(world, 'a')
+  await remove()
+  const paused = await pausedRestore(t, started)
+  await world.stop(2)
+  world.node(2).disk.removeTree(`/data/2/${filesOf(world, 2).join()}`)
+  await start(world, 2)
+  await assert.rejects(paused.resume(), /partition\(s\) 0 are empty/)
+})
+
 /** Topic t has the records a, b and c. Groups commit without being members. */
 async function groupCluster(nodes: number, properties: Readonly<Record<string, string>> = {}, options: ClusterWorldOptions = {}) {
   const offsetsTopic = { 'offsets.topic.num.partitions': '1', 'offsets.topic.replication.factor': String(nodes) }

@@ -101,7 +101,7 @@ export const odradekRows: readonly ConfigKey[] = [
     valid: atLeast(0),
     does:
       "How long brokers keep a deleted topic's files for `topic restore`. They are erased earlier if free space falls below three times " +
-      '`odradek.log.dir.low.space.bytes`. 0 erases them at once.',
+      '`odradek.log.dir.low.space.bytes`. Group offsets are kept an hour longer. 0 erases both at once.',
   }),
   long('odradek.log.dir.low.space.bytes', -1, 'medium', {
     valid: atLeast(-1),
