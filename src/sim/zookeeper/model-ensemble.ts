@@ -9,7 +9,7 @@ import type { MemoryNetwork } from '../memory-network.ts'
 import { Channel } from './channel.ts'
 import { decideAll, decideOne, type Decision } from './decide.ts'
 import { type LeaderSide, ModelMember } from './model-member.ts'
-import { ModelSessions } from './model-sessions.ts'
+import { ModelSessions, type SessionTable } from './model-sessions.ts'
 import type { Identity } from './acls.ts'
 import { defaultServerSettings, quotaCheck, type ServerSettings } from './server-settings.ts'
 import type { Origin, Transaction } from './transaction.ts'
@@ -45,6 +45,13 @@ interface Proposal {
   readonly heldBy: ReadonlySet<number>
 }
 
+/** A backup of the servers' data directories. */
+export interface EnsembleImage {
+  readonly order: readonly Transaction[]
+  readonly epoch: number
+  readonly sessions: SessionTable
+}
+
 const firstPort = 2181
 const oneWayMs: Millis = 0.5
 
@@ -69,7 +76,7 @@ export class ModelEnsemble implements LeaderSide {
   private readonly tickMs: Millis
   private readonly sessions: ModelSessions
   /** The tree with all committed transactions applied. */
-  private readonly committedTree = new Tree([worldAll])
+  private committedTree = new Tree([worldAll])
   private leadingAt = -1
   private epoch = 0
   private counter = 0
@@ -134,6 +141,25 @@ export class ModelEnsemble implements LeaderSide {
     if (at === this.leadingAt) this.loseLeader()
     member.die()
     this.network.kill(member.where.host, member.where.port)
+  }
+
+  image(): EnsembleImage {
+    return { order: [...this.order], epoch: this.epoch, sessions: this.sessions.table }
+  }
+
+  /** Returns all servers to an image. Epochs and zxids then repeat, as after a real restore. */
+  restore({ order, epoch, sessions }: EnsembleImage): void {
+    assert(
+      this.members.every((it) => it.role === 'down'),
+      'all servers are down',
+    )
+    this.order.splice(0, Infinity, ...order)
+    this.epoch = epoch
+    this.proposals = []
+    this.sessions.table = sessions
+    this.committedTree = new Tree([worldAll])
+    for (const { effects, zxid, time } of order) for (const effect of effects) this.committedTree.apply(effect, zxid, time)
+    for (const member of this.members) member.restore(order)
   }
 
   /** Simulates SIGSTOP; `resume` simulates SIGCONT. */

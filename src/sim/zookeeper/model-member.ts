@@ -47,7 +47,7 @@ export class ModelMember implements ServerSide {
   connectionsAccepted = 0
   toLeader: Channel | null = null
   fromLeader: Channel | null = null
-  readonly tree = new Tree([worldAll])
+  tree = new Tree([worldAll])
   private readonly leading: LeaderSide
   private readonly connections = new Set<ModelConnection>()
   private touched = new Set<bigint>()
@@ -104,6 +104,16 @@ export class ModelMember implements ServerSide {
     this.fromLeader = null
     this.touched.clear()
     for (const connection of [...this.connections]) connection.drop()
+  }
+
+  /** Replaces the data of a server that is down. */
+  restore(order: readonly Transaction[]): void {
+    this.tree = new Tree([worldAll])
+    this.epoch = 0
+    this.logged = 0
+    this.applied = 0
+    this.lastZxid = 0n
+    this.execute(order, order.length)
   }
 
   /** Applies the transactions up to index `end`. */

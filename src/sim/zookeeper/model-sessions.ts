@@ -11,9 +11,11 @@ interface SessionRecord {
   isClosing: boolean
 }
 
+export type SessionTable = ReadonlyMap<bigint, SessionRecord>
+
 /** The leader's session table (org.apache.zookeeper.server.SessionTrackerImpl). */
 export class ModelSessions {
-  private readonly records = new Map<bigint, SessionRecord>()
+  private records = new Map<bigint, SessionRecord>()
   private readonly tickMs: Millis
   private readonly prng: Prng
   private createdCount = 0n
@@ -25,6 +27,14 @@ export class ModelSessions {
 
   get ids(): readonly bigint[] {
     return [...this.records.keys()]
+  }
+
+  get table(): SessionTable {
+    return new Map(this.records)
+  }
+
+  set table(table: SessionTable) {
+    this.records = new Map(table)
   }
 
   create(at: number, timeoutMs: Millis, now: Millis): bigint {
