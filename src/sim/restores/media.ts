@@ -2,6 +2,7 @@ import { assert } from '../../base/assert.ts'
 import type { NodeId } from '../../base/units.ts'
 import type { ClusterWorld } from '../cluster-world.ts'
 import { type DirectoryImage, imageOf, restoreImage } from '../disk-image.ts'
+import type { ModelEnsemble } from '../zookeeper/model-ensemble.ts'
 import { logsIn, type StoredLog } from './stored-records.ts'
 
 /** Storage that is backed up and restored as a whole. Faults and the checker know a cluster's storage only through this interface. */
@@ -73,4 +74,23 @@ export function volumesOf(world: ClusterWorld): readonly Volume[] {
     const directories = new Set([...(world.hasBroker(id) ? config.logDirs : []), config.metadataLogDir])
     return [...directories].map((directory) => new Volume(world, id, directory))
   })
+}
+
+/** All servers of the ensemble. A restore restarts them. */
+export function ensembleMedium(ensemble: ModelEnsemble): Medium {
+  return {
+    name: 'the ensemble',
+    node: null,
+    holdsMetadata: true,
+    holdsLogs: false,
+    takeImage: () => {
+      const image = ensemble.image()
+      return () => {
+        for (const { where } of ensemble.members) ensemble.kill(where.at)
+        ensemble.restore(image)
+        ensemble.launchAll()
+      }
+    },
+    storedLogs: () => [],
+  }
 }

@@ -14,7 +14,7 @@ import { Applications } from './applications.ts'
 import { Changes } from './changes.ts'
 import type { RunContext } from './context.ts'
 import { RestoreFaults } from './faults.ts'
-import { volumesOf } from './media.ts'
+import { ensembleMedium, volumesOf } from './media.ts'
 import { Operator } from './operator.ts'
 import { propertiesOf, type RestoreFault, type RestoresOptions } from './options.ts'
 import { RecordChecker } from './record-checker.ts'
@@ -47,7 +47,7 @@ export class RestoresRun {
     const world = this.createWorld(prng)
     const nodes = new Nodes(world, new NetworkFaults(world.network), eventLog, [], new CorruptionTracker(world))
     this.context = { world, nodes, eventLog, prng }
-    const media = volumesOf(world)
+    const media = [...volumesOf(world), ...(world.ensemble === null ? [] : [ensembleMedium(world.ensemble)])]
     this.checker = new RecordChecker(media, () => world.clock.mono())
     this.applications = new Applications(this.context, this.checker)
     this.changes = new Changes(this.context, this.applications, this.checker)
