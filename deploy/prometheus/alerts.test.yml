@@ -149,6 +149,21 @@ tests:
               summary: An unclean leader election may have lost acknowledged records
               runbook: docs/operations/alerts.md#kafkauncleanleaderelection
 
+  - name: KafkaRecordsSetAside waits for a corrupt replica to be fetched again
+    interval: 1m
+    input_series:
+      - series: 'odradek_set_aside_logs{job="odradek",instance="n1"}'
+        values: 1x20
+    alert_rule_test:
+      - { eval_time: 10m, alertname: KafkaRecordsSetAside, exp_alerts: [] }
+      - eval_time: 16m
+        alertname: KafkaRecordsSetAside
+        exp_alerts:
+          - exp_labels: { severity: critical, job: odradek, instance: n1 }
+            exp_annotations:
+              summary: n1 holds set-aside records that consumers cannot read
+              runbook: docs/operations/alerts.md#kafkarecordssetaside
+
   - name: KafkaUnderReplicatedPartitions tolerates a restart
     interval: 1m
     input_series:

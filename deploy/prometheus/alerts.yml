@@ -74,6 +74,15 @@ groups:
           summary: 'An unclean leader election may have lost acknowledged records'
           runbook: docs/operations/alerts.md#kafkauncleanleaderelection
 
+      # A corrupt replica counts until it has been fetched again.
+      - alert: KafkaRecordsSetAside
+        expr: odradek_set_aside_logs > 0
+        for: 15m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} holds set-aside records that consumers cannot read'
+          runbook: docs/operations/alerts.md#kafkarecordssetaside
+
   - name: kafka-replication
     rules:
       # Shorter periods are normal in a rolling restart.

@@ -100,7 +100,7 @@ export const logEvents = {
     'replicas-left': 'Replicas on a full or slow disk left the ISR.',
     'hand-over-unanswered': 'The request to leave the ISR got no response and is retried.',
     'partition-unknown-after-recovery': 'The metadata that `quorum recover` kept does not assign a local log, which is kept as `-stray`.',
-    'partition-gone': 'A partition is not assigned to this broker any more, and its log is removed or kept as `-stray`.',
+    'partition-gone': 'A partition is not assigned to this broker any more, and its log is removed or set aside.',
     'deleted-topic-erased': 'The kept logs of a deleted topic are erased, because they expired, were purged, or disk space is low.',
     'deleted-topic-purged': 'A user purges the kept logs of a deleted topic. The line names the principal.',
     'deleted-log-reserved': 'A user restores a partition of a deleted topic. The line names the principal.',
@@ -184,6 +184,9 @@ export const logEvents = {
   },
   Corruption: {
     'replica-rotten': 'A replica contains a corrupt batch. See [a corrupt replica](../operations/recovery.md#a-corrupt-replica).',
+    'records-set-aside':
+      'Records that may have been committed were set aside. See [set-aside records](../operations/recovery.md#set-aside-records).',
+    'set-aside-erased': 'Set-aside records were erased. The line names the principal, or the replica that replaced them.',
     'replica-set-aside': 'A corrupt replica was renamed to `-stray` and is fetched again.',
     'replica-irreplaceable': 'A corrupt or incomplete replica cannot be replaced, because no other replica is in sync.',
     'index-rotten': 'An index does not match its log and is discarded.',

@@ -139,6 +139,8 @@ export interface Disk {
   /** Removes all permissions of users outside the owner's group from a file or directory with credentials, if the file system allows it. */
   restrictAccess(path: string): void
   rename(from: string, to: string): void
+  /** Creates a hard link. Not every file system can, so callers must be able to copy instead. */
+  link?(from: string, to: string): void
   /** Ignores a missing file. The name is removed immediately; the space may be freed slightly later. */
   remove(path: string): void
   /** Deletes a file or a directory tree, ignoring a missing one. Blocks until the space is freed. */

@@ -1,4 +1,5 @@
 import type { NodeId, Timestamp, TopicPartition } from '../base/units.ts'
+import { type SetAsideReason, setAsideReasons } from '../protocol/set-aside.ts'
 import type { LogPorts } from './options.ts'
 
 const topicNameMax = 249
@@ -43,16 +44,29 @@ export function parseFutureName(name: string): TopicPartition | null {
   return partition === undefined ? null : parsePartitionName(partition)
 }
 
-const strayPattern = /^(.+-\d{1,10})\.([0-9a-f]{16})[0-9a-f]{16}-stray$/
-
 /**
- * Parses the name of a quarantined log into its partition and quarantine time. Returns null for any other name, including Kafka's `-stray`
- * names.
+ * Starts the 32 digits of a set-aside directory; the reason's index and the time follow. Older releases read the first 16 digits as the time
+ * from which a stray log expires. With this prefix they find no valid time, and keep the log.
  */
-export function parseQuarantinedName(name: string): { readonly partition: string; readonly at: Timestamp } | null {
-  const match = strayPattern.exec(name)
-  const at = Number.parseInt(match?.[2] ?? '', 16)
-  return match?.[1] === undefined || !Number.isSafeInteger(at) ? null : { partition: match[1], at }
+const setAsidePrefix = 'a5d'
+const strayPattern = /([^/]+?)(?:\.([0-9a-zA-Z]+))?-stray$/
+const setAsideDigits = new RegExp(`^(?:${setAsidePrefix}([0-9a-f])|0000)([0-9a-f]{12})[0-9a-f]{16}$`)
+
+export interface StrayName {
+  /** A long topic name is shortened. */
+  readonly at: TopicPartition
+  readonly reason: SetAsideReason
+  /** 0 in Kafka's names. */
+  readonly time: Timestamp
+}
+
+/** Parses the name or path of a partition's `-stray` directory, from Kafka or any release. Returns null for any other name. */
+export function parseStrayName(name: string): StrayName | null {
+  const [, partition = '', digits = ''] = strayPattern.exec(name) ?? []
+  const at = parsePartitionName(partition)
+  if (at === null || at.topic === '__cluster_metadata') return null
+  const [, reason = '0', time = '0'] = setAsideDigits.exec(digits) ?? []
+  return { at, reason: setAsideReasons[Number.parseInt(reason, 16)] ?? 'stray', time: Number.parseInt(time, 16) }
 }
 
 export function isStrayName(name: string): boolean {
@@ -64,23 +78,32 @@ export function isDeletedName(name: string): boolean {
   return name.endsWith('-delete')
 }
 
-/** Renames the directory of a closed log to a `-stray` or `-delete` name, and returns the new path. Throws DiskError. */
-export function renameAside(ports: LogPorts, directory: string, kind: '-delete' | '-stray' = '-stray'): string {
-  const path = renamedPath(directory, ports.clock.wall(), kind)
+/** Renames the directory of a closed log to a `-delete` name, and returns the new path. Throws DiskError. */
+export function renameForDeletion(ports: LogPorts, directory: string): string {
+  const path = renamedPath(directory, ports.clock.wall(), '-delete')
   ports.disk.rename(directory, path)
   return path
 }
 
-let renameCount = 0
+/** Builds Kafka's name for a deleted or future log directory. Its 32 hexadecimal digits hold the time and a counter. */
+export function renamedPath(directory: string, now: Timestamp, kind: '-delete' | '-future'): string {
+  return withSuffix(directory, now.toString(16).padStart(16, '0'), kind)
+}
 
-/**
- * Builds Kafka's name for a deleted, stray or future log directory. Its 32 hexadecimal digits hold the time and a counter. The partition
- * name is shortened so that the result fits in 255 characters.
- */
-export function renamedPath(directory: string, now: Timestamp, kind: '-delete' | '-stray' | '-future'): string {
+/** Builds the name of a set-aside directory, which Kafka takes for a stray log. */
+export function setAsidePath(directory: string, now: Timestamp, reason: SetAsideReason): string {
+  return withSuffix(directory, setAsidePrefix + setAsideReasons.indexOf(reason).toString(16) + now.toString(16).padStart(12, '0'), '-stray')
+}
+
+let renameCount = 0
+const fileNameMax = 255
+
+/** As in Kafka, a topic name that is too long is shortened, and the partition number stays. A future log must not pass for another topic's. */
+function withSuffix(directory: string, firstDigits: string, kind: '-delete' | '-stray' | '-future'): string {
   const slash = directory.lastIndexOf('/')
   renameCount += 1
-  const suffix = `.${now.toString(16).padStart(16, '0')}${renameCount.toString(16).padStart(16, '0')}${kind}`
   const name = directory.slice(slash + 1).replace(numberSuffix, '')
-  return directory.slice(0, slash + 1) + name.slice(0, 255 - suffix.length) + suffix
+  const number = kind === '-future' ? '' : (/-\d+$/.exec(name)?.[0] ?? '')
+  const suffix = `${number}.${firstDigits}${renameCount.toString(16).padStart(16, '0')}${kind}`
+  return directory.slice(0, slash + 1) + name.slice(0, Math.min(name.length - number.length, fileNameMax - suffix.length)) + suffix
 }

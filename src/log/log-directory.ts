@@ -1,7 +1,8 @@
 import { assert } from '../base/assert.ts'
 import { DiskError, isOutOfFiles, isOutOfSpace } from '../base/ports.ts'
 import { sleep, TimeSlices, yieldToEventLoop } from '../base/time-slices.ts'
-import { type Millis, type Offset, partitionName, type Timestamp, type TopicPartition, type Uuid } from '../base/units.ts'
+import { type Millis, type Offset, partitionName, type TopicPartition, type Uuid } from '../base/units.ts'
+import type { SetAsideReason } from '../protocol/set-aside.ts'
 import {
   CheckpointError,
   type DirectoryIdentity,
@@ -10,7 +11,7 @@ import {
   parseMetaProperties,
 } from './checkpoints.ts'
 import { CleanerCheckpoint } from './compaction/cleaner-checkpoint.ts'
-import { renamedPath, isDeletedName, isValidTopicName } from './directory-names.ts'
+import { renamedPath, isDeletedName, isStrayName, isValidTopicName } from './directory-names.ts'
 import { DirectoryCheckpoints, type HighWatermarkOf, checkpointEntry } from './directory/checkpoint-files.ts'
 import { type DeletedMetadata, type DeletionManifest, encodeManifest, manifestName } from './directory/deletion-manifest.ts'
 import { FutureLogs } from './directory/future-logs.ts'
@@ -22,6 +23,8 @@ import type { LogConfig } from './log-config.ts'
 import { type LogPorts, type LogShared, NONE_STORED, partitionMetadataName, type PartitionLogOptions } from './options.ts'
 import { CorruptLogError } from './outcomes.ts'
 import { PartitionLog } from './partition-log.ts'
+import { setAsideManifestName } from './set-aside/manifest.ts'
+import { SetAsideLogs } from './set-aside/set-aside-logs.ts'
 import { writeSmall } from './small-file.ts'
 
 export type { DirectoryIdentity } from './checkpoints.ts'
@@ -60,6 +63,7 @@ export class LogDirectory {
   /** The disk is full: the broker rejects new records, and everything else continues. The broker's free space monitor sets this. */
   isFull = false
   readonly kept: KeptLogs
+  readonly setAside: SetAsideLogs
   private readonly ports: LogPorts
   private readonly options: LogDirectoryOptions
   private readonly lock: { release(): void }
@@ -91,8 +95,9 @@ export class LogDirectory {
       ? parseMetaProperties(ports.disk.readSmall(this.identityPath).toString())
       : null
     this.checkpoints = new DirectoryCheckpoints(ports, options.path, this.hasLog)
-    this.strays = new StrayLogs(ports, options.path, options.shared.files, this.paths)
+    this.strays = new StrayLogs(ports, options.shared.files, this.paths)
     this.kept = new KeptLogs(ports, options)
+    this.setAside = new SetAsideLogs(ports, options.path, (path) => this.pendingDeletions.push(path))
     this.futureLogs = new FutureLogs(ports)
     this.cleanerCheckpoint = new CleanerCheckpoint(ports, options.path, this.hasLog)
   }
@@ -227,7 +232,7 @@ export class LogDirectory {
       this.keep(log)
       if (log.topicId === null || log.topicId === topicId) return log
       // The log failed to open earlier for lack of space, and its topic has since been deleted and recreated.
-      this.quarantine(topic, partition)
+      this.quarantine(topic, partition, 'unknown-topic')
       return await this.create(topic, partition, topicId, config)
     } catch (error) {
       // The next startup would mistake a directory without a topic id for a log of another topic.
@@ -357,6 +362,7 @@ export class LogDirectory {
   }
 
   private readonly onSetAside = (path: string): void => {
+    this.setAside.onFound(path)
     if (!this.kept.load(path) && isDeletedName(path)) this.pendingDeletions.push(path)
   }
 
@@ -367,9 +373,10 @@ export class LogDirectory {
 
   /** Queues a kept or stray log for deletion. The manifest goes first, so that a restart does not keep half a log. Throws DiskError. */
   erase(path: string): void {
-    this.ports.disk.remove(`${path}/${manifestName}`)
+    if (this.ports.disk.exists(path)) this.ports.disk.remove(`${path}/${manifestName}`)
     this.kept.forget(path)
-    this.pendingDeletions.push(path)
+    if (isStrayName(path)) this.setAside.erase(path)
+    else this.pendingDeletions.push(path)
   }
 
   get hasPendingDeletions(): boolean {
@@ -396,7 +403,7 @@ export class LogDirectory {
     this.kept.forget(kept.path)
     if (cleanedOffset >= 0) await this.guard(this.cleanerCheckpoint.raise({ topic, partition, offset: cleanedOffset }))
     await this.guard(disk.syncDirectory(this.path))
-    disk.remove(`${path}/${manifestName}`)
+    for (const file of [manifestName, setAsideManifestName]) disk.remove(`${path}/${file}`)
   }
 
   private renameOrPostpone(name: string, log?: PartitionLog): void {
@@ -417,17 +424,15 @@ export class LogDirectory {
     this.pendingRenames.delete(name)
   }
 
-  /** Renames a partition's directory, open or not, to a `-stray` name, so that a new log can take its place. Throws DiskError. */
-  quarantine(topic: string, partition: number): void {
+  /** Sets a partition's whole log aside, open or not, so that a new log can take its place. Throws DiskError. */
+  quarantine(topic: string, partition: number, reason: SetAsideReason = 'corrupt'): void {
     const name = partitionName(topic, partition)
-    this.strays.quarantine(name, this.open.get(name) ?? null)
-    this.open.delete(name)
-  }
-
-  /** Queues the logs that were quarantined before `before` for deletion. Throws DiskError. */
-  expireQuarantined(before: Timestamp): void {
-    for (const path of this.strays.quarantinedBefore(before))
-      if (!this.pendingDeletions.includes(path) && !this.kept.isReserved(path)) this.erase(path)
+    const log = this.open.get(name)
+    if (log !== undefined) {
+      log.abandon()
+      this.setAside.addLog(log.directory, log, log, reason)
+      this.open.delete(name)
+    } else if (this.strays.has(name)) this.strays.moveAway(name, (path) => this.setAside.addLog(path, { topic, partition }, null, reason))
   }
 
   /** Deletes one queued directory. Returns false if there is none. Calls must not overlap. Rejects with DiskError. */

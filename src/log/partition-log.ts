@@ -16,7 +16,7 @@ import {
 import { type CleaningPlan, planCleaning } from './compaction/cleaning-plan.ts'
 import type { CleanerOptions } from './compaction/cleaning-run.ts'
 import { type CleaningOutcome, cleanLog } from './compaction/cleaner.ts'
-import { renamedPath, renameAside } from './directory-names.ts'
+import { renameForDeletion } from './directory-names.ts'
 import type { EpochStart } from './leader-epoch-cache.ts'
 import { LocalLog } from './local-log.ts'
 import type { LogConfig } from './log-config.ts'
@@ -42,6 +42,7 @@ import { type ScrubResult, scrubLog, type ScrubControl } from './scrubbing/scrub
 import { repairMetadataFiles } from './scrubbing/metadata-files.ts'
 import { type ClosedSegment, SegmentExport, SegmentGoneError } from './segment-export.ts'
 import type { Segment } from './segments/segment.ts'
+import { type LogSuffix, suffixOf } from './set-aside/log-suffix.ts'
 import { findMaxTimestamp, findTimestamp } from './timestamps.ts'
 import { initTopicId } from './topic-id.ts'
 import { findAborted } from './transactions/aborted-lookup.ts'
@@ -337,6 +338,11 @@ export class PartitionLog {
     return offset < tail.startOffset ? Infinity : tail.bytesFrom(offset)
   }
 
+  /** The batches that `truncateTo(offset)` would remove. Throws DiskError, CorruptLogError. */
+  suffixFrom(offset: Offset): LogSuffix {
+    return this.local.guarded(() => suffixOf(this.local, offset))
+  }
+
   /** Removes all batches and leader epochs at or above `offset`. A DiskError during the truncation fails the log. */
   truncateTo(offset: Offset): void {
     if (offset < this.logEndOffset) this.local.ports.disk.descriptors.checkAvailable(this.directory)
@@ -604,15 +610,7 @@ export class PartitionLog {
   /** Closes the log, renames its directory to a `-delete` name, and returns that path for `Disk.discardTree`. */
   deleteOnDisk(): string {
     this.abandon()
-    const path = renamedPath(this.directory, this.local.ports.clock.wall(), '-delete')
-    this.local.ports.disk.rename(this.directory, path)
-    return path
-  }
-
-  /** Closes the log, and renames its directory to a `-stray` name so that an operator can inspect it. Throws DiskError. */
-  quarantineOnDisk(): void {
-    this.abandon()
-    renameAside(this.local.ports, this.directory)
+    return renameForDeletion(this.local.ports, this.directory)
   }
 
   describe(): Record<string, unknown> {

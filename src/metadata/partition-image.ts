@@ -1,4 +1,6 @@
-import type { Epoch, NodeId, Uuid } from '../base/units.ts'
+import { type Epoch, NO_EPOCH, type NodeId, type Uuid } from '../base/units.ts'
+import { PrivateField } from '../protocol/private-field.ts'
+import { int32, type Tagged } from '../protocol/schema.ts'
 import type { PartitionChangeRecord, PartitionRecord } from './records/topics.ts'
 
 /** The state of one partition, like Kafka's PartitionRegistration. Immutable, so callers can compare old and new states. */
@@ -21,6 +23,15 @@ export interface PartitionImage {
   readonly directories: readonly Uuid[]
   readonly eligibleLeaderReplicas: readonly NodeId[]
   readonly lastKnownElr: readonly NodeId[]
+  /** The last leader epoch in which the partition was RECOVERING, so that earlier epochs may have lost records. NO_EPOCH if none is known. */
+  readonly uncleanEpoch: Epoch
+}
+
+const uncleanEpochField = new PrivateField('UncleanEpoch', 21_200, { epoch: int32('0+') })
+
+/** To be spread into a PartitionRecord. Replay derives the epoch from the partition's changes, which a snapshot lacks. */
+export function uncleanEpochTag(epoch: Epoch): Tagged {
+  return epoch === NO_EPOCH ? {} : uncleanEpochField.write({ epoch })
 }
 
 /** LeaderRecoveryState. A partition is RECOVERING from an unclean election until the leader reports that it has recovered. */
@@ -97,12 +108,15 @@ export function partitionFromRecord(record: PartitionRecord, topicId: Uuid): Par
     directories: intern(directories),
     eligibleLeaderReplicas: intern(record.eligibleLeaderReplicas ?? []),
     lastKnownElr: intern(record.lastKnownElr ?? []),
+    uncleanEpoch: record.leaderRecoveryState === RECOVERING ? record.leaderEpoch : (uncleanEpochField.read(record)?.epoch ?? NO_EPOCH),
   }
 }
 
 /** Applies a PartitionChangeRecord (PartitionRegistration.merge). */
 export function partitionAfter(before: PartitionImage, change: PartitionChangeRecord): PartitionImage {
   const leaderChanges = change.leader !== NO_LEADER_CHANGE
+  const leaderEpoch = leaderChanges ? before.leaderEpoch + 1 : before.leaderEpoch
+  const recovery = change.leaderRecoveryState === NO_RECOVERY_STATE_CHANGE ? before.leaderRecoveryState : change.leaderRecoveryState
   return {
     topicId: before.topicId,
     partition: before.partition,
@@ -111,12 +125,13 @@ export function partitionAfter(before: PartitionImage, change: PartitionChangeRe
     removingReplicas: change.removingReplicas === null ? before.removingReplicas : intern(change.removingReplicas),
     addingReplicas: change.addingReplicas === null ? before.addingReplicas : intern(change.addingReplicas),
     leader: leaderChanges ? change.leader : before.leader,
-    leaderRecoveryState: change.leaderRecoveryState === NO_RECOVERY_STATE_CHANGE ? before.leaderRecoveryState : change.leaderRecoveryState,
-    leaderEpoch: leaderChanges ? before.leaderEpoch + 1 : before.leaderEpoch,
+    leaderRecoveryState: recovery,
+    leaderEpoch,
     partitionEpoch: before.partitionEpoch + 1,
     directories: directoriesAfter(before, change),
     eligibleLeaderReplicas: change.eligibleLeaderReplicas === null ? before.eligibleLeaderReplicas : intern(change.eligibleLeaderReplicas),
     lastKnownElr: change.lastKnownElr === null ? before.lastKnownElr : intern(change.lastKnownElr),
+    uncleanEpoch: recovery === RECOVERING ? leaderEpoch : before.uncleanEpoch,
   }
 }
 

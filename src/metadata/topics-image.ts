@@ -3,7 +3,7 @@ import type { Uuid } from '../base/units.ts'
 import type { ChangeLog, PartitionListener } from './changes.ts'
 import { hasDirectories } from './metadata-version.ts'
 import { newRecord } from './new-record.ts'
-import { type PartitionImage, partitionAfter, partitionFromRecord } from './partition-image.ts'
+import { type PartitionImage, partitionAfter, partitionFromRecord, uncleanEpochTag } from './partition-image.ts'
 import type { MetadataRecord } from './record-types.ts'
 import type { ClearElrRecord, PartitionChangeRecord, PartitionRecord, RemoveTopicRecord, TopicRecord } from './records/topics.ts'
 
@@ -138,5 +138,6 @@ export function partitionToRecord(partition: PartitionImage, metadataVersion: nu
     directories: hasDirectories(metadataVersion) ? partition.directories : [],
     eligibleLeaderReplicas: elr.length === 0 ? null : elr,
     lastKnownElr: lastKnownElr.length === 0 ? null : lastKnownElr,
+    ...uncleanEpochTag(partition.uncleanEpoch),
   })
 }

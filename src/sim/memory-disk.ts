@@ -178,6 +178,15 @@ export class MemoryDisk implements Disk {
     })
   }
 
+  link(from: string, to: string): void {
+    this.count('link')
+    const node = this.find(from)
+    if (!(node instanceof MemoryFile)) throw new DiskError('ENOENT', from, 'link')
+    const [directory, name] = this.parent(to)
+    this.beforeChange('create', to)
+    directory.change((entries) => entries.set(name, node))
+  }
+
   remove(path: string): void {
     this.count('remove')
     const [directory, name] = this.parent(path)

@@ -23,6 +23,7 @@ export const problemKinds = [
   'under-min-isr',
   'under-replicated',
   'repair-blocked',
+  'set-aside-data',
   'quorum-majority',
   'certificate-expired',
   'certificate-expiring',

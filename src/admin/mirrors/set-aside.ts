@@ -2,30 +2,18 @@
 import type { Offset } from '../../base/units.ts'
 import { divergedTopicName } from '../../metadata/mirror-patterns.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
-import { AdminError, hasCode } from '../../network/client/admin-error.ts'
+import { AdminError } from '../../network/client/admin-error.ts'
 import { Fetcher } from '../../network/client/records/fetcher.ts'
 import { Producer } from '../../network/client/records/producer.ts'
 import type { ConsumedRecord, RecordToProduce } from '../../network/client/records/topic-record.ts'
 import { crc32c } from '../../protocol/records/crc32c.ts'
-import { createTopic } from '../topic-changes.ts'
+import { copyOf, createCopyTopic } from '../set-aside/copy-topic.ts'
 import { describeTopics } from '../topics.ts'
 import { awaitMirrors, type WaitOptions } from './await-mirrors.ts'
 import { isDiverging, type TopicDivergence } from './divergence.ts'
 
 export const offsetHeader = 'odradek.mirror.offset'
 const offsetHeaderKey = Buffer.from(offsetHeader)
-const int64Max = String(2n ** 63n - 1n)
-
-/** The cluster's defaults must neither refuse nor remove a copy. Copies are uncompressed, and so can exceed the original's size limit. */
-const configs = Object.entries({
-  'cleanup.policy': 'delete',
-  'retention.ms': '-1',
-  'retention.bytes': '-1',
-  'max.message.bytes': String(100 * 1024 * 1024),
-  'message.timestamp.type': 'CreateTime',
-  'message.timestamp.before.max.ms': int64Max,
-  'message.timestamp.after.max.ms': int64Max,
-}).map(([name, value]) => ({ name, value }))
 
 export interface SetAsideTopic {
   readonly name: string
@@ -48,7 +36,7 @@ export async function setAside(client: AdminClient, topic: TopicDivergence, opti
     }
     for (const record of page) {
       records += 1
-      if (record.offset > (target.lastOffsets.get(record.partition) ?? -1)) target.producer.append(copyOf(record), records)
+      if (record.offset > (target.lastOffsets.get(record.partition) ?? -1)) target.producer.append(copyWithOffset(record), records)
     }
     await target.producer.send()
     options.onProgress?.(`Copying the diverging records of ${name} to ${savedTo}: ${records} so far.`)
@@ -74,17 +62,14 @@ async function* divergingRecords(
   }
 }
 
-function copyOf({ partition, offset, timestamp, key, value, headers }: ConsumedRecord): RecordToProduce {
-  const origin = { key: offsetHeaderKey, value: Buffer.from(String(offset)) }
-  return { partition, key, value, headers: [...headers, origin], timestamp: typeof timestamp === 'number' ? timestamp : undefined }
+function copyWithOffset(record: ConsumedRecord): RecordToProduce {
+  return copyOf(record, [{ key: offsetHeaderKey, value: Buffer.from(String(record.offset)) }])
 }
 
 async function createTarget(client: AdminClient, original: TopicDivergence, name: string): Promise<void> {
   const [described] = await describeTopics(client, [original.name])
   const replicationFactor = described?.partitions[0]?.replicas.length
-  await createTopic(client, { name, partitions: original.partitions.length, replicationFactor, configs }).catch((error: unknown) => {
-    if (!hasCode(error, 'TOPIC_ALREADY_EXISTS')) throw error
-  })
+  await createCopyTopic(client, { name, partitions: original.partitions.length, replicationFactor })
 }
 
 /** The original offsets by partition. It first waits for the writes of an interrupted run to commit. */

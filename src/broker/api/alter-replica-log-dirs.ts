@@ -1,5 +1,6 @@
 import type { Handler, ResponseDraftOf } from '../../network/server/handlers.ts'
 import type { BrokerContext } from './context.ts'
+import { serveSetAside } from './set-aside.ts'
 import { alterDeletedReplicas } from './deleted-topics.ts'
 
 type TopicResult = NonNullable<ResponseDraftOf<'alterReplicaLogDirs'>['results']>[number]
@@ -14,6 +15,8 @@ export function alterReplicaLogDirsHandler(broker: BrokerContext): Handler<'alte
   return async (request, context) => {
     const aboutDeleted = alterDeletedReplicas(broker, request, context)
     if (aboutDeleted !== null) return aboutDeleted
+    const setAside = serveSetAside(broker, request, context)
+    if (setAside !== null) return { results: [], ...(await setAside) }
     const byTopic = new Map<string, Result[]>()
     for (const { path, topics } of request.dirs) {
       for (const { name, partitions } of topics) {

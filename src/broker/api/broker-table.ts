@@ -48,6 +48,7 @@ import { describeTopicPartitionsHandler } from './describe-topic-partitions.ts'
 import { forwardableVersions } from './forwarding.ts'
 import type { PeerContacts } from '../metadata/peer-contacts.ts'
 import type { DeletedLogs } from '../log-dirs/deleted-logs.ts'
+import type { SetAsideManager } from '../log-dirs/set-aside-manager.ts'
 import { fetchHandler } from './fetch/fetch.ts'
 import type { GroupHandlersContext } from './groups/context.ts'
 import { describeShareGroupOffsetsHandler, type ShareOffsetSources } from './groups/describe-share-group-offsets.ts'
@@ -101,6 +102,7 @@ export interface BrokerParts {
   readonly markerWriter: MarkerWriter
   readonly moves: ReplicaMoves
   readonly deletedLogs: DeletedLogs
+  readonly setAside: SetAsideManager
   /** The conditions that `health` names. */
   readonly findings: () => readonly NodeFinding[]
   readonly wrapHandlers: BrokerNodeOptions['wrapHandlers']
@@ -180,6 +182,7 @@ function contextOf({
   directories,
   moves,
   deletedLogs,
+  setAside,
   links,
   findings,
 }: BrokerParts): GroupHandlersContext {
@@ -214,6 +217,7 @@ function contextOf({
     unreachableBrokers: () => links.unreachable,
     deletedLogs,
     stageOffsets: (restore) => groups.stageOffsets(restore),
+    setAside,
     moveReplica: (topic, partition, path) => moves.request(topic, partition, path),
     groups,
     verifier,

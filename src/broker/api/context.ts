@@ -15,6 +15,7 @@ import type { Draft, Message, Schema } from '../../protocol/schema.ts'
 import type { UnreachableBroker } from '../../protocol/unreachable-brokers.ts'
 import type { RemoteStatus } from '../../protocol/remote-status.ts'
 import type { DeletedLogs } from '../log-dirs/deleted-logs.ts'
+import type { SetAsideManager } from '../log-dirs/set-aside-manager.ts'
 import type { TopicMirror } from '../../metadata/mirrors.ts'
 
 /** The handlers' view of a local replica. `HostedPartition` implements it. */
@@ -118,6 +119,7 @@ export interface BrokerContext {
   readonly unreachableBrokers?: () => readonly UnreachableBroker[]
   readonly deletedLogs?: Pick<DeletedLogs, 'list' | 'nameOf' | 'reserve' | 'purge' | 'reservations'>
   readonly stageOffsets?: (restore: OffsetsRestore) => Promise<StagedOnBroker>
+  readonly setAside?: SetAsideManager
   /** Starts moving one replica for AlterReplicaLogDirs. */
   moveReplica(topic: string, partition: number, path: string): Promise<ErrorCode>
 }

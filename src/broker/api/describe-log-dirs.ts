@@ -11,6 +11,7 @@ import type { Handler, RequestOf, ResponseDraftOf } from '../../network/server/h
 import { deletedReplicasField } from '../../protocol/deleted-topics.ts'
 import type { BrokerContext, ServedDirectory, FutureReplica, ServedPartition } from './context.ts'
 import { listDeletedReplicas } from './deleted-topics.ts'
+import { listSetAside } from './set-aside.ts'
 import { withTieredTopics } from './tiered-topics-report.ts'
 
 type Result = NonNullable<ResponseDraftOf<'describeLogDirs'>['results']>[number]
@@ -35,6 +36,8 @@ export function describeLogDirsHandler(broker: BrokerContext): Handler<'describe
       ...(wantsHealth && directory.isFull && fullDirectoryField.write({})),
     }))
     if (deletedReplicasField.read(request) !== null) return { results, ...listDeletedReplicas(broker, request, context) }
+    const setAside = listSetAside(broker, request)
+    if (setAside !== null) return { errorCode: ErrorCode.NONE, results, ...setAside }
     const unreachable = hasTaggedFields ? (broker.unreachableBrokers?.() ?? []) : []
     const response = { errorCode: ErrorCode.NONE, results, ...unreachableBrokersField(unreachable) }
     if (!wantsHealth) return response

@@ -16,10 +16,8 @@ export interface BackgroundTasksOptions {
   readonly producerExpiryIntervalMs: Millis
   /** The current value of `producer.id.expiration.ms`. */
   readonly producerExpirationMs: () => Millis
-  /** Queues the logs of deleted topics that are not to be kept any longer. */
+  /** Queues the logs of deleted topics and the replaced copies that are not to be kept any longer. */
   readonly expireDeleted: (directory: LogDirectory) => void
-  /** True during a quorum recovery, when a quarantined log may be the only copy of a topic. */
-  readonly keepsQuarantined: () => boolean
 }
 
 /** Pause between the deletions of two partition directories, so that deleting a large topic does not monopolize the disk. */
@@ -32,8 +30,6 @@ const flushCheckIntervalMs: Millis = 1_000
 const urgentRetentionIntervalMs: Millis = 1_000
 /** How long those checks continue after a change. The newest segment may breach the new limit only some seconds later. */
 const loweredRetentionWatchMs: Millis = 60_000
-/** How long the files of a quarantined replica are kept for inspection. */
-const quarantineRetentionMs: Millis = 7 * 24 * 3_600_000
 
 /** Kafka accepts a checkpoint interval of zero or less; without a floor the task would run in a busy loop. */
 const intervalMinMs: Millis = 10
@@ -42,7 +38,6 @@ const taskTitles = {
   checkpoints: 'Checkpointing',
   retention: 'Retention',
   urgentRetention: 'Retention',
-  quarantine: 'Expiry of quarantined replicas',
   producers: 'Producer id expiry',
   flush: 'Flushing',
   removal: 'Removal of deleted logs',
@@ -50,7 +45,7 @@ const taskTitles = {
 
 type Task = keyof typeof taskTitles
 
-/** Runs the periodic tasks: checkpoints, retention, `flush.ms`, producer id expiry, and the removal of deleted and quarantined logs. */
+/** Runs the periodic tasks: checkpoints, retention, `flush.ms`, producer id expiry, and the removal of deleted logs. */
 export class BackgroundTasks {
   private readonly clock: Clock
   private readonly log: Log
@@ -81,7 +76,6 @@ export class BackgroundTasks {
     this.every('checkpoints', this.options.checkpointIntervalMs, () => this.writeCheckpoints())
     this.every('retention', this.options.retentionIntervalMs, () => this.applyRetention())
     this.every('urgentRetention', urgentRetentionIntervalMs, () => this.applyUrgentRetention())
-    this.every('quarantine', this.options.retentionIntervalMs, () => this.expireQuarantined())
     this.every('producers', this.options.producerExpiryIntervalMs, () => this.expireProducers())
     this.every('flush', flushCheckIntervalMs, () => this.flushDueLogs())
     for (const directory of this.directories) this.removeLater(directory, removalIdleMs)
@@ -151,14 +145,6 @@ export class BackgroundTasks {
         await directory.flushRolled()
         await directory.writeCheckpoints(this.highWatermarkOf)
       })
-    }
-  }
-
-  private async expireQuarantined(): Promise<void> {
-    if (this.options.keepsQuarantined()) return
-    for (const directory of this.directories) {
-      if (directory.failure !== null) continue
-      await this.attempt('quarantine', directory, () => directory.expireQuarantined(this.clock.wall() - quarantineRetentionMs))
     }
   }
 

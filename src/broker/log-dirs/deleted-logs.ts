@@ -5,7 +5,6 @@ import type { KeptLog } from '../../log/directory/kept-logs.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import { CorruptLogError } from '../../log/outcomes.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
-import { recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
 import type { ListedReplica, Reservation, ReservedReplica } from '../../protocol/deleted-topics.ts'
 import type { ControllerRequests } from '../api/context.ts'
 import type { BrokerContext } from '../broker-context.ts'
@@ -45,25 +44,6 @@ export class DeletedLogs {
     }
   }
 
-  /**
-   * Removes the open logs of deleted topics after a start or a snapshot. A log whose deletion this broker has not seen is left to
-   * `removeUnassignedLogs` if the metadata may be incomplete or another cluster's. Throws DiskError.
-   */
-  removeLeftovers(): void {
-    const { image, removedTopics } = this.context.view
-    const directories = this.online()
-    const exists = ({ topicId }: PartitionLog) => topicId !== null && image.topics.byId(topicId) !== undefined
-    const isReliable = recoveryOffsetOf(image) === null && directories.some((it) => [...it.logs.values()].some(exists))
-    for (const directory of directories) {
-      for (const log of [...directory.logs.values()]) {
-        if (log.topicId === null || exists(log) || !(isReliable || removedTopics.has(log.topicId))) continue
-        this.context.ports.log.write('info', 'partition-gone', `${log.name} is no longer assigned to this broker: its topic was deleted`)
-        for (const other of directories) if (other.hasFuture(log.name)) other.removeFuture(log.topic, log.partition)
-        directory.remove(log.topic, log.partition, this.metadataOf(log))
-      }
-    }
-  }
-
   /** The replicas have acted on the metadata, so `metadataOf` is not called for the removed topics again. */
   onMetadataApplied(): void {
     this.context.view.removedTopics.clear()
@@ -84,7 +64,8 @@ export class DeletedLogs {
     }
   }
 
-  private missingBytes(directory: LogDirectory): number {
+  /** Positive if the directory needs the space of the logs that it only keeps as a precaution. Throws DiskError. */
+  missingBytes(directory: LogDirectory): number {
     const { free, total } = this.context.ports.disk.space(directory.path)
     const missing = lowWatermark(this.context.config.logDirLowSpaceBytes, total) * spareFactor - free
     // A quota or a lack of inodes does not show in the free space.

@@ -1,5 +1,4 @@
 import { DiskError, isOutOfFiles, isOutOfSpace } from '../../base/ports.ts'
-import { recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
 import type { Offset, Uuid } from '../../base/units.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
@@ -33,7 +32,7 @@ export class LogDirManager {
   constructor(
     context: BrokerContext,
     { channel, lifecycle }: MetadataManager,
-    { hosted, fetchers, assignments, deletedLogs }: ReplicaManager,
+    { hosted, fetchers, assignments, deletedLogs, setAside }: ReplicaManager,
   ) {
     const { ports, config, options, view, settings, directories } = context
     const brokerId = config.nodeId
@@ -81,9 +80,10 @@ export class LogDirManager {
       retentionIntervalMs: config.logRetentionCheckIntervalMs,
       producerExpiryIntervalMs: config.producerIdExpirationCheckIntervalMs,
       producerExpirationMs: () => view.config.producerIdExpirationMs,
-      expireDeleted: (directory) => deletedLogs.expire(directory),
-      // The image is empty until the metadata has arrived.
-      keepsQuarantined: () => view.image.isEmpty || recoveryOffsetOf(view.image) !== null,
+      expireDeleted: (directory) => {
+        setAside.expire(directory)
+        if (!directory.hasPendingDeletions) deletedLogs.expire(directory)
+      },
     })
   }
 

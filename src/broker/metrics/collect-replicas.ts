@@ -45,6 +45,12 @@ export async function collectReplicas(
   writer.add(families.isrExpands, replicas.isrChanges.expanded)
   writer.add(families.failedIsrUpdates, replicas.proposals.failures)
   writer.add(logFamilies.corruptReplicas, replicas.quarantine.found)
+  const setAside = replicas.setAside.list()
+  writer.add(logFamilies.setAsideLogs, setAside.filter((it) => !it.isReplaced && it.reason !== 'stray').length)
+  writer.add(
+    logFamilies.setAsideBytes,
+    setAside.reduce((sum, it) => sum + it.sizeBytes, 0),
+  )
 }
 
 /** Call it only after the broker has started. Until then, replicas are closed without being offline. */

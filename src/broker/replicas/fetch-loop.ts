@@ -1,5 +1,5 @@
 import { viewBytes } from '../../base/borrowed.ts'
-import { DiskError, type Ports, type Timer } from '../../base/ports.ts'
+import { DiskError, isOutOfSpace, type Ports, type Timer } from '../../base/ports.ts'
 import { yieldToEventLoop } from '../../base/time-slices.ts'
 import { type Epoch, type Millis, NEVER, type NodeId, type Offset } from '../../base/units.ts'
 import { Peer, PeerError } from '../../network/client/peer.ts'
@@ -23,6 +23,9 @@ import { FetchLogger } from './fetch-logger.ts'
 import { FollowerRebuilds, type PrefixFinder } from './follower-rebuilds.ts'
 import type { FollowerThrottle } from './follower-throttle.ts'
 import { leaderLog, leaderOffsets, type RequestOptions } from './leader-offsets.ts'
+import { mayBeCommitted, mayOutliveLeader } from './lost-history.ts'
+
+const setAsideRetryMs: Millis = 10_000
 
 export interface FetchLoopOptions extends ReplicaFetcherOptions {
   /**
@@ -291,8 +294,7 @@ export class FetchLoop {
           partition,
           `Truncating fully and starting at the leader's log start offset ${action.offset}, which is beyond the local log end offset ${partition.log.logEndOffset}`,
         )
-        partition.truncateFullyAndStartAt(action.offset)
-        this.updatePosition(partition, action.leaderEpoch)
+        this.dropAllRecords(partition, action, () => partition.truncateFullyAndStartAt(action.offset))
         return
       case 'askLeaderOffsets':
         void this.fetchLeaderOffsets(partition, action.leaderEpoch)
@@ -323,6 +325,7 @@ export class FetchLoop {
     offsets: { readonly leaderEpoch: Epoch; readonly highWatermark: Offset; readonly logStartOffset: Offset },
   ): void {
     partition.leaderHighWatermark = offsets.highWatermark
+    partition.matchedEpoch = offsets.leaderEpoch
     partition.step({ type: 'leaderResponded', leaderEpoch: offsets.leaderEpoch, highWatermark: offsets.highWatermark })
     // Follow the leader's log start offset, up to the local log end. The next fetch reports it, which advances the leader's low watermark.
     if (offsets.logStartOffset <= partition.log.logStartOffset) return
@@ -341,8 +344,42 @@ export class FetchLoop {
     }
     // Truncate even if no record is removed. An epoch in which this broker led but wrote nothing must leave the epoch cache, or the logs
     // would diverge forever.
-    partition.truncateTo(offset)
+    const keepFrom = mayBeCommitted(this.deps.hosted.image, partition, offset) ? offset : null
+    this.dropRecords(partition, action, keepFrom, () => partition.truncateTo(offset))
+  }
+
+  private dropAllRecords(partition: HostedPartition, action: FetchAction, drop: () => void): void {
+    this.dropRecords(partition, action, mayOutliveLeader(this.deps.hosted.image, partition) ? 0 : null, drop)
+  }
+
+  /** Every record that a follower drops to match its leader passes here. Those from `keepFrom` on are set aside first. */
+  private dropRecords(partition: HostedPartition, action: FetchAction, keepFrom: Offset | null, drop: () => void): void {
+    if (keepFrom !== null) return void this.setAsideAndDrop(partition, action, keepFrom, drop)
+    drop()
     this.updatePosition(partition, action.leaderEpoch)
+  }
+
+  /** The partition does not fetch meanwhile. If the records cannot be set aside, they stay in the log and the replica stays out of sync. */
+  private async setAsideAndDrop(partition: HostedPartition, action: FetchAction, offset: Offset, drop: () => void): Promise<void> {
+    const { topicId, partition: index, leaderEpoch } = action
+    const { clock } = this.deps.ports
+    const { log, directory } = partition
+    const isWanted = (): boolean => !this.stopped && this.followed.has(partition) && partition.replica.leaderEpoch === leaderEpoch
+    this.fetcher.suspend(NEVER, topicId, index, leaderEpoch)
+    try {
+      const isDropped = await directory.setAside.addSuffix(log, offset, () => isWanted() && partition.log === log, drop)
+      if (!isWanted()) return
+      if (isDropped) this.updatePosition(partition, leaderEpoch)
+      else this.fetcher.failed(clock.mono(), topicId, index, leaderEpoch)
+    } catch (error) {
+      // The log may have been closed or removed.
+      if (error instanceof DiskError && !isWanted()) return
+      if (isOutOfSpace(error)) {
+        this.logger.log(partition, `Cannot truncate: ${directory.path} lacks the space to set the records aside. Free disk space.`)
+        this.fetcher.suspend(clock.mono() + setAsideRetryMs, topicId, index, leaderEpoch)
+      } else this.onActionFailed(partition, action, error)
+    }
+    this.scheduleFetches()
   }
 
   /** Gives the fetcher the next fetch offset. That offset acknowledges all records below it, so it waits until the whole log is durable. */
@@ -403,14 +440,12 @@ export class FetchLoop {
     const { logStartOffset, endOffset } = prefix
     try {
       // The log may have grown since the leader's response, and may have acknowledged those records.
-      if (partition.log.logEndOffset < endOffset) {
-        this.logger.log(
-          partition,
-          `Truncating fully and starting at offset ${endOffset}; remote storage has the records from ${logStartOffset}`,
-        )
-        partition.restartAfter(prefix)
-      }
-      this.updatePosition(partition, action.leaderEpoch)
+      if (partition.log.logEndOffset >= endOffset) return this.updatePosition(partition, action.leaderEpoch)
+      this.logger.log(
+        partition,
+        `Truncating fully and starting at offset ${endOffset}; remote storage has the records from ${logStartOffset}`,
+      )
+      this.dropAllRecords(partition, action, () => partition.restartAfter(prefix))
     } catch (error) {
       this.onActionFailed(partition, action, error)
     }

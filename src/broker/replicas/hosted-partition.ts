@@ -2,7 +2,7 @@ import { assert } from '../../base/assert.ts'
 import { asFatal } from '../../base/containment.ts'
 import { type Clock, DiskError, type Log } from '../../base/ports.ts'
 import { TurnoverMap } from '../../base/turnover-map.ts'
-import { type Epoch, type Millis, type NodeId, type Offset, type Timestamp, type Uuid } from '../../base/units.ts'
+import { type Epoch, type Millis, NO_EPOCH, type NodeId, type Offset, type Timestamp, type Uuid } from '../../base/units.ts'
 import { fromClient, refused } from '../../log/append-plan.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import type { LogConfig } from '../../log/log-config.ts'
@@ -79,6 +79,8 @@ export class HostedPartition implements Sleeper {
   addingReplicas: readonly NodeId[] = []
   /** From the latest fetch response; null before the first. */
   leaderHighWatermark: Offset | null = null
+  /** The last leader epoch in which this log was the leader's or a prefix of it; NO_EPOCH if there was none since the log was opened. */
+  matchedEpoch: Epoch = NO_EPOCH
   /** The monotonic time of the last append, as leader or follower. */
   lastAppendAt: Millis = -Infinity
   /** The running move to another log directory, if any. */
@@ -244,6 +246,7 @@ export class HostedPartition implements Sleeper {
       this.mirrorReplica ??= new MirrorReplica(this, mirror, this.deps)
       this.mirrorReplica.assign(assignment, mirror)
     }
+    if (this.isLeader) this.matchedEpoch = replica.leaderEpoch
     this.maybeDropRemoteRecords()
     if (isInSyncFollower && (!replica.isInSyncFollower || replica.leaderEpoch !== leaderEpoch)) this.deps.wakeFetches(this)
   }

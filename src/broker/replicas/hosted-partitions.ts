@@ -18,7 +18,8 @@ import type { DirectoryAssignments } from '../log-dirs/directory-assignments.ts'
 import { AssignmentQueue } from './assignment-queue.ts'
 import { OpenQueue } from './open-queue.ts'
 import { RemovalQueue } from './removal-queue.ts'
-import { removeUnhosted, removeUnassignedLogs, quarantineUnopenedLog, discardOrphanedFutures } from './leftover-logs.ts'
+import { quarantineUnopenedLog, discardOrphanedFutures } from './leftover-logs.ts'
+import type { Evidence, LogDisposal } from './log-disposal.ts'
 import type { Quarantine, QuarantineStep } from './quarantine.ts'
 import type { ReplicaMoves } from '../log-dirs/moves/replica-moves.ts'
 import { chooseDirectory, directoryToReport } from '../log-dirs/replica-placement.ts'
@@ -42,6 +43,7 @@ export interface HostedPartitionsOptions {
   readonly quarantine: Quarantine
   readonly moves: ReplicaMoves
   readonly deletedLogs: DeletedLogs
+  readonly disposal: LogDisposal
   readonly log: Log
   /** A log could not be opened or created because the directory is full. The owner must call `openMissing` once there is free space. */
   readonly onOutOfSpace: (directory: LogDirectory) => void
@@ -105,6 +107,10 @@ export class HostedPartitions {
     for (const ofTopic of this.byTopic.values()) yield* ofTopic.values()
   }
 
+  get image(): ClusterImage {
+    return this.options.image
+  }
+
   get count(): number {
     let count = 0
     for (const ofTopic of this.byTopic.values()) count += ofTopic.size
@@ -150,7 +156,7 @@ export class HostedPartitions {
     if (!this.started) return
     this.options.settings.invalidateAll()
     for (const hosted of [...this.all()]) {
-      if (this.assignedState(hosted.topicId, hosted.partition) === undefined) this.drop(hosted)
+      if (this.assignedState(hosted.topicId, hosted.partition) === undefined) this.drop(hosted, 'absence')
       else this.configure(hosted)
     }
     this.tryRemoving('logs that are not assigned to this broker', () => this.removeLeftovers())
@@ -163,9 +169,8 @@ export class HostedPartitions {
 
   private removeLeftovers(): void {
     this.removals.finish()
-    this.options.deletedLogs.removeLeftovers()
+    this.options.disposal.removeLeftovers()
     this.options.deletedLogs.onMetadataApplied()
-    removeUnassignedLogs(this.options, (it) => this.isAssigned(it))
   }
 
   private reconcileAll(): void {
@@ -227,7 +232,7 @@ export class HostedPartitions {
   private onPartition(topic: TopicImage, state: PartitionImage): void {
     const hosted = this.peek(topic.id, state.partition)
     if (!state.replicas.includes(this.options.brokerId)) {
-      if (hosted !== undefined) this.drop(hosted)
+      if (hosted !== undefined) this.drop(hosted, 'record')
       else this.removeUnhosted({ topic: topic.name, partition: state.partition })
     } else if (hosted !== undefined) {
       this.assign(hosted, state)
@@ -346,7 +351,7 @@ export class HostedPartitions {
     if (this.stopped) return
     const state = this.assignedState(topic.id, partition)
     if (state === undefined) {
-      directory.remove(topic.name, partition, this.options.deletedLogs.metadataOf(log))
+      this.options.disposal.plan(directory, log, 'absence')()
       return
     }
     const hosted = new HostedPartition(topic.id, log, directory, this.options.replica, this.options.deps)
@@ -366,7 +371,7 @@ export class HostedPartitions {
     assert(kept !== undefined, 'the directory has a reserved log')
     // The replica was created again while the reserved log's directory was offline.
     if (online.some((it) => it.logs.get(name)?.topicId === topic.id)) return directory.erase(kept.path)
-    for (const it of online) it.quarantine(topic.name, partition)
+    for (const it of online) it.quarantine(topic.name, partition, 'unknown-topic')
     await directory.adopt(kept, topic.name, topic.id)
     this.options.log.write('info', 'deleted-log-restored', `Restored ${name} from ${kept.path}`)
   }
@@ -379,14 +384,15 @@ export class HostedPartitions {
       return existing
     }
     const state = this.assignedState(topic.id, partition)
-    const isElectable = state !== undefined && isInIsrOrElr(state, this.options.brokerId)
-    if (existing?.topicId === null && isElectable) {
-      // partition.metadata is missing or unreadable. The replica is in the ISR or ELR, which it can only have joined with the right log.
+    const { brokerId } = this.options
+    const wasInSync = state !== undefined && (isInIsrOrElr(state, brokerId) || state.lastKnownElr.includes(brokerId))
+    if (existing?.topicId === null && wasInSync) {
+      // partition.metadata is missing or torn, as after a power loss. The replica can only have been in sync with the right log.
       existing.assignTopicId(topic.id)
       existing.config = this.options.settings.of(topic.name).log
       return existing
     }
-    if (existing !== undefined) directory.quarantine(topic.name, partition)
+    if (existing !== undefined) directory.quarantine(topic.name, partition, existing.topicId === null ? 'corrupt' : 'unknown-topic')
     return await directory.create(topic.name, partition, topic.id, this.options.settings.of(topic.name).log)
   }
 
@@ -413,7 +419,7 @@ export class HostedPartitions {
       )
       return undefined
     }
-    for (const other of healthy) if (other !== choice && choice.logs.has(name)) other.remove(topic, state.partition)
+    for (const other of healthy) if (other !== choice && choice.logs.has(name)) other.quarantine(topic, state.partition, 'duplicate')
     return choice
   }
 
@@ -422,29 +428,29 @@ export class HostedPartitions {
       if (state === undefined) continue
       const hosted = this.peek(topic.id, state.partition)
       if (hosted === undefined) this.removeUnhosted({ topic: topic.name, partition: state.partition })
-      else this.removals.add(hosted.name, this.release(hosted))
+      else this.removals.add(hosted.name, this.release(hosted, 'record'))
     }
     this.removals.runSlice()
     this.byTopic.delete(topic.id)
     this.options.settings.invalidate(topic.name)
   }
 
-  private drop(hosted: HostedPartition): void {
-    this.release(hosted)()
+  private drop(hosted: HostedPartition, evidence: Evidence): void {
+    this.release(hosted, evidence)()
   }
 
-  /** Takes the replica offline, and returns a function that deletes its files. */
-  private release(hosted: HostedPartition): () => void {
+  /** Takes the replica offline, and returns a function that disposes of its files. */
+  private release(hosted: HostedPartition, evidence: Evidence): () => void {
     this.options.moves.onRemoved(hosted)
     hosted.close()
     this.byTopic.get(hosted.topicId)?.delete(hosted.partition)
     this.options.assignments.forget(hosted.topicId, hosted.partition)
-    const keepWith = this.options.deletedLogs.metadataOf(hosted.log)
-    return () => this.tryRemoving(hosted.name, () => hosted.directory.remove(hosted.topic, hosted.partition, keepWith))
+    const dispose = this.options.disposal.plan(hosted.directory, hosted.log, evidence, hosted.matchedEpoch)
+    return () => this.tryRemoving(hosted.name, dispose)
   }
 
   private removeUnhosted(at: TopicPartition): void {
-    this.tryRemoving(partitionName(at.topic, at.partition), () => removeUnhosted(this.options, at))
+    this.tryRemoving(partitionName(at.topic, at.partition), () => this.options.disposal.removeUnhosted(at, 'record'))
   }
 
   private tryRemoving(description: string, remove: () => void): void {
@@ -454,11 +460,6 @@ export class HostedPartitions {
       if (!(error instanceof DiskError)) throw error
       this.options.log.write('error', 'partition-not-removed', `Failed to delete ${description}: ${error.message}`)
     }
-  }
-
-  private isAssigned({ topic, partition }: TopicPartition): boolean {
-    const known = this.options.image.topics.byName(topic)
-    return known !== undefined && this.assignedState(known.id, partition) !== undefined
   }
 
   /**

@@ -45,7 +45,7 @@ export const staleFetchMsMax: Millis = 30_000
  *  3. The same metadata record moves leadership away from a corrupt leader and bumps the leader epoch. In the new epoch the replica fetches
  *     only with its new log, so no fetch from the old log can bring it into the ISR. A follower stops fetching as soon as corruption is
  *     found. Kafka's controller does not bump the epoch for a follower, which then waits `staleFetchMsMax` instead.
- *  4. The old files are renamed like Kafka's stray logs, and kept for a while.
+ *  4. The old files are set aside until the new log is complete, and then kept for a while (`SetAsideManager`).
  *
  * In KIP-858, LOST means that no directory has the replica, which matches this case. Truncating before the corrupt batch would replicate
  * less, but it would rely on the rest of a disk that has just returned bad data, and the shortened log could be mistaken for a complete
@@ -107,7 +107,7 @@ export class Quarantine {
 
 const remedy =
   'No other replica is in sync, so the log is kept. Intact records are served; reads of corrupt records fail. Start a broker that has ' +
-  'another replica. If there is none, delete the records up to the end of the corruption (kafka-delete-records), or stop the broker and restore the file from a backup.'
+  'another replica. If there is none, delete the records up to the end of the corruption (odradek topic delete-records), or stop the broker and restore the file from a backup.'
 
 export function corruptionFields(error: CorruptLogError): Readonly<Record<string, string | number>> {
   return { file: error.path, position: error.position, offset: error.validUntil, reason: error.reason }

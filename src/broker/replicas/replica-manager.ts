@@ -12,12 +12,14 @@ import type { ReplicaMoves } from '../log-dirs/moves/replica-moves.ts'
 import type { MetadataManager } from '../metadata/metadata-manager.ts'
 import { brokerView, isKafkaBroker } from '../metadata/registration.ts'
 import { DeletedLogs } from '../log-dirs/deleted-logs.ts'
+import { SetAsideManager } from '../log-dirs/set-aside-manager.ts'
 import type { HostedPartition, PartitionDeps } from './hosted-partition.ts'
 import { HostedPartitions } from './hosted-partitions.ts'
 import { AlterPartitionManager } from './alter-partition-manager.ts'
 import type { PrefixFinder } from './follower-rebuilds.ts'
 import { FollowerThrottle } from './follower-throttle.ts'
 import { LeaderThrottle } from './leader-throttle.ts'
+import { LogDisposal } from './log-disposal.ts'
 import { IsrChangeLogger } from './isr-change-logger.ts'
 import { fetcherOptions, ReplicaFetcherManager } from './replica-fetcher-manager.ts'
 import { Quarantine } from './quarantine.ts'
@@ -42,6 +44,7 @@ export class ReplicaManager {
   readonly assignments: DirectoryAssignments
   readonly moves: ReplicaMoves
   readonly deletedLogs: DeletedLogs
+  readonly setAside: SetAsideManager
   readonly quarantine: Quarantine
   readonly proposals: AlterPartitionManager
   readonly isrChanges: IsrChangeLogger
@@ -74,6 +77,7 @@ export class ReplicaManager {
       onOutOfSpace: (directory) => events.onOutOfSpace(directory),
     })
     this.deletedLogs = new DeletedLogs(context, metadata.channel)
+    this.setAside = new SetAsideManager(context, this.deletedLogs)
     this.hosted = new HostedPartitions({
       brokerId,
       replica: {
@@ -99,6 +103,7 @@ export class ReplicaManager {
       quarantine,
       moves: this.moves,
       deletedLogs: this.deletedLogs,
+      disposal: new LogDisposal(context, this.deletedLogs),
       log: ports.log,
       onOutOfSpace: (directory) => events.onOutOfSpace(directory),
       onBurst: options.onBurst,

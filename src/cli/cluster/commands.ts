@@ -10,6 +10,7 @@ import { addRebalanceCommands } from './rebalance.ts'
 import { addGroupCommands } from './group.ts'
 import { addRecordCommands } from './records.ts'
 import { addRestoreCommand } from './restore.ts'
+import { addSetAsideCommands } from './set-aside.ts'
 import type { Terminal } from './terminal.ts'
 import { addTopicCommands } from './topic.ts'
 import { addUserCommands } from './user.ts'
@@ -36,6 +37,7 @@ export function addClusterCommands(program: Command, terminal: Terminal): void {
   addQuorumCommands(program, run)
   addMirrorCommands(program, run)
   addRestoreCommand(program, run)
+  addSetAsideCommands(program, run)
   addDoctorCommand(program, run)
   addCompletionCommands(program, terminal)
 }

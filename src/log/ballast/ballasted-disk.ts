@@ -56,6 +56,10 @@ export class BallastedDisk implements Disk {
     this.change(() => this.disk.rename(from, to))
   }
 
+  link(from: string, to: string): void {
+    this.change(() => this.disk.link?.(from, to))
+  }
+
   remove(path: string): void {
     this.disk.remove(path)
   }

@@ -11,11 +11,13 @@ export const config = { ...defaultLogConfig, segmentBytes: 4096 }
 
 /** A log directory on an in-memory disk that can be reopened. */
 export class World {
-  readonly disk = new MemoryDisk()
-  readonly files = new OpenFiles(this.disk, 50)
+  readonly disk: MemoryDisk
+  readonly files: OpenFiles
   offline: DiskError | null = null
 
-  constructor() {
+  constructor(disk = new MemoryDisk()) {
+    this.disk = disk
+    this.files = new OpenFiles(disk, 50)
     this.disk.makeDirectory('data')
     void this.disk.syncDirectory('')
   }

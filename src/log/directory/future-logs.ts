@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.ts'
 import type { LogPorts } from '../options.ts'
 import type { PartitionLog } from '../partition-log.ts'
-import { renameAside } from '../directory-names.ts'
+import { renameForDeletion } from '../directory-names.ts'
 
 /**
  * The logs of one directory that are part of a move between directories (KIP-113):
@@ -58,7 +58,7 @@ export class FutureLogs {
     const log = this.futures.get(name)
     this.futures.delete(name)
     if (log !== undefined) paths.push(log.deleteOnDisk())
-    for (const path of this.unopened.get(name) ?? []) paths.push(renameAside(this.ports, path, '-delete'))
+    for (const path of this.unopened.get(name) ?? []) paths.push(renameForDeletion(this.ports, path))
     this.unopened.delete(name)
     return paths
   }

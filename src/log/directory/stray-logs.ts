@@ -1,18 +1,17 @@
 import { type Disk, DiskError } from '../../base/ports.ts'
-import { partitionName, type Timestamp, type TopicPartition } from '../../base/units.ts'
+import { partitionName, type TopicPartition } from '../../base/units.ts'
 import {
   isDeletedName,
   isStrayName,
   parseBrokerDirectoryName,
   parseFutureName,
   parsePartitionName,
-  parseQuarantinedName,
-  renameAside,
+  renameForDeletion,
+  setAsidePath,
 } from '../directory-names.ts'
 import type { OpenFiles } from '../open-files.ts'
 import type { LogPorts } from '../options.ts'
 import { CorruptLogError } from '../outcomes.ts'
-import type { PartitionLog } from '../partition-log.ts'
 import type { ReplicaPaths } from './replica-paths.ts'
 
 export interface UnopenedLog extends TopicPartition {
@@ -25,22 +24,20 @@ export interface CorruptLog {
   readonly error: CorruptLogError
 }
 
-/** The logs of one directory that are not in use: those that failed to open, and those that were quarantined under a `-stray` name. */
+/** The logs of one directory that failed to open. */
 export class StrayLogs {
   /** Corrupt logs, by `topic-partition`. They stay in place until they are quarantined. */
   readonly corrupt = new Map<string, CorruptLog>()
   /** Intact logs that failed to open for lack of disk space. */
   readonly closed = new Map<string, TopicPartition>()
   private readonly ports: LogPorts
-  private readonly path: string
   private readonly files: OpenFiles
   private readonly paths: ReplicaPaths
 
-  constructor(ports: LogPorts, path: string, files: OpenFiles, paths: ReplicaPaths) {
+  constructor(ports: LogPorts, files: OpenFiles, paths: ReplicaPaths) {
     this.paths = paths
     this.ports = ports
     this.files = files
-    this.path = path
   }
 
   addUnopened(failed: readonly UnopenedLog[]): void {
@@ -51,34 +48,26 @@ export class StrayLogs {
     }
   }
 
-  /** Renames a log to a `-stray` name. `log` is null if it failed to open. Throws DiskError. */
-  quarantine(name: string, log: PartitionLog | null): void {
-    if (log !== null) log.quarantineOnDisk()
-    else if (this.corrupt.has(name) || this.closed.has(name)) this.rename(name, '-stray')
+  /** Whether the partition has a log that failed to open. */
+  has(name: string): boolean {
+    return this.corrupt.has(name) || this.closed.has(name)
   }
 
   /** Renames a log that is not open for deletion, and returns the new path. Throws DiskError. */
   discard(name: string): string {
-    return this.rename(name, '-delete')
+    return this.moveAway(name, (directory) => renameForDeletion(this.ports, directory))
   }
 
-  private rename(name: string, kind: '-delete' | '-stray'): string {
+  /** Lets `move` rename the directory of a log that is not open. Throws DiskError. */
+  moveAway<T>(name: string, move: (directory: string) => T): T {
     const directory = this.paths.pathOf(name)
     // The failed attempt to open the log left files in the cache, and a new log will reuse their paths.
     const { disk } = this.ports
     for (const file of disk.descriptors.waitingIfShort(() => disk.list(directory))) this.files.forget(`${directory}/${file}`)
-    const path = renameAside(this.ports, directory, kind)
+    const result = move(directory)
     this.corrupt.delete(name)
     this.closed.delete(name)
-    return path
-  }
-
-  /** The paths of the logs that were quarantined before `time`. Throws DiskError. */
-  quarantinedBefore(time: Timestamp): readonly string[] {
-    return this.ports.disk
-      .list(this.path)
-      .filter((name) => (parseQuarantinedName(name)?.at ?? Infinity) < time)
-      .map((name) => `${this.path}/${name}`)
+    return result
   }
 }
 
@@ -103,9 +92,12 @@ export function findPartitions(ports: LogPorts, directory: string, onSetAside: (
     if (place !== null) {
       const partition = partitionName(place.topic, place.partition)
       // A release that ignores numbered directories has created the plain one, which sorts first, and has used it since.
-      if (seen.has(partition))
-        log.write('warn', 'log-directory-foreign', `Renamed ${path} to ${renameAside(ports, path)}: ${partition} has another directory`)
-      else found.push({ ...place, path, isFuture: false })
+      if (seen.has(partition)) {
+        const renamed = setAsidePath(path, ports.clock.wall(), 'duplicate')
+        disk.rename(path, renamed)
+        onSetAside(renamed)
+        log.write('warn', 'log-directory-foreign', `Renamed ${path} to ${renamed}: ${partition} has another directory`)
+      } else found.push({ ...place, path, isFuture: false })
       seen.add(partition)
     } else if (future !== null) found.push({ ...future, path, isFuture: true })
     else if (isDeletedName(name) || isStrayName(name)) onSetAside(path)

@@ -3,6 +3,7 @@ import {
   closeSync,
   existsSync,
   fsyncSync,
+  linkSync,
   mkdirSync,
   openSync,
   readdirSync,
@@ -104,6 +105,10 @@ export class SystemDisk implements Disk {
 
   rename(from: string, to: string): void {
     runBlocking('rename', from, () => renameWithRetries(from, to))
+  }
+
+  link(from: string, to: string): void {
+    runBlocking('link', from, () => linkSync(from, to))
   }
 
   remove(path: string): void {

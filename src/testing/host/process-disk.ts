@@ -85,6 +85,10 @@ export class ProcessDisk implements Disk {
     this.ifAlive(this.inner, from).rename(from, to)
   }
 
+  link(from: string, to: string): void {
+    this.ifAlive(this.inner, from).link?.(from, to)
+  }
+
   remove(path: string): void {
     this.ifAlive(this.inner, path).remove(path)
   }

@@ -79,7 +79,7 @@ function logsIn(world: ClusterWorld, id: NodeId, path: string): readonly string[
   return world
     .node(id)
     .disk.list(path)
-    .filter((name) => name.startsWith('t-0') && !name.endsWith('-delete'))
+    .filter((name) => name.startsWith('t-0') && !/-(delete|stray)$/.test(name))
 }
 
 /** Checks that all replicas are identical, hold every acknowledged value and are in the directory that the metadata assigns. */

@@ -1,5 +1,5 @@
 import type { Epoch, Uuid } from '../../../base/units.ts'
-import type { PartitionImage } from '../../partition-image.ts'
+import { type PartitionImage, uncleanEpochTag } from '../../partition-image.ts'
 import type { MetadataRecord } from '../../record-types.ts'
 import type { TopicImage } from '../../topics-image.ts'
 import { type JsonObject, numberIn, numbersIn, objectOf, parseObject, recordAt, stringIn, stringsIn, ZnodeError } from './json.ts'
@@ -60,6 +60,7 @@ function extrasText(partition: PartitionImage): string {
     directories: partition.directories,
     eligible_leader_replicas: partition.eligibleLeaderReplicas,
     last_known_elr: partition.lastKnownElr,
+    ...(partition.uncleanEpoch >= 0 && { unclean_epoch: partition.uncleanEpoch }),
   })
 }
 
@@ -108,6 +109,7 @@ function partitionRecord(tree: ZnodeTree, name: string, topicId: Uuid, index: st
     directories: stringsIn(morePath, more, 'directories'),
     eligibleLeaderReplicas: numbersIn(morePath, more, 'eligible_leader_replicas'),
     lastKnownElr: numbersIn(morePath, more, 'last_known_elr'),
+    ...(more['unclean_epoch'] !== undefined && uncleanEpochTag(numberIn(morePath, more, 'unclean_epoch'))),
   })
 }
 

@@ -47,7 +47,7 @@ export const clusterMutants = [
     name: 'a follower never truncates',
     history: 'The previous leader’s uncommitted records stay, and new records are appended after them',
     rule: 'REP-4',
-    edits: [{ file: 'broker/replicas/fetch-loop.ts', find: '    partition.truncateTo(offset)\n', replace: '' }],
+    edits: [{ file: 'broker/replicas/fetch-loop.ts', find: '() => partition.truncateTo(offset)', replace: '() => undefined' }],
     detectors: [cluster(60, failovers)],
   },
   {

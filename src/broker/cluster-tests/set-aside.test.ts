@@ -1,0 +1,207 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { evaluateHealth } from '../../admin/health/evaluate.ts'
+import { readHealthState } from '../../admin/health/read-state.ts'
+import { reassign } from '../../admin/rebalance/reassignments.ts'
+import { discardSetAside } from '../../admin/set-aside/discard.ts'
+import { listSetAside } from '../../admin/set-aside/list.ts'
+import { originHeader, recoverSetAside, undecidedHeader } from '../../admin/set-aside/recover.ts'
+import { createTopic, deleteTopic } from '../../admin/topic-changes.ts'
+import type { NodeId } from '../../base/units.ts'
+import { deny } from '../../network/security/acls/fixture.test.ts'
+import { apis } from '../../protocol/apis.ts'
+import { buildBatch } from '../../protocol/records/batch-builder.ts'
+import { endTransactionBatch } from '../../protocol/records/control-batches.ts'
+import { ask, batchOf, produceRaw, textsOf } from '../../sim/cluster-requests.ts'
+import { ClusterWorld } from '../../sim/cluster-world.ts'
+
+const at = { topic: 't', partition: 0 }
+type Quorum = 'kraft' | 'zookeeper'
+
+/** Node 1 holds no replica of `t`, and stays up. */
+async function setUp(quorum: Quorum = 'kraft', properties: Readonly<Record<string, string>> = {}) {
+  const world = new ClusterWorld(
+    4,
+    7,
+    { 'replica.high.watermark.checkpoint.interval.ms': '3600000', ...properties },
+    { quorum, controllers: quorum === 'kraft' ? 1 : 4 },
+  )
+  await world.startAll()
+  const admin = world.admin()
+  const configs = [{ name: 'min.insync.replicas', value: '1' }]
+  await world.run(createTopic(admin, { name: 't', assignment: [[2, 3, 4]], configs }))
+  await world.run(createTopic(admin, { name: 'other', assignment: [[1, 2, 3, 4]], configs }))
+  await world.clock.advance(200)
+  const write = async (...values: string[]): Promise<void> => {
+    const leader = world.leaderOf('t', 0)
+    await produceRaw(world, leader, at, batchOf(...values))
+  }
+  await write('a')
+  const untilIsr = (...ids: NodeId[]) => world.until(() => world.partition('t', 0)?.isr.toSorted().join() === ids.join(), 60_000)
+  return {
+    world,
+    admin,
+    write,
+    untilIsr,
+    list: async () => (await world.run(listSetAside(admin))).entries,
+    async problems() {
+      await world.clock.advance(3_000)
+      return evaluateHealth(await world.run(readHealthState(admin))).problems
+    },
+    /** Broker 4 misses `writeLost`, and then leads after an unclean election. Brokers 2 and 3 are down, without a checkpoint. */
+    async loseRecords(writeLost = () => write('b', 'c')): Promise<void> {
+      await world.stop(4)
+      await untilIsr(2, 3)
+      await writeLost()
+      await world.clock.advance(200)
+      for (const id of [2, 3]) world.kill(id)
+      world.start(4)
+      await world.until(() => world.leaderOf('t', 0) === -1 && world.node(4).incarnation?.started === true, 60_000)
+      await ask(world, 1, apis.electLeaders, { electionType: 1, topicPartitions: [{ topic: 't', partitions: [0] }], timeoutMs: 5_000 })
+      await world.until(() => world.leaderOf('t', 0) === 4, 10_000)
+      await world.clock.advance(200)
+      await write('x')
+    },
+  }
+}
+
+const texts = (world: ClusterWorld, topic: string) => textsOf(world.recordsOf(world.leaderOf(topic, 0), topic, 0))
+
+for (const quorum of ['kraft', 'zookeeper'] as const) {
+  test(`${quorum}: replicas that missed an unclean election set their tail aside, above their checkpointed high watermark`, async () => {
+    const { world, admin, loseRecords, untilIsr, list, problems } = await setUp(quorum, {
+      'metadata.log.max.record.bytes.between.snapshots': '1024',
+    })
+    await loseRecords()
+    // The next controller knows the election only from a snapshot or from the znodes.
+    for (const id of [1, 4]) await world.stop(id)
+    for (const id of [1, 4, 2]) world.start(id)
+    await untilIsr(2, 4)
+    const found = (await problems()).filter((it) => it.kind === 'set-aside-data')
+    assert.deepEqual(
+      found.map((it) => [it.nodes, it.partitions]),
+      [[[2], ['t-0']]],
+    )
+    assert.match(found[0]?.message ?? '', /Broker 2 .*t-0 offsets 1 to 2.*the new leader lacks them.*odradek set-aside list/)
+    assert.equal((await world.run(recoverSetAside(admin, await list(), { into: 'saved' }))).records, 2)
+
+    world.start(3)
+    await untilIsr(2, 3, 4)
+    assert.deepEqual(
+      (await list()).map((it) => it.copies.map((copy) => copy.broker)),
+      [[3]],
+    )
+    assert.equal((await world.run(recoverSetAside(admin, await list(), { into: 'saved' }))).records, 0)
+    assert.deepEqual([texts(world, 't'), texts(world, 'saved'), await list(), await problems()], [['a', 'x'], ['b', 'c'], [], []])
+  })
+
+  test(`${quorum}: a failover that drops an uncommitted tail sets nothing aside, also after an earlier unclean election`, async () => {
+    const { world, admin, loseRecords, untilIsr, list, problems, write } = await setUp(quorum)
+    await loseRecords()
+    for (const id of [2, 3]) world.start(id)
+    await untilIsr(2, 3, 4)
+    const entries = await list()
+    assert.deepEqual(
+      entries.map((it) => [it.startOffset, it.endOffset, it.copies.length]),
+      [[1, 3, 2]],
+    )
+    for (let run = 0; run < 2; run++) await world.run(discardSetAside(admin, entries))
+
+    const leader = world.leaderOf('t', 0)
+    const hosted = [...(world.node(leader).incarnation?.broker.partitions ?? [])].find((it) => it.topic === 't')
+    hosted?.log.appendAsLeader(batchOf('uncommitted'), hosted.replica.leaderEpoch, 0)
+    world.kill(leader)
+    assert.ok(texts(world, 't').includes('uncommitted'))
+    await world.until(() => ![leader, -1].includes(world.leaderOf('t', 0)), 30_000)
+    await world.clock.advance(200)
+    await write('y')
+    world.start(leader)
+    await untilIsr(2, 3, 4)
+    assert.deepEqual([textsOf(world.recordsOf(leader, 't', 0)), await list(), await problems()], [['a', 'x', 'y'], [], []])
+  })
+
+  test(`${quorum}: a deletion and a move during a broker's absence set nothing aside`, async () => {
+    const { world, admin, untilIsr, list, problems } = await setUp(quorum)
+    await world.run(createTopic(admin, { name: 'deleted', assignment: [[4]] }))
+    await produceRaw(world, 4, { topic: 'deleted', partition: 0 }, batchOf('d'))
+    await world.stop(4)
+    await world.run(deleteTopic(admin, { name: 'deleted', id: world.partition('deleted', 0)?.topicId ?? '' }))
+    await world.run(reassign(admin, [{ ...at, to: [2, 3] }]))
+    await untilIsr(2, 3)
+    world.start(4)
+    await world.untilAllServe()
+    assert.deepEqual([await problems(), await list()], [[], []])
+  })
+}
+
+test('a replica that was moved away after an unclean election is set aside whole, and outlasts restarts and weeks', async () => {
+  const { world, admin, loseRecords, untilIsr, list } = await setUp()
+  await loseRecords()
+  await world.run(reassign(admin, [{ ...at, to: [4] }]))
+  await untilIsr(4)
+  for (let start = 0; start < 2; start++) {
+    world.kill(2)
+    world.start(2)
+    await world.until(() => world.node(2).incarnation?.started === true, 30_000)
+  }
+  const wall = world.clock.wall.bind(world.clock)
+  world.clock.wall = () => wall() + 30 * 24 * 3_600_000
+  await world.clock.advance(3_000)
+  assert.deepEqual(
+    (await list()).map((it) => [it.reason, it.startOffset, it.endOffset]),
+    [['unassigned', 0, 3]],
+  )
+})
+
+test('a recovery decompresses, leaves out aborted transactions, and marks those without an outcome', async () => {
+  const { world, admin, loseRecords, untilIsr, list, write } = await setUp()
+  await loseRecords(async () => {
+    const hosted = [...(world.node(2).incarnation?.broker.partitions ?? [])].find((it) => it.topic === 't')
+    assert.ok(hosted !== undefined)
+    const { log, replica } = hosted
+    for (const [producerId, text] of ['aborted', 'committed', 'open'].entries()) {
+      const producer = { producerId, producerEpoch: 0, baseSequence: 0, isTransactional: true, codec: 'gzip', timestamp: 5 } as const
+      log.appendAsLeader(
+        buildBatch(producer, [{ value: Buffer.from(text), headers: [{ key: 'own', value: null }] }]),
+        replica.leaderEpoch,
+        0,
+      )
+    }
+    for (const producerId of [0, 1]) {
+      const marker = endTransactionBatch({ producerId, producerEpoch: 0, coordinatorEpoch: 0, committed: producerId === 1 }, 0)
+      log.appendAsLeader(marker, replica.leaderEpoch, 0, false, { kind: 'coordinator', transactionVersion: 0 })
+    }
+    await write('plain')
+  })
+  for (const id of [2, 3]) world.start(id)
+  await untilIsr(2, 3, 4)
+  const result = await world.run(recoverSetAside(admin, await list(), { into: 'saved' }))
+  assert.deepEqual(result, { into: 'saved', records: 3, undecidedRecords: 1, corrupt: [] })
+  const saved = world.recordsOf(world.leaderOf('saved', 0), 'saved', 0)
+  assert.deepEqual(textsOf(saved), ['committed', 'open', 'plain'])
+  assert.deepEqual(
+    saved.map((it) => it.headers.map(({ key }) => key)),
+    [['own', originHeader], ['own', undecidedHeader, originHeader], [originHeader]],
+  )
+  assert.equal(saved[0]?.timestamp, 5)
+})
+
+test('reading needs READ on the topic, discarding needs DELETE, and only listed paths are served', async () => {
+  const { world, admin, loseRecords, untilIsr, list } = await setUp('kraft', {
+    'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+    'allow.everyone.if.no.acl.found': 'true',
+  })
+  await loseRecords()
+  for (const id of [2, 3]) world.start(id)
+  await untilIsr(2, 3, 4)
+  const entries = await list()
+  const live = { broker: 2, path: `${world.node(2).config.logDirs[0]}/t-0` }
+  await world.run(discardSetAside(admin, [{ copies: [live] }]))
+  assert.ok(world.node(2).disk.exists(live.path))
+  const acl = deny('ALL', 'Topic', 't')
+  await ask(world, 1, apis.createAcls, { creations: [{ ...acl, resourcePatternType: acl.patternType, principal: 'User:ANONYMOUS' }] })
+  await world.clock.advance(200)
+  await assert.rejects(world.run(recoverSetAside(admin, entries, { into: 'saved' })), { code: 'TOPIC_AUTHORIZATION_FAILED' })
+  await assert.rejects(world.run(discardSetAside(admin, entries)), { code: 'TOPIC_AUTHORIZATION_FAILED' })
+  assert.deepEqual(await list(), entries)
+})

@@ -1,0 +1,28 @@
+import { grouped } from '../../base/grouped.ts'
+import { type NodeId, partitionName } from '../../base/units.ts'
+import type { NodeFinding } from '../../protocol/health-fields.ts'
+import { type ListedSetAside, reasonText } from '../../protocol/set-aside.ts'
+
+const rangesNamedMax = 5
+
+/** One finding for each reason. The stray logs of Kafka and older releases are a warning, because both create them routinely. */
+export function setAsideFindings(broker: NodeId, logs: readonly ListedSetAside[]): NodeFinding[] {
+  const undecided = logs.filter((it) => !it.isReplaced)
+  return [...grouped(undecided, (it) => it.reason)].map(([reason, own]) => {
+    const ranges = own.slice(0, rangesNamedMax).map(rangeText).join(', ')
+    const more = own.length > rangesNamedMax ? ` and ${own.length - rangesNamedMax} more` : ''
+    return {
+      kind: 'set-aside-data',
+      message:
+        `Broker ${broker} has set records aside (${ranges}${more}), because ${reasonText(reason)}. ` +
+        'Run "odradek set-aside list", and recover or discard them.',
+      nodes: [broker],
+      partitions: [...new Set(own.map((it) => partitionName(it.topic, it.partition)))],
+      isWarning: reason === 'stray',
+    }
+  })
+}
+
+function rangeText({ topic, partition, startOffset, endOffset }: ListedSetAside): string {
+  return `${partitionName(topic, partition)} offsets ${startOffset} to ${Math.max(startOffset, endOffset - 1)}`
+}

@@ -1,0 +1,114 @@
+import { type Epoch, NO_EPOCH, partitionName, type TopicPartition } from '../../base/units.ts'
+import type { LogDirectory } from '../../log/log-directory.ts'
+import type { PartitionLog } from '../../log/partition-log.ts'
+import { recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
+import type { SetAsideReason } from '../../protocol/set-aside.ts'
+import type { BrokerContext } from '../broker-context.ts'
+import type { DeletedLogs } from '../log-dirs/deleted-logs.ts'
+import { mayHaveLostRecords } from './lost-history.ts'
+
+/** How the broker learned that a log is not assigned to it: it applied the record, or it compared its logs with the whole metadata. */
+export type Evidence = 'record' | 'absence'
+
+/** Whether the metadata continues the history that this broker's logs come from. */
+export function continuityOf({ view: { image }, directories }: BrokerContext): 'proven' | 'unknown' | 'broken' {
+  if (recoveryOffsetOf(image) !== null) return 'broken'
+  const exists = ({ topicId }: PartitionLog) => topicId !== null && image.topics.byId(topicId) !== undefined
+  return directories.some((it) => [...it.logs.values()].some(exists)) ? 'proven' : 'unknown'
+}
+
+/**
+ * The one place that decides the fate of a log that the metadata does not assign to this broker (decision 0108). The log is deleted only if
+ * the broker can trace that to the deletion of its topic, or to a move that left the other replicas with all its committed records.
+ * Otherwise it is set aside. The methods that change files throw DiskError.
+ */
+export class LogDisposal {
+  private readonly context: BrokerContext
+  private readonly deletedLogs: Pick<DeletedLogs, 'metadataOf'>
+
+  constructor(context: BrokerContext, deletedLogs: Pick<DeletedLogs, 'metadataOf'>) {
+    this.context = context
+    this.deletedLogs = deletedLogs
+  }
+
+  /** Decides by the current metadata, and returns the function that acts on it. */
+  plan(directory: LogDirectory, log: PartitionLog, evidence: Evidence, matchedEpoch: Epoch = NO_EPOCH): () => void {
+    const reason = this.reasonToKeep(log, evidence, Math.max(matchedEpoch, log.latestEpoch))
+    if (reason !== null) return () => this.setAside(directory, log, reason)
+    const keepWith = this.deletedLogs.metadataOf(log)
+    return () => directory.remove(log.topic, log.partition, keepWith)
+  }
+
+  /** Disposes of the logs of one name that are not hosted: they failed to open, are still waiting to, or were found at start-up. */
+  removeUnhosted(at: TopicPartition, evidence: Evidence): void {
+    const name = partitionName(at.topic, at.partition)
+    for (const directory of this.online()) {
+      if (directory.hasFuture(name)) directory.removeFuture(at.topic, at.partition)
+      const log = directory.logs.get(name)
+      if (log === undefined && !directory.closed.has(name) && !directory.corrupt.has(name)) continue
+      this.context.ports.log.write('info', 'partition-gone', `${name} is no longer assigned to this broker`)
+      if (log !== undefined) this.plan(directory, log, evidence)()
+      else this.removeUnopened(directory, at, evidence)
+    }
+  }
+
+  /** Disposes of every log that the metadata does not assign, after a start or a snapshot. */
+  removeLeftovers(): void {
+    const { view, config } = this.context
+    const isLeftover = (it: TopicPartition & Partial<Pick<PartitionLog, 'topicId'>>): boolean => {
+      const topic = view.image.topics.byName(it.topic)
+      return topic?.partitions[it.partition]?.replicas.includes(config.nodeId) !== true || (it.topicId ?? topic.id) !== topic.id
+    }
+    const isAssigned = (at: TopicPartition): boolean => !isLeftover({ topic: at.topic, partition: at.partition })
+    for (const directory of this.online()) {
+      for (const it of [...directory.futures.values()].filter(isLeftover)) directory.removeFuture(it.topic, it.partition)
+      const unopened = [...directory.closed.values(), ...[...directory.corrupt.values()].map((it) => it.at)]
+      for (const it of [...directory.logs.values(), ...unopened].filter(isLeftover)) {
+        // Another directory may hold the log of the current topic of that name.
+        const log = directory.logs.get(partitionName(it.topic, it.partition))
+        if (log !== undefined && isAssigned(it)) this.plan(directory, log, 'absence')()
+        else this.removeUnhosted(it, 'absence')
+      }
+    }
+  }
+
+  private reasonToKeep(log: PartitionLog, evidence: Evidence, epoch: Epoch): SetAsideReason | null {
+    const { image, removedTopics } = this.context.view
+    const { topicId, partition } = log
+    if (topicId === null || image.topics.byId(topicId) === undefined) {
+      const sawDeletion = topicId !== null && removedTopics.get(topicId)?.isFinal === true
+      return sawDeletion || this.isTraced(evidence) ? null : 'unknown-topic'
+    }
+    if (log.logStartOffset === log.logEndOffset) return null
+    // A topic never loses partitions.
+    if (image.partition(topicId, partition) === undefined) return 'unknown-topic'
+    if (mayHaveLostRecords(image, topicId, partition, epoch)) return 'unassigned'
+    if (this.isTraced(evidence)) return null
+    // The leader epoch has not gone back, so the other replicas should have the records.
+    return continuityOf(this.context) === 'unknown' ? 'duplicate' : 'unassigned'
+  }
+
+  /** The log's topic id and epoch are unknown until it is set aside. `SetAsideManager` then checks whether it is needed. */
+  private removeUnopened(directory: LogDirectory, at: TopicPartition, evidence: Evidence): void {
+    const isKnown = this.context.view.image.topics.byName(at.topic) !== undefined
+    if (!this.isTraced(evidence)) this.setAside(directory, at, isKnown ? 'unassigned' : 'unknown-topic')
+    else if (directory.corrupt.has(partitionName(at.topic, at.partition))) this.setAside(directory, at, 'corrupt')
+    else if (isKnown) this.setAside(directory, at, 'duplicate')
+    else directory.remove(at.topic, at.partition)
+  }
+
+  private isTraced(evidence: Evidence): boolean {
+    return evidence === 'record' || continuityOf(this.context) === 'proven'
+  }
+
+  private setAside(directory: LogDirectory, { topic, partition }: TopicPartition, reason: SetAsideReason): void {
+    directory.quarantine(topic, partition, reason)
+    if (recoveryOffsetOf(this.context.view.image) === null) return
+    const message = `The recovered metadata does not assign ${partitionName(topic, partition)} to this broker. Keeping its log as -stray in ${directory.path}`
+    this.context.ports.log.write('warn', 'partition-unknown-after-recovery', message)
+  }
+
+  private online(): readonly LogDirectory[] {
+    return this.context.directories.filter((it) => it.failure === null)
+  }
+}

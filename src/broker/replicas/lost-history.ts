@@ -1,0 +1,34 @@
+// Decides whether records that a replica is about to drop may have been committed (decision 0108).
+import type { Epoch, Offset, Uuid } from '../../base/units.ts'
+import type { ClusterImage } from '../../metadata/image.ts'
+import { recoveryGaps, recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
+import type { HostedPartition } from './hosted-partition.ts'
+
+/**
+ * Whether the partition's leader may lack records that were committed in `epoch`. A clean election keeps them all, so this takes an unclean
+ * election since then, or metadata that was restored or recovered.
+ */
+export function mayHaveLostRecords(image: ClusterImage, topicId: Uuid, partition: number, epoch: Epoch): boolean {
+  const state = image.partition(topicId, partition)
+  if (state === undefined || recoveryOffsetOf(image) !== null) return true
+  // A recovery adds its gap to an outdated epoch, so the distance may be smaller than the gap.
+  const wasRecovered = state.leaderEpoch - epoch > recoveryGaps.epochs / 2
+  return epoch < state.uncleanEpoch || epoch > state.leaderEpoch || wasRecovered
+}
+
+/**
+ * Whether a follower's records from `offset` on, which its leader lacks, may have been committed. The high watermark alone cannot tell: a
+ * follower learns it late, and after a crash it is as old as the last checkpoint.
+ */
+export function mayBeCommitted(image: ClusterImage, hosted: HostedPartition, offset: Offset): boolean {
+  const { log, replica, topicId, partition, matchedEpoch } = hosted
+  const from = Math.max(offset, log.localLogStartOffset)
+  if (from >= log.logEndOffset) return false
+  return from < replica.highWatermark || mayHaveLostRecords(image, topicId, partition, Math.max(matchedEpoch, log.epochForOffset(from)))
+}
+
+/** Whether the replica may have committed records that the leader never had. If not, the leader's log or its retention accounts for all. */
+export function mayOutliveLeader(image: ClusterImage, { log, topicId, partition, matchedEpoch }: HostedPartition): boolean {
+  const hasRecords = log.localLogStartOffset < log.logEndOffset
+  return hasRecords && mayHaveLostRecords(image, topicId, partition, Math.max(matchedEpoch, log.latestEpoch))
+}
