@@ -8,12 +8,14 @@ import { listSetAside } from '../../admin/set-aside/list.ts'
 import { originHeader, recoverSetAside, undecidedHeader } from '../../admin/set-aside/recover.ts'
 import { createTopic, deleteTopic } from '../../admin/topic-changes.ts'
 import type { NodeId } from '../../base/units.ts'
+import { formatPartitionMetadata } from '../../log/checkpoints.ts'
 import { deny } from '../../network/security/acls/fixture.test.ts'
 import { apis } from '../../protocol/apis.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { endTransactionBatch } from '../../protocol/records/control-batches.ts'
 import { ask, batchOf, produceRaw, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
+import { readAll } from '../../sim/log-world.ts'
 
 const at = { topic: 't', partition: 0 }
 type Quorum = 'kraft' | 'zookeeper'
@@ -204,4 +206,59 @@ test('reading needs READ on the topic, discarding needs DELETE, and only listed 
   await assert.rejects(world.run(recoverSetAside(admin, entries, { into: 'saved' })), { code: 'TOPIC_AUTHORIZATION_FAILED' })
   await assert.rejects(world.run(discardSetAside(admin, entries)), { code: 'TOPIC_AUTHORIZATION_FAILED' })
   assert.deepEqual(await list(), entries)
+})
+
+test('a corrupt replica stops failing health once it is fetched again, and is erased when the disk needs the space', async () => {
+  const { world, list, problems, untilIsr } = await setUp()
+  await world.stop(3)
+  const { disk } = world.node(3)
+  disk.open(`/data/3/t-0/${'0'.repeat(20)}.log`, { create: false }).write(62, [Buffer.from([0xff])])
+  world.start(3)
+  await world.untilAllServe()
+  const hosted = [...(world.node(3).incarnation?.broker.partitions ?? [])].find((it) => it.topic === 't')
+  await world.run(Promise.resolve(hosted && readAll(hosted.log)).catch(() => undefined))
+  await world.until(() => disk.list('/data/3').some((it) => it.endsWith('-stray')), 60_000)
+  await untilIsr(2, 3, 4)
+  assert.deepEqual(await problems(), [])
+  assert.deepEqual(
+    (await list()).map((it) => [it.reason, it.isReplaced]),
+    [['corrupt', true]],
+  )
+  disk.spaceBytes = disk.usedSpace() + 1_000
+  await world.clock.advance(3_000)
+  assert.deepEqual(await list(), [])
+})
+
+test('a log of an unknown topic fails health even on a full disk, and the stray log of an older release only warns', async () => {
+  const { world, admin, list, problems } = await setUp()
+  await world.stop(3)
+  const { disk } = world.node(3)
+  // Nothing on this broker then belongs to the cluster's metadata.
+  disk.rename('/data/3/t-0', '/data/3/lost-0')
+  disk.replaceSmallSync('/data/3/lost-0/partition.metadata', formatPartitionMetadata('AbCdEfGhIjKlMnOpQrStUg'))
+  for (const name of disk.list('/data/3').filter((it) => /^other-0|metadata_position/.test(it))) disk.removeTree(`/data/3/${name}`)
+  world.start(3)
+  await world.untilAllServe()
+  await world.stop(4)
+  world.node(4).disk.rename('/data/4/t-0', `/data/4/t-0.${'0'.repeat(31)}1-stray`)
+  world.start(4)
+  await world.untilAllServe()
+  assert.deepEqual(
+    (await problems()).map((it) => [it.kind, it.nodes, it.partitions]),
+    [['set-aside-data', [3], ['lost-0']]],
+  )
+  const { warnings } = evaluateHealth(await world.run(readHealthState(admin)))
+  assert.deepEqual(
+    warnings.map((it) => [it.kind, it.nodes, it.partitions]),
+    [['set-aside-data', [4], ['t-0']]],
+  )
+  for (const id of [3, 4]) world.node(id).disk.spaceBytes = world.node(id).disk.usedSpace() + 1_000
+  await world.clock.advance(3_000)
+  assert.deepEqual(
+    (await list()).map((it) => [it.reason, it.startOffset, it.endOffset]),
+    [
+      ['unknown-topic', 0, 1],
+      ['stray', 0, 1],
+    ],
+  )
 })

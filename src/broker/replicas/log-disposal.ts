@@ -44,12 +44,16 @@ export class LogDisposal {
     const name = partitionName(at.topic, at.partition)
     for (const directory of this.online()) {
       if (directory.hasFuture(name)) directory.removeFuture(at.topic, at.partition)
-      const log = directory.logs.get(name)
-      if (log === undefined && !directory.closed.has(name) && !directory.corrupt.has(name)) continue
-      this.context.ports.log.write('info', 'partition-gone', `${name} is no longer assigned to this broker`)
-      if (log !== undefined) this.plan(directory, log, evidence)()
-      else this.removeUnopened(directory, at, evidence)
+      if (directory.logs.has(name) || directory.closed.has(name) || directory.corrupt.has(name)) this.removeFrom(directory, at, evidence)
     }
+  }
+
+  private removeFrom(directory: LogDirectory, at: TopicPartition, evidence: Evidence): void {
+    const name = partitionName(at.topic, at.partition)
+    const log = directory.logs.get(name)
+    this.context.ports.log.write('info', 'partition-gone', `${name} is no longer assigned to this broker`)
+    if (log !== undefined) this.plan(directory, log, evidence)()
+    else this.removeUnopened(directory, at, evidence)
   }
 
   /** Disposes of every log that the metadata does not assign, after a start or a snapshot. */
@@ -59,15 +63,13 @@ export class LogDisposal {
       const topic = view.image.topics.byName(it.topic)
       return topic?.partitions[it.partition]?.replicas.includes(config.nodeId) !== true || (it.topicId ?? topic.id) !== topic.id
     }
-    const isAssigned = (at: TopicPartition): boolean => !isLeftover({ topic: at.topic, partition: at.partition })
     for (const directory of this.online()) {
       for (const it of [...directory.futures.values()].filter(isLeftover)) directory.removeFuture(it.topic, it.partition)
       const unopened = [...directory.closed.values(), ...[...directory.corrupt.values()].map((it) => it.at)]
       for (const it of [...directory.logs.values(), ...unopened].filter(isLeftover)) {
-        // Another directory may hold the log of the current topic of that name.
-        const log = directory.logs.get(partitionName(it.topic, it.partition))
-        if (log !== undefined && isAssigned(it)) this.plan(directory, log, 'absence')()
-        else this.removeUnhosted(it, 'absence')
+        // If only the topic id differs, another directory may hold the log of the current topic.
+        if (isLeftover({ topic: it.topic, partition: it.partition })) this.removeUnhosted(it, 'absence')
+        else this.removeFrom(directory, it, 'absence')
       }
     }
   }
