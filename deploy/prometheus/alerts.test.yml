@@ -209,6 +209,21 @@ tests:
               summary: n1 has an offline log directory
               runbook: docs/operations/alerts.md#kafkaofflinelogdir
 
+  - name: KafkaCorruptReplica waits for the replacement
+    interval: 1m
+    input_series:
+      - series: 'odradek_log_unreadable_replicas{job="odradek",instance="n1"}'
+        values: 0x5 1x5
+    alert_rule_test:
+      - { eval_time: 7m, alertname: KafkaCorruptReplica, exp_alerts: [] }
+      - eval_time: 9m
+        alertname: KafkaCorruptReplica
+        exp_alerts:
+          - exp_labels: { severity: critical, job: odradek, instance: n1 }
+            exp_annotations:
+              summary: n1 has a corrupt replica that no other replaces
+              runbook: docs/operations/alerts.md#kafkacorruptreplica
+
   - name: KafkaPreferredLeaderImbalance waits for the automatic rebalance
     interval: 1m
     input_series:

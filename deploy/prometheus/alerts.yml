@@ -107,6 +107,13 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has an offline log directory'
           runbook: docs/operations/alerts.md#kafkaofflinelogdir
+      - alert: KafkaCorruptReplica
+        expr: odradek_log_unreadable_replicas > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} has a corrupt replica that no other replaces'
+          runbook: docs/operations/alerts.md#kafkacorruptreplica
       - alert: KafkaPreferredLeaderImbalance
         expr: >-
           max by (job, namespace, kafka_cluster)

@@ -7,6 +7,7 @@ import type { Millis, Offset, Timestamp, Uuid } from '../base/units.ts'
 import type { IncrementalCrcCheck } from '../protocol/records/incremental-crc.ts'
 import { type AppendPlan, maxTimestampOf } from './append-plan.ts'
 import { formatEpochs, formatPartitionMetadata } from './checkpoints.ts'
+import { CorruptRanges } from './corrupt-ranges.ts'
 import { type EpochStart, LeaderEpochCache } from './leader-epoch-cache.ts'
 import type { LogConfig } from './log-config.ts'
 import { createPrefixMarker, encodePrefix, type LogPrefix, prefixFileName, removePrefixFiles } from './log-prefix.ts'
@@ -80,6 +81,7 @@ export class LocalLog {
   readonly tail: Tail
   /** Evidence of corruption that loading found. */
   readonly suspectedCorruption: CorruptLogError | null
+  readonly corruptRanges: CorruptRanges
   config: LogConfig
   private readonly segmentList: Segment[]
   private storedPrefix: LogPrefix | null
@@ -112,6 +114,7 @@ export class LocalLog {
     this.epochs = loaded.epochs
     this.producers = loaded.producers
     this.suspectedCorruption = loaded.suspectedCorruption
+    this.corruptRanges = new CorruptRanges(loaded.corruptRanges)
     this.snapshots = loaded.snapshots
     this.tail = new Tail(options.shared.tail)
     this.storedPrefix = loaded.prefix
@@ -987,9 +990,11 @@ export class LocalLog {
       producers,
       snapshots,
       suspectedCorruption: null,
+      corruptRanges: [],
       isDirectoryDurable: false,
     }
-    const promoted = new LocalLog(ports, { ...options, directory, cleanedOffset: this.cleanedUpTo }, loaded)
+    const { onCorruption } = current.options
+    const promoted = new LocalLog(ports, { ...options, directory, cleanedOffset: this.cleanedUpTo, onCorruption }, loaded)
     promoted.config = current.config
     for (const [i, segment] of segments.entries()) if (this.segments[i]?.indexesUnsynced === true) segment.indexesUnsynced = true
     return promoted
@@ -1045,8 +1050,13 @@ export class LocalLog {
     if (!(error instanceof CorruptLogError) || this.isClosed) return error
     const cause = explainUnreadable(this.options.shared.files, error)
     if (cause instanceof OldFormatError) this.warnOfOldFormat(cause)
-    else if (cause instanceof CorruptLogError) this.options.onCorruptionDetected?.(cause)
+    else if (cause instanceof CorruptLogError) this.onCorruption(cause)
     return cause
+  }
+
+  private onCorruption(error: CorruptLogError): void {
+    if (this.options.onCorruption === 'keep' && this.failedWith === null) this.corruptRanges.add(this.ports.disk, error, this.start)
+    this.options.onCorruptionDetected?.(error)
   }
 
   private fail(error: DiskError): void {

@@ -42,7 +42,7 @@ export interface LogDirectoryOptions {
   readonly onCorruption: 'refuse' | 'truncate'
   /** The number of logs opened or recovered concurrently (num.recovery.threads.per.data.dir). */
   readonly openConcurrency: number
-  /** Called when corruption is found in an open log (`PartitionLogOptions.onCorruptionDetected`). */
+  /** Called when corruption is found in an open log. With it, a replica that is corrupt at startup opens too, with `suspectedCorruption`. */
   readonly onCorruptionDetected?: (topic: string, partition: number, error: CorruptLogError) => void
   /** Called once, when the directory goes offline. */
   readonly onOffline?: (error: DiskError) => void
@@ -228,7 +228,7 @@ export class LogDirectory {
     const isNew = !this.paths.has(name)
     if (isNew) this.forget(name)
     try {
-      const log = await this.openLog(() => this.paths.pathOf(name), topic, partition, topicId, config, false)
+      const log = await this.openLog(() => this.paths.pathOf(name), topic, partition, topicId, config, {})
       this.keep(log)
       if (log.topicId === null || log.topicId === topicId) return log
       // The log failed to open earlier for lack of space, and its topic has since been deleted and recreated.
@@ -263,10 +263,11 @@ export class LogDirectory {
     const { topic, partition } = of
     assert(!this.open.has(partitionName(topic, partition)), 'the current log is not in this directory')
     this.prepareName(topic, partition)
+    const { onCorruption } = this.options
     const path = renamedPath(`${this.path}/${of.name}`, this.ports.clock.wall(), '-future')
     this.forget(partitionName(topic, partition))
     try {
-      const log = await this.openLog(() => path, topic, partition, topicId, of.config, false)
+      const log = await this.openLog(() => path, topic, partition, topicId, of.config, { onCorruption })
       this.futureLogs.add(log)
       return log
     } catch (error) {
@@ -531,7 +532,11 @@ export class LogDirectory {
 
   private async openFound(found: FoundLog, config: LogConfig): Promise<void> {
     const { topic, partition, path, isFuture } = found
-    const open = (): Promise<PartitionLog> => this.openLog(() => path, topic, partition, null, config, this.cleanShutdown)
+    const { cleanShutdown } = this
+    const how = isFuture
+      ? { onCorruption: this.options.onCorruption }
+      : { verifiesLogStart: cleanShutdown || this.previousBrokerEpoch >= 0 }
+    const open = (): Promise<PartitionLog> => this.openLog(() => path, topic, partition, null, config, { cleanShutdown, ...how })
     if (isFuture) await this.futureLogs.addFound(partitionName(topic, partition), path, open)
     else this.keep(await open())
   }
@@ -550,7 +555,7 @@ export class LogDirectory {
     partition: number,
     topicId: Uuid | null,
     config: LogConfig,
-    clean: boolean,
+    overrides: Partial<Pick<PartitionLogOptions, 'cleanShutdown' | 'onCorruption' | 'verifiesLogStart'>>,
   ): Promise<PartitionLog> {
     const name = partitionName(topic, partition)
     const options: Omit<PartitionLogOptions, 'directory'> = {
@@ -560,18 +565,19 @@ export class LogDirectory {
       config,
       recoveryPoint: this.checkpoints.offsetOf('recoveryPoints', name) ?? NONE_STORED,
       logStartOffset: this.checkpoints.offsetOf('logStarts', name) ?? 0,
-      cleanShutdown: clean,
+      cleanShutdown: false,
       pageCacheSurvived: this.markers.previousRun.brokerEpoch >= 0,
       onLeftOpenByKafka: () => this.markers.onKafkaCrash(),
       shared: this.options.shared,
       producerIdExpirationMs: this.options.producerIdExpirationMs,
-      onCorruption: this.options.onCorruption,
+      onCorruption: this.options.onCorruptionDetected === undefined ? this.options.onCorruption : 'keep',
       onFailure: (error) => this.goOffline(error),
       // Corruption in a future log is not reported, because the current log still has the data.
       onCorruptionDetected: (error) => (this.open.has(name) ? this.options.onCorruptionDetected?.(topic, partition, error) : undefined),
       cleanedOffset: this.cleanerCheckpoint.offsetOf(name),
       beforeLoweringRecoveryPoint: (recoveryPoint) => this.guardNow(() => this.checkpoints.lowerRecoveryPoint(name, recoveryPoint)),
       beforeLoweringCleanedOffset: (offset) => this.cleanerCheckpoint.lower(name, offset),
+      ...overrides,
     }
     // An I/O error here takes the directory offline. If the log merely stayed closed, nothing would notice the missing replica.
     const log = await this.guard(this.openWithRetries(pathOf, options))
@@ -596,6 +602,8 @@ export class LogDirectory {
     this.checkOnline()
     await this.saveEpochs()
     this.checkOnline()
+    // A log start offset may have risen between two slices, and its checkpoint must not be ahead of the epochs.
+    for (const log of this.live()) if (log.logStartOffset !== (this.checkpoints.offsetOf('logStarts', log.name) ?? 0)) log.saveEpochs()
     await this.guard(this.checkpoints.write(this.live(), highWatermarkOf))
   }
 

@@ -2,6 +2,9 @@ import { DiskError, isOutOfFiles } from '../base/ports.ts'
 import { NO_EPOCH, type Offset, type Timestamp } from '../base/units.ts'
 import { formatEpochs, parseEpochs } from './checkpoints.ts'
 import { CheckpointError } from './checkpoints.ts'
+import type { BatchHeader } from '../protocol/records/batch-header.ts'
+import { corruptMarkerOf, type CorruptRange, markCorrupt } from './corrupt-ranges.ts'
+import { headerAt, nextValidBatch } from './segments/next-valid-batch.ts'
 import { producerAppendOf } from './producers/producer-append.ts'
 import { LeaderEpochCache, type EpochStart } from './leader-epoch-cache.ts'
 import { type LogPrefix, prefixFileName, prefixMarkerName } from './log-prefix.ts'
@@ -13,7 +16,7 @@ import { type LogPorts, NONE_STORED, type PartitionLogOptions } from './options.
 import { ProducerSnapshots } from './producers/producer-snapshots.ts'
 import { ProducerState } from './producers/producer-state.ts'
 import { replayProducers, replayError } from './producers/replay.ts'
-import { lookupWindowBytes, recoveryWindowBytes, run, scanBatches } from './segments/scan.ts'
+import { lookupWindowBytes, recoveryWindowBytes, run, scanBatches, type ScanEnd, type ScanVisit } from './segments/scan.ts'
 import { relativeOffsetMax, Segment } from './segments/segment.ts'
 import { writeSmall } from './small-file.ts'
 import { type InvalidBatch, isTornWrite } from './torn-write.ts'
@@ -33,6 +36,7 @@ export interface LoadedLog {
   readonly snapshots: ProducerSnapshots
   /** Evidence of corruption that does not prevent the log from opening. */
   readonly suspectedCorruption: CorruptLogError | null
+  readonly corruptRanges: readonly CorruptRange[]
   /** A clean shutdown has fsynced the directory, and loading has changed nothing in it. */
   readonly isDirectoryDurable: boolean
 }
@@ -44,6 +48,10 @@ interface Recovery extends LoadedLog {
   readonly now: Timestamp
   /** The last writer was a process of Odradek, and all its writes are still here. */
   readonly hasAllWrites: boolean
+  /** The segments that an earlier process found corrupt. */
+  readonly marked: readonly Segment[]
+  readonly checkpointedEpochs: readonly EpochStart[]
+  readonly corruptRanges: CorruptRange[]
   logStartOffset: Offset
   logEndOffset: Offset
   recoveryPoint: Offset
@@ -61,7 +69,8 @@ interface Recovery extends LoadedLog {
  *    indexes, leader epochs and producer state are rebuilt. The log ends at the first invalid byte, or at a segment that does not begin
  *    where the previous one ends, because that one has lost unflushed batches. Later segments are deleted.
  * 3. An invalid byte is corruption, not a torn write, if it lies below the recovery point, or if the page cache has survived and a process
- *    crash cannot explain it. Loading then rejects with CorruptLogError, unless `onCorruption` allows truncation.
+ *    crash cannot explain it. `onCorruption` decides what follows. With `keep`, the bytes stay, the scan continues at the next valid batch,
+ *    and the offsets in between are never assigned again.
  * 4. After a clean shutdown only the end of the log is verified. A segment with missing or invalid indexes is recovered as in step 2.
  *
  * `isNew` means that the directory was just created and has no segments. Loading may be interrupted at any point and repeated: it deletes
@@ -94,14 +103,21 @@ async function loadInto(producers: ProducerState, ports: LogPorts, options: Part
   const knownEpochs = withPrefixEpochs(prefix, epochs ?? [])
   const isKafkas = !options.cleanShutdown && options.pageCacheSurvived === true && isLeftOpenByKafka(segments.at(-1))
   if (isKafkas) options.onLeftOpenByKafka?.()
+  const isMarked = (segment: Segment): boolean => names.has(corruptMarkerOf(segment.logPath).slice(directory.length + 1))
   const recovery: Recovery = {
     ports,
     options,
     now,
     hasAllWrites: options.pageCacheSurvived === true && !isKafkas,
+    marked: options.onCorruption === 'keep' ? segments.filter(isMarked) : [],
+    checkpointedEpochs: knownEpochs,
+    corruptRanges: [],
     segments,
     prefix,
-    logStartOffset: Math.max(options.logStartOffset, prefix?.logStartOffset ?? segments[0]?.baseOffset ?? 0),
+    logStartOffset: Math.max(
+      hasPrefix ? options.logStartOffset : verifiedLogStart(ports, options, epochs),
+      prefix?.logStartOffset ?? segments[0]?.baseOffset ?? 0,
+    ),
     logEndOffset: segments[0]?.baseOffset ?? 0,
     recoveryPoint: options.recoveryPoint,
     epochs: new LeaderEpochCache(knownEpochs),
@@ -114,10 +130,13 @@ async function loadInto(producers: ProducerState, ports: LogPorts, options: Part
   const hasRecords = segments.some((segment) => segment.size > 0)
   const first = epochs === null && hasRecords ? 0 : firstToRecover(recovery)
   lowerRecoveryPoint(recovery, first)
-  await findEnd(recovery, first).catch((error: unknown) => {
+  // A marker stays until its segment is intact, and so repeats an interrupted recovery without a lower recovery point.
+  const firstMarked = segments.findIndex((segment) => recovery.marked.includes(segment))
+  await findEnd(recovery, firstMarked < 0 ? first : Math.min(first, firstMarked)).catch((error: unknown) => {
     throw error instanceof CorruptLogError ? explainUnreadable(files, error) : error
   })
-  rejectIfDataLost(recovery)
+  checkRecoveryPoint(recovery)
+  finishCorruptRanges(recovery)
   if (recovery.hasAllWrites) recovery.suspectedCorruption ??= findEpochMismatch(recovery, knownEpochs)
   startAtLogStart(recovery)
   await completeEpochs(recovery)
@@ -151,6 +170,19 @@ function readEpochs(ports: LogPorts, options: PartitionLogOptions, names: Readon
     )
     return null
   }
+}
+
+/**
+ * The log start offset checkpoint has no checksum, and a digit that raises it would delete records. The first leader epoch starts at the log
+ * start offset and is saved earlier, so it cannot be lower unless a power failure has lost that write.
+ */
+function verifiedLogStart(ports: LogPorts, options: PartitionLogOptions, epochs: readonly EpochStart[] | null): Offset {
+  const { logStartOffset, directory } = options
+  const confirmed = epochs?.[0]?.startOffset ?? logStartOffset
+  if (options.verifiesLogStart !== true || confirmed >= logStartOffset) return logStartOffset
+  const message = `The checkpointed log start offset ${logStartOffset} of ${directory} does not match its ${epochFileName}. Keeping the records from offset ${confirmed} on.`
+  ports.log.write('warn', 'checkpoint-unreadable', message)
+  return confirmed
 }
 
 /** The index of the first segment to recover, or the number of segments if none needs it. */
@@ -207,7 +239,12 @@ async function findEnd(recovery: Recovery, first: number): Promise<void> {
   for (let i = first; i < segments.length; i++) {
     const segment = segments[i]
     if (segment === undefined) break
-    if (i > first && segment.baseOffset > recovery.logEndOffset && !mayFollowGap(recovery, segment)) {
+    const previous = i > first && segment.baseOffset > recovery.logEndOffset ? segments[i - 1] : undefined
+    if (previous !== undefined && isCorrupt(recovery, previous)) {
+      const reason = `the segment ends at offset ${recovery.logEndOffset}, not at ${segment.baseOffset}`
+      const error = new CorruptLogError(previous.logPath, previous.size, recovery.logEndOffset, reason)
+      if (isContiguous(recovery)) keepRange(recovery, error, segment.baseOffset)
+    } else if (previous !== undefined && !mayFollowGap(recovery, segment)) {
       dropFrom(recovery, i)
       break
     }
@@ -301,10 +338,20 @@ async function recoverSegment(recovery: Recovery, segment: Segment, nextBase: Of
   segment.txnIndex.reset(recovery.ports.disk)
   recovery.logEndOffset = Math.max(recovery.logEndOffset, segment.baseOffset)
   const startOffset = recovery.logEndOffset
+  const knownRanges = recovery.corruptRanges.length
   let afterGap: number | null = null
-  const scan = scanBatches({ from: 0, until: size, checkCrc: true, windowBytes: recoveryWindowBytes }, (header, position, batch) => {
+  /** The position of the previous batch, if it began an epoch that the checkpoint lacks. */
+  let unknownEpochAt: number | null = null
+  const visit: ScanVisit = (header, position, batch) => {
     if (recovery.logEndOffset === nextBase) return 'stop'
-    if (position === misplacedAt) return { problem: `found offset ${header.baseOffset}, expected ${recovery.logEndOffset}` }
+    if (position === misplacedAt) {
+      const isInPlace = header.baseOffset === recovery.logEndOffset
+      return {
+        problem: isInPlace
+          ? `unknown leader epoch ${header.leaderEpoch}`
+          : `found offset ${header.baseOffset}, expected ${recovery.logEndOffset}`,
+      }
+    }
     if (header.lastOffset >= nextBase)
       return { problem: `offset ${header.lastOffset} belongs to the next segment, which starts at ${nextBase}` }
     if (header.baseOffset < recovery.logEndOffset)
@@ -316,30 +363,107 @@ async function recoverSegment(recovery: Recovery, segment: Segment, nextBase: Of
     const isAfterGap = header.baseOffset > recovery.logEndOffset
     if (isAfterGap) recovery.gaps += 1
     afterGap = isAfterGap ? position : null
-    epochs.assign(header.leaderEpoch, header.baseOffset)
+    const isNewEpoch = epochs.assign(header.leaderEpoch, header.baseOffset)
+    unknownEpochAt = isNewEpoch && recovery.checkpointedEpochs.every((it) => it.epoch !== header.leaderEpoch) ? position : null
     const append = producerAppendOf(header, batch)
     const completed = append === null ? null : producers.apply(append)
     if (header.isTransactional) segment.txnIndex.add(completed)
     segment.noteBatch(header, position, options.config.indexIntervalBytes)
     recovery.logEndOffset = header.lastOffset + 1
     return 'continue'
-  })
-  const end = size === 0 ? { position: 0, problem: null } : await options.shared.files.pinned(segment.logPath, (file) => run(scan, file))
-  if (end.problem !== null) rejectIfOldFormat(recovery, segment, end.position, end.problem)
-  const superseded = recovery.logEndOffset === nextBase
-  const isEnd = end.problem !== null || end.position < size || nextBase === Infinity
-  if (afterGap !== null && recovery.gaps === 1 && isEnd && !options.config.cleanupCompact && (options.cleanedOffset ?? null) === null) {
-    await rewindTo(recovery, startOffset)
-    return recoverSegment(recovery, segment, nextBase, afterGap)
   }
-  const problem = end.problem ?? (end.position < size ? 'found batches that an earlier truncation had removed' : null)
-  if (problem !== null && !superseded) {
-    const isLastSegment = nextBase === Infinity
-    await rejectIfCorrupt(recovery, segment, { position: end.position, size, problem, isLastSegment }, end.problem !== null)
+  let continues = true
+  for (let from = 0; from < size;) {
+    const scan = scanBatches({ from, until: size, checkCrc: true, windowBytes: recoveryWindowBytes }, visit)
+    const end: ScanEnd = await options.shared.files.pinned(segment.logPath, (file) => run(scan, file))
+    if (end.problem !== null) rejectIfOldFormat(recovery, segment, end.position, end.problem)
+    const isEnd = end.position < size || nextBase === Infinity
+    // No CRC covers a batch's epoch either. A raised one puts all later batches out of order.
+    const raisedEpochAt = options.onCorruption === 'keep' && end.problem?.startsWith('leader epoch') === true ? unknownEpochAt : null
+    const suspectAt = raisedEpochAt ?? (recovery.gaps === 1 && isEnd && isContiguous(recovery) ? afterGap : null)
+    if (suspectAt !== null && misplacedAt === null) {
+      recovery.corruptRanges.length = knownRanges
+      await rewindTo(recovery, startOffset)
+      return recoverSegment(recovery, segment, nextBase, suspectAt)
+    }
+    if (end.position === size) break
+    const problem = end.problem ?? 'found batches that an earlier truncation had removed'
+    const superseded = recovery.logEndOffset === nextBase
+    const invalid = { position: end.position, size, problem, isLastSegment: nextBase === Infinity }
+    const corruption = superseded ? null : await corruptionAt(recovery, segment, invalid)
+    if (corruption === null) {
+      await truncateInvalidBytes(recovery, segment, end.position, problem)
+      continues = superseded
+      break
+    }
+    if (options.onCorruption !== 'keep') throw corruption
+    from = await skipCorruption(recovery, segment, corruption, nextBase)
   }
-  if (problem !== null) await truncateInvalidBytes(recovery, segment, end.position, problem)
   segment.seal(Math.min(recovery.logEndOffset, producers.firstOpenTransaction))
-  return problem === null || superseded
+  return continues
+}
+
+/** The log was never compacted, so it has no gaps between offsets. */
+function isContiguous({ options }: Recovery): boolean {
+  return !options.config.cleanupCompact && (options.cleanedOffset ?? null) === null
+}
+
+function isCorrupt({ marked, corruptRanges }: Recovery, segment: Segment): boolean {
+  return marked.includes(segment) || corruptRanges.at(-1)?.error.path === segment.logPath
+}
+
+/** Leaves corrupt bytes in place, and returns the position of the next valid batch, or the segment's size. */
+function skipCorruption(recovery: Recovery, segment: Segment, error: CorruptLogError, nextBase: Offset): Promise<number> {
+  const { epochs, options, logEndOffset } = recovery
+  const offsetMax = nextBase === Infinity ? segment.baseOffset + relativeOffsetMax : nextBase - 1
+  const fits = (it: BatchHeader): boolean =>
+    it.baseOffset > logEndOffset && it.lastOffset <= offsetMax && it.leaderEpoch >= epochs.latestEpoch
+  return options.shared.files.pinned(segment.logPath, async (file) => {
+    const next = await nextValidBatch(file, error.position, segment.size, fits)
+    if (next === null) {
+      const header = await headerAt(file, error.position)
+      keepRange(recovery, error, nextBase === Infinity ? endOfCorruptTail(recovery, header, segment.size - error.position) : nextBase)
+      return segment.size
+    }
+    keepRange(recovery, error, next.header.baseOffset)
+    // A read of this batch must not have to pass the corrupt bytes.
+    segment.index.append(next.header.baseOffset, next.position)
+    return next.position
+  })
+}
+
+/** Consumers may have read the corrupt records, and would skip new records at their offsets. If their number is unknown, each byte counts as one. */
+function endOfCorruptTail({ options, logEndOffset }: Recovery, header: BatchHeader | null, bytes: number): Offset {
+  if (options.cleanShutdown && options.recoveryPoint > logEndOffset) return options.recoveryPoint
+  const isOneBatch = header?.sizeBytes === bytes && header.recordCount === header.lastOffset - header.baseOffset + 1
+  return Math.max(options.recoveryPoint, logEndOffset + (isOneBatch ? Math.max(1, header.recordCount) : bytes))
+}
+
+function keepRange(recovery: Recovery, error: CorruptLogError, endOffset: Offset): void {
+  markCorrupt(recovery.ports.disk, error.path)
+  recovery.corruptRanges.push({ error, endOffset })
+  // A follower with an intact copy of the range must not find its epochs missing, and truncate.
+  for (const { epoch, startOffset } of recovery.checkpointedEpochs) {
+    const isInRange = startOffset >= error.validUntil && startOffset < endOffset
+    if (isInRange && epoch > recovery.epochs.latestEpoch) recovery.epochs.assign(epoch, startOffset)
+  }
+  recovery.logEndOffset = endOffset
+}
+
+/** Removes the markers of segments that were restored, and keeps new records out of a corrupt segment. */
+function finishCorruptRanges(recovery: Recovery): void {
+  const { segments, corruptRanges, options, logEndOffset } = recovery
+  const hasRange = (segment: Segment): boolean => corruptRanges.some((it) => it.error.path === segment.logPath)
+  for (const segment of recovery.marked.filter((it) => !hasRange(it))) {
+    lowerRecoveryPoint(recovery, segments.indexOf(segment))
+    recovery.ports.disk.remove(corruptMarkerOf(segment.logPath))
+  }
+  const last = segments.at(-1)
+  if (last !== undefined && hasRange(last)) {
+    recovery.snapshots.write(logEndOffset, recovery.producers.list())
+    segments.push(Segment.create(options.shared.files, options.directory, logEndOffset, recovery.now, true))
+  }
+  recovery.suspectedCorruption ??= corruptRanges.find((it) => it.endOffset > recovery.logStartOffset)?.error ?? null
 }
 
 /** Messages of an old format are never truncated, not even above the recovery point. Throws OldFormatError, DiskError. */
@@ -358,18 +482,17 @@ async function rewindTo(recovery: Recovery, offset: Offset): Promise<void> {
 }
 
 /**
- * Rejects with CorruptLogError unless a crash can explain the invalid bytes. It cannot below the recovery point; and if the page cache has
- * survived, it explains only a torn last write.
+ * Null if a crash can explain the invalid bytes. It cannot below the recovery point. If the page cache has survived, or if the segment is
+ * known to be corrupt, it explains only a torn last write.
  */
-async function rejectIfCorrupt(recovery: Recovery, segment: Segment, end: InvalidBatch, isBad: boolean): Promise<void> {
+async function corruptionAt(recovery: Recovery, segment: Segment, end: InvalidBatch): Promise<CorruptLogError | null> {
   const { options, logEndOffset } = recovery
-  if (options.onCorruption === 'truncate') return
-  const refuse = (why: string): never => {
-    throw new CorruptLogError(segment.logPath, end.position, logEndOffset, `${end.problem}, ${why}`)
-  }
-  if (logEndOffset < options.recoveryPoint) refuse(`below the recovery point ${options.recoveryPoint}`)
-  if (!recovery.hasAllWrites || !isBad) return
-  if (!(await options.shared.files.pinned(segment.logPath, (file) => isTornWrite(file, end)))) refuse('which a process crash cannot cause')
+  if (options.onCorruption === 'truncate') return null
+  const error = (why: string) => new CorruptLogError(segment.logPath, end.position, logEndOffset, `${end.problem}, ${why}`)
+  if (logEndOffset < options.recoveryPoint) return error(`below the recovery point ${options.recoveryPoint}`)
+  if (!recovery.hasAllWrites && !recovery.marked.includes(segment)) return null
+  const isTorn = await options.shared.files.pinned(segment.logPath, (file) => isTornWrite(file, end))
+  return isTorn ? null : error('which a process crash cannot cause')
 }
 
 /** Fsyncs immediately, so that a second crash cannot mix the truncated bytes with those appended in their place. */
@@ -408,16 +531,16 @@ function dropFrom(recovery: Recovery, first: number): void {
 }
 
 /** A log that ends below its recovery point has lost durable data. */
-function rejectIfDataLost(recovery: Recovery): void {
-  const { options, logEndOffset } = recovery
+function checkRecoveryPoint(recovery: Recovery): void {
+  const { options, segments, logEndOffset, logStartOffset } = recovery
   if (options.onCorruption === 'truncate' || logEndOffset >= options.recoveryPoint) return
-  if (options.recoveryPoint <= options.logStartOffset) return
-  throw new CorruptLogError(
-    options.directory,
-    0,
-    logEndOffset,
-    `the log ends at ${logEndOffset}, below its recovery point ${options.recoveryPoint}`,
-  )
+  if (options.recoveryPoint <= Math.min(options.logStartOffset, logStartOffset)) return
+  const reason = `the log ends at ${logEndOffset}, below its recovery point ${options.recoveryPoint}`
+  if (options.onCorruption !== 'keep') throw new CorruptLogError(options.directory, 0, logEndOffset, reason)
+  // Without any file, an empty segment stands for the lost records, so that reads of them fail.
+  const last = segments.at(-1) ?? Segment.create(options.shared.files, options.directory, logStartOffset, recovery.now, true)
+  if (segments.length === 0) segments.push(last)
+  keepRange(recovery, new CorruptLogError(last.logPath, last.size, Math.max(logEndOffset, last.baseOffset), reason), options.recoveryPoint)
 }
 
 /**

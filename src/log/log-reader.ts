@@ -64,7 +64,13 @@ export class LogReader {
     if (offset < log.localLogStartOffset || offset > logEndOffset) return { kind: 'out-of-range', logStartOffset, logEndOffset }
     if (offset >= Math.min(logEndOffset, bounds.untilOffset)) return emptyRead(offset)
     if (offset >= log.tail.startOffset) return readFromTail(log.options.shared.files, log.tail.take(offset, bounds.maxBytes), bounds)
-    return this.readFromFiles(bounds)
+    const corrupt = log.corruptRanges.atOrAfter(offset)?.error
+    if (corrupt !== undefined && corrupt.validUntil <= offset) return Promise.reject(log.reportIfCorrupt(corrupt))
+    return this.readFromFiles(bounds).catch((error: unknown) => {
+      // The requested batch may be valid, and only a later one corrupt. There may be no other replica to serve it.
+      if (!(error instanceof CorruptLogError) || !log.corruptRanges.has(error.path) || bounds.maxBytes <= 1) throw error
+      return this.read({ ...bounds, maxBytes: 1 })
+    })
   }
 
   /** Reads from the batch at `position`, even below the log start offset. The result is invalid if the log's generation changes. */
@@ -72,7 +78,7 @@ export class LogReader {
     const { log } = this
     const { generation } = log
     const source = { files: log.options.shared.files, segment, clock: log.ports.clock }
-    const start = this.startAt(log.segmentIndexFor(segment.baseOffset), position, offset, null)
+    const start = this.startAt(log.segmentIndexFor(segment.baseOffset), position, offset, null, null)
     const bounds = { offset, maxBytes, untilOffset: Infinity, minOneMessage: true, isToSend: false, isToReplica: false }
     const found = await readFromSegment(source, start, bounds).catch((error: unknown) => {
       throw log.generation === generation ? log.reportIfCorrupt(error) : error
@@ -112,14 +118,16 @@ export class LogReader {
     const { generation } = log
     const source = { files: log.options.shared.files, segment, clock: log.ports.clock }
     const hint = this.validHints().find((it) => it.offset === bounds.offset && it.segment === segment)
-    const segmentStart = this.startAt(i, 0, segment.baseOffset, null)
+    const next = log.corruptRanges.atOrAfter(bounds.offset)?.error
+    const corrupt = next?.path === segment.logPath ? next : null
+    const segmentStart = this.startAt(i, 0, segment.baseOffset, null, corrupt)
     const entry = lookupOffset(segment, bounds.offset)
     if (entry.isInvalid) this.dropCorruptIndex(segment)
     const isAtStart = hint === undefined && entry.position === 0
     const start =
       hint === undefined
-        ? this.startAt(i, entry.position, segment.baseOffset, isAtStart ? null : entry.offset)
-        : this.startAt(i, hint.position, hint.offset, null)
+        ? this.startAt(i, entry.position, segment.baseOffset, isAtStart ? null : entry.offset, corrupt)
+        : this.startAt(i, hint.position, hint.offset, null, corrupt)
     let isIndexSuspect = false
     try {
       const found = await readFromSegment(source, start, bounds)
@@ -134,10 +142,20 @@ export class LogReader {
     return found
   }
 
-  private startAt(segmentIndex: number, position: number, from: Offset, entry: Offset | null): ReadStart {
+  /** The read ends before `corrupt`, which is known corruption later in the segment. */
+  private startAt(segmentIndex: number, position: number, from: Offset, entry: Offset | null, corrupt: CorruptLogError | null): ReadStart {
     const { log } = this
-    const until = log.segmentEnd(segmentIndex)
-    return { position, from, entry, until, isContiguous: log.isContiguous, epochOf: (offset) => log.epochs.epochForOffset(offset) }
+    const until = corrupt?.validUntil ?? log.segmentEnd(segmentIndex)
+    const untilPosition = corrupt?.position ?? Infinity
+    return {
+      position,
+      from,
+      entry,
+      until,
+      untilPosition,
+      isContiguous: log.isContiguous,
+      epochOf: (offset) => log.epochs.epochForOffset(offset),
+    }
   }
 
   /** Empties the offset index and starts its rebuild. Until that is done, lookups scan the segment from its start. */
@@ -190,6 +208,8 @@ function selectBatches(bytes: Buffer, bounds: ReadBounds, bytesMax: number, atLe
   let endOffset = bounds.offset
   while (at + batchHeaderBytes <= bytes.length) {
     const header = headerOrProblem(bytes, at)
+    if (typeof header === 'string' && to - from >= bytesMax && to > 0)
+      return { from, to, baseOffset, endOffset, at, ended: 'bound', needs: 0, next }
     if (typeof header === 'string') throw new CorruptLogError('', at, bounds.offset, header)
     const { sizeBytes, lastOffset } = header
     if (header.baseOffset < next)
@@ -273,6 +293,7 @@ interface ReadStart {
   readonly entry: Offset | null
   /** The base offset of the next segment, or the log end offset. */
   readonly until: Offset
+  readonly untilPosition: number
   /** The log was never compacted, so the segment must end at `until`. */
   readonly isContiguous: boolean
   /** Looks up the leader epoch cache. Returns -1 if the epoch is unknown. */
@@ -287,7 +308,7 @@ interface ReadStart {
  */
 async function readFromSegment(source: Source, start: ReadStart, bounds: ReadBounds): Promise<SegmentRead | 'unconfirmed'> {
   const { files, segment } = source
-  const until = segment.size
+  const until = Math.min(segment.size, start.untilPosition)
   let { position, from: next } = start
   let wanted = firstReadBytes(start, bounds)
   let fits = start.entry === null

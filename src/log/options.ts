@@ -47,8 +47,10 @@ export interface PartitionLogOptions {
   readonly producerIdExpirationMs: number
   /** Verifies every batch and rebuilds every index, even below the recovery point and after a clean shutdown. For small, critical logs. */
   readonly verifyAll?: boolean
-  /** The handling of invalid bytes below the recovery point: reject with CorruptLogError, or truncate them as Kafka does. */
-  readonly onCorruption: 'refuse' | 'truncate'
+  /** The handling of invalid bytes that no crash explains: reject with CorruptLogError, open the log around them, or truncate as Kafka does. */
+  readonly onCorruption: 'refuse' | 'keep' | 'truncate'
+  /** The leader epoch checkpoint is at least as recent as `logStartOffset`, and can confirm it. */
+  readonly verifiesLogStart?: boolean
   /**
    * The machine has not rebooted since the log was last written. Invalid bytes can then be a torn write only at the very end of the log
    * (`isTornWrite`).

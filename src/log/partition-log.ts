@@ -16,6 +16,7 @@ import {
 import { type CleaningPlan, planCleaning } from './compaction/cleaning-plan.ts'
 import type { CleanerOptions } from './compaction/cleaning-run.ts'
 import { type CleaningOutcome, cleanLog } from './compaction/cleaner.ts'
+import type { Corruption } from './corrupt-ranges.ts'
 import { renameForDeletion } from './directory-names.ts'
 import type { EpochStart } from './leader-epoch-cache.ts'
 import { LocalLog } from './local-log.ts'
@@ -166,6 +167,16 @@ export class PartitionLog {
   /** Evidence of corruption that did not prevent the log from opening. The replica should fetch the log again. */
   get suspectedCorruption(): CorruptLogError | null {
     return this.local.suspectedCorruption
+  }
+
+  /** Null unless retained records are known to be unreadable. */
+  get corruption(): Corruption | null {
+    return this.local.corruptRanges.from(this.logStartOffset)
+  }
+
+  /** The log end offset, or the offset from which the end of the log is corrupt. */
+  get validEndOffset(): Offset {
+    return Math.max(this.logStartOffset, this.local.corruptRanges.validEnd(this.logEndOffset))
   }
 
   /** A future log must not be promoted while this is true. */

@@ -118,11 +118,11 @@ const checks = /** @type {const} */ ([
  */
 export function classifyDetection(lines, partition) {
   const own = lines.filter((line) => line.includes(`/${partition}/`) || line.includes(` ${partition}: `) || line.includes(` ${partition} `))
-  const atStart = own.find((line) => line.includes('(partition-not-opened)'))
-  const found = atStart ?? own.find((line) => line.includes('(replica-rotten)'))
+  const found = own.find((line) => /\((?:partition-not-opened|replica-rotten)\)/.test(line))
   if (found !== undefined) {
     const check = checks.find(([, words]) => words.test(found))?.[0] ?? 'header'
-    return `replica fetched again; detected ${atStart === undefined ? 'while running' : 'at startup'}, by ${check}`
+    const isAtStart = /partition-not-opened|recovery point|a process crash cannot/.test(found)
+    return `replica fetched again; detected ${isAtStart ? 'at startup' : 'while running'}, by ${check}`
   }
   if (own.some((line) => line.includes('(log-tail-cut)'))) return 'truncated as a torn tail and fetched again'
   if (own.some((line) => /\((?:index-rotten|(?:checkpoint|snapshot)-unreadable)\)/.test(line))) return 'file rebuilt or removed'

@@ -115,6 +115,13 @@ function corruptLogEnd(world: ClusterWorld, id: NodeId): void {
   damage(world, id, last, (content) => content.fill(0x55, content.length - 5))
 }
 
+/** Recovery cannot read a segment in an old message format, and a missing index makes it try. */
+function preventOpening(world: ClusterWorld, id: NodeId): void {
+  const [path = ''] = files(world, id, '.log')
+  damage(world, id, path, (content) => oldFormatMessage(1, 0, Buffer.alloc(content.length - 34)))
+  world.node(id).disk.remove(path.replace(/log$/, 'index'))
+}
+
 async function allRecords(world: ClusterWorld): Promise<readonly string[]> {
   const client = world.client()
   const texts: string[] = []
@@ -152,14 +159,14 @@ test('corruption below the recovery point is not truncated as a torn write at st
   assert.deepEqual(await allRecords(world), expected)
 })
 
-test('a log too corrupt to open is quarantined if its topic was deleted while the broker was down', async () => {
+test('a log that cannot open is quarantined if its topic was deleted while the broker was down', async () => {
   const world = await setUp(6)
   const id = [1, 2, 3].find((it) => it !== world.leaderOf('t', 0)) ?? 1
   const { incarnation } = world.node(id)
   assert.ok(incarnation !== null)
   await world.run(incarnation.broker.stop().then(() => incarnation.controller.stop()))
   world.kill(id)
-  corruptLogEnd(world, id)
+  preventOpening(world, id)
   const other = id === 1 ? 2 : 1
   await ask(world, other, apis.deleteTopics, { topics: [{ name: 't' }], timeoutMs: requestMs })
   world.start(id)
@@ -168,14 +175,14 @@ test('a log too corrupt to open is quarantined if its topic was deleted while th
   assert.equal(world.node(id).disk.exists(`${rootOf(world, id)}/t-0`), false)
 })
 
-test('an only replica too corrupt to open is kept until its topic is deleted, and then quarantined', async () => {
+test('an only replica that cannot open is kept until its topic is deleted, and then quarantined', async () => {
   const world = await setUp(8, 1)
   const id = world.leaderOf('t', 0)
   const { incarnation } = world.node(id)
   assert.ok(incarnation !== null)
   await world.run(incarnation.broker.stop().then(() => incarnation.controller.stop()))
   world.kill(id)
-  corruptLogEnd(world, id)
+  preventOpening(world, id)
   world.start(id)
   await world.untilAllServe(20_000)
   assert.deepEqual(strays(world, id), [])

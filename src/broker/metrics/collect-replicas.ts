@@ -28,6 +28,7 @@ export async function collectReplicas(
 ): Promise<void> {
   const sums = { partitions: 0, leaders: 0, underReplicated: 0, underMinIsr: 0, atMinIsr: 0, reassigning: 0 }
   let maxLag = 0
+  let unreadable = 0
   // A copy, because a replica that is reopened during a yield would otherwise be listed twice.
   for (const hosted of Array.from(replicas.hosted.all())) {
     if (slices.isOver) await slices.next()
@@ -37,6 +38,7 @@ export async function collectReplicas(
     if (hosted.isLeader) sums.leaders += 1
     for (const flag of summedFlags) sums[flag] += state[flag]
     maxLag = Math.max(maxLag, hosted.followerLag ?? 0)
+    if (hosted.log.corruption !== null) unreadable += 1
     addPartition(writer, hosted, state)
   }
   for (const sum of ['partitions', 'leaders', ...summedFlags] as const) writer.add(families[sum], sums[sum])
@@ -45,6 +47,7 @@ export async function collectReplicas(
   writer.add(families.isrExpands, replicas.isrChanges.expanded)
   writer.add(families.failedIsrUpdates, replicas.proposals.failures)
   writer.add(logFamilies.corruptReplicas, replicas.quarantine.found)
+  writer.add(logFamilies.unreadableReplicas, unreadable)
   const setAside = replicas.setAside.list()
   writer.add(logFamilies.setAsideLogs, setAside.filter((it) => !it.isReplaced && it.reason !== 'stray').length)
   writer.add(

@@ -3,9 +3,10 @@ import type { Offset } from '../../base/units.ts'
 import type { IndexRebuilder } from './index-rebuilder.ts'
 import type { LocalLog } from '../local-log.ts'
 import { OldFormatError } from '../old-format.ts'
-import { CorruptLogError } from '../outcomes.ts'
+import { CorruptLogError, nullIfCorrupt } from '../outcomes.ts'
 import { IndexCheck } from './index-check.ts'
 import { type ScanEnd, scanBatches } from '../segments/scan.ts'
+import { positionOf } from '../segments/lookup.ts'
 import type { Segment } from '../segments/segment.ts'
 import type { TransactionIndexRepair } from '../transactions/index-repair.ts'
 
@@ -37,7 +38,9 @@ export async function scrubLog(
   options: ScrubControl,
 ): Promise<ScrubResult> {
   let bytes = 0
-  if (log.suspectedCorruption !== null) return { bytes, corruption: corruptionOf(log, log.suspectedCorruption) }
+  const suspected = log.suspectedCorruption
+  const isDeleted = suspected !== null && log.corruptRanges.has(suspected.path) && log.corruptRanges.from(log.logStartOffset) === null
+  if (suspected !== null && !isDeleted) return { bytes, corruption: corruptionOf(log, suspected) }
   const end = log.logEndOffset
   for (let next = 0; next < Math.min(end, log.logEndOffset);) {
     if (options.isStopped() || log.closed) break
@@ -49,7 +52,7 @@ export async function scrubLog(
     const isUnchanged = (): boolean => log.generation === generation && !log.closed
     try {
       bytes += (await checkSegment(log, rebuilder, segment, next, options, isUnchanged)).position
-      if (isUnchanged() && !options.isStopped() && segment !== log.active && segment.size > 0)
+      if (isUnchanged() && !options.isStopped() && segment !== log.active && segment.size > 0 && !log.corruptRanges.has(segment.logPath))
         await repair.scrub(segment, (read) => options.pause(read))
     } catch (error) {
       // The segment was truncated, replaced or deleted in the meantime. The next scrub covers the new content.
@@ -86,13 +89,17 @@ async function checkSegment(
 ): Promise<ScanEnd> {
   const until = segment.size
   let next: Offset = segment.baseOffset
+  if (limit <= log.logStartOffset) return { position: 0, problem: null }
   if (until === 0) {
     // An empty segment may have no file.
     checkSegmentEnd(log, segment, 0, next, limit)
     return { position: 0, problem: null }
   }
-  const indexes = segment === log.active ? null : await startIndexCheck(log, segment)
-  const scan = scanBatches({ from: 0, until, checkCrc: true, windowBytes }, (header, position) => {
+  // DeleteRecords leaves corrupt bytes below the log start offset in their file.
+  const isCorrupt = log.corruptRanges.has(segment.logPath)
+  const from = isCorrupt ? (nullIfCorrupt(() => positionOf(segment, log.logStartOffset)) ?? 0) : 0
+  const indexes = segment === log.active || isCorrupt ? null : await startIndexCheck(log, segment)
+  const scan = scanBatches({ from, until, checkCrc: true, windowBytes }, (header, position) => {
     if (indexes instanceof IndexCheck) indexes.onBatch(header, position)
     if (header.baseOffset < next) return { problem: `found offset ${header.baseOffset}, expected ${next} or later` }
     const epoch = log.epochs.epochForOffset(header.baseOffset)

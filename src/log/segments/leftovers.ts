@@ -12,7 +12,7 @@ const replacedSuffixes = [
   segmentSuffix.txnChecksum,
 ]
 const logFile = /^(\d{20})\.log$/
-const indexFile = /^(\d{20})\.(index|timeindex|txnindex|txnchecksum)$/
+const indexFile = /^(\d{20})\.(index|timeindex|txnindex|txnchecksum|corrupt)$/
 const swapFile = /^(\d{20})\.log\.swap$/
 const cleanedFile = /^(\d{20})\.\w+\.cleaned$/
 

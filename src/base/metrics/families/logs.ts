@@ -21,4 +21,5 @@ export const logFamilies = {
   setAsideLogs: gauge('odradek_set_aside_logs', 'Set-aside ranges that fail `health` until an operator recovers or discards them.'),
   setAsideBytes: gauge('odradek_set_aside_bytes', 'Disk space of all set-aside ranges and stray logs.'),
   corruptReplicas: counter('odradek_corrupt_replicas_total', 'Replicas in which corruption was found.'),
+  unreadableReplicas: gauge('odradek_log_unreadable_replicas', 'Replicas with corrupt records that are neither replaced nor deleted yet.'),
 }

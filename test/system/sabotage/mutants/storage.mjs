@@ -66,8 +66,8 @@ export const storageMutants = [
     edits: [
       {
         file: recovery,
-        find: 'if (!recovery.hasAllWrites || !isBad) return',
-        replace: 'if (recovery.hasAllWrites !== undefined || !isBad) return',
+        find: 'if (!recovery.hasAllWrites && !recovery',
+        replace: 'if (recovery.hasAllWrites !== undefined && !recovery',
       },
     ],
     detectors: [{ test: 'log/torn-write.test.ts' }],
@@ -79,8 +79,8 @@ export const storageMutants = [
     edits: [
       {
         file: recovery,
-        find: 'if (logEndOffset < options.recoveryPoint) refuse(',
-        replace: 'if (logEndOffset < 0) refuse(',
+        find: 'if (logEndOffset < options.recoveryPoint) return error(',
+        replace: 'if (logEndOffset < 0) return error(',
       },
       {
         file: recovery,
