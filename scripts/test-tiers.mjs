@@ -31,6 +31,7 @@ const integration = [
   /^dist\/broker\/cluster-tests\/(broken-links|empty-disks|exporter-metrics|isolation|maintenance|metrics|mirror-states|mirror-sync|remote-reads|replica-repair|restore|set-aside|tiered-topics|topic-restore)\./,
   /^dist\/sim\/tiered-storage\/(replicas|restore|simulation)\./,
   /^dist\/broker\/log-dirs\/corruption\./,
+  /^dist\/broker\/cluster-tests\/(corrupt-last-replica|missing-volumes)\./,
   /^dist\/admin\/schema-registry\//,
   /^dist\/log\/compaction\/crash\./,
   /^dist\/schemas\/(avro|protobuf)\//,

@@ -151,6 +151,8 @@ export const logEvents = {
     'disk-block-size-unknown': 'The block size is unknown, so free space may be overestimated.',
     'ballast-given-up': 'The ballast file was deleted so that metadata could be written. Free disk space.',
     'ballast-not-taken': 'The ballast file could not be created.',
+    'log-directory-incomplete':
+      'A log directory is a copy, was attached again, or has lost records. Its replicas do not count as complete.',
     'running-mark-unwritten': '`.odradek_running` could not be written, so a crash will count as data loss.',
     'running-mark-stays': '`.odradek_running` could not be removed after an I/O error. Reboot before restarting the broker.',
     'checkpoint-unreadable': 'A checkpoint file is corrupt and is ignored.',

@@ -166,6 +166,11 @@ export interface Disk {
    */
   bootId(): string | null
   /**
+   * Identifies a file as `file@device`, without spaces. A copy has another `file`. `device` changes when the disk is attached again, and holds
+   * only until a reboot. A part that is unknown is empty.
+   */
+  stampOf?(path: string): string
+  /**
    * Returns an uninitialized buffer for data that is read in order to be sent. The memory is reused after a connection of this process has
    * sent it, so pass it to at most one `Connection.write` and do not use it afterwards.
    */

@@ -43,6 +43,8 @@ import type { HostedPartition } from './replicas/hosted-partition.ts'
 import { ReplicaManager } from './replicas/replica-manager.ts'
 import { TopicSettingsCache } from './replicas/topic-settings.ts'
 import { WakeQueue } from './replicas/wake-queue.ts'
+import { corruptReplicaFindings } from './replicas/corrupt-replica-findings.ts'
+import { verifyPreviousRun } from './replicas/previous-run.ts'
 import { DeadLetterWriter } from './share/dead-letters/dead-letter-writer.ts'
 import type { Persister } from './share/persister.ts'
 import { SharePartitionManager } from './share/share-partition-manager.ts'
@@ -148,7 +150,11 @@ export class BrokerNode {
     const { nodeId } = this.config
     const startedAt = clock.mono()
     await this.listeners.start(this.createHandlers())
-    const { previousBrokerEpoch, incarnationId } = await this.logDirs.load()
+    const { previousBrokerEpoch, incarnationId } = verifyPreviousRun(
+      this.context.ports,
+      this.context.directories,
+      await this.logDirs.load(),
+    )
     this.tiering = await loadTiering(this.context, {
       replicas: this.replicas,
       metadata: this.metadataManager,
@@ -477,7 +483,7 @@ export class BrokerNode {
       shareOffsets: { persister: this.shareState.persister, endOffsets: this.exporterMetrics.endOffsets },
       gate: this.listeners.gate,
       isolation: this.isolation,
-      findings: () => [...this.replicas.setAside.findings()],
+      findings: () => [...this.replicas.setAside.findings(), ...corruptReplicaFindings(this.config.nodeId, hosted.all())],
       wrapHandlers: options.wrapHandlers,
       directories: servedDirectories(ports.disk, directories, hosted, moves, (it) => this.tiering?.partitionOf(it)?.status()),
       onDiskError: (partition, error) => this.logDirs.onDiskError(partition, error),

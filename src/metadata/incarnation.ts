@@ -17,6 +17,21 @@ export function incarnationAfter(bootId: string, brokerEpoch: Offset, random: Uu
   return bytes.toString('base64url')
 }
 
+/** Sent as the previous broker epoch by a broker whose disk is known to lack records, even flushed ones. It matches no registration. */
+export const INCOMPLETE_DISK_EPOCH: Offset = -2
+
+/** 32 bits that differ for each process. */
+export function randomPartOf(incarnationId: Uuid): number {
+  return Buffer.from(incarnationId, 'base64url').readUInt32BE(lineageBytes + bootBytes)
+}
+
+/** Separates the lineages of two starts from copies of the same disk state. */
+export function saltedLineage(incarnationId: Uuid, salt: number): Uuid {
+  const bytes = Buffer.from(incarnationId, 'base64url')
+  bytes.writeInt32BE(bytes.readInt32BE(0) ^ salt, 0)
+  return bytes.toString('base64url')
+}
+
 /** Whether two incarnations continue from the same disk state. Random ids do not match. */
 export function isSameLineage(one: Uuid, other: Uuid): boolean {
   const lineage = (id: Uuid): Buffer => Buffer.from(id, 'base64url').subarray(0, lineageBytes)

@@ -147,6 +147,14 @@ export function isInIsrOrElr({ isr, eligibleLeaderReplicas }: PartitionImage, re
   return isr.includes(replica) || eligibleLeaderReplicas.includes(replica)
 }
 
+/**
+ * Whether the partition has no leader, and no replica that is known to be complete. Without ELR the ISR cannot be empty, so a member that
+ * may have lost data stays in it and is also listed in the last known ELR.
+ */
+export function needsLogComparison({ leader, isr, eligibleLeaderReplicas, lastKnownElr }: PartitionImage): boolean {
+  return leader < 0 && eligibleLeaderReplicas.length === 0 && isr.every((it) => lastKnownElr.includes(it))
+}
+
 /** The replica's directory, or undefined if the broker has no replica of the partition. */
 export function directoryOf(partition: PartitionImage, replica: NodeId): Uuid | undefined {
   const at = partition.replicas.indexOf(replica)

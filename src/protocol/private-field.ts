@@ -12,10 +12,10 @@ export class PrivateField<F extends Fields> {
     this.tag = tag
   }
 
-  /** To be spread into a message. It keeps the fields of `others`. */
+  /** To be spread into a message. It keeps the other fields of `others`. */
   write(value: Draft<Schema<F>>, others: Tagged = {}): Tagged {
     const own = { tag: this.tag, bytes: encode(this.schema, 0, value) }
-    return { unknownTags: [...(others.unknownTags ?? []), own].sort((a, b) => a.tag - b.tag) }
+    return { unknownTags: [...(others.unknownTags?.filter((it) => it.tag !== this.tag) ?? []), own].sort((a, b) => a.tag - b.tag) }
   }
 
   /** Null if the field is missing or malformed. */

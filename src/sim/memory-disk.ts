@@ -48,6 +48,7 @@ export class MemoryDisk implements Disk {
   /** The number of calls by method name, for tests of I/O cost. */
   readonly calls = new Map<string, number>()
   private readonly root = new MemoryDirectory()
+  private readonly stamps = new Map<Node, number>()
   private readonly locks = new Set<string>()
   /** Resolves when an asynchronous call should complete. */
   completion: () => Promise<void>
@@ -271,6 +272,13 @@ export class MemoryDisk implements Disk {
     if (this.locks.has(path)) throw new DiskError('EAGAIN', path, 'lock')
     this.locks.add(path)
     return { release: () => void this.locks.delete(path) }
+  }
+
+  /** Each file has its own number, as with an inode. */
+  stampOf(path: string): string {
+    const node = this.find(path)
+    if (node !== undefined && !this.stamps.has(node)) this.stamps.set(node, this.stamps.size)
+    return node === undefined ? '' : `${this.stamps.get(node)}@`
   }
 
   bootId(): string {

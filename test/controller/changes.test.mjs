@@ -1,6 +1,6 @@
 // Compares partition changes with Kafka's PartitionChangeBuilder on random input: all election types, ISR shrinks and expansions, and
 // unclean restarts, with and without ELR. It omits the cases where the controller deliberately differs: automatic election of the last
-// known leader, partitions with one replica, and reassignments.
+// known leader, partitions with one replica, reassignments, and the members of the last known ELR besides the last leader.
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { without } from '../rig/peers.mjs'
@@ -31,11 +31,16 @@ function randomCase(prng) {
   const leader = isr.length > 0 && prng.chance(0.8) ? prng.pick(isr) : -1
   const active = some([1, 2, 3, 4], 0.6)
   const gone = replicas.filter((id) => !active.includes(id))
-  const lastKnownElr = elrEnabled && leader === -1 && gone.length > 0 && prng.chance(0.7) ? [prng.pick(gone)] : []
+  const lastKnownElr = elrEnabled && isr.length === 0 && gone.length > 0 && prng.chance(0.7) ? [prng.pick(gone)] : []
   const lossy = elrEnabled && gone.length > 0 && prng.chance(0.3) ? [prng.pick(gone)] : []
   return {
     partition: { replicas, isr, elr, lastKnownElr, leader, recovery: prng.chance(0.8) ? 0 : 1 },
-    target: { isr: randomTarget(prng, replicas, isr, active, lossy), lossy, election: prng.pick(['preferred', 'online', 'unclean']) },
+    // Only a leader adds a replica to the ISR.
+    target: {
+      isr: randomTarget(prng, isr.length + elr.length === 0 ? [] : replicas, isr, active, lossy),
+      lossy,
+      election: prng.pick(['preferred', 'online', 'unclean']),
+    },
     active,
     minIsr: enough,
     elrEnabled,
@@ -91,6 +96,8 @@ function oursOf(partitionChange, { partition, target, active, minIsr, elrEnabled
     hasReplica: () => true,
     minIsr,
     elrEnabled,
+    hasHeartbeat: () => true,
+    comparesLogs: () => false,
     directoryFor: () => unassigned,
   })
   if (change === null) return '-'
@@ -98,6 +105,13 @@ function oursOf(partitionChange, { partition, target, active, minIsr, elrEnabled
   const number = (value, none) => (value === none ? '=' : String(value))
   const lists = [change.eligibleLeaderReplicas, change.lastKnownElr].map(sorted)
   return [sorted(change.isr), number(change.leader, -2), number(change.leaderRecoveryState, -1), ...lists].join(' ')
+}
+
+/** Omits the last known ELR, unless the change empties the ISR of a partition whose replicas have lost nothing. */
+function comparable(change, { target }) {
+  const fields = change.split(' ')
+  if (fields[0] === '-' && fields[1] === '-1' && target.lossy.length === 0) return change
+  return fields.slice(0, 4).every((it) => it === '=') ? '-' : fields.slice(0, 4).join(' ')
 }
 
 describe('partition changes', { skip: without('java') }, () => {
@@ -110,7 +124,7 @@ describe('partition changes', { skip: without('java') }, () => {
     const theirs = runJava('Changes', [], lines, 'controller')
     const different = cases.flatMap((one, at) => {
       const ours = oursOf(partitionChange, one)
-      return ours === theirs[at] ? [] : [`${lines[at]}\n  Kafka: ${theirs[at]}\n  here:  ${ours}`]
+      return comparable(ours, one) === comparable(theirs[at], one) ? [] : [`${lines[at]}\n  Kafka: ${theirs[at]}\n  here:  ${ours}`]
     })
     assert.deepEqual(different.slice(0, 5), [], `${different.length} changes differ (seed ${seed})`)
     const kinds = new Set(theirs.map((it) => it.replaceAll(/\d/g, 'n')))

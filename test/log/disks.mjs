@@ -5,7 +5,7 @@
 // disk cache or torn sectors; the simulation covers torn sectors. commit=300 keeps ext4 from committing its journal on its own during the
 // copy.
 import { spawnSync } from 'node:child_process'
-import { closeSync, ftruncateSync, mkdirSync, openSync, renameSync, rmSync } from 'node:fs'
+import { closeSync, ftruncateSync, mkdirSync, openSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { onPath } from '../rig/peers.mjs'
 import { temporaryDirectory } from '../rig/processes.mjs'
@@ -86,9 +86,9 @@ export class PowerDisks {
       this.detach(id)
       renameSync(`${this.imageOf(id)}.cut`, this.imageOf(id))
       this.attach(id)
-      // A real power cut changes the boot id, which invalidates this marker. Here the boot id stays, so with the marker the node would
+      // A real power cut changes the boot id, which invalidates this marker. Here the boot id stays, so with its own marker the node would
       // assume that only its process had crashed.
-      rmSync(join(this.pathOf(id), 'data', '.odradek_running'), { force: true })
+      writeFileSync(join(this.pathOf(id), 'data', '.odradek_running'), JSON.stringify({ version: 0, bootId: 'earlier', brokerEpoch: 0 }))
     }
   }
 

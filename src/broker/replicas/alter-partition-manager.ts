@@ -4,6 +4,7 @@ import type { Clock, Log } from '../../base/ports.ts'
 import type { Millis, NodeId, Uuid } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { minIsrField } from '../../protocol/min-isr-field.ts'
 import type { AlterPartitionResponse } from '../../protocol/messages/alter-partition.ts'
 import type { IsrResponse, PartitionEffect } from '../replication/partition-replica.ts'
 import { type ControllerChannel, NoControllerError } from '../metadata/controller-channel.ts'
@@ -160,7 +161,13 @@ function resultsOf(response: AlterPartitionResponse | null): ReadonlyMap<Uuid, R
         topic.partitions.map((it): [number, IsrResponse] => [
           it.partitionIndex,
           it.errorCode === ErrorCode.NONE
-            ? { error: ErrorCode.NONE, isr: it.isr, leaderEpoch: it.leaderEpoch, partitionEpoch: it.partitionEpoch }
+            ? {
+                error: ErrorCode.NONE,
+                isr: it.isr,
+                leaderEpoch: it.leaderEpoch,
+                partitionEpoch: it.partitionEpoch,
+                ...minIsrField.read(it),
+              }
             : { error: it.errorCode as Exclude<ErrorCode, 0> },
         ]),
       ),

@@ -370,6 +370,9 @@ export class Leadership {
 
   private proposalAccepted(now: Millis, response: Extract<IsrResponse, { readonly isr: readonly NodeId[] }>): void {
     if (response.leaderEpoch !== this.epoch || response.partitionEpoch < this.partitionEpoch) return
+    // The response has overtaken a raise of the minimum. Under the old one, this ISR could commit records that the eligible replicas lack.
+    // The proposal stays pending until the metadata brings both changes in order.
+    if (response.minIsr !== undefined && response.minIsr > this.minInsyncReplicas) return
     this.partitionEpoch = response.partitionEpoch
     this.commitIsr(now, response.isr)
   }

@@ -429,3 +429,13 @@ test("a new leader's high watermark starts at its durable offset and never decre
   fixture.step(2, { type: 'appended', logEndOffset: 12, durableOffset: 9 })
   assert.equal(fixture.replica.highWatermark, 10)
 })
+
+test('a shrink whose response has overtaken a raise of min ISR commits nothing under the old minimum', () => {
+  const fixture = new Fixture({ isr: [1, 2], minInsyncReplicas: 1 })
+  const [{ proposal } = assert.fail()] = only(fixture.replica.wake(lagMs), 'proposeIsr')
+  fixture.step(lagMs, { type: 'isrResponse', proposal, response: { ...accepted([1]), minIsr: 2 } })
+  assert.equal(fixture.replica.highWatermark, 5)
+  const shrunk = assignment({ isr: [1], partitionEpoch: 11 })
+  fixture.step(lagMs, { type: 'configured', minInsyncReplicas: 2 }, { type: 'assigned', assignment: shrunk })
+  assert.deepEqual([fixture.replica.isr, fixture.replica.highWatermark], [[1], 5])
+})

@@ -62,7 +62,14 @@ export interface IsrMember {
 
 /** The result of one proposal. NETWORK_EXCEPTION and REQUEST_TIMED_OUT mean that the outcome is unknown. */
 export type IsrResponse =
-  | { readonly error: typeof ErrorCode.NONE; readonly isr: readonly NodeId[]; readonly leaderEpoch: Epoch; readonly partitionEpoch: Epoch }
+  | {
+      readonly error: typeof ErrorCode.NONE
+      readonly isr: readonly NodeId[]
+      readonly leaderEpoch: Epoch
+      readonly partitionEpoch: Epoch
+      /** The controller's `min.insync.replicas`, if the partition has eligible leader replicas. */
+      readonly minIsr?: number
+    }
   | { readonly error: Exclude<ErrorCode, typeof ErrorCode.NONE> }
 
 export type PartitionInput =

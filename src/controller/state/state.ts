@@ -2,6 +2,7 @@ import type { Entropy } from '../../base/ports.ts'
 import type { NodeId, Offset, Uuid } from '../../base/units.ts'
 import type { ConfigKey } from '../../config/config-key.ts'
 import { type ConfigValue, parseValue } from '../../config/values.ts'
+import { uncleanRecoveryKey } from '../../config/tables/unclean-recovery.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
 import { hostOf } from '../../metadata/hosts.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
@@ -15,6 +16,7 @@ import {
   type PartitionImage,
 } from '../../metadata/partition-image.ts'
 import type { MetadataRecord, RecordDraft, RecordType } from '../../metadata/record-types.ts'
+import { isOdradekBroker } from '../../metadata/session-times.ts'
 import { ELR_VERSION } from '../../metadata/supported-features.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
 import type { BrokenLinks } from './brokers/broken-links.ts'
@@ -94,8 +96,15 @@ export function changeContext(
     chooseLeader: (candidates) => chooseLeader(state, topic.name, candidates, partition.replicas, minIsr),
     minIsr,
     elrEnabled: isElrEnabled(state),
+    hasHeartbeat: (broker) => state.sessions.metadataOffset(broker) >= 0,
+    comparesLogs: () => comparesLogs(state, partition),
     directoryFor: (broker) => directoryFor(state, broker),
   }
+}
+
+function comparesLogs(state: ControllerState, { replicas }: PartitionImage): boolean {
+  const canReport = (id: NodeId): boolean => isOdradekBroker(state.image.brokers.byId(id)?.features ?? [])
+  return replicas.every(canReport) && clusterSetting(state, uncleanRecoveryKey) === true
 }
 
 /** Chooses a broker in maintenance only if there is no other candidate, or if broken links let no other candidate commit. */

@@ -15,13 +15,13 @@ export interface HealthSources {
 /** A string in a response holds 32,767 bytes. */
 const messageLengthMax = 4_000
 
-/** Adds this node's health report to the response, if the request asks for it. */
+/** Adds this node's health report to the response, if the request asks for it. The response may already have findings. */
 export function withHealthReport<R extends Tagged>(request: Tagged, response: R, sources: HealthSources): R {
   if (healthRequestField.read(request) === null) return response
   const { image } = sources
   const certificates = sources.tlsStores?.certificates().filter((it) => it.needsRenewal) ?? []
   const report = healthReportField.write({ brokersInMaintenance: brokersInMaintenance(image), certificates }, response)
-  const findings = [...metadataFindings(image), ...(sources.findings?.() ?? [])]
+  const findings = [...(findingsField.read(response)?.findings ?? []), ...metadataFindings(image), ...(sources.findings?.() ?? [])]
   if (findings.length === 0) return { ...response, ...report }
   const bounded = findings.map((it) => ({ ...it, message: it.message.slice(0, messageLengthMax) }))
   return { ...response, ...findingsField.write({ findings: bounded }, report) }

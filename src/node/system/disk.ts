@@ -25,6 +25,7 @@ import { type FileLock, lockFile } from './directory-lock.ts'
 import { DirectorySync } from './directory-sync.ts'
 import { runBlocking, runAsync } from './disk-errors.ts'
 import { DiskSpace } from './disk-space.ts'
+import { fileStamp } from './file-stamp.ts'
 import { SystemFile } from './file.ts'
 import { removeTreeInPool, unlinkDeferringFree } from './deferred-deletion.ts'
 import { processWarnings } from './process-warnings.ts'
@@ -224,6 +225,10 @@ export class SystemDisk implements Disk {
       // Without a boot id, every restart after an unclean shutdown counts as a possible loss of data.
     }
     return this.knownBootId ?? (this.estimatesBootId ? estimateBootId() : null)
+  }
+
+  stampOf(path: string): string {
+    return fileStamp(path)
   }
 
   lock(path: string): FileLock {

@@ -126,7 +126,8 @@ test('the last ISR member stays in the ISR while fenced, and becomes leader when
   controller.internal({ api: 'brokerConnectionLost', brokerId: 1, brokerEpoch: controller.epochs.get(1) ?? -1 })
   controller.up(1)
   assert.equal(formatPartition(controller.partition('t')), '-1/2 [2] (1,2)', 'broker 1 was not in sync: no clean leader')
-  controller.up(2)
+  controller.register(2, { previousEpoch: controller.epochs.get(2) ?? -1 })
+  controller.heartbeat(2)
   assert.equal(formatPartition(controller.partition('t')), '2/3 [2] (1,2)')
 })
 

@@ -1,5 +1,5 @@
 import { assert } from '../../../base/assert.ts'
-import type { Millis, NodeId } from '../../../base/units.ts'
+import { type Millis, NO_NODE, type NodeId } from '../../../base/units.ts'
 import type { BrokerImage } from '../../../metadata/brokers-image.ts'
 import { directoryOf, type PartitionImage } from '../../../metadata/partition-image.ts'
 import { partitionChange, type PartitionTarget } from '../partitions/partition-change.ts'
@@ -11,7 +11,7 @@ import { changeContext, type ControllerState, type RecordBatch, uncleanElectionA
  * leader cannot change the ISR, because AlterPartition checks the epoch. The broker is unfenced only after it replays these records.
  */
 export function fenceBroker(state: ControllerState, broker: BrokerImage, out: RecordBatch): void {
-  removeFromIsrs(state, broker.id, state.failover.begin(broker.id), out)
+  leaveIsrs(state, broker.id, state.failover.begin(broker.id), out)
   out.add('brokerRegistrationChange', { brokerId: broker.id, brokerEpoch: broker.epoch, fenced: 1 })
   state.sessions.setFenceOffset(broker.id, state.nextOffset + out.size - 1)
 }
@@ -26,7 +26,7 @@ export function unfenceBroker(state: ControllerState, broker: BrokerImage, out: 
 
 /** Moves leadership first. The broker keeps serving requests until the other brokers have seen the change. */
 export function beginControlledShutdown(state: ControllerState, broker: BrokerImage, out: RecordBatch): void {
-  removeFromIsrs(state, broker.id, state.failover.begin(broker.id), out)
+  leaveIsrs(state, broker.id, state.failover.begin(broker.id), out)
   out.add('brokerRegistrationChange', { brokerId: broker.id, brokerEpoch: broker.epoch, inControlledShutdown: 1 })
 }
 
@@ -34,7 +34,7 @@ export function beginControlledShutdown(state: ControllerState, broker: BrokerIm
 export function continueFailover(state: ControllerState, now: Millis, out: RecordBatch): void {
   const slice = state.failover.nextSlice(now)
   if (slice === null) return
-  removeFromIsrs(state, slice.broker, slice.partitions, out)
+  leaveIsrs(state, slice.broker, slice.partitions, out)
   if (out.size === 0) return
   const lastOffset = state.nextOffset + out.size - 1
   if (state.image.brokers.byId(slice.broker)?.fenced === true) state.sessions.setFenceOffset(slice.broker, lastOffset)
@@ -46,15 +46,27 @@ export function continueFailover(state: ControllerState, now: Millis, out: Recor
  * Without ELR, the last ISR member stays in the ISR. Either way, a partition with no other candidate is leaderless until a replica with all
  * acknowledged records returns.
  */
-export function removeFromIsrs(state: ControllerState, broker: NodeId, partitions: Iterable<PartitionKey>, out: RecordBatch): void {
+function leaveIsrs(
+  state: ControllerState,
+  broker: NodeId,
+  partitions: Iterable<PartitionKey>,
+  out: RecordBatch,
+  restarted = NO_NODE,
+): void {
   const isActive = (id: NodeId): boolean => id !== broker && state.image.brokers.isActive(id)
-  for (const key of partitions) change(state, key, isActive, (partition) => ({ isr: partition.isr.filter((id) => id !== broker) }), out)
+  for (const key of partitions)
+    change(state, key, isActive, (partition) => ({ isr: partition.isr.filter((id) => id !== broker), restarted }), out)
+}
+
+/** Like `leaveIsrs`, for a registration that ends. */
+export function removeFromIsrs(state: ControllerState, broker: NodeId, partitions: Iterable<PartitionKey>, out: RecordBatch): void {
+  leaveIsrs(state, broker, partitions, out, broker)
 }
 
 /**
  * Removes a broker that may have lost data from the ISR, the ELR and leadership (the unclean case of
- * ReplicationControlManager.handleBrokerShutdown). Without ELR this equals `removeFromIsrs`: the last ISR member leads again with the data
- * it has.
+ * ReplicationControlManager.handleBrokerShutdown). Without ELR the last ISR member stays in the ISR, but leads again only if its log
+ * is the most complete.
  */
 export function removeAfterDataLoss(state: ControllerState, broker: NodeId, partitions: readonly PartitionKey[], out: RecordBatch): void {
   const isActive = (id: NodeId): boolean => id !== broker && state.image.brokers.isActive(id)

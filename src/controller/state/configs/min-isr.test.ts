@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { minIsrField } from '../../../protocol/min-isr-field.ts'
 import { formatPartition, TestController } from '../fixture.test.ts'
 
 const ELR = 'eligible.leader.replicas.version'
@@ -107,4 +108,11 @@ test('ELR cannot be disabled while a partition has an empty ISR', () => {
   dies(controller, 1)
   const refused = levels(controller, 0, 2)
   assert.deepEqual([refused.errorCode, refused.errorMessage], [95, `${ELR} cannot be lowered while t-0 has no in-sync replica.`])
+})
+
+test('the response to a shrink that makes a replica eligible names the minimum', () => {
+  const controller = new TestController({ elr: true, given }).up(1, 2, 3)
+  controller.createTopic('t', [[1, 2, 3]])
+  assert.equal(minIsrField.read(controller.alterIsr('t', [1, 2])), null)
+  assert.equal(minIsrField.read(controller.alterIsr('t', [1]))?.minIsr, 2)
 })

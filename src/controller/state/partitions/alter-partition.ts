@@ -6,6 +6,7 @@ import { partitionAfter, type PartitionImage, RECOVERED, RECOVERING } from '../.
 import type { RecordDraft } from '../../../metadata/record-types.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import { ErrorCode, type ErrorName } from '../../../protocol/errors.ts'
+import { minIsrField } from '../../../protocol/min-isr-field.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
 import { changeContext, type ControllerState, type RecordBatch, uncleanElectionAllowed } from '../state.ts'
 import { connectedIsr } from './avoid-broken-links.ts'
@@ -93,6 +94,7 @@ function alterOne(
     isr: after.isr,
     leaderRecoveryState: after.leaderRecoveryState,
     partitionEpoch: after.partitionEpoch,
+    ...(after.eligibleLeaderReplicas.length > 0 && minIsrField.write({ minIsr: cluster.minIsr })),
   }
 }
 

@@ -68,7 +68,7 @@ function electOne(state: ControllerState, kind: Kind, name: string, partitionId:
 function elect(state: ControllerState, topic: TopicImage, partitionId: number, kind: Kind | 'unclean', out: RecordBatch): Outcome {
   const partition = topic.partitions[partitionId]
   if (partition === undefined) return refused('UNKNOWN_TOPIC_OR_PARTITION')
-  if (kind !== 'preferred' && electByLogs(state, topic, partition, out) !== null) return done
+  if (kind === 'any' && electByLogs(state, topic, partition, out) !== null) return done
   const draft = partitionChange(partition, { election: kind }, changeContext(state, topic, partition))
   if (draft !== null) {
     out.add('partitionChange', draft)

@@ -35,6 +35,15 @@ function returnsAfterPowerLoss(controller: TestController, id: number): void {
   controller.up(id)
 }
 
+/** Lets the controller give up on a report from the broker, which these brokers never send. */
+function waitForReport(controller: TestController, id: number): void {
+  assert.equal(controller.partition('t').leader, -1)
+  for (let step = 0; step < 70; step += 1) {
+    controller.heartbeat(id)
+    controller.pass(100)
+  }
+}
+
 const lastKnown = (controller: TestController): readonly number[] => controller.partition('t').lastKnownElr
 
 test('a replica joins the ELR if its removal leaves the ISR below min ISR, and the ISR can become empty', () => {
@@ -96,7 +105,7 @@ test('an unclean restart removes a replica from the ELR and the ISR, even as the
   assert.equal(formatPartition(controller.partition('t')), '-1/3 [] {2} (1,2,3)', 'broker 3 was the only ISR member and may have lost data')
   returnsAfterPowerLoss(controller, 2)
   assert.equal(formatPartition(controller.partition('t')), '-1/3 [] (1,2,3)', 'no replica is known to have all acknowledged records')
-  assert.deepEqual(lastKnown(controller), [3])
+  assert.deepEqual(lastKnown(controller), [3, 2])
 })
 
 test('a replica of a durable topic can lead after a power loss', () => {
@@ -200,7 +209,7 @@ test('a topic that allows unclean elections elects the last known leader automat
   controller.internal({ api: 'brokerConnectionLost', brokerId: 2, brokerEpoch: controller.epochs.get(2) ?? -1 })
   controller.register(2)
   assert.equal(formatPartition(controller.partition('t')), '-1/2 [] (1,2)')
-  controller.heartbeat(2)
+  waitForReport(controller, 2)
   assert.equal(formatPartition(controller.partition('t')), '2/3 [2] (1,2)')
 })
 
@@ -214,11 +223,12 @@ test('a sole replica leads again as RECOVERING after an unclean restart, unless 
   }
   const same = alone()
   returnsAfterPowerLoss(same, 1)
+  waitForReport(same, 1)
   assert.equal(formatPartition(same.partition('t')), '1/2 [1] (1)')
   assert.equal(same.partition('t').leaderRecoveryState, 1)
   const replaced = alone()
   replaced.register(1, { dirs: [directory(1, 7)] })
-  replaced.heartbeat(1)
+  waitForReport(replaced, 1)
   assert.equal(formatPartition(replaced.partition('t')), '-1/1 [] (1)')
 })
 
@@ -295,9 +305,12 @@ test('if a new partition starts below min ISR, its other replicas are in the ELR
   assert.equal(formatPartition(controller.partition('t')), '3/2 [3] {2} (2,1,3)')
 })
 
-test('without ELR, the last ISR member stays in the ISR and leads again after an unclean restart', () => {
+test('without ELR, the last ISR member stays in the ISR and leads again as RECOVERING after an unclean restart', () => {
   const controller = cluster({ elr: false })
   dies(controller, 1, 2)
   returnsAfterPowerLoss(controller, 3)
+  assert.deepEqual([controller.partition('t').isr, lastKnown(controller)], [[3], [3]])
+  waitForReport(controller, 3)
   assert.equal(formatPartition(controller.partition('t')), '3/4 [3] (1,2,3)')
+  assert.equal(controller.partition('t').leaderRecoveryState, 1)
 })

@@ -1,7 +1,14 @@
 import { AssertionError } from '../../../base/assert.ts'
 import { NO_NODE, type NodeId, type Uuid } from '../../../base/units.ts'
-import { bumpsLeaderEpochOnIsrShrink, hasDirectories } from '../../../metadata/metadata-version.ts'
-import { directoryOf, NO_LEADER_CHANGE, type PartitionImage, RECOVERING } from '../../../metadata/partition-image.ts'
+import { bumpsLeaderEpochOnIsrShrink, hasDirectories, hasEligibleLeaderReplicas } from '../../../metadata/metadata-version.ts'
+import {
+  directoryOf,
+  isInIsrOrElr,
+  needsLogComparison,
+  NO_LEADER_CHANGE,
+  type PartitionImage,
+  RECOVERING,
+} from '../../../metadata/partition-image.ts'
 import type { RecordDraft } from '../../../metadata/record-types.ts'
 
 /**
@@ -24,6 +31,8 @@ export interface PartitionTarget {
   readonly mostComplete?: NodeId
   /** Replicas that may have lost data, through a power loss or a failed directory. */
   readonly lossy?: readonly NodeId[]
+  /** The replica that leaves the ISR because its broker has registered again. */
+  readonly restarted?: NodeId
   /** Bumps the leader epoch even if the leader stays, to invalidate fetches from the current epoch. */
   readonly bumpEpoch?: boolean
   /** The directory that a broker reports for its replica. */
@@ -47,6 +56,10 @@ export interface ChangeContext {
   readonly minIsr: number
   /** `eligible.leader.replicas.version` is 1 or higher. */
   readonly elrEnabled: boolean
+  /** Whether this controller has had a heartbeat from the broker's current registration. */
+  readonly hasHeartbeat: (broker: NodeId) => boolean
+  /** Whether `UncleanRecovery` will elect a leader if no replica is known to be complete. */
+  readonly comparesLogs: () => boolean
   /** The directory to record for a new or re-replicated replica on the broker. */
   readonly directoryFor: (broker: NodeId) => Uuid
 }
@@ -69,16 +82,17 @@ interface Goal {
  * Computes every change to a partition (org.apache.kafka.controller.PartitionChangeBuilder). Returns null if nothing changes.
  *
  *  1. Without ELR (`eligible.leader.replicas.version` 0) the ISR is never empty. Removing the last member leaves it in the ISR and makes
- *     the partition leaderless.
+ *     the partition leaderless. If that member may have lost data, it is also put in the last known ELR, and its election is unclean.
  *  2. With ELR (KIP-966) the ISR may be empty. Below `min.insync.replicas` the high watermark does not advance, so a replica that leaves
  *     the ISR then has all acknowledged records and joins the ELR. ISR and ELR are disjoint, and the ELR is empty once the ISR reaches
- *     min ISR. A replica that may have lost data (`lossy`) leaves both.
+ *     min ISR. A replica that may have lost data (`lossy`) leaves both, for the last known ELR.
  *  3. The leader, if any, is in the ISR. A clean election picks an ISR member or, if the ISR is empty, an ELR member, which becomes the
  *     only ISR member. An unclean election shrinks the ISR to the new leader, clears the ELR and marks the partition RECOVERING.
  *  4. An unclean election needs an operator's request or the topic's config, and prefers the last known leader. Kafka elects that
  *     replica automatically (REP-11; PartitionChangeBuilder.canElectLastKnownLeader). The exception is a sole replica: there is no other
  *     replica to wait for, so it leads again with the data on its disk. Only an operator can elect an adding replica uncleanly, because
  *     the other replicas would truncate their logs to match it. A caller that has compared the logs names the leader (`mostComplete`).
+ *     If no replica is known to be complete, every automatic election is left to that comparison where there is one.
  *  5. The leader epoch is bumped exactly when the record names a leader: when the leader changes, when a replica is removed (to fence its
  *     fetches) or has lost its data, and, before metadata version 3.6-IV0, when the ISR shrinks.
  *  6. A replica whose directory is gone has lost its data and cannot be elected cleanly, even if it is in the ISR. Its new directory is
@@ -95,9 +109,11 @@ export function partitionChange(
   const goal = completed(partition, target, context)
   const elected = elect(partition, goal, target, context)
   const isr = isrAfter(partition, goal, elected, context)
-  const recovery = elected.unclean ? RECOVERING : (target.leaderRecoveryState ?? partition.leaderRecoveryState)
+  // An old metadata version has no last known ELR. The recovery state still makes followers keep the records that the next leader lacks.
+  const isUnrecorded = losesLastMember(partition, goal, target, context) && !hasEligibleLeaderReplicas(context.metadataVersion)
+  const recovery = elected.unclean || isUnrecorded ? RECOVERING : (target.leaderRecoveryState ?? partition.leaderRecoveryState)
   const namesLeader = elected.leader !== partition.leader || target.bumpEpoch === true || mustBumpEpoch(partition, goal, isr, context)
-  const eligibles = eligibleChange(partition, goal, isr, elected, context)
+  const eligibles = eligibleChange(partition, goal, isr, elected, target, context)
   const replicas = replicaChange(partition, goal, joining(partition, isr, elected), context, target.directory)
   // A fencing computes thousands of changes, and object spreads here would take most of its time.
   const change = {
@@ -113,7 +129,7 @@ export function partitionChange(
     removingReplicas: replicas.removingReplicas,
     directories: replicas.directories,
   }
-  if (isr.length === 0 && !context.elrEnabled)
+  if (isr.length === 0 && partition.isr.length > 0 && !context.elrEnabled)
     throw new AssertionError(`an empty ISR for partition ${partition.partition} of ${partition.topicId}`)
   if (elected.leader !== NO_NODE && !isr.includes(elected.leader))
     throw new AssertionError(`leader ${elected.leader} outside the ISR ${isr.join()}`)
@@ -193,7 +209,7 @@ function eligible(
   { lossy = [] }: PartitionTarget,
   context: ChangeContext,
 ): readonly NodeId[] {
-  if (!context.elrEnabled || canCommit(isr, replicas, context)) return []
+  if (!context.elrEnabled || canCommit(isr, replicas, context) || needsLogComparison(partition)) return []
   const candidates = [...new Set([...partition.eligibleLeaderReplicas, ...partition.isr])]
   return candidates.filter((replica) => replicas.includes(replica) && !isr.includes(replica) && !lossy.includes(replica))
 }
@@ -203,12 +219,20 @@ function canCommit(isr: readonly NodeId[], replicas: readonly NodeId[], { minIsr
   return isr.length >= Math.min(minIsr, replicas.length)
 }
 
-function elect(
-  partition: PartitionImage,
-  goal: Goal,
-  { election = 'online', mostComplete }: PartitionTarget,
-  context: ChangeContext,
-): Elected {
+/** Without ELR: the ISR's last member may have lost data. */
+function losesLastMember({ isr }: PartitionImage, goal: Goal, { lossy }: PartitionTarget, { elrEnabled }: ChangeContext): boolean {
+  return !elrEnabled && goal.isr.length === 0 && isr.some((replica) => lossy?.includes(replica) === true)
+}
+
+/** Whether no replica is known to be complete after the change. */
+function isInDoubt(partition: PartitionImage, goal: Goal, target: PartitionTarget, context: ChangeContext): boolean {
+  if (needsLogComparison(partition)) return true
+  if (context.elrEnabled) return goal.isr.length + goal.elr.length === 0
+  return losesLastMember(partition, goal, target, context) && hasEligibleLeaderReplicas(context.metadataVersion)
+}
+
+function elect(partition: PartitionImage, goal: Goal, target: PartitionTarget, context: ChangeContext): Elected {
+  const { election = 'online', mostComplete } = target
   const clean = (leader: NodeId) => ({ leader, unclean: false })
   // A replica that joins the ISR in this change has all the data, whatever happened to its old directory.
   const joins = (broker: NodeId): boolean => goal.isr.includes(broker) && !partition.isr.includes(broker)
@@ -218,10 +242,14 @@ function elect(
   const preferred = goal.replicas[0] ?? NO_NODE
   const excludedLast = (a: NodeId, b: NodeId): number => Number(context.isExcluded(a)) - Number(context.isExcluded(b))
   const online = context.chooseLeader(goal.replicas.filter(isValid).sort(excludedLast))
+  if (isInDoubt(partition, goal, target, context)) {
+    if (mostComplete !== undefined) return { leader: mostComplete, unclean: true }
+    if (election === 'preferred' || (election !== 'any' && context.comparesLogs())) return clean(NO_NODE)
+    if (online !== undefined) return { leader: online, unclean: true }
+  }
   if (election === 'preferred' && online === preferred && !context.isInMaintenance(preferred)) return clean(preferred)
   if (isValid(partition.leader)) return clean(partition.leader)
   if (online !== undefined) return clean(online)
-  if (mostComplete !== undefined) return { leader: mostComplete, unclean: true }
   const mayLose = election === 'unclean' || election === 'any'
   const lossy = mayLose ? uncleanLeader(partition, goal, election, context) : soleReplica(goal, context)
   return lossy === undefined ? clean(NO_NODE) : { leader: lossy, unclean: true }
@@ -262,22 +290,46 @@ interface EligibleChange {
   readonly lastKnownElr: readonly NodeId[] | null
 }
 
-/** Also records the last known leader when the partition loses its leader, and clears it at the next election. */
 function eligibleChange(
   partition: PartitionImage,
   goal: Goal,
   isr: readonly NodeId[],
-  { leader, unclean }: Elected,
+  elected: Elected,
+  target: PartitionTarget,
   context: ChangeContext,
 ): EligibleChange {
-  const { eligibleLeaderReplicas: before, lastKnownElr } = partition
-  const elr = unclean || canCommit(isr, goal.replicas, context) ? [] : goal.elr.filter((replica) => replica !== leader)
-  const known = lastKnownElr.length > 0 || partition.leader === NO_NODE ? lastKnownElr : [partition.leader]
-  const last = leader === NO_NODE && context.elrEnabled ? known : []
+  const isSettled = elected.unclean || canCommit(isr, goal.replicas, context)
+  const elr = isSettled ? [] : goal.elr.filter((replica) => replica !== elected.leader)
+  let last: readonly NodeId[] = []
+  if (elected.leader === NO_NODE && needsLogComparison(partition)) last = partition.lastKnownElr
+  else if (context.elrEnabled) last = elected.unclean ? [] : lastKnownAfter(partition, { ...goal, isr, elr }, elected, target, context)
+  else if (elected.leader === NO_NODE && isInDoubt(partition, goal, target, context)) last = isr
   return {
-    eligibleLeaderReplicas: sameList(elr, before) ? null : elr,
-    lastKnownElr: sameList(last, lastKnownElr) ? null : last,
+    eligibleLeaderReplicas: sameList(elr, partition.eligibleLeaderReplicas) ? null : elr,
+    lastKnownElr: sameList(last, partition.lastKnownElr) ? null : last,
   }
+}
+
+/**
+ * The replicas that had all committed records when they left the ISR or ELR, for as long as no more can be committed. Without a leader, the
+ * last known leader comes first, even if it is still eligible.
+ *
+ * After a restart of the whole cluster, the ISR still lists brokers that are gone, and the first broker to register leaves an ISR that seems
+ * able to commit. It counts too, until a leader is known to run.
+ */
+function lastKnownAfter(
+  partition: PartitionImage,
+  { isr, elr, replicas }: Goal,
+  { leader }: Elected,
+  { lossy = [], restarted = NO_NODE }: PartitionTarget,
+  context: ChangeContext,
+): readonly NodeId[] {
+  const isStalled = leader !== NO_NODE && !context.hasHeartbeat(leader) && !context.hasHeartbeat(partition.leader)
+  if (canCommit(isr, replicas, context) && !isStalled) return []
+  const lastLeader = leader === NO_NODE && partition.leader !== NO_NODE ? [partition.leader] : []
+  const leaving = (isStalled ? [...lossy, restarted] : lossy).filter((replica) => isInIsrOrElr(partition, replica))
+  const known = [...lastLeader, ...partition.lastKnownElr, ...leaving]
+  return known.filter((it, at) => known.indexOf(it) === at && !isr.includes(it) && (leader === NO_NODE || !elr.includes(it)))
 }
 
 interface ReplicaChange {

@@ -1,6 +1,6 @@
 import type { NodeId, Uuid } from '../../../base/units.ts'
 import { changedPartitions, type ClusterChanges, type PartitionListener } from '../../../metadata/changes.ts'
-import { hasPreferredLeader, isReassigning, type PartitionImage } from '../../../metadata/partition-image.ts'
+import { hasPreferredLeader, isReassigning, needsLogComparison, type PartitionImage } from '../../../metadata/partition-image.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 
 export interface PartitionKey {
@@ -78,7 +78,7 @@ export class PartitionIndex implements PartitionListener {
   readonly replicaCounts = new Map<NodeId, number>()
   /** Partitions without a leader. */
   readonly leaderless = new PartitionSet()
-  /** Leaderless partitions whose ISR and ELR are both empty. */
+  /** Leaderless partitions without a replica that is known to be complete. */
   readonly withoutCandidates = new PartitionSet()
   /** Partitions whose leader is not the preferred replica, including leaderless ones. */
   readonly imbalanced = new PartitionSet()
@@ -127,7 +127,7 @@ export class PartitionIndex implements PartitionListener {
       if (after !== undefined) this.countLeader(after.leader, 1)
     }
     this.leaderless.put(key, after !== undefined && after.leader < 0)
-    this.withoutCandidates.put(key, after?.isr.length === 0 && after.eligibleLeaderReplicas.length === 0)
+    this.withoutCandidates.put(key, after !== undefined && needsLogComparison(after))
     this.imbalanced.put(key, after !== undefined && !hasPreferredLeader(after))
     this.reassigning.put(key, after !== undefined && isReassigning(after))
   }

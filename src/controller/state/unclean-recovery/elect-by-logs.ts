@@ -1,8 +1,9 @@
 import { assert } from '../../../base/assert.ts'
-import type { PartitionImage } from '../../../metadata/partition-image.ts'
+import { needsLogComparison, type PartitionImage } from '../../../metadata/partition-image.ts'
 import { partitionToRecord, type TopicImage } from '../../../metadata/topics-image.ts'
 import { partitionChange } from '../partitions/partition-change.ts'
 import { changeContext, type ControllerState, type RecordBatch } from '../state.ts'
+import { awaitedReplicas } from './obstacles.ts'
 import type { ReportedLog } from './reported-logs.ts'
 
 /**
@@ -15,6 +16,7 @@ export function electByLogs(
   partition: PartitionImage,
   out: RecordBatch,
 ): readonly ReportedLog[] | null {
+  if (!needsLogComparison(partition)) return null
   const context = changeContext(state, topic, partition)
   const active = partition.replicas.filter(context.isActive)
   const logs = active.flatMap((broker) => state.reportedLogs.of(partition, broker) ?? [])
@@ -29,7 +31,7 @@ export function electByLogs(
       Number(context.hasReplica(b.broker)) - Number(context.hasReplica(a.broker)) ||
       Number(b.broker === preferred) - Number(a.broker === preferred),
   )
-  if (best === undefined || logs.length < active.length) return null
+  if (best === undefined || awaitedReplicas(state, partition).some(context.isActive)) return null
   // Restored logs can be newer than the metadata, and the new epoch must exceed theirs. Only a PartitionRecord can skip epochs.
   const leaderEpoch = Math.max(...logs.map((it) => it.highestEpoch))
   if (leaderEpoch > partition.leaderEpoch) {

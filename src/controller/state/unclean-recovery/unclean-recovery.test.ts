@@ -110,8 +110,26 @@ test('an ELR member is awaited', () => {
   assert.deepEqual(controller.partition('t').eligibleLeaderReplicas, [3])
 })
 
-test('without ELR the last ISR member leads', () => {
-  assert.equal(run(afterPowerLoss({ elr: false }), secondIsLongest), 3)
+test('without ELR the logs are compared too', () => {
+  assert.equal(run(afterPowerLoss({ elr: false }), secondIsLongest), 2)
+})
+
+test('the disk of a replica that was not last in sync allows no election, also after min ISR has changed', () => {
+  const controller = afterPowerLoss()
+  for (const id of [2, 3]) restart(controller, id, [directory(id, 1)])
+  const configs = [{ name: 'min.insync.replicas', configOperation: 0, value: '1' }]
+  controller.call('incrementalAlterConfigs', { resources: [{ resourceType: 2, resourceName: 't', configs }], validateOnly: false })
+  assert.equal(run(controller, { 1: at(0, 5), 2: {}, 3: {} }), -1)
+  restart(controller, 2)
+  assert.equal(run(controller, { 1: at(0, 5), 2: at(0, 9), 3: {} }), 2)
+})
+
+test('a topic that allows unclean elections compares the logs that are reported within five seconds', () => {
+  const controller = afterPowerLoss()
+  const configs = [{ name: 'unclean.leader.election.enable', configOperation: 0, value: 'true' }]
+  controller.call('incrementalAlterConfigs', { resources: [{ resourceType: 2, resourceName: 't', configs }], validateOnly: false })
+  const reports = { 2: at(0, 9), 3: at(0, 7) }
+  assert.deepEqual([run(controller, reports), run(controller, reports), run(controller, reports)], [-1, 2, 2])
 })
 
 test('empty disks get no leader until an original disk is back', () => {

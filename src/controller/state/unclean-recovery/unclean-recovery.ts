@@ -1,15 +1,19 @@
 import { addTo } from '../../../base/grouped.ts'
 import type { Log } from '../../../base/ports.ts'
-import { type Millis, NEVER, type NodeId, partitionName } from '../../../base/units.ts'
+import { type Millis, NEVER, type NodeId, type Offset, partitionName } from '../../../base/units.ts'
 import { uncleanRecoveryKey } from '../../../config/tables/unclean-recovery.ts'
 import type { PartitionImage } from '../../../metadata/partition-image.ts'
 import { isOdradekBroker } from '../../../metadata/session-times.ts'
+import type { TopicImage } from '../../../metadata/topics-image.ts'
+import { findingsField, healthRequestField, type NodeFinding } from '../../../protocol/health-fields.ts'
 import { logEndsField, logEndsRequestField } from '../../../protocol/log-end-fields.ts'
 import type { ApiCommand, ApiReply } from '../commands.ts'
+import { partitionChange } from '../partitions/partition-change.ts'
 import type { PartitionKey } from '../partitions/partition-index.ts'
 import { electionsPerRoundMax } from '../settings.ts'
-import { clusterSetting, type ControllerState, hasOnlineDirectory, type RecordBatch } from '../state.ts'
+import { changeContext, clusterSetting, type ControllerState, type RecordBatch, uncleanElectionAllowed } from '../state.ts'
 import { electByLogs } from './elect-by-logs.ts'
+import { adviceFor, awaitedReplicas, type Obstacle, obstaclesOf } from './obstacles.ts'
 import type { ReportedLog } from './reported-logs.ts'
 
 /** A report of this many logs has 100 KB. */
@@ -21,15 +25,25 @@ const idleRoundMs: Millis = 1_000
 const idleMsPerPartition = 0.2
 const firstWarningMs: Millis = 10_000
 const warningIntervalMs: Millis = 60_000
+/** How long a partition that may get a leader without all reports waits for them. */
+const reportWaitMs: Millis = 5_000
+/** How long `health` warns of an election. */
+const electionReportedMs: Millis = 24 * 3_600_000
+
+interface Waiting {
+  readonly obstacle: Obstacle
+  readonly keys: PartitionKey[]
+}
 
 /**
- * Gives a leader to the partitions whose ISR and ELR are both empty (decision 0083). Heartbeats carry the requests and reports of log ends.
+ * Gives a leader to the partitions without a replica that is known to be complete (decision 0083). Heartbeats carry the requests and reports of log ends.
  * Invariants:
  *
- *  1. A partition with an ISR or ELR member is never touched, because that member has all acknowledged records.
+ *  1. A partition with a replica that has all acknowledged records is never touched.
  *  2. An election needs a current report from every replica, however long that takes.
- *  3. An election needs one established replica that still has its directory. Otherwise the data may be on disks that are not mounted.
- *  4. Only the election is written to the metadata log. A new active controller asks for the reports again.
+ *  3. An election needs a replica that was last in sync and still has its directory. Otherwise the records may be on disks that are not mounted.
+ *  4. A topic that allows unclean elections is exempt from 2 and 3 after `reportWaitMs`.
+ *  5. Only the election is written to the metadata log. A new active controller asks for the reports again.
  */
 export class UncleanRecovery {
   nextRoundAt: Millis = NEVER
@@ -38,20 +52,34 @@ export class UncleanRecovery {
   /** The logs to ask each broker about. A queue is refilled only when it is empty, so offline replicas cannot starve the others. */
   private readonly requests = new Map<NodeId, PartitionKey[]>()
   private nextWarningAt: Millis = NEVER
+  /** The broker epochs in which brokers have shown that they can report. Earlier releases cannot. */
+  private readonly reporters = new Map<NodeId, Offset>()
+  private waitingSince = new WeakMap<PartitionImage, Millis>()
+  /** From the last round. */
+  private waiting: readonly Waiting[] = []
+  /** By partition name. */
+  private readonly electedAt = new Map<string, Millis>()
 
   constructor(state: ControllerState, log?: Log) {
     this.state = state
     this.log = log
   }
 
-  /** Takes the report from a heartbeat, and adds the next request to its response. */
+  /** Takes the report from a heartbeat, and adds the next request to its response. Adds the findings to a request of `health`. */
   onDecided(now: Millis, command: ApiCommand, reply: ApiReply): ApiReply {
+    if (command.api === 'listPartitionReassignments' && reply.api === command.api && healthRequestField.read(command.request) !== null) {
+      const findings = [...(findingsField.read(reply.response)?.findings ?? []), ...this.waitFindings(), ...this.electionFindings(now)]
+      return findings.length === 0
+        ? reply
+        : { ...reply, response: { ...reply.response, ...findingsField.write({ findings }, reply.response) } }
+    }
     if (command.api !== 'brokerHeartbeat' || reply.api !== 'brokerHeartbeat' || this.state.index.withoutCandidates.size === 0) return reply
     const { brokerId: broker, brokerEpoch, currentMetadataOffset } = command.request
     // The backup heartbeat thread sends no offset, and cannot read the logs.
     if (reply.response.isFenced !== false || currentMetadataOffset < 0) return reply
-    const usable =
-      logEndsField.read(command.request)?.logs.filter((it) => this.state.reportedLogs.add({ ...it, broker, brokerEpoch })) ?? []
+    const report = logEndsField.read(command.request)
+    if (report !== null) this.reporters.set(broker, brokerEpoch)
+    const usable = report?.logs.filter((it) => this.state.reportedLogs.add({ ...it, broker, brokerEpoch })) ?? []
     if (usable.length > 0 || this.nextRoundAt === NEVER) this.nextRoundAt = Math.min(this.nextRoundAt, now + busyRoundMs)
     const partitions = this.requests.get(broker)?.splice(0, logsPerHeartbeatMax) ?? []
     if (partitions.length === 0) return reply
@@ -64,6 +92,8 @@ export class UncleanRecovery {
     this.nextRoundAt = isNeeded ? now + Math.max(idleRoundMs, index.withoutCandidates.size * idleMsPerPartition) : NEVER
     if (isNeeded && clusterSetting(this.state, uncleanRecoveryKey) === true) return this.recover(now, out)
     this.nextWarningAt = NEVER
+    this.waiting = []
+    this.waitingSince = new WeakMap()
     this.requests.clear()
     reportedLogs.clear()
   }
@@ -71,27 +101,70 @@ export class UncleanRecovery {
   private recover(now: Millis, out: RecordBatch): void {
     const { state } = this
     const unreported = new Map<NodeId, PartitionKey[]>()
-    const withoutDisks: PartitionKey[] = []
+    const waiting = new Map<string, Waiting>()
     for (const key of state.index.withoutCandidates.all()) {
       const topic = state.image.topics.byId(key.topicId)
       const partition = topic?.partitions[key.partition]
       if (topic === undefined || partition === undefined) continue
-      const awaited = partition.replicas.filter((broker) => state.reportedLogs.of(partition, broker) === undefined)
+      const awaited = awaitedReplicas(state, partition)
       for (const broker of awaited) addTo(unreported, broker, key)
-      if (awaited.length > 0) continue
-      if (hasOriginalDisk(state, partition)) this.logElection(key, electByLogs(state, topic, partition, out) ?? [])
-      else withoutDisks.push(key)
+      const obstacles = obstaclesOf(state, partition, awaited)
+      if (obstacles.length === 0) this.logElection(now, key, electByLogs(state, topic, partition, out) ?? [])
+      else if (!this.maybeElectDespite(now, topic, partition, obstacles, out)) {
+        for (const obstacle of obstacles) {
+          const cause = `${obstacle.kind} ${obstacle.brokers.join()}`
+          if (!waiting.has(cause)) waiting.set(cause, { obstacle, keys: [] })
+          waiting.get(cause)?.keys.push(key)
+        }
+      }
       if (out.size >= electionsPerRoundMax) break
     }
+    this.waiting = [...waiting.values()]
     if (out.size > 0) this.nextRoundAt = now + busyRoundMs
-    else this.maybeWarn(now, unreported, withoutDisks)
+    else this.maybeWarn(now)
     for (const [broker, keys] of unreported) {
       const canReport = isOdradekBroker(state.image.brokers.byId(broker)?.features ?? [])
       if (canReport && (this.requests.get(broker)?.length ?? 0) === 0) this.requests.set(broker, keys)
     }
   }
 
-  private logElection(key: PartitionKey, logs: readonly ReportedLog[]): void {
+  /**
+   * Stops waiting if the topic allows unclean elections, or if a broker of an earlier release keeps a sole replica, or the last ISR member
+   * of a cluster without ELR, from leading. Returns whether it has elected a leader.
+   */
+  private maybeElectDespite(
+    now: Millis,
+    topic: TopicImage,
+    partition: PartitionImage,
+    obstacles: readonly Obstacle[],
+    out: RecordBatch,
+  ): boolean {
+    const { state } = this
+    const since = this.waitingSince.get(partition) ?? now
+    // The wait begins when a replica can be asked.
+    if (partition.replicas.some((it) => state.image.brokers.isActive(it))) this.waitingSince.set(partition, since)
+    else this.waitingSince.delete(partition)
+    if (now - since < reportWaitMs) return false
+    const isAllowed = uncleanElectionAllowed(state, topic)
+    const logs = isAllowed ? electByLogs(state, topic, partition, out) : null
+    if (logs !== null) {
+      this.logElection(now, partition, logs)
+      return true
+    }
+    const cannotReport = (id: NodeId): boolean => this.reporters.get(id) !== state.image.brokers.byId(id)?.epoch
+    if (!isAllowed && !obstacles.some(({ kind, brokers }) => kind === 'no report' && brokers.every(cannotReport))) return false
+    const context = { ...changeContext(state, topic, partition), comparesLogs: () => false }
+    const change = partitionChange(partition, { election: isAllowed ? 'unclean' : 'online' }, context)
+    if (change === null) return false
+    out.add('partitionChange', change)
+    const name = this.nameOf(partition)
+    const message = `Unclean leader election for ${name}: electing broker ${change.leader} without comparing the logs. Acknowledged records may be lost.`
+    this.log?.write('warn', 'unclean-recovery', message, { partition: name })
+    this.electedAt.set(name, now)
+    return true
+  }
+
+  private logElection(now: Millis, key: PartitionKey, logs: readonly ReportedLog[]): void {
     const [best] = logs
     if (best === undefined) return
     const partition = this.nameOf(key)
@@ -100,27 +173,35 @@ export class UncleanRecovery {
       `Unclean leader election for ${partition}: no replica is known to be complete, so electing broker ${best.broker}. ` +
       `Any records that were acknowledged from offset ${best.endOffset} on are lost. Log end offsets: ${ends}.`
     this.log?.write('warn', 'unclean-recovery', message, { partition, leader: best.broker, endOffset: best.endOffset })
+    this.electedAt.set(partition, now)
   }
 
-  private maybeWarn(now: Millis, unreported: ReadonlyMap<NodeId, readonly PartitionKey[]>, withoutDisks: readonly PartitionKey[]): void {
+  private maybeWarn(now: Millis): void {
     if (this.nextWarningAt === NEVER) this.nextWarningAt = now + firstWarningMs
     if (now < this.nextWarningAt) return
     this.nextWarningAt = now + warningIntervalMs
-    for (const [broker, keys] of unreported) {
-      const cause = this.state.image.brokers.isActive(broker)
-        ? 'does not report its log. The replica is offline or corrupt, or the broker runs Kafka or an earlier release. Repair or upgrade it'
-        : 'is down. Start it'
-      this.warn(keys, `broker ${broker} ${cause}`)
-    }
-    this.warn(withoutDisks, 'all replicas have lost their log directories. Restore one')
+    for (const { message, partitions } of this.waitFindings())
+      this.log?.write('warn', 'unclean-recovery-waits', message, { partitions: partitions.length })
   }
 
-  private warn(keys: readonly PartitionKey[], advice: string): void {
-    const [first] = keys
-    if (first === undefined) return
-    const names = `${this.nameOf(first)}${keys.length > 1 ? ` and ${keys.length - 1} more` : ''}`
-    const message = `Cannot elect a leader for ${names}: ${advice}, or accept data loss with an unclean leader election.`
-    this.log?.write('warn', 'unclean-recovery-waits', message, { partitions: keys.length })
+  private waitFindings(): readonly NodeFinding[] {
+    const isWaiting = (key: PartitionKey): boolean => (this.state.image.partition(key.topicId, key.partition)?.leader ?? 0) < 0
+    return this.waiting.flatMap(({ obstacle, keys }) => {
+      const partitions = keys.filter(isWaiting).map((it) => this.nameOf(it))
+      if (partitions.length === 0) return []
+      const message = `Cannot elect a leader for ${firstOf(partitions)}: ${adviceFor(obstacle)}, or accept data loss with an unclean leader election.`
+      return { kind: 'unclean-recovery-waits', message, nodes: obstacle.brokers, partitions, isWarning: false }
+    })
+  }
+
+  private electionFindings(now: Millis): readonly NodeFinding[] {
+    for (const [name, at] of this.electedAt) if (now - at > electionReportedMs) this.electedAt.delete(name)
+    const partitions = [...this.electedAt.keys()]
+    if (partitions.length === 0) return []
+    const message =
+      `Acknowledged records of ${firstOf(partitions)} may be lost: in the last 24 hours, a leader was elected although no replica was known ` +
+      "to be complete. The controller's log has the offsets, under unclean-recovery."
+    return [{ kind: 'unclean-recovery', message, nodes: [], partitions, isWarning: true }]
   }
 
   private nameOf({ topicId, partition }: PartitionKey): string {
@@ -128,6 +209,6 @@ export class UncleanRecovery {
   }
 }
 
-function hasOriginalDisk(state: ControllerState, partition: PartitionImage): boolean {
-  return partition.replicas.some((broker) => !partition.addingReplicas.includes(broker) && hasOnlineDirectory(state, partition, broker))
+function firstOf(names: readonly string[]): string {
+  return `${names[0]}${names.length > 1 ? ` and ${names.length - 1} more` : ''}`
 }

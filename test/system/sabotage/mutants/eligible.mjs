@@ -50,10 +50,10 @@ export const eligibleMutants = [
     edits: [
       {
         file: change,
-        find: 'if (!context.elrEnabled || canCommit(isr, replicas, context)) return []',
-        replace: 'if (!context.elrEnabled) return []',
+        find: 'if (!context.elrEnabled || canCommit(isr, replicas, context) ||',
+        replace: 'if (!context.elrEnabled ||',
       },
-      { file: change, find: 'const elr = unclean || canCommit(isr, goal.replicas, context) ? [] :', replace: 'const elr = unclean ? [] :' },
+      { file: change, find: 'elected.unclean || canCommit(isr, goal.replicas, context)', replace: 'elected.unclean' },
     ],
     detectors: [replication(200)],
   },
