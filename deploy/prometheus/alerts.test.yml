@@ -535,6 +535,21 @@ tests:
               summary: n1 is cut off from the cluster and refuses clients
               runbook: docs/operations/alerts.md#kafkabrokerisolated
 
+  - name: KafkaMetadataConflict fires at once
+    interval: 1m
+    input_series:
+      - series: 'odradek_broker_metadata_conflict{job="odradek",instance="n1"}'
+        values: 0x5 1x5
+    alert_rule_test:
+      - { eval_time: 5m, alertname: KafkaMetadataConflict, exp_alerts: [] }
+      - eval_time: 6m
+        alertname: KafkaMetadataConflict
+        exp_alerts:
+          - exp_labels: { severity: critical, job: odradek, instance: n1 }
+            exp_annotations:
+              summary: n1 serves no partitions, because the metadata went back in time
+              runbook: docs/operations/alerts.md#kafkametadataconflict
+
   - name: KafkaBrokerLinkBroken ignores a short failure
     interval: 1m
     input_series:

@@ -254,6 +254,12 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} is cut off from the cluster and refuses clients'
           runbook: docs/operations/alerts.md#kafkabrokerisolated
+      - alert: KafkaMetadataConflict
+        expr: odradek_broker_metadata_conflict == 1
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} serves no partitions, because the metadata went back in time'
+          runbook: docs/operations/alerts.md#kafkametadataconflict
       - alert: KafkaBrokerLinkBroken
         expr: odradek_unreachable_brokers > 0
         for: 2m

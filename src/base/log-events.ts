@@ -76,6 +76,10 @@ export const logEvents = {
     'broker-running': 'The broker serves clients. The line has the words that Testcontainers waits for.',
     'registration-waits': 'The broker cannot register yet. A majority of the controllers must be running.',
     'registration-lost': 'The controller does not know the epoch of this broker.',
+    'metadata-conflict':
+      'The metadata lacks changes that a broker has acted on, and the broker is held. Run `odradek health` for the remedy.',
+    'metadata-conflict-ended': 'A held broker resumes.',
+    'metadata-position-failed': 'The file that records the last applied metadata cannot be read or written. Check the disk.',
     'heartbeat-unanswered': 'No controller responds to heartbeats. Check the quorum and the network.',
     'heartbeat-answered': 'A controller responds to heartbeats again.',
     'broker-isolated':

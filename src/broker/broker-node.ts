@@ -9,6 +9,7 @@ import { OpenFiles } from '../log/open-files.ts'
 import { TailBudget } from '../log/tail.ts'
 import type { ClusterHistory } from '../metadata/history-entry.ts'
 import type { ClusterImage } from '../metadata/image.ts'
+import { brokerFamilies } from '../base/metrics/families/broker.ts'
 import { Histogram } from '../base/metrics/histogram.ts'
 import type { MetricWriter } from '../base/metrics/writer.ts'
 import { apis } from '../protocol/apis.ts'
@@ -232,6 +233,7 @@ export class BrokerNode {
       fetchSessions: replicas.sessions.partitions,
     })
     this.isolation.collectMetrics(writer)
+    writer.add(brokerFamilies.metadataConflict, Number(context.view.hold !== null))
     this.shares.collectMetrics(writer)
     this.kafkajsRejoin.collectMetrics(writer)
     this.deadLetters.collectMetrics(writer)
@@ -253,6 +255,7 @@ export class BrokerNode {
       image: view.image,
       lifecycle: this.metadataManager.lifecycle,
       isIsolated: this.isolation.isIsolated,
+      isHeld: view.hold !== null,
       leaseLeftMs: this.metadataManager.leaseUntil - ports.clock.mono(),
       offlineDirectories: directories.filter((it) => it.failure !== null).length,
     })

@@ -12,6 +12,8 @@ export interface BrokerStatus {
   readonly hasSession: boolean
   /** The broker is cut off from the cluster, and refuses clients. */
   readonly isIsolated: boolean
+  /** The broker serves no partitions, because of a conflict about the history of the metadata. */
+  readonly isHeld: boolean
   /** The replicas that have to rejoin their ISR. */
   readonly outOfSync: { readonly count: number; readonly partitions: readonly string[] }
   readonly offlineDirectories: number
@@ -22,11 +24,20 @@ export interface BrokerStatusSource {
   readonly image: ClusterImage
   readonly lifecycle: { readonly state: LifecycleState; readonly brokerEpoch: number }
   readonly isIsolated: boolean
+  readonly isHeld?: boolean
   readonly leaseLeftMs: Millis
   readonly offlineDirectories: number
 }
 
-export function brokerStatus({ nodeId, image, lifecycle, isIsolated, leaseLeftMs, offlineDirectories }: BrokerStatusSource): BrokerStatus {
+export function brokerStatus({
+  nodeId,
+  image,
+  lifecycle,
+  isIsolated,
+  isHeld = false,
+  leaseLeftMs,
+  offlineDirectories,
+}: BrokerStatusSource): BrokerStatus {
   const registration = image.brokers.byId(nodeId)
   // The heartbeat response can arrive before the records that unfence the broker and change the ISRs.
   const isUnfenced = registration?.epoch === lifecycle.brokerEpoch && !registration.fenced
@@ -34,6 +45,7 @@ export function brokerStatus({ nodeId, image, lifecycle, isIsolated, leaseLeftMs
     state: lifecycle.state === 'running' && !isUnfenced ? 'fenced' : lifecycle.state,
     hasSession: leaseLeftMs > 0,
     isIsolated,
+    isHeld,
     outOfSync: outOfSyncReplicas(image, nodeId),
     offlineDirectories,
   }

@@ -12,7 +12,7 @@ import type { PartitionChangeRecord } from '../metadata/records/topics.ts'
 import { repairStateKey } from '../config/tables/repair.ts'
 import { isMirrorKey } from '../metadata/mirrors.ts'
 import { mirrorChangeLine } from './mirror-change-lines.ts'
-import { isTieringKey } from '../metadata/tiered-topics.ts'
+import { isControllerKey } from '../metadata/controller-keys.ts'
 
 export interface ChangeLine {
   readonly event: LogEvent
@@ -56,7 +56,7 @@ export function adminChangeLines(records: readonly MetadataRecord[], image: Clus
     } else if (type === 'config' && isMirrorKey(message.name)) {
       const line = mirrorChangeLine(message, image)
       if (line !== null) lines.add(line.event, () => line)
-    } else if (type === 'config' && message.name !== repairStateKey.name && !isTieringKey(message.name)) {
+    } else if (type === 'config' && message.name !== repairStateKey.name && !isControllerKey(message.name)) {
       lines.add('config-changed', () => configLine(message.resourceType, message.resourceName, message.name, message.value))
     } else if (type === 'partitionChange') addReassignment(lines, message, image)
   }

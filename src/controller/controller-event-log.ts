@@ -1,3 +1,5 @@
+import { conflictRemedy } from '../metadata/quorum-recovery.ts'
+import { heldBrokerIn } from '../metadata/timeline.ts'
 import type { LogEvent } from '../base/log-events.ts'
 import type { Clock, Log } from '../base/ports.ts'
 import { type Millis, type NodeId, type Offset, partitionName } from '../base/units.ts'
@@ -71,14 +73,15 @@ export class ControllerEventLog {
 
   /** Called before the records are replayed, so `image` is the previous state. */
   onAppended(records: readonly MetadataRecord[], image: ClusterImage, lastOffset: Offset): void {
-    const lines = [...this.brokerLines(records, image), ...this.leaderLines(records, image)]
+    const lines = [...this.brokerLines(records, image), ...conflictLines(records), ...this.leaderLines(records, image)]
     for (const line of adminChangeLines(records, image)) lines.push({ ...line, message: () => line.message })
     if (lines.length > 0) this.pending.push({ lastOffset, lines })
   }
 
   onCommitted(lastOffset: Offset): void {
     while (this.pending.length > 0 && (this.pending[0]?.lastOffset ?? Infinity) <= lastOffset) {
-      for (const line of this.pending.shift()?.lines ?? []) this.log.write('info', line.event, line.message(), line.fields)
+      for (const line of this.pending.shift()?.lines ?? [])
+        this.log.write(line.event === 'metadata-conflict' ? 'error' : 'info', line.event, line.message(), line.fields)
     }
   }
 
@@ -159,4 +162,15 @@ function name(leader: NodeId): string {
 function gapText(since: Millis | null, now: Millis, isControlledShutdown: boolean): string {
   if (isControlledShutdown) return ', controlled shutdown'
   return since === null ? '' : `, ${(now - since).toFixed(0)} ms without a leader`
+}
+
+function* conflictLines(records: readonly MetadataRecord[]): Iterable<Line> {
+  for (const record of records) {
+    const held = record.type === 'config' ? heldBrokerIn(record.message.name, record.message.value) : null
+    if (held === null || held.reason === 'waiting') continue
+    const effect =
+      held.reason === 'conflict' ? 'This controller makes no changes' : 'Most brokers confirm the metadata, so only that broker is held'
+    const message = `The metadata lacks changes that broker ${held.id} has acted on. ${effect}. ${conflictRemedy}`
+    yield { event: 'metadata-conflict', message: () => message, fields: { brokerId: held.id } }
+  }
 }

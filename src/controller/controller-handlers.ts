@@ -14,11 +14,13 @@ import {
 } from './state/commands.ts'
 import type { ClusterImage } from '../metadata/image.ts'
 import { finalizedFeatures, supportedFeatures } from '../metadata/supported-features.ts'
+import { locate, timelineOf } from '../metadata/timeline.ts'
 import { apiByKey, apiNames, apis, type ApiServedBy } from '../protocol/apis.ts'
 import { committedOffsetField } from '../protocol/envelope-offset.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import { frameSizeBytes, readRequestHeader } from '../protocol/frames.ts'
 import { addressText } from '../protocol/inet-address.ts'
+import { historyPositionField } from '../protocol/metadata-history-fields.ts'
 import { within } from '../protocol/schema.ts'
 import { decodePrincipal } from '../network/security/principal.ts'
 import { apiVersionsHandler, type FeatureVersions } from '../network/server/api-versions.ts'
@@ -58,6 +60,7 @@ export function controllerHandlers(deps: ControllerHandlerDeps, node: Authorizin
   const stateMachineHandlers = apiNames.filter(isControllerApi).map((api) => [api, stateMachineHandler(deps, api)])
   const handlers: HandlersOf<Exclude<ApiServedBy<'controller'>, ElectionApi>> = {
     ...(deps.quorum.usesVoting ? raftHandlers(deps.quorum) : metadataLogHandlers(deps.quorum)),
+    fetch: metadataFetchHandler(deps),
     ...voterHandlers(deps.quorum),
     ...(Object.fromEntries(stateMachineHandlers) as HandlersOf<ControllerApi>),
     ...saslHandlers,
@@ -104,6 +107,20 @@ function stateMachineHandler<K extends ControllerApi>(
       context: { version: context.apiVersion, isForwarded: context.isForwarded === true, mutationQuota: context.throttle },
     }
     return submitCommand(deps, command as unknown as Extract<ControllerCommand, { api: K }>)
+  }
+}
+
+/**
+ * A restored quorum can reach a broker's offset and epoch again with other records, so the broker's term is checked too. The quorum itself
+ * detects an offset beyond its log.
+ */
+function metadataFetchHandler(deps: ControllerHandlerDeps): Handler<'fetch'> {
+  const { fetch } = metadataLogHandlers(deps.quorum)
+  return (request, context) => {
+    const position = deps.activeEpoch() === null ? undefined : historyPositionField.read(request)?.positions[0]
+    const end = deps.quorum.highWatermark
+    const isOutside = position !== undefined && position.offset < end && locate(timelineOf(deps.image()), position, end) === 'outside'
+    return isOutside ? { errorCode: ErrorCode.INCONSISTENT_CLUSTER_ID, responses: [] } : fetch(request, context)
   }
 }
 

@@ -404,7 +404,7 @@ export class ControllerNode {
       nodeId: this.options.config.nodeId,
       epoch,
     })
-    this.activate(this.silentNode())
+    this.activate(this.silentNode(), true)
     const alive = [...this.image.brokers.all()].filter((it) => !it.fenced).map((it) => it.id)
     this.eventLog.onElected()
     this.watch.activate(alive)
@@ -427,10 +427,10 @@ export class ControllerNode {
     })
   }
 
-  private activate(silent: SilentNode | null): void {
+  private activate(silent: SilentNode | null, isElected: boolean): void {
     const bootstrap = this.image.isEmpty ? this.bootstrapRecords() : null
     const replacedLeadsUntil = this.quorum.brokerSessions?.replacedLeadsUntil() ?? -Infinity
-    this.submit({ api: 'activate', bootstrap, silent, replacedLeadsUntil }, () => {})
+    this.submit({ api: 'activate', bootstrap, silent, replacedLeadsUntil, isElected }, () => {})
   }
 
   private bootstrapRecords(): readonly MetadataRecord[] {
@@ -489,7 +489,7 @@ export class ControllerNode {
     this.stats.onRolledBack()
     this.quorum.redeliver()
     this.lead(this.epoch)
-    this.activate(null)
+    this.activate(null, false)
     for (const resubmit of resubmissions) resubmit()
   }
 

@@ -7,8 +7,12 @@ import type { ClusterImage } from './image.ts'
  */
 export const recoveryOffsetKey = 'odradek.quorum.recovery.offset'
 
-/** The static config that switches off a node's checks for lost metadata (decision 0077). */
+/** The static config that switches off a node's checks for lost metadata (decisions 0077 and 0106). */
 export const lossCheckKey = 'odradek.metadata.loss.check.enable'
+
+/** The ways out of a conflict between the metadata and a broker (decision 0106). */
+export const conflictRemedy =
+  "Bring back the current metadata, or run 'odradek metadata recover' to continue with the data on the brokers. Stop a broker that belongs to another cluster."
 
 /** The offset at which the metadata log continued after `quorum recover`; null unless a recovery is in progress. */
 export function recoveryOffsetOf(image: ClusterImage): Offset | null {

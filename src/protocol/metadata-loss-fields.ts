@@ -1,7 +1,7 @@
 import { PrivateField } from './private-field.ts'
 import { array, bool, uint32 } from './schema.ts'
 
-/** The fields that distinguish two clusters with the same cluster id (decision 0077). */
+/** The fields that distinguish two clusters with the same cluster id, for nodes without a position in the timeline (decision 0077). */
 
 /** In a BrokerRegistration request: topics in the broker's log directories, and whether its operator accepts metadata that lacks them. */
 export const storedTopicsField = new PrivateField('StoredTopics', 20_400, { topicIds: array('0+', 'uuid'), acceptsLoss: bool('0+') })

@@ -322,7 +322,7 @@ export class ClusterWorld {
         createObserver: (cluster) => {
           const source =
             zookeeper === null
-              ? raftObserver(ports, node.config, this.identityOf(node))
+              ? raftObserver(ports, node.config, this.identityOf(node), cluster.fetchFields)
               : observerFor(ports, node.config, zookeeper, cluster)
           const observer = this.metadataTap === null ? source : tappedObserver(source, this.metadataTap)
           const { metadataDelayMs } = this.options

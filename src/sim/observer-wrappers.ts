@@ -54,6 +54,7 @@ function withListener(observer: MetadataObserver, wrap: (listener: QuorumListene
     voters: () => observer.voters?.() ?? [],
     start: (listener) => observer.start(wrap(listener)),
     stop: () => observer.stop(),
+    reload: () => observer.reload(),
     onRegistered: (broker) => observer.onRegistered(broker),
   }
 }

@@ -5,6 +5,7 @@ import type { HealthReport, TieredTopicHealth } from '../../protocol/health-fiel
 import type { UnreachableBroker } from '../../protocol/unreachable-brokers.ts'
 import type { QuorumReplica } from '../quorum.ts'
 import type { BlockedRepair } from '../../protocol/repair-fields.ts'
+import type { MetadataConflict } from './history-findings.ts'
 import type { MirrorHealth } from './mirror-findings.ts'
 
 export interface LogDirectoryState {
@@ -69,6 +70,7 @@ export interface HealthState extends ClusterState {
   readonly controllerReport?: HealthReport | null
   readonly blockedRepairs?: readonly BlockedRepair[]
   readonly mirrors?: MirrorHealth
+  readonly metadataConflict?: MetadataConflict | null
   /** `min.insync.replicas` by topic. */
   readonly minIsr: ReadonlyMap<string, number>
 }

@@ -5,12 +5,14 @@ import { abbreviated } from '../abbreviated.ts'
 import { brokersText, capitalized } from '../history/wording.ts'
 import { type BrokerState, type HealthState, isReassigning, isUp, type PartitionState, type VoterState } from './cluster-state.ts'
 import { diskFindings } from './disk-findings.ts'
+import { conflictProblems } from './history-findings.ts'
 import { mirrorWarnings } from './mirror-findings.ts'
 import { certificateFindings, maintenanceWarnings, nodeFindings } from './report-findings.ts'
 import { tieringWarnings } from './tiering-findings.ts'
 
 export const problemKinds = [
   'quorum-unavailable',
+  'metadata-conflict',
   'voter-behind',
   'voter-replaced',
   'broker-fenced',
@@ -81,9 +83,10 @@ export function evaluateHealth(state: HealthState): Health {
   const disks = brokers.flatMap(diskFindings)
   const certificates = certificateFindings(state)
   const problems = [
+    ...conflictProblems(state.metadataConflict),
     ...quorumProblems(state),
     ...nodeFindings(state, { isWarning: false }, problemKinds),
-    ...brokers.flatMap(brokerProblems),
+    ...brokers.filter((it) => state.metadataConflict?.brokers.includes(it.id) !== true).flatMap(brokerProblems),
     ...disks.filter((it) => it.kind === 'disk-full'),
     ...linkProblems(brokers),
     ...certificates.filter((it) => it.kind === 'certificate-expired'),

@@ -16,6 +16,7 @@ import { describeQuorum, type QuorumDescription, type QuorumReplica, quorumType 
 import { listReassignments, nameOf, type Reassignment } from '../rebalance/reassignments.ts'
 import { describeTopics } from '../topics.ts'
 import { type BrokerState, type ClusterState, type HealthState, isUp, type QuorumState, type VoterState } from './cluster-state.ts'
+import { readMetadataConflict } from './history-findings.ts'
 import { type BlockedRepair, repairStatusField } from '../../protocol/repair-fields.ts'
 
 export type ControllerHealth = Pick<HealthState, 'blockedRepairs' | 'controllerReport'>
@@ -58,7 +59,12 @@ export async function readHealthState(client: AdminClient, { sizes = false } = {
   await client.metadata([])
   const { reassignments, ...controller } = await askController(client)
   const state = await readWith(client, reassignments, sizes, controller.controllerReport)
-  return { ...state, ...controller, minIsr: await readMinIsr(client, state.partitions) }
+  return {
+    ...state,
+    ...controller,
+    metadataConflict: await readMetadataConflict(client),
+    minIsr: await readMinIsr(client, state.partitions),
+  }
 }
 
 /** Empty if the cluster does not support mirroring, if the user may not describe it, or after a failure that the broker probes report. */

@@ -214,6 +214,7 @@ function contextOf({
     controllerVersions,
     partition: (topic, partition) => hosted.byName(topic, partition),
     directories,
+    hold: () => view.hold,
     unreachableBrokers: () => links.unreachable,
     deletedLogs,
     stageOffsets: (restore) => groups.stageOffsets(restore),

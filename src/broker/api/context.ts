@@ -116,6 +116,8 @@ export interface BrokerContext {
   readonly controllerVersions?: () => PeerVersions | null
   partition(topic: string, partition: number): ServedPartition | undefined
   readonly directories: readonly ServedDirectory[]
+  /** `MetadataView.hold` */
+  readonly hold?: () => 'conflict' | 'waiting' | null
   readonly unreachableBrokers?: () => readonly UnreachableBroker[]
   readonly deletedLogs?: Pick<DeletedLogs, 'list' | 'nameOf' | 'reserve' | 'purge' | 'reservations'>
   readonly stageOffsets?: (restore: OffsetsRestore) => Promise<StagedOnBroker>

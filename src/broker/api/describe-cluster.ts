@@ -1,4 +1,7 @@
+import { heldBrokers, isFrozen } from '../../metadata/timeline.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { historyConflictField } from '../../protocol/metadata-history-fields.ts'
+import type { Tagged } from '../../protocol/schema.ts'
 import { accessOf } from '../../network/server/authorization/access.ts'
 import type { Handler, ResponseDraftOf } from '../../network/server/handlers.ts'
 import type { BrokerContext } from './context.ts'
@@ -34,8 +37,17 @@ export function describeClusterHandler(broker: BrokerContext): Handler<'describe
         ...(withFenced ? { isFenced: fenced } : {}),
       })),
       clusterAuthorizedOperations: request.includeClusterAuthorizedOperations ? accessOf(context).operations('Cluster') : operationsOmitted,
+      ...conflictField(broker),
     }
   }
+}
+
+/** The metadata does not list this broker's own conflict if the controller runs Kafka or an older release. */
+function conflictField(broker: BrokerContext): Tagged {
+  const brokers = new Set([...heldBrokers(broker.image)].flatMap(([id, { reason }]) => (reason === 'waiting' ? [] : [id])))
+  if (broker.hold?.() === 'conflict') brokers.add(broker.brokerId)
+  if (brokers.size === 0) return {}
+  return historyConflictField.write({ brokers: [...brokers].sort((a, b) => a - b), isFrozen: isFrozen(broker.image) })
 }
 
 function failed(errorCode: ErrorCode, errorMessage: string, endpointType: number): ResponseDraftOf<'describeCluster'> {

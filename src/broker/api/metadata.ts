@@ -1,4 +1,5 @@
-import { NO_UUID } from '../../base/units.ts'
+import { NO_UUID, type NodeId } from '../../base/units.ts'
+import { heldBrokers } from '../../metadata/timeline.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -48,7 +49,10 @@ function responseOf(
   context: RequestContext,
 ): ResponseDraftOf<'metadata'> {
   const version = context.apiVersion
-  const alive = brokersOf(broker.image, context.connection.listenerName).filter((it) => !it.fenced)
+  // Held brokers are fenced, but operators' tools must reach them.
+  const held = heldBrokers(broker.image)
+  const isListed = (id: NodeId): boolean => held.has(id) || (id === broker.brokerId && Boolean(broker.hold?.()))
+  const alive = brokersOf(broker.image, context.connection.listenerName).filter((it) => !it.fenced || isListed(it.nodeId))
   const includesClusterOperations = version >= 8 && version <= 10 && request.includeClusterAuthorizedOperations
   return {
     brokers: alive.map(({ nodeId, host, port, rack }) => ({ nodeId, host, port, rack })),

@@ -140,12 +140,15 @@ test('a survivor keeps its logs when manually formatted voters have started a sh
 test('a broker keeps its logs when every controller is wiped, until the operator accepts the loss', async () => {
   const world = await withRecord(2, 1)
   restartEmpty(world, [1])
-  assert.match(await failureOf(world, 2), /lacks records that this node holds/)
+  const untilHeld = () => world.until(() => world.node(2).incarnation?.broker.status().isHeld === true, 20_000)
+  await untilHeld()
+  world.kill(2)
   await untilServing(world, [1])
   await createTopic(world, 'later', 1, {}, 30)
   for (let starts = 0; starts < 2; starts++) {
     world.start(2)
-    assert.match(await failureOf(world, 2), /INCONSISTENT_CLUSTER_ID.*check\.enable=false/)
+    await untilHeld()
+    world.kill(2)
     assert.ok(hasRecord(world, 2))
   }
   restartUnchecked(world, 2)

@@ -89,7 +89,7 @@ for (const quorum of ['kraft', 'zookeeper'] as const) {
   })
 }
 
-test('metadata that is older than the logs reuses no leader epoch and no producer id', async () => {
+test('accepted metadata that is older than the logs reuses no leader epoch and no producer id', async () => {
   const world = await startWorld('kraft')
   const newProducerId = async () =>
     (await ask(world, 1, apis.initProducerId, { transactionalId: null, transactionTimeoutMs: 1_000 })).producerId
@@ -106,6 +106,7 @@ test('metadata that is older than the logs reuses no leader epoch and no produce
   restores.push(...ids.map((id) => backUp(world, id, ['/data'])))
   for (const id of ids) world.kill(id)
   for (const restore of restores) restore()
+  for (const id of ids) world.reconfigure(id, { metadataLossCheckEnable: false })
   for (const id of ids) world.start(id)
   await untilHealthy(world)
   await produce(world, 'new')

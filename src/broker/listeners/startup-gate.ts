@@ -5,9 +5,7 @@ import type { Handler, Handlers } from '../../network/server/handlers.ts'
 export class StartupGate {
   private opened = false
   private release: () => void = () => {}
-  private readonly opening = new Promise<void>((resolve) => {
-    this.release = resolve
-  })
+  private opening = this.createOpening()
 
   get isOpen(): boolean {
     return this.opened
@@ -21,6 +19,19 @@ export class StartupGate {
   open(): void {
     this.opened = true
     this.release()
+  }
+
+  /** Holds new requests again, while the broker reloads the metadata. */
+  close(): void {
+    if (!this.opened) return
+    this.opened = false
+    this.opening = this.createOpening()
+  }
+
+  private createOpening(): Promise<void> {
+    return new Promise((resolve) => {
+      this.release = resolve
+    })
   }
 
   guard(handlers: Handlers): Handlers {

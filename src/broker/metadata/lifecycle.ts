@@ -15,6 +15,7 @@ import type { BrokerHeartbeatResponse } from '../../protocol/messages/broker-hea
 import type { BrokerRegistrationRequestDraft } from '../../protocol/messages/broker-registration.ts'
 import { type ControllerChannel, NoControllerError } from './controller-channel.ts'
 import { type StorageReport, storageReportField, storageRequestField } from '../../protocol/repair-fields.ts'
+import { heldBrokerField } from '../../protocol/metadata-history-fields.ts'
 import type { Tagged } from '../../protocol/schema.ts'
 
 /**
@@ -23,6 +24,7 @@ import type { Tagged } from '../../protocol/schema.ts'
  *   starting          --registered-->                                fenced
  *   fenced            --caught up, unfenced by the controller-->     running
  *   running           --session expired, fenced by the controller--> fenced
+ *   running or fenced --the metadata has another history-->          starting
  *   running or fenced --controlled shutdown begins-->                shutting-down
  *   shutting-down     --leadership has moved, or timeout-->          stopped
  */
@@ -53,6 +55,14 @@ export interface LifecycleOptions {
   readonly isRegistrationIncomplete: () => boolean
   /** The controller has assigned a broker epoch. The broker must catch up with the metadata log to that offset. */
   readonly onRegistered: () => void
+  /** The controller holds this broker (decision 0106). The registration is repeated without a time limit. */
+  readonly onHeld?: (isInConflict: boolean) => void
+  /** The controller has another history than this broker's heartbeat reported. */
+  readonly onOtherHistory?: () => void
+  /** Called before the broker registers as a new incarnation, without a restart. */
+  readonly onNewIncarnation?: () => void
+  /** Adds the broker's history position to a heartbeat. */
+  readonly withPosition?: (fields: Tagged) => Tagged
   /** Called before each heartbeat is sent. */
   readonly onHeartbeat?: () => void
   /** Called with the list in each successful heartbeat response. */
@@ -111,6 +121,9 @@ export class BrokerLifecycle {
   private requestedLogs: RequestedLogs = []
   private hasBusyPartitions = false
   private inFlight = false
+  /** Counts the calls of `registerAgain`, which make the responses in flight obsolete. */
+  private incarnation = 0
+  private wasHeld = false
   private isHeartbeatQueued = false
   private shutdownTimeouts = 0
   private restartShutdownTimer: (() => void) | null = null
@@ -133,6 +146,26 @@ export class BrokerLifecycle {
     })
     this.sendHeartbeat()
     await running
+  }
+
+  /** Whether the controller has accepted the current incarnation. */
+  get isRegistered(): boolean {
+    return this.state !== 'starting' && this.brokerEpoch >= 0
+  }
+
+  /** Gives up the session, and registers as a new incarnation. Its epoch lies above all metadata that the controller has committed. */
+  registerAgain(): void {
+    if (this.state === 'starting' || this.state === 'stopped') return
+    this.leaseStartedAt = -Infinity
+    if (this.state === 'shutting-down') {
+      this.onShutdownApproved?.()
+      return this.stop()
+    }
+    this.state = 'starting'
+    this.incarnation += 1
+    this.wasHeld = true
+    this.options.onNewIncarnation?.()
+    void this.register(this.brokerEpoch, Infinity).then(() => this.sendHeartbeat())
   }
 
   /**
@@ -201,6 +234,11 @@ export class BrokerLifecycle {
       const error = await this.tryToRegister(previousBrokerEpoch)
       if (error === null || this.state === 'stopped') return
       const now = this.ports.clock.mono()
+      if (this.wasHeld) {
+        if (error in fatalRegistrationErrors) this.logReregistration(error)
+        await sleep(this.ports.clock, this.options.heartbeatIntervalMs)
+        continue
+      }
       // A deposed controller that has not resigned yet may not know this broker's previous epoch, and rejects it as newer than the metadata.
       // The rejection is final only if it outlasts a controller failover.
       epochRejectedAt = error === ErrorCode.INCONSISTENT_CLUSTER_ID && previousBrokerEpoch >= 0 ? (epochRejectedAt ?? now) : null
@@ -225,6 +263,7 @@ export class BrokerLifecycle {
   }
 
   private async tryToRegister(previousBrokerEpoch: number): Promise<number | null> {
+    const { incarnation } = this
     try {
       const response = await this.channel.request(
         apis.brokerRegistration,
@@ -232,8 +271,11 @@ export class BrokerLifecycle {
         this.options.registration(previousBrokerEpoch),
         { timeoutMs: this.options.requestTimeoutMs, errorOf: (it) => it.errorCode },
       )
+      if (incarnation !== this.incarnation) return ErrorCode.STALE_BROKER_EPOCH
+      const held = heldBrokerField.read(response)
+      if (held !== null) this.onHeld(held.isInConflict)
       if (response.errorCode !== ErrorCode.NONE) return response.errorCode
-      const isSame = response.brokerEpoch === this.brokerEpoch
+      const isSame = this.state !== 'starting' && response.brokerEpoch === this.brokerEpoch
       this.brokerEpoch = response.brokerEpoch
       if (!isSame && this.state !== 'shutting-down' && this.state !== 'stopped') this.state = 'fenced'
       this.options.onRegistered()
@@ -242,6 +284,13 @@ export class BrokerLifecycle {
       if (error instanceof NoControllerError) return ErrorCode.NOT_CONTROLLER
       throw error
     }
+  }
+
+  private onHeld(isInConflict: boolean): void {
+    if (this.state === 'stopped') return
+    this.wasHeld = true
+    if (this.state === 'starting') this.options.onHeld?.(isInConflict)
+    else this.options.onOtherHistory?.()
   }
 
   /** Sends a heartbeat now, or right after the one in flight. */
@@ -297,6 +346,7 @@ export class BrokerLifecycle {
 
   private takePrivateFields(): Tagged {
     let fields = unreachableBrokersField(this.options.unreachableBrokers?.() ?? [])
+    fields = this.options.withPosition?.(fields) ?? fields
     if (this.requestedLogs.length > 0) fields = logEndsField.write({ logs: this.options.logEnds?.(this.requestedLogs) ?? [] }, fields)
     this.requestedLogs = []
     const partitions = this.busyPartitions()
@@ -307,7 +357,7 @@ export class BrokerLifecycle {
   }
 
   private async exchange(): Promise<void> {
-    const { options } = this
+    const { options, incarnation } = this
     const sentAt = this.ports.clock.mono()
     options.onHeartbeat?.()
     try {
@@ -327,6 +377,7 @@ export class BrokerLifecycle {
         { timeoutMs: options.requestTimeoutMs, errorOf: (it) => it.errorCode },
       )
       this.onHeartbeatSucceeded()
+      if (incarnation !== this.incarnation) return
       if (response.errorCode === ErrorCode.NONE) this.leaseStartedAt = response.isFenced ? -Infinity : sentAt
       await this.handleResponse(response)
     } catch (error) {
@@ -365,6 +416,7 @@ export class BrokerLifecycle {
 
   private async handleResponse(response: BrokerHeartbeatResponse): Promise<void> {
     if (this.state === 'stopped') return
+    if (heldBrokerField.read(response) !== null) return this.options.onOtherHistory?.()
     switch (response.errorCode) {
       case ErrorCode.NONE:
         this.options.onExcludedBrokers?.(excludedBrokersOf(response))

@@ -2,8 +2,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createTopic, requestMs, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
+import { positionFileName } from './position-file.ts'
 
-test('brokers refuse to start and keep their logs when all controllers have lost the metadata', async () => {
+test('brokers without a stored position are held, and keep their logs, when all controllers have lost the metadata', async () => {
   const world = new ClusterWorld(3, 1, { 'metadata.log.dir': '/metadata/%id' }, { quorum: 'kraft' })
   const ids = [...world.nodes.keys()]
   await world.startAll()
@@ -19,9 +20,9 @@ test('brokers refuse to start and keep their logs when all controllers have lost
   }
   for (const id of ids) world.kill(id)
   for (const id of ids) world.node(id).disk.removeTree(`/metadata/${id}/__cluster_metadata-0`)
+  for (const id of ids) world.node(id).disk.remove(`/data/${id}/${positionFileName}`)
   const instances = ids.map((id) => world.start(id))
-  await world.until(() => instances.every((instance) => instance.failure !== null), 20_000)
-  for (const instance of instances) assert.match(instance.failure ?? '', /INCONSISTENT_CLUSTER_ID/)
+  await world.until(() => instances.every((instance) => instance.broker.status().isHeld), 20_000)
   for (const id of ids) assert.deepEqual(textsOf(world.recordsOf(id, 't', 0)), ['a'])
 })
 

@@ -9,9 +9,14 @@ import { hasCordonedDirectories } from '../../metadata/metadata-version.ts'
 import { logEnds } from '../replicas/log-ends.ts'
 import { ControllerChannel } from './controller-channel.ts'
 import { busyPartitions } from './failover-progress.ts'
+import { HistoryCheck } from './history-check.ts'
 import { BrokerLifecycle } from './lifecycle.ts'
 import { type MetadataSubscribers, MetadataPublisher } from './metadata-publisher.ts'
 import { aliveBroker, isUnfenced, lacksDirectories, registrationOf, sessionTimesOf, storedTopicsOf } from './registration.ts'
+import { createIncarnationId } from '../log-dirs/directories.ts'
+import { positionOf } from '../../metadata/timeline.ts'
+import { historyPositionField } from '../../protocol/metadata-history-fields.ts'
+import type { Tagged } from '../../protocol/schema.ts'
 import { storageReport } from '../log-dirs/storage-report.ts'
 
 const heartbeatTimeoutMs: Millis = 1_000
@@ -30,6 +35,7 @@ export class MetadataManager {
   /** Heartbeats have their own connection: responses arrive in order, so a slow request would delay them. */
   private readonly heartbeatChannel: ControllerChannel
   private readonly publisher: MetadataPublisher
+  private readonly historyCheck: HistoryCheck
   private incarnationId: Uuid = NO_UUID
 
   /** `subscribers` is first called after `start`, so it may return subsystems that are constructed later. */
@@ -39,12 +45,20 @@ export class MetadataManager {
     const { clusterId } = context.identity
     this.context = context
     this.subscribers = subscribers
-    this.quorum = options.createObserver?.({ clusterId, image: () => view.image }) ?? raftObserver(ports, config, context.identity)
+    const fetchFields = (): Tagged =>
+      historyPositionField.write({
+        positions: view.appliedOffset < 0 ? [] : [positionOf(view.image, view.appliedOffset)],
+        acceptsLoss: false,
+      })
+    this.quorum =
+      options.createObserver?.({ clusterId, image: () => view.image, fetchFields }) ??
+      raftObserver(ports, config, context.identity, fetchFields)
+    this.historyCheck = new HistoryCheck(context)
     const createChannel = (): ControllerChannel => new ControllerChannel(ports, `broker-${config.nodeId}`, () => this.quorum.leader)
     this.heartbeatChannel = createChannel()
     this.channel = createChannel()
     this.lifecycle = this.createLifecycle()
-    this.publisher = new MetadataPublisher(context, this.lifecycle, subscribers, options)
+    this.publisher = new MetadataPublisher(context, this.lifecycle, this.historyCheck, subscribers, options)
   }
 
   /** The active controller's API versions, from the connection that is always open; null between controllers. */
@@ -66,9 +80,10 @@ export class MetadataManager {
     return Math.min(this.lifecycle.leaseUntil, this.quorum.sessionUntil)
   }
 
-  /** Resolves when the controller has unfenced the broker. @throws RegistrationRefusedError */
+  /** Resolves when the controller has unfenced the broker, which a conflict about the metadata postpones. @throws RegistrationRefusedError */
   async start(previousBrokerEpoch: Offset, incarnationId: Uuid): Promise<void> {
     this.incarnationId = incarnationId
+    this.historyCheck.load(previousBrokerEpoch)
     await this.quorum.start({
       onCommitted: (batch) => this.publisher.onCommitted(batch),
       onSnapshot: (snapshot) => this.publisher.onSnapshot(snapshot),
@@ -94,6 +109,7 @@ export class MetadataManager {
     this.publisher.stop()
     this.heartbeatChannel.close()
     this.channel.close()
+    await this.historyCheck.close()
   }
 
   /** Null until the metadata has caught up, because it may hold a dynamic `cordoned.log.dirs`. Also null below the `metadata.version` of cordoning, where the controller may lack the field. */
@@ -127,7 +143,7 @@ export class MetadataManager {
         ...registrationOf(config),
         logDirs: directories.flatMap((it) => (it.failure === null && it.identity !== null ? [it.identity.directoryId] : [])).sort(),
         previousBrokerEpoch,
-        ...storedTopicsOf(config, directories),
+        ...this.historyCheck.field(storedTopicsOf(config, directories)),
       }),
       metadataOffset: () => this.publisher.publishedOffset,
       isUnfencedInMetadata: () => isUnfenced(view.image, config.nodeId, this.lifecycle.brokerEpoch),
@@ -140,7 +156,25 @@ export class MetadataManager {
       isRegistrationIncomplete: () => lacksDirectories(view.image, config.nodeId),
       onHeartbeat: () => options.backupHeartbeat?.onHeartbeat(this.lifecycle.brokerEpoch, this.quorum.leader.endpoint),
       onExcludedBrokers: (brokers) => this.onExcludedBrokers(brokers),
+      // The controller has checked the stored position at the registration.
+      withPosition: (fields) => (view.isHeld && view.hold === null ? fields : this.historyCheck.field(fields)),
+      onHeld: (isInConflict) => {
+        this.historyCheck.setHold(isInConflict ? 'conflict' : 'waiting')
+        this.publisher.maybeStartReplicas()
+      },
+      onOtherHistory: () => {
+        this.publisher.suspend()
+        this.quorum.reload()
+      },
+      onNewIncarnation: () => {
+        this.incarnationId = createIncarnationId(ports, this.lifecycle.brokerEpoch)
+      },
       onRegistered: () => {
+        // The view of a held broker may show a history that has been replaced since.
+        if (view.hold !== null) {
+          this.historyCheck.setHold(null)
+          this.quorum.reload()
+        }
         for (const directory of directories) void directory.markRunning(this.lifecycle.brokerEpoch)
         this.quorum.onRegistered(aliveBroker(config, ports.clock.wall()))
         this.publisher.maybeStartReplicas()

@@ -10,12 +10,14 @@ import type { GroupCoordinator } from '../coordinators/group-coordinator.ts'
 import type { StartupGate } from '../listeners/startup-gate.ts'
 import type { ReplicaManager } from '../replicas/replica-manager.ts'
 import { advancesFailover, startsFailover } from './failover-progress.ts'
+import type { HistoryCheck } from './history-check.ts'
 import type { HistoryRecorder } from './history-recorder.ts'
 import type { BrokerLifecycle } from './lifecycle.ts'
 import { type MetadataLoaderOptions, MetadataLoader } from './metadata-loader.ts'
-import type { MetadataView } from './metadata-view.ts'
+import { imageOf, type MetadataView } from './metadata-view.ts'
 import { hasRegistration } from './registration.ts'
 import { isControllerKey } from '../../metadata/controller-keys.ts'
+import { heldBrokers, locate, positionOf, timelineOf } from '../../metadata/timeline.ts'
 import { moveStarts } from '../../metadata/history-entry.ts'
 
 export interface MetadataSubscribers {
@@ -25,7 +27,14 @@ export interface MetadataSubscribers {
   readonly gate: StartupGate
 }
 
-/** Applies committed metadata to the view, then publishes the changes to the other subsystems (Kafka's BrokerMetadataPublisher). */
+/**
+ * Applies committed metadata to the view, then publishes the changes to the other subsystems (Kafka's BrokerMetadataPublisher). The replicas
+ * see only metadata that continues the history which they have acted on:
+ *
+ *   waiting             --the view has this registration, and passes the history check-->   starting
+ *   starting            --all replicas are open-->                                          started
+ *   starting or started --the metadata went back, or has another history-->                 waiting
+ */
 export class MetadataPublisher {
   private readonly log: Log
   private readonly view: MetadataView
@@ -33,11 +42,14 @@ export class MetadataPublisher {
   private readonly lifecycle: BrokerLifecycle
   private readonly subscribers: () => MetadataSubscribers
   private readonly loader: MetadataLoader
+  private readonly check: HistoryCheck
   private replicasState: 'waiting' | 'starting' | 'started' = 'waiting'
+  private suspensions = 0
 
   constructor(
     { ports: { clock, log }, view, history }: Pick<BrokerContext, 'ports' | 'view' | 'history'>,
     lifecycle: BrokerLifecycle,
+    check: HistoryCheck,
     subscribers: () => MetadataSubscribers,
     options: MetadataLoaderOptions,
   ) {
@@ -45,6 +57,7 @@ export class MetadataPublisher {
     this.view = view
     this.history = history
     this.lifecycle = lifecycle
+    this.check = check
     this.subscribers = subscribers
     this.loader = new MetadataLoader(clock, (batch, records) => this.apply(batch, records), options)
   }
@@ -60,11 +73,17 @@ export class MetadataPublisher {
 
   onSnapshot(snapshot: MetadataSnapshot): void {
     const { view, lifecycle } = this
-    const { replicas, groups } = this.subscribers()
+    const { replicas, groups, gate } = this.subscribers()
     this.loader.clear()
     const namesBefore = [...view.image.topics.names()]
     const imageBefore = view.image
-    view.replaceWith(snapshot)
+    const image = imageOf(snapshot)
+    const isRewind =
+      view.appliedOffset >= 0 && locate(timelineOf(image), positionOf(imageBefore, view.appliedOffset), snapshot.endOffset) === 'outside'
+    if (isRewind) gate.close()
+    if (!view.isHeld && (isRewind || !this.check.admits(image, snapshot.endOffset))) this.suspend()
+    view.replaceWith(snapshot, image, isRewind)
+    if (!view.isHeld) this.check.store()
     this.history.onSnapshot(snapshot, imageBefore, view.image)
     groups.onMetadataReplaced(namesBefore)
     if (this.replicasState !== 'waiting') replicas.hosted.resync()
@@ -74,12 +93,40 @@ export class MetadataPublisher {
 
   /** Starts the replicas once the metadata includes this broker's registration. Older metadata may have stale assignments. */
   maybeStartReplicas(): void {
-    const { view, lifecycle } = this
-    if (this.replicasState !== 'waiting' || lifecycle.brokerEpoch < 0 || view.appliedOffset < lifecycle.brokerEpoch) return
-    if (!hasRegistration(view.image, view.config.nodeId, lifecycle.brokerEpoch)) return
+    const { view, lifecycle, check } = this
+    const { nodeId } = view.config
+    if (this.replicasState !== 'waiting' || lifecycle.state === 'stopped') return
+    if (!lifecycle.isRegistered) {
+      if (view.hold !== null && heldBrokers(view.image).has(nodeId)) this.serveWithoutReplicas()
+      return
+    }
+    if (view.appliedOffset < lifecycle.brokerEpoch || !hasRegistration(view.image, nodeId, lifecycle.brokerEpoch)) return
+    // Kafka's controllers and older releases admit any broker. All that this broker has acted on must precede its registration.
+    if (!check.admits(view.image, lifecycle.brokerEpoch)) {
+      check.setHold('conflict')
+      return this.serveWithoutReplicas()
+    }
+    check.setHold(null)
+    check.store()
+    view.isHeld = false
     this.replicasState = 'starting'
     if (view.acls !== null) view.acls.authorizer.isLoaded = true
     void this.startReplicas()
+  }
+
+  /** Closes the replicas without changing their logs. They open again when a new registration has passed the history check. */
+  suspend(): void {
+    if (!this.view.isHeld) this.subscribers().replicas.suspend()
+    this.view.isHeld = true
+    this.replicasState = 'waiting'
+    this.suspensions += 1
+    this.lifecycle.registerAgain()
+  }
+
+  /** Operators need a held broker to diagnose and to end the conflict. */
+  private serveWithoutReplicas(): void {
+    if (this.view.acls !== null) this.view.acls.authorizer.isLoaded = true
+    this.subscribers().gate.open()
   }
 
   stop(): void {
@@ -91,6 +138,8 @@ export class MetadataPublisher {
     const { replicas, groups } = this.subscribers()
     const cordonedBefore = view.cordonedLogDirs
     const changes = view.apply(batch.lastOffset, records)
+    // Kafka's controller writes a NoOpRecord twice a second.
+    if (!view.isHeld && records.some((it) => it.type !== 'noOp')) this.check.store()
     this.history.onBatch(batch, changes, moveStarts(changes, view.image))
     if (startsFailover(changes)) lifecycle.onFailoverStarted()
     if (lifecycle.state === 'shutting-down' && advancesFailover(changes, view.image)) lifecycle.onShutdownProgress()
@@ -107,7 +156,9 @@ export class MetadataPublisher {
 
   private async startReplicas(): Promise<void> {
     const { replicas, gate } = this.subscribers()
+    const { suspensions } = this
     await replicas.start()
+    if (suspensions !== this.suspensions) return
     this.replicasState = 'started'
     gate.open()
     this.lifecycle.onMetadataApplied(false)

@@ -12,6 +12,7 @@ import type { MetadataRecord } from '../../metadata/record-types.ts'
 import type { MetadataSnapshot } from '../../metadata/quorum/metadata-quorum.ts'
 import { type AclLoader, aclLoaderFor } from '../../network/server/authorization/acl-loader.ts'
 import { recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
+import { timelineResource } from '../../metadata/timeline.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
 import { purgeTopicField } from '../../protocol/deleted-topics.ts'
 import { DeletedTopics } from './deleted-topics.ts'
@@ -35,6 +36,15 @@ export class MetadataView {
   image = new ClusterImage()
   /** The offset of the last record in the image; -1 if there is none. */
   appliedOffset: Offset = -1
+  /**
+   * Whether the image continues the history that this broker's disks knew. It is set before the replicas start, and with each snapshot.
+   * `unknown`: there is no evidence, as after an upgrade. `broken`: an operator has accepted a loss of metadata.
+   */
+  continuity: 'proven' | 'unknown' | 'broken' = 'unknown'
+  /** The broker must not act on the image: it is still loading, or in doubt. */
+  isHeld = true
+  /** Why the broker is held, if it has rejected the metadata (`conflict`) or another broker has (`waiting`). */
+  hold: 'conflict' | 'waiting' | null = null
   /** The static configuration, overlaid with the dynamic broker configuration. */
   config: ServerConfig
   /** The entries of `log.dirs` that accept no new replicas (`cordoned.log.dirs`). */
@@ -55,6 +65,11 @@ export class MetadataView {
     this.cordonedLogDirs = cordonedLogDirsOf(staticConfig.staticConfig, staticConfig.logDirs)
   }
 
+  /** Whether a topic or replica that the image lacks was certainly deleted or moved. */
+  get continuesHistory(): boolean {
+    return this.continuity === 'proven'
+  }
+
   /** Applies one whole committed batch, which ends at `lastOffset`. */
   apply(lastOffset: Offset, records: readonly MetadataRecord[]): ClusterChanges {
     for (const record of records) {
@@ -64,19 +79,20 @@ export class MetadataView {
     }
     this.acls?.apply(records)
     this.appliedOffset = lastOffset
-    const changes = this.image.takeChanges()
+    const changes = withoutTimeline(this.image.takeChanges())
     for (const { name } of changes.topicsDeleted.values()) this.deletedTopics.onDeleted(name, this.image.nextProducerId)
     if (changes.configs.some((it) => it.type === ResourceType.BROKER)) this.reconfigure()
     this.notify()
     return changes
   }
 
-  replaceWith(snapshot: MetadataSnapshot): void {
-    const image = new ClusterImage()
-    for (const values of snapshot.batches()) for (const value of values) image.apply(decodeRecord(value))
-    image.takeChanges()
-    for (const { id } of this.image.topics.all())
-      if (image.topics.byId(id) === undefined && recoveryOffsetOf(image) === null) this.onRemoved(id, { isFinal: false, isPurged: false })
+  /** `isRewind`: the snapshot is not a later state of the image, so the topics that it lacks were not deleted. */
+  replaceWith(snapshot: MetadataSnapshot, image = imageOf(snapshot), isRewind = false): void {
+    if (isRewind) this.removedTopics.clear()
+    else if (recoveryOffsetOf(image) === null) {
+      for (const { id } of this.image.topics.all())
+        if (image.topics.byId(id) === undefined) this.onRemoved(id, { isFinal: false, isPurged: false })
+    }
     this.image = image
     this.acls?.loadSnapshot(snapshot.batches())
     this.deletedTopics.onSnapshot(image.nextProducerId)
@@ -132,4 +148,18 @@ export class MetadataView {
     this.config = reconfigured(this.staticConfig, dynamicDefault, dynamicBroker, this.config)
     this.cordonedLogDirs = cordonedLogDirsOf(mergeLayers({ staticConfig, dynamicDefault, dynamicBroker }), logDirs)
   }
+}
+
+export function imageOf(snapshot: MetadataSnapshot): ClusterImage {
+  const image = new ClusterImage()
+  for (const values of snapshot.batches()) for (const value of values) image.apply(decodeRecord(value))
+  image.takeChanges()
+  return image
+}
+
+/** The timeline changes with every controller failover, and a change of a broker config would reconfigure all replicas. */
+function withoutTimeline(changes: ClusterChanges): ClusterChanges {
+  const all = changes.configs
+  const configs = all.filter(({ type, name }) => type !== timelineResource.type || name !== timelineResource.name)
+  return configs.length === all.length ? changes : { ...changes, configs }
 }

@@ -127,11 +127,10 @@ export class HostedPartitions {
   }
 
   /**
-   * Opens every replica that the image assigns to this broker, and resolves when all are open. Called once, when the metadata has caught
-   * up.
+   * Opens every replica that the image assigns to this broker, and resolves when all are open. Called when the metadata has caught up.
    */
   async start(): Promise<void> {
-    assert(!this.started, 'start is called once')
+    assert(!this.started, 'the replicas are not running')
     this.started = true
     // The logs were opened before the topic configurations were known.
     this.options.settings.invalidateAll()
@@ -331,7 +330,7 @@ export class HostedPartitions {
   /** The metadata may change before and while the log opens, so it is read again afterwards. */
   private async openOne(topic: TopicImage, partition: number): Promise<void> {
     const before = this.assignedState(topic.id, partition)
-    if (this.stopped || before === undefined || this.peek(topic.id, partition) !== undefined) return
+    if (this.stopped || !this.started || before === undefined || this.peek(topic.id, partition) !== undefined) return
     this.removals.finishOne(partitionName(topic.name, partition))
     let log: PartitionLog
     let directory: LogDirectory | undefined
@@ -348,7 +347,7 @@ export class HostedPartitions {
       if (isOutOfSpace(error) && directory !== undefined) this.options.onOutOfSpace(directory)
       return
     }
-    if (this.stopped) return
+    if (this.stopped || !this.started) return
     const state = this.assignedState(topic.id, partition)
     if (state === undefined) {
       this.options.disposal.plan(directory, log, 'absence')()
@@ -474,6 +473,19 @@ export class HostedPartitions {
       hosted.close()
       this.byTopic.get(hosted.topicId)?.delete(hosted.partition)
     }
+  }
+
+  /** Closes every replica and keeps its files, because the metadata is in doubt. `start` opens them again. */
+  suspend(): void {
+    this.started = false
+    this.assignmentQueue.clear()
+    this.brokerChangeQueue.clear()
+    this.removals.finish()
+    for (const hosted of [...this.all()]) {
+      this.options.moves.onRemoved(hosted)
+      hosted.close()
+    }
+    this.byTopic.clear()
   }
 
   /** Completes all waiting requests. The log directories close the logs. */

@@ -1,4 +1,4 @@
-import type { DiskError } from '../../base/ports.ts'
+import { DiskError } from '../../base/ports.ts'
 import type { Offset } from '../../base/units.ts'
 import { replicaSelectorOf } from '../../config/replica-selector.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
@@ -144,6 +144,21 @@ export class ReplicaManager {
   /** Resolves when every replica that the metadata assigns to this broker is open. Called once the metadata has caught up. */
   start(): Promise<void> {
     return this.hosted.start()
+  }
+
+  /** Closes the replicas until the next `start`. Their logs stay open, and their high watermarks go to the checkpoints. */
+  suspend(): void {
+    const highWatermarks = new Map(Array.from(this.hosted.all(), (it) => [it.log, it.replica.highWatermark]))
+    const directories = new Set(Array.from(this.hosted.all(), (it) => it.directory))
+    this.hosted.suspend()
+    for (const directory of directories) {
+      directory
+        .writeCheckpoints((log) => highWatermarks.get(log) ?? null)
+        .catch((error: unknown) => {
+          // The directory handles its own failure.
+          if (!(error instanceof DiskError)) throw error
+        })
+    }
   }
 
   /** Returns the final high watermarks, for the checkpoint that is written when the log directories close. */

@@ -32,7 +32,7 @@ export const odradekRows: readonly ConfigKey[] = [
     does: 'Whether an active controller that most nodes cannot reach is replaced. Over KRaft it resigns; over ZooKeeper a majority of the nodes replaces it before its session expires.',
   }),
   boolean('odradek.metadata.loss.check.enable', true, 'low', {
-    does: 'Whether a newly formatted controller waits for all voters, and a starting node refuses metadata that lacks its own history. Disable it for one start to accept the loss.',
+    does: 'Whether a newly formatted controller waits for all voters, and a node refuses metadata that lacks changes which it has acted on. Disable it for one start to accept the loss.',
   }),
   boolean('odradek.http.ssl.enable', false, 'medium', {
     does: "Whether the HTTP listener serves HTTPS, with the certificate of the console's Kafka listener, of another TLS listener, or of `ssl.keystore.*`.",

@@ -66,6 +66,8 @@ export interface ActivateCommand {
   readonly silent?: SilentNode | null
   /** Until this time, the previous controller may still renew the leases of brokers that have not contacted this one. */
   readonly replacedLeadsUntil?: Millis
+  /** The controller was elected, so it adds a term to the timeline. Otherwise it continues after the store has rejected a batch. */
+  readonly isElected?: boolean
 }
 
 /** Fences a broker whose listeners refuse connections, without waiting for its session to expire. Ignored if the broker epoch differs. */

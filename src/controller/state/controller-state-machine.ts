@@ -6,6 +6,7 @@ import type { HostedStateMachine } from '../../base/state-machine/state-machine-
 import { isActive } from '../../metadata/brokers-image.ts'
 import { ClusterImage } from '../../metadata/image.ts'
 import type { MetadataRecord, RecordType } from '../../metadata/record-types.ts'
+import { isFrozen, isHeldBrokerKey } from '../../metadata/timeline.ts'
 import { BrokenLinks } from './brokers/broken-links.ts'
 import { brokerHeartbeat } from './brokers/broker-heartbeat.ts'
 import { registerBroker } from './brokers/broker-registration.ts'
@@ -17,6 +18,7 @@ import { unregisterBroker } from './brokers/unregister-broker.ts'
 import { activate } from './cluster/activation.ts'
 import { registerController, unregisterController } from './cluster/controllers.ts'
 import { updateFeatures } from './cluster/features.ts'
+import { commandsWhileFrozen, frozenMessage, HistoryReports, removeInactiveFromIsrs, startTerm } from './cluster/history-conflicts.ts'
 import { allocateProducerIds } from './cluster/producer-ids.ts'
 import type { ApiCommand, ApiReply, ControllerCommand, ControllerReply, FenceCommand, InternalCommand } from './commands.ts'
 import { alterConfigs, incrementalAlterConfigs } from './configs/alter-configs.ts'
@@ -31,7 +33,7 @@ import { MaintenanceDrain } from './partitions/maintenance-drain.ts'
 import { PartitionIndex } from './partitions/partition-index.ts'
 import { alterPartitionReassignments, listPartitionReassignments } from './partitions/reassignments.ts'
 import { ReplicaRepair } from './repair/replica-repair.ts'
-import { notController } from './replies.ts'
+import { failedReply, notController } from './replies.ts'
 import { createAcls, deleteAcls } from './security/acls.ts'
 import { alterClientQuotas } from './security/client-quotas.ts'
 import { alterUserScramCredentials } from './security/scram-credentials.ts'
@@ -84,6 +86,8 @@ const lateWakeMsMin: Millis = 100
  *     one at a time.
  *  4. A partition's leader is in its ISR and active. ISR members are unfenced, except that without ELR the last member never leaves the
  *     ISR (see partition-change.ts). A sliced failover suspends this for one broker, and nothing else changes a partition meanwhile.
+ *  5. While a broker rejects the metadata, the controller is frozen: it changes only registrations, and invariant 4 is suspended for the
+ *     held brokers (history-conflicts.ts).
  *
  * Kafka's active controller also writes a NoOpRecord every 500 ms so that metrics show the quorum committing. Odradek omits it, because it
  * would wake every node of an idle cluster twice a second.
@@ -97,6 +101,8 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
   private drain: MaintenanceDrain | null = null
   private readonly recovery: UncleanRecovery
   private isActive = false
+  /** A held broker may be fenced and still be in ISRs. */
+  private hasInactiveIsrMembers = false
   private nextRebalance: Millis = NEVER
   private nextUncleanRound: Millis = NEVER
 
@@ -121,6 +127,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
       stalls,
       reportedLogs: new ReportedLogs(image),
       restores: new OpenRestores(image, entropy),
+      historyReports: new HistoryReports(image),
       topicRules: new Map(),
       nextOffset: 0,
     }
@@ -140,6 +147,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     // Partition records come in thousands, and a change log for each would cost more than applying it.
     if (record.type === 'partitionChange' && !image.inTransaction) return image.topics.changePartition(record.message, index)
     if (record.type === 'partition' && !image.inTransaction) return image.topics.setPartition(record.message, index)
+    if (record.type === 'config' && isHeldBrokerKey(record.message.name)) this.hasInactiveIsrMembers = true
     image.apply(record)
     index.follow(image.takeChanges())
   }
@@ -147,8 +155,14 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
   decide(now: Millis, ticket: Ticket, command: ControllerCommand): Decision<MetadataRecord, ControllerReply> {
     this.observer?.onDecide(command)
     const out = this.newBatch(now)
-    const reply = isInternal(command) ? this.internal(now, command, out) : this.request(now, command, out)
-    return { records: out.records, replies: [{ to: ticket, reply }] }
+    return { records: out.records, replies: [{ to: ticket, reply: this.execute(now, command, out) }] }
+  }
+
+  private execute(now: Millis, command: ControllerCommand, out: RecordBatch): ControllerReply {
+    if (!isFrozen(this.image)) return isInternal(command) ? this.internal(now, command, out) : this.request(now, command, out)
+    const isAllowed = commandsWhileFrozen.has(command.api)
+    if (isInternal(command)) return isAllowed ? this.internal(now, command, out) : { api: command.api, response: { done: false } }
+    return isAllowed ? handle(this.state, now, command, out) : failedReply(command, 'POLICY_VIOLATION', frozenMessage)
   }
 
   private request(now: Millis, command: ApiCommand, out: RecordBatch): ApiReply {
@@ -173,6 +187,8 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
 
   mustDefer(command: ControllerCommand): boolean {
     const { failover } = this.state
+    if (isFrozen(this.image)) return false
+    if (this.hasInactiveIsrMembers) return command.api !== 'activate'
     if (!failover.isRunning) return false
     if (command.api === 'fence' && this.image.brokers.isActive(command.brokerId)) failover.expedite()
     return !commandsDuringFailover.has(command.api)
@@ -198,6 +214,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
       case 'activate':
         this.activate(now, command.silent ?? null, command.replacedLeadsUntil ?? -Infinity)
         activate(this.state, command.bootstrap, out)
+        if (command.isElected === true) startTerm(this.state, out)
         return { api: command.api, response: { done: true } }
       case 'fence':
         return { api: command.api, response: { done: this.fence(now, command, out) } }
@@ -216,6 +233,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     this.state.links.clear()
     this.state.stalls.clear()
     this.state.reportedLogs.clear()
+    this.state.historyReports.begin(now)
     this.state.restores.clear()
     this.repair = new ReplicaRepair(this.state, now, this.observer?.log)
     this.drain = new MaintenanceDrain(this.state)
@@ -235,8 +253,12 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
 
   wakeAt(): Millis {
     if (!this.isActive) return NEVER
-    if (this.state.failover.isRunning) return this.state.failover.nextSliceAt
+    const { failover, historyReports } = this.state
+    if (isFrozen(this.image)) return historyReports.nextReleaseAt
+    if (this.hasInactiveIsrMembers) return 0
+    if (failover.isRunning) return failover.nextSliceAt
     return Math.min(
+      historyReports.nextReleaseAt,
       this.nextExpiry()?.at ?? NEVER,
       this.state.links.nextRoundAt,
       this.drain?.nextRoundAt ?? NEVER,
@@ -260,11 +282,16 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     const out = this.newBatch(now)
     const due = this.wakeAt()
     if (now < due) return { records: [], replies: [] }
-    const { sessions, failover } = this.state
+    const { sessions, failover, historyReports } = this.state
     const late = now - due
     const expired = this.nextExpiry()
     const hasExpired = expired !== null && expired.at <= now
-    if (failover.isRunning) {
+    if (historyReports.nextReleaseAt <= now) {
+      historyReports.releaseSilent(now, out)
+    } else if (this.hasInactiveIsrMembers) {
+      this.hasInactiveIsrMembers = false
+      removeInactiveFromIsrs(this.state, out)
+    } else if (failover.isRunning) {
       if (hasExpired) failover.expedite()
       continueFailover(this.state, now, out)
     } else if (hasExpired) {

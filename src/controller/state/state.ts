@@ -23,6 +23,7 @@ import type { BrokenLinks } from './brokers/broken-links.ts'
 import type { Sessions } from './brokers/sessions.ts'
 import type { SlicedFailover } from './brokers/sliced-failover.ts'
 import type { Stalls } from './brokers/stalls.ts'
+import type { HistoryReports } from './cluster/history-conflicts.ts'
 import type { ConfigRules } from './configs/config-rules.ts'
 import type { ChangeContext } from './partitions/partition-change.ts'
 import type { PartitionIndex, PartitionKey } from './partitions/partition-index.ts'
@@ -44,6 +45,7 @@ export interface ControllerState {
   readonly links: BrokenLinks
   readonly stalls: Stalls
   readonly reportedLogs: ReportedLogs
+  readonly historyReports: HistoryReports
   readonly restores: OpenRestores
   /** A cache of topic configs by topic name, cleared for each decision. */
   readonly topicRules: Map<string, TopicRules>

@@ -89,6 +89,8 @@ export interface MetadataSnapshot {
   batches(): Iterable<readonly Buffer[]>
 }
 
+export const emptySnapshot: MetadataSnapshot = { endOffset: 0, epoch: 0, lastContainedTimestamp: -1, batches: () => [] }
+
 export interface QuorumListener {
   onCommitted(batch: CommittedBatch): void
   onSnapshot(snapshot: MetadataSnapshot): void

@@ -3,9 +3,7 @@ import { MalformedError } from '../../protocol/reader.ts'
 import type { OffsetAndEpoch } from '../raft/log-shape.ts'
 import { eachValueOf, leaderIdOf } from './metadata-batch.ts'
 import type { MetadataLog } from './metadata-log.ts'
-import type { MetadataSnapshot, QuorumListener } from './metadata-quorum.ts'
-
-const emptySnapshot: MetadataSnapshot = { endOffset: 0, epoch: 0, lastContainedTimestamp: -1, batches: () => [] }
+import { emptySnapshot, type QuorumListener } from './metadata-quorum.ts'
 
 /**
  * Queues notifications for the listener and delivers them in order. Delivery happens between steps of the Raft machine, so the listener may

@@ -1,5 +1,6 @@
 import type { DiskError } from '../../base/ports.ts'
-import type { Millis, NodeId, Offset, Timestamp, Uuid } from '../../base/units.ts'
+import type { Tagged } from '../../protocol/schema.ts'
+import type { Epoch, Millis, NodeId, Offset, Timestamp, Uuid } from '../../base/units.ts'
 import type { RaftReply } from '../raft/messages.ts'
 import type { VoterEndpoint } from '../raft/voters.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
@@ -43,6 +44,14 @@ export interface RaftNodeOptions {
   readonly electionBackoffMaxMs?: number
   /** `controller.quorum.request.timeout.ms` */
   readonly requestTimeoutMs?: number
+  /** A broker's hooks for verifying the history of the metadata (decision 0106). */
+  readonly observer?: {
+    readonly fetchFields: (() => Tagged) | undefined
+    /** A node has responded as the leader of an epoch. */
+    onLeaderResponse(leaderId: NodeId, epoch: Epoch): void
+    /** The leader lacks committed records. This node has stopped. */
+    onDiverged(): void
+  }
   /** `metadata.log.segment.bytes` */
   readonly segmentBytes?: number
   /**

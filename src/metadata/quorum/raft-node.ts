@@ -104,6 +104,7 @@ export class RaftNode implements ControllerQuorum {
     const sender = {
       clusterId: options.clusterId,
       listenerName: options.listenerName,
+      fetchFields: options.observer?.fetchFields,
       get endpoint() {
         return ownEndpoint()
       },
@@ -421,6 +422,8 @@ export class RaftNode implements ControllerQuorum {
     this.inbound = inbound
     this.input({ kind: 'response', call, response })
     this.inbound = null
+    if (response.leaderId === from && response.error !== 'NOT_LEADER_OR_FOLLOWER')
+      this.options.observer?.onLeaderResponse(from, response.epoch)
   }
 
   private input(input: RaftInput): void {
@@ -445,12 +448,20 @@ export class RaftNode implements ControllerQuorum {
   }
 
   private onError(error: unknown): void {
-    if (error instanceof DivergedLogError) return this.endProcess(new MetadataLogError(`${error.message}. ${divergedAdvice}`))
+    if (error instanceof DivergedLogError) return this.onDiverged(error)
     if (!(error instanceof DiskError)) throw asFatal('the metadata quorum', error)
     this.ports.log.write('error', 'metadata-log-failed', `The metadata log in ${error.path} failed: ${error.message}`, { code: error.code })
     this.abandon()
     if (this.options.onFailure === undefined) throw error
     this.options.onFailure(error)
+  }
+
+  /** A broker has no metadata log to protect. */
+  private onDiverged({ message }: DivergedLogError): void {
+    const { observer } = this.options
+    if (observer === undefined) return this.endProcess(new MetadataLogError(`${message}. ${divergedAdvice}`))
+    this.abandon()
+    this.ports.clock.after(0, () => observer.onDiverged())
   }
 
   private onOtherQuorum(evidence: string): void {

@@ -6,6 +6,7 @@ import type { FetchSnapshotResponse as FetchSnapshotBody } from '../../protocol/
 import { firstBatchField } from '../../protocol/metadata-loss-fields.ts'
 import { brokerFetchField } from '../../protocol/quorum-fields.ts'
 import { MalformedError } from '../../protocol/reader.ts'
+import type { Tagged } from '../../protocol/schema.ts'
 import { superUsersRemedy } from '../../network/security/acls/acl.ts'
 import type { Peer } from '../../network/client/peer.ts'
 import type {
@@ -34,6 +35,8 @@ export interface RaftSender {
   readonly listenerName: string
   /** This node's controller listener; null for an observer. */
   readonly endpoint: { readonly host: string; readonly port: number } | null
+  /** Further tagged fields for each Fetch. */
+  readonly fetchFields?: (() => Tagged) | undefined
 }
 
 export interface InboundResponse {
@@ -197,7 +200,8 @@ async function sendFetch(peer: Peer, sender: RaftSender, request: FetchRequest, 
     replicaDirectoryId: request.replica.directoryId,
     highWatermark: request.highWatermark,
   }
-  const tags = request.firstBatchCrc === undefined ? {} : firstBatchField.write({ crc: request.firstBatchCrc })
+  const own = sender.fetchFields?.() ?? {}
+  const tags = request.firstBatchCrc === undefined ? own : firstBatchField.write({ crc: request.firstBatchCrc }, own)
   const draft = {
     clusterId: sender.clusterId,
     replicaState: { replicaId: request.replica.id, replicaEpoch: -1 },

@@ -35,6 +35,7 @@ async function upgradeFrom(release, t) {
       await load.progress()
     }
 
+    const lacksLevels = ['0.1.0', '0.2.0'].includes(release)
     // The first two steps have new brokers under an old controller.
     const active = await cluster.activeController()
     const [first, second] = cluster.nodes.filter((it) => it !== active)
@@ -43,16 +44,20 @@ async function upgradeFrom(release, t) {
     // Restarting the old node transfers the quorum leadership, so that an old broker runs under a new controller.
     await swap(active, release)
     t.diagnostic(`the active controller of the last mixed step: ${(await cluster.activeController()).kind}`)
-    assert.equal(await upgradeFeatures(first), ErrorCode.INVALID_UPDATE_VERSION, 'an old node prevents the feature upgrade')
+    if (lacksLevels)
+      assert.equal(await upgradeFeatures(first), ErrorCode.INVALID_UPDATE_VERSION, 'an old node prevents the feature upgrade')
+    // A rollback of one node leaves its stored metadata position behind.
+    if (!lacksLevels) for (const kind of [release, 'odradek']) await swap(first, kind)
     if (release !== '0.1.0') await assertTransactions(cluster, 'mixed-transactions')
     await swap(active, 'odradek')
-    assert.equal(await hasNewLevels(first), false, 'only an operator upgrades the levels')
+    assert.equal(await hasNewLevels(first), !lacksLevels, 'only an operator upgrades the levels')
 
     await until('the feature upgrade succeeds', async () => (await upgradeFeatures(first)) === ErrorCode.NONE)
     for (const node of cluster.nodes) await until(`node ${node.id} reports the new levels`, () => hasNewLevels(node))
     await assertTransactions(cluster, 'transactions')
     await load.progress()
     t.diagnostic(`${await load.verify()} acknowledged records`)
+    for (const node of cluster.nodes) assert.doesNotMatch(node.logTail(Infinity), /\((metadata-conflict|records-set-aside)\)/)
   } catch (error) {
     t.diagnostic(cluster.logTails())
     throw error

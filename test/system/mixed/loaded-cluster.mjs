@@ -6,8 +6,9 @@ import { describeGaps, Workload, workloadProperties, workloadTopics } from './wo
 
 /** @typedef {import('../../rig/node.mjs').Node} Node */
 
-/** Lines with which either program reports corrupt files, or metadata that it cannot apply. */
-const faultLine = /^.*(Encountered .* fault|Corruption found|\((metadata-log-rotten|partition-not-opened|checkpoint-unreadable)\)).*$/m
+/** Lines with which either program reports corrupt files, or metadata that it cannot apply or does not trust. */
+const faultLine =
+  /^.*(Encountered .* fault|Corruption found|\((metadata-log-rotten|metadata-conflict|partition-not-opened|checkpoint-unreadable)\)).*$/m
 
 export class LoadedCluster {
   /** @param {import('node:test').TestContext} t @param {import('./workload.mjs').Cluster} cluster @param {Workload} workload */

@@ -7,6 +7,10 @@ export const brokerFamilies = {
   ),
   isFenced: gauge('odradek_broker_fenced', '1 while the broker knows that it is fenced.'),
   isIsolated: gauge('odradek_broker_isolated', '1 while the broker is cut off from the cluster and sends its clients to other brokers.'),
+  metadataConflict: gauge(
+    'odradek_broker_metadata_conflict',
+    '1 while the broker is held, because the metadata lacks changes that a broker has acted on.',
+  ),
   unreachableBrokers: gauge('odradek_unreachable_brokers', 'Unfenced brokers whose inter-broker listener this broker cannot reach.'),
   hangs: counter('odradek_broker_hangs_total', "Hangs of the event loop during which the watchdog ended the broker's connections."),
   kafkajsRejoins: counter('odradek_kafkajs_rejoins_total', 'Fetches that were failed to send a kafkajs consumer to its new coordinator.'),

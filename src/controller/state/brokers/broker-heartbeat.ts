@@ -2,10 +2,13 @@ import { unreachable } from '../../../base/assert.ts'
 import type { Millis, NodeId, Offset } from '../../../base/units.ts'
 import { type BrokerImage, isActive } from '../../../metadata/brokers-image.ts'
 import { hasCordonedDirectories } from '../../../metadata/metadata-version.ts'
+import { heldBrokers, isFrozen, locate, timelineOf, verify } from '../../../metadata/timeline.ts'
 import { busyPartitionsField } from '../../../protocol/busy-partitions.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { heldBrokerField, historyPositionField } from '../../../protocol/metadata-history-fields.ts'
 import { unreachableBrokersOf } from '../../../protocol/unreachable-brokers.ts'
 import { excludedBrokersField } from '../../../protocol/excluded-brokers.ts'
+import { holdBroker } from '../cluster/history-conflicts.ts'
 import type { ControllerRequest, ControllerResponse } from '../commands.ts'
 import { sameList } from '../partitions/partition-change.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
@@ -31,9 +34,19 @@ type BrokerPhase = 'fenced' | 'unfenced' | 'controlled shutdown' | 'shut down'
 /** BrokerHeartbeat (63) v0–2, ReplicationControlManager.processBrokerHeartbeat. */
 export function brokerHeartbeat(state: ControllerState, now: Millis, request: Request, out: RecordBatch): Response {
   const broker = state.image.brokers.byId(request.brokerId)
-  if (broker === undefined || broker.epoch !== request.brokerEpoch)
+  if (!runsOnThisHistory(state, now, request, out))
+    return { errorCode: ErrorCode.STALE_BROKER_EPOCH, shouldShutDown: false, ...heldBrokerField.write({ isInConflict: true }) }
+  // The registration of a held broker may have the endpoints of another process.
+  if (broker === undefined || broker.epoch !== request.brokerEpoch || heldBrokers(state.image).has(broker.id))
     return { errorCode: ErrorCode.STALE_BROKER_EPOCH, shouldShutDown: false }
   state.sessions.touch(now, broker, request.currentMetadataOffset)
+  if (isFrozen(state.image))
+    return {
+      errorCode: ErrorCode.NONE,
+      isCaughtUp: isCaughtUp(state, broker, request),
+      isFenced: broker.fenced,
+      shouldShutDown: request.wantShutDown,
+    }
   recordLinks(state, now, request)
   const from = phaseOf(broker)
   // During a sliced failover a heartbeat changes no metadata. The broker repeats its requests in every heartbeat.
@@ -53,6 +66,22 @@ export function brokerHeartbeat(state: ControllerState, now: Millis, request: Re
     shouldShutDown: to === 'shut down',
     ...excludedBrokersField(exclusionsToAnnounce(state)),
   }
+}
+
+/** A broker on another history reloads the metadata and registers again. It is held at once, so that nothing changes until then. */
+function runsOnThisHistory(state: ControllerState, now: Millis, request: Request, out: RecordBatch): boolean {
+  const { image, nextOffset, historyReports } = state
+  const field = historyPositionField.read(request)
+  const position = field?.positions[0]
+  if (field === null || position === undefined) return true
+  const location = locate(timelineOf(image), position, nextOffset)
+  const broker = image.brokers.byId(request.brokerId)
+  const isRegistered = broker?.epoch === request.brokerEpoch
+  if (location === 'inside' && isRegistered) historyReports.confirming.add(broker.id)
+  if (location !== 'outside') return true
+  if (isRegistered && !field.acceptsLoss && verify(image, position, nextOffset) === 'conflict')
+    holdBroker(state, now, broker, { isInConflict: true, position }, out)
+  return false
 }
 
 /** A heartbeat without an offset comes from the backup thread or from a broker without a lease. Neither knows the state of the links. */

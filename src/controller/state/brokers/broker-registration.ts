@@ -7,9 +7,12 @@ import { DIRECTORY_LOST, directoryOf, isReservedDirectory } from '../../../metad
 import { recoveryOffsetOf } from '../../../metadata/quorum-recovery.ts'
 import { isOdradekBroker } from '../../../metadata/session-times.ts'
 import { METADATA_VERSION } from '../../../metadata/supported-features.ts'
+import { heldBrokerRecord, heldBrokers, timelineOf, verify } from '../../../metadata/timeline.ts'
 import type { ErrorName } from '../../../protocol/errors.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { heldBrokerField, historyPositionField } from '../../../protocol/metadata-history-fields.ts'
 import { storedTopicsField } from '../../../protocol/metadata-loss-fields.ts'
+import { holdBroker } from '../cluster/history-conflicts.ts'
 import { skipProducerIds } from '../cluster/producer-ids.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
 import { supportsMirroring, usesMirroring } from '../mirrors/node-support.ts'
@@ -29,24 +32,27 @@ type Response = ControllerResponse<'brokerRegistration'>
  * removes the previous incarnation from all ISRs and leaderships. A retry by the same incarnation, after a lost response, keeps its epoch.
  *
  * A broker that cannot prove that it kept its data (see `keptAllData`) is treated as after an unclean shutdown: it also leaves the ELR.
+ *
+ * A broker that has acted on records which this metadata lacks is held, and so is any new incarnation while the controller is frozen. A held
+ * broker repeats its request until it is admitted.
  */
 export function registerBroker(state: ControllerState, now: Millis, request: Request, context: RequestContext, out: RecordBatch): Response {
   const existing = state.image.brokers.byId(request.brokerId)
   const error = refusal(state, now, request, existing)
   if (error !== null) return { errorCode: ErrorCode[error] }
   const same = existing !== undefined && existing.incarnationId === request.incarnationId ? existing : undefined
+  const isInConflict = hasOtherHistory(state, request, existing)
+  const held = heldBrokers(state.image)
+  const mustWait = same === undefined && [...held].some(([id, { reason }]) => reason === 'conflict' && id !== request.brokerId)
+  if (isInConflict || mustWait) return hold(state, now, request, isInConflict, out)
   const epoch = same?.epoch ?? state.nextOffset
   const version = state.image.metadataVersion
   out.add('registerBroker', {
     brokerId: request.brokerId,
     brokerEpoch: epoch,
     incarnationId: request.incarnationId,
-    endPoints: request.listeners.map(({ name, host, port, securityProtocol }) => ({ name, host, port, securityProtocol })),
-    features: request.features.map(({ name, minSupportedVersion, maxSupportedVersion }) => ({
-      name,
-      minSupportedVersion,
-      maxSupportedVersion,
-    })),
+    endPoints: endpointsOf(request),
+    features: featuresOf(request),
     rack: request.rack,
     fenced: same?.fenced ?? true,
     inControlledShutdown: same?.inControlledShutdown ?? false,
@@ -60,8 +66,40 @@ export function registerBroker(state: ControllerState, now: Millis, request: Req
     removeAfterDataLoss(state, request.brokerId, lost, out)
     if (existing !== undefined && !keptAllData(existing, request, context)) skipProducerIds(state, request.brokerId, epoch, out)
   }
+  if (held.has(request.brokerId)) out.add('config', heldBrokerRecord(request.brokerId, null))
   state.sessions.touch(now, { id: request.brokerId, epoch, features: request.features }, NO_OFFSET)
   return { errorCode: ErrorCode.NONE, brokerEpoch: epoch }
+}
+
+function endpointsOf({ listeners }: Request): BrokerImage['endpoints'] {
+  return listeners.map(({ name, host, port, securityProtocol }) => ({ name, host, port, securityProtocol }))
+}
+
+function featuresOf({ features }: Request): BrokerImage['features'] {
+  return features.map(({ name, minSupportedVersion, maxSupportedVersion }) => ({ name, minSupportedVersion, maxSupportedVersion }))
+}
+
+/**
+ * An existing registration keeps its epoch and directories, which decide later whether the broker has kept its data. Kafka and older
+ * releases cannot be held: they exit after a conflict, and retry while the controller is frozen.
+ */
+function hold(state: ControllerState, now: Millis, request: Request, isInConflict: boolean, out: RecordBatch): Response {
+  const field = historyPositionField.read(request)
+  if (field === null) return { errorCode: isInConflict ? ErrorCode.INCONSISTENT_CLUSTER_ID : ErrorCode.BROKER_NOT_AVAILABLE }
+  const broker = state.image.brokers.byId(request.brokerId) ?? {
+    id: request.brokerId,
+    epoch: state.nextOffset,
+    // With its own id, the broker would keep this epoch when it is admitted, and act on the metadata from before that.
+    incarnationId: state.entropy.uuid(),
+    features: featuresOf(request),
+    rack: request.rack,
+    fenced: true,
+    inControlledShutdown: false,
+    logDirs: [...request.logDirs].sort(),
+    cordonedLogDirs: null,
+  }
+  holdBroker(state, now, { ...broker, endpoints: endpointsOf(request) }, { isInConflict, position: field.positions[0] ?? null }, out)
+  return { errorCode: ErrorCode.BROKER_NOT_AVAILABLE, ...heldBrokerField.write({ isInConflict }) }
 }
 
 /**
@@ -77,7 +115,8 @@ function retainedPartitions(
 ): (partition: PartitionKey) => boolean {
   if (existing === undefined) return () => false
   const all = keptAllData(existing, request, context)
-  const flushesFirst = isOdradekBroker(existing.features)
+  // A broker that names another epoch was restored from a copy, which lacks records that it had flushed.
+  const flushesFirst = isOdradekBroker(existing.features) && request.previousBrokerEpoch === NO_OFFSET
   return (partition) => hasDirectoryOf(state, request, existing, partition) && (all || (flushesFirst && isDurable(state, partition)))
 }
 
@@ -103,6 +142,20 @@ function keptAllData(existing: BrokerImage, request: Request, context: RequestCo
 }
 
 /** Whether the broker's disks show that this metadata is stale, or that the cluster was re-created. The broker would remove its logs. */
+function hasOtherHistory(state: ControllerState, request: Request, existing: BrokerImage | undefined): boolean {
+  const field = historyPositionField.read(request)
+  if (field === null) return isFromLostMetadata(state, request, existing)
+  if (field.acceptsLoss) return false
+  const [position] = field.positions
+  if (position !== undefined) {
+    const verdict = verify(state.image, position, state.nextOffset)
+    if (verdict === 'conflict' || verdict === 'accepted') return verdict === 'conflict'
+    if (verdict === 'proven' && position.offset >= request.previousBrokerEpoch) return false
+  }
+  return (position?.generation ?? 0) >= timelineOf(state.image).generation && isFromLostMetadata(state, request, existing)
+}
+
+/** The weaker check for directories without a usable position, such as those that Kafka or an older release has written. */
 function isFromLostMetadata({ image, nextOffset }: ControllerState, request: Request, existing: BrokerImage | undefined): boolean {
   const { topicIds = [], acceptsLoss = false } = storedTopicsField.read(request) ?? {}
   const recoveryOffset = recoveryOffsetOf(image)
@@ -117,7 +170,6 @@ function isFromLostMetadata({ image, nextOffset }: ControllerState, request: Req
 
 function refusal(state: ControllerState, now: Millis, request: Request, existing: BrokerImage | undefined): ErrorName | null {
   if (request.clusterId !== state.settings.clusterId) return 'INCONSISTENT_CLUSTER_ID'
-  if (isFromLostMetadata(state, request, existing)) return 'INCONSISTENT_CLUSTER_ID'
   if (request.brokerId < 0) return 'INVALID_REGISTRATION'
   const isOther = existing !== undefined && existing.incarnationId !== request.incarnationId
   if (isOther && state.sessions.isAlive(now, existing.id, existing.epoch)) return 'DUPLICATE_BROKER_REGISTRATION'

@@ -61,13 +61,14 @@ export function observerFor(
   ports: PortsWithEnsemble,
   config: ServerConfig,
   zookeeper: ZooKeeperConfig,
-  { clusterId, image }: ObservedCluster,
+  { clusterId, image, fetchFields }: ObservedCluster,
 ): MetadataObserver {
   const listenerName = config.controllerListenerNames[0] ?? 'CONTROLLER'
   return new ZooKeeperObserver(withDialer(ports, controllerSecurity(config)), {
     nodeId: config.nodeId,
     clusterId,
     listenerName,
+    fetchFields,
     controllers: () => registeredControllers(image(), listenerName),
     connectionTimeoutMs: zookeeper.connectionTimeoutMs,
     open: clientsOf(ports, zookeeper),

@@ -41,7 +41,7 @@ async function follow(endOffset: number) {
   return { at: follower.endOffset, lines }
 }
 
-test('a follower rejects a snapshot below its committed offset, and logs that once', async () => {
+test('a follower takes a snapshot below its committed offset, and logs that once', async () => {
   assert.deepEqual(await follow(60), { at: 60, lines: [] })
-  assert.deepEqual(await follow(10), { at: 50, lines: ['error metadata-went-back'] })
+  assert.deepEqual(await follow(10), { at: 10, lines: ['error metadata-went-back'] })
 })

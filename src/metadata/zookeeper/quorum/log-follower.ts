@@ -40,7 +40,7 @@ const reconnectMs: Millis = 10
  * 2. It delivers batches in order and without gaps. A leader that does not recognize the position sends its snapshot, which replaces all
  *    state.
  * 3. It delivers nothing after `stop`.
- * 4. It rejects a snapshot below the delivered offset, which would delete newer partitions and put removed replicas back into ISRs.
+ * 4. After a restore of the ensemble, a snapshot can lie below the delivered offset. A broker verifies each snapshot before it acts on it.
  */
 export class LogFollower {
   private readonly ports: FollowerPorts
@@ -58,7 +58,6 @@ export class LogFollower {
   private lastContactAt: Millis
   /** The latest epoch whose leader has served a fetch. */
   private servedEpoch: Epoch = -1
-  private rejectedInEpoch: Epoch = -1
   /** Consecutive refused connections to the leader; null until it has accepted one in its epoch. */
   private refusals: number | null = null
   /** Whether the latest attempt to connect to the leader succeeded. */
@@ -113,6 +112,15 @@ export class LogFollower {
   /** Sets the fetch position. The caller already has all records before it. */
   seek(position: OffsetAndEpoch): void {
     this.at = position
+  }
+
+  /** Stops, and forgets the position and the highest epoch. */
+  reset(): void {
+    this.stop()
+    this.at = { offset: 0, epoch: 0 }
+    this.committed = 0
+    this.highest = -1
+    this.servedEpoch = -1
   }
 
   follow(leader: QuorumLeader): void {
@@ -205,7 +213,7 @@ export class LogFollower {
     this.lastContactAt = this.ports.clock.mono()
     this.servedEpoch = leader.epoch
     if (response.snapshotId !== null) {
-      if (response.snapshotId.offset < this.at.offset) return this.rejectSnapshot(leader, response.snapshotId)
+      if (response.snapshotId.offset < this.at.offset) this.logWentBack(leader, response.snapshotId)
       return this.fetchSnapshot(generation, leader, peer, response.snapshotId)
     }
     this.committed = response.highWatermark
@@ -214,17 +222,13 @@ export class LogFollower {
     return true
   }
 
-  /** Enforces rule 4. Fetching continues, because the leader may catch up. */
-  private rejectSnapshot({ id, epoch }: QuorumLeader, { offset }: OffsetAndEpoch): false {
-    if (this.rejectedInEpoch === epoch) return false
-    this.rejectedInEpoch = epoch
+  private logWentBack({ id }: QuorumLeader, { offset }: OffsetAndEpoch): void {
     this.ports.log.write(
       'error',
       'metadata-went-back',
-      `Ignoring the metadata of controller ${id}: it ends at offset ${offset}, but offset ${this.at.offset} was already committed. ` +
+      `The metadata of controller ${id} has a snapshot at offset ${offset}, and lacks offset ${this.at.offset - 1}, which was committed. ` +
         'Check whether ZooKeeper has lost data or was restored from an old backup',
     )
-    return false
   }
 
   private deliver(batch: MetadataBatch): void {
@@ -258,8 +262,8 @@ export class LogFollower {
       position += chunk.length
       size = response.size
     }
+    this.committed = snapshotId.offset < this.at.offset ? snapshotId.offset : Math.max(this.committed, snapshotId.offset)
     this.at = snapshotId
-    this.committed = Math.max(this.committed, snapshotId.offset)
     this.events.onSnapshot(readSnapshot(snapshotInMemory(Buffer.concat(chunks)), snapshotId))
     return true
   }

@@ -4,8 +4,8 @@ import { paths } from '../znodes/paths.ts'
 import { activeControllerIn, type AliveBroker, brokerIdPath, brokerIdText } from '../znodes/registration.ts'
 import { ZnodeError } from '../znodes/json.ts'
 import { type ZooKeeper, ZooKeeperError } from '../client/zookeeper.ts'
-import type { MetadataObserver } from '../../quorum/metadata-observer.ts'
-import type { QuorumLeader, QuorumListener } from '../../quorum/metadata-quorum.ts'
+import type { MetadataObserver, ObservedCluster } from '../../quorum/metadata-observer.ts'
+import { emptySnapshot, type QuorumLeader, type QuorumListener } from '../../quorum/metadata-quorum.ts'
 import { ControllerSearch, type KnownController } from './controller-search.ts'
 import { EnsembleSession, type OpenZooKeeper } from './ensemble-session.ts'
 import { type FollowerPorts, LogFollower } from './log-follower.ts'
@@ -15,6 +15,7 @@ export interface ZooKeeperObserverOptions {
   readonly nodeId: NodeId
   readonly clusterId: string
   readonly listenerName: string
+  readonly fetchFields?: ObservedCluster['fetchFields']
   readonly open: OpenZooKeeper
   /** Startup fails if there is no connection within this time. */
   readonly connectionTimeoutMs: Millis
@@ -42,6 +43,8 @@ const silentMsMax: Millis = 1_500
  * 2. The znode is created after the controller has registered the broker, and again in every new session. It replaces a znode left by an
  *    earlier process with this id, because the controller's registration admits only one of two processes.
  * 3. `sessionUntil` is the earliest local time at which the session could expire. The active controller fences the broker on expiry.
+ * 4. If the known controller is silent and an up-to-date server names one of an earlier epoch, the ensemble was restored. The observer then
+ *    reloads the metadata from that controller.
  */
 export class ZooKeeperObserver implements MetadataObserver {
   readonly kraftVersion = 0
@@ -66,7 +69,7 @@ export class ZooKeeperObserver implements MetadataObserver {
     this.ports = ports
     this.nodeId = options.nodeId
     this.connectionTimeoutMs = options.connectionTimeoutMs
-    this.session = new EnsembleSession(ports, options.open, [paths.activeController], {
+    this.session = new EnsembleSession(ports, options.open, [paths.activeController, brokerIdPath(options.nodeId)], {
       onConnected: () => {
         this.onConnected()
         this.refresh()
@@ -79,7 +82,7 @@ export class ZooKeeperObserver implements MetadataObserver {
     })
     const sender = { clusterId: options.clusterId, listenerName: options.listenerName, endpoint: null }
     this.search = new ControllerSearch(ports, sender, options.controllers)
-    this.follower = new LogFollower(ports, sender, options.nodeId, {
+    this.follower = new LogFollower(ports, { ...sender, fetchFields: options.fetchFields }, options.nodeId, {
       onCommitted: (batch) => this.listener?.onCommitted(batch),
       onSnapshot: (snapshot) => this.listener?.onSnapshot(snapshot),
     })
@@ -120,6 +123,14 @@ export class ZooKeeperObserver implements MetadataObserver {
     this.refresh()
   }
 
+  reload(): void {
+    if (this.stopped) return
+    this.follower.reset()
+    this.known = { id: NO_NODE, epoch: 0, endpoint: null }
+    this.listener?.onSnapshot(emptySnapshot)
+    this.refresh()
+  }
+
   /** Closes the session, which deletes `/brokers/ids/<id>`. */
   async stop(): Promise<void> {
     this.stopped = true
@@ -155,10 +166,17 @@ export class ZooKeeperObserver implements MetadataObserver {
 
   private async refreshOnce(zk: ZooKeeper): Promise<boolean> {
     try {
-      const node = await getOrNull(zk, paths.activeController)
+      const { known } = this
+      const isSilent = known.id !== NO_NODE && this.follower.silentForMs >= silentMsMax
+      if (isSilent) await zk.sync(paths.activeController)
+      const [node, own] = await Promise.all([getOrNull(zk, paths.activeController), zk.exists(brokerIdPath(this.nodeId))])
       if (zk !== this.session.zk || this.stopped) return true
-      if (node !== null) this.onActive(textOf(node))
-      if (this.alive !== null && !this.registered) await this.createZnode(zk, this.alive)
+      if (own === null) this.registered = false
+      try {
+        if (node !== null) this.onActive(textOf(node), isSilent && known === this.known)
+      } finally {
+        if (this.alive !== null && !this.registered) await this.createZnode(zk, this.alive)
+      }
       return true
     } catch (error) {
       if (error instanceof ZnodeError) {
@@ -176,19 +194,22 @@ export class ZooKeeperObserver implements MetadataObserver {
     this.searching = this.ports.clock.after(searchMs, () => {
       this.searchLater()
       if (this.follower.silentForMs < silentMsMax) return
+      this.refresh()
       void this.search.findAfter(this.known.epoch).then((found) => {
         if (found !== null && !this.stopped && found.epoch > this.known.epoch) this.followLeader(found)
       })
     })
   }
 
-  private onActive(text: string): void {
+  /** `isLatest`: the znode was read after a sync, and the known controller was known before that. */
+  private onActive(text: string, isLatest: boolean): void {
     const { id, epoch, host, port } = activeControllerIn(text)
+    if (isLatest && (epoch < this.known.epoch || (epoch === this.known.epoch && id !== this.known.id))) this.reload()
     if (epoch <= this.known.epoch) return
     this.followLeader({ id, epoch, endpoint: { host, port } })
   }
 
-  /** Callers pass only higher epochs, so the observer never returns to an earlier one (ZK-2). */
+  /** Callers pass only higher epochs, so the observer returns to an earlier one only through `reload` (ZK-2). */
   private followLeader(leader: QuorumLeader & { readonly epoch: Epoch }): void {
     this.known = leader
     this.follower.follow(leader)

@@ -1,0 +1,31 @@
+// Reads and reports a conflict between the metadata and the brokers' disks (decision 0106).
+import type { NodeId } from '../../base/units.ts'
+import { conflictRemedy } from '../../metadata/quorum-recovery.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { apis } from '../../protocol/apis.ts'
+import { historyConflictField } from '../../protocol/metadata-history-fields.ts'
+import { brokersText } from '../history/wording.ts'
+import type { Problem } from './evaluate.ts'
+
+export interface MetadataConflict {
+  /** The brokers that have acted on changes which the metadata lacks. */
+  readonly brokers: readonly NodeId[]
+  /** The controller makes no changes. */
+  readonly isFrozen: boolean
+}
+
+/** Null without a conflict, and if the responding broker runs Kafka or an older release. */
+export async function readMetadataConflict(client: AdminClient): Promise<MetadataConflict | null> {
+  if ((await client.version(apis.describeCluster)) === undefined) return null
+  return historyConflictField.read(await client.toAny(apis.describeCluster, { includeClusterAuthorizedOperations: false }))
+}
+
+export function conflictProblems(conflict: MetadataConflict | null | undefined): Problem[] {
+  if (conflict === null || conflict === undefined) return []
+  const { brokers, isFrozen } = conflict
+  const message =
+    `The metadata lacks changes that ${brokersText(brokers)} acted on: it was restored from a backup, or belongs to another cluster with ` +
+    `the same id. ${brokers.length === 1 ? 'That broker serves no partitions and keeps its' : 'Those brokers serve no partitions and keep their'} ` +
+    `logs${isFrozen ? ', and the controller makes no changes' : ''}. ${conflictRemedy}`
+  return [{ kind: 'metadata-conflict', nodes: brokers, message, partitions: [] }]
+}

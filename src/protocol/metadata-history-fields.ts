@@ -1,0 +1,23 @@
+// The tagged fields with which nodes verify the history of the metadata (decision 0106).
+import { PrivateField } from './private-field.ts'
+import { array, bool, int32, int64, structs, uuid } from './schema.ts'
+
+/** In a broker's BrokerRegistration, BrokerHeartbeat and metadata Fetch requests: its `HistoryPosition`. The list is empty if it has none. */
+export const historyPositionField = new PrivateField('HistoryPosition', 21_000, {
+  positions: structs('0+', { origin: uuid('0+'), term: uuid('0+'), termStart: int64('0+'), offset: int64('0+'), generation: int32('0+') }),
+  /** The broker runs with `odradek.metadata.loss.check.enable=false`. */
+  acceptsLoss: bool('0+'),
+})
+
+/** In a BrokerRegistration or BrokerHeartbeat response with an error: the broker must not act on the metadata. */
+export const heldBrokerField = new PrivateField('HeldBroker', 21_001, {
+  /** False if the broker only waits, because the controller is frozen. */
+  isInConflict: bool('0+'),
+})
+
+/** In a DescribeCluster response, while there is a conflict. */
+export const historyConflictField = new PrivateField('HistoryConflict', 21_002, {
+  brokers: array('0+', 'int32'),
+  /** The controller makes no changes. */
+  isFrozen: bool('0+'),
+})
