@@ -99,17 +99,18 @@ async function loadInto(producers: ProducerState, ports: LogPorts, options: Part
   const epochs = readEpochs(ports, options, names)
   const snapshots = new ProducerSnapshots(disk, directory, names)
   const hasPrefix = names.has(prefixFileName) || names.has(prefixMarkerName)
+  const isMarked = (segment: Segment): boolean => names.has(corruptMarkerOf(segment.logPath).slice(directory.length + 1))
+  const placeholder = hasPrefix ? null : maybeReplaceLostSegments(ports, options, segments, epochs)
   const prefix = hasPrefix ? loadPrefix(ports, options, { segments, epochs, snapshots }) : null
   const knownEpochs = withPrefixEpochs(prefix, epochs ?? [])
   const isKafkas = !options.cleanShutdown && options.pageCacheSurvived === true && isLeftOpenByKafka(segments.at(-1))
   if (isKafkas) options.onLeftOpenByKafka?.()
-  const isMarked = (segment: Segment): boolean => names.has(corruptMarkerOf(segment.logPath).slice(directory.length + 1))
   const recovery: Recovery = {
     ports,
     options,
     now,
     hasAllWrites: options.pageCacheSurvived === true && !isKafkas,
-    marked: options.onCorruption === 'keep' ? segments.filter(isMarked) : [],
+    marked: options.onCorruption === 'keep' ? segments.filter((it) => it === placeholder || isMarked(it)) : [],
     checkpointedEpochs: knownEpochs,
     corruptRanges: [],
     segments,
@@ -183,6 +184,24 @@ function verifiedLogStart(ports: LogPorts, options: PartitionLogOptions, epochs:
   const message = `The checkpointed log start offset ${logStartOffset} of ${directory} does not match its ${epochFileName}. Keeping the records from offset ${confirmed} on.`
   ports.log.write('warn', 'checkpoint-unreadable', message)
   return confirmed
+}
+
+/**
+ * After a clean shutdown, both checkpoints name the log start offset. If the first segment begins later, the oldest ones were lost, and
+ * followers would delete their copies. An empty segment takes their place, which recovery then finds too short. Throws DiskError.
+ */
+function maybeReplaceLostSegments(
+  ports: LogPorts,
+  options: PartitionLogOptions,
+  segments: Segment[],
+  epochs: readonly EpochStart[] | null,
+): Segment | null {
+  const { logStartOffset, shared, directory } = options
+  const isVerified = options.onCorruption === 'keep' && options.cleanShutdown && epochs?.[0]?.startOffset === logStartOffset
+  if (!isVerified || (options.cleanedOffset ?? null) !== null || (segments[0]?.baseOffset ?? 0) <= logStartOffset) return null
+  const placeholder = Segment.create(shared.files, directory, logStartOffset, ports.clock.wall(), true)
+  segments.unshift(placeholder)
+  return placeholder
 }
 
 /** The index of the first segment to recover, or the number of segments if none needs it. */

@@ -31,6 +31,7 @@ export interface ServedPartition {
     readonly logStartOffset: Offset
     readonly logEndOffset: Offset
     readonly sizeBytes: number
+    readonly corruption?: { readonly endOffset: Offset | null } | null
     endOffsetForEpoch(epoch: Epoch): EpochEnd
     lastStableOffset(highWatermark: Offset): Offset
     epochForOffset(offset: Offset): Epoch

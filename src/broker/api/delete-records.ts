@@ -34,13 +34,16 @@ function failed(request: PartitionRequest, errorCode: ErrorCode): Result {
 }
 
 function deleteFrom(broker: BrokerContext, topic: string, request: PartitionRequest, deadline: Millis): Result | Promise<Result> {
-  if (isInternalTopic(topic)) return failed(request, ErrorCode.INVALID_TOPIC_EXCEPTION)
   const access = leaderPartition(broker, topic, request.partitionIndex, -1)
+  // Unlike in Kafka, corrupt records can be deleted from any topic. Nothing else gets a consumer or a coordinator past them.
+  const corruptUntil = 'error' in access ? null : (access.partition.log.corruption?.endOffset ?? null)
+  const deletesCorruption = request.offset === corruptUntil
+  if (isInternalTopic(topic) && !deletesCorruption) return failed(request, ErrorCode.INVALID_TOPIC_EXCEPTION)
   if ('error' in access) return failed(request, access.error)
   const { partition } = access
   if (!isWritable(partition.mirror)) return failed(request, ErrorCode.POLICY_VIOLATION)
   const { cleanupCompact, cleanupDelete } = partition.log.config
-  if (cleanupCompact && !cleanupDelete) return failed(request, ErrorCode.POLICY_VIOLATION)
+  if (cleanupCompact && !cleanupDelete && !deletesCorruption) return failed(request, ErrorCode.POLICY_VIOLATION)
   const { highWatermark } = partition.replica
   const target = request.offset === toHighWatermark ? highWatermark : request.offset
   if (target < 0 || target > highWatermark) return failed(request, ErrorCode.OFFSET_OUT_OF_RANGE)

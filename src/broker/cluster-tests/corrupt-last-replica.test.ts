@@ -13,11 +13,11 @@ const segment = `/data/t-0/${'0'.repeat(20)}.log`
 const valueAt = (offset: Offset): string => `value ${offset}`
 
 /** Writes equal batches of one record each. A clean restart then puts them below the recovery point. Node 1 is the controller. */
-async function setUp(replicas = 1): Promise<ClusterWorld> {
+async function setUp(replicas = 1, configs: Readonly<Record<string, string>> = {}): Promise<ClusterWorld> {
   const properties = { 'log.dirs': '/data', 'odradek.log.scrub.interval.ms': '1000' }
   const world = new ClusterWorld(replicas + 1, 1, properties, { controllers: 1, hasSeparateRoles: true })
   await world.startAll()
-  await createTopic(world, 't', replicas)
+  await createTopic(world, 't', replicas, configs)
   for (let offset = 0; offset < count; offset++) await produce(world, offset)
   if (replicas > 1) await world.stop(3)
   await restart(world, 'stop')
@@ -26,7 +26,7 @@ async function setUp(replicas = 1): Promise<ClusterWorld> {
 
 async function produce(world: ClusterWorld, offset: Offset): Promise<void> {
   const client = world.client()
-  await world.run(client.produce(at, [{ value: Buffer.from(valueAt(offset)) }], { timeoutMs: requestMs }))
+  await world.run(client.produce(at, [{ key: Buffer.of(offset), value: Buffer.from(valueAt(offset)) }], { timeoutMs: requestMs }))
   client.close()
 }
 
@@ -121,6 +121,27 @@ for (const [name, change, corrupt] of damages) {
     assert.deepEqual(await readEach(world, end, count + 1), expected(end, count + 1))
   })
 }
+
+test('the corrupt records of a compacted topic can be deleted, and no others', async () => {
+  const world = await setUp(1, { 'cleanup.policy': 'compact' })
+  await restart(world, 'kill', () => damage(world, record(2)))
+  for (const offset of [4, 3]) await deleteBefore(world, offset)
+  assert.equal(await problemsOf(world), '')
+  assert.deepEqual(await readEach(world, 3, count), expected(3, count))
+})
+
+test('a missing oldest segment is corruption, and not a deletion', async () => {
+  const world = await setUp(1, { 'segment.ms': '1000' })
+  await world.clock.advance(2_000)
+  await produce(world, count)
+  const { disk } = world.node(2)
+  const backup = Buffer.from(disk.readSmall(segment))
+  await restart(world, 'stop', () => disk.remove(segment))
+  assert.deepEqual(await readEach(world, count - 1, count + 1), [null, valueAt(count)])
+  assert.match(await problemsOf(world), /^replica-corrupt: .* at offsets 0 to 5 /)
+  await restart(world, 'stop', () => disk.replaceSmallSync(segment, backup))
+  assert.deepEqual(await readEach(world, 0, count + 1), expected(0, count + 1))
+})
 
 test('a restored file ends the corruption', async () => {
   for (const batch of [2, 5]) {
