@@ -33,6 +33,7 @@ import { Listeners } from './listeners/listeners.ts'
 import { openDirectories } from './log-dirs/directories.ts'
 import { LogDirManager } from './log-dirs/log-dir-manager.ts'
 import { servedDirectories } from './log-dirs/served-directories.ts'
+import { storedLogsOf } from './log-dirs/stored-logs.ts'
 import { BrokerChannel } from './metadata/broker-channel.ts'
 import { HistoryRecorder } from './metadata/history-recorder.ts'
 import { MetadataManager } from './metadata/metadata-manager.ts'
@@ -489,6 +490,7 @@ export class BrokerNode {
       findings: () => [...this.replicas.setAside.findings(), ...corruptReplicaFindings(this.config.nodeId, hosted.all())],
       wrapHandlers: options.wrapHandlers,
       directories: servedDirectories(ports.disk, directories, hosted, moves, (it) => this.tiering?.partitionOf(it)?.status()),
+      storedLogs: () => storedLogsOf(directories),
       onDiskError: (partition, error) => this.logDirs.onDiskError(partition, error),
     })
   }

@@ -105,6 +105,7 @@ import { voteRequest, voteResponse } from './messages/vote.ts'
 import { writeShareGroupStateRequest, writeShareGroupStateResponse } from './messages/write-share-group-state.ts'
 import { writeTxnMarkersRequest, writeTxnMarkersResponse } from './messages/write-txn-markers.ts'
 import type { Schema } from './schema.ts'
+import { recoverMetadataRequest, recoverMetadataResponse } from './messages/recover-metadata.ts'
 import { updateRemoteDeletionRequest, updateRemoteDeletionResponse } from './messages/update-remote-deletion.ts'
 
 export type ListenerKind = 'broker' | 'controller'
@@ -411,6 +412,7 @@ export const apis = {
   appendRestored: api(appendRestoredRequest, appendRestoredResponse, 'broker', altersCluster),
   checkRemoteStorage: api(checkRemoteStorageRequest, checkRemoteStorageResponse, 'broker', altersCluster),
   updateRemoteDeletion: api(updateRemoteDeletionRequest, updateRemoteDeletionResponse, 'controller', betweenNodes),
+  recoverMetadata: api(recoverMetadataRequest, recoverMetadataResponse, 'forwarded', altersCluster),
 } as const
 
 /** False for Odradek's own APIs, whose keys are far above Kafka's. */

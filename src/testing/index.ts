@@ -429,6 +429,7 @@ export type KafkaApiName =
   | 'InspectMirrorSource'
   | 'AppendRestored'
   | 'CheckRemoteStorage'
+  | 'RecoverMetadata'
 
 /** The errors of Kafka's protocol. */
 export type KafkaErrorName =

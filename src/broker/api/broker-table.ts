@@ -68,6 +68,7 @@ import { type ShareCoordinatorPort, shareStateHandlers } from './share/share-sta
 import type { TransactionCoordinatorPort } from './transactions/context.ts'
 import { transactionHandlers } from './transactions/transaction-handlers.ts'
 import type { NodeFinding } from '../../protocol/health-fields.ts'
+import type { StoredLogs } from '../../protocol/messages/recover-metadata.ts'
 import type { ClientStateLimits } from '../client-state/client-state-limits.ts'
 
 /** The parts of the broker that its handlers use. */
@@ -95,6 +96,7 @@ export interface BrokerParts {
   readonly isolation: IsolationMonitor
   readonly wakeQueue: WakeQueue
   readonly directories: readonly ServedDirectory[]
+  readonly storedLogs: () => StoredLogs
   readonly longAppends: LongAppendOptions
   readonly appendQueues: AppendQueues
   readonly verifier: PartitionVerifier
@@ -180,6 +182,7 @@ function contextOf({
   groups,
   verifier,
   directories,
+  storedLogs,
   moves,
   deletedLogs,
   setAside,
@@ -215,6 +218,7 @@ function contextOf({
     partition: (topic, partition) => hosted.byName(topic, partition),
     directories,
     hold: () => view.hold,
+    storedLogs,
     unreachableBrokers: () => links.unreachable,
     deletedLogs,
     stageOffsets: (restore) => groups.stageOffsets(restore),

@@ -3,6 +3,8 @@ import type { Clock, Entropy, Log, TlsStores } from '../../base/ports.ts'
 import type { Epoch, Millis, NodeId, Offset, Uuid } from '../../base/units.ts'
 import type { BrokerLayers } from '../../config/layers.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
+import type { ReadableLog } from '../../log/batch-checksum.ts'
+import type { StoredLogs } from '../../protocol/messages/recover-metadata.ts'
 import type { RemoteLog } from '../../log/remote/remote-log.ts'
 import type { EpochEnd, ProducerDescription, TimestampedOffset } from '../../log/outcomes.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
@@ -26,10 +28,8 @@ export interface ServedPartition {
   readonly isLeader: boolean
   readonly mirror: TopicMirror | null
   readonly remote: RemoteLog | null
-  readonly log: {
-    readonly localLogStartOffset: Offset
+  readonly log: ReadableLog & {
     readonly logStartOffset: Offset
-    readonly logEndOffset: Offset
     readonly sizeBytes: number
     readonly corruption?: { readonly endOffset: Offset | null } | null
     endOffsetForEpoch(epoch: Epoch): EpochEnd
@@ -119,6 +119,7 @@ export interface BrokerContext {
   readonly directories: readonly ServedDirectory[]
   /** `MetadataView.hold` */
   readonly hold?: () => 'conflict' | 'waiting' | null
+  readonly storedLogs?: () => StoredLogs
   readonly unreachableBrokers?: () => readonly UnreachableBroker[]
   readonly deletedLogs?: Pick<DeletedLogs, 'list' | 'nameOf' | 'reserve' | 'purge' | 'reservations'>
   readonly stageOffsets?: (restore: OffsetsRestore) => Promise<StagedOnBroker>

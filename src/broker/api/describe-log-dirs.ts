@@ -9,6 +9,7 @@ import { type RemoteStatus, remoteStatusField } from '../../protocol/remote-stat
 import { unreachableBrokersField } from '../../protocol/unreachable-brokers.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../network/server/handlers.ts'
 import { deletedReplicasField } from '../../protocol/deleted-topics.ts'
+import { storedLogsField } from '../../protocol/messages/recover-metadata.ts'
 import type { BrokerContext, ServedDirectory, FutureReplica, ServedPartition } from './context.ts'
 import { listDeletedReplicas } from './deleted-topics.ts'
 import { listSetAside } from './set-aside.ts'
@@ -38,6 +39,8 @@ export function describeLogDirsHandler(broker: BrokerContext): Handler<'describe
     if (deletedReplicasField.read(request) !== null) return { results, ...listDeletedReplicas(broker, request, context) }
     const setAside = listSetAside(broker, request)
     if (setAside !== null) return { errorCode: ErrorCode.NONE, results, ...setAside }
+    if (broker.storedLogs !== undefined && storedLogsField.read(request) !== null)
+      return { errorCode: ErrorCode.NONE, results, ...storedLogsField.write(broker.storedLogs()) }
     const unreachable = hasTaggedFields ? (broker.unreachableBrokers?.() ?? []) : []
     const response = { errorCode: ErrorCode.NONE, results, ...unreachableBrokersField(unreachable) }
     if (!wantsHealth) return response

@@ -20,8 +20,9 @@ import type { HostedPartitions } from './hosted-partitions.ts'
 import { type AppendQueues, discardWriteAhead, type LongAppendOptions, writeAhead } from '../api/produce/long-appends.ts'
 import type { PeerContacts } from '../metadata/peer-contacts.ts'
 import { FetchLogger } from './fetch-logger.ts'
-import { FollowerRebuilds, type PrefixFinder } from './follower-rebuilds.ts'
 import type { FollowerThrottle } from './follower-throttle.ts'
+import { LeaderLookups, type PrefixFinder } from './leader-lookups.ts'
+import { findCommonEnd } from './reused-epochs.ts'
 import { leaderLog, leaderOffsets, type RequestOptions } from './leader-offsets.ts'
 import { mayBeCommitted, mayOutliveLeader } from './lost-history.ts'
 
@@ -45,6 +46,8 @@ export interface FetchLoopDeps {
   /** The leader's inter-broker endpoint; undefined if the metadata has none. */
   endpointOf(leader: NodeId): { readonly host: string; readonly port: number } | undefined
   isKafka(broker: NodeId): boolean
+  /** The cluster has lost metadata, so replicas may have different records in one epoch. */
+  mayHaveReusedEpochs(): boolean
   readonly longAppends: LongAppendOptions
   readonly findPrefix: PrefixFinder
   onDiskError(partition: HostedPartition, error: DiskError): void
@@ -72,7 +75,7 @@ export class FetchLoop {
   /** Every followed replica is in the ISR, and its high watermark has reached its log end offset. */
   private isCaughtUp = false
   private readonly logger: FetchLogger
-  private readonly rebuilds: FollowerRebuilds
+  private readonly lookups: LeaderLookups
   private peer: Peer | null = null
   private timer: Timer | null = null
   private isFetchScheduled = false
@@ -87,8 +90,7 @@ export class FetchLoop {
     this.longAppends = deps.longAppends
     this.queues = queues
     this.logger = new FetchLogger(deps.ports)
-    const connect = (): Peer => new Peer(deps.ports, this.peerOptions())
-    this.rebuilds = new FollowerRebuilds({ findPrefix: deps.findPrefix, connect }, this.requestOptions)
+    this.lookups = new LeaderLookups(() => new Peer(deps.ports, this.peerOptions()), this.requestOptions)
     this.fetcher = new ReplicaFetcher(options)
     this.fetcher.isLeaderKafka = deps.isKafka(leader)
   }
@@ -103,18 +105,19 @@ export class FetchLoop {
 
   follow(partition: HostedPartition, epoch: Epoch): void {
     this.followed.add(partition)
-    this.rebuilds.cancel(partition)
+    this.lookups.cancel(partition)
     const { hosted, ports, throttle } = this.deps
     throttle.forget(partition)
     const from = hosted.isOpening ? Math.ceil(ports.clock.mono() / batchWindowMs) * batchWindowMs : undefined
     this.fetcher.follow({ topicId: partition.topicId, partition: partition.partition, leaderEpoch: epoch, ...positionOf(partition) }, from)
-    if (!partition.isDurable || throttle.isThrottled(partition)) this.updatePosition(partition, epoch)
+    if (this.deps.mayHaveReusedEpochs()) void this.compareWithLeader(partition, epoch)
+    else if (!partition.isDurable || throttle.isThrottled(partition)) this.updatePosition(partition, epoch)
     this.scheduleFetches()
   }
 
   unfollow(partition: HostedPartition): void {
     this.followed.delete(partition)
-    this.rebuilds.cancel(partition)
+    this.lookups.cancel(partition)
     this.deps.throttle.forget(partition)
     this.fetcher.unfollow(partition.topicId, partition.partition)
   }
@@ -138,7 +141,7 @@ export class FetchLoop {
     this.generation += 1
     this.peer?.close()
     this.peer = null
-    this.rebuilds.disconnect()
+    this.lookups.disconnect()
     this.fetcher.onFailure(this.deps.ports.clock.mono())
   }
 
@@ -425,15 +428,44 @@ export class FetchLoop {
   private async rebuild(partition: HostedPartition, action: FetchAction): Promise<void> {
     const { topicId, partition: index, leaderEpoch } = action
     this.fetcher.suspend(NEVER, topicId, index, leaderEpoch)
-    const outcome = await this.rebuilds.find(partition, leaderEpoch)
-    if (outcome.kind === 'cancelled' || this.stopped || !this.followed.has(partition) || partition.replica.leaderEpoch !== leaderEpoch)
-      return
-    if (outcome.kind === 'found') this.restartAfter(partition, action, outcome.prefix)
+    const outcome = await this.lookups.run(partition, leaderEpoch, this.deps.findPrefix)
+    if (outcome.kind === 'cancelled' || !this.isFollowing(partition, leaderEpoch)) return
+    if (outcome.kind === 'found') this.restartAfter(partition, action, outcome.result)
     else {
       this.logger.logIfPersistent(partition, `Cannot build the replica's state from remote storage, and will retry: ${outcome.reason}`)
       this.fetcher.suspend(this.deps.ports.clock.mono() + outcome.retryAfterMs, topicId, index, leaderEpoch)
     }
     this.scheduleFetches()
+  }
+
+  /** The partition is not fetched until its log is known to have the leader's records, because a fetch acknowledges them. */
+  private async compareWithLeader(partition: HostedPartition, leaderEpoch: Epoch): Promise<void> {
+    const { topicId, partition: index } = partition
+    this.fetcher.suspend(NEVER, topicId, index, leaderEpoch)
+    const outcome = await this.lookups.run(partition, leaderEpoch, findCommonEnd)
+    if (outcome.kind === 'cancelled' || !this.isFollowing(partition, leaderEpoch)) return
+    const retry = (delayMs: Millis): void =>
+      void this.deps.ports.clock.after(delayMs, () => {
+        if (this.isFollowing(partition, leaderEpoch)) void this.compareWithLeader(partition, leaderEpoch)
+      })
+    if (outcome.kind === 'failed') {
+      this.logger.logIfPersistent(partition, `Cannot compare the log with that of leader ${this.leader}, and will retry: ${outcome.reason}`)
+      return retry(outcome.retryAfterMs)
+    }
+    const action = { type: 'truncateTo', topicId, partition: index, leaderEpoch, offset: outcome.result.commonEnd } as const
+    try {
+      if (action.offset < partition.log.logEndOffset) this.truncate(partition, action, action.offset)
+      else this.updatePosition(partition, leaderEpoch)
+    } catch (error) {
+      this.onActionFailed(partition, action, error)
+      this.fetcher.suspend(NEVER, topicId, index, leaderEpoch)
+      retry(this.options.retryBackoffMs)
+    }
+    this.scheduleFetches()
+  }
+
+  private isFollowing(partition: HostedPartition, leaderEpoch: Epoch): boolean {
+    return !this.stopped && this.followed.has(partition) && partition.replica.leaderEpoch === leaderEpoch
   }
 
   private restartAfter(partition: HostedPartition, action: FetchAction, prefix: LogPrefix): void {

@@ -3,6 +3,8 @@ import type { EpochEnd } from '../../log/outcomes.ts'
 import { type Peer, PeerError } from '../../network/client/peer.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { batchBeforeField, batchChecksumField } from '../../protocol/messages/recover-metadata.ts'
+import type { Tagged } from '../../protocol/schema.ts'
 import type { HostedPartition } from './hosted-partition.ts'
 
 /** The special timestamps of ListOffsets. */
@@ -17,6 +19,8 @@ export interface RequestOptions {
 export interface LeaderLog {
   offset(which: keyof typeof timestamps): Promise<Offset | null>
   endOffsetForEpoch(epoch: Epoch): Promise<EpochEnd | null>
+  /** The leader's last batch of the epoch below `endOffset`. It is `none` if the leader has no such batch, or cannot report it. */
+  lastBatchOf(epoch: Epoch, endOffset: Offset): Promise<{ readonly offset: Offset; readonly crc: number } | 'none' | null>
 }
 
 export function leaderLog(
@@ -25,6 +29,10 @@ export function leaderLog(
   currentLeaderEpoch: Epoch,
   { replicaId, timeoutMs }: RequestOptions,
 ): LeaderLog {
+  const describeEpoch = (leaderEpoch: Epoch, field: Tagged = {}) => {
+    const topics = [{ topic, partitions: [{ partition, currentLeaderEpoch, leaderEpoch, ...field }] }]
+    return resultOf(() => peer().requestNegotiated(apis.offsetForLeaderEpoch, { replicaId, topics }, { timeoutMs }))
+  }
   return {
     async offset(which) {
       const topics = [{ name: topic, partitions: [{ partitionIndex: partition, currentLeaderEpoch, timestamp: timestamps[which] }] }]
@@ -34,9 +42,12 @@ export function leaderLog(
       return result?.offset ?? null
     },
     async endOffsetForEpoch(leaderEpoch) {
-      const topics = [{ topic, partitions: [{ partition, currentLeaderEpoch, leaderEpoch }] }]
-      const result = await resultOf(() => peer().requestNegotiated(apis.offsetForLeaderEpoch, { replicaId, topics }, { timeoutMs }))
+      const result = await describeEpoch(leaderEpoch)
       return result === null ? null : { epoch: result.leaderEpoch, endOffset: result.endOffset }
+    },
+    async lastBatchOf(leaderEpoch, endOffset) {
+      const result = await describeEpoch(leaderEpoch, batchBeforeField.write({ endOffset }))
+      return result === null ? null : (batchChecksumField.read(result) ?? 'none')
     },
   }
 }

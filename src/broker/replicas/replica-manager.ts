@@ -10,13 +10,14 @@ import { DirectoryAssignments } from '../log-dirs/directory-assignments.ts'
 import { createReplicaMoves } from '../log-dirs/moves/create-replica-moves.ts'
 import type { ReplicaMoves } from '../log-dirs/moves/replica-moves.ts'
 import type { MetadataManager } from '../metadata/metadata-manager.ts'
+import { recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
 import { brokerView, isKafkaBroker } from '../metadata/registration.ts'
 import { DeletedLogs } from '../log-dirs/deleted-logs.ts'
 import { SetAsideManager } from '../log-dirs/set-aside-manager.ts'
 import type { HostedPartition, PartitionDeps } from './hosted-partition.ts'
 import { HostedPartitions } from './hosted-partitions.ts'
 import { AlterPartitionManager } from './alter-partition-manager.ts'
-import type { PrefixFinder } from './follower-rebuilds.ts'
+import type { PrefixFinder } from './leader-lookups.ts'
 import { FollowerThrottle } from './follower-throttle.ts'
 import { LeaderThrottle } from './leader-throttle.ts'
 import { LogDisposal } from './log-disposal.ts'
@@ -128,6 +129,7 @@ export class ReplicaManager {
         endpointOf: (leader) => view.interBrokerEndpoint(leader),
         findPrefix: (partition, leader) => this.findPrefix(partition, leader),
         isKafka: (broker) => isKafkaBroker(view.image, broker),
+        mayHaveReusedEpochs: () => recoveryOffsetOf(view.image) !== null,
         onDiskError: (partition, error) => events.onDiskError(partition, error),
       },
       fetcherOptions(config, options.metadataPerSlice),

@@ -6,6 +6,7 @@ import type { LogConfig } from '../../log/log-config.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
 import type { Uuid } from '../../base/units.ts'
+import { recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
 import { type AutomaticMove, repairStateOf } from '../../metadata/repair-state.ts'
 
 export interface TopicSettings {
@@ -41,7 +42,7 @@ export class TopicSettingsCache {
       const effective = topicConfigOf(this.currentImage().configs.ofTopic(topic), this.ofBroker())
       settings = {
         topic: effective,
-        log: logSettings(effective),
+        log: recoveryOffsetOf(this.currentImage()) === null ? logSettings(effective) : withoutCleanup(logSettings(effective)),
         compressionLevel: compressionLevelOf(effective),
         isLeaderThrottled: listedPartitions(effective.leaderThrottledReplicas, this.config.nodeId),
         isFollowerThrottled: listedPartitions(effective.followerThrottledReplicas, this.config.nodeId),
@@ -92,6 +93,12 @@ export class TopicSettingsCache {
     this.incomingMoves = moves.filter((it) => it.adding.includes(this.config.nodeId))
     for (const listener of this.listeners) listener()
   }
+}
+
+/** During a recovery, a topic's settings may have reverted to ones that would delete records which the operator had chosen to keep. */
+function withoutCleanup(config: LogConfig): LogConfig {
+  const never = Number.MAX_SAFE_INTEGER
+  return { ...config, retentionMs: -1, retentionBytes: -1, minCompactionLagMs: never, maxCompactionLagMs: never }
 }
 
 /** `replicas` is `*`, or has entries of the form `partition:broker`. */

@@ -3,7 +3,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander'
 import { defaultPort, parseAddresses } from '../../base/address.ts'
 import type { Millis } from '../../base/units.ts'
 import type { Endpoint } from '../../network/client/connections.ts'
-import { parseDuration } from '../option-parsers.ts'
+import { integerParser, parseDuration } from '../option-parsers.ts'
 import type { Context } from './context.ts'
 
 export interface ClusterFlags {
@@ -20,6 +20,8 @@ export type Run = (command: Command, work: (context: Context) => Promise<number 
 
 export const defaultBootstrap: readonly Endpoint[] = [{ host: '127.0.0.1', port: defaultPort }]
 const timeoutMsDefault: Millis = 15_000
+
+export const parseNodeId = integerParser(0, 0x7fff_ffff)
 
 export function parseEndpoints(text: string): Endpoint[] {
   const endpoints = parseAddresses(text)
@@ -59,6 +61,12 @@ export function yesOption(): Option {
 
 export function dryRunOption(): Option {
   return new Option('--dry-run', 'show the change without applying it').default(false)
+}
+
+export function excludeBrokerOption(description: string): Option {
+  return new Option('--exclude-broker <id,…>', description)
+    .argParser((text, before: readonly number[]) => [...before, ...text.split(',').map(parseNodeId)])
+    .default([], 'none')
 }
 
 /** Moves shared options from before the subcommand to after it, so that `odradek -b host:9092 topic list` works. */

@@ -3,6 +3,7 @@ import { addAclCommands } from './acl.ts'
 import { clusterCommand, type Run } from './command.ts'
 import { addConfigCommands } from './config.ts'
 import { addHealthCommand } from './health.ts'
+import { addMetadataCommands } from './metadata.ts'
 import { addMirrorCommands } from './mirror.ts'
 import { addNodeCommands } from './node.ts'
 import { addQuorumCommands } from './quorum.ts'
@@ -35,6 +36,7 @@ export function addClusterCommands(program: Command, terminal: Terminal): void {
   addNodeCommands(program, run)
   addRebalanceCommands(program, run)
   addQuorumCommands(program, run)
+  addMetadataCommands(program, run)
   addMirrorCommands(program, run)
   addRestoreCommand(program, run)
   addSetAsideCommands(program, run)

@@ -39,7 +39,7 @@ export async function recover(context: Context, { config: file, fromEnv, inspect
       'Next:',
       '  1. On the other controllers, move away any old metadata log, and format new disks with --no-initial-controllers.',
       "  2. Start this node, and then the others. Add each controller with 'odradek quorum add'.",
-      `  3. When all brokers are back and their -stray logs are reviewed, delete the cluster config ${recoveryOffsetKey}.`,
+      `  3. When all brokers are back, delete the cluster config ${recoveryOffsetKey}. That resumes retention and compaction.`,
     ])
   } finally {
     survivor.release()
@@ -71,9 +71,9 @@ function riskLines(report: SurvivorReport, excluded: readonly NodeId[]): string[
   return [
     'Continue only if every node is stopped, the other controllers are lost for good, and no surviving controller is more complete.',
     `Every metadata change that controller ${nodeId} did not receive is lost:`,
-    '  - New topics and partitions disappear. Brokers keep their logs as -stray directories. Deleted topics return empty.',
+    '  - New topics and partitions disappear. Brokers set their logs aside. Deleted topics return empty.',
     '  - Configurations, ACLs, users, quotas and reassignments revert, so revoked access may work again.',
-    '  - A replica that left the ISR may become leader, which loses the acknowledged records that it lacks.',
+    '  - A replica that left the ISR may become leader, and the acknowledged records that it lacks are set aside.',
     excluded.length > 0
       ? `    Excluded brokers: ${excluded.join(', ')}.`
       : '    Name every broker that was down or cut off before the others with --exclude-broker.',

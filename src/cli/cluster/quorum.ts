@@ -1,11 +1,9 @@
 import { type Command, Option } from 'commander'
-import { integerParser } from '../option-parsers.ts'
-import { clusterCommand, dryRunOption, parseEndpoints, type Run, yesOption } from './command.ts'
+import { clusterCommand, dryRunOption, excludeBrokerOption, parseEndpoints, parseNodeId, type Run, yesOption } from './command.ts'
 import type { AddFlags, RemoveFlags } from './quorum-actions.ts'
 import type { RecoverFlags } from './quorum-recover.ts'
 
 const actions = () => import('./quorum-actions.ts')
-const parseNodeId = integerParser(0, 0x7fff_ffff)
 
 const recoverHelp = `
 Use it only if a majority of the controllers has lost its disks for good. Stop every node, compare the surviving controllers with
@@ -63,11 +61,7 @@ export function addQuorumCommands(program: Command, run: Run): void {
     .option('-c, --config <server.properties>', "the surviving controller's configuration file")
     .option('--from-env', 'apply KAFKA_* variables over the file', false)
     .option('--inspect', "show how complete this controller's metadata is, and change nothing", false)
-    .addOption(
-      new Option('--exclude-broker <id,…>', 'brokers whose data is lost or stale; they lead no partition that has another candidate')
-        .argParser((text, before: readonly number[]) => [...before, ...text.split(',').map(parseNodeId)])
-        .default([], 'none'),
-    )
+    .addOption(excludeBrokerOption('brokers whose data is lost or stale; they lead no partition that has another candidate'))
     .addOption(new Option('-o, --output <format>', 'output format').choices(['table', 'json']).default('table'))
     .addOption(yesOption())
     .addHelpText('after', recoverHelp)

@@ -32,6 +32,7 @@ import { electLeaders, electUncleanLeaders, rebalanceLeaders } from './partition
 import { MaintenanceDrain } from './partitions/maintenance-drain.ts'
 import { PartitionIndex } from './partitions/partition-index.ts'
 import { alterPartitionReassignments, listPartitionReassignments } from './partitions/reassignments.ts'
+import { recoverMetadata } from './recovery/recover-metadata.ts'
 import { ReplicaRepair } from './repair/replica-repair.ts'
 import { failedReply, notController } from './replies.ts'
 import { createAcls, deleteAcls } from './security/acls.ts'
@@ -398,6 +399,8 @@ function handleAdmin(state: ControllerState, command: Exclude<ApiCommand, { read
       return { api, response: alterUserScramCredentials(state, command.request, out) }
     case 'alterMirror':
       return { api, response: alterMirror(state, command.request, out) }
+    case 'recoverMetadata':
+      return { api, response: recoverMetadata(state, command.request, out) }
     case 'updateFeatures':
       return { api, response: updateFeatures(state, command.request, command.context, out) }
     default:

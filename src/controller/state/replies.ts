@@ -48,6 +48,8 @@ export function failedReply(command: ApiCommand, error: ErrorName, message: stri
     case 'alterMirror':
     case 'updateMirrorTopics':
       return { api: command.api, response: { ...outcome, topics: [] } }
+    case 'recoverMetadata':
+      return { api: command.api, response: { ...outcome, conflictingBrokers: [], topics: [] } }
     case 'alterPartition':
       return { api: command.api, response: { ...code, topics: [] } }
     case 'updateFeatures':

@@ -191,6 +191,9 @@ export class FakePartition implements ServedPartition {
       logEndOffset,
       sizeBytes: 1234,
       config: { cleanupDelete: cleanup.includes('delete'), cleanupCompact: cleanup.includes('compact') },
+      read: () => {
+        throw new Error('a fake log has no records')
+      },
       endOffsetForEpoch: (epoch: number) => (epoch === 7 ? { epoch: 7, endOffset: logEndOffset } : { epoch: -1, endOffset: -1 }),
       lastStableOffset: (offset: number) => offset,
       epochForOffset: () => 7,

@@ -24,6 +24,7 @@ export const commandsWhileFrozen: ReadonlySet<ControllerCommand['api']> = new Se
   'brokerRegistration',
   'controllerRegistration',
   'listPartitionReassignments',
+  'recoverMetadata',
 ])
 
 export const frozenMessage =

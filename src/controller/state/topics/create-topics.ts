@@ -302,7 +302,7 @@ const topicNameLengthMax = 249
 const legal = /^[a-zA-Z0-9._-]+$/
 
 /** Returns Kafka's message for an invalid name, or null. */
-function topicNameProblem(name: string): string | null {
+export function topicNameProblem(name: string): string | null {
   if (name === '') return 'Topic name is invalid: the empty string is not allowed'
   if (name === '.') return "Topic name is invalid: '.' is not allowed"
   if (name === '..') return "Topic name is invalid: '..' is not allowed"

@@ -6,48 +6,46 @@ import type { Peer } from '../../network/client/peer.ts'
 import type { HostedPartition } from './hosted-partition.ts'
 import { type LeaderLog, leaderLog, type RequestOptions } from './leader-offsets.ts'
 
-/** Resolves with the state after which the follower can fetch again, or with the reason why there is none yet. Rejects with StoreError. */
-export type PrefixFinder = (partition: HostedPartition, leader: LeaderLog) => Promise<LogPrefix | string>
+/** Resolves with its result, or with the reason why there is none yet. Rejects with StoreError. */
+export type Lookup<T> = (partition: HostedPartition, leader: LeaderLog) => Promise<T | string>
 
-export interface FollowerRebuildDeps {
-  readonly findPrefix: PrefixFinder
-  /** Opens a new connection to the leader. Throws PeerError. */
-  connect(): Peer
-}
+/** Finds the state in remote storage after which a follower can fetch again (Kafka's TierStateMachine). */
+export type PrefixFinder = Lookup<LogPrefix>
 
-type RebuildOutcome =
-  | { readonly kind: 'found'; readonly prefix: LogPrefix }
+type LookupOutcome<T> =
+  | { readonly kind: 'found'; readonly result: T }
   | { readonly kind: 'failed'; readonly reason: string; readonly retryAfterMs: Millis }
   | { readonly kind: 'cancelled' }
 
-/** Each attempt lists the bucket. */
+/** An attempt may list the bucket. */
 const retryBackoff = { firstMs: 100, maxMs: 10_000 } as const
 
 /**
- * Looks up remote state for the followers of one leader that got OFFSET_MOVED_TO_TIERED_STORAGE (Kafka's TierStateMachine). The lookups
- * share a connection of their own, so that they neither wait for a fetch nor delay one.
+ * Runs the lookups that followers of one leader need before they can fetch. The lookups share a connection of their own, so that they
+ * neither wait for a fetch nor delay one.
  */
-export class FollowerRebuilds {
-  private readonly deps: FollowerRebuildDeps
+export class LeaderLookups {
+  private readonly connect: () => Peer
   private readonly options: RequestOptions
-  /** The latest attempt of each partition that is not rebuilt yet. */
+  /** The latest attempt of each partition that has no result yet. */
   private readonly attempts = new Map<HostedPartition, { readonly earlierFailures: number }>()
   private running = 0
   private peer: Peer | null = null
 
-  constructor(deps: FollowerRebuildDeps, options: RequestOptions) {
-    this.deps = deps
+  /** `connect` opens a new connection to the leader, and throws PeerError. */
+  constructor(connect: () => Peer, options: RequestOptions) {
+    this.connect = connect
     this.options = options
   }
 
-  async find(partition: HostedPartition, leaderEpoch: Epoch): Promise<RebuildOutcome> {
+  async run<T extends object>(partition: HostedPartition, leaderEpoch: Epoch, lookup: Lookup<T>): Promise<LookupOutcome<T>> {
     const attempt = { earlierFailures: (this.attempts.get(partition)?.earlierFailures ?? -1) + 1 }
     this.attempts.set(partition, attempt)
-    const found = await this.lookUp(partition, leaderEpoch)
+    const found = await this.lookUp(partition, leaderEpoch, lookup)
     if (this.attempts.get(partition) !== attempt) return { kind: 'cancelled' }
     if (typeof found === 'string') return { kind: 'failed', reason: found, retryAfterMs: backoffMs(retryBackoff, attempt.earlierFailures) }
     this.attempts.delete(partition)
-    return { kind: 'found', prefix: found }
+    return { kind: 'found', result: found }
   }
 
   cancel(partition: HostedPartition): void {
@@ -59,11 +57,11 @@ export class FollowerRebuilds {
     this.peer = null
   }
 
-  private async lookUp(partition: HostedPartition, leaderEpoch: Epoch): Promise<LogPrefix | string> {
-    const peer = (): Peer => (this.peer ??= this.deps.connect())
+  private async lookUp<T>(partition: HostedPartition, leaderEpoch: Epoch, lookup: Lookup<T>): Promise<T | string> {
+    const peer = (): Peer => (this.peer ??= this.connect())
     this.running += 1
     try {
-      return await this.deps.findPrefix(partition, leaderLog(peer, partition, leaderEpoch, this.options))
+      return await lookup(partition, leaderLog(peer, partition, leaderEpoch, this.options))
     } catch (error) {
       if (error instanceof StoreError) return error.message
       throw error

@@ -1,0 +1,264 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { evaluateHealth } from '../../admin/health/evaluate.ts'
+import { readHealthState } from '../../admin/health/read-state.ts'
+import { type MetadataRecoveryOptions, recoverMetadata } from '../../admin/metadata-recovery.ts'
+import { reassign } from '../../admin/rebalance/reassignments.ts'
+import { createPartitions, deleteTopic } from '../../admin/topic-changes.ts'
+import { type NodeId, NO_UUID } from '../../base/units.ts'
+import { bootstrapRecords } from '../../metadata/bootstrap-records.ts'
+import { writeBootstrap } from '../../metadata/quorum/bootstrap.ts'
+import { ELR_VERSION, METADATA_VERSION } from '../../metadata/supported-features.ts'
+import { recoveryGaps, recoveryOffsetKey } from '../../metadata/quorum-recovery.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { alterConfigs } from '../../network/client/configs.ts'
+import { apis } from '../../protocol/apis.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import { ask, createTopic, requestMs, textsOf } from '../../sim/cluster-requests.ts'
+import { ClusterWorld } from '../../sim/cluster-world.ts'
+import { imageOf, restoreImage } from '../../sim/disk-image.ts'
+
+const controller = 1
+
+class Cluster {
+  readonly world: ClusterWorld
+  readonly brokers: readonly NodeId[]
+
+  constructor(brokers: number) {
+    const options = { quorum: 'kraft', controllers: 1, hasSeparateRoles: true } as const
+    this.world = new ClusterWorld(brokers + 1, 1, { 'log.retention.check.interval.ms': '1000' }, options)
+    this.brokers = this.world.brokerIds
+  }
+
+  async admin<T>(work: (client: AdminClient) => Promise<T>): Promise<T> {
+    const client = this.world.admin()
+    try {
+      return await this.world.run(work(client), 60_000)
+    } finally {
+      client.close()
+    }
+  }
+
+  async write(topic: string, partition: number, ...values: string[]): Promise<void> {
+    const client = this.world.client()
+    for (const value of values)
+      await this.world.run(client.produce({ topic, partition }, [{ value: Buffer.from(value) }], { timeoutMs: requestMs }))
+    client.close()
+  }
+
+  /** Returns a function that stops all nodes, and starts the controller on this copy with the given brokers. */
+  backUp(): (brokers?: readonly NodeId[]) => Promise<void> {
+    const { disk, config } = this.world.node(controller)
+    const image = imageOf(disk, config.metadataLogDir)
+    return (brokers) => this.restart(() => restoreImage(disk, config.metadataLogDir, image), brokers)
+  }
+
+  async restart(whileStopped: () => void, brokers = this.brokers): Promise<void> {
+    await this.world.clock.advance(2_000)
+    for (const id of this.world.nodes.keys()) this.world.kill(id)
+    whileStopped()
+    await this.start([controller, ...brokers])
+  }
+
+  async start(ids: readonly NodeId[]): Promise<void> {
+    for (const id of ids) this.world.start(id)
+    await this.world.clock.advance(8_000)
+  }
+
+  health = () => this.admin(async (client) => evaluateHealth(await readHealthState(client)))
+  recover = (options?: MetadataRecoveryOptions) => this.admin((client) => recoverMetadata(client, options))
+
+  async move(topic: string, to: readonly NodeId[]): Promise<void> {
+    await this.admin((client) => reassign(client, [{ topic, partition: 0, to }]))
+    await this.world.until(() => this.world.partition(topic, 0)?.replicas.join() === to.join(), 20_000)
+  }
+
+  /** The values of a partition, once all running replicas are in sync and have the same bytes. */
+  async values(topic: string, partition = 0): Promise<string> {
+    const { world } = this
+    const running = () => world.partition(topic, partition)?.replicas.filter((id) => world.node(id).incarnation !== null) ?? []
+    await world.until(
+      () => world.leaderOf(topic, partition) >= 0 && world.partition(topic, partition)?.isr.length === running().length,
+      30_000,
+    )
+    await world.clock.advance(1_000)
+    const leader = world.leaderOf(topic, partition)
+    for (const id of running()) assert.deepEqual(world.bytesOf(id, topic, partition), world.bytesOf(leader, topic, partition))
+    return textsOf(world.recordsOf(leader, topic, partition)).join()
+  }
+}
+
+async function started(brokers: number): Promise<Cluster> {
+  const cluster = new Cluster(brokers)
+  await cluster.world.startAll()
+  return cluster
+}
+
+const kindsOf = (problems: readonly { readonly kind: string }[]) => [...new Set(problems.map((it) => it.kind))]
+
+test('one command brings back the topics, partitions, replicas and records that restored metadata lacks', async () => {
+  const cluster = await started(4)
+  const { world } = cluster
+  for (const name of ['stale', 'grown', 'moved']) await createTopic(world, name, 2)
+  const deleted = await createTopic(world, 'deleted', 2)
+  const renewed = await createTopic(world, 'renewed', 2)
+  await cluster.move('stale', [5, 2])
+  await cluster.move('moved', [2, 3])
+  for (const name of ['stale', 'moved', 'renewed']) await cluster.write(name, 0, 'early')
+  const restore = cluster.backUp()
+
+  await cluster.admin((client) => deleteTopic(client, { name: 'deleted', id: deleted }))
+  await cluster.admin((client) => deleteTopic(client, { name: 'renewed', id: renewed }))
+  for (const name of ['created', 'renewed']) await createTopic(world, name, 3)
+  await cluster.admin((client) => createPartitions(client, 'grown', 2))
+  await cluster.move('moved', [4, 5])
+  await world.stop(5)
+  for (const name of ['stale', 'moved', 'created', 'renewed']) await cluster.write(name, 0, 'late')
+  await cluster.write('grown', 1, 'late')
+  const { nextProducerId } = world.image()
+  await restore()
+
+  assert.ok(kindsOf((await cluster.health()).problems).includes('metadata-conflict'))
+  const plan = await cluster.recover({ dryRun: true })
+  assert.equal(world.image().topics.byName('created'), undefined)
+  assert.deepEqual(await cluster.recover(), plan)
+  assert.deepEqual(Object.fromEntries(plan.topics.map((it) => [it.name, it.change])), {
+    created: 'created',
+    renewed: 'replaced',
+    grown: 'extended',
+    moved: 'reassigned',
+    deleted: 'empty',
+  })
+  assert.equal(await cluster.values('stale'), 'early,late')
+  assert.equal(await cluster.values('moved'), 'early,late')
+  assert.equal(await cluster.values('created'), 'late')
+  assert.equal(await cluster.values('renewed'), 'late')
+  assert.equal(await cluster.values('grown', 1), 'late')
+  assert.deepEqual(world.partition('moved', 0)?.replicas, [4, 5])
+  assert.ok(world.image().nextProducerId >= nextProducerId + recoveryGaps.producerIds / 2)
+  const health = await cluster.health()
+  assert.deepEqual([health.problems, kindsOf(health.warnings)], [[], ['unclean-recovery', 'recovery-in-progress']])
+
+  const before = world.partition('stale', 0)
+  assert.deepEqual(await cluster.recover(), { conflictingBrokers: [], topics: [] })
+  assert.equal(world.partition('stale', 0), before)
+  await cluster.write('created', 0, 'again')
+  await cluster.restart(() => {})
+  assert.equal(await cluster.values('created'), 'late,again')
+})
+
+test('a cluster whose controller has lost everything continues from the logs', async () => {
+  const cluster = await started(3)
+  await createTopic(cluster.world, 't', 3, {}, 3)
+  for (const partition of [0, 1, 2]) await cluster.write('t', partition, `p${partition}`)
+  await cluster.restart(() => cluster.world.replaceAllDisks(controller, 'automatic'))
+  assert.deepEqual((await cluster.recover()).conflictingBrokers.toSorted(), cluster.brokers)
+  for (const partition of [0, 1, 2]) assert.equal(await cluster.values('t', partition), `p${partition}`)
+  assert.deepEqual((await cluster.health()).problems, [])
+})
+
+test('records that two histories wrote at the same offset in the same epoch do not mix', async () => {
+  const cluster = await started(2)
+  const { world } = cluster
+  await createTopic(world, 't', 2, { 'unclean.leader.election.enable': 'true' })
+  await cluster.move('t', [2, 3])
+  await cluster.write('t', 0, 'common')
+  for (const id of [3, 2]) await world.stop(id)
+  const restore = cluster.backUp()
+  await cluster.start([2])
+  await cluster.write('t', 0, 'first', 'first')
+  const epoch = world.partition('t', 0)?.leaderEpoch
+  await restore([3])
+  await cluster.write('t', 0, 'second')
+  assert.equal(world.partition('t', 0)?.leaderEpoch, epoch)
+  await cluster.start([2])
+  await cluster.recover()
+  assert.equal(await cluster.values('t'), 'common,first,first')
+  const { problems } = await cluster.health()
+  assert.deepEqual(
+    problems.map(({ kind, nodes, partitions }) => ({ kind, nodes, partitions })),
+    [{ kind: 'set-aside-data', nodes: [3], partitions: ['t-0'] }],
+  )
+})
+
+test('a recovery waits for a broker that is down, unless it is excluded', async () => {
+  const cluster = await started(3)
+  await createTopic(cluster.world, 't', 3)
+  const restore = cluster.backUp()
+  await createTopic(cluster.world, 'later', 3)
+  await cluster.write('t', 0, 'a')
+  await restore([2, 3])
+  await assert.rejects(cluster.recover(), /Broker 4 has not listed its logs.*--exclude-broker 4/)
+  await cluster.recover({ excludedBrokers: [4] })
+  assert.equal(await cluster.values('t'), 'a')
+  await cluster.start([4])
+  assert.equal(await cluster.values('t'), 'a')
+  assert.equal(cluster.world.partition('t', 0)?.isr.length, 3)
+})
+
+test('a retention that has reverted deletes nothing until the recovery is ended', async () => {
+  const cluster = await started(1)
+  const { world } = cluster
+  const change = (resource: { type: 'topic' | 'broker'; name: string }, name: string) =>
+    cluster.admin((client) => alterConfigs(client, [{ ...resource, changes: [{ name, operation: 'delete' }] }]))
+  await createTopic(world, 't', 1, { 'retention.ms': '1000' })
+  const restore = cluster.backUp()
+  await change({ type: 'topic', name: 't' }, 'retention.ms')
+  await cluster.write('t', 0, 'kept')
+  await restore()
+  await cluster.recover()
+  await world.clock.advance(10_000)
+  assert.equal(await cluster.values('t'), 'kept')
+  await change({ type: 'broker', name: '' }, recoveryOffsetKey)
+  await world.clock.advance(10_000)
+  assert.equal(await cluster.values('t'), '')
+  assert.deepEqual(kindsOf((await cluster.health()).warnings), ['unclean-recovery'])
+})
+
+test('the controller refuses a list of logs that is not valid', async () => {
+  const cluster = await started(1)
+  const { world } = cluster
+  const restore = cluster.backUp()
+  await createTopic(world, 't', 1)
+  await restore()
+  const partition = { partition: 0, latestEpoch: 0, holders: [2] }
+  const topic = { name: 'a', topicId: world.prng.uuid(), sizeBytes: 1, partitions: [partition] }
+  const lists = [
+    [topic, topic],
+    [{ ...topic, name: '../a' }],
+    [{ ...topic, topicId: NO_UUID }],
+    [{ ...topic, partitions: [] }],
+    ...[{ partition: -1 }, { partition: 2 ** 31 - 1 }, { holders: [] }, { holders: [2, 2] }, { holders: [9] }].map((it) => [
+      { ...topic, partitions: [{ ...partition, ...it }] },
+    ]),
+  ]
+  for (const topics of lists) {
+    const response = await ask(world, 2, apis.recoverMetadata, { validateOnly: false, brokers: [2], excludedBrokers: [], topics })
+    assert.notEqual(response.errorCode, ErrorCode.NONE, JSON.stringify(topics))
+  }
+  assert.equal(world.image().topics.size, 0)
+})
+
+for (const [name, feature, level] of [
+  ['without eligible leader replicas', ELR_VERSION, 0],
+  ['at a metadata version that has no last known ELR', METADATA_VERSION, 21],
+] as const) {
+  test(`the most complete log is elected ${name}`, async () => {
+    const cluster = new Cluster(2)
+    const { world } = cluster
+    const { disk, config } = world.node(controller)
+    if (feature === METADATA_VERSION) writeBootstrap(disk, config.metadataLogDir, bootstrapRecords(level), world.clock.wall())
+    await world.startAll()
+    const featureUpdates = [{ feature: ELR_VERSION, maxVersionLevel: 0, upgradeType: 2 }]
+    await ask(world, 2, apis.updateFeatures, { timeoutMs: requestMs, featureUpdates, validateOnly: false })
+    assert.equal(world.image().features.level(feature), level)
+    await createTopic(world, 't', 2)
+    await cluster.move('t', [3, 2])
+    const restore = cluster.backUp()
+    await world.stop(3)
+    await cluster.write('t', 0, 'a')
+    await restore()
+    await cluster.recover()
+    assert.equal(await cluster.values('t'), 'a')
+  })
+}
