@@ -152,7 +152,7 @@ test('a cluster whose controller has lost everything continues from the logs', a
   await createTopic(cluster.world, 't', 3, {}, 3)
   for (const partition of [0, 1, 2]) await cluster.write('t', partition, `p${partition}`)
   await cluster.restart(() => cluster.world.replaceAllDisks(controller, 'automatic'))
-  assert.deepEqual((await cluster.recover()).conflictingBrokers.toSorted(), cluster.brokers)
+  assert.deepEqual((await cluster.recover()).conflictingBrokers, cluster.brokers)
   for (const partition of [0, 1, 2]) assert.equal(await cluster.values('t', partition), `p${partition}`)
   assert.deepEqual((await cluster.health()).problems, [])
 })
