@@ -14,6 +14,8 @@ import { type RemoteStatus, remoteStatusField } from '../protocol/remote-status.
 import { type UnreachableBroker, unreachableBrokersOf } from '../protocol/unreachable-brokers.ts'
 import type { AdminClient, RetryOptions } from '../network/client/admin-client.ts'
 import { check, hasCode } from '../network/client/admin-error.ts'
+import type { ClientFinding } from '../protocol/client-findings.ts'
+import { clientFindingsOf } from './health/client-findings.ts'
 import type { LogDirectoryState } from './health/cluster-state.ts'
 
 export interface BrokerLogs {
@@ -23,6 +25,7 @@ export interface BrokerLogs {
   readonly cannotReach: readonly UnreachableBroker[]
   readonly report?: HealthReport | undefined
   readonly tieredTopics?: readonly TieredTopicHealth[] | undefined
+  readonly clientFindings?: readonly ClientFinding[] | undefined
   /** Local bytes by partition name. */
   readonly sizes: ReadonlyMap<string, number>
   /** The tiered partitions among `sizes`. */
@@ -66,6 +69,7 @@ export async function describeLogs(
       cannotReach: unreachableBrokersOf(response),
       report: healthReportOf(response) ?? undefined,
       tieredTopics: tieredTopicsField.read(response)?.topics,
+      clientFindings: clientFindingsOf(response),
       sizes,
       remote,
     }

@@ -224,8 +224,10 @@ export const logEvents = {
     'share-state-change-failed':
       'The state of a share group could not be initialized or deleted. The next heartbeat repeats an initialization.',
     'client-state-refused':
-      'A new group, member, offset or transactional id exceeds a memory limit. The line names the client and the setting.',
+      'A new producer id, group, member, offset or transactional id exceeds a memory limit. The line names the client and the setting.',
     'producer-state-evicted': 'The broker has too many producer ids and forgot idle ones. Make the named client reuse its producer.',
+    'producer-state-lost':
+      'The broker would have run out of memory, and forgot producers that may still retry. Raise its heap limit to that of the other brokers.',
     'kafkajs-rejoin': 'The broker failed one fetch of a kafkajs consumer, so that it finds its new group coordinator.',
     'group-lines-suppressed': 'Further lines about groups were dropped by the rate limit.',
     'unknown-group-record': '`__consumer_offsets` contains an unsupported record type, which is skipped.',

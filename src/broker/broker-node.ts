@@ -485,6 +485,7 @@ export class BrokerNode {
       shares: this.shares,
       shareCoordinator: this.shareState.coordinator,
       shareOffsets: { persister: this.shareState.persister, endOffsets: this.exporterMetrics.endOffsets },
+      offsetsBeyondEnd: this.exporterMetrics.offsetsBeyondEnd,
       gate: this.listeners.gate,
       isolation: this.isolation,
       findings: () => [...this.replicas.setAside.findings(), ...corruptReplicaFindings(this.config.nodeId, hosted.all())],

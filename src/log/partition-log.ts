@@ -575,6 +575,15 @@ export class PartitionLog {
     return this.local.producers.entry(producerId) !== undefined
   }
 
+  /** Whether the broker has memory for a producer that the partition does not know. */
+  admitProducer(producerId: number): boolean {
+    return this.local.producers.admit(producerId)
+  }
+
+  oldestTransaction(): ProducerEntry | undefined {
+    return this.local.producers.oldestTransaction()
+  }
+
   producerEntry(producerId: number): ProducerEntry | undefined {
     return this.local.producers.entry(producerId)
   }

@@ -1,6 +1,7 @@
 // The state of a cluster as plain data: the input of the health evaluation and of the planner.
 import type { NodeId, TopicPartition } from '../../base/units.ts'
 import type { DiskSpace } from '../../controller/state/balancer/placement-rules.ts'
+import type { ClientFinding } from '../../protocol/client-findings.ts'
 import type { HealthReport, TieredTopicHealth } from '../../protocol/health-fields.ts'
 import type { UnreachableBroker } from '../../protocol/unreachable-brokers.ts'
 import type { QuorumReplica } from '../quorum.ts'
@@ -32,6 +33,7 @@ export interface BrokerState {
   /** Missing if the broker did not respond, or runs Kafka or an older release. */
   readonly report?: HealthReport | undefined
   readonly tieredTopics?: readonly TieredTopicHealth[] | undefined
+  readonly clientFindings?: readonly ClientFinding[] | undefined
   readonly inMaintenance?: boolean
 }
 

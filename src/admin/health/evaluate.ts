@@ -1,8 +1,10 @@
 // Decides whether a cluster is healthy and whether a broker may be stopped, and names the reasons. Pure.
 import { grouped } from '../../base/grouped.ts'
 import { type NodeId, partitionName } from '../../base/units.ts'
+import { clientFindingKinds } from '../../protocol/client-findings.ts'
 import { abbreviated } from '../abbreviated.ts'
 import { brokersText, capitalized } from '../history/wording.ts'
+import { clientFindings } from './client-findings.ts'
 import { type BrokerState, type HealthState, isReassigning, isUp, type PartitionState, type VoterState } from './cluster-state.ts'
 import { diskFindings } from './disk-findings.ts'
 import { conflictProblems } from './history-findings.ts'
@@ -33,6 +35,7 @@ export const problemKinds = [
   'certificate-expired',
   'certificate-expiring',
   'maintenance',
+  ...clientFindingKinds,
   'mirror-failed',
   'mirror-problem',
   'mirror-paused',
@@ -82,6 +85,7 @@ export function evaluateHealth(state: HealthState): Health {
   const underReplicated = online.filter((it) => outOfSync(it).length > 0)
   const disks = brokers.flatMap(diskFindings)
   const certificates = certificateFindings(state)
+  const clients = clientFindings(state)
   const problems = [
     ...conflictProblems(state.metadataConflict),
     ...quorumProblems(state),
@@ -99,6 +103,7 @@ export function evaluateHealth(state: HealthState): Health {
       outOfSync,
       'under-replicated',
     ),
+    ...clients.problems,
     ...(state.blockedRepairs ?? []).map((it) => problem('repair-blocked', it.brokers, it.message)),
   ]
   return {
@@ -124,6 +129,7 @@ export function evaluateHealth(state: HealthState): Health {
       ...maintenanceWarnings(state),
       ...certificates.filter((it) => it.kind === 'certificate-expiring'),
       ...disks.filter((it) => it.kind === 'disk-nearly-full'),
+      ...clients.warnings,
       ...(state.mirrors === undefined ? [] : mirrorWarnings(state.mirrors)),
       ...tieringWarnings(state),
     ],

@@ -153,8 +153,8 @@ async function readWith(
       if (broker.isFenced) return { ...known, failure: null, directories: [] }
       const logs = await probeBroker(client, broker.id, { sizes })
       for (const [name, bytes] of logs.sizes) largest.set(name, Math.max(bytes, largest.get(name) ?? 0))
-      const { failure, directories, cannotReach, report, tieredTopics } = logs
-      return { ...known, failure, directories, cannotReach, report, tieredTopics }
+      const { failure, directories, cannotReach, report, tieredTopics, clientFindings } = logs
+      return { ...known, failure, directories, cannotReach, report, tieredTopics, clientFindings }
     }),
   )
   const moving = new Map(reassignments.map((it) => [nameOf(it), it]))

@@ -69,6 +69,8 @@ import type { TransactionCoordinatorPort } from './transactions/context.ts'
 import { transactionHandlers } from './transactions/transaction-handlers.ts'
 import type { NodeFinding } from '../../protocol/health-fields.ts'
 import type { StoredLogs } from '../../protocol/messages/recover-metadata.ts'
+import { withClientReport } from '../client-state/client-report.ts'
+import type { OffsetsBeyondEnd } from '../lag/offsets-beyond-end.ts'
 import type { ClientStateLimits } from '../client-state/client-state-limits.ts'
 
 /** The parts of the broker that its handlers use. */
@@ -101,6 +103,7 @@ export interface BrokerParts {
   readonly appendQueues: AppendQueues
   readonly verifier: PartitionVerifier
   readonly clientState: ClientStateLimits
+  readonly offsetsBeyondEnd: OffsetsBeyondEnd
   readonly markerWriter: MarkerWriter
   readonly moves: ReplicaMoves
   readonly deletedLogs: DeletedLogs
@@ -147,6 +150,7 @@ export function brokerTable(parts: BrokerParts): HandlerTable {
     ...others,
     ...transactionHandlers(context, parts.transactions),
     ...shareStateHandlers(parts.shareCoordinator),
+    describeLogDirs: withClientReport({ ...parts, clock: ports.clock }, others.describeLogDirs),
     produce: produceHandler(shared),
     fetch: parts.kafkajsRejoin.guard(fetchHandler(shared)),
     describeShareGroupOffsets: describeShareGroupOffsetsHandler(context, parts.shareOffsets),

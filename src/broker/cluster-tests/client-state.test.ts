@@ -1,15 +1,18 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { evaluateHealth, type Problem } from '../../admin/health/evaluate.ts'
+import { readHealthState } from '../../admin/health/read-state.ts'
 import { MetricWriter } from '../../base/metrics/writer.ts'
 import { measurementKeptMs } from '../../coordinators/groups/memory/group-budget.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { ask, createTopic, produceOver, produceRaw } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
 import { buildTestBatch } from '../../sim/log-world.ts'
 
-const { NONE, POLICY_VIOLATION, GROUP_MAX_SIZE_REACHED, MEMBER_ID_REQUIRED } = ErrorCode
+const { NONE, NOT_ENOUGH_REPLICAS, POLICY_VIOLATION, GROUP_MAX_SIZE_REACHED, MEMBER_ID_REQUIRED } = ErrorCode
 const at = { topic: 't', partition: 0 }
 const groupsKey = 'odradek.group.state.max.bytes'
 const transactionsKey = 'odradek.transaction.state.max.bytes'
@@ -69,26 +72,83 @@ function joinConsumer(world: ClusterWorld, groupId: string, memberId: string) {
   return ask(world, 1, apis.consumerGroupHeartbeat, body)
 }
 
-test('a producer per request is bounded on all replicas, and a quiet producer stays idempotent across a failover', async () => {
-  const world = new ClusterWorld(3, 1, { 'odradek.producer.state.max.entries': '50' })
+async function health(world: ClusterWorld) {
+  const admin = world.admin()
+  try {
+    const { problems, warnings } = evaluateHealth(await world.run(readHealthState(admin), 30_000))
+    const summary = (all: readonly Problem[]) => all.map((it) => [it.kind, ...it.partitions].join(' '))
+    return { problems: summary(problems), warnings: summary(warnings), text: [...problems, ...warnings].map((it) => it.message).join() }
+  } finally {
+    admin.close()
+  }
+}
+
+test('a producer per request is refused, and every admitted one stays idempotent across a failover and a restart', async () => {
+  const world = new ClusterWorld(3, 1, { 'odradek.producer.state.max.entries': '20' })
   await world.startAll()
   await createTopic(world, 't', 3)
   const leader = world.leaderOf('t', 0)
-  const batchOf = (producerId: number) => buildTestBatch({ producerId, timestamp: Math.floor(world.clock.wall()) })
-  await produceRaw(world, leader, at, batchOf(0))
+  // The timestamps are older than producer.id.expiration.ms.
+  const batchOf = (producerId: number) => buildTestBatch({ producerId, timestamp: 1 })
   const peer = world.peer(leader, 'one-shot\n')
-  for (let id = 1; id <= 200; id += 1) assert.equal((await world.run(produceOver(peer, at, batchOf(id)))).errorCode, NONE)
-  for (const node of [1, 2, 3]) {
-    assert.ok((await metric(world, node, 'odradek_client_state_usage_ratio{state="producers"}')) <= 1)
-    assert.ok((await metric(world, node, 'odradek_producer_state_evictions_total')) > 150)
-  }
-  const lines = world.lines.filter((line) => line.includes('Too many producer ids'))
-  assert.equal(lines.length, 3)
-  assert.match(lines[0] ?? '', /from t-0\. 50 of the last 51 new producer ids came from client 'one-shot\\u000A' at .*User:ANONYMOUS/)
+  for (let id = 0; id < 50; id += 1)
+    assert.equal((await world.run(produceOver(peer, at, batchOf(id)))).errorCode, id < 30 ? NONE : NOT_ENOUGH_REPLICAS)
+  assert.equal(await metric(world, leader, 'odradek_client_state_refusals_total{state="producers"}'), 20)
+  const lines = world.lines.filter((line) => line.includes('Refused the new producer id'))
+  assert.equal(lines.length, 1)
+  assert.match(lines[0] ?? '', /id 30 in t-0: .*31 of the last 31 new producer ids came from client 'one-shot\\u000A' at .*User:ANONYMOUS/)
+  assert.deepEqual((await health(world)).problems, ['client-state-refused t-0'])
 
+  const retryAll = async (): Promise<void> => {
+    await world.clock.advance(500)
+    for (let id = 0; id < 30; id += 1) assert.equal((await produceRaw(world, world.leaderOf('t', 0), at, batchOf(id))).baseOffset, id)
+  }
   await world.stop(leader)
-  const retry = await produceRaw(world, world.leaderOf('t', 0), at, batchOf(0))
-  assert.deepEqual([retry.errorCode, retry.baseOffset], [NONE, 0])
+  await retryAll()
+  for (const node of [1, 2, 3]) if (node !== leader) world.kill(node)
+  await world.startAll()
+  await world.until(() => world.partition('t', 0)?.isr.length === 3, 20_000)
+  await retryAll()
+})
+
+test('a refused producer gets in once others are idle, with its batches in order', async () => {
+  const world = await oneBroker({ 'odradek.producer.state.max.entries': '20', 'odradek.producer.state.min.idle.ms': '5000' })
+  const send = async (producerId: number, baseSequence = 0) =>
+    (await produceRaw(world, 1, at, buildTestBatch({ producerId, baseSequence }))).errorCode
+  for (let id = 0; id < 30; id += 1) await send(id)
+  assert.equal(await send(30), NOT_ENOUGH_REPLICAS)
+  await world.clock.advance(5000)
+  assert.deepEqual([await send(30, 1), await send(30, 0), await send(30, 1)], [ErrorCode.NOT_LEADER_OR_FOLLOWER, NONE, NONE])
+  assert.ok((await metric(world, 1, 'odradek_producer_state_evictions_total')) > 0)
+  await world.clock.advance(60_000)
+  const { problems, warnings } = await health(world)
+  assert.deepEqual([problems, warnings], [[], ['producer-state-evicted t-0']])
+})
+
+test('health names a group whose offset is beyond the end of the log', async () => {
+  const world = await oneBroker({})
+  await produceRaw(world, 1, at, buildTestBatch({}))
+  assert.deepEqual([await commit(world, 'current', 0), await commit(world, 'ahead', 1)], [NONE, NONE])
+  const { warnings, text } = await health(world)
+  assert.deepEqual(warnings, ['offset-beyond-log-end t-1'])
+  assert.match(text, /^Group "ahead" has committed offsets beyond the end of the log in t-1/)
+  await ask(world, 1, apis.deleteGroups, { groupsNames: ['ahead'] })
+  assert.deepEqual((await health(world)).warnings, [])
+})
+
+test('health names a transaction that no coordinator ends, whatever its timestamps', async () => {
+  const world = await oneBroker({ 'transaction.partition.verification.enable': 'false', 'transaction.max.timeout.ms': '1000' })
+  const records = buildBatch({ producerId: 7, producerEpoch: 0, baseSequence: 0, isTransactional: true, timestamp: 1 }, [
+    { key: null, value: null },
+  ])
+  const topicData = [{ name: 't', partitionData: [{ index: 0, records }] }]
+  await ask(world, 1, apis.produce, { transactionalId: 'unknown', acks: -1, timeoutMs: 1000, topicData }, 9)
+  assert.deepEqual((await health(world)).problems, [])
+  await world.clock.advance(302_000)
+  assert.deepEqual((await health(world)).problems, ['hanging-transaction t-0'])
+  const marker = { producerId: 7, producerEpoch: 0, transactionResult: false, coordinatorEpoch: 0 }
+  await ask(world, 1, apis.writeTxnMarkers, { markers: [{ ...marker, topics: [{ name: 't', partitionIndexes: [0] }] }] }, 1)
+  assert.deepEqual((await health(world)).problems, [])
 })
 
 test('at the limit, new groups of every type are refused, while stored groups load and continue', async () => {
@@ -130,6 +190,7 @@ test('at the limit, new transactional ids are refused, while stored ones load an
     (await ask(world, 1, apis.initProducerId, { transactionalId, transactionTimeoutMs: 1_000 })).errorCode
   assert.equal(await countUntil(POLICY_VIOLATION, init), 10)
   assert.ok(world.lines.some((line) => line.includes("Refused the new transactional id 'n10' of client")))
+  assert.deepEqual((await health(world)).problems, ['client-state-refused'])
   await setLimit(world, transactionsKey, 1)
   await restart(world)
   assert.deepEqual([await init('n9'), await init('new')], [NONE, POLICY_VIOLATION])

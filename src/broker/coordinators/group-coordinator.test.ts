@@ -41,7 +41,7 @@ class Groups {
     addTopic(image, 'orders', { partitions })
     const config = fakeConfig({ 'group.consumer.assignment.interval.ms': '0' })
     this.coordinator = new GroupCoordinator({
-      clientState: new ClientStateLimits({ clock, log }, { config }),
+      clientState: new ClientStateLimits({ clock, log }, { config, image: { nextProducerId: 0 } }),
       persister: { initialize: () => assert.fail('no share groups'), delete: () => assert.fail('no share groups') },
       image,
       config,

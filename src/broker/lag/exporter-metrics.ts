@@ -12,6 +12,7 @@ import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
 import type { Persister } from '../share/persister.ts'
 import { EndOffsets } from './end-offsets.ts'
 import { writeGroupMetrics } from './group-metrics.ts'
+import { OffsetsBeyondEnd } from './offsets-beyond-end.ts'
 import { ShareLag } from './share-lag.ts'
 
 /**
@@ -25,6 +26,7 @@ export class ExporterMetrics {
   private readonly groups: GroupCoordinator
   private readonly channel: BrokerChannel
   readonly endOffsets: EndOffsets
+  readonly offsetsBeyondEnd: OffsetsBeyondEnd
   private readonly shareLag: ShareLag
 
   constructor(context: BrokerContext, hosted: HostedPartitions, groups: GroupCoordinator, persister: Persister) {
@@ -41,6 +43,7 @@ export class ExporterMetrics {
       brokers: this.channel,
       localEnd: (topicId, partition) => endOffsetOf(hosted.get(topicId, partition)),
     })
+    this.offsetsBeyondEnd = new OffsetsBeyondEnd({ clock: ports.clock, view, endOffsets: this.endOffsets, groups: () => groups.views() })
   }
 
   async collect(writer: MetricWriter): Promise<void> {

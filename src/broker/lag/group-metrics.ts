@@ -91,7 +91,7 @@ async function consumedPartitions({ clock, view }: GroupMetricsDeps, groups: rea
 }
 
 /** Leaves out the offsets of deleted topics, and negative offsets, which mean that the group has no position. */
-function* commitsOf({ offsets }: GroupView, image: ClusterImage): Iterable<TopicCommits> {
+export function* commitsOf({ offsets }: GroupView, image: ClusterImage): Iterable<TopicCommits> {
   for (const [name, ofTopic] of offsets) {
     const topic = image.topics.byName(name)
     if (topic === undefined) continue

@@ -40,7 +40,12 @@ export const odradekRows: readonly ConfigKey[] = [
   long('odradek.producer.state.max.entries', -1, 'low', {
     mode: 'cluster-wide',
     valid: atLeast(-1),
-    does: 'Number of producer entries, one per producer id and replica, above which a broker evicts idle ones. -1 [derives it from the heap](limits.md#client-state); 0 means no limit.',
+    does: 'Number of producer entries, one per producer id and replica, above which a broker evicts idle ones. At 1.5 times this number it refuses new producer ids. -1 [derives it from the heap](limits.md#client-state); 0 means no limit.',
+  }),
+  int('odradek.producer.state.min.idle.ms', 900_000, 'low', {
+    mode: 'cluster-wide',
+    valid: atLeast(1),
+    does: "Time without a write before a producer can be [evicted](limits.md#client-state). Keep it above the producers' `delivery.timeout.ms`.",
   }),
   int('odradek.group.disconnect.timeout.ms', -1, 'low', {
     valid: atLeast(-1),

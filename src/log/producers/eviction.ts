@@ -1,28 +1,31 @@
-import type { Offset } from '../../base/units.ts'
+// Selects the producers that a partition forgets before they expire (decision 0078). Open transactions are never passed in.
+import type { Offset, Timestamp } from '../../base/units.ts'
 import type { ProducerEntry } from './producer-state.ts'
 
-/** A partition keeps this many producers besides those with an open transaction, whatever the budget. */
-const keptMin = 16
+/** One eviction removes at most an eighth of a partition's producers. */
+export function evictionSize(producers: number): number {
+  return Math.ceil(producers / 8)
+}
+
+/** The producers that this replica has not seen since `idleBefore`. Those that wrote least go first. */
+export function selectIdle(entries: readonly ProducerEntry[], idleBefore: Timestamp): readonly ProducerEntry[] {
+  return entries
+    .filter((it) => it.seenAt !== undefined && it.seenAt <= idleBefore)
+    .sort((a, b) => historyOf(a) - historyOf(b) || lastOffsetOf(a) - lastOffsetOf(b))
+    .slice(0, evictionSize(entries.length))
+}
 
 /**
- * Selects an eighth of a partition's producers for eviction (decision 0078). These stay:
- *
- *  1. Producers with an open transaction, which the fractions do not count.
- *  2. The half that wrote last, because they may still retry.
- *  3. The eighth that has been quiet for longest. They precede a flood, and `producer.id.expiration.ms` removes them.
- *  4. The quarter with the longest history among the others.
- *
- * The choice uses neither the client's identity, which followers lack, nor timestamps, which clients set.
+ * The producers that wrote first, up to the first one with a timestamp after `idleBefore`. A replica that replays or copies a log sees
+ * all producers at once, so only their timestamps, which clients set, can suggest which ones are idle.
  */
-export function selectForEviction(entries: readonly ProducerEntry[]): readonly ProducerEntry[] {
-  const candidates = entries.filter((entry) => entry.currentTxnFirstOffset < 0)
-  const eighth = Math.min(Math.floor(candidates.length / 8), candidates.length - keptMin)
-  if (eighth <= 0) return []
-  return candidates
+export function selectOldest(entries: readonly ProducerEntry[], idleBefore: Timestamp): readonly ProducerEntry[] {
+  let firstRecent: Offset = Infinity
+  for (const entry of entries) if (entry.lastTimestamp > idleBefore) firstRecent = Math.min(firstRecent, lastOffsetOf(entry))
+  return entries
+    .filter((it) => lastOffsetOf(it) < firstRecent)
     .sort((a, b) => lastOffsetOf(a) - lastOffsetOf(b))
-    .slice(eighth, 4 * eighth)
-    .sort((a, b) => historyOf(a) - historyOf(b))
-    .slice(0, eighth)
+    .slice(0, evictionSize(entries.length))
 }
 
 function lastOffsetOf({ markerOffset, batches }: ProducerEntry): Offset {

@@ -4,112 +4,136 @@ import { buildTestBatch, LogWorld } from '../../sim/log-world.ts'
 import { OpenFiles } from '../open-files.ts'
 import type { PartitionLog } from '../partition-log.ts'
 import { TailBudget } from '../tail.ts'
-import { appendData, appendMarker, now } from '../transactions/fixture.test.ts'
+import { appendData, now } from '../transactions/fixture.test.ts'
 import { partitionEntriesMax, ProducerBudget } from './producer-budget.ts'
 import { ProducerState } from './producer-state.ts'
 
 const entriesMax = 100
+const retryWindowMs = 60_000
 
-function boundedLogs() {
+function boundedLogs(capacity = 10_000) {
   const world = new LogWorld({ segmentBytes: 1 << 20 })
-  const budget: ProducerBudget = new ProducerBudget({
+  const broker = { now, nextProducerId: 1000, idleEvictions: 0, lostProducers: 0 }
+  const budget = new ProducerBudget({
     entriesMax: () => entriesMax,
-    onEvicted: (_partition, count) => assert.ok(budget.entries + count <= entriesMax + 1, 'the limit holds at all times'),
+    capacity: () => capacity,
+    retryWindowMs: () => retryWindowMs,
+    nextProducerId: () => broker.nextProducerId,
+    now: () => broker.now,
+    onEvicted: (_partition, count, mayRetry) => void (broker[mayRetry ? 'lostProducers' : 'idleEvictions'] += count),
   })
   const tail = new TailBudget({ tailBytesMax: 0, tailBytesPerLogMax: 0 }, world.disk)
   const shared = { files: new OpenFiles(world.disk, 8), tail, producers: budget }
   const open = (partition = 0, cleanShutdown = false) => world.open({ shared, partition, directory: `logs/t-${partition}`, cleanShutdown })
-  return { world, budget, open }
+  return { world, broker, budget, open }
 }
 
-function send(log: PartitionLog, producerId: number, baseSequence = 0): string {
-  return log.appendAsLeader(buildTestBatch({ producerId, baseSequence }), 0, now).kind
+/** Appends as the Produce handler does. */
+function send(log: PartitionLog, producerId: number, baseSequence = 0, timestamp = now): string {
+  if (!log.hasProducer(producerId) && !log.admitProducer(producerId)) return 'not admitted'
+  return log.appendAsLeader(buildTestBatch({ producerId, baseSequence, timestamp }), 0, now).kind
 }
 
-/** The id of each producer is 1000 plus its first offset. */
-function flood(log: PartitionLog, producers: number, batches = 1): void {
-  for (let i = 0; i < producers; i += 1) {
-    const producerId = 1000 + log.logEndOffset
-    for (let sequence = 0; sequence < batches; sequence += 1) assert.equal(send(log, producerId, sequence), 'appended')
-  }
+/** The id of each producer is 1000 plus its first offset. Returns the number of admitted producers. */
+function flood(log: PartitionLog, producers: number, timestamp = now): number {
+  const before = log.logEndOffset
+  for (let i = 0; i < producers; i += 1) send(log, 1000 + log.logEndOffset, 0, timestamp)
+  return log.logEndOffset - before
 }
 
-for (const batches of [1, 6]) {
-  test(`long-lived producers and open transactions outlast producers that write ${batches} batches each`, async () => {
-    const log = await boundedLogs().open()
-    const [earlier, quiet, open, committing] = [1, 2, 3, 4]
-    send(log, earlier)
-    flood(log, 150, batches)
-    const openedAt = log.logEndOffset
-    appendData(log, open)
-    for (let round = 0; round < 8; round += 1) {
-      if (round < 2) send(log, quiet, round)
-      appendData(log, committing, round)
-      appendMarker(log, 'COMMIT', committing, { producerEpoch: round + 1 })
-      flood(log, 30, batches)
-      assert.ok(log.hasProducer(committing))
-    }
-    assert.deepEqual([send(log, earlier), send(log, quiet, 1), send(log, quiet, 3)], ['duplicate', 'duplicate', 'refused'])
-    assert.equal(send(log, 1000 + log.logEndOffset - 30 * batches, batches - 1), 'duplicate')
-    assert.ok(log.hasOngoingTransaction(open, 0))
-    assert.equal(log.lastStableOffset(log.logEndOffset), openedAt)
-    assert.ok(log.describeProducers().length <= entriesMax)
-  })
-}
+test('a flood is refused, and every admitted producer stays idempotent, whatever its timestamps', async () => {
+  const { broker, open } = boundedLogs()
+  const log = await open()
+  assert.equal(flood(log, 500, 1), 150)
+  broker.now += retryWindowMs - 1
+  log.expireProducers(broker.now, 2 * retryWindowMs)
+  assert.equal(flood(log, 500), 0)
+  for (let id = 1000; id < 1150; id += 1) assert.equal(send(log, id), 'duplicate')
+  broker.now += 1
+  log.expireProducers(broker.now, 2 * retryWindowMs)
+  assert.equal(log.describeProducers().length, 0)
+})
 
-test('an evicted producer continues, and a smaller partition keeps its producers', async () => {
-  const { open } = boundedLogs()
+test('a flood refuses neither earlier producer ids, up to twice the limit, nor the producers of a small partition', async () => {
+  const { broker, open } = boundedLogs()
   const [flooded, other] = [await open(0), await open(1)]
   flood(flooded, 200)
-  flood(other, 40)
-  flood(flooded, 200)
-  assert.equal(other.describeProducers().length, 40)
-  assert.equal(flooded.hasProducer(1100), false)
-  assert.deepEqual([send(flooded, 1100, 1), send(flooded, 1100, 1)], ['appended', 'duplicate'])
+  broker.nextProducerId = 5000
+  assert.equal(send(flooded, 4000), 'not admitted')
+  for (let id = 0; id < 50; id += 1) assert.equal(send(flooded, id), 'appended')
+  assert.deepEqual([send(flooded, 50), send(flooded, 49, 1)], ['not admitted', 'appended'])
+  assert.equal(flood(other, 200), entriesMax / 2)
+})
+
+test('idle producers make way for new ones, those that wrote once first', async () => {
+  const { broker, open } = boundedLogs()
+  const log = await open()
+  const [quiet, transactional, active] = [1, 2, 3]
+  for (const id of [quiet, quiet, active]) send(log, id, log.hasProducer(id) ? 1 : 0)
+  appendData(log, transactional)
+  flood(log, 200)
+  broker.now += retryWindowMs
+  send(log, active, 1)
+  assert.equal(flood(log, 60), 60)
+  assert.deepEqual([log.hasProducer(1004), send(log, quiet, 1)], [false, 'duplicate'])
+  flood(log, 500)
+  assert.deepEqual([broker.idleEvictions, broker.lostProducers], [148, 0])
+  assert.deepEqual([send(log, active, 1), log.hasOngoingTransaction(transactional, 0)], ['duplicate', true])
+  assert.deepEqual([send(log, quiet, 2), send(log, quiet, 2)], ['appended', 'duplicate'])
 })
 
 for (const source of ['a snapshot', 'recovery']) {
-  test(`${source} with too many producers stays within the limit`, async () => {
-    const { world, budget, open } = boundedLogs()
+  async function reopen(capacity: number, fill: (log: PartitionLog) => void) {
+    const { world, open, ...rest } = boundedLogs(capacity)
     const unbounded = await world.open()
-    flood(unbounded, 200)
-    appendData(unbounded, 1)
-    flood(unbounded, 200)
+    fill(unbounded)
     if (source === 'recovery') unbounded.abandon()
     else await unbounded.close()
-    const log = await open(0, source !== 'recovery')
-    assert.ok(budget.entries <= entriesMax)
-    assert.equal(budget.entries, log.describeProducers().length)
-    assert.equal(log.lastStableOffset(log.logEndOffset), 200)
-    assert.equal(send(log, 1400), 'duplicate')
-    log.expireProducers(now + 1e9)
-    assert.equal(budget.entries, 1)
+    return { ...rest, log: await open(0, source !== 'recovery') }
+  }
+
+  test(`${source} keeps all producers after the limit was lowered`, async () => {
+    const { budget, log } = await reopen(10_000, (it) => flood(it, 1000, 1))
+    assert.deepEqual([budget.entries, send(log, 1000), send(log, 5000)], [1000, 'duplicate', 'not admitted'])
     await log.close()
     assert.equal(budget.entries, 0)
   })
+
+  test(`${source} with more producers than the heap allows drops those with old timestamps`, async () => {
+    const { broker, budget, log } = await reopen(entriesMax, (it) => {
+      flood(it, 500, now - retryWindowMs)
+      appendData(it, 1)
+      flood(it, 1)
+      flood(it, 199, 1)
+    })
+    assert.ok(budget.entries <= 3 * entriesMax)
+    assert.equal(budget.entries, log.describeProducers().length)
+    assert.equal(log.lastStableOffset(log.logEndOffset), 500)
+    assert.equal(broker.lostProducers, 0)
+    for (let id = 1501; id <= 1700; id += 1) assert.equal(send(log, id), 'duplicate')
+  })
+
+  test(`${source} reports the recent producers that the heap cannot hold`, async () => {
+    const { broker, budget } = await reopen(entriesMax, (it) => flood(it, 500))
+    assert.ok(budget.entries <= 3 * entriesMax)
+    assert.deepEqual([broker.idleEvictions, broker.lostProducers], [0, 500 - budget.entries])
+  })
 }
 
-test('open transactions may exceed the limit', async () => {
-  const { budget, open } = boundedLogs()
+test('open transactions may exceed the capacity', async () => {
+  const { budget, open } = boundedLogs(entriesMax)
   const log = await open()
-  for (let producerId = 0; producerId < 150; producerId += 1) appendData(log, producerId)
-  assert.equal(budget.entries, 150)
+  for (let producerId = 0; producerId < 350; producerId += 1) appendData(log, producerId)
+  assert.equal(budget.entries, 350)
 })
 
 test('one partition does not take all of a large budget', () => {
-  const budget = new ProducerBudget({ entriesMax: () => 5 * partitionEntriesMax, onEvicted: () => undefined })
+  const max = (): number => 5 * partitionEntriesMax
+  const clock = { retryWindowMs: () => retryWindowMs, now: () => now }
+  const budget = new ProducerBudget({ entriesMax: max, capacity: max, nextProducerId: () => 0, onEvicted: () => assert.fail(), ...clock })
   const state = new ProducerState(1, budget)
   budget.add(state, 't-0')
-  for (let id = 0; id <= partitionEntriesMax; id += 1)
-    state.apply({
-      producerId: id,
-      baseOffset: id,
-      producerEpoch: 0,
-      baseSequence: 0,
-      lastOffsetDelta: 0,
-      maxTimestamp: now,
-      transactional: false,
-      control: null,
-    })
-  assert.equal(state.size, 1 + (partitionEntriesMax * 7) / 8)
+  const batch = { producerEpoch: 0, baseSequence: 0, lastOffsetDelta: 0, maxTimestamp: now, transactional: false, control: null }
+  for (let id = 0; state.admit(id); id += 1) state.apply({ producerId: id, baseOffset: id, ...batch })
+  assert.equal(state.size, 1.5 * partitionEntriesMax)
 })

@@ -3,7 +3,6 @@ import type { Offset, Timestamp } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { ProducerDescription } from '../outcomes.ts'
 import { type CompletedTransaction, OpenTransactions } from '../transactions/open-transactions.ts'
-import { selectForEviction } from './eviction.ts'
 import type { ProducerAppend } from './producer-append.ts'
 import type { ProducerBudget } from './producer-budget.ts'
 import { UnreplicatedChanges } from './unreplicated-changes.ts'
@@ -37,6 +36,8 @@ export interface ProducerEntry {
   readonly currentTxnFirstOffset: Offset
   /** Set if the producer's last batch is a marker. It only orders evictions, and snapshots lack it. */
   readonly markerOffset?: Offset
+  /** When this replica last applied or loaded a batch of the producer, by its own clock. Missing in a log without a budget. */
+  readonly seenAt?: Timestamp | undefined
 }
 
 /** The writer of a leader's append. A coordinator's batches have no sequences, so only their epochs are checked. */
@@ -119,7 +120,9 @@ export class ProducerState {
   load(entries: Iterable<ProducerEntry>, offset: Offset, now: Timestamp): void {
     this.entries = new Map()
     this.budget?.recount(this)
-    for (const entry of entries) {
+    const seenAt = this.budget?.now()
+    for (const stored of entries) {
+      const entry = seenAt === undefined ? stored : { ...stored, seenAt }
       if (isTransactional(entry)) this.unreplicated ??= new UnreplicatedChanges()
       if (this.isExpired(entry, now)) continue
       this.entries.set(entry.producerId, entry)
@@ -163,7 +166,7 @@ export class ProducerState {
   apply(append: ProducerAppend): CompletedTransaction | null {
     const { producerId } = append
     const before = this.entries.get(producerId)
-    const after = nextEntry(before, append)
+    const after = nextEntry(before, append, this.budget?.now())
     if (after === undefined) return null
     if (isResetMarker(append)) {
       this.load([after], append.baseOffset + 1, Number(append.maxTimestamp))
@@ -207,12 +210,23 @@ export class ProducerState {
     this.budget?.recount(this)
   }
 
-  /** Removes some idle producers as if they had expired, and returns their number. */
-  evict(): number {
-    const evicted = selectForEviction(this.listProducers())
+  /** Whether a leader may append the first batch of a producer. */
+  admit(producerId: number): boolean {
+    return this.budget?.admit(this, producerId) ?? true
+  }
+
+  /** Removes producers as if they had expired, and returns their number. `select` gets those without an open transaction. */
+  evict(select: (entries: readonly ProducerEntry[]) => readonly ProducerEntry[]): number {
+    const evicted = select(this.listProducers().filter((entry) => entry.currentTxnFirstOffset < 0))
     for (const { producerId } of evicted) this.entries.delete(producerId)
     this.budget?.recount(this)
     return evicted.length
+  }
+
+  /** The producer of the earliest open transaction. */
+  oldestTransaction(): ProducerEntry | undefined {
+    const { firstProducerId } = this.open
+    return firstProducerId === undefined ? undefined : this.entries.get(firstProducerId)
   }
 
   describe(): readonly ProducerDescription[] {
@@ -244,6 +258,8 @@ export class ProducerState {
 
   private isExpired(entry: ProducerEntry, now: Timestamp): boolean {
     if (entry.producerId === resetProducerId) return false
+    // Clients set the timestamps, so a producer that writes old records may still retry.
+    if (entry.seenAt !== undefined && now - entry.seenAt < Math.min(this.expirationMs, this.budget?.retryWindowMs ?? 0)) return false
     return entry.currentTxnFirstOffset < 0 && now - Number(entry.lastTimestamp) >= this.expirationMs
   }
 }
@@ -259,9 +275,9 @@ function hasAllBatches({ epoch, batches }: ProducerEntry): boolean {
 }
 
 /** Returns the entry after the batch. Undefined if the producer is unknown and the batch is a control batch other than a marker. */
-export function nextEntry(before: ProducerEntry | undefined, append: ProducerAppend): ProducerEntry | undefined {
+export function nextEntry(before: ProducerEntry | undefined, append: ProducerAppend, seenAt?: Timestamp): ProducerEntry | undefined {
   const { control } = append
-  if (control !== null) return control.type === 'other' ? before : afterMarker(before, append, control.coordinatorEpoch)
+  if (control !== null) return control.type === 'other' ? before : { ...afterMarker(before, append, control.coordinatorEpoch), seenAt }
   const batch: ProducerBatch = {
     lastSequence: append.baseSequence < 0 ? noSequence : addToSequence(append.baseSequence, append.lastOffsetDelta),
     lastOffset: append.baseOffset + append.lastOffsetDelta,
@@ -278,6 +294,7 @@ export function nextEntry(before: ProducerEntry | undefined, append: ProducerApp
     coordinatorEpoch: before?.coordinatorEpoch ?? -1,
     lastTimestamp: append.maxTimestamp,
     currentTxnFirstOffset: openTxn < 0 && append.transactional ? append.baseOffset : openTxn,
+    seenAt,
   }
 }
 

@@ -44,6 +44,10 @@ export class OpenTransactions {
     return this.earliest
   }
 
+  get firstProducerId(): number | undefined {
+    return this.firstOffsets.keys().next().value
+  }
+
   /** Returns the transaction that the batch ends. A marker without preceding data ends none. */
   apply({ producerId, baseOffset, transactional, control }: ProducerAppend): CompletedTransaction | null {
     if (control === null) {

@@ -140,10 +140,10 @@ function healthStateOf({ node, broker, caller }: RequestContext, probed: ProbeRe
     const { endpoints = [], rack = null, fenced: isFenced = true } = image.brokers.byId(id) ?? {}
     const endpoint = endpoints.find((it) => 'value' in listener && it.name === listener.value.name)
     const logs = isFenced ? undefined : probed.brokers.get(id)
-    const { failure = null, directories = [], cannotReach = [], report, tieredTopics } = logs ?? {}
+    const { failure = null, directories = [], cannotReach = [], report, tieredTopics, clientFindings } = logs ?? {}
     const address = endpoint === undefined ? null : addressOf(endpoint)
     const inMaintenance = isInMaintenance(image, id)
-    return { id, address, rack, isFenced, failure, directories, cannotReach, report, tieredTopics, inMaintenance }
+    return { id, address, rack, isFenced, failure, directories, cannotReach, report, tieredTopics, clientFindings, inMaintenance }
   }
   const topics = new Set(partitions.map((it) => it.topic))
   return {

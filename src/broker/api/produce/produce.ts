@@ -374,7 +374,11 @@ class ProduceOperation implements BatchSource {
     const outOfOrder = this.firstBatches.check(topicKey, partition, header)
     if (outOfOrder !== null) return refusedBatch(partition, outOfOrder)
     const { producerId } = header
-    if (producerId >= 0 && !partition.log.hasProducer(producerId)) this.deps.clientState.onNewProducer(producerId, this.context)
+    if (producerId >= 0 && !partition.log.hasProducer(producerId)) {
+      const refusal = this.deps.clientState.onNewProducer(producerId, partition, this.context)
+      // Java, librdkafka and kafkajs all retry this error, and know that the batch was not stored.
+      if (refusal !== null) return refused(partition.partition, ErrorCode.NOT_ENOUGH_REPLICAS, refusal)
+    }
     const isLent = isLong && this.request.acks === acksAll
     try {
       const outcome = partition.appendAsLeader(viewBytes(records), now, isLent)
