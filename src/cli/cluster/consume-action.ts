@@ -55,7 +55,9 @@ export async function consume(context: Context, topics: readonly string[], flags
       context.note('Waiting for new records. Pass --from start to read the existing ones.')
     if (reset !== undefined)
       context.note(
-        `Offset ${reset.from} of ${partitionName(reset.topic, reset.partition)} is not in the log. Continuing at offset ${reset.to}.`,
+        reset.to < reset.from
+          ? `${partitionName(reset.topic, reset.partition)} was truncated below offset ${reset.from}. Continuing at offset ${reset.to}.`
+          : `Offset ${reset.from} of ${partitionName(reset.topic, reset.partition)} is not in the log. Continuing at offset ${reset.to}.`,
       )
     if (records.length > 0) for await (const part of decoder?.decode(records) ?? [records]) await context.write(format(part))
     count += records.length

@@ -1,6 +1,6 @@
 import { addTo, grouped } from '../../../base/grouped.ts'
 import { TimeSlices } from '../../../base/time-slices.ts'
-import { type Millis, type NodeId, type Offset, partitionName, type TopicPartition } from '../../../base/units.ts'
+import { type Millis, NO_EPOCH, type NodeId, type Offset, partitionName, type TopicPartition } from '../../../base/units.ts'
 import { VisibleBatches } from './visible-batches.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { CodecUnavailableError, DecompressedTooLargeError } from '../../../protocol/compression/outcomes.ts'
@@ -15,6 +15,7 @@ import { possiblyRemote } from '../offsets.ts'
 import { batchRecords } from './batch-records.ts'
 import { isConnectionFailure, LeaderCache, retryBackoffMs, singleAttempt, unavailability } from './leader-cache.ts'
 import { resolvePosition } from './positions.ts'
+import { ReadEpochs } from './read-epochs.ts'
 import type { ConsumedRecord } from './topic-record.ts'
 
 const remoteTimeoutText = 'The remote storage did not deliver the records in time. Run `odradek health`.'
@@ -54,7 +55,7 @@ export interface ReadProgress {
   readonly offsetsRemaining: number
 }
 
-/** Retention or truncation has removed the offset that was to be read next. */
+/** Retention has removed the offset that was to be read next, or a truncation has removed records that were read. */
 export interface OffsetReset extends TopicPartition {
   readonly from: Offset
   readonly to: Offset
@@ -70,6 +71,7 @@ export interface RecordPage {
 interface Cursor extends TopicPartition {
   offset: Offset
   endOffset: Offset
+  readonly epochs: ReadEpochs
   /** The time spent on failed attempts since the last success. The time that the caller takes does not count. */
   failingMs: Millis
 }
@@ -94,6 +96,10 @@ const partitionBytesMaxDefault = 1024 * 1024
 const firstRecordBytesMax = 32 * 1024
 const decompressedBytesMaxDefault = 128 * 1024 * 1024
 const pageRecordsMax = 500
+
+function newCursor({ topic, partition, offset, endOffset }: OffsetRange): Cursor {
+  return { topic, partition, offset, endOffset, epochs: new ReadEpochs(), failingMs: 0 }
+}
 
 function isDecodingError(error: unknown): error is Error {
   return error instanceof MalformedError || error instanceof DecompressedTooLargeError || error instanceof CodecUnavailableError
@@ -130,7 +136,7 @@ export class Fetcher {
     this.leaders = new LeaderCache(client, [...new Set(ranges.map((it) => it.topic))])
     this.slices = new TimeSlices(client.ports.clock)
     this.partitionCounts = new Map([...grouped(ranges, (it) => it.topic)].map(([topic, own]) => [topic, own.length]))
-    const cursors = ranges.map(({ topic, partition, offset, endOffset }) => ({ topic, partition, offset, endOffset, failingMs: 0 }))
+    const cursors = ranges.map(newCursor)
     this.positions = cursors
     this.cursors = new Set(cursors.filter((it) => !this.isFinished(it)))
   }
@@ -154,7 +160,7 @@ export class Fetcher {
   private addNewPartitions(): void {
     for (const [topic, count] of this.partitionCounts) {
       for (let partition = count; partition < this.leaders.partitionCount(topic); partition += 1) {
-        this.cursors.add({ topic, partition, offset: 0, endOffset: 0, failingMs: 0 })
+        this.cursors.add(newCursor({ topic, partition, offset: 0, endOffset: 0 }))
         this.partitionCounts.set(topic, partition + 1)
       }
     }
@@ -199,6 +205,8 @@ export class Fetcher {
         partition: it.partition,
         currentLeaderEpoch: this.leaders.leaderOf(it).epoch,
         fetchOffset: it.offset,
+        // Outdated metadata can name a leader that precedes the records that were read.
+        lastFetchedEpoch: it.epochs.latest <= this.leaders.leaderOf(it).epoch ? it.epochs.latest : NO_EPOCH,
         partitionMaxBytes,
       })),
     }))
@@ -233,7 +241,8 @@ export class Fetcher {
     for (const cursor of cursors) {
       const data = dataOf(cursor)
       try {
-        if (awaitingStore.has(cursor)) this.onError(cursor, ErrorCode.REQUEST_TIMED_OUT, tookMs, remoteTimeoutText)
+        if (data?.errorCode === ErrorCode.NONE && data.divergingEpoch.epoch >= 0) yield this.rewind(cursor, data)
+        else if (awaitingStore.has(cursor)) this.onError(cursor, ErrorCode.REQUEST_TIMED_OUT, tookMs, remoteTimeoutText)
         else if (data?.errorCode === ErrorCode.NONE) yield* this.advance(cursor, data, isExhausted)
         else if (data?.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) yield await this.resetOffset(cursor, tookMs)
         else if (data !== undefined) this.onError(cursor, data.errorCode, tookMs)
@@ -288,6 +297,7 @@ export class Fetcher {
     const visible = new VisibleBatches(bytes, abortedTransactions ?? [])
     for (const batch of batchHeaders(bytes)) {
       if (this.isFinished(cursor)) return
+      cursor.epochs.onBatch(batch.header.leaderEpoch, Math.max(cursor.offset, batch.header.baseOffset))
       const isWanted = visible.admit(batch) && selectsBatch?.(cursor, batch.header) !== false
       for (const record of isWanted ? this.recordsOf(cursor, bytes, batch) : []) {
         if (typeof record !== 'object' || record.offset < cursor.offset) yield
@@ -313,8 +323,20 @@ export class Fetcher {
     }
   }
 
+  /** The log was truncated, and may have other records at the offsets that were read. */
+  private rewind(cursor: Cursor, { divergingEpoch, highWatermark }: PartitionData): RecordPage {
+    const { topic, partition, offset: from } = cursor
+    const to = Math.min(from, cursor.epochs.divergingOffset(divergingEpoch))
+    cursor.epochs.truncateFrom(to)
+    cursor.offset = to
+    cursor.endOffset = Math.min(cursor.endOffset, Math.max(to, highWatermark))
+    return to === from ? this.page([]) : { ...this.page([]), reset: { topic, partition, from, to } }
+  }
+
   private async resetOffset(cursor: Cursor, tookMs: Millis): Promise<RecordPage> {
     const { topic, partition, offset: from } = cursor
+    // The error can also mean that the log no longer has the epoch.
+    cursor.epochs.truncateFrom(0)
     const [resolved] = await resolvePosition(this.client, [cursor], { type: 'offset', offset: from })
     if (resolved === undefined || resolved.offset === from) {
       this.onError(cursor, ErrorCode.OFFSET_NOT_AVAILABLE, tookMs)

@@ -1,0 +1,27 @@
+import { type Epoch, NO_EPOCH, type Offset } from '../../../base/units.ts'
+
+/** After a truncation of more epochs than this, reading continues at the offset that the leader names. */
+const epochsMax = 100
+
+/** The leader epochs of the batches that a consumer has read from one partition. They reveal a truncation of the log (KIP-320). */
+export class ReadEpochs {
+  /** Ascending. `offset` is the first offset that was read in the epoch. */
+  private entries: { readonly epoch: Epoch; readonly offset: Offset }[] = []
+
+  get latest(): Epoch {
+    return this.entries.at(-1)?.epoch ?? NO_EPOCH
+  }
+
+  onBatch(epoch: Epoch, offset: Offset): void {
+    if (epoch > this.latest && this.entries.push({ epoch, offset }) > epochsMax) this.entries.shift()
+  }
+
+  /** The leader has none of the later epochs, and `epoch` ends at `endOffset` there. Returns the first offset at which the logs may differ. */
+  divergingOffset({ epoch, endOffset }: { readonly epoch: Epoch; readonly endOffset: Offset }): Offset {
+    return Math.min(endOffset, this.entries.find((it) => it.epoch > epoch)?.offset ?? Infinity)
+  }
+
+  truncateFrom(offset: Offset): void {
+    this.entries = this.entries.filter((it) => it.offset < offset)
+  }
+}
