@@ -131,7 +131,7 @@ export class BrokerNode {
     this.shares = new SharePartitionManager(this.context, {
       persister: this.shareState.persister,
       deadLetters: this.deadLetters,
-      leaseUntil: () => this.metadataManager.leaseUntil,
+      leaseUntil: () => this.metadataManager.readLeaseUntil,
     })
     this.groups = this.createGroupCoordinator()
     this.rejoinChannel = new BrokerChannel(this.context, `broker-${config.nodeId}-kafkajs-rejoin`)
@@ -372,7 +372,7 @@ export class BrokerNode {
       },
       settings,
       wakeQueue,
-      leaseUntil: () => this.metadataManager.leaseUntil,
+      leaseUntil: () => this.metadataManager.readLeaseUntil,
       onDiskError: (partition, error) => this.logDirs.onDiskError(partition, error),
     })
   }

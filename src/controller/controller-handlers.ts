@@ -33,6 +33,7 @@ import { describeConfigsHandler } from '../network/server/describe-configs.ts'
 import { type ConnectionContext, type Handler, type HandlersOf, handlerTable, type HandlerTable } from '../network/server/handlers.ts'
 import { saslHandlers } from '../network/server/sasl-listener.ts'
 import { describedController } from './controller-config.ts'
+import { withElectionHorizon } from './election-horizon.ts'
 import { describeControllersHandler } from './describe-controllers.ts'
 import type { ControllerQuorum } from '../metadata/quorum/metadata-log-server.ts'
 import { metadataLogHandlers, raftHandlers } from '../metadata/quorum/raft-handlers.ts'
@@ -149,7 +150,9 @@ function heartbeatHandler(deps: ControllerHandlerDeps): Handler<'brokerHeartbeat
       request: lost ? { ...request, wantFence: true } : request,
       context: { version: context.apiVersion },
     } as const
-    return submitCommand<'brokerHeartbeat'>(deps, command)
+    return submitCommand<'brokerHeartbeat'>(deps, command).then((response) =>
+      withElectionHorizon(response, deps.quorum.describeQuorum(), deps.config.controllerQuorumFetchTimeoutMs),
+    )
   }
 }
 

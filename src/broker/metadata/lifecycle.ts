@@ -6,6 +6,7 @@ import { type Millis, NO_OFFSET, type NodeId, type Offset, type Uuid } from '../
 import { lossCheckKey } from '../../metadata/quorum-recovery.ts'
 import { apis } from '../../protocol/apis.ts'
 import { type BusyPartitions, busyPartitionsField } from '../../protocol/busy-partitions.ts'
+import { electionHorizonField, silentHeartbeatsMin } from '../../protocol/election-horizon.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { type UnreachableBroker, unreachableBrokersField } from '../../protocol/unreachable-brokers.ts'
 import { type LogEnd, logEndsField, logEndsRequestField, type RequestedLogs } from '../../protocol/log-end-fields.ts'
@@ -114,6 +115,8 @@ export class BrokerLifecycle {
   private timer: Timer | null = null
   /** The send time of the last heartbeat whose response showed the broker as unfenced. */
   private leaseStartedAt: Millis = -Infinity
+  /** The earliest election of a successor of the controller that granted the lease, counted from its start. */
+  private electionInMs: Millis = Infinity
   /** When heartbeats began to fail. */
   private outage: { readonly since: Millis; readonly logLimiter: LogRateLimiter } | null = null
   private readonly rejectionLogLimiter = new LogRateLimiter(failureLogIntervalMs)
@@ -329,6 +332,13 @@ export class BrokerLifecycle {
     return this.leaseStartedAt + this.options.sessionTimeoutMs
   }
 
+  /** Like `leaseUntil`, and also holds if the controller that granted the lease was cut off from its quorum. */
+  get readLeaseUntil(): Millis {
+    const { sessionTimeoutMs, heartbeatIntervalMs } = this.options
+    const graceMs = Math.min(sessionTimeoutMs, silentHeartbeatsMin * heartbeatIntervalMs)
+    return this.leaseStartedAt + Math.min(sessionTimeoutMs, this.electionInMs + graceMs)
+  }
+
   /**
    * Kafka's controller unfences a broker that has replayed its registration, even if it has not replayed the loss of its leaderships. A
    * broker without a lease may have been fenced, so it reports no offset until its metadata shows that. If it was not fenced, the response
@@ -378,7 +388,10 @@ export class BrokerLifecycle {
       )
       this.onHeartbeatSucceeded()
       if (incarnation !== this.incarnation) return
-      if (response.errorCode === ErrorCode.NONE) this.leaseStartedAt = response.isFenced ? -Infinity : sentAt
+      if (response.errorCode === ErrorCode.NONE) {
+        this.leaseStartedAt = response.isFenced ? -Infinity : sentAt
+        this.electionInMs = electionHorizonField.read(response)?.inMs ?? Infinity
+      }
       await this.handleResponse(response)
     } catch (error) {
       if (!(error instanceof NoControllerError)) throw error

@@ -80,6 +80,11 @@ export class MetadataManager {
     return Math.min(this.lifecycle.leaseUntil, this.quorum.sessionUntil)
   }
 
+  /** The lease for responses that clients rely on and that write nothing: committed offsets, and records for share groups. */
+  get readLeaseUntil(): Millis {
+    return Math.min(this.leaseUntil, this.lifecycle.readLeaseUntil)
+  }
+
   /** Resolves when the controller has unfenced the broker, which a conflict about the metadata postpones. @throws RegistrationRefusedError */
   async start(previousBrokerEpoch: Offset, incarnationId: Uuid): Promise<void> {
     this.incarnationId = incarnationId

@@ -3,6 +3,7 @@ import type { BrokerImage } from '../../../metadata/brokers-image.ts'
 import { kafkaSessionTimes, type SessionTimes } from '../../../config/session-times.ts'
 import { declaredSessionTimes, isOdradekBroker, type RegisteredFeature } from '../../../metadata/session-times.ts'
 import { fastFencesMax, fastFenceWindowMs } from '../settings.ts'
+import { silentHeartbeatsMin } from '../../../protocol/election-horizon.ts'
 
 /** The part of a broker's registration that its session depends on. */
 interface Registration {
@@ -35,9 +36,6 @@ interface Session {
   /** Exclusive end offset of the records that this controller wrote for the broker's heartbeats. */
   heartbeatRecordsEnd: Offset
 }
-
-/** Missed heartbeats after which a new incarnation may replace the old one. */
-const silentHeartbeatsMin = 3
 
 /** The longest a session is extended while all brokers are silent. Equals Kafka's default `broker.session.timeout.ms`. */
 const extendedSessionMsMax: Millis = kafkaSessionTimes.sessionTimeoutMs
