@@ -74,10 +74,12 @@ test('a node with a heap of 96 MiB survives floods of producers, groups and tran
   t.diagnostic(`refused after ${groups} groups and ${ids} transactional ids`)
   const wire = await connect(port)
   t.after(() => wire.close())
+  const errors = new Set()
   for (let id = 0; id < producerIds; id += batchesPerRequest) {
     const { responses } = await wire.call('produce', 9, produceRequest(id, batchesPerRequest))
-    assert.ok(responses[0].partitionResponses.every(({ errorCode }) => errorCode === 0))
+    for (const { errorCode } of responses[0].partitionResponses) errors.add(errorCode)
   }
+  assert.deepEqual([...errors], [0, ErrorCode.NOT_ENOUGH_REPLICAS])
   assert.match(server.output(), /max.entries=24576: .* came from client 'odradek-rig'/)
 
   await server.stop('SIGKILL')

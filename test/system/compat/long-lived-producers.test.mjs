@@ -1,9 +1,10 @@
-// One idempotent producer of each client library keeps producing while its topic is re-created, emptied and moved to another leader.
+// One idempotent producer of each client library keeps producing while its topic is re-created, emptied and moved to another leader,
+// and while the broker refuses new producers.
 import assert from 'node:assert/strict'
 import { createInterface } from 'node:readline'
 import { after, before, describe, test } from 'node:test'
 import { Kafka, logLevel, Partitioners } from 'kafkajs'
-import { recordsOf } from '../../rig/build.mjs'
+import { buildBatch, ErrorCode, recordsOf } from '../../rig/build.mjs'
 import { until } from '../../rig/cluster.mjs'
 import { javaProgram } from '../../rig/java.mjs'
 import { pythonProgram, without } from '../../rig/peers.mjs'
@@ -134,6 +135,43 @@ describe('a long-lived idempotent producer', { concurrency: true }, () => {
         return (await askLeader(topic, 'describeConfigs', 4, { resources })).results[0].configs[0].value === '-1'
       })
       await writeAndRead('after-retention')
+    })
+  }
+})
+
+describe('a new idempotent producer at the limit on producer state', () => {
+  for (const { name: topic, skip, open } of clients) {
+    test(`${topic}: retries until other producers are idle, and stores every record once and in order`, { skip }, async (t) => {
+      const cluster = await startSteadyCluster({ nodes: 1, http: true, properties: { 'odradek.producer.state.max.entries': 20 } })
+      t.after(() => cluster.stop())
+      const [node] = cluster.nodes
+      const call = (...request) => ask(node.port, ...request, timeoutMs)
+      const topics = [{ name: topic, numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] }]
+      await call('createTopics', 7, { topics, timeoutMs })
+      const partitionData = Array.from({ length: 50 }, (_, index) => ({
+        index: 0,
+        records: buildBatch({ timestamp: Date.now(), producerId: 1e6 + index, producerEpoch: 0, baseSequence: 0 }, [{ value: null }]),
+      }))
+      const flood = await call('produce', 9, { acks: -1, timeoutMs, topicData: [{ name: topic, partitionData }] })
+      assert.equal(flood.responses[0].partitionResponses.at(-1).errorCode, ErrorCode.NOT_ENOUGH_REPLICAS)
+
+      const producer = await open(cluster.bootstrap)
+      t.after(() => producer.close())
+      const values = Array.from({ length: 20 }, (_, index) => `v${index}`)
+      const isRefused = async () =>
+        Number(/refusals_total\{state="producers"\} (\d+)/.exec(await (await fetch(`${node.httpUrl}/metrics`)).text())?.[1]) > 20
+      const makeOthersIdle = async () => {
+        await until('the producer is refused', isRefused, { timeoutMs })
+        const configs = [{ name: 'odradek.producer.state.min.idle.ms', configOperation: 0, value: '1' }]
+        await call('incrementalAlterConfigs', 1, { resources: [{ resourceType: 4, resourceName: '', configs }], validateOnly: false })
+      }
+      await Promise.all([producer.send(topic, values), makeOthersIdle()])
+      const wanted = [{ topic, partitions: [{ partition: 0, fetchOffset: 30, partitionMaxBytes: 1 << 20 }] }]
+      const { responses } = await call('fetch', 12, { maxWaitMs: 0, minBytes: 0, maxBytes: 1 << 20, topics: wanted })
+      assert.deepEqual(
+        recordsOf(responses[0].partitions[0].records).map(({ value }) => String(value)),
+        values,
+      )
     })
   }
 })
