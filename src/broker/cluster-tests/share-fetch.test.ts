@@ -274,6 +274,22 @@ test('a group that is created again with the same state epoch does not continue 
   assert.deepEqual((await queue.member('2').fetch()).values, ['a', 'b'])
 })
 
+test('an expired member of a deleted group cannot make a new group with the same id skip records', async () => {
+  const queue = await Queue.start({ broker: { 'offsets.topic.num.partitions': '1', 'offsets.topic.replication.factor': '1' } })
+  const { world } = queue
+  await ask(world, 1, apis.findCoordinator, { keyType: 0, coordinatorKeys: [groupId] })
+  const topics = [{ topicName: 't', partitions: [{ partitionIndex: 0, startOffset: 0 }] }]
+  const create = async () => assert.equal((await ask(world, 1, apis.alterShareGroupOffsets, { groupId, topics })).errorCode, 0)
+  await queue.produce(batchOf('a', 'b'))
+  await create()
+  const expired = queue.member('1')
+  assert.equal(await expired.acquire(), '0-1:1')
+  assert.equal((await ask(world, 1, apis.deleteGroups, { groupsNames: [groupId] })).results[0]?.errorCode, 0)
+  await create()
+  assert.equal(await expired.acknowledge([range(0, 1, ACCEPT)]), 'NOT_LEADER_OR_FOLLOWER')
+  assert.deepEqual((await queue.member('2').fetch()).values, ['a', 'b'])
+})
+
 test('a held dead letter of a deleted group does not move the start offset of a new group with the same id', async () => {
   const queue = await Queue.start({ group: { 'errors.deadletterqueue.topic.name': 'dlq.t' } })
   await queue.produce(batchOf('a', 'b', 'c'))

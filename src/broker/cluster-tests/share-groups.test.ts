@@ -4,15 +4,21 @@ import type { NodeId } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
+import type { RequestOf } from '../../network/server/handlers.ts'
 import { ask, batchOf, createTopic, produceRaw } from '../../sim/cluster-requests.ts'
-import { ClusterWorld } from '../../sim/cluster-world.ts'
+import { ClusterWorld, type ClusterWorldOptions } from '../../sim/cluster-world.ts'
 
 const groupId = 'g'
 const partitions = [0, 1, 2]
 const join = { groupId, memberId: 'a', memberEpoch: 0, subscribedTopicNames: ['t'] }
 
-async function cluster(): Promise<ClusterWorld> {
-  const world = new ClusterWorld(3, 1, { 'offsets.topic.num.partitions': '1', 'share.coordinator.state.topic.num.partitions': '3' })
+async function cluster(options: ClusterWorldOptions = {}): Promise<ClusterWorld> {
+  const world = new ClusterWorld(
+    3,
+    1,
+    { 'offsets.topic.num.partitions': '1', 'share.coordinator.state.topic.num.partitions': '3' },
+    options,
+  )
   await world.startAll()
   await createTopic(world, 't', 3, {}, partitions.length)
   await ask(world, 1, apis.findCoordinator, { keyType: 0, coordinatorKeys: [groupId] })
@@ -78,4 +84,46 @@ test('the next coordinator finishes an initialization that a crash interrupted',
   await world.until(() => ![first, -1].includes(world.partition(OFFSETS_TOPIC, 0)?.leader ?? -1), 30_000)
   world.start(first)
   await untilAssigned(world)
+})
+
+test('late requests of a reset and of a deleted group change nothing in a new group with the same id', async () => {
+  const initializations: RequestOf<'initializeShareGroupState'>[] = []
+  const deletions: RequestOf<'deleteShareGroupState'>[] = []
+  const world = await cluster({
+    wrapHandlers: (handlers) => {
+      const { initializeShareGroupState = assert.fail(), deleteShareGroupState = assert.fail() } = handlers
+      return {
+        ...handlers,
+        initializeShareGroupState: (request, context) => {
+          initializations.push(request)
+          return initializeShareGroupState(request, context)
+        },
+        deleteShareGroupState: (request, context) => {
+          deletions.push(request)
+          return deleteShareGroupState(request, context)
+        },
+      }
+    },
+  })
+  const topicId = world.image().topics.byName('t')?.id ?? assert.fail()
+  const reset = async (startOffset: number): Promise<void> => {
+    const topics = [{ topicName: 't', partitions: partitions.map((partitionIndex) => ({ partitionIndex, startOffset })) }]
+    assert.equal((await ask(world, coordinator(world), apis.alterShareGroupOffsets, { groupId, topics })).errorCode, ErrorCode.NONE)
+  }
+  await reset(1)
+  await reset(9)
+  await ask(world, coordinator(world), apis.deleteGroups, { groupsNames: [groupId] })
+  await reset(2)
+  const progress = partitions.map((partition) => ({ partition, stateEpoch: -1, leaderEpoch: -1, startOffset: 3, stateBatches: [] }))
+  const late = { initializations: [...initializations], deletions: [...deletions] }
+  assert.ok(late.initializations.length >= 3 && late.deletions.length >= 1)
+  for (const node of [1, 2, 3]) {
+    await ask(world, node, apis.writeShareGroupState, { groupId, topics: [{ topicId, partitions: progress }] })
+    for (const request of late.initializations) await ask(world, node, apis.initializeShareGroupState, request)
+    for (const request of late.deletions) await ask(world, node, apis.deleteShareGroupState, request)
+  }
+  assert.deepEqual(
+    (await offsets(world, partitions)).map(([, startOffset]) => startOffset),
+    [3, 3, 3],
+  )
 })

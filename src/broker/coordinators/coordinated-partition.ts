@@ -159,6 +159,11 @@ export class CoordinatedPartition<Command, Rec, Reply> implements Sleeper {
     return this.isActive ? this.host.stateMachine : null
   }
 
+  /** Where the records of the next command go. The positions of committed records grow across leaders. */
+  get position(): { readonly coordinatorEpoch: Epoch; readonly offset: Offset } {
+    return { coordinatorEpoch: this.hosted.replica.leaderEpoch, offset: this.hosted.log.logEndOffset }
+  }
+
   /** The number of parked commands and unsent responses. */
   get waiting(): number {
     return this.host.waiting

@@ -2,7 +2,7 @@ import { assert } from '../../base/assert.ts'
 import type { ContainedErrors } from '../../base/containment.ts'
 import type { DiskError, Log } from '../../base/ports.ts'
 import { replyTo } from '../../base/reply-to.ts'
-import { type Millis, NEVER, type Uuid } from '../../base/units.ts'
+import { type Millis, NEVER, NO_UUID, type Uuid } from '../../base/units.ts'
 import type {
   ApiCommandOf,
   ApiReply,
@@ -16,6 +16,7 @@ import { GroupStateMachine, type GroupView } from '../../coordinators/groups/gro
 import type { GroupLogRecord } from '../../coordinators/groups/records/group-record.ts'
 import { GroupBudget } from '../../coordinators/groups/memory/group-budget.ts'
 import { overBudgetReply, refusedReply } from '../../coordinators/groups/replies.ts'
+import { noStateVersion } from '../../coordinators/share/state/state-version.ts'
 import type { AppendOrigin } from '../../log/append-plan.ts'
 import { type ClusterChanges, changedPartitions } from '../../metadata/changes.ts'
 import type { OffsetsRestore, StagedOnBroker } from '../../protocol/deleted-topics.ts'
@@ -204,9 +205,11 @@ export class GroupCoordinator implements GroupCoordinatorPort {
   async submit<K extends GroupApi>(groupId: string, command: ApiCommandOf<K>): Promise<GroupResponse<K>> {
     const running = this.stateChanges.runningFor(groupsChangedByAdmin(asCommand(command)))
     if (running.length > 0) await Promise.allSettled(running)
+    const position = this.partitions.get(this.partitionFor(groupId))?.position
     const reply = this.refuseIfOverBudget(groupId, asCommand(command)) ?? (await this.submitTo(groupId, asCommand(command)))
     if (!hasStateChanges(reply)) return responseOf(command, reply)
-    const completed = this.stateChanges.run(reply)
+    const offsetsTopicId = this.options.image.topics.byName(OFFSETS_TOPIC)?.id ?? NO_UUID
+    const completed = this.stateChanges.run(reply, { ...noStateVersion, offsetsTopicId, ...position })
     if (reply.api !== 'shareGroupHeartbeat') return responseOf(command, await completed)
     completed.catch((error: unknown) =>
       this.options.containedErrors.report('coordinator', 'Failed to initialize the state of a share group', error),

@@ -6,6 +6,7 @@ import { type StateChangeOutcome, withOutcome } from '../../coordinators/groups/
 import type { ShareStateChange, StateFailures } from '../../coordinators/groups/share/state-partitions.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import type { SharePartitionKey, StateResult } from '../../coordinators/share/state/share-state.ts'
+import type { StateVersion } from '../../coordinators/share/state/state-version.ts'
 import type { Persister } from '../share/persister.ts'
 
 export interface ShareStateChangesDeps {
@@ -30,14 +31,14 @@ export class ShareStateChanges {
     return groupIds.flatMap((groupId) => this.running.get(groupId) ?? [])
   }
 
-  /** Runs the reply's changes, and adds their outcomes to it. */
-  async run(reply: ApiReply): Promise<ApiReply> {
-    const outcomes = await Promise.all((reply.stateChanges ?? []).map((change) => this.track(change)))
+  /** Runs the reply's changes, and adds their outcomes to it. `version` is the log position at which they were decided. */
+  async run(reply: ApiReply, version: StateVersion): Promise<ApiReply> {
+    const outcomes = await Promise.all((reply.stateChanges ?? []).map((change) => this.track(change, version)))
     return outcomes.reduce(withOutcome, reply)
   }
 
-  private async track(change: ShareStateChange): Promise<StateChangeOutcome> {
-    const outcome = this.apply(change)
+  private async track(change: ShareStateChange, version: StateVersion): Promise<StateChangeOutcome> {
+    const outcome = this.apply(change, version)
     this.running.set(change.groupId, outcome)
     try {
       return await outcome
@@ -46,7 +47,7 @@ export class ShareStateChanges {
     }
   }
 
-  private async apply(change: ShareStateChange): Promise<StateChangeOutcome> {
+  private async apply(change: ShareStateChange, version: StateVersion): Promise<StateChangeOutcome> {
     const { groupId } = change
     const keys = [...change.topics].flatMap(([topicId, { partitions }]) =>
       [...partitions].map((partition) => ({ groupId, topicId, partition })),
@@ -54,7 +55,7 @@ export class ShareStateChanges {
     const failures = new Map<Uuid, Map<number, ErrorCode>>()
     await Promise.all(
       keys.map(async (key) => {
-        const { errorCode } = await this.persist(change, key)
+        const { errorCode } = await this.persist(change, key, version)
         if (errorCode === ErrorCode.NONE) return
         failures.set(key.topicId, (failures.get(key.topicId) ?? new Map<number, ErrorCode>()).set(key.partition, errorCode))
       }),
@@ -63,10 +64,10 @@ export class ShareStateChanges {
     return { groupId, failures, errorCode: await this.deps.complete({ api: 'completeShareStateChange', change, failures }) }
   }
 
-  private persist(change: ShareStateChange, key: SharePartitionKey): Promise<StateResult> {
-    if (change.kind !== 'initialize') return this.deps.persister.delete(key)
+  private persist(change: ShareStateChange, key: SharePartitionKey, version: StateVersion): Promise<StateResult> {
+    if (change.kind !== 'initialize') return this.deps.persister.delete(key, version)
     const startOffset = change.startOffsets.get(key.topicId)?.get(key.partition) ?? NO_OFFSET
-    return this.deps.persister.initialize(key, { stateEpoch: change.stateEpoch, startOffset })
+    return this.deps.persister.initialize(key, { stateEpoch: change.stateEpoch, startOffset, version })
   }
 
   private warn({ kind, groupId }: ShareStateChange, failures: StateFailures): void {

@@ -15,6 +15,7 @@ import {
   type StateInitialization,
   type StateWrite,
 } from '../../coordinators/share/state/share-state.ts'
+import type { StateVersion } from '../../coordinators/share/state/state-version.ts'
 import { partitionOfKey } from '../coordinators/partition-of-key.ts'
 import type { Persister } from './persister.ts'
 import type { StateRequestBatch } from './state-requests.ts'
@@ -96,8 +97,8 @@ export class CoordinatorPersister implements Persister {
     return this.call({ api: 'write', key, write })
   }
 
-  delete(key: SharePartitionKey): Promise<ShareStateReply> {
-    return this.call({ api: 'delete', key })
+  delete(key: SharePartitionKey, version?: StateVersion): Promise<ShareStateReply> {
+    return this.call({ api: 'delete', key, version })
   }
 
   readSummary(key: SharePartitionKey): Promise<ShareStateReply> {

@@ -11,6 +11,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { clientErrorOf, SharePartition } from '../../coordinators/share/partition/share-partition.ts'
 import type { AcknowledgementBatch, AcquiredRecords, ArchivingRecords, StateWrite } from '../../coordinators/share/partition/types.ts'
 import type { ReadStateResult, SharePartitionKey, StateResult } from '../../coordinators/share/state/share-state.ts'
+import { compareStateVersions, noStateVersion } from '../../coordinators/share/state/state-version.ts'
 import { type CommittedRead, readCommitted } from '../api/fetch/committed-read.ts'
 import { readForConsumer } from '../api/fetch/consumer-read.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
@@ -92,6 +93,7 @@ export class HostedSharePartition implements Sleeper {
   private readonly leaderEpoch: Epoch
   private latestLeaderEpoch: Epoch
   private stateEpoch: Epoch = -1
+  private version = noStateVersion
   /** Null while loading. */
   private core: SharePartition | null = null
   /** The bounds of the state that the coordinator has confirmed. The end is exclusive. */
@@ -277,6 +279,7 @@ export class HostedSharePartition implements Sleeper {
     const startOffset = startOffsetStored ? stored.startOffset : await this.chooseStartOffset()
     if (startOffset === null || this.isDiscarded) return this.isDiscarded
     this.stateEpoch = stored.stateEpoch
+    this.version = stored.version ?? noStateVersion
     this.storedStart = stored.startOffset
     this.storedEnd = storedEnd
     this.core = new SharePartition({ startOffset, stateBatches: stored.stateBatches, startOffsetStored }, this.settings)
@@ -286,14 +289,19 @@ export class HostedSharePartition implements Sleeper {
   }
 
   /** Replaces state that reaches past the end of the log, under which new records would count as complete. A write cannot lower offsets. */
-  private async resetOutOfRange({ stateEpoch, startOffset: storedStart }: ReadStateResult, storedEnd: Offset): Promise<void> {
+  private async resetOutOfRange(stored: ReadStateResult, storedEnd: Offset): Promise<void> {
+    const { stateEpoch, startOffset: storedStart, version: read = noStateVersion } = stored
     // Without the lease, another leader may have a longer log.
     if (!this.hasLease()) return
     const { hosted, key } = this
     const { logEndOffset } = hosted.log
     // If an election truncated the log, this leader's records reuse the lost offsets. In epoch 0 only an offset reset can be the cause.
     const startOffset = Math.min(storedStart, this.leaderEpoch === 0 ? logEndOffset : hosted.replica.epochStartOffset)
-    const { errorCode } = await this.deps.persister.initialize(key, { stateEpoch, startOffset })
+    const { errorCode } = await this.deps.persister.initialize(key, {
+      stateEpoch,
+      startOffset,
+      version: { ...read, resets: read.resets + 1 },
+    })
     if (errorCode !== ErrorCode.NONE) return
     const message = `Offset ${storedEnd} of share group ${quoted(key.groupId)} is out of range for ${hosted.name}, which ends at ${logEndOffset}. Resetting the start offset to ${startOffset}.`
     this.deps.log.write('warn', 'share-offset-out-of-range', message, { groupId: key.groupId })
@@ -323,7 +331,7 @@ export class HostedSharePartition implements Sleeper {
 
   /**
    * An administrator can alter or delete the state of an empty group, while a held dead letter or an expired member's session keeps this
-   * object alive. A group that is deleted and created again reuses state epochs, so the offsets are compared too.
+   * object alive. A group that Kafka deletes and creates again has no version and reuses state epochs, so the offsets are compared too.
    */
   private async discardIfReplaced(): Promise<void> {
     this.verifications += 1
@@ -331,7 +339,8 @@ export class HostedSharePartition implements Sleeper {
     this.verifications -= 1
     // A failed write may have committed.
     const hasSameOffsets = this.hasFailedWrite || (stored.startOffset === this.storedStart && endOf(stored) === this.storedEnd)
-    const isSame = stored.errorCode === ErrorCode.NONE && stored.stateEpoch === this.stateEpoch && hasSameOffsets
+    const hasSameVersion = compareStateVersions(stored.version ?? noStateVersion, this.version) === 0
+    const isSame = stored.errorCode === ErrorCode.NONE && stored.stateEpoch === this.stateEpoch && hasSameVersion && hasSameOffsets
     if (isSame || stored.errorCode === ErrorCode.COORDINATOR_NOT_AVAILABLE) this.notify()
     else this.discard()
   }
@@ -405,7 +414,8 @@ export class HostedSharePartition implements Sleeper {
     this.writeInFlight = id
     if (!this.writeWaiters.has(id) && !this.deps.hasSessions(this.key.groupId)) await this.discardIfReplaced()
     if (this.isDiscarded) return
-    const result = await this.deps.persister.write(this.key, { ...change, stateEpoch: this.stateEpoch, leaderEpoch: this.leaderEpoch })
+    const { stateEpoch, leaderEpoch, version } = this
+    const result = await this.deps.persister.write(this.key, { ...change, stateEpoch, leaderEpoch, version })
     this.writeInFlight = null
     this.hasFailedWrite = result.errorCode !== ErrorCode.NONE
     if (!this.hasFailedWrite) {

@@ -2,11 +2,13 @@ import { grouped } from '../../base/grouped.ts'
 import type { Millis, NodeId, Uuid } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import type { Tagged } from '../../protocol/schema.ts'
 import { failureReply, type ShareStateReply, type ShareStateRequest, successReply } from '../../coordinators/share/state/commands.ts'
 import { coordinatorKeyOf, type StateWrite } from '../../coordinators/share/state/share-state.ts'
+import { stateVersionOf, stateVersionTag } from '../../coordinators/share/state/state-version.ts'
 import type { BrokerRequests } from '../metadata/broker-channel.ts'
 
-type PartitionResult = Partial<Omit<ShareStateReply, 'errorCode'>> & { readonly partition: number; readonly errorCode: number }
+type PartitionResult = Tagged & Partial<Omit<ShareStateReply, 'errorCode'>> & { readonly partition: number; readonly errorCode: number }
 
 interface StateResponse {
   readonly results: readonly { readonly topicId: Uuid; readonly partitions: readonly PartitionResult[] }[]
@@ -32,8 +34,11 @@ export async function sendStateRequests(
   const { results } = await exchange(channel, brokerId, batch, { timeoutMs })
   const replies = new Map<string, ShareStateReply>()
   for (const { topicId, partitions } of results)
-    for (const { partition, errorCode, ...fields } of partitions)
-      replies.set(coordinatorKeyOf({ groupId, topicId, partition }), { ...successReply, ...fields, errorCode: errorCode as ErrorCode })
+    for (const { partition, errorCode, ...fields } of partitions) {
+      const version = stateVersionOf(fields)
+      const reply = { ...successReply, ...fields, ...(version && { version }), errorCode: errorCode as ErrorCode }
+      replies.set(coordinatorKeyOf({ groupId, topicId, partition }), reply)
+    }
   return requests.map(({ key }) => replies.get(coordinatorKeyOf(key)) ?? missingResult)
 }
 
@@ -60,7 +65,7 @@ function exchange(
 }
 
 /** Has the fields of every API's entry. The codec writes those of its own message. */
-function partitionEntryOf(request: ShareStateRequest): StateWrite & { readonly partition: number } {
+function partitionEntryOf(request: ShareStateRequest): StateWrite & Tagged & { readonly partition: number } {
   const entry = {
     partition: request.key.partition,
     stateEpoch: 0,
@@ -71,12 +76,13 @@ function partitionEntryOf(request: ShareStateRequest): StateWrite & { readonly p
   }
   switch (request.api) {
     case 'initialize':
-      return { ...entry, ...request.state }
+      return { ...entry, ...request.state, ...stateVersionTag(request.state.version) }
     case 'read':
       return { ...entry, leaderEpoch: request.leaderEpoch }
     case 'write':
-      return { ...entry, ...request.write }
+      return { ...entry, ...request.write, ...stateVersionTag(request.write.version) }
     case 'delete':
+      return { ...entry, ...stateVersionTag(request.version) }
     case 'readSummary':
       return entry
   }

@@ -2,6 +2,7 @@ import type { Uuid } from '../../../base/units.ts'
 import type { Handlers } from '../../../network/server/handlers.ts'
 import type { ShareStateReply, ShareStateRequest } from '../../../coordinators/share/state/commands.ts'
 import type { SharePartitionKey } from '../../../coordinators/share/state/share-state.ts'
+import { stateVersionOf, stateVersionTag } from '../../../coordinators/share/state/state-version.ts'
 
 /** The handlers' view of the share coordinator. */
 export interface ShareCoordinatorPort {
@@ -28,17 +29,20 @@ export function shareStateHandlers(coordinator: ShareCoordinatorPort) {
     const results = topics.map(async ({ topicId, partitions }) => {
       const replies = partitions.map(async (entry) => {
         const { partition } = entry
-        return { partition, ...(await coordinator.submit(requestOf({ groupId, topicId, partition }, entry))) }
+        const reply = await coordinator.submit(requestOf({ groupId, topicId, partition }, entry))
+        return { partition, ...reply, ...stateVersionTag(reply.version) }
       })
       return { topicId, partitions: await Promise.all(replies) }
     })
     return { results: await Promise.all(results) }
   }
   return {
-    initializeShareGroupState: (request) => serve(request, (key, state) => ({ api: 'initialize', key, state })),
+    initializeShareGroupState: (request) =>
+      serve(request, (key, state) => ({ api: 'initialize', key, state: { ...state, version: stateVersionOf(state) } })),
     readShareGroupState: (request) => serve(request, (key, { leaderEpoch }) => ({ api: 'read', key, leaderEpoch })),
-    writeShareGroupState: (request) => serve(request, (key, write) => ({ api: 'write', key, write })),
-    deleteShareGroupState: (request) => serve(request, (key) => ({ api: 'delete', key })),
+    writeShareGroupState: (request) =>
+      serve(request, (key, write) => ({ api: 'write', key, write: { ...write, version: stateVersionOf(write) } })),
+    deleteShareGroupState: (request) => serve(request, (key, entry) => ({ api: 'delete', key, version: stateVersionOf(entry) })),
     readShareGroupStateSummary: (request) => serve(request, (key) => ({ api: 'readSummary', key })),
   } satisfies Handlers
 }

@@ -5,6 +5,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { MalformedError } from '../../../protocol/reader.ts'
 import { buildBatch } from '../../../protocol/records/batch-builder.ts'
 import { batch, key, OffsetStates, randomBatches, Shard, topicId } from './fixture.test.ts'
+import { noStateVersion, type StateVersion } from './state-version.ts'
 import { decodeShareStateRecord, encodeShareStateRecord } from './records.ts'
 import { coordinatorKeyOf, parseCoordinatorKey, type SharePartitionKey } from './share-state.ts'
 
@@ -199,4 +200,34 @@ test('random requests, cold snapshots, pruning and reloads keep the state of a m
       }
     }
   }
+})
+
+test('the state version survives snapshots and a reload, and orders requests whatever their state epochs', () => {
+  const shard = new Shard(1)
+  const version = { offsetsTopicId: key.topicId, coordinatorEpoch: 2, offset: 10, resets: 0 }
+  const initialize = (stateEpoch: number, startOffset: number, at: StateVersion) =>
+    shard.submit({ api: 'initialize', key, state: { stateEpoch, startOffset, version: at } }).errorCode
+  const deposed = { ...version, coordinatorEpoch: 1, offset: 99 }
+  initialize(7, 50, deposed)
+  assert.equal(initialize(1, 0, version), ErrorCode.NONE)
+  for (const startOffset of [1, 2, 3]) assert.equal(shard.write({ startOffset, version }).errorCode, ErrorCode.NONE)
+  shard.prune()
+  shard.reload()
+  const late = [
+    initialize(7, 50, deposed),
+    shard.submit({ api: 'delete', key, version: deposed }).errorCode,
+    shard.write({ startOffset: 50, version: deposed }).errorCode,
+    shard.write({ startOffset: 50, version: noStateVersion }).errorCode,
+  ]
+  assert.deepEqual(new Set(late), new Set([ErrorCode.FENCED_STATE_EPOCH]))
+  assert.deepEqual([initialize(1, 0, version), shard.read().startOffset], [ErrorCode.NONE, 3])
+
+  // A leader's reset of offsets that are out of range applies once.
+  const reset = { ...version, resets: 1 }
+  initialize(7, 1, reset)
+  shard.write({ startOffset: 2, version: reset })
+  assert.deepEqual([initialize(7, 1, reset), shard.read().startOffset], [ErrorCode.NONE, 2])
+
+  // After __consumer_offsets was created again, only the state epoch counts.
+  assert.equal(initialize(8, 0, { ...deposed, offsetsTopicId: 'AAAAAAAAAAAAAAAAAAAAZQ' }), ErrorCode.NONE)
 })

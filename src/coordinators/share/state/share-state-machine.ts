@@ -1,11 +1,22 @@
 import type { Decision, Ticket } from '../../../base/machine.ts'
-import { type Epoch, type Millis, NEVER, NO_EPOCH, NO_OFFSET, type Offset, type Timestamp, type Uuid } from '../../../base/units.ts'
+import {
+  type Epoch,
+  type Millis,
+  NEVER,
+  NO_EPOCH,
+  NO_OFFSET,
+  NO_UUID,
+  type Offset,
+  type Timestamp,
+  type Uuid,
+} from '../../../base/units.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { HostedStateMachine } from '../../../base/state-machine/state-machine-host.ts'
 import { failureReply, type ShareStateCommand, type ShareStateReply, type ShareStateRequest, successReply } from './commands.ts'
 import { type ShareSnapshot, type ShareStateChange, type ShareStateRecord, shareStateRecordBytesMax, type ShareUpdate } from './records.ts'
 import { coordinatorKeyOf, type SharePartitionKey, type StateInitialization, type StateWrite } from './share-state.ts'
 import { combineBatches, normalizeBatches } from './state-batches.ts'
+import { compareStateVersions, noStateVersion, type StateVersion, stateVersionOf, stateVersionTag } from './state-version.ts'
 
 export interface ShareStateDeps {
   /** `share.coordinator.snapshot.update.records.per.snapshot` */
@@ -53,7 +64,7 @@ const invalidOffsets = refusal(ErrorCode.INVALID_REQUEST, 'An offset is out of r
  *
  *   absent      -> initialized  initialize writes a snapshot
  *   initialized -> initialized  write, or read in a new leader epoch, writes an update; every `updatesPerSnapshot` updates a snapshot
- *                               initialize, in the same or a higher state epoch, writes a snapshot without state batches
+ *                               initialize, with a newer version or no lower state epoch, writes a snapshot without state batches
  *   initialized -> absent       delete, or the deletion of the topic, writes a tombstone
  *
  *  1. The leader epoch and the state epoch never decrease, and a request with a lower epoch changes nothing.
@@ -61,6 +72,8 @@ const invalidOffsets = refusal(ErrorCode.INVALID_REQUEST, 'An offset is out of r
  *     repeated write therefore cannot undo an acknowledgement. Kafka 4.3 lets such a write lower the start offset.
  *  3. Replaying the log from `pruneOffset` gives the same state as replaying all of it.
  *  4. The snapshot of every share-partition fits in one batch.
+ *  5. An initialization or deletion with an older version changes nothing, and a write needs the stored version. No request of a deleted
+ *     group therefore reaches a new group with the same id.
  */
 export class ShareStateMachine implements HostedStateMachine<ShareStateCommand, ShareStateRecord, ShareStateReply> {
   private readonly deps: ShareStateDeps
@@ -160,7 +173,9 @@ export class ShareStateMachine implements HostedStateMachine<ShareStateCommand, 
         return entry === undefined ? uninitialized('Write') : this.write(entry, request.write)
       case 'delete':
         if (!this.exists(key)) return unknownPartition
-        return entry === undefined ? { reply: successReply } : { reply: successReply, change: { type: 'snapshot', key, value: null } }
+        if (entry === undefined) return { reply: successReply }
+        if ((orderOf(request.version, entry.state) ?? 0) < 0) return fencedState
+        return { reply: successReply, change: { type: 'snapshot', key, value: null } }
       case 'readSummary': {
         if (!this.exists(key)) return unknownPartition
         if (entry === undefined) return { reply: { ...successReply, startOffset: NO_OFFSET } }
@@ -170,14 +185,20 @@ export class ShareStateMachine implements HostedStateMachine<ShareStateCommand, 
     }
   }
 
-  private initialize(key: SharePartitionKey, old: ShareSnapshot | undefined, { stateEpoch, startOffset }: StateInitialization): Outcome {
-    if (old !== undefined && isFenced(stateEpoch, old.stateEpoch)) return fencedState
+  private initialize(key: SharePartitionKey, old: ShareSnapshot | undefined, request: StateInitialization): Outcome {
+    const { stateEpoch, startOffset, version } = request
+    const order = old === undefined ? null : orderOf(version, old)
+    if (order !== null && order < 0) return fencedState
+    // Only the version of a group coordinator orders groups with the same id.
+    const isOrdered = order !== null && version?.offsetsTopicId !== NO_UUID
+    if (!isOrdered && old !== undefined && isFenced(stateEpoch, old.stateEpoch)) return fencedState
     if (!this.exists(key)) return unknownPartition
     if (!isStartOffset(startOffset)) return invalidOffsets
     if (Buffer.byteLength(key.groupId) > groupIdBytesMax)
       return refusal(ErrorCode.INVALID_REQUEST, `The group id is longer than ${groupIdBytesMax} bytes.`)
-    // A delayed duplicate of the first initialization must not erase the progress since then.
-    if (old?.stateEpoch === stateEpoch && startOffset === NO_OFFSET) return { reply: successReply }
+    // A delayed duplicate must not erase the progress since then. Without a version, a start offset may be a reset within the epoch.
+    const isDuplicate = order === null ? old?.stateEpoch === stateEpoch && startOffset === NO_OFFSET : order === 0
+    if (isDuplicate) return { reply: successReply }
     const now = this.deps.wallTime()
     const value = replaced(old, {
       snapshotEpoch: old === undefined ? 0 : nextEpoch(old.snapshotEpoch),
@@ -188,6 +209,7 @@ export class ShareStateMachine implements HostedStateMachine<ShareStateCommand, 
       createTimestamp: now,
       writeTimestamp: now,
       stateBatches: [],
+      ...stateVersionTag(version),
     })
     return { reply: successReply, change: { type: 'snapshot', key, value } }
   }
@@ -197,7 +219,8 @@ export class ShareStateMachine implements HostedStateMachine<ShareStateCommand, 
     if (isFenced(leaderEpoch, state.leaderEpoch)) return fencedLeader
     if (!this.exists(entry.key)) return unknownPartition
     const { stateEpoch, startOffset, stateBatches, snapshotEpoch, deliveryCompleteCount } = state
-    const reply = { ...successReply, stateEpoch, startOffset, stateBatches }
+    const version = stateVersionOf(state)
+    const reply = { ...successReply, stateEpoch, startOffset, stateBatches, ...(version && { version }) }
     if (leaderEpoch <= state.leaderEpoch) return { reply }
     return { reply, change: this.changeOf(entry, { snapshotEpoch, leaderEpoch, startOffset, deliveryCompleteCount, stateBatches: [] }) }
   }
@@ -207,6 +230,7 @@ export class ShareStateMachine implements HostedStateMachine<ShareStateCommand, 
     if (isFenced(write.leaderEpoch, state.leaderEpoch)) return fencedLeader
     // A leader writes with the epoch that it read. Kafka accepts a higher one, which belongs to a deleted group with the same id.
     if (write.stateEpoch !== NO_EPOCH && write.stateEpoch !== state.stateEpoch) return fencedState
+    if (write.version !== undefined && orderOf(write.version, state) !== 0) return fencedState
     if (!this.exists(key)) return unknownPartition
     if (!hasValidOffsets(write)) return invalidOffsets
     const progress = write.startOffset - state.startOffset || write.deliveryCompleteCount - state.deliveryCompleteCount
@@ -305,6 +329,11 @@ function replaced(old: ShareSnapshot | undefined, snapshot: ShareSnapshot): Shar
 /** Wraps around like a Java int. Nothing compares snapshot epochs. */
 function nextEpoch(snapshotEpoch: number): number {
   return (snapshotEpoch + 1) | 0
+}
+
+/** Negative if the request is older than the stored state. Null if it has no version, or one without an order. */
+function orderOf(version: StateVersion | undefined, state: ShareSnapshot): number | null {
+  return version === undefined ? null : compareStateVersions(version, stateVersionOf(state) ?? noStateVersion)
 }
 
 function isFenced(requested: Epoch, stored: Epoch): boolean {

@@ -1,5 +1,6 @@
 import type { Epoch, Offset, Uuid } from '../../../base/units.ts'
 import type { ErrorCode } from '../../../protocol/errors.ts'
+import type { StateVersion } from './state-version.ts'
 
 /** Identifies a share-partition: one partition as one share group sees it. */
 export interface SharePartitionKey {
@@ -21,6 +22,8 @@ export interface StateBatch {
 export interface StateInitialization {
   readonly stateEpoch: Epoch
   readonly startOffset: Offset
+  /** Missing if the sender runs Kafka or an earlier release. */
+  readonly version?: StateVersion | undefined
 }
 
 /** A change of the state. An epoch of -1 is not checked, and a start offset of -1 keeps the stored one. */
@@ -31,6 +34,8 @@ export interface StateWrite {
   /** The number of acknowledged or archived offsets from the start offset on; -1 if unknown. */
   readonly deliveryCompleteCount: number
   readonly stateBatches: readonly StateBatch[]
+  /** The version that the leader has read. If it is missing, it is not checked. */
+  readonly version?: StateVersion | undefined
 }
 
 /** The other fields of a result are meaningful only if `errorCode` is NONE. */
@@ -45,6 +50,7 @@ export interface ReadStateResult extends StateResult {
   readonly startOffset: Offset
   /** Sorted and disjoint, and none is below the start offset. */
   readonly stateBatches: readonly StateBatch[]
+  readonly version?: StateVersion | undefined
 }
 
 export interface StateSummaryResult extends StateResult {
