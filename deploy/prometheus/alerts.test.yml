@@ -352,6 +352,21 @@ tests:
               summary: n1 is at or near its limit on groups
               runbook: docs/operations/alerts.md#kafkaclientstatenearlimit
 
+  - name: KafkaHangingTransaction fires at once
+    interval: 1m
+    input_series:
+      - series: 'kafka_server_replicamanager_partitionswithlatetransactionscount{job="odradek",instance="n1"}'
+        values: 0x10 1x10
+    alert_rule_test:
+      - { eval_time: 9m, alertname: KafkaHangingTransaction, exp_alerts: [] }
+      - eval_time: 12m
+        alertname: KafkaHangingTransaction
+        exp_alerts:
+          - exp_labels: { severity: warning, job: odradek, instance: n1 }
+            exp_annotations:
+              summary: n1 has a transaction that blocks read_committed consumers
+              runbook: docs/operations/alerts.md#kafkahangingtransaction
+
   - name: KafkaConsumerGroupStuck ignores a group that commits
     interval: 1m
     input_series:

@@ -177,6 +177,12 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} is at or near its limit on {{ $labels.state }}'
           runbook: docs/operations/alerts.md#kafkaclientstatenearlimit
+      - alert: KafkaHangingTransaction
+        expr: kafka_server_replicamanager_partitionswithlatetransactionscount > 0
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} has a transaction that blocks read_committed consumers'
+          runbook: docs/operations/alerts.md#kafkahangingtransaction
 
   - name: kafka-consumers
     rules:

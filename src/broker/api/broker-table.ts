@@ -150,7 +150,7 @@ export function brokerTable(parts: BrokerParts): HandlerTable {
     ...others,
     ...transactionHandlers(context, parts.transactions),
     ...shareStateHandlers(parts.shareCoordinator),
-    describeLogDirs: withClientReport({ ...parts, clock: ports.clock }, others.describeLogDirs),
+    describeLogDirs: withClientReport({ ...parts, clock: ports.clock, log: ports.log }, others.describeLogDirs),
     produce: produceHandler(shared),
     fetch: parts.kafkajsRejoin.guard(fetchHandler(shared)),
     describeShareGroupOffsets: describeShareGroupOffsetsHandler(context, parts.shareOffsets),

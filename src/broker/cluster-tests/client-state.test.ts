@@ -146,6 +146,8 @@ test('health names a transaction that no coordinator ends, whatever its timestam
   assert.deepEqual((await health(world)).problems, [])
   await world.clock.advance(302_000)
   assert.deepEqual((await health(world)).problems, ['hanging-transaction t-0'])
+  assert.equal(await metric(world, 1, 'kafka_server_replicamanager_partitionswithlatetransactionscount'), 1)
+  assert.ok(world.lines.some((line) => line.includes('A transaction in t-0 has outlived')))
   const marker = { producerId: 7, producerEpoch: 0, transactionResult: false, coordinatorEpoch: 0 }
   await ask(world, 1, apis.writeTxnMarkers, { markers: [{ ...marker, topics: [{ name: 't', partitionIndexes: [0] }] }] }, 1)
   assert.deepEqual((await health(world)).problems, [])

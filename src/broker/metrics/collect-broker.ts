@@ -9,6 +9,7 @@ import type { BrokerContext } from '../broker-context.ts'
 import type { LogDirManager } from '../log-dirs/log-dir-manager.ts'
 import type { LifecycleState } from '../metadata/lifecycle.ts'
 import type { ReplicaManager } from '../replicas/replica-manager.ts'
+import { lateTransactionPartitions } from '../transactions/late-transactions.ts'
 import { collectOfflineReplicas, collectReplicas } from './collect-replicas.ts'
 import { type BrokerTraffic, trafficCounters } from './traffic.ts'
 
@@ -32,6 +33,7 @@ export async function collectBroker(writer: MetricWriter, broker: MeasuredBroker
   writer.add(brokerFamilies.state, state)
   writer.add(brokerFamilies.isFenced, Number(broker.lifecycle === 'starting' || broker.lifecycle === 'fenced'))
   writer.add(brokerFamilies.unreachableBrokers, context.links.unreachable.length)
+  writer.add(brokerFamilies.lateTransactions, lateTransactionPartitions(clock, context.view.config, replicas.hosted).length)
   for (const scope of ['request', 'task', 'coordinator'] as const)
     writer.add(brokerFamilies.containedErrors, containedErrors.count(scope), labels({ scope }))
   collectDirectories(writer, context, broker.logDirs)

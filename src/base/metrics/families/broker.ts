@@ -11,6 +11,10 @@ export const brokerFamilies = {
     'odradek_broker_metadata_conflict',
     '1 while the broker is held, because the metadata lacks changes that a broker has acted on.',
   ),
+  lateTransactions: gauge(
+    'kafka_server_replicamanager_partitionswithlatetransactionscount',
+    'Leader partitions with a transaction that has outlived `transaction.max.timeout.ms` by 5 minutes.',
+  ),
   unreachableBrokers: gauge('odradek_unreachable_brokers', 'Unfenced brokers whose inter-broker listener this broker cannot reach.'),
   hangs: counter('odradek_broker_hangs_total', "Hangs of the event loop during which the watchdog ended the broker's connections."),
   kafkajsRejoins: counter('odradek_kafkajs_rejoins_total', 'Fetches that were failed to send a kafkajs consumer to its new coordinator.'),
