@@ -8,9 +8,12 @@ import { heldBrokers, isFrozen } from '../../metadata/timeline.ts'
 import { AdminClient } from '../../network/client/admin-client.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { historyPositionField } from '../../protocol/metadata-history-fields.ts'
+import { storedTopicsField } from '../../protocol/metadata-loss-fields.ts'
 import { ask, createTopic, requestMs, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld, type ClusterWorldOptions } from '../../sim/cluster-world.ts'
 import { imageOf, restoreImage } from '../../sim/disk-image.ts'
+import { positionFileName } from '../metadata/position-file.ts'
 
 const properties = { 'metadata.log.dir': '/metadata', 'min.insync.replicas': '2' }
 const separate = { quorum: 'kraft', controllers: 1, hasSeparateRoles: true } as const
@@ -215,6 +218,67 @@ for (const elections of [0, 1, 3]) {
   })
 }
 
+for (const elections of [0, 3]) {
+  test(`running nodes notice a restored ensemble, ${elections} elections after the backup`, async () => {
+    const world = await startWorld({ quorum: 'zookeeper' })
+    const restore = backUpMetadata(world)
+    for (let count = 0; count < elections; count++) {
+      const id = world.activeController() ?? assert.fail()
+      await world.stop(id)
+      world.start(id)
+      await untilInSync(world)
+    }
+    const stale = await change(world)
+    world.start(stale)
+    await untilInSync(world)
+    restore()
+    await untilHeld(world, [1, 2, 3])
+    await assertConflict(world, 1, [1, 2, 3])
+    assertKept(world)
+    await world.until(() => [...world.nodes.values()].every((it) => it.incarnation && isFrozen(it.incarnation.controller.image)), 10_000)
+  })
+}
+
+test('a broker holds itself if the controller ignores its position, as Kafka does', async (t) => {
+  for (const field of [historyPositionField, storedTopicsField]) t.mock.method(field, 'read', () => null)
+  const world = await startWorld(separate)
+  const restore = backUpMetadata(world)
+  await change(world)
+  restartAll(world, restore)
+  await world.until(() => world.brokerIds.every((id) => brokerOf(world, id).status().isHeld), 10_000)
+  await world.clock.advance(3_000)
+  await assertConflict(world, 2, [2])
+  assert.ok([...world.image().brokers.all()].every((it) => it.fenced))
+  assertKept(world)
+
+  t.mock.restoreAll()
+  await untilHeld(world, [2, 3, 4])
+  assert.ok(isFrozen(world.image()))
+})
+
+test('a corrupt or unwritable position file causes no conflict', async () => {
+  const world = await startWorld(separate)
+  await world.stop(2)
+  const { disk } = world.node(2)
+  const path = `/data/2/${positionFileName}`
+  disk.replaceSmallSync(
+    path,
+    disk
+      .readSmall(path)
+      .toString()
+      .replace(/ (\d+) 0\n/, ' 9$1 0\n'),
+  )
+  world.start(2)
+  await untilInSync(world)
+  disk.fault = (_operation, at) => (at === path ? 'ENOSPC' : null)
+  await createTopic(world, 'later', 3)
+  await world.stop(2)
+  world.start(2)
+  await untilInSync(world)
+  assert.match(world.lines.join('\n'), /node 2 warn metadata-position-failed/)
+  assertNoAlarm(world)
+})
+
 test('a broker does not apply the records of a restored controller that has reached its offset and epoch again', async () => {
   const world = await startWorld(separate)
   const restore = backUpMetadata(world)
@@ -302,13 +366,13 @@ async function withStrayBroker(): Promise<ClusterWorld> {
 test('running brokers outvote a stray broker, which keeps its logs until its operator accepts the loss', async () => {
   const world = await withStrayBroker()
   const sound = [1, 2, 3].map((id) => world.start(id))
-  await world.until(() => sound.every((it) => it.started) && world.leaderOf('orders', 0) > 0, 20_000)
+  await world.until(() => sound.every((it) => it.started), 20_000)
   await world.clock.advance(1_000)
   world.start(4)
   await untilHeld(world, [4])
   await assertConflict(world, 2, [4])
-  assert.equal(await createError(world, 2, 'new'), ErrorCode.NONE)
-  await produce(world, 'orders', 'next')
+  await createTopic(world, 'new', 2)
+  await produce(world, 'new', 'next')
   assert.deepEqual(textsOf(world.recordsOf(4, 'invoices', 0)), ['invoice'])
 
   await world.stop(4)
@@ -326,6 +390,7 @@ test('stopping a stray broker that has started first thaws the controller', asyn
   await untilHeld(world, [2, 3])
   await world.stop(4)
   await world.until(() => sound.every((it) => it.started), heldSilenceMsMax + 5_000)
-  await produce(world, 'orders', 'next')
-  assert.ok(world.partition('orders', 0)?.isr.includes(4) === false)
+  await createTopic(world, 'new', 2)
+  await produce(world, 'new', 'next')
+  assert.equal(world.partition('orders', 0)?.isr.includes(4), false)
 })

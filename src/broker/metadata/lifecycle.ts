@@ -95,7 +95,7 @@ const fatalRegistrationErrors: Readonly<Partial<Record<number, string>>> = {
     'its log directories belong to a different cluster than the controllers, or are newer than the metadata. Check log.dirs, ' +
     'the controller.quorum settings or zookeeper.connect, and whether the metadata was reset or restored from an old backup. The logs are unchanged. ' +
     `Restore the metadata (see "Nodes with empty disks" in the recovery runbooks). To accept it as it is, start once with ${lossCheckKey}=false; ` +
-    'the broker then removes all topics that the metadata does not contain',
+    'the broker then sets aside the logs that the metadata does not list',
   [ErrorCode.UNSUPPORTED_VERSION]:
     'the cluster has tiered topics and this broker lacks remote.log.storage.system.enable=true, or ' +
     "the cluster has finalized a feature level that this release does not support. In the second case, start the release that finalized it, lower the level with 'kafka-features downgrade', and then start this release again",

@@ -7,7 +7,13 @@ import type { ActiveController } from '../znodes/registration.ts'
 import type { ZooKeeper } from '../client/zookeeper.ts'
 import type { QuorumRole } from '../../quorum/controller-status.ts'
 import type { BrokerSessions, ControllerQuorum } from '../../quorum/metadata-log-server.ts'
-import type { CommittedBatch, MetadataSnapshot, QuorumEndpoint, QuorumLeader, QuorumListener } from '../../quorum/metadata-quorum.ts'
+import {
+  type CommittedBatch,
+  emptySnapshot,
+  type QuorumEndpoint,
+  type QuorumLeader,
+  type QuorumListener,
+} from '../../quorum/metadata-quorum.ts'
 import type { QuorumDescription, OutboundResponse, RaftVoter } from '../../quorum/raft-node-options.ts'
 import { AliveBrokers } from './alive-brokers.ts'
 import { Candidacy } from './candidacy.ts'
@@ -316,7 +322,12 @@ export class ZooKeeperQuorum implements ControllerQuorum {
       return
     }
     const { id, epoch, host, port } = active
-    if (epoch < known.epoch || (epoch === known.epoch && known.id === id)) return
+    if (epoch === known.epoch && known.id === id) return
+    // A session never reads an older state than this node has seen, so the ensemble was restored from a backup.
+    if (epoch < known.epoch || (epoch === known.epoch && known.id !== NO_NODE)) {
+      this.follower.reset()
+      this.listener?.onSnapshot(emptySnapshot)
+    }
     this.notifyLeader({ id, epoch, endpoint: { host, port } })
     if (id === this.options.nodeId) return
     this.follower.follow(this.known)
@@ -402,5 +413,3 @@ export class ZooKeeperQuorum implements ControllerQuorum {
     })
   }
 }
-
-const emptySnapshot: MetadataSnapshot = { endOffset: 0, epoch: 0, lastContainedTimestamp: -1, batches: () => [] }
