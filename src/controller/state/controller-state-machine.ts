@@ -8,7 +8,7 @@ import { ClusterImage } from '../../metadata/image.ts'
 import type { MetadataRecord, RecordType } from '../../metadata/record-types.ts'
 import { isFrozen, isHeldBrokerKey } from '../../metadata/timeline.ts'
 import { BrokenLinks } from './brokers/broken-links.ts'
-import { brokerHeartbeat } from './brokers/broker-heartbeat.ts'
+import { brokerHeartbeat, heartbeatOnThisHistory } from './brokers/broker-heartbeat.ts'
 import { registerBroker } from './brokers/broker-registration.ts'
 import { continueFailover, fenceBroker } from './brokers/fencing.ts'
 import { Sessions, type SilentNode } from './brokers/sessions.ts'
@@ -182,8 +182,9 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     const broker = this.image.brokers.byId(brokerId)
     if (broker === undefined || !isActive(broker) || wantFence || wantShutDown) return null
     const out = this.newBatch(now)
-    const reply = handle(this.state, now, command, out)
-    return out.size === 0 ? reply : null
+    // The broker may have applied the records that are being replayed, so its position cannot be checked.
+    const response = heartbeatOnThisHistory(this.state, now, command.request, out)
+    return out.size === 0 ? { api: command.api, response } : null
   }
 
   mustDefer(command: ControllerCommand): boolean {

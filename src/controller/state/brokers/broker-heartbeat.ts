@@ -33,9 +33,12 @@ type BrokerPhase = 'fenced' | 'unfenced' | 'controlled shutdown' | 'shut down'
 
 /** BrokerHeartbeat (63) v0–2, ReplicationControlManager.processBrokerHeartbeat. */
 export function brokerHeartbeat(state: ControllerState, now: Millis, request: Request, out: RecordBatch): Response {
+  if (runsOnThisHistory(state, now, request, out)) return heartbeatOnThisHistory(state, now, request, out)
+  return { errorCode: ErrorCode.STALE_BROKER_EPOCH, shouldShutDown: false, ...heldBrokerField.write({ isInConflict: true }) }
+}
+
+export function heartbeatOnThisHistory(state: ControllerState, now: Millis, request: Request, out: RecordBatch): Response {
   const broker = state.image.brokers.byId(request.brokerId)
-  if (!runsOnThisHistory(state, now, request, out))
-    return { errorCode: ErrorCode.STALE_BROKER_EPOCH, shouldShutDown: false, ...heldBrokerField.write({ isInConflict: true }) }
   // The registration of a held broker may have the endpoints of another process.
   if (broker === undefined || broker.epoch !== request.brokerEpoch || heldBrokers(state.image).has(broker.id))
     return { errorCode: ErrorCode.STALE_BROKER_EPOCH, shouldShutDown: false }
