@@ -38,7 +38,7 @@ const integration = [
   /^dist\/schemas\/(avro|protobuf)\//,
   /^dist\/metadata\/quorum\/partial-faults\./,
   /^dist\/metadata\/quorum\/recovery\//,
-  /^dist\/metadata\/zookeeper\/quorum\/(server-settings|simulation|write-cluster)\./,
+  /^dist\/metadata\/zookeeper\/quorum\/(foreign-writes|server-settings|simulation|write-cluster)\./,
   /^dist\/metadata\/raft\/simulation\./,
   /^dist\/sim\/boundaries\/boundaries\./,
   /^dist\/sim\/campaign\/campaign\./,

@@ -33,6 +33,13 @@ groups:
         annotations:
           summary: '{{ $value }} partitions of a lost broker cannot be repaired ({{ $labels.reason }})'
           runbook: docs/operations/alerts.md#kafkareplicarepairblocked
+      - alert: KafkaZnodeIgnored
+        expr: max by (job, namespace, kafka_cluster) (odradek_controller_ignored_znodes) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The controller ignores {{ $value }} znodes that another program wrote'
+          runbook: docs/operations/alerts.md#kafkaznodeignored
       # The second term keeps the sum defined when no controller responds.
       - alert: KafkaNoActiveController
         expr: sum by (job, namespace, kafka_cluster) (kafka_controller_kafkacontroller_activecontrollercount or 0 * odradek:up) != 1

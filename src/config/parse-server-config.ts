@@ -18,7 +18,7 @@ import { checkTls, isListenerTlsKey } from './tls-configs.ts'
 import { parseAndExplain } from './typing-mistakes.ts'
 import { adviceFor } from './unknown-names.ts'
 import { validateValue } from './values.ts'
-import { isZooKeeperKey, readZooKeeperLogin } from './zookeeper-configs.ts'
+import { isZooKeeperKey, readZooKeeperLogin, warnOfRepeatedChroot } from './zookeeper-configs.ts'
 
 /**
  * Parses `server.properties` entries into a typed configuration, or returns all problems. Warnings do not prevent start-up. The caller
@@ -49,6 +49,7 @@ function parseLiterally(entries: readonly PropertyEntry[], jaasFile: JaasFileSou
   crossCheck(values, report)
   checkTlsListeners(values, addresses, report)
   const sasl = readSaslSettings(values, roles, addresses, { jaasFile, report, warn })
+  warnOfRepeatedChroot(values, warn)
   const zookeeperLogin = readZooKeeperLogin(values, jaasFile, report, warn)
   warnAboutSettings(values, addresses, warn)
   warnAboutAuthorizer(staticConfig, warn)

@@ -35,6 +35,20 @@ export function zookeeperOf(values: ServerValues, sasl?: ZooKeeperLogin): ZooKee
   }
 }
 
+/** Only a warning, because a cluster that was started with this mistake has its metadata under that chroot. */
+export function warnOfRepeatedChroot(values: ServerValues, warn: ReportProblem): void {
+  const connect = values.text('zookeeper.connect') ?? ''
+  const slash = connect.indexOf('/')
+  if (slash === -1 || !connect.includes(',', slash)) return
+  const chroot = connect.slice(slash)
+  const corrected = connect.replaceAll(/\/[^,]*/g, '') + chroot.slice(0, chroot.indexOf(','))
+  warn(
+    'zookeeper.connect',
+    `uses only ${connect.slice(0, slash)}, with the chroot "${chroot}". The chroot belongs once, after the last server: ${corrected}. ` +
+      'A cluster that already has data must keep its chroot, so add the other servers before the first slash instead',
+  )
+}
+
 /** An unusable login is an error only if znode ACLs depend on it, because the ensemble may admit the node without SASL. */
 export function readZooKeeperLogin(
   values: ServerValues,

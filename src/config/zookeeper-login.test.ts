@@ -49,3 +49,9 @@ test('an unusable ZooKeeper login is an error only if it is required', () => {
     }
   }
 })
+
+test('a chroot after each server draws a warning with the corrected value', () => {
+  const warningsOf = (connect: string) => JSON.stringify(parse('', { 'zookeeper.connect': connect }).warnings)
+  assert.match(warningsOf('a:2181/kafka,b:2181/kafka'), /uses only a:2181,.*after the last server: a:2181,b:2181\/kafka\./)
+  assert.doesNotMatch(warningsOf('a:2181,b:2181/kafka'), /chroot/)
+})

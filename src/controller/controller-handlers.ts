@@ -34,6 +34,7 @@ import { type ConnectionContext, type Handler, type HandlersOf, handlerTable, ty
 import { saslHandlers } from '../network/server/sasl-listener.ts'
 import { describedController } from './controller-config.ts'
 import { withElectionHorizon } from './election-horizon.ts'
+import { znodeFindings } from './external-changes.ts'
 import { describeControllersHandler } from './describe-controllers.ts'
 import type { ControllerQuorum } from '../metadata/quorum/metadata-log-server.ts'
 import { metadataLogHandlers, raftHandlers } from '../metadata/quorum/raft-handlers.ts'
@@ -135,8 +136,9 @@ function updateFeaturesHandler(deps: ControllerHandlerDeps): Handler<'updateFeat
 
 function listReassignmentsHandler(deps: ControllerHandlerDeps): Handler<'listPartitionReassignments'> {
   const list = stateMachineHandler(deps, 'listPartitionReassignments')
+  const findings = () => znodeFindings(deps.quorum.ignoredZnodes?.() ?? [])
   return async (request, context) =>
-    withHealthReport(request, await list(request, context), { image: deps.image(), tlsStores: deps.tlsStores })
+    withHealthReport(request, await list(request, context), { image: deps.image(), tlsStores: deps.tlsStores, findings })
 }
 
 function heartbeatHandler(deps: ControllerHandlerDeps): Handler<'brokerHeartbeat'> {

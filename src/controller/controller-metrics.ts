@@ -25,6 +25,7 @@ export function writeControllerMetrics(writer: MetricWriter, status: ControllerS
   writer.add(families.brokerExclusions, counts.brokerExclusions)
   writer.add(families.newActiveControllers, counts.newActiveControllers)
   writer.add(families.unreachableFailovers, status.unreachableFailovers)
+  writer.add(families.ignoredZnodes, status.ignoredZnodes ?? 0)
   writer.add(families.uncleanElections, counts.uncleanElections)
   writer.add(families.lastUncleanElection, counts.lastUncleanElectionAt / 1000)
   writer.add(families.electionsFromElr, counts.electionsFromElr)

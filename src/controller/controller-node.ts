@@ -41,6 +41,7 @@ import type { ControllerQuorum } from '../metadata/quorum/metadata-log-server.ts
 import type { CommittedBatch, MetadataSnapshot, QuorumLeader } from '../metadata/quorum/metadata-quorum.ts'
 import { RaftNode } from '../metadata/quorum/raft-node.ts'
 import { voterOptions } from '../metadata/quorum/raft-node-options.ts'
+import { submitExternalChange } from './external-changes.ts'
 import { ReachabilityCheck } from './reachability-check.ts'
 
 export interface ControllerNodeOptions {
@@ -236,6 +237,7 @@ export class ControllerNode {
       certificates: this.ports.tlsStores?.certificates() ?? [],
       counts: stats.counts(),
       unreachableFailovers: quorum.brokerSessions?.takeovers() ?? this.reachability.resignations,
+      ignoredZnodes: quorum.ignoredZnodes?.().length ?? 0,
       appliedOffset: host.appliedOffset,
       appliedLagMs: isBehind ? Math.max(0, this.ports.clock.wall() - stats.lastAppendTime) : 0,
       waitingCommands: host.waiting,
@@ -305,6 +307,11 @@ export class ControllerNode {
       onResigned: () => this.onResigned(),
       onRejected: (endOffset, reason) => this.onRejected(endOffset, reason),
       onLeaderChange: (leader) => this.onLeaderChange(leader),
+      committedImage: () => {
+        this.host.finishSlices()
+        return this.image
+      },
+      onExternalChange: (change) => submitExternalChange(change, (command, respond) => this.submit(command, respond)),
     })
     if (this.options.config.zookeeper === null) this.credentials.onLogOpened(this.quorum)
     this.registration.start()

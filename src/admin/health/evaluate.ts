@@ -31,6 +31,7 @@ export const problemKinds = [
   'under-replicated',
   'repair-blocked',
   'set-aside-data',
+  'znode-ignored',
   'quorum-majority',
   'certificate-expired',
   'certificate-expiring',

@@ -43,6 +43,8 @@ export interface RequestContext {
   readonly isForwarded?: boolean
   /** Charges partitions to the client's `controller_mutation_rate`. False means that the change must be rejected. */
   readonly mutationQuota?: { admitMutations(partitions: number): boolean } | undefined
+  /** For AlterUserScramCredentials: the keys of the only upsertion, if its salted password is unknown. */
+  readonly scramKeys?: { readonly storedKey: Buffer; readonly serverKey: Buffer }
   /** For UpdateFeatures: the voters, and the other controllers that follow the log. */
   readonly controllerIds?: readonly NodeId[]
 }

@@ -397,7 +397,7 @@ function handleAdmin(state: ControllerState, command: Exclude<ApiCommand, { read
     case 'alterClientQuotas':
       return { api, response: alterClientQuotas(state, command.request, out) }
     case 'alterUserScramCredentials':
-      return { api, response: alterUserScramCredentials(state, command.request, out) }
+      return { api, response: alterUserScramCredentials(state, command.request, out, command.context.scramKeys) }
     case 'alterMirror':
       return { api, response: alterMirror(state, command.request, out) }
     case 'recoverMetadata':

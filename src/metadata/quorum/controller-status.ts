@@ -21,6 +21,8 @@ export interface ControllerStatus {
   readonly certificates: readonly CertificateStatus[]
   /** This node's resignations because brokers did not reach it (KRaft), or its takeovers (ZooKeeper). */
   readonly unreachableFailovers: number
+  /** Znodes that another program wrote and that are not in effect. */
+  readonly ignoredZnodes?: number
   /** The exclusive end offset of the replayed records. */
   readonly appliedOffset: Offset
   /** The age of the last replayed record while committed records wait to be replayed; otherwise 0. */

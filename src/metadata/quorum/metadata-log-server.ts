@@ -1,4 +1,5 @@
 import type { Epoch, Millis, NodeId } from '../../base/units.ts'
+import type { IgnoredZnode } from '../external-change.ts'
 import type { ClusterImage } from '../image.ts'
 import type { RaftRequest, VoterChange, VoterChangeResult } from '../raft/messages.ts'
 import type { AwaitedVoters } from '../raft/voter-survey.ts'
@@ -46,6 +47,8 @@ export interface ControllerQuorum extends MetadataQuorum, MetadataLogServer, Vot
   readonly brokerSessions: BrokerSessions | null
   /** Whether this node is the leader of `epoch` right now. False once another could be, except as `replacedLeadsUntil` allows. */
   leads(epoch: Epoch): boolean
+  /** Only the leader over ZooKeeper has any. */
+  ignoredZnodes?(): readonly IgnoredZnode[]
 }
 
 /** Broker liveness according to an external service (ZooKeeper). Only the leader tracks it. */

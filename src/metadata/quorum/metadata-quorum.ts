@@ -1,4 +1,6 @@
 import type { Epoch, NodeId, Offset, Timestamp } from '../../base/units.ts'
+import type { ExternalChange } from '../external-change.ts'
+import type { ClusterImage } from '../image.ts'
 
 /**
  * The consensus service that controllers and brokers depend on: an ordered log of committed records, with at most one node at a time that
@@ -102,6 +104,10 @@ export interface QuorumListener {
    * instead if the listener has no such method.
    */
   onRejected?(endOffset: Offset, reason: string): void
+  /** The state after all delivered records. A store that other programs can write to asks a standby for it. */
+  committedImage?(): ClusterImage
+  /** Another program has requested a change through the store. Resolves with null once it is committed, or with the reason for refusing it. */
+  onExternalChange?(change: ExternalChange): Promise<string | null>
   /** Also called when the epoch changes and its leader is still unknown. */
   onLeaderChange(leader: QuorumLeader): void
 }

@@ -70,4 +70,26 @@ describe('a cluster in ZooKeeper mode', { skip: withoutZooKeeper() }, () => {
     controller.spawn()
     await cluster.waitInSync('orders')
   })
+
+  test("a tool's topic is adopted, and a topic that was removed by hand is restored, also across an election", async () => {
+    /** @param {string} path @param {object} content */
+    const create = (path, content) => zk.create(path, Buffer.from(JSON.stringify(content)), 'persistent')
+    await create('/config/topics/legacy', { version: 1, config: { 'retention.ms': '70000' } })
+    await create('/brokers/topics/legacy', { version: 1, partitions: { 0: [3, 2, 1] } })
+    await until('the topic has a state', async () => (await zk.exists('/brokers/topics/legacy/partitions/0/state')) !== null)
+    await cluster.waitInSync('legacy')
+
+    const { topic_id: id } = await json('/brokers/topics/legacy')
+    const znodes = ['/partitions/0/state', '/partitions/0', '/partitions', ''].map((it) => `/brokers/topics/legacy${it}`)
+    for (const others of [[], ['/controller']]) {
+      await zk.multi([...znodes, '/config/topics/legacy', ...others].map((path) => ({ op: 'delete', path, version: -1 })))
+      await until('the znodes are restored', async () => (await zk.exists('/config/topics/legacy')) !== null)
+      assert.equal((await json('/brokers/topics/legacy')).topic_id, id)
+      assert.deepEqual((await json('/config/topics/legacy')).config, { 'retention.ms': '70000' })
+    }
+
+    await create('/admin/delete_topics/legacy', {})
+    await until('the topic is deleted', async () => (await zk.exists('/brokers/topics/legacy')) === null)
+    assert.deepEqual(await zk.children('/admin/delete_topics'), [])
+  })
 })

@@ -39,6 +39,7 @@ export const controllerFamilies = {
     'odradek_controller_unreachable_failovers_total',
     'Times that this node resigned because most brokers did not reach it (KRaft), or took over from an unreachable controller (ZooKeeper).',
   ),
+  ignoredZnodes: gauge('odradek_controller_ignored_znodes', 'Znodes that another program wrote and that the active controller ignores.'),
   uncleanElections: counter(
     'kafka_controller_controllerstats_uncleanleaderelections_total',
     'Partition leaders that this controller elected from outside the ISR and the ELR.',

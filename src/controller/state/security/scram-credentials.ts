@@ -2,13 +2,14 @@ import { assert } from '../../../base/assert.ts'
 import { hasScram } from '../../../metadata/metadata-version.ts'
 import { scramMechanismOfType, storedKeysOf } from '../../../network/security/sasl/scram-credential.ts'
 import { iterationsMax, iterationsMin } from '../../../network/security/sasl/scram-keys.ts'
-import type { ControllerRequest, ControllerResponse } from '../commands.ts'
+import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
 import { done, isRefused, type Outcome, refused } from '../outcome.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
 import { exceedsOneBatch, tooLarge } from './request-size.ts'
 
 type Request = ControllerRequest<'alterUserScramCredentials'>
 type Response = ControllerResponse<'alterUserScramCredentials'>
+type Keys = RequestContext['scramKeys']
 type Change = Request['deletions'][number] | Request['upsertions'][number]
 
 /** Stands for the stored key and the server key of SCRAM-SHA-512 in the size of a record. */
@@ -19,7 +20,7 @@ const alteredTwice = refused('DUPLICATE_RESOURCE', 'A user credential cannot be 
  * AlterUserScramCredentials (51) v0, ScramControlManager. A request may change each user once, even for different mechanisms. Only keys
  * derived from the salted password are stored.
  */
-export function alterUserScramCredentials(state: ControllerState, request: Request, out: RecordBatch): Response {
+export function alterUserScramCredentials(state: ControllerState, request: Request, out: RecordBatch, keys?: Keys): Response {
   const outcomes = new Map<string, Outcome>()
   const accepted = new Map<string, Change>()
   for (const change of [...request.deletions, ...request.upsertions]) {
@@ -31,7 +32,7 @@ export function alterUserScramCredentials(state: ControllerState, request: Reque
   }
   const fieldsOf = (it: Change) => ('salt' in it ? [it.name, it.salt, longestKeys] : [it.name])
   if (exceedsOneBatch([...accepted.values()], fieldsOf)) return alterUserScramCredentialsFailed(request, tooLarge)
-  for (const change of accepted.values()) addRecord(change, out)
+  for (const change of accepted.values()) addRecord(change, keys, out)
   return { results: [...outcomes].map(([user, outcome]) => ({ user, ...outcome })) }
 }
 
@@ -53,12 +54,18 @@ function validate({ image }: ControllerState, change: Change): Outcome {
   return change.saltedPassword.length === 0 ? refused('UNACCEPTABLE_CREDENTIAL', 'Salted password must not be empty') : done
 }
 
-function addRecord(change: Change, out: RecordBatch): void {
+function addRecord(change: Change, keys: Keys, out: RecordBatch): void {
   const { name, mechanism } = change
   if (!('salt' in change)) return out.add('removeUserScramCredential', { name, mechanism })
   const known = scramMechanismOfType(mechanism)
   assert(known !== undefined, 'the SCRAM mechanism was not validated')
   // The salt is copied, so that the image does not keep the request and its salted passwords in memory.
   const salt = Buffer.from(change.salt)
-  out.add('userScramCredential', { name, mechanism, salt, ...storedKeysOf(known, change.saltedPassword), iterations: change.iterations })
+  out.add('userScramCredential', {
+    name,
+    mechanism,
+    salt,
+    ...(keys ?? storedKeysOf(known, change.saltedPassword)),
+    iterations: change.iterations,
+  })
 }

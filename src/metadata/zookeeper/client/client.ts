@@ -137,8 +137,8 @@ export class ZooKeeperClient implements ZooKeeper {
     return this.sendAt(path, { op: 'sync', path: this.withChroot(path) }, () => undefined)
   }
 
-  watch(path: string): Promise<void> {
-    return this.sendAt(path, { op: 'addWatch', path: this.withChroot(path), recursive: true }, () => undefined)
+  watch(path: string, { isRestored = true } = {}): Promise<void> {
+    return this.sendAt(path, { op: 'addWatch', path: this.withChroot(path), recursive: true, isRestored }, () => undefined)
   }
 
   async watchOnce(path: string): Promise<void> {

@@ -24,7 +24,7 @@ export class Watched {
   private readonly child = new Set<string>()
 
   onResponse(request: Request, response: Response): void {
-    if (request.op === 'addWatch') this.roots.add(request.path)
+    if (request.op === 'addWatch' && request.isRestored !== false) this.roots.add(request.path)
     else if (response.op === 'get' || response.op === 'exists') this.onExists(request)
     else if (response.op === 'children') {
       this.onExists(request)

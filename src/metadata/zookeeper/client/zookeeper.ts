@@ -43,8 +43,11 @@ export interface ZooKeeper {
   children(path: string): Promise<readonly string[]>
   /** Resolves once this session's server has applied everything that the leader had committed when it received the request. */
   sync(path: string): Promise<void>
-  /** A persistent, recursive watch: all changes at `path` and below reach `onWatch` until the session ends, also across connections. */
-  watch(path: string): Promise<void>
+  /**
+   * A persistent, recursive watch: all changes at `path` and below reach `onWatch` until the session ends, also across connections. Restoring
+   * a watch costs a request entry for each znode that the session has seen below it. Without `isRestored`, it ends with its connection.
+   */
+  watch(path: string, options?: { readonly isRestored: boolean }): Promise<void>
   /**
    * Standard watches on `path` and its list of children, for servers without persistent watches. Each fires once and ends with the connection, so
    * the caller sets them again after every event and every reconnect.

@@ -1,18 +1,17 @@
 import { type Backoff, backoffMs } from '../../../base/backoff.ts'
-import type { Clock, Log, Timer } from '../../../base/ports.ts'
+import type { Timer } from '../../../base/ports.ts'
 import type { Epoch, Millis, NodeId } from '../../../base/units.ts'
-import { ImageInZnodes } from '../znodes/image-in-znodes.ts'
-import { ZnodeError } from '../znodes/json.ts'
+import { ifReadable, ZnodeError } from '../znodes/json.ts'
 import { paths } from '../znodes/paths.ts'
 import { type ActiveController, activeControllerIn } from '../znodes/registration.ts'
 import { type ZooKeeper, ZooKeeperError } from '../client/zookeeper.ts'
 import type { QuorumEndpoint } from '../../quorum/metadata-quorum.ts'
-import { type Elected, ForeignEnsembleError, isLatestElection, prepareEnsemble, stepDown, tryElection } from './election.ts'
+import { type HeldMetadata, loadCluster, type LoadedCluster, type LoadPorts } from './cluster-load.ts'
+import { clearElection, type Elected, ForeignEnsembleError, prepareEnsemble, readStoredLog, stepDown, tryElection } from './election.ts'
 import type { EnsembleSession } from './ensemble-session.ts'
-import type { LoadedCluster } from './controller-term.ts'
 import type { LeaderLoss } from './leader-watch.ts'
 import { withRetries } from './retry.ts'
-import { getOrNull, loadZnodes, textOf } from './znode-load.ts'
+import { getOrNull, textOf } from './znode-load.ts'
 
 export interface CandidacyOptions {
   readonly nodeId: NodeId
@@ -32,6 +31,11 @@ export interface CandidacyEvents {
   onActive(active: ActiveController | null): void
   /** The reason to take over from the controller of `epoch`; null if there is none. */
   lossOf(epoch: Epoch): LeaderLoss | null
+  /** The highest controller epoch that this node has seen. */
+  knownEpoch(): Epoch
+  held(): HeldMetadata
+  /** This node has won an election and starts to read the znodes, or it has failed to read them. */
+  onLoading(isLoading: boolean): void
   onElected(zk: ZooKeeper, elected: Elected, loaded: LoadedCluster): void
   /** The ensemble belongs to another cluster. The check is not retried. */
   onForeign(error: ForeignEnsembleError): void
@@ -46,17 +50,12 @@ const electionBackoff: Backoff = { firstMs: 1_000, maxMs: 30_000 }
 /** The shortest time between two takeovers by one process. A second one means that the process was itself replaced while it was running. */
 const takeoverIntervalMs: Readonly<Record<LeaderLoss, Millis>> = { refused: 30_000, majority: 10_000 }
 
-interface CandidacyPorts {
-  readonly clock: Clock
-  readonly log: Log
-}
-
 /** Reads the active controller from ZooKeeper, and stands for election if there is none or it is gone. Runs one check at a time. */
 export class Candidacy {
   /** Until this time, a controller that this node took over from may still consider itself the leader. */
   replacedLeadsUntil: Millis = -Infinity
   takeovers = 0
-  private readonly ports: CandidacyPorts
+  private readonly ports: LoadPorts
   private readonly session: EnsembleSession
   private readonly options: CandidacyOptions
   private readonly events: CandidacyEvents
@@ -65,10 +64,12 @@ export class Candidacy {
   private backOffUntil: Millis = -Infinity
   private lastTakeoverAt: Millis = -Infinity
   private failedLoads = 0
+  /** Since when the election znodes have been in a state that no election leaves. */
+  private malformedSince: Millis | null = null
   private retry: Timer | null = null
   private isStopped = false
 
-  constructor(ports: CandidacyPorts, session: EnsembleSession, options: CandidacyOptions, events: CandidacyEvents) {
+  constructor(ports: LoadPorts, session: EnsembleSession, options: CandidacyOptions, events: CandidacyEvents) {
     this.ports = ports
     this.session = session
     this.options = options
@@ -114,7 +115,7 @@ export class Candidacy {
       const [election, node] = await Promise.all([zk.exists(paths.controller), getOrNull(zk, paths.activeController)])
       if (!this.isCurrent(zk)) return false
       const own = (owner: bigint | undefined): boolean => owner === zk.sessionId
-      const active = node === null ? null : activeControllerIn(textOf(node))
+      const active = node === null ? null : ifReadable(() => activeControllerIn(textOf(node)))
       if (own(election?.ephemeralOwner) || own(node?.stat.ephemeralOwner)) {
         const activeEpoch = this.events.activeEpoch()
         if (activeEpoch !== null && activeEpoch === active?.epoch && own(election?.ephemeralOwner)) return false
@@ -123,12 +124,38 @@ export class Candidacy {
         return true
       }
       this.events.onLost('another node was elected')
-      this.events.onActive(active)
-      if (active === null) return election !== null || (await this.campaign(zk, null))
-      return election !== null && this.mayTakeOver(active) && (await this.campaign(zk, active))
+      const owner = election?.ephemeralOwner ?? 0n
+      const isWellFormed = active !== null && owner !== 0n && owner === node?.stat.ephemeralOwner
+      this.events.onActive(isWellFormed ? active : null)
+      if (!isWellFormed && (election !== null || node !== null)) return await this.clearMalformedElection(zk)
+      this.malformedSince = null
+      if (active === null) return await this.campaign(zk, null)
+      return this.mayTakeOver(active) && (await this.campaign(zk, active))
     } catch (error) {
       return this.onRefreshFailed(error)
     }
+  }
+
+  /**
+   * Removes election znodes that another program wrote. A controller that steps down passes through such a state, and one that cannot step
+   * down leads for at most its session timeout, so they are removed only after that time. Returns true, because the check must be retried.
+   */
+  private async clearMalformedElection(zk: ZooKeeper): Promise<true> {
+    const now = this.ports.clock.mono()
+    this.malformedSince ??= now
+    if (now - this.malformedSince < zk.sessionTimeoutMs) return true
+    this.malformedSince = null
+    const [epoch, election, node] = await Promise.all([
+      zk.exists(paths.controllerEpoch),
+      zk.exists(paths.controller),
+      zk.exists(paths.activeController),
+    ])
+    // An election creates both in one transaction.
+    if (election?.czxid === node?.czxid && node?.version === 0) return true
+    const text = `Deleting ${paths.controller} and ${paths.activeController}, which another program has written, to elect a controller`
+    this.ports.log.write('warn', 'znode-restored', text)
+    await clearElection(zk, epoch?.version)
+    return true
   }
 
   private onRefreshFailed(error: unknown): boolean {
@@ -165,15 +192,30 @@ export class Candidacy {
       this.refreshLater(wait)
       return false
     }
-    const { clusterId, nodeId, endpoint, holdsPartitions } = this.options
-    await prepareEnsemble(withRetries(this.ports.clock, zk), clusterId, () => !holdsPartitions())
-    const elected = await (gone === null ? tryElection(zk, nodeId, endpoint, this.ports.clock.wall()) : this.takeOver(zk, gone))
+    const { nodeId, endpoint } = this.options
+    await this.prepare(zk)
+    const known = { knownEpoch: this.events.knownEpoch() }
+    const elected = await (gone === null ? tryElection(zk, nodeId, endpoint, this.ports.clock.wall(), known) : this.takeOver(zk, gone))
     if (elected === null || !this.isCurrent(zk)) return true
     const loaded = await this.load(zk, elected)
     if (!this.isCurrent(zk)) return false
     if (loaded === null) return true
     this.events.onElected(zk, elected, loaded)
     return false
+  }
+
+  /** A node that has followed its cluster through this ensemble does not stop because of a changed cluster id. */
+  private async prepare(zk: ZooKeeper): Promise<void> {
+    const { clusterId, holdsPartitions } = this.options
+    const requests = withRetries(this.ports.clock, zk)
+    try {
+      await prepareEnsemble(requests, clusterId, () => !holdsPartitions())
+    } catch (error) {
+      const { offset, epoch } = this.events.held()
+      if (!(error instanceof ForeignEnsembleError) || offset === 0) throw error
+      const stored = await readStoredLog(requests)
+      if (stored?.endOffset !== offset || stored.epoch !== epoch) throw new ZnodeError(paths.clusterId, error.message)
+    }
   }
 
   /** An attempt that fails with an error counts as a takeover, because its multi may have been executed, or an ACL may forbid it. */
@@ -183,7 +225,7 @@ export class Candidacy {
     const { nodeId, endpoint } = this.options
     const hasMajority = this.events.lossOf(gone.epoch) === 'majority'
     this.lastTakeoverAt = clock.mono()
-    const elected = await tryElection(zk, nodeId, endpoint, clock.wall(), gone.epoch)
+    const elected = await tryElection(zk, nodeId, endpoint, clock.wall(), { replacedEpoch: gone.epoch })
     if (elected === null) {
       this.lastTakeoverAt = -Infinity
       return null
@@ -200,15 +242,16 @@ export class Candidacy {
    * Loads the metadata. Returns null if another node took over meanwhile, because its writes make the reads inconsistent. On failure this
    * node backs off, because another node may be able to read the metadata.
    */
-  private async load(zk: ZooKeeper, { epochVersion }: Elected): Promise<LoadedCluster | null> {
+  private async load(zk: ZooKeeper, elected: Elected): Promise<LoadedCluster | null> {
     try {
-      const requests = withRetries(this.ports.clock, zk)
-      const loaded = await loadZnodes(requests)
-      if (!(await isLatestElection(requests, epochVersion))) return null
-      const image = new ImageInZnodes(loaded.tree)
-      this.failedLoads = 0
-      return { ...loaded, image }
+      this.events.onLoading(true)
+      const candidate = { clusterId: this.options.clusterId, isRetry: this.failedLoads > 0, held: () => this.events.held() }
+      const loaded = await loadCluster(this.ports, zk, elected, candidate)
+      if (loaded === null) this.events.onLoading(false)
+      else this.failedLoads = 0
+      return loaded
     } catch (error) {
+      this.events.onLoading(false)
       this.backOff()
       if (!(error instanceof ZooKeeperError) || error.code === 'noAuth') this.failedLoads += 1
       throw error

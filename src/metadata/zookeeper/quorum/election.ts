@@ -1,12 +1,13 @@
 import type { Epoch, NodeId, Timestamp } from '../../../base/units.ts'
-import { ZnodeError } from '../znodes/json.ts'
+import { METADATA_VERSION } from '../../supported-features.ts'
+import { ifReadable, ZnodeError } from '../znodes/json.ts'
 import { persistentPaths, paths } from '../znodes/paths.ts'
 import { activeControllerText, clusterIdIn, clusterIdText, controllerEpochIn, controllerText } from '../znodes/registration.ts'
-import { EMPTY_STORED_LOG, storedLogText } from '../znodes/stored-log.ts'
+import { EMPTY_STORED_LOG, type StoredLog, storedLogIn, storedLogText } from '../znodes/stored-log.ts'
 import { type ZooKeeper, ZooKeeperError, type ZooKeeperOperation } from '../client/zookeeper.ts'
 import type { QuorumEndpoint } from '../../quorum/metadata-quorum.ts'
 import type { SingleRequests } from './retry.ts'
-import { textOf } from './znode-load.ts'
+import { getOrNull, readBelow, textOf } from './znode-load.ts'
 
 /** The ensemble holds another Odradek cluster or a Kafka cluster. The message names the remedy. */
 export class ForeignEnsembleError extends Error {
@@ -24,24 +25,56 @@ export interface Elected {
  * Rejects with ForeignEnsembleError or ZooKeeperError, or with ZnodeError if the ensemble is empty and must not be initialized.
  */
 export async function initializeEnsemble(zk: SingleRequests, clusterId: string, mayInitialize: () => boolean): Promise<string> {
-  if ((await zk.exists(paths.log)) === null) {
-    await rejectKafkaCluster(zk)
-    if (!mayInitialize()) throw new ZnodeError(paths.log, noMetadata)
-    for (const path of ['/odradek', ...persistentPaths]) await createOnce(zk, path, '')
-    await createOnce(zk, paths.controllerEpoch, '0')
-    await createOnce(zk, paths.clusterId, clusterIdText(clusterId))
-    await createOnce(zk, paths.log, storedLogText(EMPTY_STORED_LOG))
-  }
+  await createLog(zk, clusterId, mayInitialize)
   return clusterIdIn(textOf(await zk.get(paths.clusterId)))
 }
 
-/** Like `initializeEnsemble`, but rejects with ForeignEnsembleError if the ensemble has another cluster id. */
+async function createLog(zk: SingleRequests, clusterId: string, mayInitialize: () => boolean): Promise<void> {
+  if ((await zk.exists(paths.log)) !== null) return
+  const isDamaged = await holdsOwnMetadata(zk)
+  if (!isDamaged) {
+    await rejectKafkaCluster(zk)
+    if (!mayInitialize()) throw new ZnodeError(paths.log, noMetadata)
+  }
+  for (const path of [paths.own, ...(isDamaged ? [] : persistentPaths)]) await createOnce(zk, path, '')
+  await createOnce(zk, paths.controllerEpoch, '0')
+  if (!isDamaged) await createOnce(zk, paths.clusterId, clusterIdText(clusterId))
+  // An empty znode states no position, so the next controller salvages the metadata.
+  await createOnce(zk, paths.log, isDamaged ? '' : storedLogText(EMPTY_STORED_LOG))
+}
+
+/** Kafka in ZooKeeper mode has no `metadata.version`, except during its migration to KRaft. */
+async function holdsOwnMetadata(zk: SingleRequests): Promise<boolean> {
+  const features = await getOrNull(zk, paths.feature)
+  return features !== null && textOf(features).includes(`"${METADATA_VERSION}"`) && (await zk.exists('/migration')) === null
+}
+
+/**
+ * Like `initializeEnsemble`, but rejects with ForeignEnsembleError if the ensemble has another cluster id. It accepts a missing or
+ * unreadable id, which the controller restores.
+ */
 export async function prepareEnsemble(zk: SingleRequests, clusterId: string, mayInitialize: () => boolean): Promise<void> {
-  const found = await initializeEnsemble(zk, clusterId, mayInitialize)
-  if (found === clusterId) return
+  await createLog(zk, clusterId, mayInitialize)
+  const node = await getOrNull(zk, paths.clusterId)
+  const found = node === null ? null : ifReadable(() => clusterIdIn(textOf(node)))
+  if (found === null || found === clusterId) return
   throw new ForeignEnsembleError(
     `The ZooKeeper ensemble holds cluster ${found}, but this node's directories belong to cluster ${clusterId}. Check zookeeper.connect (including its chroot) and log.dirs`,
   )
+}
+
+/** The parent znodes that were deleted, or that an older release did not have. Creates those that the journal needs, if ZooKeeper allows it. */
+export async function missingParents(zk: SingleRequests): Promise<readonly string[]> {
+  const stats = await Promise.all(persistentPaths.map((path) => zk.exists(path)))
+  const missing = persistentPaths.filter((_, at) => stats[at] === null)
+  if (!missing.includes(paths.journal)) return missing
+  try {
+    await createOnce(zk, paths.journal, '')
+    return missing.filter((it) => it !== paths.journal)
+  } catch (error) {
+    if (!(error instanceof ZooKeeperError) || !['noAuth', 'quotaExceeded'].includes(error.code)) throw error
+    return missing
+  }
 }
 
 const noMetadata =
@@ -51,7 +84,7 @@ const noMetadata =
 /** Rejects a Kafka cluster. Initialization creates `/odradek` first, so checking it last is safe against a concurrent initialization. */
 async function rejectKafkaCluster(zk: SingleRequests): Promise<void> {
   const kafka = (await zk.exists(paths.controllerEpoch)) ?? (await zk.exists(paths.clusterId))
-  if (kafka === null || (await zk.exists('/odradek')) !== null) return
+  if (kafka === null || (await zk.exists(paths.own)) !== null) return
   throw new ForeignEnsembleError(
     'The ZooKeeper ensemble holds an Apache Kafka cluster. Give zookeeper.connect a separate chroot, such as host:2181/odradek',
   )
@@ -79,10 +112,16 @@ export async function tryElection(
   id: NodeId,
   endpoint: QuorumEndpoint,
   now: Timestamp,
-  replacedEpoch: Epoch | null = null,
+  { replacedEpoch = null, knownEpoch = 0 }: { readonly replacedEpoch?: Epoch | null; readonly knownEpoch?: Epoch } = {},
 ): Promise<Elected | null> {
-  const { data, stat } = await zk.get(paths.controllerEpoch)
-  const epoch = controllerEpochIn(data.toString('utf8')) + 1
+  const [node, stored] = await Promise.all([getOrNull(zk, paths.controllerEpoch), readStoredLog(zk)])
+  if (node === null) {
+    await createOnce(zk, paths.controllerEpoch, '0')
+    return null
+  }
+  const { stat } = node
+  // Nodes follow only rising epochs, so the epoch must rise even if another program has reset the znode.
+  const epoch = Math.max(controllerEpochIn(textOf(node)), stored?.epoch ?? 0, knownEpoch) + 1
   if (replacedEpoch !== null && epoch !== replacedEpoch + 1) return null
   const ephemeral = (path: string, text: string) => ({ op: 'create', path, data: Buffer.from(text), mode: 'ephemeral' }) as const
   try {
@@ -99,6 +138,26 @@ export async function tryElection(
   } catch (error) {
     if (isLostRace(error)) return null
     throw error
+  }
+}
+
+/** Null if the znode is missing or unreadable. Rejects with ZooKeeperError. */
+export async function readStoredLog(zk: SingleRequests): Promise<StoredLog | null> {
+  const node = await getOrNull(zk, paths.log)
+  return node === null ? null : ifReadable(() => storedLogIn(textOf(node)))
+}
+
+/**
+ * Deletes election znodes that no election can have left, unless there has been an election since `epochVersion` was read. At worst this
+ * forces an election. Rejects with ZooKeeperError.
+ */
+export async function clearElection(zk: ZooKeeper, epochVersion: number | undefined): Promise<void> {
+  const found = [...(await readBelow(zk, electionPaths)).entries()].map(([path]) => deletion(path)).reverse()
+  const check = epochVersion === undefined ? [] : [{ op: 'check', path: paths.controllerEpoch, version: epochVersion } as const]
+  try {
+    await zk.multi([...check, ...found])
+  } catch (error) {
+    if (!isLostRace(error)) throw error
   }
 }
 

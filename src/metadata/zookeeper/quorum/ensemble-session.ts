@@ -37,6 +37,8 @@ export class EnsembleSession {
   private readonly open: OpenZooKeeper
   private readonly watched: readonly string[]
   private readonly events: EnsembleSessionEvents
+  /** Watched in addition, while this node is the controller. */
+  private extra: readonly string[] = []
   private client: ZooKeeper | null = null
   private timer: Timer | null = null
   /** Runs while no server has accepted the session. */
@@ -74,6 +76,24 @@ export class EnsembleSession {
 
   get zk(): ZooKeeper | null {
     return this.client
+  }
+
+  get hasRecursiveWatches(): boolean {
+    return this.usesPersistentWatches
+  }
+
+  /**
+   * Replaces the additional watches. Changes that they miss between two connections are not reported. A watch that is no longer listed ends
+   * with its connection.
+   */
+  watchAlso(paths: readonly string[]): void {
+    this.extra = paths
+    const { client } = this
+    if (client !== null) for (const path of paths) this.watch(client, path)
+  }
+
+  private isWatched(path: string): boolean {
+    return this.watched.includes(path) || this.extra.includes(path)
   }
 
   /** Why there is no connection, with the remedy. */
@@ -147,7 +167,7 @@ export class EnsembleSession {
         this.hasConnected = true
         if (zk.saslProblem !== undefined) this.logThrottled('warn', 'zookeeper-sasl-skipped', `${zk.saslProblem}. Continuing without SASL`)
         this.checkTimeout(zk)
-        for (const path of this.watched) this.watch(zk, path)
+        for (const path of [...this.watched, ...this.extra]) this.watch(zk, path)
         return this.events.onConnected(zk)
       case 'disconnected':
         return this.awaitServer()
@@ -172,14 +192,14 @@ export class EnsembleSession {
 
   private onWatch(zk: ZooKeeper, path: string): void {
     // Set again before the change is read, so that no later change is missed
-    if (!this.usesPersistentWatches && this.watched.includes(path)) this.watch(zk, path)
+    if (!this.usesPersistentWatches && this.isWatched(path)) this.watch(zk, path)
     this.events.onChange(zk, path)
   }
 
   /** Called on every connection, because a request on the previous one may have been lost. */
   private watch(zk: ZooKeeper, path: string): void {
     const isPersistent = this.usesPersistentWatches
-    const request = isPersistent ? zk.watch(path) : zk.watchOnce(path)
+    const request = isPersistent ? zk.watch(path, { isRestored: this.watched.includes(path) }) : zk.watchOnce(path)
     request.catch((error: unknown) => {
       if (!(error instanceof ZooKeeperError)) throw error
       if (this.client !== zk || error.code === 'connectionLoss') return
@@ -194,7 +214,7 @@ export class EnsembleSession {
 
   /** The path was not watched for a while, so it may have changed. */
   private watchAgain(zk: ZooKeeper, path: string): void {
-    if (this.client !== zk) return
+    if (this.client !== zk || !this.isWatched(path)) return
     this.watch(zk, path)
     this.events.onChange(zk, path)
   }

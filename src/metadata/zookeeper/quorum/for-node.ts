@@ -3,7 +3,7 @@ import { withDialer } from '../../../network/client/dialer.ts'
 import { controllerSecurity } from '../../../config/client-security.ts'
 import type { ServerConfig, ZooKeeperConfig } from '../../../config/server-config.ts'
 import { holdAnyPartition } from '../../../log/directory/stray-logs.ts'
-import { sensitivePaths } from '../znodes/paths.ts'
+import { isAtOrBelow, sensitivePaths } from '../znodes/paths.ts'
 import { ZooKeeperClient } from '../client/client.ts'
 import type { MetadataObserver, ObservedCluster } from '../../quorum/metadata-observer.ts'
 import { registeredControllers } from './controller-search.ts'
@@ -29,7 +29,7 @@ function clientsOf(ports: PortsWithEnsemble, { connect, sessionTimeoutMs, digest
 }
 
 function isSensitive(path: string): boolean {
-  return sensitivePaths.some((root) => path === root || path.startsWith(`${root}/`))
+  return sensitivePaths.some((root) => isAtOrBelow(path, root))
 }
 
 /** See `ensembleClusterId`. */

@@ -5,7 +5,7 @@ import type { OffsetAndEpoch } from '../../raft/log-shape.ts'
 import { ImageInZnodes } from '../znodes/image-in-znodes.ts'
 import { kafkaCluster, kafkaRoots } from '../znodes/kafka/cluster.ts'
 import { paths } from '../znodes/paths.ts'
-import { clusterIdIn, controllerEpochIn } from '../znodes/registration.ts'
+import { clusterIdIn, clusterIdText, controllerEpochIn } from '../znodes/registration.ts'
 import { ZnodeTree } from '../znodes/znode-tree.ts'
 import type { ZNode, ZooKeeper } from '../client/zookeeper.ts'
 import { getOrNull, loadZnodes, readBelow, textOf, type ZnodeReader } from './znode-load.ts'
@@ -39,7 +39,7 @@ export async function readStoppedCluster(zk: ZooKeeper): Promise<StoppedCluster>
   const clusterId = clusterIdIn(textOf(id))
   const epoch = Math.max(1, controllerEpochIn(textOf(await reader.get(paths.controllerEpoch))))
   const ours = (await zk.exists(paths.log)) !== null
-  const { endOffset, ...cluster } = ours ? await readOwn(reader) : await readKafka(reader)
+  const { endOffset, ...cluster } = ours ? await readOwn(reader, clusterId) : await readKafka(reader)
   // A node that started during the read may have changed the znodes.
   await requireStopped(zk)
   const { lastZxid, timestamp } = reader
@@ -57,8 +57,14 @@ async function requireStopped(zk: ZooKeeper): Promise<void> {
     throw new NoStoppedClusterError('A controller is running. Shut down all nodes of the cluster cleanly.')
 }
 
-async function readOwn(reader: ZnodeReader) {
+async function readOwn(reader: ZnodeReader, clusterId: string) {
   const { tree, stored } = await loadZnodes(reader)
+  tree.put(paths.clusterId, clusterIdText(clusterId))
+  if (stored === null || (stored.checksum ?? tree.checksum) !== tree.checksum) {
+    throw new NoStoppedClusterError(
+      'Another program has changed the znodes. Start the cluster, correct what "odradek health" reports, and shut it down again.',
+    )
+  }
   if (stored.endOffset === 0) throw new NoStoppedClusterError('The cluster in this ensemble was never started: it has no metadata.')
   const records = new ImageInZnodes(tree).toRecords()
   return { kind: 'Odradek', records, endOffset: stored.endOffset, obstacles: [], leftOut: [] } as const

@@ -136,7 +136,7 @@ test("neither a late takeover nor a late step-down deletes a successor's znodes"
   const successor = new MemoryZooKeeper(ensemble)
   class Overtaken extends MemoryZooKeeper {
     override async multi(operations: readonly ZooKeeperOperation[]): Promise<readonly ZooKeeperResult[]> {
-      if (operations.some((it) => it.op === 'delete')) await tryElection(successor, 2, endpoint, 0, 1)
+      if (operations.some((it) => it.op === 'delete')) await tryElection(successor, 2, endpoint, 0, { replacedEpoch: 1 })
       return super.multi(operations)
     }
   }
@@ -146,7 +146,7 @@ test("neither a late takeover nor a late step-down deletes a successor's znodes"
     await prepareEnsemble(first, 'c', () => true)
     await tryElection(first, 1, endpoint, 0)
     await stepDown(first)
-    return tryElection(first, 1, endpoint, 0, 1)
+    return tryElection(first, 1, endpoint, 0, { replacedEpoch: 1 })
   }
   const [late] = await Promise.all([run(), clock.advance(1_000)])
   assert.equal(late, null)

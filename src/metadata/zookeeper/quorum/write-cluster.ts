@@ -4,12 +4,12 @@ import type { MetadataRecord } from '../../record-types.ts'
 import { ImageInZnodes } from '../znodes/image-in-znodes.ts'
 import { numberIn, parseObject, stringIn } from '../znodes/json.ts'
 import { paths } from '../znodes/paths.ts'
-import { controllerEpochIn } from '../znodes/registration.ts'
+import { clusterIdText, controllerEpochIn } from '../znodes/registration.ts'
 import { storedLogIn } from '../znodes/stored-log.ts'
 import type { ZnodeChange } from '../znodes/znode-tree.ts'
 import type { ZooKeeper } from '../client/zookeeper.ts'
 import type { QuorumEndpoint } from '../../quorum/metadata-quorum.ts'
-import { type Elected, prepareEnsemble, stepDown, tryElection } from './election.ts'
+import { type Elected, missingParents, prepareEnsemble, stepDown, tryElection } from './election.ts'
 import { withRetries } from './retry.ts'
 import { getOrNull, loadZnodes, textOf } from './znode-load.ts'
 import { ZnodeWriter } from './znode-writer.ts'
@@ -96,7 +96,10 @@ async function raiseControllerEpoch(zk: ZooKeeper, epoch: Epoch): Promise<void> 
 }
 
 async function writeAll(clock: Clock, zk: ZooKeeper, { epoch, epochVersion }: Elected, cluster: ClusterToWrite): Promise<void> {
-  const { tree, stored, logVersion, redo, journal } = await loadZnodes(withRetries(clock, zk))
+  const requests = withRetries(clock, zk)
+  const { tree, stored, logVersion, redo, journal } = await loadZnodes(requests, await missingParents(requests))
+  if (stored === null) throw new MigrationTargetError(`${paths.log} is unreadable. Give --zookeeper another chroot.`)
+  tree.put(paths.clusterId, clusterIdText(cluster.clusterId))
   const oldMarker = await getOrNull(zk, paths.migrationMarker)
   const marker: ZnodeChange = {
     path: paths.migrationMarker,
@@ -104,7 +107,7 @@ async function writeAll(clock: Clock, zk: ZooKeeper, { epoch, epochVersion }: El
     previous: oldMarker === null ? null : textOf(oldMarker),
   }
   const changes = new ImageInZnodes(tree).apply(cluster.records, epoch)
-  const { endOffset, epoch: lastEpoch, timestamp } = cluster
+  const after = { endOffset: cluster.endOffset, epoch: cluster.epoch, timestamp: cluster.timestamp, journal: 0, checksum: tree.checksum }
   await new Promise<void>((resolve, reject) => {
     const fail = (why: string): void => reject(new MigrationTargetError(`ZooKeeper rejected the migration: ${why}`))
     const writer = new ZnodeWriter(
@@ -120,8 +123,8 @@ async function writeAll(clock: Clock, zk: ZooKeeper, { epoch, epochVersion }: El
     if (journal.length > 0) writer.finishJournal(redo, stored.journal, journal)
     // The marker precedes the commit, so that a reader who finds metadata, even partly applied, also finds its origin.
     writer.write([marker], { ...stored, journal: 0 }, () => {})
-    writer.write(changes, { endOffset, epoch: lastEpoch, timestamp, journal: 0 }, () => {})
+    writer.write(changes, after, () => {})
     // This empty batch commits after all multis of the previous one.
-    writer.write([], { endOffset, epoch: lastEpoch, timestamp, journal: 0 }, resolve)
+    writer.write([], after, resolve)
   })
 }

@@ -20,7 +20,10 @@ const lossesMax = 3
 /** The maximum number of multis in flight. */
 const inFlightMax = 32
 
-/** These errors mean that another controller changed the znodes, or that the session has ended. */
+/**
+ * These errors mean that the session has ended, or that another controller or program changed the znodes. A program's write causes one only
+ * before the controller has read it. The next controller reads it with all other znodes.
+ */
 const deposingCodes: readonly ZooKeeperErrorCode[] = [
   'badVersion',
   'nodeExists',
@@ -55,7 +58,7 @@ export interface WriterStart {
 }
 
 interface QueuedBatch extends ZnodeBatch {
-  readonly onCommitted: (() => void) | null
+  readonly onCommitted: () => void
   /** The next multi to send. */
   step: Step
 }
@@ -130,14 +133,14 @@ export class ZnodeWriter {
   }
 
   /** Applies the `pieces` journal znodes that an earlier controller committed, and deletes all of `journal`. Call it before any `write`. */
-  finishJournal(changes: readonly ZnodeChange[], pieces: number, journal: readonly string[]): void {
+  finishJournal(changes: readonly ZnodeChange[], pieces: number, journal: readonly string[], onApplied = (): void => {}): void {
     const { stored } = this
     this.queue.push({
       changes,
       before: stored,
       after: stored,
       inherited: journal,
-      onCommitted: null,
+      onCommitted: onApplied,
       step: { phase: 'apply', at: 0, pieces },
     })
     this.pump()
@@ -211,7 +214,7 @@ export class ZnodeWriter {
       this.window = Math.min(inFlightMax, this.window * 2)
       if (first.completes) {
         this.rejections = 0
-        first.batch.onCommitted?.()
+        first.batch.onCommitted()
       }
       if (first.next.phase === 'done' && this.abandoned?.batch === first.batch) this.reportRejection()
     }
@@ -323,8 +326,8 @@ function tooLarge({ path, text }: ZnodeChange, detail: string): WriteProblem {
   return { cause: 'tooLarge', message: `znode ${path} (${Buffer.byteLength(text ?? '')} bytes) is too large. ${detail}` }
 }
 
-function operationOf({ path, text, previous }: ZnodeChange): ZooKeeperOperation {
-  if (text === null) return { op: 'delete', path, version: -1 }
+function operationOf({ path, text, previous, version = -1 }: ZnodeChange): ZooKeeperOperation {
+  if (text === null) return { op: 'delete', path, version }
   const data = Buffer.from(text)
-  return previous === null ? { op: 'create', path, data, mode: 'persistent' } : { op: 'set', path, data, version: -1 }
+  return previous === null ? { op: 'create', path, data, mode: 'persistent' } : { op: 'set', path, data, version }
 }

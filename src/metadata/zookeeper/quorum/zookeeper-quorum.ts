@@ -1,6 +1,7 @@
 import { assert } from '../../../base/assert.ts'
 import type { Timer } from '../../../base/ports.ts'
 import { type Epoch, type Millis, NO_NODE, type NodeId, type Offset } from '../../../base/units.ts'
+import type { IgnoredZnode } from '../../external-change.ts'
 import type { RaftRequest, VoterChange, VoterChangeResult } from '../../raft/messages.ts'
 import { paths } from '../znodes/paths.ts'
 import type { ActiveController } from '../znodes/registration.ts'
@@ -25,7 +26,10 @@ import { LeaderLease } from './leader-lease.ts'
 import { LeaderWatch } from './leader-watch.ts'
 import { type FollowerEvents, type FollowerPorts, LogFollower } from './log-follower.ts'
 import type { MetadataFeed } from './metadata-feed.ts'
-import { type LoadedCluster, ControllerTerm } from './controller-term.ts'
+import type { LoadedCluster } from './cluster-load.ts'
+import { ControllerTerm } from './controller-term.ts'
+import { ZnodeReconciler } from './znode-reconciler.ts'
+import { watchedPaths, ZnodeWatch } from './znode-watch.ts'
 import type { WriteProblem } from './znode-writer.ts'
 
 export interface ZooKeeperQuorumOptions {
@@ -56,7 +60,7 @@ const partitionsPerTopicMax = 30_000
  *
  *            /controller is free,
  *   standby ──or its owner is gone──► electing ──one multi──► loading ──all znodes read──► leading ──┐
- *      ▲                                 │ another node won     │ znodes are unreadable;             │ session ended or may have expired;
+ *      ▲                                 │ another node won     │ the load fails;                    │ session ended or may have expired;
  *      └─────────────────────────────────┴──────────────────────┴─takeover───────────────────────────┘ takeover; resign; stop
  *
  * Standbys and brokers fetch the log from the leader that `/odradek/controller` names. When `LeaderWatch` finds that leader gone, a standby
@@ -84,6 +88,8 @@ const partitionsPerTopicMax = 30_000
  *    One process takes over at most once in `takeoverIntervalMs`.
  * 10. Only a leader that states its session timeout in `/odradek/controller` is taken over. Releases that do not state it rely on the
  *    session for rules 1, 3 and 4.
+ * 11. Another program's write to a znode changes the metadata only through new records (`ZnodeReconciler`) or at a new offset
+ *    (`loadCluster`).
  */
 export class ZooKeeperQuorum implements ControllerQuorum {
   readonly usesVoting = false
@@ -105,6 +111,11 @@ export class ZooKeeperQuorum implements ControllerQuorum {
   private listener: QuorumListener | null = null
   private known: QuorumLeader = { id: NO_NODE, epoch: 0, endpoint: null }
   private term: ControllerTerm | null = null
+  /** From the start of the load until the end of the term. */
+  private watch: ZnodeWatch | null = null
+  private reconciler: ZnodeReconciler | null = null
+  /** The epoch of the last delivered record. */
+  private deliveredEpoch: Epoch = 0
   /** The log that this node last served as the leader. `redeliver` reads from it. */
   private feed: MetadataFeed | null = null
   private brokerLost: (broker: NodeId) => void = () => {}
@@ -118,10 +129,12 @@ export class ZooKeeperQuorum implements ControllerQuorum {
       onConnected: () => {
         this.candidacy.refresh()
         this.alive.refresh()
+        this.reconciler?.sweep()
       },
       onChange: (_, path) => {
         if (path.startsWith(paths.brokerIds)) this.alive.refresh()
-        else this.candidacy.refresh()
+        else if (path === paths.controller || path === paths.activeController) this.candidacy.refresh()
+        this.watch?.onEvent(path, this.session.hasRecursiveWatches)
       },
       onEnded: () => this.endTerm('its ZooKeeper session ended'),
     })
@@ -130,6 +143,13 @@ export class ZooKeeperQuorum implements ControllerQuorum {
       onLost: (why) => this.endTerm(why),
       onActive: (active) => this.onActive(active),
       lossOf: (epoch) => this.leaderWatch.lossOf(epoch),
+      knownEpoch: () => this.known.epoch,
+      held: () => ({
+        offset: this.follower.endOffset,
+        epoch: this.deliveredEpoch,
+        image: () => this.listener?.committedImage?.() ?? null,
+      }),
+      onLoading: (isLoading) => this.watchMetadata(isLoading),
       onElected: (zk, elected, loaded) => this.beginTerm(zk, elected, loaded),
       onForeign: (error) => {
         this.abandon()
@@ -140,8 +160,14 @@ export class ZooKeeperQuorum implements ControllerQuorum {
     const fetchWaitMs = Math.ceil(options.fetchTimeoutMs / 4)
     this.silenceMsMax = fetchWaitMs + options.fetchTimeoutMs
     const events: FollowerEvents = {
-      onCommitted: (batch) => this.listener?.onCommitted(batch),
-      onSnapshot: (snapshot) => this.listener?.onSnapshot(snapshot),
+      onCommitted: (batch) => {
+        this.deliveredEpoch = batch.epoch
+        this.listener?.onCommitted(batch)
+      },
+      onSnapshot: (snapshot) => {
+        this.deliveredEpoch = snapshot.epoch
+        this.listener?.onSnapshot(snapshot)
+      },
       onLeaderGone: () => this.leaderWatch.check(),
     }
     this.follower = new LogFollower(ports, sender, options.nodeId, events, fetchWaitMs)
@@ -236,6 +262,7 @@ export class ZooKeeperQuorum implements ControllerQuorum {
   abandon(): void {
     this.abandonTimers()
     this.status = 'stopped'
+    this.watchMetadata(false)
     this.term?.stop()
     this.term = null
     this.follower.stop()
@@ -284,6 +311,7 @@ export class ZooKeeperQuorum implements ControllerQuorum {
     if (listener === null) return
     if (feed === null) {
       this.follower.seek({ offset: 0, epoch: 0 })
+      this.deliveredEpoch = 0
       listener.onSnapshot(emptySnapshot)
       return
     }
@@ -310,6 +338,18 @@ export class ZooKeeperQuorum implements ControllerQuorum {
     if (this.term === null || this.feed === null || !this.leads(this.term.epoch)) return null
     const [leader, ...observers] = this.server.describe(this.options.nodeId)
     return { leader: this.known, highWatermark: this.feed.endOffset, voters: leader === undefined ? [] : [leader], observers }
+  }
+
+  ignoredZnodes(): readonly IgnoredZnode[] {
+    return this.reconciler?.ignored ?? []
+  }
+
+  /** The watches precede the load's reads, so no write falls between the two. */
+  private watchMetadata(isWatching: boolean): void {
+    this.reconciler?.stop()
+    this.reconciler = null
+    this.watch = isWatching ? new ZnodeWatch(this.ports.clock) : null
+    this.session.watchAlso(isWatching ? watchedPaths(this.session.hasRecursiveWatches) : [])
   }
 
   // --- leader changes ---
@@ -350,7 +390,10 @@ export class ZooKeeperQuorum implements ControllerQuorum {
       standbys: () => this.controllers().flatMap(({ id }) => (id === this.options.nodeId ? [] : [id])),
       isLatest: () => zk.sync(paths.controllerEpoch).then(() => isLatestElection(zk, elected.epochVersion)),
     })
-    const term = new ControllerTerm(this.ports, zk, elected, loaded, {
+    const { clock, log } = this.ports
+    const { watch } = this
+    assert(watch !== null, 'the load has set the watches')
+    const term = new ControllerTerm({ clock, zk, watch }, elected, loaded, {
       onCommitted: (batches) => this.onCommitted(batches),
       onDeposed: (why) => this.onDeposed(epoch, why),
       onRejected: (endOffset, problem) => this.onRejected(epoch, endOffset, problem),
@@ -358,6 +401,17 @@ export class ZooKeeperQuorum implements ControllerQuorum {
         this.session.logThrottled('warn', 'zookeeper-write-delayed', `A metadata write is delayed: ${message}`, cause),
     })
     this.term = term
+    this.reconciler = new ZnodeReconciler({
+      clock,
+      log,
+      zk,
+      term,
+      watch,
+      hasRecursiveWatches: () => this.session.hasRecursiveWatches,
+      adopt: (change) => this.listener?.onExternalChange?.(change) ?? Promise.resolve('This node adopts no changes.'),
+      isUpgrade: loaded.stored.checksum === undefined,
+    })
+    this.reconciler.start()
     this.feed = term.feed
     this.follower.seek(term.feed.snapshotId)
     this.armDeadline()
@@ -387,11 +441,13 @@ export class ZooKeeperQuorum implements ControllerQuorum {
     const { term, feed } = this
     if (term === null) return
     this.deadline?.cancel()
+    this.watchMetadata(false)
     term.stop()
     this.lease?.stop()
     this.alive.stop()
     this.term = null
     if (feed !== null) this.follower.seek({ offset: feed.endOffset, epoch: feed.endEpoch })
+    this.deliveredEpoch = term.feed.endEpoch
     this.server.onChange()
     this.ports.log.write(
       'info',

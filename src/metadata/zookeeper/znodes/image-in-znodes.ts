@@ -5,12 +5,13 @@ import { decodeRecord, encodeRecord } from '../../record-frame.ts'
 import type { MetadataRecord } from '../../record-types.ts'
 import { clusterRecords, planBroker, planControllers, planFeatures, planMigration, planProducerIds } from './cluster.ts'
 import { configRecords, planConfig } from './configs.ts'
+import { updateCopies } from './copies.ts'
 import { ZnodeError } from './json.ts'
-import { paths } from './paths.ts'
+import { paths, persistentPaths } from './paths.ts'
 import { planAcls, planTokens, securityRecords } from './security.ts'
 import { extrasPath, partitionZnodes, topicPath, topicRecords, topicText } from './topics.ts'
 import { planUsers, userRecords } from './users.ts'
-import { inverseOf, type Znode, type ZnodeChange, ZnodePlan, type ZnodeTree } from './znode-tree.ts'
+import { inverseOf, type Znode, type ZnodeChange, ZnodePlan, ZnodeTree } from './znode-tree.ts'
 
 /**
  * Maps the cluster's metadata image to znodes and back.
@@ -22,8 +23,9 @@ import { inverseOf, type Znode, type ZnodeChange, ZnodePlan, type ZnodeTree } fr
  * 4. The records of a metadata transaction that is open at the end of a batch are stored unchanged in `/odradek/transaction`.
  */
 export class ImageInZnodes {
-  private readonly tree: ZnodeTree
-  private readonly image = new ClusterImage()
+  /** Callers only read these two. */
+  readonly tree: ZnodeTree
+  readonly image = new ClusterImage()
   /** The records of the open transaction, including its BeginTransactionRecord. */
   private pending: MetadataRecord[] = []
 
@@ -32,6 +34,13 @@ export class ImageInZnodes {
     this.tree = tree
     for (const record of recordsIn(tree)) this.replay(record)
     this.image.takeChanges()
+  }
+
+  /** The znodes that hold exactly these records. */
+  static of(records: readonly MetadataRecord[], controllerEpoch: Epoch): ImageInZnodes {
+    const znodes = new ImageInZnodes(new ZnodeTree(persistentPaths.map((path) => [path, ''])))
+    znodes.apply(records, controllerEpoch)
+    return znodes
   }
 
   get znodes(): Iterable<Znode> {
@@ -63,7 +72,8 @@ export class ImageInZnodes {
     if (changes.quotasChanged || changes.securityChanged) this.planSecurity(plan, candidates)
     if (records.some((it) => it.type === 'zkMigrationState') || hadPending) planMigration(plan, this.image)
     if (hadPending || this.pending.length > 0) plan.replaceBelow(paths.transaction, this.pending.map(pendingZnode))
-    return plan.finish()
+    const planned = plan.finish()
+    return [...planned, ...updateCopies(this.tree, planned)]
   }
 
   /** The state before the given results of `apply`, oldest first. This object must not be used afterwards. The cost is that of the whole metadata. */

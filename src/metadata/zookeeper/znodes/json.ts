@@ -7,9 +7,21 @@ import type { MetadataRecord, RecordDraft, RecordType } from '../../record-types
 export class ZnodeError extends Error {
   override readonly name = 'ZnodeError'
   readonly path: string
+  readonly problem: string
   constructor(path: string, problem: string) {
     super(`znode ${path}: ${problem}`)
     this.path = path
+    this.problem = problem
+  }
+}
+
+/** Null if `read` throws a ZnodeError. */
+export function ifReadable<T>(read: () => T): T | null {
+  try {
+    return read()
+  } catch (error) {
+    if (error instanceof ZnodeError) return null
+    throw error
   }
 }
 

@@ -7,6 +7,7 @@ export const paths = {
   controllerEpoch: '/controller_epoch',
   brokerIds: '/brokers/ids',
   topics: '/brokers/topics',
+  config: '/config',
   topicConfigs: '/config/topics',
   brokerConfigs: '/config/brokers',
   users: '/config/users',
@@ -17,6 +18,11 @@ export const paths = {
   clusterId: '/cluster/id',
   feature: '/feature',
   producerIdBlock: '/latest_producer_id_block',
+  admin: '/admin',
+  deleteTopics: '/admin/delete_topics',
+  reassignPartitions: '/admin/reassign_partitions',
+  preferredElection: '/admin/preferred_replica_election',
+  own: '/odradek',
   /** The active controller's id, epoch and endpoint, so that an observer needs only one read. */
   activeController: '/odradek/controller',
   /** The offset of the metadata log that the znodes reflect. Every multi increments this znode's version. */
@@ -33,6 +39,7 @@ export const paths = {
   producerIds: '/odradek/producer_ids',
   migration: '/odradek/zk_migration',
   transaction: '/odradek/transaction',
+  copies: '/odradek/copies',
   /** Marks metadata that was migrated from KRaft. Not part of the image. */
   migrationMarker: '/odradek/handed_over',
 } as const
@@ -44,15 +51,15 @@ export const persistentPaths: readonly string[] = [
   paths.brokerIds,
   paths.topics,
   '/brokers/seqid',
-  '/config',
+  paths.config,
   '/config/changes',
   paths.topicConfigs,
   paths.brokerConfigs,
   paths.clients,
   paths.users,
   paths.ips,
-  '/admin',
-  '/admin/delete_topics',
+  paths.admin,
+  paths.deleteTopics,
   '/isr_change_notification',
   '/log_dir_event_notification',
   paths.literalAcls,
@@ -60,7 +67,7 @@ export const persistentPaths: readonly string[] = [
   '/kafka-acl-extended',
   paths.prefixedAcls,
   '/kafka-acl-extended-changes',
-  '/odradek',
+  paths.own,
   paths.journal,
   paths.brokers,
   paths.controllers,
@@ -71,6 +78,7 @@ export const persistentPaths: readonly string[] = [
   paths.acls,
   paths.tokens,
   paths.transaction,
+  paths.copies,
 ]
 
 /** These znodes and their descendants hold the metadata image. No others are read to rebuild it. */
@@ -96,6 +104,7 @@ export const imageRoots: readonly string[] = [
   paths.producerIds,
   paths.migration,
   paths.transaction,
+  paths.copies,
 ]
 
 /** With ACLs enabled, only the owner may read these znodes (ZkData.SensitiveRootPaths, plus Odradek's equivalents). */
@@ -106,7 +115,12 @@ export const sensitivePaths: readonly string[] = [
   paths.tokens,
   paths.journal,
   paths.transaction,
+  paths.copies,
 ]
+
+export function isAtOrBelow(path: string, root: string): boolean {
+  return path.startsWith(root) && (path.length === root.length || path[root.length] === '/')
+}
 
 export const DEFAULT_ENTITY = '<default>'
 

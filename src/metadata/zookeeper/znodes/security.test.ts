@@ -48,6 +48,6 @@ test('names that are not valid path components survive, and credentials are only
     both.check()
   }
   const holders = [...both.znodes.texts].filter(([, text]) => text.includes(key.toString('base64'))).map(([path]) => path)
-  assert.equal(holders.length, 7)
+  assert.equal(holders.length, 14, 'each user has a znode and its copy')
   assert.ok(holders.every((path) => sensitivePaths.some((root) => path.startsWith(`${root}/`))))
 })

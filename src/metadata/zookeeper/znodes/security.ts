@@ -41,6 +41,7 @@ export const permissionNames: ReadonlyMap<number, string> = new Map([
   [2, 'Deny'],
   [3, 'Allow'],
 ])
+export const DENY = 2
 export const LITERAL = 3
 export const PREFIXED = 4
 

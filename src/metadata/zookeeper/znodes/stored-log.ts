@@ -19,12 +19,16 @@ export interface StoredLog {
    * of the state, but may be only partly applied.
    */
   readonly journal: number
+  /** `ZnodeTree.checksum` of the metadata znodes. Older releases write none. */
+  readonly checksum?: number | undefined
+  /** The number of partitions, which shows whether a salvage has lost any. Older releases write none. */
+  readonly partitions?: number | undefined
 }
 
 export const EMPTY_STORED_LOG: StoredLog = { endOffset: 0, epoch: 0, timestamp: -1, journal: 0 }
 
-export function storedLogText({ endOffset, epoch, timestamp, journal }: StoredLog): string {
-  return JSON.stringify({ version: 1, end_offset: endOffset, epoch, timestamp: String(timestamp), journal })
+export function storedLogText({ endOffset, epoch, timestamp, journal, checksum, partitions }: StoredLog): string {
+  return JSON.stringify({ version: 1, end_offset: endOffset, epoch, timestamp: String(timestamp), journal, checksum, partitions })
 }
 
 /** @throws ZnodeError */
@@ -35,6 +39,8 @@ export function storedLogIn(text: string): StoredLog {
     epoch: numberIn(paths.log, found, 'epoch'),
     timestamp: Number(stringIn(paths.log, found, 'timestamp')),
     journal: numberIn(paths.log, found, 'journal'),
+    ...('checksum' in found && { checksum: numberIn(paths.log, found, 'checksum') }),
+    ...('partitions' in found && { partitions: numberIn(paths.log, found, 'partitions') }),
   }
 }
 

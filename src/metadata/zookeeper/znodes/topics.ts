@@ -1,15 +1,29 @@
-import type { Epoch, Uuid } from '../../../base/units.ts'
+import type { Epoch } from '../../../base/units.ts'
+import type { ClusterImage } from '../../image.ts'
 import { type PartitionImage, uncleanEpochTag } from '../../partition-image.ts'
 import type { MetadataRecord } from '../../record-types.ts'
 import type { TopicImage } from '../../topics-image.ts'
-import { type JsonObject, numberIn, numbersIn, objectOf, parseObject, recordAt, stringIn, stringsIn, ZnodeError } from './json.ts'
+import { verified, withChecksum } from './checksum.ts'
+import {
+  ifReadable,
+  type JsonObject,
+  numberIn,
+  numbersIn,
+  objectOf,
+  parseObject,
+  recordAt,
+  stringIn,
+  stringsIn,
+  ZnodeError,
+} from './json.ts'
 import { nameOf, partOf, paths } from './paths.ts'
 import type { Znode, ZnodeTree } from './znode-tree.ts'
 
 /**
  * A topic is stored in three places. As in Kafka, `/brokers/topics/<t>` has the assignment, and `…/partitions/<p>/state` the leader and
  * ISR. `/odradek/topics/<t>/<p>` has the fields that Kafka's ZooKeeper mode lacks: partition epoch, directories and eligible leader
- * replicas.
+ * replicas. It also repeats the others under a checksum, so that a partition survives any change to Kafka's znodes. An older release that
+ * changes the partition drops that copy, so the copy is never out of date.
  */
 
 export function topicPath(name: string): string {
@@ -37,31 +51,33 @@ export function topicText(topic: TopicImage): string {
 }
 
 export function* partitionZnodes(name: string, partition: PartitionImage, controllerEpoch: Epoch): Iterable<Znode> {
-  yield [`${topicPath(name)}/partitions/${partition.partition}/state`, stateText(partition, controllerEpoch)]
+  yield [statePath(name, String(partition.partition)), stateText(partition, controllerEpoch)]
   yield [`${extrasPath(name)}/${partition.partition}`, extrasText(partition)]
 }
 
 /** TopicPartitionStateZNode version 1. `controller_epoch` is the epoch of the controller that writes it. */
 function stateText(partition: PartitionImage, controllerEpoch: Epoch): string {
-  return JSON.stringify({
-    controller_epoch: controllerEpoch,
-    leader: partition.leader,
-    version: 1,
-    leader_epoch: partition.leaderEpoch,
-    isr: partition.isr,
-    leader_recovery_state: partition.leaderRecoveryState,
-  })
+  const { leader, ...others } = stateFields(partition)
+  return JSON.stringify({ controller_epoch: controllerEpoch, leader, version: 1, ...others })
+}
+
+function stateFields({ leader, leaderEpoch, isr, leaderRecoveryState }: PartitionImage) {
+  return { leader, leader_epoch: leaderEpoch, isr, leader_recovery_state: leaderRecoveryState }
 }
 
 function extrasText(partition: PartitionImage): string {
-  return JSON.stringify({
-    version: 1,
-    partition_epoch: partition.partitionEpoch,
-    directories: partition.directories,
-    eligible_leader_replicas: partition.eligibleLeaderReplicas,
-    last_known_elr: partition.lastKnownElr,
-    ...(partition.uncleanEpoch >= 0 && { unclean_epoch: partition.uncleanEpoch }),
-  })
+  const { topicId, replicas, addingReplicas, removingReplicas } = partition
+  return withChecksum(
+    JSON.stringify({
+      version: 1,
+      partition_epoch: partition.partitionEpoch,
+      directories: partition.directories,
+      eligible_leader_replicas: partition.eligibleLeaderReplicas,
+      last_known_elr: partition.lastKnownElr,
+      ...(partition.uncleanEpoch >= 0 && { unclean_epoch: partition.uncleanEpoch }),
+      copy: { topic_id: topicId, replicas, adding: addingReplicas, removing: removingReplicas, ...stateFields(partition) },
+    }),
+  )
 }
 
 export function* topicZnodes(topic: TopicImage, controllerEpoch: Epoch): Iterable<Znode> {
@@ -82,35 +98,103 @@ function* recordsOfTopic(tree: ZnodeTree, name: string): Iterable<MetadataRecord
   yield recordAt(path, 'topic', { name, topicId })
   const replicas = objectOf(path, topic['partitions'])
   const indexes = Object.keys(replicas).sort((a, b) => Number(a) - Number(b))
-  for (const index of indexes) yield partitionRecord(tree, name, topicId, index, topic)
+  for (const index of indexes)
+    yield recordAt(statePath(name, index), 'partition', { ...kafkaFields(tree, name, index, topic), ...extrasAt(tree, name, index) })
 }
 
-function partitionRecord(tree: ZnodeTree, name: string, topicId: Uuid, index: string, topic: JsonObject): MetadataRecord {
+function statePath(name: string, index: string): string {
+  return `${topicPath(name)}/partitions/${index}/state`
+}
+
+function kafkaFields(tree: ZnodeTree, name: string, index: string, topic: JsonObject) {
   const path = topicPath(name)
-  const statePath = `${path}/partitions/${index}/state`
-  const state = parseObject(statePath, textAt(tree, statePath))
-  const morePath = `${extrasPath(name)}/${index}`
-  const more = parseObject(morePath, textAt(tree, morePath))
   const listed = (key: string) => {
     const lists = objectOf(path, topic[key] ?? {})
     return Object.hasOwn(lists, index) ? numbersIn(path, lists, index) : []
   }
-  return recordAt(statePath, 'partition', {
+  const state = statePath(name, index)
+  return {
     partitionId: Number(index),
-    topicId,
+    topicId: stringIn(path, topic, 'topic_id'),
     replicas: listed('partitions'),
-    isr: numbersIn(statePath, state, 'isr'),
     removingReplicas: listed('removing_replicas'),
     addingReplicas: listed('adding_replicas'),
-    leader: numberIn(statePath, state, 'leader'),
-    leaderRecoveryState: numberIn(statePath, state, 'leader_recovery_state'),
-    leaderEpoch: numberIn(statePath, state, 'leader_epoch'),
-    partitionEpoch: numberIn(morePath, more, 'partition_epoch'),
-    directories: stringsIn(morePath, more, 'directories'),
-    eligibleLeaderReplicas: numbersIn(morePath, more, 'eligible_leader_replicas'),
-    lastKnownElr: numbersIn(morePath, more, 'last_known_elr'),
-    ...(more['unclean_epoch'] !== undefined && uncleanEpochTag(numberIn(morePath, more, 'unclean_epoch'))),
+    ...stateIn(state, parseObject(state, textAt(tree, state))),
+  }
+}
+
+function stateIn(path: string, state: JsonObject) {
+  return {
+    isr: numbersIn(path, state, 'isr'),
+    leader: numberIn(path, state, 'leader'),
+    leaderRecoveryState: numberIn(path, state, 'leader_recovery_state'),
+    leaderEpoch: numberIn(path, state, 'leader_epoch'),
+  }
+}
+
+function extrasAt(tree: ZnodeTree, name: string, index: string) {
+  const path = `${extrasPath(name)}/${index}`
+  const extras = parseObject(path, textAt(tree, path))
+  return {
+    partitionEpoch: numberIn(path, extras, 'partition_epoch'),
+    directories: stringsIn(path, extras, 'directories'),
+    eligibleLeaderReplicas: numbersIn(path, extras, 'eligible_leader_replicas'),
+    lastKnownElr: numbersIn(path, extras, 'last_known_elr'),
+    ...(extras['unclean_epoch'] !== undefined && uncleanEpochTag(numberIn(path, extras, 'unclean_epoch'))),
+  }
+}
+
+/** Null if the copy is missing or was changed. */
+function copiedFields(tree: ZnodeTree, name: string, index: string) {
+  const path = `${extrasPath(name)}/${index}`
+  const text = verified(tree.get(path))
+  if (text === undefined) return null
+  const copy = objectOf(path, parseObject(path, text)['copy'])
+  return {
+    partitionId: Number(index),
+    topicId: stringIn(path, copy, 'topic_id'),
+    replicas: numbersIn(path, copy, 'replicas'),
+    removingReplicas: numbersIn(path, copy, 'removing'),
+    addingReplicas: numbersIn(path, copy, 'adding'),
+    ...stateIn(path, copy),
+  }
+}
+
+/** Raises a partition epoch that is lost above any that a broker can have seen. */
+const partitionEpochGap = 100_000
+
+/**
+ * Reads a topic whose znodes may be damaged, each partition from its copy or else from Kafka's znodes. Returns no record if a partition is
+ * in neither, or if the topic never had a partition state. `held` may be behind. @throws ZnodeError
+ */
+export function salvagedTopic(tree: ZnodeTree, name: string, held: ClusterImage): readonly MetadataRecord[] {
+  const path = topicPath(name)
+  const topic = ifReadable(() => parseObject(path, textAt(tree, path))) ?? {}
+  const fieldsOf = (index: string) => copiedFields(tree, name, index) ?? ifReadable(() => kafkaFields(tree, name, index, topic))
+  const topicId = fieldsOf('0')?.topicId
+  const names = new Set([...tree.namesBelow(extrasPath(name)), ...tree.namesBelow(`${path}/partitions`)])
+  const partitions = [...names]
+    .filter((it) => /^(0|[1-9]\d*)$/.test(it))
+    .flatMap((it) => fieldsOf(it) ?? [])
+    .filter((it) => it.topicId === topicId && it.replicas.length > 0)
+    .sort((a, b) => a.partitionId - b.partitionId)
+  if (topicId === undefined || partitions.at(-1)?.partitionId !== partitions.length - 1) return []
+  const records = partitions.map((fields) => {
+    const index = String(fields.partitionId)
+    const text = tree.get(`${extrasPath(name)}/${index}`)
+    const isChanged = text?.includes('"copy"') === true && verified(text) === undefined
+    const extras = isChanged ? null : ifReadable(() => extrasAt(tree, name, index))
+    const known = held.partition(topicId, fields.partitionId)
+    const directories = known?.replicas.join() === fields.replicas.join() ? known.directories : []
+    // The last election may have been unclean, so followers set aside what they truncate.
+    const substitute = {
+      partitionEpoch: (known?.partitionEpoch ?? 0) + partitionEpochGap,
+      directories,
+      ...uncleanEpochTag(fields.leaderEpoch),
+    }
+    return recordAt(path, 'partition', { ...fields, ...(extras ?? substitute) })
   })
+  return [recordAt(path, 'topic', { name, topicId }), ...records]
 }
 
 function textAt(tree: ZnodeTree, path: string): string {

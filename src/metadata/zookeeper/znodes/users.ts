@@ -130,8 +130,13 @@ export function* userRecords(tree: ZnodeTree): Iterable<MetadataRecord> {
   }
 }
 
-function* recordsAt(tree: ZnodeTree, path: string, entity: QuotaEntity): Iterable<MetadataRecord> {
-  for (const [key, value] of configOf(path, tree.get(path) ?? '')) {
+function recordsAt(tree: ZnodeTree, path: string, entity: QuotaEntity): Iterable<MetadataRecord> {
+  return entityRecords(path, entity, configOf(path, tree.get(path) ?? ''))
+}
+
+/** The quotas and credentials in these entries of an entity's znode. @throws ZnodeError */
+export function* entityRecords(path: string, entity: QuotaEntity, entries: Iterable<readonly [string, string]>): Iterable<MetadataRecord> {
+  for (const [key, value] of entries) {
     const mechanism = [...mechanismNames].find(([, name]) => name === key)?.[0]
     if (mechanism !== undefined && entity.length === 1) yield credentialRecord(path, entity[0]?.entityName ?? '', mechanism, value)
     else yield recordAt(path, 'clientQuota', { entity, key, value: Number(value), remove: false })

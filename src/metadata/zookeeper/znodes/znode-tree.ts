@@ -1,4 +1,5 @@
 import { parentOf } from '../../../base/parent-path.ts'
+import { hashOf } from './checksum.ts'
 
 /** A znode's path and content. The content is '' for a znode that is only a parent. */
 export type Znode = readonly [path: string, text: string]
@@ -9,6 +10,15 @@ export interface ZnodeChange {
   readonly text: string | null
   /** The text before the change; null if the znode did not exist. */
   readonly previous: string | null
+  /** The version that the znode must still have. Set if another program wrote `previous`, so that its next write is not lost. */
+  readonly version?: number | undefined
+}
+
+/** The order that ZooKeeper requires: deletes from the leaves up, creates from the root down. */
+export function inWriteOrder(changes: readonly ZnodeChange[]): readonly ZnodeChange[] {
+  const deletes = changes.filter((it) => it.text === null).sort((a, b) => (a.path < b.path ? 1 : -1))
+  const puts = changes.filter((it) => it.text !== null).sort((a, b) => (a.path < b.path ? -1 : 1))
+  return [...deletes, ...puts]
 }
 
 /** The changes that restore the previous state, in an order that ZooKeeper accepts. Deletes come first, because they free quota. */
@@ -25,6 +35,7 @@ export function lastPartOf(path: string): string {
 export class ZnodeTree {
   private readonly texts = new Map<string, string>()
   private readonly children = new Map<string, Set<string>>()
+  private hashes = 0
 
   constructor(znodes: Iterable<Znode> = []) {
     for (const [path, text] of znodes) this.put(path, text)
@@ -40,6 +51,15 @@ export class ZnodeTree {
 
   get size(): number {
     return this.texts.size
+  }
+
+  /** Covers all paths and texts, and does not depend on the order of the changes. */
+  get checksum(): number {
+    return this.hashes >>> 0
+  }
+
+  private toggleHash(path: string, text: string | undefined): void {
+    if (text !== undefined) this.hashes ^= hashOf(text, hashOf(path))
   }
 
   entries(): Iterable<Znode> {
@@ -61,6 +81,8 @@ export class ZnodeTree {
   }
 
   put(path: string, text: string): void {
+    this.toggleHash(path, this.texts.get(path))
+    this.toggleHash(path, text)
     this.texts.set(path, text)
     const parent = parentOf(path)
     const siblings = this.children.get(parent)
@@ -69,6 +91,7 @@ export class ZnodeTree {
   }
 
   remove(path: string): void {
+    this.toggleHash(path, this.texts.get(path))
     this.texts.delete(path)
     const parent = parentOf(path)
     const siblings = this.children.get(parent)
@@ -84,7 +107,7 @@ export class ZnodeTree {
   }
 }
 
-/** Collects changes, then orders them as ZooKeeper requires: deletes from the leaves up, creates from the root down. */
+/** Collects changes, then adds missing parents and orders them. */
 export class ZnodePlan {
   private readonly tree: ZnodeTree
   private readonly wanted = new Map<string, string | null>()
@@ -119,9 +142,7 @@ export class ZnodePlan {
     const changes = [...this.wanted]
       .filter(([path, text]) => this.tree.get(path) !== (text ?? undefined))
       .map(([path, text]) => ({ path, text, previous: this.tree.get(path) ?? null }))
-    const deletes = changes.filter((it) => it.text === null).sort((a, b) => (a.path < b.path ? 1 : -1))
-    const puts = changes.filter((it) => it.text !== null).sort((a, b) => (a.path < b.path ? -1 : 1))
-    const ordered = [...deletes, ...puts]
+    const ordered = inWriteOrder(changes)
     this.tree.applyChanges(ordered)
     return ordered
   }

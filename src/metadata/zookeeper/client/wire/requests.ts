@@ -21,7 +21,7 @@ export type Request =
   | { readonly op: 'auth'; readonly scheme: string; readonly auth: Buffer }
   | { readonly op: 'sasl'; readonly token: Buffer }
   | { readonly op: 'setWatches'; readonly watches: WatchesToSet }
-  | { readonly op: 'addWatch'; readonly path: string; readonly recursive: boolean }
+  | { readonly op: 'addWatch'; readonly path: string; readonly recursive: boolean; readonly isRestored?: boolean }
   | { readonly op: 'closeSession' }
   | { readonly op: 'ping' }
 

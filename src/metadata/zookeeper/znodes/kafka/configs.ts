@@ -32,7 +32,14 @@ function topicProblem(tree: ZnodeTree, topic: string, name: string): string | nu
 }
 
 function brokerProblem(name: string): string | null {
-  const key = brokerConfigs.get(name) ?? dynamicOnlyBrokerConfigs.get(name) ?? brokerConfigs.get(listenerOverride(name)?.name ?? '')
-  if (key === undefined) return 'was removed in Kafka 4.0'
-  return key.type === 'password' ? 'is encrypted with password.encoder.secret; set it again' : null
+  if (brokerKey(name) === undefined) return 'was removed in Kafka 4.0'
+  return isPasswordConfig(name) ? 'is encrypted with password.encoder.secret; set it again' : null
+}
+
+export function isPasswordConfig(name: string): boolean {
+  return brokerKey(name)?.type === 'password'
+}
+
+function brokerKey(name: string) {
+  return brokerConfigs.get(name) ?? dynamicOnlyBrokerConfigs.get(name) ?? brokerConfigs.get(listenerOverride(name)?.name ?? '')
 }
