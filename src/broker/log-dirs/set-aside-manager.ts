@@ -76,7 +76,7 @@ export class SetAsideManager {
   expire(directory: LogDirectory): void {
     this.markReplaced(directory)
     const replaced = directory.setAside.all().filter((it) => it.replacedAt > 0)
-    if (replaced.length === 0) return
+    if (replaced.length === 0 || this.context.view.isHeld) return
     const replacedUntil = this.deletedLogs.missingBytes(directory) > 0 ? Infinity : this.context.ports.clock.wall() - replacedRetentionMs
     for (const log of replaced) if (log.replacedAt <= replacedUntil) this.erase(directory, log, 'other replicas have its records')
   }
@@ -97,7 +97,7 @@ export class SetAsideManager {
     const { view, config } = this.context
     const { image } = view
     if (reason !== 'stray' && sizeBytes === 0) return true
-    if (!isRefetched(reason) || image.isEmpty) return false
+    if (!isRefetched(reason) || view.isHeld) return false
     const current = topicId === NO_UUID ? image.topics.byName(topic) : image.topics.byId(topicId)
     if (current === undefined) return continuityOf(this.context) !== 'broken'
     const state = current.partitions[partition]

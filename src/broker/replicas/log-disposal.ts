@@ -5,16 +5,15 @@ import { recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
 import type { SetAsideReason } from '../../protocol/set-aside.ts'
 import type { BrokerContext } from '../broker-context.ts'
 import type { DeletedLogs } from '../log-dirs/deleted-logs.ts'
+import type { MetadataView } from '../metadata/metadata-view.ts'
 import { mayHaveLostRecords } from './lost-history.ts'
 
 /** How the broker learned that a log is not assigned to it: it applied the record, or it compared its logs with the whole metadata. */
 export type Evidence = 'record' | 'absence'
 
 /** Whether the metadata continues the history that this broker's logs come from. */
-export function continuityOf({ view: { image }, directories }: BrokerContext): 'proven' | 'unknown' | 'broken' {
-  if (recoveryOffsetOf(image) !== null) return 'broken'
-  const exists = ({ topicId }: PartitionLog) => topicId !== null && image.topics.byId(topicId) !== undefined
-  return directories.some((it) => [...it.logs.values()].some(exists)) ? 'proven' : 'unknown'
+export function continuityOf({ view }: BrokerContext): MetadataView['continuity'] {
+  return recoveryOffsetOf(view.image) === null ? view.continuity : 'broken'
 }
 
 /**
@@ -76,7 +75,9 @@ export class LogDisposal {
 
   private reasonToKeep(log: PartitionLog, evidence: Evidence, epoch: Epoch): SetAsideReason | null {
     const { image, removedTopics } = this.context.view
-    const { topicId, partition } = log
+    const { partition } = log
+    // A power loss can tear partition.metadata.
+    const topicId = log.topicId ?? image.topics.byName(log.topic)?.id ?? null
     if (topicId === null || image.topics.byId(topicId) === undefined) {
       const sawDeletion = topicId !== null && removedTopics.get(topicId)?.isFinal === true
       return sawDeletion || this.isTraced(evidence) ? null : 'unknown-topic'
