@@ -1,10 +1,17 @@
-import { evaluateHealth, type Health, type Problem } from '../../admin/health/evaluate.ts'
+import { evaluateHealth, type Health, type Problem, type ProblemKind } from '../../admin/health/evaluate.ts'
 import { readHealthState } from '../../admin/health/read-state.ts'
-import type { Millis } from '../../base/units.ts'
-import { apis } from '../../protocol/apis.ts'
+import { discardSetAside } from '../../admin/set-aside/discard.ts'
+import { listSetAside } from '../../admin/set-aside/list.ts'
+import { recoverSetAside } from '../../admin/set-aside/recover.ts'
+import { type Millis, partitionName } from '../../base/units.ts'
 import { parsePartitionName } from '../../log/directory-names.ts'
+import { recoveryOffsetKey } from '../../metadata/quorum-recovery.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { alterConfigs } from '../../network/client/configs.ts'
+import { apis } from '../../protocol/apis.ts'
 import { sleep } from '../campaign/clients/client.ts'
 import { checkRule } from '../violation.ts'
+import { recoveredTopicPrefix } from './applications.ts'
 import { command, type RunContext } from './context.ts'
 
 const pollMs: Millis = 500
@@ -17,6 +24,7 @@ const uncleanElection = 1
 export class Operator {
   private readonly context: RunContext
   private readonly count: (remedy: string) => void
+  private recoveredTopics = 0
   private lastFindings = ''
   private unchangedSince: Millis = 0
 
@@ -69,20 +77,45 @@ export class Operator {
     return report
   }
 
+  /** One remedy at a time, because each changes what `health` reports. */
   private async applyRemedies(report: Health, hasWaited: boolean): Promise<void> {
-    const offline = report.problems.filter((it) => it.kind === 'offline').flatMap((it) => it.partitions)
-    if (offline.length > 0 && hasWaited) await this.electUncleanly(offline)
+    const findings = findingsOf(report)
+    const names = (kind: ProblemKind): boolean => findings.some((it) => it.kind === kind)
+    const partitionsOf = (kind: ProblemKind) => findings.filter((it) => it.kind === kind).flatMap((it) => it.partitions)
+    const isServing = report.problems.every((it) => it.kind === 'set-aside-data')
+    if (names('offline') && hasWaited) return this.electUncleanly(partitionsOf('offline'))
+    if (names('set-aside-data') && isServing) return this.recoverSetAside(partitionsOf('set-aside-data'))
+    if (names('recovery-in-progress') && isServing) return this.endRecovery()
   }
 
   /** "A partition without a leader" */
-  private async electUncleanly(names: readonly string[]): Promise<void> {
+  private electUncleanly(names: readonly string[]): Promise<void> {
     const partitions = names.flatMap((name) => parsePartitionName(name) ?? [])
     const topicPartitions = partitions.map(({ topic, partition }) => ({ topic, partitions: [partition] }))
-    this.count('manual elections')
-    this.context.eventLog.record('client', `the operator elects leaders for ${names.join(', ')}`)
-    await command(this.context, 'elect leaders', (client) =>
+    return this.run(`elect leaders for ${names.join(', ')}`, 'manual elections', (client) =>
       client.toAny(apis.electLeaders, { electionType: uncleanElection, topicPartitions, timeoutMs: client.brokerTimeoutMs }),
     )
+  }
+
+  /** "Set-aside records". The command discards the entries that it has copied; the operator discards those with torn batches. */
+  private recoverSetAside(names: readonly string[]): Promise<void> {
+    const into = `${recoveredTopicPrefix}${(this.recoveredTopics += 1)}`
+    return this.run(`read the set-aside records of ${names.join(', ')} into ${into}`, 'set-aside recoveries', async (client) => {
+      const entries = (await listSetAside(client)).entries.filter((it) => names.includes(partitionName(it.topic, it.partition)))
+      const { corrupt } = await recoverSetAside(client, entries, { into })
+      await discardSetAside(client, [{ copies: corrupt }])
+    })
+  }
+
+  private endRecovery(): Promise<void> {
+    return this.run('end the recovery', null, (client) =>
+      alterConfigs(client, [{ type: 'broker', name: '', changes: [{ name: recoveryOffsetKey, operation: 'delete' }] }]),
+    )
+  }
+
+  private async run(description: string, counted: string | null, remedy: (client: AdminClient) => Promise<unknown>): Promise<void> {
+    this.context.eventLog.record('client', `operator: ${description}`)
+    if ((await command(this.context, description, remedy)) !== null && counted !== null) this.count(counted)
   }
 }
 
