@@ -17,6 +17,8 @@ const stopMsMax: Millis = 20_000
 export class Nodes {
   /** Nodes that must stay down. They are not among `ids`, so the cluster has to recover without them. */
   readonly absent = new Set<NodeId>()
+  /** Called when a process has exited. Returns whether a fault that this class does not track explains the exit. */
+  excusesExit: (id: NodeId, reason: string) => boolean = () => false
   private readonly world: ClusterWorld
   private readonly networkFaults: NetworkFaults
   private readonly eventLog: EventLog
@@ -182,7 +184,8 @@ export class Nodes {
     const isDiskError = /DiskError|log director|EIO/.test(reason) && !/ENOSPC/.test(reason)
     // As in Kafka, a starting node exits if it cannot reach ZooKeeper.
     const isUnreached = this.world.ensemble !== null && reason.startsWith('EnsembleUnreachableError')
-    checkRule(isUnreached || (isDiskError && this.mayExit(id)), 'P-1', () => `node ${id} exited unexpectedly: ${reason}`)
+    const isExcused = this.excusesExit(id, reason) || isUnreached || (isDiskError && this.mayExit(id))
+    checkRule(isExcused, 'P-1', () => `node ${id} exited unexpectedly: ${reason}`)
     this.eventLog.record('cluster', `node ${id} exits: ${first ?? ''}`)
     this.kill(id)
     this.restartAt.set(id, this.world.clock.mono() + restartMs)

@@ -1,10 +1,12 @@
 import { evaluateHealth, type Health, type Problem, type ProblemKind } from '../../admin/health/evaluate.ts'
 import { readHealthState } from '../../admin/health/read-state.ts'
+import { recoverMetadata } from '../../admin/metadata-recovery.ts'
 import { discardSetAside } from '../../admin/set-aside/discard.ts'
 import { listSetAside } from '../../admin/set-aside/list.ts'
 import { recoverSetAside } from '../../admin/set-aside/recover.ts'
-import { type Millis, partitionName } from '../../base/units.ts'
+import { type Millis, type NodeId, partitionName } from '../../base/units.ts'
 import { parsePartitionName } from '../../log/directory-names.ts'
+import { metadataTopic } from '../../metadata/quorum/metadata-log.ts'
 import { recoveryOffsetKey } from '../../metadata/quorum-recovery.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { alterConfigs } from '../../network/client/configs.ts'
@@ -20,10 +22,11 @@ const patienceMs: Millis = 6_000
 const recoveryMsMax: Millis = 60_000
 const uncleanElection = 1
 
-/** Knows the cluster only through `health`, and applies the runbook's remedy for each cause that it names. */
+/** Knows the cluster only through `health` and the nodes' exit messages, and applies the runbook's remedy for each cause that it names. */
 export class Operator {
   private readonly context: RunContext
   private readonly count: (remedy: string) => void
+  private readonly divergedVoters = new Set<NodeId>()
   private recoveredTopics = 0
   private lastFindings = ''
   private unchangedSince: Millis = 0
@@ -44,6 +47,7 @@ export class Operator {
         'D-2',
         () => `the remedies did not help within ${recoveryMsMax / 1000} s: ${this.lastFindings}`,
       )
+      for (const id of this.divergedVoters) this.moveMetadataLogAway(id)
       if (report !== null) await this.applyRemedies(report, world.clock.mono() - this.unchangedSince >= patienceMs)
       await sleep(world, pollMs)
     }
@@ -53,6 +57,13 @@ export class Operator {
   async actImpatiently(): Promise<void> {
     const report = await this.check()
     if (report !== null) await this.applyRemedies(report, true)
+  }
+
+  /** Returns whether a runbook explains the exit. The operator applies its remedy when `health` fails. */
+  onExit(id: NodeId, reason: string): boolean {
+    if (!this.context.world.hasController(id) || !reason.includes('lacks records that this node holds')) return false
+    this.divergedVoters.add(id)
+    return true
   }
 
   async isHealthy(): Promise<boolean> {
@@ -83,9 +94,22 @@ export class Operator {
     const names = (kind: ProblemKind): boolean => findings.some((it) => it.kind === kind)
     const partitionsOf = (kind: ProblemKind) => findings.filter((it) => it.kind === kind).flatMap((it) => it.partitions)
     const isServing = report.problems.every((it) => it.kind === 'set-aside-data')
+    if (names('metadata-conflict')) return this.run('recover the metadata', 'metadata recoveries', recoverMetadata)
     if (names('offline') && hasWaited) return this.electUncleanly(partitionsOf('offline'))
     if (names('set-aside-data') && isServing) return this.recoverSetAside(partitionsOf('set-aside-data'))
     if (names('recovery-in-progress') && isServing) return this.endRecovery()
+  }
+
+  /** "Nodes with empty disks" */
+  private moveMetadataLogAway(id: NodeId): void {
+    const { world, nodes, eventLog } = this.context
+    const { disk, config } = world.node(id)
+    this.divergedVoters.delete(id)
+    eventLog.record('client', `operator: move the metadata log of node ${id} away`)
+    nodes.kill(id)
+    disk.removeTree(`${config.metadataLogDir}/${metadataTopic}-0`)
+    disk.syncDirectoryNow(config.metadataLogDir)
+    nodes.start(id)
   }
 
   /** "A partition without a leader" */
@@ -119,8 +143,9 @@ export class Operator {
   }
 }
 
+/** The warning about a past unclean election stays for a day, and has no remedy. */
 function findingsOf({ problems, warnings }: Health): readonly Problem[] {
-  return [...problems, ...warnings]
+  return [...problems, ...warnings.filter((it) => it.kind !== 'unclean-recovery')]
 }
 
 function isClear(report: Health | null): boolean {

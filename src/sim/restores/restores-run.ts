@@ -53,6 +53,7 @@ export class RestoresRun {
     this.changes = new Changes(this.context, this.applications, this.checker)
     this.operator = new Operator(this.context, (remedy) => increment(this.outcomes, remedy))
     const { checker, applications, changes, operator } = this
+    nodes.excusesExit = (id, reason) => this.mayHaveOlderMetadata && operator.onExit(id, reason)
     this.faults = new RestoreFaults(this.context, { media, checker, applications, changes, operator })
   }
 
@@ -75,9 +76,12 @@ export class RestoresRun {
   private onLine(line: LogLine): void {
     this.eventLog.onLine(line)
     if (line.event === 'unclean-recovery') increment(this.outcomes, 'unclean recoveries')
-    const kinds = [...this.faultCounts.keys()]
-    const hasOlderMetadata = kinds.some((it) => it !== 'powerLoss' && it !== 'rollback')
-    this.failure ??= falseAlarmIn(line, { hasOlderMetadata, hasEndangeredRecords: kinds.length > 0 })
+    this.failure ??= falseAlarmIn(line, { hasOlderMetadata: this.mayHaveOlderMetadata, hasEndangeredRecords: this.faultCounts.size > 0 })
+  }
+
+  /** Metadata is fsynced, and the runbook's backup takes it last. */
+  private get mayHaveOlderMetadata(): boolean {
+    return [...this.faultCounts.keys()].some((it) => it !== 'powerLoss' && it !== 'rollback')
   }
 
   onUncaught(error: unknown): void {
