@@ -122,7 +122,7 @@ function metadataFetchHandler(deps: ControllerHandlerDeps): Handler<'fetch'> {
     const position = deps.activeEpoch() === null ? undefined : historyPositionField.read(request)?.positions[0]
     const end = deps.quorum.highWatermark
     const isOutside = position !== undefined && position.offset < end && locate(timelineOf(deps.image()), position, end) === 'outside'
-    return isOutside ? { errorCode: ErrorCode.INCONSISTENT_CLUSTER_ID, responses: [] } : fetch(request, context)
+    return isOutside ? { errorCode: ErrorCode.POSITION_OUT_OF_RANGE, responses: [] } : fetch(request, context)
   }
 }
 

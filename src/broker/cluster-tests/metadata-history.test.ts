@@ -6,6 +6,7 @@ import type { NodeId } from '../../base/units.ts'
 import { heldSilenceMsMax } from '../../controller/state/cluster/history-conflicts.ts'
 import { heldBrokers, isFrozen } from '../../metadata/timeline.ts'
 import { AdminClient } from '../../network/client/admin-client.ts'
+import type { Peer } from '../../network/client/peer.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { historyPositionField } from '../../protocol/metadata-history-fields.ts'
@@ -103,6 +104,11 @@ async function assertConflict(world: ClusterWorld, via: NodeId, brokers: readonl
 async function createError(world: ClusterWorld, via: NodeId, name: string): Promise<number | undefined> {
   const topics = [{ name, numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] }]
   return (await ask(world, via, apis.createTopics, { topics, timeoutMs: 1_000 })).topics[0]?.errorCode
+}
+
+function setRetention(world: ClusterWorld, controller: Peer, ms: number) {
+  const resources = [{ resourceType: 2, resourceName: 'orders', configs: [{ name: 'retention.ms', configOperation: 0, value: `${ms}` }] }]
+  return world.run(controller.requestNegotiated(apis.incrementalAlterConfigs, { resources, validateOnly: false }, { timeoutMs: requestMs }))
 }
 
 const assertNoAlarm = (world: ClusterWorld) => assert.doesNotMatch(world.lines.join('\n'), /metadata-conflict|metadata-went-back/)
@@ -294,12 +300,7 @@ test('a broker does not apply the records of a restored controller that has reac
   const { controller } = world.start(1)
   await world.until(() => controller.isActive, 5_000)
   const peer = world.controllerPeer(1)
-  for (let count = 0; controller.committedOffset < offset + 5; count++) {
-    const resources = [
-      { resourceType: 2, resourceName: 'orders', configs: [{ name: 'retention.ms', configOperation: 0, value: `${count}` }] },
-    ]
-    await world.run(peer.requestNegotiated(apis.incrementalAlterConfigs, { resources, validateOnly: false }, { timeoutMs: requestMs }))
-  }
+  for (let count = 0; controller.committedOffset < offset + 5; count++) await setRetention(world, peer, count)
   peer.close()
   assert.equal(controller.quorumStatus.epoch, epoch)
   let hasMixed = false
@@ -309,7 +310,32 @@ test('a broker does not apply the records of a restored controller that has reac
   })
   for (const id of [2, 3]) world.thaw(id)
   await untilHeld(world, [2, 3])
+  assert.doesNotMatch(world.lines.join('\n'), /raft-peer-refuses/)
   assert.equal(hasMixed, false)
+  assertKept(world)
+})
+
+test('paused brokers notice restored controllers that have elected another leader in an earlier epoch', async () => {
+  const world = await startWorld({ ...separate, controllers: 3 })
+  const restore = backUpMetadata(world)
+  for (let count = 0; count < 4; count++) {
+    const id = world.activeController() ?? assert.fail()
+    await world.stop(id)
+    world.start(id)
+    await world.clock.advance(2_000)
+  }
+  await change(world)
+  const previous = world.activeController()
+  for (const id of [4, 5]) world.freeze(id)
+  for (const id of [1, 2, 3]) world.kill(id)
+  restore()
+  for (const id of [1, 2, 3]) if (id !== previous) world.start(id)
+  await world.until(() => world.activeController() !== null, 10_000)
+  const peer = world.controllerPeer(world.activeController() ?? assert.fail())
+  for (let count = 0; count < 60; count++) await setRetention(world, peer, count)
+  peer.close()
+  for (const id of [4, 5]) world.thaw(id)
+  await untilHeld(world, [4, 5])
   assertKept(world)
 })
 

@@ -49,8 +49,8 @@ export interface RaftNodeOptions {
     readonly fetchFields: (() => Tagged) | undefined
     /** A node has responded as the leader of an epoch. */
     onLeaderResponse(leaderId: NodeId, epoch: Epoch): void
-    /** The leader lacks committed records. This node has stopped. */
-    onDiverged(): void
+    /** The leader lacks committed records, so this node cannot continue. */
+    readonly onDiverged: () => void
   }
   /** `metadata.log.segment.bytes` */
   readonly segmentBytes?: number

@@ -105,6 +105,7 @@ export class RaftNode implements ControllerQuorum {
       clusterId: options.clusterId,
       listenerName: options.listenerName,
       fetchFields: options.observer?.fetchFields,
+      onOtherHistory: options.observer?.onDiverged,
       get endpoint() {
         return ownEndpoint()
       },

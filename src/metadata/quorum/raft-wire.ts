@@ -37,6 +37,8 @@ export interface RaftSender {
   readonly endpoint: { readonly host: string; readonly port: number } | null
   /** Further tagged fields for each Fetch. */
   readonly fetchFields?: (() => Tagged) | undefined
+  /** The leader's committed records contradict the history position in those fields. */
+  readonly onOtherHistory?: (() => void) | undefined
 }
 
 export interface InboundResponse {
@@ -211,7 +213,9 @@ async function sendFetch(peer: Peer, sender: RaftSender, request: FetchRequest, 
     topics: [{ topicId: METADATA_TOPIC_ID, partitions: [partition] }],
     ...(request.isFromBroker === true ? brokerFetchField.write({}, tags) : tags),
   }
-  return readFetch(await peer.requestNegotiated(apis.fetch, draft, { timeoutMs }))
+  const response = await peer.requestNegotiated(apis.fetch, draft, { timeoutMs })
+  if (response.errorCode === ErrorCode.POSITION_OUT_OF_RANGE) sender.onOtherHistory?.()
+  return readFetch(response)
 }
 
 function readFetch(body: FetchBody): InboundResponse {

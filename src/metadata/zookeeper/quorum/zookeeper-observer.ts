@@ -82,10 +82,15 @@ export class ZooKeeperObserver implements MetadataObserver {
     })
     const sender = { clusterId: options.clusterId, listenerName: options.listenerName, endpoint: null }
     this.search = new ControllerSearch(ports, sender, options.controllers)
-    this.follower = new LogFollower(ports, { ...sender, fetchFields: options.fetchFields }, options.nodeId, {
-      onCommitted: (batch) => this.listener?.onCommitted(batch),
-      onSnapshot: (snapshot) => this.listener?.onSnapshot(snapshot),
-    })
+    this.follower = new LogFollower(
+      ports,
+      { ...sender, fetchFields: options.fetchFields, onOtherHistory: () => this.reload() },
+      options.nodeId,
+      {
+        onCommitted: (batch) => this.listener?.onCommitted(batch),
+        onSnapshot: (snapshot) => this.listener?.onSnapshot(snapshot),
+      },
+    )
   }
 
   get leader(): QuorumLeader {
