@@ -57,7 +57,7 @@ export class LogDisposal {
 
   /** Disposes of every log that the metadata does not assign, after a start or a snapshot. */
   removeLeftovers(): void {
-    const { view, config } = this.context
+    const { view, config, ports } = this.context
     const isLeftover = (it: TopicPartition & Partial<Pick<PartitionLog, 'topicId'>>): boolean => {
       const topic = view.image.topics.byName(it.topic)
       return topic?.partitions[it.partition]?.replicas.includes(config.nodeId) !== true || (it.topicId ?? topic.id) !== topic.id
@@ -70,6 +70,8 @@ export class LogDisposal {
         if (isLeftover({ topic: it.topic, partition: it.partition })) this.removeUnhosted(it, 'absence')
         else this.removeFrom(directory, it, 'absence')
       }
+      // The next start continues this metadata. It would take a log for deleted if a power loss had undone its rename.
+      if (!this.isTraced('absence') && directory.setAside.all().length > 0) ports.disk.syncDirectoryNow(directory.path)
     }
   }
 
