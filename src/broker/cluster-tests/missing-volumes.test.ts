@@ -145,6 +145,7 @@ const restoreCases: readonly (readonly [string, Setup])[] = [
   ['with ELR', {}],
   ['without ELR', { elr: false }],
   ['with unclean elections', { configs: { 'unclean.leader.election.enable': 'true' } }],
+  ['with flush.messages=1', { configs: { 'flush.messages': '1' } }],
 ]
 for (const [name, setup] of restoreCases) {
   for (const isClean of [true, false]) {
@@ -165,6 +166,21 @@ for (const [name, setup] of restoreCases) {
     })
   }
 }
+
+test('a block-level restore without the shutdown markers does not lead, although every record was flushed', async () => {
+  const { world, ids } = await setUp({ replicas: 2, configs: { 'flush.messages': '1' } })
+  const { disk } = world.node(2)
+  const image = imageOf(disk, '/data')
+  const stamp = disk.stampOf('/data/meta.properties')
+  await produce(world, 'late')
+  await world.stop(3)
+  world.kill(2, true)
+  restoreImage(disk, '/data', image)
+  disk.stampOf = () => stamp
+  disk.remove('/data/.odradek_running')
+  await start(world, ids)
+  await assertRecords(world, ids, ['early', 'late'])
+})
 
 test('the last in-sync broker does not lead after the directory of its replica was removed', async () => {
   const { world, ids } = await setUp({ replicas: 2 })
