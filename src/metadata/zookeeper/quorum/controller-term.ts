@@ -199,6 +199,11 @@ export class ControllerTerm {
     })
   }
 
+  /** `/odradek/log` has changed. If no own write explains that, an empty batch fails its version check, and the next load rebuilds the znode. */
+  onPositionChanged(): void {
+    if (this.writer.isIdle) void this.restore([])
+  }
+
   /** The paths of the writes that are in flight, and of all later ones until `stopTrackingWrites`. */
   trackWrites(): ReadonlySet<string> {
     this.trackedWrites = new Set(this.uncommitted.flatMap((it) => [...it.planned, ...it.written].map(({ path }) => path)))

@@ -9,10 +9,9 @@ import type { ClusterImage } from '../../image.ts'
 import { canonical } from '../znodes/fixture.test.ts'
 import { isControllerConfig } from '../znodes/salvage.ts'
 import { configPath } from '../znodes/configs.ts'
-import { paths } from '../znodes/paths.ts'
+import { imageRoots, paths, persistentPaths } from '../znodes/paths.ts'
 import { storedLogIn } from '../znodes/stored-log.ts'
 import { readBelow } from './znode-load.ts'
-import { imageRoots, persistentPaths } from '../znodes/paths.ts'
 
 /** `failover`: the controller dies before it reads the write. `stopped`: no node runs, so none holds the metadata. */
 export const timings = ['active', 'failover', 'stopped'] as const

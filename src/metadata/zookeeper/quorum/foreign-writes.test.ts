@@ -1,9 +1,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { listSetAside } from '../../../admin/set-aside/list.ts'
 import { Prng } from '../../../base/prng.ts'
+import { sleep } from '../../../base/time-slices.ts'
 import { createTopic, textsOf } from '../../../sim/cluster-requests.ts'
 import type { ForeignWriter } from '../../../sim/zookeeper/foreign-writer.ts'
 import { permissions, worldAll } from '../client/wire/records.ts'
+import { ZooKeeperError } from '../client/zookeeper.ts'
 import { copyPath } from '../znodes/copies.ts'
 import { paths } from '../znodes/paths.ts'
 import { ForeignWorld, scramText, timings } from './foreign-world.test.ts'
@@ -40,7 +43,7 @@ const damages: Readonly<Record<string, Write>> = {
   'the copies are removed': (it) => it.deleteAll(paths.copies),
   'the journal has foreign children': (it) => it.put('/odradek/journal/0000000000/x', 'x').then(() => it.deleteAll(paths.controller)),
   'the cluster id is deleted': (it) => it.deleteAll('/cluster'),
-  'the log position is unreadable': (it) => it.put(paths.log, 'x').then(() => it.deleteAll(paths.controller)),
+  'the log position is unreadable': (it) => it.put(paths.log, 'x'),
   'the controller epoch is reset': (it) => it.put(paths.controllerEpoch, '0').then(() => it.deleteAll(paths.controller)),
   'the controller epoch is deleted': (it) => it.deleteAll(paths.controllerEpoch, paths.controller),
   'the active controller is unreadable': (it) => it.put(paths.activeController, 'x'),
@@ -248,6 +251,21 @@ test('damage to both forms quarantines only its subject, deletes no record and w
   assert.match(problems, /znode \/brokers\/topics\/orders\. The topic is quarantined/)
   assert.match(problems, /znode \/config\/topics\/other\..*Retention and compaction are off/)
   assert.match(problems, /znode \/odradek\/acls\/.*DENY ACLs/)
+  assert.match(problems, /set-aside-data: .*orders/)
+})
+
+test('the records of a topic that was removed in both places while no node ran are set aside', async () => {
+  const cluster = await ForeignWorld.start(15)
+  const { world } = cluster
+  await createTopic(world, 'other', 3)
+  await cluster.write('stopped', (tool) => tool.deleteAll('/brokers/topics/orders', '/odradek/topics/orders'))
+  await cluster.checkAgreement()
+  const { entries } = await world.run(listSetAside(world.admin()))
+  assert.deepEqual(
+    entries.map((it) => [it.topic, it.partition, it.endOffset]),
+    [['orders', 0, 1]],
+  )
+  assert.match((await cluster.problems()).join('\n'), /set-aside-data: .*orders/)
 })
 
 test('an old request to delete a topic is reported and not executed', async () => {
@@ -354,5 +372,41 @@ for (const seed of [21, 22, 23]) {
       assert.deepEqual(cluster.settings(), before)
     }
     assert.deepEqual(await cluster.problems(), [])
+  })
+}
+
+for (const seed of [31, 32, 33]) {
+  test(`deletions that race with the controller's writes and with elections lose nothing (seed ${seed})`, async () => {
+    const cluster = await ForeignWorld.start(seed)
+    const { world, tool } = cluster
+    const prng = new Prng(seed)
+    const names = ['orders']
+    for (let round = 0; round < 6; round += 1) {
+      const root = prng.pick([paths.topics, paths.partitions, paths.topicConfigs, paths.brokers, paths.copies, paths.acls])
+      const found = [...(await world.run(readBelow(tool.zk, [root]))).entries()].reverse()
+      const deleteOneByOne = async (): Promise<void> => {
+        for (const [path] of found) {
+          await sleep(world.clock, prng.below(150))
+          await tool.zk.delete(path, -1).catch((error: unknown) => assert.ok(error instanceof ZooKeeperError))
+        }
+      }
+      const deleted = deleteOneByOne()
+      await world.clock.advance(prng.below(400))
+      const victim = prng.pick([1, 2, 3])
+      if (prng.chance(0.5)) await world.stop(victim)
+      else world.kill(victim)
+      await world.clock.advance(prng.below(400))
+      world.start(victim)
+      await world.untilAllServe(20_000)
+      names.push(`topic-${round}`)
+      await createTopic(world, `topic-${round}`, 3, { 'retention.ms': '-1' })
+      await world.run(deleted)
+      await world.clock.advance(1_500)
+      await cluster.check()
+      assert.deepEqual([...world.image().topics.names()].sort(), names)
+      for (const name of names) assert.equal(world.image().configs.ofTopic(name).get('retention.ms'), '-1')
+      assert.equal(cluster.acls().length, 2)
+      await cluster.checkZnodes()
+    }
   })
 }

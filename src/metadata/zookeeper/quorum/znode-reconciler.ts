@@ -40,7 +40,7 @@ interface Handling {
 const retryBackoff: Backoff = { firstMs: 1_000, maxMs: 60_000 }
 const hiddenRetryMs: Millis = 10_000
 /** Small batches let the controller's own writes pass between them. */
-const restoresPerBatchMax = 500
+const restoresPerBatchMax = 1_000
 /** Without recursive watches all znodes are read at this interval, or at 1 ms per znode if that is longer. */
 const sweepIntervalMsMin: Millis = 10_000
 
@@ -135,7 +135,7 @@ export class ZnodeReconciler {
     this.trackDifferences()
     for (const path of this.duePaths()) {
       if (this.isStopped()) return false
-      const verdict = this.verdictOn(path)
+      const verdict = isAtOrBelow(path, paths.own) ? null : this.verdictOn(path)
       if (verdict?.kind === 'adopt' && verdict.changes.length > 0) await this.adopt(path, verdict.changes)
     }
     if (this.isStopped()) return false

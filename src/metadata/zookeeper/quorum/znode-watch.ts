@@ -19,7 +19,7 @@ const notifiedRoots: ReadonlyMap<string, readonly string[]> = new Map([
 
 /** A standard watch covers only one znode and its list of children. */
 export function watchedPaths(isRecursive: boolean): readonly string[] {
-  return isRecursive ? comparedRoots : [...comparedRoots, paths.deleteTopics, ...notifiedRoots.keys()]
+  return isRecursive ? [...comparedRoots, paths.log] : [...comparedRoots, paths.deleteTopics, ...notifiedRoots.keys()]
 }
 
 /** A tool's operation takes several writes, so a znode is read only when it has not changed for this long. */

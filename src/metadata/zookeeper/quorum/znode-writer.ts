@@ -120,6 +120,10 @@ export class ZnodeWriter {
     this.events = events
   }
 
+  get isIdle(): boolean {
+    return this.queue.length === 0 && this.inFlight.length === 0
+  }
+
   stop(): void {
     this.state = 'stopped'
     this.queue = []

@@ -134,6 +134,7 @@ export class ZooKeeperQuorum implements ControllerQuorum {
       onChange: (_, path) => {
         if (path.startsWith(paths.brokerIds)) this.alive.refresh()
         else if (path === paths.controller || path === paths.activeController) this.candidacy.refresh()
+        else if (path === paths.log) this.term?.onPositionChanged()
         this.watch?.onEvent(path, this.session.hasRecursiveWatches)
       },
       onEnded: () => this.endTerm('its ZooKeeper session ended'),
