@@ -1,6 +1,6 @@
 import type { NodeId } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
-import { isRetriableError } from '../../network/client/admin-error.ts'
+import { hasCode, isRetriableError } from '../../network/client/admin-error.ts'
 import { type OffsetsRestore, stagedOffsetsField, stageOffsetsField } from '../../protocol/deleted-topics.ts'
 import { alterDeletedReplicas } from './deleted-topics.ts'
 
@@ -35,7 +35,9 @@ export async function stageGroupOffsets(client: AdminClient, restore: OffsetsRes
       for (const partition of staged.partitions) finished.add(partition)
       for (const group of staged.groups) maySkip.set(group.groupId, group.maySkip)
     } catch (error) {
-      if (!isRetriableError(error)) throw error
+      // A broker that skips the field tries to move the replica that the request names.
+      if (hasCode(error, 'LOG_DIR_NOT_FOUND')) unsupported.add(broker)
+      else if (!isRetriableError(error)) throw error
     }
   }
   const isComplete = () => finished.size === partitionCount

@@ -10,7 +10,7 @@ import { AdminClient } from '../../network/client/admin-client.ts'
 import { type Acl, CLUSTER_NAME } from '../../network/security/acls/acl.ts'
 import { allow, deny } from '../../network/security/acls/fixture.test.ts'
 import { apis } from '../../protocol/apis.ts'
-import { purgeReplicasField, reserveReplicaField } from '../../protocol/deleted-topics.ts'
+import { purgeReplicasField, reserveReplicaField, stageOffsetsField } from '../../protocol/deleted-topics.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
@@ -508,6 +508,19 @@ test('a restore refuses to go without a coordinator, and one that missed the del
   await start(world, 2)
   await untilIsr(world, 1, OFFSETS_TOPIC)
   assert.equal(await fetchOffset('g'), 2)
+})
+
+test('a broker that cannot stage offsets restores the records, and the missing offsets are reported', async (t) => {
+  const { world, client, remove, restore, commit } = await groupCluster(1)
+  await commit('g', 1)
+  await remove()
+  const toBroker = client.toBroker.bind(client)
+  t.mock.method(client, 'toBroker', (...[broker, api, body, options]: Parameters<typeof toBroker>) =>
+    toBroker(broker, api, typeof body === 'object' && stageOffsetsField.read(body) !== null ? { ...body, unknownTags: [] } : body, options),
+  )
+  const { groups, hasAllGroups } = await restore()
+  assert.deepEqual([groups, hasAllGroups], [[], false])
+  await assertReplicas(world, ['a', 'b', 'c'])
 })
 
 test('a topic is not replaced under a consumer that would skip restored records', async () => {

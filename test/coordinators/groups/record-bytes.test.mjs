@@ -111,6 +111,23 @@ describe('encoding of group records', { skip }, () => {
     }
   })
 
+  // Kafka's loader skips a record with this exception, and fails with any other.
+  test("Kafka's serde reports a kept offset as an unknown type", async () => {
+    const { encodeGroupRecord } = await load('coordinators', 'groups', 'records', 'record-bytes.js')
+    const topicId = 'VmG1Xq2yRg2k3sTnJw7ZQA'
+    const { key, value } = encodeGroupRecord({
+      type: 'keptOffset',
+      key: { groupId: 'g', topicId, partition: 0 },
+      value: { topic: 't', offset: 1, leaderEpoch: 0, metadata: '', keptAt: 1, isStaged: false, replacedTopicId: topicId },
+    })
+    const lines = [value.toString('hex'), '-'].map((it) => `${key.toString('hex')}\t${it}\tgroup`)
+    const outputs = runJava('RecordSerde', [], lines)
+    assert.deepEqual(
+      outputs.map((it) => /^!\S*(UnknownRecordTypeException)/.exec(it)?.[1] ?? it),
+      lines.map(() => 'UnknownRecordTypeException'),
+    )
+  })
+
   test("Kafka's serde round-trips our records, including tombstones", () => {
     for (const { what, keyName, key, value, output } of records) {
       assert.ok(!output.startsWith('!'), `${what}: ${output}`)
