@@ -245,6 +245,35 @@ for (const elections of [0, 3]) {
   })
 }
 
+test('an active controller notices an ensemble that was restored within its session', async () => {
+  const world = await startWorld({ quorum: 'zookeeper', ensemble: { tickMs: 1_000 } }, { 'zookeeper.session.timeout.ms': '15000' })
+  const restore = backUpMetadata(world)
+  world.start(await change(world))
+  await untilInSync(world)
+  restore()
+  await untilHeld(world, [1, 2, 3])
+  assertKept(world)
+})
+
+test('a log directory that returns with another history proves no deletion', async () => {
+  const world = await startWorld(separate, { 'log.dirs': '/data/%id,/more/%id' })
+  const restore = backUpMetadata(world)
+  await createTopic(world, 'invoices', 3)
+  await produce(world, 'invoices', 'invoice')
+  const { disk } = world.node(2)
+  const unmounted = imageOf(disk, '/more/2')
+  assert.ok(unmounted.has('invoices-0'))
+  for (const id of world.brokerIds) world.reconfigure(id, { metadataLossCheckEnable: false })
+  restartAll(world, restore)
+  await untilInSync(world)
+  await createTopic(world, 'wide', 1, {}, 30)
+  await world.stop(2)
+  restoreImage(disk, '/more/2', unmounted)
+  world.start(2)
+  await world.untilAllServe()
+  assert.match(disk.list('/more/2').join(), /invoices-0\.\w+-stray/)
+})
+
 test('a broker holds itself if the controller ignores its position, as Kafka does', async (t) => {
   for (const field of [historyPositionField, storedTopicsField]) t.mock.method(field, 'read', () => null)
   const world = await startWorld(separate)

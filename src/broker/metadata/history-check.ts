@@ -16,6 +16,8 @@ export class HistoryCheck {
   private readonly files: readonly PositionFile[]
   private readonly acceptsLoss: boolean
   private position: HistoryPosition | null = null
+  /** The positions of the other log directories, until the next `store`. One that was unmounted for a while can have another history. */
+  private others: readonly HistoryPosition[] = []
   /** The broker may have acted on metadata after its position: Kafka or an older release has run on these directories since. */
   private isPositionOutdated = false
 
@@ -30,6 +32,7 @@ export class HistoryCheck {
   load(previousBrokerEpoch: Offset): void {
     const stored = this.files.flatMap((it) => it.read() ?? [])
     this.position = stored.sort((a, b) => b.generation - a.generation || b.offset - a.offset)[0] ?? null
+    this.others = stored.slice(1)
     this.isPositionOutdated = previousBrokerEpoch > (this.position?.offset ?? NO_OFFSET)
   }
 
@@ -42,8 +45,9 @@ export class HistoryCheck {
   admits(image: ClusterImage, endOffset: Offset): boolean {
     const verdict = this.position === null ? 'unknown' : verify(image, this.position, endOffset)
     if (verdict === 'conflict' && !this.acceptsLoss) return false
-    if (verdict === 'conflict' || verdict === 'accepted') this.view.continuity = 'broken'
-    else this.view.continuity = this.isPositionOutdated ? 'unknown' : verdict
+    const verdicts = [verdict, ...this.others.map((it) => verify(image, it, endOffset))]
+    if (verdicts.includes('conflict') || verdicts.includes('accepted')) this.view.continuity = 'broken'
+    else this.view.continuity = this.isPositionOutdated || verdicts.includes('unknown') ? 'unknown' : 'proven'
     return true
   }
 
@@ -51,8 +55,21 @@ export class HistoryCheck {
   store(): void {
     const position = positionOf(this.view.image, this.view.appliedOffset)
     this.position = position
+    this.others = []
     this.isPositionOutdated = false
     for (const file of this.files) file.write(position)
+  }
+
+  /**
+   * Lets the replicas act on a view that `admits` has just checked. Without a proof they first set aside the logs that it lacks, because
+   * those would pass for deleted ones once the new position is stored.
+   */
+  storeAround<T>(reconcile: () => T): T {
+    const isProven = this.view.continuity === 'proven'
+    if (isProven) this.store()
+    const result = reconcile()
+    if (!isProven) this.store()
+    return result
   }
 
   /** Sets the view's `hold`, and logs a change. */

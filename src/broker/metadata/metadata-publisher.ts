@@ -83,10 +83,9 @@ export class MetadataPublisher {
     if (isRewind) gate.close()
     if (!view.isHeld && (isRewind || !this.check.admits(image, snapshot.endOffset))) this.suspend()
     view.replaceWith(snapshot, image, isRewind)
-    if (!view.isHeld) this.check.store()
     this.history.onSnapshot(snapshot, imageBefore, view.image)
     groups.onMetadataReplaced(namesBefore)
-    if (this.replicasState !== 'waiting') replicas.hosted.resync()
+    if (this.replicasState !== 'waiting') this.check.storeAround(() => replicas.hosted.resync())
     this.maybeStartReplicas()
     lifecycle.onMetadataApplied(false)
   }
@@ -107,7 +106,6 @@ export class MetadataPublisher {
       return this.serveWithoutReplicas()
     }
     check.setHold(null)
-    check.store()
     view.isHeld = false
     this.replicasState = 'starting'
     if (view.acls !== null) view.acls.authorizer.isLoaded = true
@@ -157,7 +155,7 @@ export class MetadataPublisher {
   private async startReplicas(): Promise<void> {
     const { replicas, gate } = this.subscribers()
     const { suspensions } = this
-    await replicas.start()
+    await this.check.storeAround(() => replicas.start())
     if (suspensions !== this.suspensions) return
     this.replicasState = 'started'
     gate.open()

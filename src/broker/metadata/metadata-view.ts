@@ -65,11 +65,6 @@ export class MetadataView {
     this.cordonedLogDirs = cordonedLogDirsOf(staticConfig.staticConfig, staticConfig.logDirs)
   }
 
-  /** Whether a topic or replica that the image lacks was certainly deleted or moved. */
-  get continuesHistory(): boolean {
-    return this.continuity === 'proven'
-  }
-
   /** Applies one whole committed batch, which ends at `lastOffset`. */
   apply(lastOffset: Offset, records: readonly MetadataRecord[]): ClusterChanges {
     for (const record of records) {
