@@ -5,6 +5,7 @@ import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { type Access, accessOf } from '../../network/server/authorization/access.ts'
 import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../network/server/handlers.ts'
+import { toolClientId } from '../isolation/isolated-handlers.ts'
 import type { AutoTopicCreator } from './auto-topics.ts'
 import type { BrokerContext } from './context.ts'
 import { absentTopicError, advertisedController, brokersOf, isInternalTopic, operationsOmitted, partitionEntry } from './topic-entries.ts'
@@ -49,9 +50,10 @@ function responseOf(
   context: RequestContext,
 ): ResponseDraftOf<'metadata'> {
   const version = context.apiVersion
-  // Held brokers are fenced, but operators' tools must reach them.
+  // Operators' tools must reach a held broker. Other clients and readiness probes would take it for one that serves.
   const held = heldBrokers(broker.image)
-  const isListed = (id: NodeId): boolean => held.has(id) || (id === broker.brokerId && Boolean(broker.hold?.()))
+  const isListed = (id: NodeId): boolean =>
+    (held.has(id) || (id === broker.brokerId && Boolean(broker.hold?.()))) && toolClientId.test(context.clientId)
   const alive = brokersOf(broker.image, context.connection.listenerName).filter((it) => !it.fenced || isListed(it.nodeId))
   const includesClusterOperations = version >= 8 && version <= 10 && request.includeClusterAuthorizedOperations
   return {

@@ -379,10 +379,10 @@ test('brokers of a re-created cluster are held and registered, and a sound broke
   world.start(stale)
   await untilHeld(world, [stale])
   await assertConflict(world, stale, [2, 3])
-  assert.deepEqual(
-    (await ask(world, 2, apis.metadata, { topics: [] })).brokers.map((it) => it.nodeId),
-    [2, 3, 4],
-  )
+  const admin = world.admin()
+  assert.equal((await world.run(admin.metadata([]))).brokers.length, 3)
+  admin.close()
+  assert.deepEqual((await ask(world, 2, apis.metadata, { topics: [] })).brokers, [], 'other clients see no held broker')
   assertKept(world)
 })
 

@@ -16,8 +16,8 @@ export interface IsolatedHandlersDeps {
   readonly isolation: { readonly isolatedSince: Millis | null }
 }
 
-/** The command line and the console must be able to inspect an isolated broker. The client id grants no rights. */
-const toolClientId = /^odradek-(admin|console|doctor|dev-status|testing)$/
+/** The command line and the console must be able to inspect an isolated or held broker. The client id grants no rights. */
+export const toolClientId = /^odradek-(admin|console|doctor|dev-status|testing)$/
 /** Metadata has tagged fields from this version on. */
 const taggedMetadataVersion = 9
 const handshakeApis: ReadonlySet<ApiName> = new Set(['apiVersions', 'saslHandshake', 'saslAuthenticate'])
