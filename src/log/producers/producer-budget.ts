@@ -36,7 +36,8 @@ interface Account {
   readonly state: ProducerState
   readonly partition: string
   entries: number
-  nextSearchAt: Timestamp
+  /** When a search last found too few idle producers. */
+  exhaustedAt: Timestamp
 }
 
 /**
@@ -77,7 +78,7 @@ export class ProducerBudget {
 
   add(state: ProducerState, partition: string): void {
     this.remove(state)
-    this.accounts.set(state, { state, partition, entries: 0, nextSearchAt: 0 })
+    this.accounts.set(state, { state, partition, entries: 0, exhaustedAt: -Infinity })
     this.recount(state)
   }
 
@@ -134,15 +135,16 @@ export class ProducerBudget {
     const now = this.now()
     if (now < this.nextSearchAt) return
     const share = this.fairShare(max)
+    const dueBefore = now - this.retryWindowMs * searchIntervalRatio
     let largest: Account | undefined
-    for (const it of this.candidates(grown, max)) if (it.nextSearchAt <= now && it.entries > (largest?.entries ?? share)) largest = it
+    for (const it of this.candidates(grown, max)) if (it.exhaustedAt <= dueBefore && it.entries > (largest?.entries ?? share)) largest = it
     if (largest === undefined) {
       if (this.total > max) this.nextSearchAt = now + searchPauseMs
       return
     }
     const wanted = evictionSize(largest.state.evictableCount)
     const count = largest.state.evict((entries) => selectIdle(entries, now - this.retryWindowMs))
-    if (count < wanted) largest.nextSearchAt = now + this.retryWindowMs * searchIntervalRatio
+    if (count < wanted) largest.exhaustedAt = now
     if (count > 0) this.options.onEvicted(largest.partition, count, false)
   }
 

@@ -80,7 +80,7 @@ test('a node with a heap of 96 MiB survives floods of producers, groups and tran
     for (const { errorCode } of responses[0].partitionResponses) errors.add(errorCode)
   }
   assert.deepEqual([...errors], [0, ErrorCode.NOT_ENOUGH_REPLICAS])
-  assert.match(server.output(), /max.entries=24576: .* came from client 'odradek-rig'/)
+  assert.match(server.output(), /max.entries=24576\. .* came from client 'odradek-rig'/)
 
   await server.stop('SIGKILL')
   await runServer(t, [], { cwd, env }).started()
