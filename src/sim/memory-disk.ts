@@ -48,7 +48,7 @@ export class MemoryDisk implements Disk {
   /** The number of calls by method name, for tests of I/O cost. */
   readonly calls = new Map<string, number>()
   private readonly root = new MemoryDirectory()
-  private readonly stamps = new Map<Node, number>()
+  private readonly stamps = new Map<Node, string>()
   private readonly locks = new Set<string>()
   /** Resolves when an asynchronous call should complete. */
   completion: () => Promise<void>
@@ -277,8 +277,15 @@ export class MemoryDisk implements Disk {
   /** Each file has its own number, as with an inode. */
   stampOf(path: string): string {
     const node = this.find(path)
-    if (node !== undefined && !this.stamps.has(node)) this.stamps.set(node, this.stamps.size)
-    return node === undefined ? '' : `${this.stamps.get(node)}@`
+    if (node !== undefined && !this.stamps.has(node)) this.stamps.set(node, `${this.stamps.size}@`)
+    return node === undefined ? '' : (this.stamps.get(node) ?? '')
+  }
+
+  /** A block-level copy of a file has the stamp of its original. */
+  setStamp(path: string, stamp: string): void {
+    const node = this.find(path)
+    assert(node !== undefined, `${path} exists`)
+    this.stamps.set(node, stamp)
   }
 
   bootId(): string {

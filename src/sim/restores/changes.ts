@@ -59,7 +59,7 @@ export class Changes {
     const [replicationFactor, minIsr] = prng.pick(replications)
     const partitions = prng.between(1, 2)
     const configs = [{ name: 'min.insync.replicas', value: String(minIsr) }]
-    if (prng.chance(0.2)) configs.push({ name: 'flush.messages', value: '1' })
+    if (prng.chance(0.3) && !this.context.options.hasBlockImages) configs.push({ name: 'flush.messages', value: '1' })
     const settings = configs.map((it) => `${it.name}=${it.value}`).join(', ')
     return this.send(`create topic ${name}: ${partitions} partitions, ${replicationFactor} replicas, ${settings}`, (client) =>
       createTopic(client, { name, partitions, replicationFactor, configs }),

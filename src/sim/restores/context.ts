@@ -6,9 +6,11 @@ import { sleep } from '../campaign/clients/client.ts'
 import type { EventLog } from '../campaign/event-log.ts'
 import type { Nodes } from '../campaign/nodes.ts'
 import type { ClusterWorld } from '../cluster-world.ts'
+import type { RestoresOptions } from './options.ts'
 
 /** The parts of a run that the clients, the faults and the operator share. */
 export interface RunContext {
+  readonly options: RestoresOptions
   readonly world: ClusterWorld
   readonly nodes: Nodes
   readonly eventLog: EventLog

@@ -83,7 +83,7 @@ export class RestoreFaults {
     const backup = prng.pick(this.backups)
     const owners = ownersOf(media)
     const isRolling = owners.length > 1 && prng.chance(0.2)
-    const reboots = prng.chance(0.5)
+    const reboots = prng.chance(0.5) || this.context.options.hasBlockImages
     if (!isRolling) await this.stopNodes(prng.chance(0.5) ? nodes.ids : owners)
     for (const id of [null, ...owners]) {
       if (id !== null) await this.stopNodes([id])

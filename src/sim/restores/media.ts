@@ -17,6 +17,12 @@ export interface Medium {
   storedLogs(): readonly StoredLog[]
 }
 
+interface VolumeImage {
+  readonly files: DirectoryImage
+  /** By the path of each entry in the volume's root. */
+  readonly stamps: ReadonlyMap<string, string>
+}
+
 /** One log directory or metadata directory. */
 export class Volume implements Medium {
   readonly name: string
@@ -24,12 +30,14 @@ export class Volume implements Medium {
   readonly holdsMetadata: boolean
   readonly holdsLogs: boolean
   private readonly world: ClusterWorld
+  private readonly hasBlockImages: boolean
   /** The volume's content while it is not mounted. */
-  private unmounted: DirectoryImage | null = null
+  private unmounted: VolumeImage | null = null
 
-  constructor(world: ClusterWorld, node: NodeId, directory: string) {
+  constructor(world: ClusterWorld, node: NodeId, directory: string, hasBlockImages: boolean) {
     const { config } = world.node(node)
     this.world = world
+    this.hasBlockImages = hasBlockImages
     this.name = directory
     this.node = node
     this.holdsMetadata = world.ensemble === null && world.hasController(node) && directory === config.metadataLogDir
@@ -38,11 +46,14 @@ export class Volume implements Medium {
 
   takeImage(): () => void {
     const image = this.read()
-    return () => this.write(image)
+    return () => this.write(this.hasBlockImages ? image : { ...image, stamps: new Map() })
   }
 
   storedLogs(): readonly StoredLog[] {
-    return [...logsIn(this.read(), this.name), ...(this.unmounted === null ? [] : logsIn(this.unmounted, `unmounted ${this.name}`))]
+    return [
+      ...logsIn(this.read().files, this.name),
+      ...(this.unmounted === null ? [] : logsIn(this.unmounted.files, `unmounted ${this.name}`)),
+    ]
   }
 
   /** The node finds an empty directory, and formats it. */
@@ -58,21 +69,25 @@ export class Volume implements Medium {
     this.unmounted = null
   }
 
-  private read(): DirectoryImage {
-    return imageOf(this.world.node(this.node).disk, this.name)
+  private read(): VolumeImage {
+    const { disk } = this.world.node(this.node)
+    const files = imageOf(disk, this.name)
+    const paths = [...files.keys()].map((name) => `${this.name}/${name}`)
+    return { files, stamps: new Map(paths.map((path) => [path, disk.stampOf(path)])) }
   }
 
-  private write(image: DirectoryImage): void {
+  private write({ files, stamps }: VolumeImage): void {
     const { disk, incarnation } = this.world.node(this.node)
     assert(incarnation === null, `node ${this.node} is down`)
-    restoreImage(disk, this.name, image)
+    restoreImage(disk, this.name, files)
+    for (const [path, stamp] of stamps) disk.setStamp(path, stamp)
   }
 }
 
-export function volumesOf(world: ClusterWorld): readonly Volume[] {
+export function volumesOf(world: ClusterWorld, hasBlockImages: boolean): readonly Volume[] {
   return [...world.nodes.values()].flatMap(({ id, config }) => {
     const directories = new Set([...(world.hasBroker(id) ? config.logDirs : []), config.metadataLogDir])
-    return [...directories].map((directory) => new Volume(world, id, directory))
+    return [...directories].map((directory) => new Volume(world, id, directory, hasBlockImages))
   })
 }
 

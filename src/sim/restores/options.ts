@@ -19,6 +19,11 @@ export interface RestoresOptions {
   /** How often brokers write their high watermarks and recovery points to disk. */
   readonly checkpointMs: Millis
   readonly hasSmallSegments: boolean
+  /**
+   * Images are snapshots of block devices, whose files look like the originals. Otherwise they are copies of files. A broker cannot tell a
+   * restored snapshot from a crash (docs/limitations.md), so such runs reboot it, and have no topic with `flush.messages=1`.
+   */
+  readonly hasBlockImages: boolean
   /** Each follows a backup and further activity, and ends with the operator's remedies. */
   readonly faults: readonly RestoreFault[]
 }
@@ -48,6 +53,7 @@ export function drawOptions(seed: number, overrides: Partial<RestoresOptions> = 
     checkpointMs: prng.pick([500, 5_000, 60_000]),
     hasSmallSegments: prng.chance(0.4),
     faults: Array.from({ length: prng.chance(0.25) ? 2 : 1 }, () => prng.pick(faultKinds)),
+    hasBlockImages: prng.chance(0.4),
     ...overrides,
   }
 }

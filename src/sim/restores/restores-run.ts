@@ -46,8 +46,8 @@ export class RestoresRun {
     const prng = new Prng(options.seed + 47_000_011)
     const world = this.createWorld(prng)
     const nodes = new Nodes(world, new NetworkFaults(world.network), eventLog, [], new CorruptionTracker(world))
-    this.context = { world, nodes, eventLog, prng }
-    const media = [...volumesOf(world), ...(world.ensemble === null ? [] : [ensembleMedium(world.ensemble)])]
+    this.context = { options, world, nodes, eventLog, prng }
+    const media = [...volumesOf(world, options.hasBlockImages), ...(world.ensemble === null ? [] : [ensembleMedium(world.ensemble)])]
     this.checker = new RecordChecker(media, () => world.clock.mono())
     this.applications = new Applications(this.context, this.checker)
     this.changes = new Changes(this.context, this.applications, this.checker)

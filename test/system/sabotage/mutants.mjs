@@ -1,5 +1,6 @@
 // All mutants by subject.
 import { clusterMutants } from './mutants/cluster.mjs'
+import { dataSafetyMutants } from './mutants/data-safety.mjs'
 import { durableMutants } from './mutants/durable.mjs'
 import { eligibleMutants } from './mutants/eligible.mjs'
 import { ensembleMutants } from './mutants/ensemble.mjs'
@@ -33,6 +34,7 @@ export const mutants = [
   ...of('Replication', [...replicationMutants, ...eligibleMutants]),
   ...of('Quorum', quorumMutants),
   ...of('Storage', [...storageMutants, ...durableMutants, ...silentMutants]),
+  ...of('Data safety', dataSafetyMutants),
   ...of('Groups', groupsMutants),
   ...of('Transactions', transactionMutants),
   ...of('Share groups', shareMutants),

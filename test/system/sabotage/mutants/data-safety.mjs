@@ -1,0 +1,33 @@
+// Bugs that destroy acknowledged records after a restore, or raise an alarm without one.
+const restores = (...faults) => ({ simulation: 'restores', seeds: 60, overrides: { faults } })
+
+/** @type {readonly import('../mutants.mjs').Mutant[]} */
+export const dataSafetyMutants = [
+  {
+    name: "brokers do not verify the metadata's history",
+    history: 'Brokers compared only their epochs, and deleted the topics that a restored ensemble lacked',
+    rule: 'D-1',
+    edits: [
+      {
+        file: 'metadata/timeline.ts',
+        find: 'const at = terms.findIndex(({ id }) => id === position.term)',
+        replace: "const at = 0\n  if (terms.length >= 0) return 'inside'",
+      },
+    ],
+    detectors: [restores('olderMetadata')],
+  },
+  {
+    name: 'a follower drops committed records that its leader lacks',
+    history: "Kafka truncates to the leader's log, also below the high watermark",
+    rule: 'D-1',
+    edits: [{ file: 'broker/replicas/lost-history.ts', find: 'if (from >= log.logEndOffset) return false', replace: 'return false' }],
+    detectors: [restores('missingVolume'), restores('olderSubset')],
+  },
+  {
+    name: 'a follower sets aside every tail that it truncates',
+    history: 'An uncommitted tail is normal after a failover, and would fail health each time',
+    rule: 'D-3',
+    edits: [{ file: 'broker/replicas/lost-history.ts', find: 'return from < replica.highWatermark ||', replace: 'return true ||' }],
+    detectors: [{ simulation: 'cluster', seeds: 30 }],
+  },
+]
