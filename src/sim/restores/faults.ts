@@ -96,7 +96,23 @@ export class RestoreFaults {
       this.startNode(id)
       await sleep(world, prng.between(0, 1_500))
     }
+    const others = nodes.ids.filter((id) => !owners.includes(id) && nodes.incarnationOf(id) === null)
+    if (others.length > 0 && prng.chance(0.5)) {
+      await this.startInAnyOrder(someOf(prng, others))
+      await this.continueWithPart()
+    }
     await this.startInAnyOrder()
+  }
+
+  /** A second history begins, while the nodes or volumes that know the first are absent. */
+  private async continueWithPart(): Promise<void> {
+    const { world, prng } = this.context
+    const { applications, changes, operator } = this.deps
+    await sleep(world, prng.between(500, 3_000))
+    await applications.listTopics()
+    if (prng.chance(0.3)) await changes.changeTopic()
+    if (prng.chance(0.5)) await operator.actImpatiently()
+    await sleep(world, prng.between(0, 1_500))
   }
 
   /** The restore of docs/operations/backup.md. */
@@ -130,7 +146,11 @@ export class RestoreFaults {
 
   private async startWithoutVolumes(): Promise<void> {
     const { world, nodes, prng, eventLog } = this.context
-    const { media, checker, changes, operator } = this.deps
+    const { media, checker, changes } = this.deps
+    if (nodes.allServe && prng.chance(0.5)) {
+      await changes.stopNode(prng.pick(world.brokerIds))
+      await sleep(world, prng.between(300, 1_000))
+    }
     const running = nodes.ids.filter((id) => nodes.incarnationOf(id) !== null)
     // The worst case leaves only a stale replica: that of the broker that is down.
     const owners = prng.chance(0.4) ? running.filter((id) => world.hasBroker(id)) : someOf(prng, nodes.ids)
@@ -140,9 +160,7 @@ export class RestoreFaults {
     eventLog.record('fault', `unmounting ${namesOf(volumes)}`)
     for (const volume of volumes) volume.unmount()
     await this.startInAnyOrder()
-    await sleep(world, prng.between(500, 4_000))
-    if (prng.chance(0.3)) await changes.changeTopic()
-    if (prng.chance(0.2)) await operator.actImpatiently()
+    await this.continueWithPart()
     const groups = prng.chance(0.5) ? [ownersOf(volumes)] : ownersOf(volumes).map((id) => [id])
     for (const group of groups) {
       await this.stopNodes(group)
@@ -185,10 +203,10 @@ export class RestoreFaults {
     for (const id of ids) nodes.kill(id)
   }
 
-  private async startInAnyOrder(): Promise<void> {
+  private async startInAnyOrder(except: readonly NodeId[] = []): Promise<void> {
     const { world, nodes, prng } = this.context
     const gapMsMax = prng.pick([0, 300, 2_500])
-    for (const id of shuffled(prng, nodes.ids).filter((it) => nodes.incarnationOf(it) === null)) {
+    for (const id of shuffled(prng, nodes.ids).filter((it) => nodes.incarnationOf(it) === null && !except.includes(it))) {
       this.startNode(id)
       await sleep(world, prng.between(0, gapMsMax))
     }

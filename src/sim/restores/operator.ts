@@ -53,7 +53,7 @@ export class Operator {
     }
   }
 
-  /** Applies the remedies once, without waiting for missing volumes. */
+  /** Applies the remedies once, without waiting for the nodes and volumes that are missing. */
   async actImpatiently(): Promise<void> {
     const report = await this.check()
     if (report !== null) await this.applyRemedies(report, true)
