@@ -59,6 +59,7 @@ async function setUp(quorum: Quorum = 'kraft', properties: Readonly<Record<strin
       for (const id of [2, 3]) world.kill(id)
       world.start(4)
       await world.until(() => world.leaderOf('t', 0) === -1 && world.node(4).incarnation?.started === true, 60_000)
+      await world.until(() => world.node(1).incarnation?.broker.status().isIsolated === false, 10_000)
       await ask(world, 1, apis.electLeaders, { electionType: 1, topicPartitions: [{ topic: 't', partitions: [0] }], timeoutMs: 5_000 })
       await world.until(() => world.leaderOf('t', 0) === 4, 10_000)
       await world.clock.advance(200)
