@@ -40,20 +40,6 @@ tests:
               summary: 4 partitions are below min.insync.replicas and reject acks=all
               runbook: docs/operations/alerts.md#kafkaunderminisr
 
-  - name: KafkaZnodeIgnored counts the znodes of the active controller
-    interval: 1m
-    input_series:
-      - { series: 'odradek_controller_ignored_znodes{job="odradek",instance="n1"}', values: '2x10' }
-      - { series: 'odradek_controller_ignored_znodes{job="odradek",instance="n2"}', values: '0x10' }
-    alert_rule_test:
-      - { eval_time: 4m, alertname: KafkaZnodeIgnored, exp_alerts: [] }
-      - eval_time: 6m
-        alertname: KafkaZnodeIgnored
-        exp_alerts:
-          - exp_labels: { job: odradek, severity: warning }
-            exp_annotations:
-              summary: The controller ignores 2 znodes that another program wrote
-              runbook: docs/operations/alerts.md#kafkaznodeignored
   - name: KafkaReplicaRepairBlocked names the reason
     interval: 1m
     input_series:
@@ -68,6 +54,21 @@ tests:
             exp_annotations:
               summary: 3 partitions of a lost broker cannot be repaired (no-space)
               runbook: docs/operations/alerts.md#kafkareplicarepairblocked
+
+  - name: KafkaZnodeIgnored counts the znodes of the active controller
+    interval: 1m
+    input_series:
+      - { series: 'odradek_controller_ignored_znodes{job="odradek",instance="n1"}', values: '2x10' }
+      - { series: 'odradek_controller_ignored_znodes{job="odradek",instance="n2"}', values: '0x10' }
+    alert_rule_test:
+      - { eval_time: 4m, alertname: KafkaZnodeIgnored, exp_alerts: [] }
+      - eval_time: 6m
+        alertname: KafkaZnodeIgnored
+        exp_alerts:
+          - exp_labels: { job: odradek, severity: warning }
+            exp_annotations:
+              summary: The controller ignores 2 znodes that another program wrote
+              runbook: docs/operations/alerts.md#kafkaznodeignored
 
   - name: KafkaNoActiveController fires when the controller metrics disappear
     interval: 1m

@@ -248,6 +248,7 @@ export class ZnodeWriter {
   }
 
   private onVersion(version: number): void {
+    if (version < this.logVersion) return this.depose(`${paths.log} went back to version ${version}`)
     if (version > this.logVersion + this.inFlight.length)
       return this.depose(`version ${version} of ${paths.log} was written by another controller`)
     const suspect = this.inFlight[0]
