@@ -19,11 +19,11 @@ const integration = [
   /^test\/(admin|api|node\/deploy)\//,
   /^test\/network\/security\/(clients|differential|host-ranges)\./,
   /^test\/coordinators\/share\/differential\./,
-  /^test\/cli\/(admin|admin-failures|brokers|dev-plain|dev-secure|dev-terminal|records|records-faults|restore|set-aside|signals)\./,
+  /^test\/cli\/(admin|admin-failures|brokers|dev-plain|dev-secure|dev-terminal|records|records-faults|restore|signals)\./,
   /^test\/testing\/(helpers|secure)\./,
   /^test\/system\/mixed\/swap-short\./,
   /^test\/node\/(upgrade|object-store)\//,
-  /^test\/system\/(mirroring|tiered-storage)\//,
+  /^test\/system\/(mirroring|runbooks|tiered-storage)\//,
   /^dist\/broker\/log-dirs\/moves\/replica-moves\./,
   /^dist\/broker\/replicas\/mirror-replica\./,
   /^dist\/broker\/tiered-storage\/remote-log-manager\./,
@@ -96,6 +96,7 @@ const paired = [
   /^test\/testing\/(helpers|secure)\./,
   /^test\/metadata\/quorum\/(metadata-log|standalone-directory)\./,
   /^test\/system\/mirroring\/commands\./,
+  /^test\/system\/runbooks\//,
   /^test\/log\/(busy|descriptors|dump-log|kafka-format|kafka-takeover|lock|lock-java|produce-differential)\./,
 ]
 

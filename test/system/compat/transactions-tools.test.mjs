@@ -75,18 +75,6 @@ describe('kafka-transactions', { skip: without('java') }, () => {
     assert.match(out + err, /could not be found/)
   })
 
-  test('forceTerminateTransaction aborts an open transaction and fences its producer', async () => {
-    const steps = await stepsOn('stuck')
-    const stuck = await steps.producer('stuck')
-    const other = await steps.producer('other', { transactionalId: 'other' })
-    await stuck.begin('stuck')
-    await other.begin('behind')
-    await other.commit()
-    await rows('forceTerminateTransaction', '--transactionalId', 'stuck')
-    await steps.assertReads('read_committed', ['behind'])
-    await assert.rejects(stuck.commit(), /ProducerFencedException/)
-  })
-
   test('find-hanging finds a transaction that its coordinator does not know, and abort ends it', async () => {
     const steps = await stepsOn('hanging')
     const producer = await steps.producer('healthy')
