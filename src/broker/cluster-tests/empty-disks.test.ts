@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { evaluateHealth } from '../../admin/health/evaluate.ts'
+import { readHealthState } from '../../admin/health/read-state.ts'
 import type { NodeId } from '../../base/units.ts'
 import type { FormatKind } from '../../metadata/quorum/formatted-marker.ts'
 import { createTopic, requestMs, textsOf } from '../../sim/cluster-requests.ts'
@@ -118,6 +120,21 @@ for (const [loss, restart] of Object.entries(lossesOfVoter2))
     await world.untilAllServe()
     assert.notEqual(world.partition('later', 0), undefined)
   })
+
+test('health names a broker that has seen more metadata than the elected survivor', async () => {
+  const world = await withRecord(4, 3)
+  await world.stop(1)
+  await createTopic(world, 'later', 3)
+  await world.clock.advance(1_000)
+  restartEmpty(world, [2, 3])
+  world.start(1)
+  await world.clock.advance(10_000)
+  const admin = world.admin()
+  const { problems } = evaluateHealth(await world.run(readHealthState(admin)))
+  admin.close()
+  assert.deepEqual(problems.find((it) => it.kind === 'metadata-conflict')?.nodes, [4])
+  assert.ok(world.node(4).disk.exists('/data/4/later-0'))
+})
 
 test('a survivor keeps its logs when manually formatted voters have started a shorter or a longer history', async () => {
   const world = await withRecord()
