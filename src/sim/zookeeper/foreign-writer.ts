@@ -35,9 +35,9 @@ export class ForeignWriter {
     await this.zk.multi(found.map(([path]): ZooKeeperOperation => ({ op: 'delete', path, version: -1 })))
   }
 
-  /** `kafka-configs --zookeeper`. `entity` is a path below `/config`. */
-  async configure(entity: string, config: Readonly<Record<string, string>>): Promise<void> {
-    await this.put(`/config/${entity}`, { version: 1, config })
+  /** `kafka-configs --zookeeper`. `entity` is a path below `/config`. Null deletes its znode. */
+  async configure(entity: string, config: Readonly<Record<string, string>> | null): Promise<void> {
+    await (config === null ? this.deleteAll(`/config/${entity}`) : this.put(`/config/${entity}`, { version: 1, config }))
     await this.notify('/config/changes/config_change_', JSON.stringify({ version: 2, entity_path: entity }))
   }
 

@@ -7,15 +7,17 @@ import { hiddenText, ZnodeDifferences } from '../znodes/differences.ts'
 import { isEmptyParent } from '../znodes/foreign-writes.ts'
 import { ImageInZnodes } from '../znodes/image-in-znodes.ts'
 import { ifReadable, parseObject } from '../znodes/json.ts'
+import { lossText } from '../znodes/losses.ts'
 import { isAtOrBelow, paths, persistentPaths } from '../znodes/paths.ts'
 import { clusterIdText } from '../znodes/registration.ts'
-import { salvagedRecords } from '../znodes/salvage.ts'
+import { salvageMetadata } from '../znodes/salvage.ts'
 import { type StoredLog, storedLogText } from '../znodes/stored-log.ts'
-import type { ZnodeTree } from '../znodes/znode-tree.ts'
-import { type ZooKeeper, ZooKeeperError } from '../client/zookeeper.ts'
+import { ZnodePlan, type ZnodeTree } from '../znodes/znode-tree.ts'
+import { type ZooKeeper, ZooKeeperError, type ZooKeeperOperation } from '../client/zookeeper.ts'
 import { type Elected, isLatestElection, missingParents } from './election.ts'
 import { retryTransient, withRetries } from './retry.ts'
 import { type LoadedZnodes, loadZnodes, toleratingHidden } from './znode-load.ts'
+import { operationOf } from './znode-writer.ts'
 
 /** The committed metadata that this node has replayed. */
 export interface HeldMetadata extends OffsetAndEpoch {
@@ -74,7 +76,9 @@ export async function loadCluster(ports: LoadPorts, zk: ZooKeeper, elected: Elec
   const hidden = persistentPaths.find((it) => found.get(it) === hiddenText)
   if (hidden !== undefined && !(candidate.isRetry && known !== null && known.length > 0)) throw new ZooKeeperError('noAuth', hidden)
   const start = stored !== null && known !== null ? stored : skipOffsets(stored, held, elected.epoch, ports.clock.wall())
-  const image = ImageInZnodes.of(known ?? salvage(ports, found, stored, held.image(), start), elected.epoch)
+  const { records, lostLists } = known === null ? salvage(ports, found, stored, held.image(), start) : { records: known, lostLists: [] }
+  const report = reportLoss(found, lostLists)
+  const image = ImageInZnodes.of(records, elected.epoch)
   image.tree.put(paths.clusterId, clusterId)
   compareAll(image.tree, found, differences)
   if (start === stored) return { ...loaded, stored, image, differences }
@@ -83,6 +87,7 @@ export async function loadCluster(ports: LoadPorts, zk: ZooKeeper, elected: Elec
     zk.multi([
       { op: 'check', path: paths.controllerEpoch, version: elected.epochVersion },
       { op: 'set', path: paths.log, data: Buffer.from(storedLogText(start)), version: loaded.logVersion },
+      ...report,
     ]),
   )
   if (stored === null || stored.checksum !== undefined) {
@@ -91,6 +96,14 @@ export async function loadCluster(ports: LoadPorts, zk: ZooKeeper, elected: Elec
     ports.log.write('warn', 'metadata-salvaged', text)
   }
   return { ...loaded, stored: start, logVersion: loaded.logVersion + 1, image, differences }
+}
+
+/** Adds the report to `found`, and returns its writes. The znode is not part of the metadata, so `health` fails until it is deleted. */
+function reportLoss(found: ZnodeTree, lostLists: readonly string[]): readonly ZooKeeperOperation[] {
+  if (lostLists.length === 0) return []
+  const plan = new ZnodePlan(found)
+  plan.put(paths.loss, lossText(lostLists, found.get(paths.loss)))
+  return plan.finish().map(operationOf)
 }
 
 /** The metadata at the stored position, if this node knows it without the znodes. */
@@ -108,7 +121,7 @@ function skipOffsets(stored: StoredLog | null, held: HeldMetadata, epoch: Epoch,
 
 function salvage({ entropy }: LoadPorts, found: ZnodeTree, stored: StoredLog | null, own: ClusterImage | null, start: StoredLog) {
   const { image, tree } = ImageInZnodes.of(own === null || own.inTransaction ? [] : [...own.toRecords()], start.epoch)
-  return salvagedRecords({
+  return salvageMetadata({
     found,
     stored,
     endOffset: start.endOffset,

@@ -5,6 +5,7 @@ import type { ClusterImage } from '../../image.ts'
 import { decodeRecord, encodeRecord } from '../../record-frame.ts'
 import type { FoundZnode, ZnodeDifferences } from '../znodes/differences.ts'
 import type { ImageInZnodes } from '../znodes/image-in-znodes.ts'
+import { countsOf } from '../znodes/losses.ts'
 import { isAtOrBelow, paths } from '../znodes/paths.ts'
 import type { StoredLog } from '../znodes/stored-log.ts'
 import type { ZnodeChange, ZnodeTree } from '../znodes/znode-tree.ts'
@@ -128,9 +129,9 @@ export class ControllerTerm {
   }
 
   private write(batch: UncommittedBatch, onCommitted: () => void): void {
-    this.hasCopies ||= !this.differences.paths().some((it) => isAtOrBelow(it, paths.copies))
+    this.hasCopies ||= !this.differences.paths().some((it) => isAtOrBelow(it, paths.copies) && it !== paths.loss)
     const checksum = this.hasCopies ? this.expected.checksum : undefined
-    const stored = { ...this.stored, checksum, partitions: this.image.topics.partitionCount }
+    const stored = { ...this.stored, checksum, partitions: this.image.topics.partitionCount, counts: countsOf(this.expected) }
     const dequeue = this.enqueue(batch)
     this.writer.write(batch.written, stored, () => {
       this.committed = stored

@@ -10,6 +10,7 @@ import { ZooKeeperError } from '../client/zookeeper.ts'
 import { copyPath } from '../znodes/copies.ts'
 import { paths } from '../znodes/paths.ts'
 import { ForeignWorld, scramText, timings } from './foreign-world.test.ts'
+import { readStoppedCluster } from './stopped-cluster.ts'
 import { readBelow } from './znode-load.ts'
 
 type Write = (tool: ForeignWriter) => Promise<unknown>
@@ -88,7 +89,7 @@ for (const timing of timings) {
       })
       await tool.configure('users/carol', { 'SCRAM-SHA-512': scramText })
       await tool.configure('users/dave/clients/app', { consumer_byte_rate: '2048' })
-      await tool.deleteAll('/config/users/alice')
+      await tool.configure('users/alice', null)
       await tool.setAcls('orders', [
         ['Deny', 'User:bob', 'Read'],
         ['Allow', 'User:carol', 'Write'],
@@ -268,6 +269,69 @@ test('the records of a topic that was removed in both places while no node ran a
   assert.match((await cluster.problems()).join('\n'), /set-aside-data: .*orders/)
 })
 
+for (const timing of timings) {
+  test(`a deleteall that is slow or stops halfway removes no ACL, user or configuration (${timing})`, async () => {
+    const cluster = await ForeignWorld.start(16)
+    const before = cluster.settings()
+    await cluster.write(timing, (tool) => tool.deleteAll('/kafka-acl/Topic/orders', '/config/users/alice', '/config/topics/orders'))
+    await cluster.world.clock.advance(1_500)
+    assert.deepEqual(cluster.settings(), before)
+    await cluster.checkZnodes()
+
+    await cluster.write(timing, (tool) => tool.setAcls('orders', []))
+    await cluster.world.until(() => cluster.acls().length === 0, 2_000)
+  })
+}
+
+test('a deletion is adopted if its notification is late', async () => {
+  const cluster = await ForeignWorld.start(17)
+  await cluster.write('active', (tool) => tool.deleteAll('/config/users/alice'))
+  await cluster.write('active', (tool) => tool.configure('users/alice', null))
+  await cluster.world.until(() => [...cluster.world.image().security.scramCredentials()].length === 0, 2_000)
+})
+
+test('settings that were deleted in both places delete no record, widen no access, and fail health until the report is deleted', async () => {
+  const cluster = await ForeignWorld.start(18)
+  const { world } = cluster
+  await createTopic(world, 'other', 3, { 'retention.ms': '999999999999' })
+  await cluster.write('stopped', async (tool) => {
+    for (const path of ['/config/topics/orders', '/config/users/alice']) await tool.deleteAll(path, copyPath(path))
+    await tool.deleteAll(paths.acls, '/kafka-acl/Topic/orders')
+  })
+  for (const timing of timings) {
+    await cluster.write(timing, () => Promise.resolve())
+    await cluster.check()
+    const retentions = ['orders', 'other'].map((it) => world.image().configs.ofTopic(it).get('retention.ms'))
+    assert.deepEqual(retentions, ['-1', '999999999999'])
+    assert.ok(cluster.acls().includes('Deny User:* *'))
+    assert.match((await cluster.problems()).join(), /^znode-ignored: .*copies\/lost\..*Topic configurations.*ACLs are lost.*users are lost/)
+  }
+  await cluster.write('active', (tool) => tool.deleteAll(paths.loss))
+  await world.clock.advance(1_500)
+  assert.deepEqual(await cluster.problems(), [])
+  await cluster.checkZnodes()
+})
+
+test('a configuration whose copy was deleted is in effect from the first moment', async () => {
+  const cluster = await ForeignWorld.start(19)
+  const before = cluster.settings()
+  const adoptions = cluster.logged(/znode-adopted/)
+  await cluster.write('stopped', (tool) => tool.deleteAll(copyPath('/config/topics/orders')))
+  assert.deepEqual([cluster.settings(), cluster.logged(/znode-adopted/), await cluster.problems()], [before, adoptions, []])
+})
+
+test('a configuration without values, which health does not report, does not prevent a migration', async () => {
+  const cluster = await ForeignWorld.start(20)
+  const { world, tool } = cluster
+  await cluster.write('active', () => tool.configure('users/nobody', {}).then(() => tool.configure('topics/absent', {})))
+  assert.deepEqual(await cluster.problems(), [])
+  for (const id of world.nodes.keys()) world.kill(id)
+  await world.clock.advance(30_000)
+  assert.equal((await world.run(readStoppedCluster(tool.zk))).kind, 'Odradek')
+  await world.run(tool.configure('topics/orders', {}))
+  await assert.rejects(world.run(readStoppedCluster(tool.zk)), /Another program has changed the znodes/)
+})
+
 test('an old request to delete a topic is reported and not executed', async () => {
   const cluster = await ForeignWorld.start(9)
   const { world, tool } = cluster
@@ -341,7 +405,7 @@ test('a write while the controller is disconnected is noticed when it reconnects
 test('the znodes of an older release get their copies without a warning, and what it ignored is not adopted', async () => {
   const cluster = await ForeignWorld.start(13)
   await cluster.write('stopped', async (tool) => {
-    await replace(tool, paths.log, /,"checksum":\d+/, '')
+    await replace(tool, paths.log, /,"checksum":.*/, '}')
     await tool.deleteAll(copyPath(paths.feature), '/config/topics/orders')
     await tool.setAcls('orders', [['Allow', 'User:mallory', 'All']])
     for (const partition of [0, 1]) await replace(tool, `/odradek/topics/orders/${partition}`, /,"copy":.*/, '}')
@@ -364,9 +428,7 @@ for (const seed of [21, 22, 23]) {
           ...(await readBelow(tool.zk, ['/brokers', '/config', '/feature', '/kafka-acl', '/odradek'])).entries(),
         ])
         const junk = prng.pick(['', 'null', '{}', '[1]', '{"version":1}', text.slice(0, prng.below(text.length + 1) - 1)])
-        // The deletion of a user or of a resource's ACLs is a request.
-        const mayDelete = !/^\/(config\/users|kafka-acl\/Topic)\/./.test(path) && path !== paths.own
-        await (mayDelete && prng.chance(0.5) ? tool.deleteAll(path) : tool.put(path, junk))
+        await (path !== paths.own && prng.chance(0.5) ? tool.deleteAll(path) : tool.put(path, junk))
       })
       await cluster.check()
       assert.deepEqual(cluster.settings(), before)

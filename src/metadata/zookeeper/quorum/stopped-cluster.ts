@@ -6,6 +6,7 @@ import { ImageInZnodes } from '../znodes/image-in-znodes.ts'
 import { kafkaCluster, kafkaRoots } from '../znodes/kafka/cluster.ts'
 import { paths } from '../znodes/paths.ts'
 import { clusterIdIn, clusterIdText, controllerEpochIn } from '../znodes/registration.ts'
+import { isBlankConfig } from '../znodes/salvage.ts'
 import { ZnodeTree } from '../znodes/znode-tree.ts'
 import type { ZNode, ZooKeeper } from '../client/zookeeper.ts'
 import { getOrNull, loadZnodes, readBelow, textOf, type ZnodeReader } from './znode-load.ts'
@@ -60,6 +61,8 @@ async function requireStopped(zk: ZooKeeper): Promise<void> {
 async function readOwn(reader: ZnodeReader, clusterId: string) {
   const { tree, stored } = await loadZnodes(reader)
   tree.put(paths.clusterId, clusterIdText(clusterId))
+  // The controller neither adopts nor reports these, so they must not prevent a migration.
+  if (stored?.checksum !== undefined) for (const [path] of [...tree.entries()]) if (isBlankConfig(tree, path)) tree.remove(path)
   if (stored === null || (stored.checksum ?? tree.checksum) !== tree.checksum) {
     throw new NoStoppedClusterError(
       'Another program has changed the znodes. Start the cluster, correct what "odradek health" reports, and shut it down again.',

@@ -3,6 +3,7 @@ import type { Epoch, NodeId, Offset, Timestamp } from '../../../base/units.ts'
 import type { MetadataRecord } from '../../record-types.ts'
 import { ImageInZnodes } from '../znodes/image-in-znodes.ts'
 import { numberIn, parseObject, stringIn } from '../znodes/json.ts'
+import { countsOf } from '../znodes/losses.ts'
 import { paths } from '../znodes/paths.ts'
 import { clusterIdText, controllerEpochIn } from '../znodes/registration.ts'
 import { storedLogIn } from '../znodes/stored-log.ts'
@@ -106,8 +107,10 @@ async function writeAll(clock: Clock, zk: ZooKeeper, { epoch, epochVersion }: El
     text: markerText(cluster),
     previous: oldMarker === null ? null : textOf(oldMarker),
   }
-  const changes = new ImageInZnodes(tree).apply(cluster.records, epoch)
-  const after = { endOffset: cluster.endOffset, epoch: cluster.epoch, timestamp: cluster.timestamp, journal: 0, checksum: tree.checksum }
+  const znodes = new ImageInZnodes(tree)
+  const changes = znodes.apply(cluster.records, epoch)
+  const summary = { checksum: tree.checksum, partitions: znodes.image.topics.partitionCount, counts: countsOf(tree) }
+  const after = { endOffset: cluster.endOffset, epoch: cluster.epoch, timestamp: cluster.timestamp, journal: 0, ...summary }
   await new Promise<void>((resolve, reject) => {
     const fail = (why: string): void => reject(new MigrationTargetError(`ZooKeeper rejected the migration: ${why}`))
     const writer = new ZnodeWriter(

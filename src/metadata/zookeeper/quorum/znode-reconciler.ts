@@ -3,10 +3,11 @@ import type { Clock, Log, Timer } from '../../../base/ports.ts'
 import type { Millis } from '../../../base/units.ts'
 import type { ExternalChange, IgnoredZnode } from '../../external-change.ts'
 import { ancestorsOf, type FoundZnode, hiddenText } from '../znodes/differences.ts'
-import { refusalRemedy, type Verdict, verdictOn } from '../znodes/foreign-writes.ts'
+import { refusalRemedy, type Removal, type Verdict, verdictOn } from '../znodes/foreign-writes.ts'
 import { isAclTypePath } from '../znodes/kafka/acls.ts'
 import { isAtOrBelow, paths, persistentPaths } from '../znodes/paths.ts'
 import { type ZooKeeper, ZooKeeperError } from '../client/zookeeper.ts'
+import { announcedRemovals } from './announced-removals.ts'
 import type { ControllerTerm } from './controller-term.ts'
 import { withRetries } from './retry.ts'
 import { compareZnodes } from './znode-comparison.ts'
@@ -31,6 +32,8 @@ export interface ReconcilerDeps {
 interface Handling {
   readonly text: string | null
   readonly mayBeRequest: boolean
+  /** Whether a tool has announced the znode's deletion. It gets one retry's time for that. */
+  removal: Removal
   isAdopted: boolean
   problem: string | null
   failures: number
@@ -49,7 +52,8 @@ const sweepIntervalMsMin: Millis = 10_000
  * and gives each difference a verdict: the controller adopts the change, restores its own content, or reports the znode.
  *
  * 1. A foreign write changes the metadata only as an ordinary request, with that request's validation and records.
- * 2. A missing or unreadable znode never removes a topic, a partition or a topic's configuration.
+ * 2. A missing or unreadable znode never removes a topic, a partition or a topic's configuration. It removes ACLs, a user or a quota
+ *    only if a tool has announced the deletion.
  * 3. One round runs at a time, and none blocks the controller's own writes.
  */
 export class ZnodeReconciler {
@@ -133,6 +137,7 @@ export class ZnodeReconciler {
     for (const path of this.duePaths()) if (this.handlings.get(path)?.text === hiddenText) suspects.set(path, 'subtree')
     if (!(await this.read(suspects)) || this.isStopped()) return false
     this.trackDifferences()
+    await this.readAnnouncements()
     for (const path of this.duePaths()) {
       if (this.isStopped()) return false
       const verdict = isAtOrBelow(path, paths.own) ? null : this.verdictOn(path)
@@ -175,6 +180,24 @@ export class ZnodeReconciler {
     }
   }
 
+  private async readAnnouncements(): Promise<void> {
+    const { clock, zk } = this.deps
+    const missing = new Map<string, Handling>()
+    for (const path of this.duePaths()) {
+      const it = this.handlings.get(path)
+      if (it?.text === null && it.mayBeRequest && it.removal === 'undecided') missing.set(path, it)
+    }
+    try {
+      const announced = new Set(await announcedRemovals(toleratingHidden(withRetries(clock, zk)), [...missing.keys()]))
+      for (const [path, it] of missing) {
+        if (announced.has(path)) it.removal = 'announced'
+        else if (it.retryAt > 0) it.removal = 'unannounced'
+      }
+    } catch (error) {
+      if (!(error instanceof ZooKeeperError)) throw error
+    }
+  }
+
   private trackDifferences({ isFromOlderRelease = false } = {}): void {
     const { differences } = this.deps.term
     for (const [path, { text }] of this.handlings) if (differences.get(path)?.text !== text) this.handlings.delete(path)
@@ -186,7 +209,7 @@ export class ZnodeReconciler {
       // No tool requests a change by removing a whole list. An older release ignored Kafka's ACL znodes, so they may be long out of date.
       const isBulkRemoval = text === null && ancestorsOf(path).some(isRemovedList)
       const mayBeRequest = !isBulkRemoval && !(isFromOlderRelease && ancestorsOf(path).some(isAclTypePath))
-      this.handlings.set(path, { text, mayBeRequest, isAdopted: false, problem: null, failures: 0, retryAt: 0 })
+      this.handlings.set(path, { text, mayBeRequest, removal: 'undecided', isAdopted: false, problem: null, failures: 0, retryAt: 0 })
     }
   }
 
@@ -201,9 +224,9 @@ export class ZnodeReconciler {
     const found: FoundZnode | undefined = term.differences.get(path)
     const handling = this.handlings.get(path)
     if (found === undefined || handling === undefined) return null
-    const { isAdopted, mayBeRequest } = handling
+    const { isAdopted, mayBeRequest, removal } = handling
     const { image, expected, differences } = term
-    return verdictOn(path, found, { image, expected, differences, now: clock.wall(), isAdopted, mayBeRequest })
+    return verdictOn(path, found, { image, expected, differences, now: clock.wall(), isAdopted, mayBeRequest, removal })
   }
 
   private update(path: string, changes: Partial<Handling>): void {

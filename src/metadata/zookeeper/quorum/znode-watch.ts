@@ -1,5 +1,6 @@
 import type { Clock, Timer } from '../../../base/ports.ts'
 import type { Millis } from '../../../base/units.ts'
+import { notificationLists } from '../znodes/notifications.ts'
 import { imageRoots, isAtOrBelow, paths } from '../znodes/paths.ts'
 import type { ZnodeChange } from '../znodes/znode-tree.ts'
 
@@ -10,12 +11,7 @@ export function isCompared(path: string): boolean {
   return comparedRoots.some((root) => isAtOrBelow(path, root))
 }
 
-/** Tools announce a change below these roots with a child of the notification znode. */
-const notifiedRoots: ReadonlyMap<string, readonly string[]> = new Map([
-  ['/config/changes', [paths.topicConfigs, paths.brokerConfigs, paths.users, paths.clients, paths.ips]],
-  ['/kafka-acl-changes', [paths.literalAcls]],
-  ['/kafka-acl-extended-changes', [paths.prefixedAcls]],
-])
+const notifiedRoots = new Map(notificationLists.map((it) => [it.path, it.roots]))
 
 /** A standard watch covers only one znode and its list of children. */
 export function watchedPaths(isRecursive: boolean): readonly string[] {

@@ -331,7 +331,7 @@ function tooLarge({ path, text }: ZnodeChange, detail: string): WriteProblem {
   return { cause: 'tooLarge', message: `znode ${path} (${Buffer.byteLength(text ?? '')} bytes) is too large. ${detail}` }
 }
 
-function operationOf({ path, text, previous, version = -1 }: ZnodeChange): ZooKeeperOperation {
+export function operationOf({ path, text, previous, version = -1 }: ZnodeChange): ZooKeeperOperation {
   if (text === null) return { op: 'delete', path, version }
   const data = Buffer.from(text)
   return previous === null ? { op: 'create', path, data, mode: 'persistent' } : { op: 'set', path, data, version }

@@ -11,6 +11,7 @@ import { type FoundZnode, hiddenText, type ZnodeDifferences } from './difference
 import { configOf, type JsonObject, numberIn, numbersIn, objectOf, parseObject, stringIn, ZnodeError } from './json.ts'
 import { aclKey, aclsAt, isAclTypePath } from './kafka/acls.ts'
 import { isPasswordConfig } from './kafka/configs.ts'
+import { lossProblem } from './losses.ts'
 import { entityOf, entityPart, isAtOrBelow, paths } from './paths.ts'
 import { denyAll, isControllerConfig, isUuid, quarantineText } from './salvage.ts'
 import { extrasPath } from './topics.ts'
@@ -26,8 +27,10 @@ export type Verdict =
   | { readonly kind: 'ignore'; readonly problem: string }
   /** Leave the znode alone: it is harmless, or its parent is reported. */
   | { readonly kind: 'keep' }
-  /** The request is being executed. Decide again later. */
+  /** The request is incomplete, or is being executed. Decide again later. */
   | { readonly kind: 'wait' }
+
+export type Removal = 'undecided' | 'announced' | 'unannounced'
 
 export interface VerdictContext {
   readonly image: ClusterImage
@@ -38,6 +41,8 @@ export interface VerdictContext {
   readonly isAdopted: boolean
   /** False if the circumstances of the write show that it requests no change. */
   readonly mayBeRequest: boolean
+  /** For a missing znode: whether a tool has announced its deletion. */
+  readonly removal: Removal
 }
 
 /** An older request is not executed. It may be from a backup, or from the time of a release that ignored it. */
@@ -77,8 +82,10 @@ export function refusalRemedy(path: string, expected: ZnodeTree): string {
 /** Null if no tool writes this znode, or the write is no request. @throws ZnodeError */
 function onKafkaZnode(path: string, text: string | null, context: VerdictContext): Verdict | null {
   const parent = parentOf(path)
-  if (isAclTypePath(parent)) return onAcls(path, text, context)
   const entity = quotaEntityAt(path)
+  if (text === null && context.removal !== 'announced' && (isAclTypePath(parent) || entity !== null))
+    return context.removal === 'undecided' ? { kind: 'wait' } : null
+  if (isAclTypePath(parent)) return onAcls(path, text, context)
   if (entity !== null) return onEntity(path, entity, text, context)
   // Tools delete a topic through /admin, and remove overrides by writing an empty configuration.
   if (text === null || isControllerConfig(path)) return null
@@ -90,6 +97,7 @@ function onKafkaZnode(path: string, text: string | null, context: VerdictContext
 
 function onUnknownZnode(path: string, text: string | null, { expected }: VerdictContext): Verdict {
   const parent = parentOf(path)
+  if (path === paths.loss) return ignore(lossProblem(text ?? ''))
   if (isAtOrBelow(path, paths.copies)) return adopt()
   if (isEmptyParent(path, text) || !(expected.has(parent) || isEmptyParent(parent, ''))) return keep
   if (isAclIdPath(path)) {
@@ -208,7 +216,8 @@ function onAcls(path: string, text: string | null, { expected, differences }: Ve
   const byKey = (it: string | null) => new Map((it === null ? [] : aclsAt(path, it)).map((acl) => [aclKey(acl), acl]))
   const [before, after] = [byKey(expected.get(path) ?? null), byKey(text)]
   const standsInForLostAcl = (acl: AclEntry): boolean =>
-    denyAll.some((it) => aclKey(it) === aclKey(acl)) && differences.paths().some((it) => isAclIdPath(it) && !expected.has(it))
+    denyAll.some((it) => aclKey(it) === aclKey(acl)) &&
+    differences.paths().some((it) => it === paths.loss || (isAclIdPath(it) && !expected.has(it)))
   const changes = [
     { kind: 'createAcls', acls: [...after.values()].filter((it) => !before.has(aclKey(it))) },
     { kind: 'deleteAcls', acls: [...before.values()].filter((it) => !after.has(aclKey(it)) && !standsInForLostAcl(it)) },

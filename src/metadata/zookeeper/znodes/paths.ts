@@ -40,6 +40,8 @@ export const paths = {
   migration: '/odradek/zk_migration',
   transaction: '/odradek/transaction',
   copies: '/odradek/copies',
+  /** Exists from a salvage that has lost configurations, users or ACLs until an operator deletes it. Older releases do not read its parent. */
+  loss: '/odradek/copies/lost',
   /** Marks metadata that was migrated from KRaft. Not part of the image. */
   migrationMarker: '/odradek/handed_over',
 } as const

@@ -20,7 +20,7 @@ import { isAtOrBelow, nameOf, paths } from './paths.ts'
 import { DENY, LITERAL } from './security.ts'
 import type { StoredLog } from './stored-log.ts'
 import { salvagedTopic } from './topics.ts'
-import { ZnodeTree } from './znode-tree.ts'
+import { lastPartOf, ZnodeTree } from './znode-tree.ts'
 
 export interface SalvageSources {
   /** The znodes in ZooKeeper. */
@@ -34,6 +34,12 @@ export interface SalvageSources {
   readonly newId: () => Uuid
 }
 
+export interface Salvaged {
+  readonly records: readonly MetadataRecord[]
+  /** The lists that have fewer entries than `/odradek/log` counts. */
+  readonly lostLists: readonly string[]
+}
+
 /**
  * The last committed metadata, as far as znodes that another program has changed still show it. Never throws, and damage stays with its
  * subject. Each subject comes from the first of these that is readable:
@@ -43,8 +49,8 @@ export interface SalvageSources {
  * 3. this node's own metadata;
  * 4. a substitute that deletes no record and grants no access. A topic has none, and is left out.
  */
-export function salvagedRecords(sources: SalvageSources): readonly MetadataRecord[] {
-  const { found, held } = sources
+export function salvageMetadata(sources: SalvageSources): Salvaged {
+  const { found, held, stored } = sources
   const topics = new ClusterImage()
   for (const part of new Set([...found.namesBelow(paths.partitions), ...found.namesBelow(paths.topics)])) {
     const records = ifReadable(() => salvagedTopic(found, nameOf(`${paths.topics}/${part}`), held.image)) ?? []
@@ -52,16 +58,32 @@ export function salvagedRecords(sources: SalvageSources): readonly MetadataRecor
     if (first?.type !== 'topic' || topics.topics.byId(first.message.topicId) !== undefined) continue
     if (topics.topics.byName(first.message.name) === undefined) for (const record of records) topics.apply(record)
   }
-  const others = [...singleZnodePaths(sources)].flatMap((path) => recordsOfZnode(sources, path))
+  const committed = committedPaths(sources)
+  const acls = aclsOf(sources)
+  const countOf = (list: string): number => (list === paths.acls ? acls.count : committed.filter((it) => parentOf(it) === list).length)
+  const lostLists = Object.entries(stored?.counts ?? {}).flatMap(([list, count]) => (countOf(list) < count ? list : []))
+  const others = [...new Set([...committed, ...possiblyLostConfigs(lostLists, topics.topics, committed)])].flatMap((path) =>
+    recordsOfZnode(sources, path),
+  )
   const hasOwner = (it: MetadataRecord): boolean =>
     it.type !== 'config' || it.message.resourceType !== ResourceType.TOPIC || topics.topics.byName(it.message.resourceName) !== undefined
-  return [
+  const records = [
     ...others.filter(hasOwner),
     ...topics.topics.toRecords(METADATA_VERSION_LATEST),
     ...timelineAfterLoss(sources, topics.topics, others),
     ...producerIdsOf(found, others),
-    ...aclsOf(sources),
+    ...acls.records,
   ]
+  return { records, lostLists }
+}
+
+/** It is unknown which configuration of a list is lost, so each missing one gets the substitute. */
+function possiblyLostConfigs(lostLists: readonly string[], topics: TopicsImage, committed: readonly string[]): readonly string[] {
+  const brokers = committed.filter((it) => parentOf(it) === paths.brokers).map(lastPartOf)
+  return [
+    ...[...topics.names()].map((name) => configPath({ type: ResourceType.TOPIC, name })),
+    ...['', ...brokers].map((name) => configPath({ type: ResourceType.BROKER, name })),
+  ].filter((it) => lostLists.includes(parentOf(it)))
 }
 
 /** An older release writes no checksum, and does not update `/odradek/copies`. */
@@ -108,11 +130,35 @@ function singleZnodePaths({ found, held, stored }: SalvageSources): ReadonlySet<
   return new Set([...inTree(found), ...copied.filter((it) => copiedRoots.some((root) => isAtOrBelow(it, root))), ...lost])
 }
 
+/**
+ * Leaves out the znodes that a tool has added. They have no copy. If a list has lost copies, however, an original without one may be a
+ * committed configuration, which must not lapse even for a moment.
+ */
+function committedPaths(sources: SalvageSources): readonly string[] {
+  const { found, held, stored } = sources
+  const all = [...singleZnodePaths(sources)]
+  if (!trustsCopies(stored)) return all
+  const copies = new ZnodeTree(all.filter((it) => found.has(copyPath(it))).map((it) => [it, '']))
+  const hasAllCopies = (list: string): boolean => copies.has(paths.feature) && copies.countBelow(list) >= (stored?.counts?.[list] ?? 0)
+  return all.filter((path) => {
+    const text = found.get(path) ?? ''
+    if (copies.has(path) || held.znodes.has(path) || !mayBeAddition(path, text)) return true
+    return !hasAllCopies(parentOf(path)) && !isBlankConfig(found, path)
+  })
+}
+
+/** Tools leave configurations without values behind, which the controller never writes. */
+export function isBlankConfig(tree: ZnodeTree, path: string): boolean {
+  const text = tree.get(path) ?? ''
+  if (!isAtOrBelow(path, paths.config) || tree.countBelow(path) > 0 || text === '') return false
+  return ifReadable(() => configOf(path, text))?.length === 0
+}
+
 function recordsOfZnode({ found, held, stored }: SalvageSources, path: string): readonly MetadataRecord[] {
   const copy = trustsCopies(stored) ? found.get(copyPath(path)) : undefined
-  const lacksCopy = trustsCopies(stored) && copy === undefined && found.has(copyPath(paths.feature))
-  if (lacksCopy && !held.znodes.has(path) && mayBeAddition(path, found.get(path) ?? '')) return []
-  for (const text of [verified(copy), found.get(path), held.znodes.get(path), quarantineText(path)]) {
+  // An outdated configuration could delete records, so it replaces only a damaged znode.
+  const isGone = copy === undefined && !found.has(path) && isAtOrBelow(path, paths.config)
+  for (const text of [verified(copy), found.get(path), isGone ? undefined : held.znodes.get(path), quarantineText(path)]) {
     if (text === undefined || (text === '' && quarantineText(path) !== undefined)) continue
     const tree = new ZnodeTree([
       ...ancestorsOf(path)
@@ -164,7 +210,7 @@ function producerIdsOf(found: ZnodeTree, others: readonly MetadataRecord[]): rea
 }
 
 /** The union of both forms of the ACLs, because a lost ACL could widen access. */
-function aclsOf({ found, held, stored, newId }: SalvageSources): readonly MetadataRecord[] {
+function aclsOf({ found, held, stored, newId }: SalvageSources) {
   const acls = new Map<Uuid, AclEntry>()
   const damaged: Uuid[] = []
   for (const id of found.namesBelow(paths.acls).filter(isUuid)) {
@@ -183,8 +229,9 @@ function aclsOf({ found, held, stored, newId }: SalvageSources): readonly Metada
   // An entry that only Kafka's form has takes the id of a damaged znode, which is then rewritten.
   for (const path of trustsCopies(stored) || damaged.length > 0 ? aclZnodePaths(found) : [])
     for (const acl of ifReadable(() => aclsAt(path, found.get(path) ?? '')) ?? []) add(acl, () => damaged.pop() ?? newId())
-  if (damaged.length > 0) for (const acl of denyAll) add(acl, newId)
-  return [...acls].map(([id, acl]) => recordAt(paths.acls, 'accessControlEntry', { ...acl, id }))
+  const count = acls.size + damaged.length
+  if (damaged.length > 0 || count < (stored?.counts?.[paths.acls] ?? 0)) for (const acl of denyAll) add(acl, newId)
+  return { count, records: [...acls].map(([id, acl]) => recordAt(paths.acls, 'accessControlEntry', { ...acl, id })) }
 }
 
 export function isUuid(text: string): boolean {

@@ -1,5 +1,5 @@
 import type { Epoch, Offset, Timestamp } from '../../../base/units.ts'
-import { numberIn, parseObject, stringIn, ZnodeError } from './json.ts'
+import { type JsonObject, numberIn, objectOf, parseObject, stringIn, ZnodeError } from './json.ts'
 import { paths } from './paths.ts'
 import type { Znode, ZnodeChange } from './znode-tree.ts'
 
@@ -23,12 +23,14 @@ export interface StoredLog {
   readonly checksum?: number | undefined
   /** The number of partitions, which shows whether a salvage has lost any. Older releases write none. */
   readonly partitions?: number | undefined
+  /** The number of znodes in each list whose loss a salvage must notice, by the list's path. Older releases write none. */
+  readonly counts?: Readonly<Record<string, number>> | undefined
 }
 
 export const EMPTY_STORED_LOG: StoredLog = { endOffset: 0, epoch: 0, timestamp: -1, journal: 0 }
 
-export function storedLogText({ endOffset, epoch, timestamp, journal, checksum, partitions }: StoredLog): string {
-  return JSON.stringify({ version: 1, end_offset: endOffset, epoch, timestamp: String(timestamp), journal, checksum, partitions })
+export function storedLogText({ endOffset, epoch, timestamp, journal, checksum, partitions, counts }: StoredLog): string {
+  return JSON.stringify({ version: 1, end_offset: endOffset, epoch, timestamp: String(timestamp), journal, checksum, partitions, counts })
 }
 
 /** @throws ZnodeError */
@@ -41,7 +43,12 @@ export function storedLogIn(text: string): StoredLog {
     journal: numberIn(paths.log, found, 'journal'),
     ...('checksum' in found && { checksum: numberIn(paths.log, found, 'checksum') }),
     ...('partitions' in found && { partitions: numberIn(paths.log, found, 'partitions') }),
+    ...('counts' in found && { counts: countsIn(objectOf(paths.log, found['counts'])) }),
   }
+}
+
+function countsIn(counts: JsonObject): Record<string, number> {
+  return Object.fromEntries(Object.keys(counts).map((key) => [key, numberIn(paths.log, counts, key)]))
 }
 
 export function journalPath(at: number): string {

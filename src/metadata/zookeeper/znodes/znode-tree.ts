@@ -71,6 +71,10 @@ export class ZnodeTree {
     return [...(this.children.get(path) ?? [])].sort()
   }
 
+  countBelow(path: string): number {
+    return this.children.get(path)?.size ?? 0
+  }
+
   /** The paths of all descendants. */
   *below(path: string): Iterable<string> {
     for (const name of this.children.get(path) ?? []) {
