@@ -263,3 +263,19 @@ test('a log of an unknown topic fails health even on a full disk, and the stray 
     ],
   )
 })
+
+test('a replica that was moved away is kept while its partition has no leader', async () => {
+  const { world, admin, untilIsr, list } = await setUp()
+  await world.stop(4)
+  await world.run(reassign(admin, [{ ...at, to: [2] }]))
+  await untilIsr(2)
+  await world.stop(2)
+  const states = async () => (await list()).map((it) => [it.reason, it.isReplaced])
+  world.start(4)
+  await world.until(() => world.node(4).incarnation?.started === true, 30_000)
+  assert.deepEqual(await states(), [['duplicate', false]])
+  world.start(2)
+  await world.untilAllServe()
+  await world.clock.advance(1_000)
+  assert.deepEqual(await states(), [['duplicate', true]])
+})

@@ -85,10 +85,12 @@ export class LogDisposal {
       return sawDeletion || this.isTraced(evidence) ? null : 'unknown-topic'
     }
     if (log.logStartOffset === log.logEndOffset) return null
+    const state = image.partition(topicId, partition)
     // A topic never loses partitions.
-    if (image.partition(topicId, partition) === undefined) return 'unknown-topic'
+    if (state === undefined) return 'unknown-topic'
     if (mayHaveLostRecords(image, topicId, partition, epoch)) return 'unassigned'
-    if (this.isTraced(evidence)) return null
+    // The next election of a partition without a leader may be unclean.
+    if (this.isTraced(evidence)) return state.leader < 0 ? 'duplicate' : null
     // The leader epoch has not gone back, so the other replicas should have the records.
     return continuityOf(this.context) === 'unknown' ? 'duplicate' : 'unassigned'
   }
