@@ -23,6 +23,8 @@ export interface StoredCluster {
   /** The brokers that have listed their logs. The replicas of all others are given up. */
   readonly brokers: readonly NodeId[]
   readonly topics: readonly StoredTopic[]
+  /** How far the epochs of the metadata advance at least. */
+  readonly epochGap: number
 }
 
 export interface ChangedTopic {
@@ -64,13 +66,13 @@ export function adoptLogs(state: ControllerState, stored: StoredCluster, out: Re
       replaced.add(existing)
     }
     addTopic(chosen, out)
-    addPartitions(state, stored.brokers, chosen, [], out)
+    addPartitions(state, stored, chosen, [], out)
     report(chosen, partitionCountOf(chosen), existing === undefined ? 'created' : 'replaced')
   }
   for (const topic of topics.all()) {
     if (replaced.has(topic)) continue
     const logs = byId.get(topic.id) ?? { name: topic.name, topicId: topic.id, sizeBytes: 0, partitions: [] }
-    const after = addPartitions(state, stored.brokers, logs, topic.partitions, out)
+    const after = addPartitions(state, stored, logs, topic.partitions, out)
     const change = changeOf(topic, logs, after)
     if (change !== null) report({ name: topic.name, topicId: topic.id }, after.length, change)
   }
@@ -104,7 +106,7 @@ function addTopic({ name: topic, topicId }: Identity, out: RecordBatch): void {
 
 function addPartitions(
   state: ControllerState,
-  brokers: readonly NodeId[],
+  cluster: StoredCluster,
   logs: StoredTopic,
   known: TopicImage['partitions'],
   out: RecordBatch,
@@ -116,7 +118,7 @@ function addPartitions(
     // A partition between two stored ones needs replicas too. The rotation spreads the preferred leaders.
     const holders = stored.holders.length > 0 ? stored.holders : (logs.partitions[0]?.holders ?? [])
     const before = known[index] ?? newPartition(logs.topicId, index, rotated(holders, index))
-    const after = recoveredPartition(state, brokers, before, stored)
+    const after = recoveredPartition(state, cluster, before, stored)
     out.records.push(partitionToRecord(after, state.image.metadataVersion))
     return after
   })
@@ -156,7 +158,7 @@ const leaderless = {
  */
 function recoveredPartition(
   state: ControllerState,
-  brokers: readonly NodeId[],
+  { brokers, epochGap }: StoredCluster,
   before: PartitionImage,
   { holders, latestEpoch }: StoredPartition,
 ): PartitionImage {
@@ -178,7 +180,7 @@ function recoveredPartition(
     // Without ELR, older releases require an ISR. Its members do not count as complete while they are in the last known ELR too.
     isr: isElrEnabled(state) ? [] : candidates,
     lastKnownElr: candidates,
-    leaderEpoch: Math.max(before.leaderEpoch, Math.min(latestEpoch, storedEpochMax)) + recoveryGaps.epochs,
-    partitionEpoch: before.partitionEpoch + recoveryGaps.epochs,
+    leaderEpoch: Math.max(before.leaderEpoch + epochGap, Math.min(latestEpoch, storedEpochMax) + recoveryGaps.epochs),
+    partitionEpoch: before.partitionEpoch + epochGap,
   }
 }

@@ -1,6 +1,7 @@
 import { NO_NODE, NO_OFFSET, NO_UUID } from '../../../base/units.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
 import { recoveryGaps, recoveryOffsetKey } from '../../../metadata/quorum-recovery.ts'
+import { timelineOf } from '../../../metadata/timeline.ts'
 import type { StoredTopic } from '../../../protocol/messages/recover-metadata.ts'
 import { acceptHistories, historyConflicts } from '../cluster/history-conflicts.ts'
 import type { ControllerRequest, ControllerResponse } from '../commands.ts'
@@ -15,6 +16,8 @@ type Request = ControllerRequest<'recoverMetadata'>
 const recoveredPartitionsMax = 200_000
 /** A client can choose its own producer id, which must not use up the range. */
 const storedProducerIdMax = 2 ** 52
+/** A corrupt position must not use up the range of epochs. */
+const gapsMax = 100
 
 /**
  * RecoverMetadata (20030) v0 ends a conflict of histories in favour of the brokers' logs (decision 0107). Without a conflict it changes
@@ -27,12 +30,21 @@ export function recoverMetadata(state: ControllerState, request: Request, commit
   if (refusal !== null) return { ...refusal, conflictingBrokers, topics: [] }
   const out = request.validateOnly ? new RecordBatch(state.image.metadataVersion) : committed
   out.add('config', { resourceType: ResourceType.BROKER, resourceName: '', name: recoveryOffsetKey, value: String(state.nextOffset) })
-  const topics = adoptLogs(state, request, out)
+  const gaps = gapsToSkip(state)
+  const topics = adoptLogs(state, { ...request, epochGap: gaps * recoveryGaps.epochs }, out)
   // A new producer with an id of the lost history would have its first batches acknowledged as duplicates.
-  const usedIds = Math.max(state.image.nextProducerId, request.producerIdMax < storedProducerIdMax ? request.producerIdMax : 0)
-  out.add('producerIds', { brokerId: NO_NODE, brokerEpoch: NO_OFFSET, nextProducerId: usedIds + recoveryGaps.producerIds })
+  const storedId = request.producerIdMax < storedProducerIdMax ? request.producerIdMax : 0
+  const nextProducerId = Math.max(state.image.nextProducerId + gaps * recoveryGaps.producerIds, storedId + recoveryGaps.producerIds)
+  out.add('producerIds', { brokerId: NO_NODE, brokerEpoch: NO_OFFSET, nextProducerId })
   acceptHistories(state, out)
   return { ...done, conflictingBrokers, topics }
+}
+
+/** The lost history may include recoveries, as when one backup is restored twice. Each has skipped a gap, which the logs need not show. */
+function gapsToSkip(state: ControllerState): number {
+  const { generation } = timelineOf(state.image)
+  const lostRecoveries = historyConflicts(state).map((it) => (it.position?.generation ?? generation) - generation)
+  return Math.min(1 + Math.max(0, ...lostRecoveries), gapsMax)
 }
 
 /** A missing broker may hold the most complete log, so only the operator can give it up. */
