@@ -119,7 +119,7 @@ export const stagedOffsetsField = new PrivateField('StagedOffsets', 21_405, {
   /** The partition count of `__consumer_offsets`, and the partitions that this broker has finished. */
   partitionCount: int32('0+'),
   partitions: array('0+', 'int32'),
-  /** `maySkip`: the group has members whose position in the replaced topic may be beyond its restored offset. */
-  groups: structs('0+', { groupId: string('0+'), maySkip: bool('0+') }),
+  /** `maySkip`: the group has members whose position in the replaced topic may be beyond its restored offset, or beyond 0. */
+  groups: structs('0+', { groupId: string('0+'), hasOffsets: bool('0+'), maySkip: bool('0+') }),
 })
 export type StagedOnBroker = Message<typeof stagedOffsetsField.schema>

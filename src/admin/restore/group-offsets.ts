@@ -1,7 +1,7 @@
 import type { NodeId } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { hasCode, isRetriableError } from '../../network/client/admin-error.ts'
-import { type OffsetsRestore, stagedOffsetsField, stageOffsetsField } from '../../protocol/deleted-topics.ts'
+import { type OffsetsRestore, stagedOffsetsField, type StagedOnBroker, stageOffsetsField } from '../../protocol/deleted-topics.ts'
 import { alterDeletedReplicas } from './deleted-topics.ts'
 
 export interface StagedGroups {
@@ -21,7 +21,7 @@ export interface StagedGroups {
  */
 export async function stageGroupOffsets(client: AdminClient, restore: OffsetsRestore): Promise<StagedGroups> {
   const finished = new Set<number>()
-  const maySkip = new Map<string, boolean>()
+  const groups = new Map<string, StagedOnBroker['groups'][number]>()
   const unsupported = new Set<NodeId>()
   let partitionCount: number | undefined
   const askBroker = async (broker: NodeId) => {
@@ -33,7 +33,7 @@ export async function stageGroupOffsets(client: AdminClient, restore: OffsetsRes
       if (staged === null) return void unsupported.add(broker)
       partitionCount = Math.max(partitionCount ?? 0, staged.partitionCount)
       for (const partition of staged.partitions) finished.add(partition)
-      for (const group of staged.groups) maySkip.set(group.groupId, group.maySkip)
+      for (const group of staged.groups) groups.set(group.groupId, group)
     } catch (error) {
       // A broker that skips the field tries to move the replica that the request names.
       if (hasCode(error, 'LOG_DIR_NOT_FOUND')) unsupported.add(broker)
@@ -46,10 +46,10 @@ export async function stageGroupOffsets(client: AdminClient, restore: OffsetsRes
     async () => Promise.all((await client.metadata([])).brokers.map((it) => askBroker(it.nodeId))),
     () => !isComplete() && unsupported.size === 0,
   )
-  const groups = [...maySkip.keys()].sort()
+  const ids = [...groups.keys()].sort()
   return {
-    groups,
-    skippingGroups: groups.filter((it) => maySkip.get(it)),
+    groups: ids.filter((it) => groups.get(it)?.hasOffsets),
+    skippingGroups: ids.filter((it) => groups.get(it)?.maySkip),
     isComplete: isComplete(),
     unsupported: [...unsupported],
   }

@@ -258,7 +258,9 @@ class Restore {
 
   async stageOffsets(plans: readonly PartitionPlan[], replaced: ExistingTopic | undefined): Promise<StagedGroups> {
     const { client, deleted, name } = this
-    const replacedEnds = await endOffsets(client, name, replaced?.partitions.length ?? 0)
+    const reported = await endOffsets(client, name, replaced?.partitions.length ?? 0)
+    // If a leader does not respond, its consumers may be at any offset.
+    const replacedEnds = reported.map((it) => (it < 0 ? Number.MAX_SAFE_INTEGER : it))
     return stageGroupOffsets(client, {
       name: deleted.name,
       topicId: deleted.id,

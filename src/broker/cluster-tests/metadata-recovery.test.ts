@@ -1,19 +1,25 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { createAcls } from '../../admin/acls.ts'
 import { evaluateHealth } from '../../admin/health/evaluate.ts'
 import { readHealthState } from '../../admin/health/read-state.ts'
 import { type MetadataRecoveryOptions, recoverMetadata } from '../../admin/metadata-recovery.ts'
 import { reassign } from '../../admin/rebalance/reassignments.ts'
-import { createPartitions, deleteTopic } from '../../admin/topic-changes.ts'
+import { createPartitions, createTopic as createAdminTopic, deleteTopic } from '../../admin/topic-changes.ts'
+import { setPassword } from '../../admin/users.ts'
 import { type NodeId, NO_UUID } from '../../base/units.ts'
+import { type ClientSecurity, interBrokerSecurity } from '../../config/client-security.ts'
+import { plaintext } from '../../config/plaintext.ts'
 import { bootstrapRecords } from '../../metadata/bootstrap-records.ts'
 import { writeBootstrap } from '../../metadata/quorum/bootstrap.ts'
 import { ELR_VERSION, METADATA_VERSION } from '../../metadata/supported-features.ts'
 import { recoveryGaps, recoveryOffsetKey } from '../../metadata/quorum-recovery.ts'
-import type { AdminClient } from '../../network/client/admin-client.ts'
+import { AdminClient } from '../../network/client/admin-client.ts'
 import { alterConfigs } from '../../network/client/configs.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
+import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { ask, createTopic, requestMs, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
 import { imageOf, restoreImage } from '../../sim/disk-image.ts'
@@ -24,14 +30,18 @@ class Cluster {
   readonly world: ClusterWorld
   readonly brokers: readonly NodeId[]
 
-  constructor(brokers: number) {
+  /** The login of the admin client. */
+  security: ClientSecurity = plaintext
+
+  constructor(brokers: number, properties: Readonly<Record<string, string>> = {}) {
     const options = { quorum: 'kraft', controllers: 1, hasSeparateRoles: true } as const
-    this.world = new ClusterWorld(brokers + 1, 1, { 'log.retention.check.interval.ms': '1000' }, options)
+    this.world = new ClusterWorld(brokers + 1, 1, { 'log.retention.check.interval.ms': '1000', ...properties }, options)
     this.brokers = this.world.brokerIds
   }
 
   async admin<T>(work: (client: AdminClient) => Promise<T>): Promise<T> {
-    const client = this.world.admin()
+    const { world, security } = this
+    const client = new AdminClient(world.clientPorts(), { bootstrap: world.endpoints, timeoutMs: 10_000, security })
     try {
       return await this.world.run(work(client), 60_000)
     } finally {
@@ -88,8 +98,8 @@ class Cluster {
   }
 }
 
-async function started(brokers: number): Promise<Cluster> {
-  const cluster = new Cluster(brokers)
+async function started(brokers: number, properties: Readonly<Record<string, string>> = {}): Promise<Cluster> {
+  const cluster = new Cluster(brokers, properties)
   await cluster.world.startAll()
   return cluster
 }
@@ -213,6 +223,147 @@ test('a retention that has reverted deletes nothing until the recovery is ended'
   await world.clock.advance(10_000)
   assert.equal(await cluster.values('t'), '')
   assert.deepEqual(kindsOf((await cluster.health()).warnings), ['unclean-recovery'])
+})
+
+test('a second recovery from the same backup reuses no producer id or epoch of the first', async () => {
+  const cluster = await started(2)
+  const { world } = cluster
+  await createTopic(world, 't', 2)
+  const restore = cluster.backUp()
+  await createTopic(world, 'later', 2)
+  await cluster.write('later', 0, 'a')
+  const recover = async () => {
+    await restore()
+    await cluster.recover()
+    assert.equal(await cluster.values('later'), 'a')
+    // The producer writes nothing, so no log shows its id.
+    const initProducer = () => ask(world, 2, apis.initProducerId, { transactionalId: null, transactionTimeoutMs: 1 })
+    await initProducer()
+    await world.clock.advance(200)
+    const { producerId } = await initProducer()
+    assert.ok(producerId >= recoveryGaps.producerIds)
+    return { producerId, ...(world.partition('t', 0) ?? assert.fail()) }
+  }
+  const [first, second] = [await recover(), await recover()]
+  assert.ok(second.producerId > first.producerId + recoveryGaps.producerIds / 2, `${first.producerId}, then ${second.producerId}`)
+  for (const epoch of ['leaderEpoch', 'partitionEpoch'] as const) assert.ok(second[epoch] > first[epoch] + recoveryGaps.epochs / 2, epoch)
+  assert.deepEqual((await cluster.health()).problems, [])
+})
+
+test('reassignments that were in progress at the backup or at the restore lose no records', async () => {
+  const cluster = await started(3)
+  const { world } = cluster
+  const begin = (topic: string, to: readonly NodeId[]) => cluster.admin((client) => reassign(client, [{ topic, partition: 0, to }]))
+  for (const name of ['finished', 'begun']) {
+    await createTopic(world, name, 1)
+    await cluster.move(name, [2])
+    await cluster.write(name, 0, 'early')
+  }
+  await world.stop(3)
+  await begin('finished', [3])
+  const restore = cluster.backUp()
+  await cluster.start([3])
+  await world.stop(4)
+  await begin('begun', [3, 4])
+  for (const name of ['finished', 'begun']) await cluster.write(name, 0, 'late')
+  assert.deepEqual([world.partition('finished', 0)?.replicas, world.partition('begun', 0)?.addingReplicas], [[3], [3, 4]])
+  await restore()
+  await cluster.recover()
+  for (const name of ['finished', 'begun']) assert.equal(await cluster.values(name), 'early,late')
+  assert.deepEqual([world.partition('finished', 0)?.replicas, world.partition('begun', 0)?.replicas], [[3], [2, 3]])
+  assert.deepEqual((await cluster.health()).problems, [])
+})
+
+test('offsets and open transactions survive a recovery, but a deleted topic returns without its offsets', async () => {
+  const cluster = await started(2, {
+    'offsets.topic.num.partitions': '1',
+    'offsets.topic.replication.factor': '2',
+    'transaction.state.log.num.partitions': '1',
+    'transaction.state.log.replication.factor': '2',
+    'transaction.state.log.min.isr': '1',
+  })
+  const { world } = cluster
+  const deleted = await createTopic(world, 'deleted', 2)
+  const restore = cluster.backUp()
+  await createTopic(world, 't', 2)
+  const names = ['t', 'deleted']
+  for (const name of names) await cluster.write(name, 0, 'a')
+  for (const keyType of [0, 1]) await ask(world, 2, apis.findCoordinator, { keyType, coordinatorKeys: ['any'] })
+  await world.clock.advance(1_000)
+  const [groups, transactions] = [() => world.leaderOf(OFFSETS_TOPIC, 0), () => world.leaderOf(TRANSACTIONS_TOPIC, 0)]
+  const topics = names.map((name) => ({ name, partitions: [{ partitionIndex: 0, committedOffset: 1, committedMetadata: '' }] }))
+  await ask(world, groups(), apis.offsetCommit, { groupId: 'g', memberId: '', generationIdOrMemberEpoch: -1, topics }, 9)
+  await cluster.admin((client) => deleteTopic(client, { name: 'deleted', id: deleted }))
+  const transactionalId = 'open'
+  const { producerId, producerEpoch } = await ask(world, transactions(), apis.initProducerId, {
+    transactionalId,
+    transactionTimeoutMs: 60_000,
+  })
+  const header = { producerId, producerEpoch, baseSequence: 0, isTransactional: true, timestamp: world.clock.wall() }
+  const topicData = [{ name: 't', partitionData: [{ index: 0, records: buildBatch(header, [{ value: Buffer.from('b') }]) }] }]
+  await ask(world, world.leaderOf('t', 0), apis.produce, { transactionalId, acks: -1, timeoutMs: 1_000, topicData }, 12)
+  await restore()
+  await cluster.recover()
+  await world.clock.advance(8_000)
+
+  const ended = await ask(world, transactions(), apis.endTxn, { transactionalId, producerId, producerEpoch, committed: true })
+  assert.equal(ended.errorCode, ErrorCode.NONE)
+  await world.clock.advance(1_000)
+  const fetch = {
+    maxWaitMs: 0,
+    minBytes: 0,
+    isolationLevel: 1,
+    topics: [{ topic: 't', partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 10_000 }] }],
+  }
+  const read = (await ask(world, world.leaderOf('t', 0), apis.fetch, fetch, 12)).responses[0]?.partitions[0]
+  assert.deepEqual([read?.lastStableOffset, read?.abortedTransactions], [3, []])
+  assert.equal(await cluster.values('deleted'), '')
+  const request = { groups: [{ groupId: 'g', topics: names.map((name) => ({ name, partitionIndexes: [0] })) }] }
+  const [group] = (await ask(world, groups(), apis.offsetFetch, request, 9)).groups
+  assert.deepEqual(
+    group?.topics.map((it) => it.partitions[0]?.committedOffset),
+    [1, -1],
+  )
+})
+
+test('held brokers log in SCRAM users, and apply the ACLs of the restored metadata to a recovery', async () => {
+  const plain = 'org.apache.kafka.common.security.plain.PlainLoginModule required username="node" password="secret" user_node="secret";'
+  const cluster = await started(2, {
+    'listener.security.protocol.map': 'PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT',
+    'sasl.enabled.mechanisms': 'PLAIN,SCRAM-SHA-256',
+    'sasl.mechanism.inter.broker.protocol': 'PLAIN',
+    'sasl.mechanism.controller.protocol': 'PLAIN',
+    'listener.name.plaintext.plain.sasl.jaas.config': plain,
+    'listener.name.plaintext.scram-sha-256.sasl.jaas.config': 'org.apache.kafka.common.security.scram.ScramLoginModule required;',
+    'listener.name.controller.sasl.enabled.mechanisms': 'PLAIN',
+    'listener.name.controller.plain.sasl.jaas.config': plain,
+    'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+    'super.users': 'User:node',
+  })
+  const mechanism = 'SCRAM-SHA-256'
+  const node = interBrokerSecurity(cluster.world.node(2).config)
+  const logIn = (username: string) => (cluster.security = { ...node, sasl: { mechanism, username, password: 'secret' } })
+  const addUser = (user: string, operation: 'ALTER' | 'DESCRIBE') =>
+    cluster.admin(async (client) => {
+      await setPassword(client, { user, mechanism, iterations: 4096 }, 'secret')
+      const resource = { resourceType: 'CLUSTER', resourceName: 'kafka-cluster', patternType: 'LITERAL' } as const
+      await createAcls(client, [{ ...resource, principal: `User:${user}`, host: '*', operation, permission: 'ALLOW' }])
+    })
+  cluster.security = node
+  await addUser('operator', 'ALTER')
+  await addUser('viewer', 'DESCRIBE')
+  const restore = cluster.backUp()
+  await addUser('later', 'ALTER')
+  await cluster.admin((client) => createAdminTopic(client, { name: 't', partitions: 1, replicationFactor: 2 }))
+  await restore()
+  logIn('later')
+  await assert.rejects(cluster.recover(), /credentials|authenticat/i)
+  logIn('viewer')
+  assert.ok(kindsOf((await cluster.health()).problems).includes('metadata-conflict'))
+  await assert.rejects(cluster.recover(), { code: 'CLUSTER_AUTHORIZATION_FAILED' })
+  logIn('operator')
+  assert.deepEqual((await cluster.recover()).conflictingBrokers, cluster.brokers)
+  assert.equal(await cluster.values('t'), '')
 })
 
 test('the controller refuses a list of logs that is not valid', async () => {

@@ -487,6 +487,32 @@ test('offsets that need several batches all return', async () => {
   for (const groupId of groupIds) assert.equal(await fetchOffset(groupId), 2)
 })
 
+test('a commit to a new topic of the name waits until the offset that it overwrites is kept', async () => {
+  const { world, remove, restore, commit, fetchOffset } = await groupCluster(1, { 'message.max.bytes': '500' })
+  for (let index = 0; index < 60; index++) await commit(`group-${index}`, 2)
+  await remove()
+  await createTopic(world, 't', 1)
+  const topics = [{ name: 't', partitions: [{ partitionIndex: 0, committedOffset: 0, committedMetadata: '' }] }]
+  const early = await ask(world, 1, apis.offsetCommit, { groupId: 'group-59', memberId: '', generationIdOrMemberEpoch: -1, topics }, 9)
+  assert.equal(early.topics[0]?.partitions[0]?.errorCode, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
+  await world.clock.advance(1_000)
+  await commit('group-59', 0)
+  await restore({ replace: true })
+  await world.clock.advance(2_000)
+  assert.equal(await fetchOffset('group-59'), 2)
+})
+
+for (const quorum of ['kraft', 'zookeeper'] as const) {
+  test(`${quorum}: a deletion with a purge keeps no offsets`, async () => {
+    const { world, remove, commit, fetchOffset } = await groupCluster(1, {}, { quorum })
+    await commit('g', 1)
+    await remove(true)
+    await world.clock.advance(200)
+    assert.equal(await fetchOffset('g'), -1)
+    assert.ok(world.recordsOf(1, OFFSETS_TOPIC, 0).every((it) => it.key?.readInt16BE() !== keptOffsetKey.apiKey))
+  })
+}
+
 test('a restore refuses to go without a coordinator, and one that missed the deletion or the restore catches up', async (t) => {
   const started = await groupCluster(2, {}, { quorum: 'kraft' })
   const { world, remove, restore, commit, fetchOffset } = started
@@ -536,6 +562,20 @@ test('a topic is not replaced under a consumer that would skip restored records'
   await member.leave()
   await restore({ replace: true })
   assert.equal(await fetchOffset('g'), 1)
+})
+
+test('a topic is not replaced under a group that has read only that topic, or whose position is unknown', async () => {
+  const { world, remove, restore, join } = await groupCluster(2, {}, { quorum: 'kraft' })
+  await assignTo(world, [1], OFFSETS_TOPIC)
+  await remove()
+  await createTopic(world, 't', 1)
+  await assignTo(world, [2])
+  await join('new')
+  assert.deepEqual((await restore({ replace: true, dryRun: true })).groups, [])
+  await write(world, 'x')
+  await assert.rejects(restore({ replace: true }), /group\(s\) new would continue/)
+  await world.stop(2)
+  await assert.rejects(restore({ replace: true }), /group\(s\) new would continue/)
 })
 
 test('a repeat finishes a restore that was interrupted before any of its requests, and a further one changes nothing', async (t) => {

@@ -11,6 +11,7 @@ import type {
   GroupReply,
   GroupResponse,
   TransactionMarker,
+  TopicDeletion,
 } from '../../coordinators/groups/commands.ts'
 import { GroupStateMachine, type GroupView } from '../../coordinators/groups/group-state-machine.ts'
 import type { GroupLogRecord } from '../../coordinators/groups/records/group-record.ts'
@@ -277,13 +278,14 @@ export class GroupCoordinator implements GroupCoordinatorPort {
   }
 
   /** Notifies the groups of topics that were created, deleted or given more partitions. */
-  onMetadata(changes: ClusterChanges): void {
+  onMetadata(changes: ClusterChanges, purgedIds: ReadonlySet<Uuid>): void {
     if (this.partitions.size === 0) return
     const names = new Set<string>()
     for (const topic of changes.topicsCreated.values()) names.add(topic.name)
     for (const topic of changes.topicsDeleted.values()) names.add(topic.name)
     for (const change of changedPartitions(changes)) if (change.before === undefined) names.add(change.topic.name)
-    this.notifyTopicsChanged(names, new Map(Array.from(changes.topicsDeleted.values(), (it) => [it.name, it.id])))
+    const deletions = Array.from(changes.topicsDeleted.values(), ({ name, id }) => ({ name, id, isPurged: purgedIds.has(id) }))
+    this.notifyTopicsChanged(names, deletions)
   }
 
   /** Called when a snapshot replaces the whole image. */
@@ -291,8 +293,8 @@ export class GroupCoordinator implements GroupCoordinatorPort {
     this.notifyTopicsChanged(new Set([...before, ...this.options.image.topics.names()]))
   }
 
-  private notifyTopicsChanged(names: ReadonlySet<string>, deletedIds?: ReadonlyMap<string, Uuid>): void {
-    if (names.size > 0) this.partitions.broadcast({ api: 'topicsChanged', names, deletedIds })
+  private notifyTopicsChanged(names: ReadonlySet<string>, deletions?: readonly TopicDeletion[]): void {
+    if (names.size > 0) this.partitions.broadcast({ api: 'topicsChanged', names, deletions })
   }
 
   wakeAt(): Millis {

@@ -136,6 +136,8 @@ export class MetadataPublisher {
     const { replicas, groups } = this.subscribers()
     const cordonedBefore = view.cordonedLogDirs
     const changes = view.apply(batch.lastOffset, records)
+    // The replicas clear `removedTopics`.
+    const purgedIds = new Set([...changes.topicsDeleted.keys()].filter((id) => view.removedTopics.get(id)?.isPurged === true))
     // Kafka's controller writes a NoOpRecord twice a second.
     if (!view.isHeld && records.some((it) => it.type !== 'noOp')) this.check.store()
     this.history.onBatch(batch, changes, moveStarts(changes, view.image))
@@ -146,7 +148,7 @@ export class MetadataPublisher {
       warnAboutIneffectiveConfigs(this.log, view.config.nodeId, records)
       for (const id of changes.brokers.keys()) replicas.fetchers.onBrokerChanged(id)
     }
-    groups.onMetadata(changes)
+    groups.onMetadata(changes, purgedIds)
     this.maybeStartReplicas()
     lifecycle.onMetadataApplied([...changes.brokers.values()].some(({ after }) => after?.inControlledShutdown === true))
     if (view.cordonedLogDirs.join() !== cordonedBefore.join()) lifecycle.onCordonedDirectoriesChanged()

@@ -68,8 +68,14 @@ export interface ActivateCommand {
 export interface TopicsChangedCommand {
   readonly api: 'topicsChanged'
   readonly names: ReadonlySet<string>
-  /** The ids of the deleted topics by name, if they are known. */
-  readonly deletedIds?: ReadonlyMap<string, Uuid> | undefined
+  /** Missing if a snapshot has replaced the metadata. */
+  readonly deletions?: readonly TopicDeletion[] | undefined
+}
+
+export interface TopicDeletion {
+  readonly name: string
+  readonly id: Uuid
+  readonly isPurged: boolean
 }
 
 /** Prepares the offsets of a deleted topic for `topic restore`. */

@@ -1,5 +1,3 @@
-import type { Uuid } from '../../base/units.ts'
-
 /** The deadlines of a classic group. */
 export type ClassicDeadline =
   | { readonly kind: 'classicSession'; readonly groupId: string; readonly memberId: string }
@@ -28,11 +26,7 @@ export type StreamsDeadline =
 /** Cleanup work that did not fit in one batch and continues at a deadline. */
 export type OffsetsDeadline =
   | { readonly kind: 'offsetsExpiry'; readonly groupIds: readonly string[] }
-  | {
-      readonly kind: 'offsetsOfDeletedTopics'
-      readonly names: readonly string[]
-      readonly deletedIds?: ReadonlyMap<string, Uuid> | undefined
-    }
+  | { readonly kind: 'offsetsOfDeletedTopics' }
   | { readonly kind: 'keptOffsetsExpiry' }
 
 export type GroupDeadline = ClassicDeadline | ConsumerDeadline | ShareDeadline | OffsetsDeadline | StreamsDeadline

@@ -142,7 +142,7 @@ export class GroupStateMachine implements HostedStateMachine<GroupCommand, Group
         onTopicsChanged(state, command.names)
         onShareTopicsChanged(state, result)
         onStreamsTopicsChanged(state, command.names)
-        deleteOffsetsOfTopics(state, result, command.names, command.deletedIds)
+        deleteOffsetsOfTopics(state, result, command.names, command.deletions)
         break
       case 'postpone':
         state.deadlines.deferUntil(now + Math.min(command.byMs, postponeMaxMs))

@@ -118,7 +118,7 @@ describe('encoding of group records', { skip }, () => {
     const { key, value } = encodeGroupRecord({
       type: 'keptOffset',
       key: { groupId: 'g', topicId, partition: 0 },
-      value: { topic: 't', offset: 1, leaderEpoch: 0, metadata: '', keptAt: 1, isStaged: false, replacedTopicId: topicId },
+      value: { topic: 't', offset: 1, leaderEpoch: 0, metadata: '', keptAt: 1, isDeleted: true, isStaged: false, replacedTopicId: topicId },
     })
     const lines = [value.toString('hex'), '-'].map((it) => `${key.toString('hex')}\t${it}\tgroup`)
     const outputs = runJava('RecordSerde', [], lines)

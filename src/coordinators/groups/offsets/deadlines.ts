@@ -10,7 +10,7 @@ export function onOffsetsDeadline(state: GroupsState, result: ResultBuilder, dea
     case 'offsetsExpiry':
       return expireIn(state, result, deadline.groupIds, state.deps.wallTime())
     case 'offsetsOfDeletedTopics':
-      return deleteOffsetsOfTopics(state, result, deadline.names, deadline.deletedIds)
+      return deleteOffsetsOfTopics(state, result, [])
     case 'keptOffsetsExpiry':
       return expireKeptOffsets(state, result, state.deps.wallTime())
     default:

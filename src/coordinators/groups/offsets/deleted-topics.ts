@@ -1,10 +1,11 @@
 // The offsets of a deleted topic are kept for `topic restore` (decision 0110). Each step is one atomic batch for each offset:
 //
-//   committed --its topic is deleted-->              kept under the topic's id
+//   committed --its topic is deleted-->              kept under the topic's id; gone if the topic is purged
 //   kept      --a restore (`stageOffsets`)-->        also staged: kept under the id that the restored topic will get
-//   kept      --a topic with that id exists-->       committed
+//   kept      --a topic with that id exists-->       committed, unless the coordinator saw that topic's deletion
 //   kept      --expiry, or its group is deleted-->   gone
 import { type Millis, NO_UUID, type Timestamp, type Uuid } from '../../../base/units.ts'
+import type { TopicDeletion } from '../commands.ts'
 import type { GroupRecord } from '../records/group-record.ts'
 import type { ResultBuilder } from '../result-builder.ts'
 import type { GroupsState } from '../state.ts'
@@ -17,9 +18,6 @@ import { isOfAnotherTopic } from './topic-offsets.ts'
 /** Offsets are kept this much longer than logs, because brokers date a deletion differently, and a restore delays the expiry of logs. */
 const keptLongerMs: Millis = 3_600_000
 
-/** The ids of deleted topics by name. Offsets from older logs have no topic id of their own. */
-export type DeletedIds = ReadonlyMap<string, Uuid>
-
 /**
  * Removes the committed and pending offsets of deleted topics (OffsetMetadataManager.onTopicsDeleted), and commits those of restored topics.
  * `names` lists all changed topics. A topic that still exists keeps its offsets, except those of an earlier topic with the same name.
@@ -27,11 +25,24 @@ export type DeletedIds = ReadonlyMap<string, Uuid>
  * Subscriptions are ignored, because further commits for a deleted topic are rejected before they reach the coordinator. Writes one batch,
  * and schedules the remainder if the batch is full.
  */
-export function deleteOffsetsOfTopics(state: GroupsState, result: ResultBuilder, names: Iterable<string>, deletedIds?: DeletedIds): void {
-  const changed = [...names]
-  if (writeBatch(state, result, changes(state, changed, deletedIds))) return
-  const deadline = { kind: 'offsetsOfDeletedTopics', names: changed, deletedIds } as const
-  state.deadlines.set(`offsets/deletedTopics/${changed.join()}`, result.now + cleanupPauseMs, deadline)
+export function deleteOffsetsOfTopics(
+  state: GroupsState,
+  result: ResultBuilder,
+  names: Iterable<string>,
+  deletions: readonly TopicDeletion[] = [],
+): void {
+  const { changedTopics } = state.offsets
+  for (const name of names) if (!changedTopics.has(name)) changedTopics.set(name, [])
+  for (const deletion of deletions) changedTopics.get(deletion.name)?.push(deletion)
+  if (writeBatch(state, result, changes(state))) changedTopics.clear()
+  else state.deadlines.set('offsets/deletedTopics', result.now + cleanupPauseMs, { kind: 'offsetsOfDeletedTopics' })
+}
+
+/** Whether a commit must wait for a later batch of `deleteOffsetsOfTopics`, because it could overwrite an offset that has to be kept. */
+export function awaitsCleanup(state: GroupsState, groupId: string, topics: readonly { readonly name: string }[]): boolean {
+  const { offsets } = state
+  if (offsets.changedTopics.size === 0 || !isKeeping(state)) return false
+  return topics.some(({ name }) => offsets.changedTopics.has(name) && staleCommitted(state, groupId, name).next().done !== true)
 }
 
 /** Catches up with the topics that were created again or restored while the partition had no active coordinator. */
@@ -77,31 +88,37 @@ function isKeeping({ deps }: GroupsState): boolean {
 }
 
 /** Restored offsets come last, because they take the keys of the replaced topic's offsets. */
-function* changes(state: GroupsState, names: readonly string[], deletedIds?: DeletedIds): Generator<readonly GroupRecord[]> {
+function* changes(state: GroupsState): Generator<readonly GroupRecord[]> {
+  const names = [...state.offsets.changedTopics.keys()]
   for (const groupId of state.offsets.groupIds()) {
-    for (const name of names) yield* staleCommitted(state, groupId, name, deletedIds?.get(name))
+    for (const name of names) yield* staleCommitted(state, groupId, name)
   }
   for (const groupId of state.offsets.transactional.groups()) {
     for (const name of names) yield* stalePending(state, groupId, name)
   }
   for (const kept of state.offsets.kept.all()) {
     const topic = state.deps.topics.byId(kept.key.topicId)
-    if (topic !== undefined) yield [...restoredCommit(state, kept, topic.name), keptTombstone(kept.key)]
+    // Restored metadata can bring a deleted topic back without its records. The old offsets would skip its new ones.
+    if (topic !== undefined && !kept.value.isDeleted) yield [...restoredCommit(state, kept, topic.name), keptTombstone(kept.key)]
   }
 }
 
-function* staleCommitted(state: GroupsState, group: string, topic: string, deletedId?: Uuid): Generator<readonly GroupRecord[]> {
+function* staleCommitted(state: GroupsState, group: string, topic: string): Generator<readonly GroupRecord[]> {
   const offsets = state.offsets.topicsOf(group).get(topic)
   if (offsets === undefined) return
   const present = state.deps.topics.byName(topic)
   const keptAt = state.deps.wallTime()
+  const deletions = state.offsets.changedTopics.get(topic) ?? []
   for (const [partition, committed] of offsets.entries()) {
-    const topicId = committed.topicId === NO_UUID ? (deletedId ?? NO_UUID) : committed.topicId
+    // Offsets from older logs have no topic id of their own.
+    const topicId = committed.topicId === NO_UUID ? (deletions[0]?.id ?? NO_UUID) : committed.topicId
     if (present !== undefined && !isOfAnotherTopic({ ...committed, topicId }, present.id)) continue
     const tombstone = offsetTombstone(group, topic, partition)
     const { offset, leaderEpoch, metadata } = committed
-    const value = { topic, offset, leaderEpoch, metadata, keptAt, isStaged: false, replacedTopicId: NO_UUID }
-    yield isKeeping(state) && topicId !== NO_UUID
+    const deletion = deletions.find((it) => it.id === topicId)
+    const isDeleted = deletion !== undefined
+    const value = { topic, offset, leaderEpoch, metadata, keptAt, isDeleted, isStaged: false, replacedTopicId: NO_UUID }
+    yield isKeeping(state) && topicId !== NO_UUID && deletion?.isPurged !== true
       ? [{ type: 'keptOffset', key: { groupId: group, topicId, partition }, value }, tombstone]
       : [tombstone]
   }

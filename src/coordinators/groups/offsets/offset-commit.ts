@@ -7,6 +7,7 @@ import type { OffsetsCaller } from '../group.ts'
 import type { GroupRecordOf, PendingOffsetRecord } from '../records/group-record.ts'
 import type { ResultBuilder, TicketedCommand } from '../result-builder.ts'
 import type { Group, GroupsState } from '../state.ts'
+import { awaitsCleanup } from './deleted-topics.ts'
 import { fitInOneBatch } from './record-size.ts'
 
 type Commit = Pick<GroupRequest<'offsetCommit'>, 'groupId' | 'retentionTimeMs' | 'topics'>
@@ -91,6 +92,7 @@ function planCommit(state: GroupsState, caller: OffsetsCaller, request: Commit):
   }))
   const refusal = group?.type === 'consumer' || group?.type === 'streams' ? errorOfTargets(group, caller, commits) : ErrorCode.NONE
   if (refusal !== ErrorCode.NONE) return rejected(refusal)
+  if (awaitsCleanup(state, request.groupId, commits)) return rejected(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
 
   const records = recordsOf(request, commits, state.deps.wallTime())
   if (!fitInOneBatch(records, recordBatchBytesMax)) return rejected(ErrorCode.UNKNOWN_SERVER_ERROR)

@@ -1,3 +1,4 @@
+import type { TopicDeletion } from '../commands.ts'
 import type { EndTransactionRecord, GroupKey, GroupValue, PendingOffsetRecord } from '../records/group-record.ts'
 import { KeptOffsets } from './kept-offsets.ts'
 import { PendingOffsets } from './pending-offsets.ts'
@@ -15,6 +16,8 @@ const noTopics: ReadonlyMap<string, TopicOffsets> = new Map()
  */
 export class OffsetStore {
   readonly kept = new KeptOffsets()
+  /** The changed topics whose cleanup needs further batches, with their deletions. Not in the log: a new coordinator compares topic ids. */
+  readonly changedTopics = new Map<string, TopicDeletion[]>()
   private readonly groups = new Map<string, Topics>()
   private readonly pending = new PendingOffsets()
   private count = 0

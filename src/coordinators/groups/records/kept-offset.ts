@@ -23,6 +23,8 @@ export const keptOffsetValue = message(
     leaderEpoch: int32('0+'),
     metadata: string('0+'),
     keptAt: int64('0+'),
+    /** The coordinator saw the deletion. Otherwise the topic was only missing from the metadata, and may return with its records. */
+    isDeleted: bool('0+'),
     /** The topic is not deleted, but about to be restored. */
     isStaged: bool('0+'),
     /** For a staged offset: the id of the topic that has the name until the restore, or the zero id. */
