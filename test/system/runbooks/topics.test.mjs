@@ -226,7 +226,8 @@ runbook('Set-aside records', three, async (book, deployment) => {
 
   assert.match((await deployment.cli.run('set-aside discard')).stderr, /Name a topic/)
   assert.match((await deployment.cli.run('set-aside discard clicks')).stderr, /pass --yes/)
-  const [{ id, topic }, ...others] = await deployment.cli.json('set-aside list')
+  // An earlier test has left the copy of a corrupt replica.
+  const [{ id, topic }, ...others] = (await deployment.cli.json('set-aside list')).filter((it) => !it.isReplaced)
   assert.deepEqual([topic, others], ['clicks', []])
   await book.run('set-aside discard', { values: { orders: 'clicks' }, add: ['--id', id] })
 })
