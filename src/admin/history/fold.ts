@@ -249,7 +249,7 @@ function partitionEventText(type: PartitionEvent, changes: readonly PartitionTra
     case 'leaderElected':
       return `${brokers((it) => [it.leader])} became leader of ${partitions}`
     case 'uncleanElection':
-      return `The election was unclean for ${partitions}: acknowledged records may be lost`
+      return `The election was unclean for ${partitions}: acknowledged records may be lost. "odradek set-aside list" shows those that brokers have kept`
     case 'isrShrunk':
       return `${brokers((it) => it.isrBefore.filter((id) => !it.isr.includes(id)))} left the ISR of ${partitions}`
     case 'isrExpanded':
