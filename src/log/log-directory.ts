@@ -285,7 +285,7 @@ export class LogDirectory {
     const future = this.futureLogs.open.get(name)
     assert(future !== undefined && from.open.get(name) === current, 'the current log and its future log are both open')
     const log = future.promote(current, this.paths.pathOf(name))
-    this.futureLogs.promoted(name)
+    this.futureLogs.forget(name)
     this.open.set(name, log)
     from.open.delete(name)
     from.futureLogs.addReplaced(current)
@@ -295,6 +295,17 @@ export class LogDirectory {
   /** Like `remove`, for a future log. Throws DiskError. */
   removeFuture(topic: string, partition: number): void {
     this.pendingDeletions.push(...this.futureLogs.remove(partitionName(topic, partition)))
+  }
+
+  /** Like `quarantine`, for a future log whose source is gone. One that failed to open is deleted. Throws DiskError. */
+  quarantineFuture(topic: string, partition: number): void {
+    const log = this.futures.get(partitionName(topic, partition))
+    if (log !== undefined) {
+      log.abandon()
+      this.setAside.addLog(log.directory, log, log, 'duplicate')
+      this.futureLogs.forget(log.name)
+    }
+    this.removeFuture(topic, partition)
   }
 
   /** Like `remove`, for a log that a future log has replaced. Throws DiskError. */

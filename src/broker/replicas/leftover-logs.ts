@@ -16,7 +16,7 @@ export interface LeftoverLogDeps {
 
 /**
  * Handles a future log whose source log is gone, for example after a disk replacement. The future log may be incomplete, so the replica is
- * reported as LOST, as for corruption, and then the future log is deleted. Returns false if it must be kept; the replica then stays
+ * reported as LOST, as for corruption, and then the future log is set aside. Returns false if it must be kept; the replica then stays
  * offline. Throws DiskError.
  */
 export function discardOrphanedFutures(deps: LeftoverLogDeps, topic: TopicImage, state: PartitionImage): boolean {
@@ -32,7 +32,7 @@ export function discardOrphanedFutures(deps: LeftoverLogDeps, topic: TopicImage,
     )
     return false
   }
-  for (const holder of holders) holder.removeFuture(topic.name, state.partition)
+  for (const holder of holders) holder.quarantineFuture(topic.name, state.partition)
   return true
 }
 

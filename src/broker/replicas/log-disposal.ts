@@ -41,10 +41,16 @@ export class LogDisposal {
   /** Disposes of the logs of one name that are not hosted: they failed to open, are still waiting to, or were found at start-up. */
   removeUnhosted(at: TopicPartition, evidence: Evidence): void {
     const name = partitionName(at.topic, at.partition)
+    for (const directory of this.online()) if (directory.hasFuture(name)) this.removeFuture(directory, at)
     for (const directory of this.online()) {
-      if (directory.hasFuture(name)) directory.removeFuture(at.topic, at.partition)
       if (directory.logs.has(name) || directory.closed.has(name) || directory.corrupt.has(name)) this.removeFrom(directory, at, evidence)
     }
+  }
+
+  /** A future log only copies its source. Without the source, it may hold the last copy of committed records. */
+  private removeFuture(directory: LogDirectory, { topic, partition }: TopicPartition): void {
+    if (this.online().some((it) => it.holds(partitionName(topic, partition)))) directory.removeFuture(topic, partition)
+    else directory.quarantineFuture(topic, partition)
   }
 
   private removeFrom(directory: LogDirectory, at: TopicPartition, evidence: Evidence): void {
@@ -62,8 +68,9 @@ export class LogDisposal {
       const topic = view.image.topics.byName(it.topic)
       return topic?.partitions[it.partition]?.replicas.includes(config.nodeId) !== true || (it.topicId ?? topic.id) !== topic.id
     }
+    for (const directory of this.online())
+      for (const it of [...directory.futures.values()].filter(isLeftover)) this.removeFuture(directory, it)
     for (const directory of this.online()) {
-      for (const it of [...directory.futures.values()].filter(isLeftover)) directory.removeFuture(it.topic, it.partition)
       const unopened = [...directory.closed.values(), ...[...directory.corrupt.values()].map((it) => it.at)]
       for (const it of [...directory.logs.values(), ...unopened].filter(isLeftover)) {
         // If only the topic id differs, another directory may hold the log of the current topic.

@@ -63,8 +63,8 @@ export class FutureLogs {
     return paths
   }
 
-  /** Forgets a future log that has become the current log. */
-  promoted(name: string): void {
+  /** Forgets a future log that has become the current log, or that was set aside. */
+  forget(name: string): void {
     this.futures.delete(name)
   }
 

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
+import { listSetAside } from '../../../admin/set-aside/list.ts'
 import type { NodeId } from '../../../base/units.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
@@ -100,6 +101,12 @@ async function checkAll(world: ClusterWorld, acknowledged: readonly string[]): P
     const state = world.partition('t', 0)
     assert.equal(state?.directories[state.replicas.indexOf(id)], directoryId, `the metadata has the directory of the replica on node ${id}`)
   }
+  const { entries } = await world.run(listSetAside(world.admin()))
+  assert.deepEqual(
+    entries.filter((it) => !it.isReplaced),
+    [],
+    'a spare copy does not fail health',
+  )
 }
 
 for (const [name, configs] of [
@@ -298,5 +305,10 @@ describe('AlterReplicaLogDirs', () => {
     world.start(1)
     await world.untilAllServe(30_000)
     await checkAll(world, values)
+    const { entries } = await world.run(listSetAside(world.admin()))
+    assert.deepEqual(
+      entries.map((it) => [it.reason, it.startOffset, it.endOffset > 0]),
+      [['duplicate', 0, true]],
+    )
   })
 })
