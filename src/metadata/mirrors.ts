@@ -10,6 +10,8 @@ export const linkKeyPrefix = 'odradek.mirror.link.'
 export const topicMirrorKey = 'odradek.mirror.state'
 /** The link of topics that `odradek restore` fills from a bucket. No real link can have this name. */
 export const restoreLink = '(restore)'
+/** More than the elections that a source can have had since its last mirrored batch. */
+export const promotionEpochGap = 1_000_000
 
 export type LinkState = 'active' | 'paused' | 'promoting' | 'stopped'
 export type MirrorState = 'mirroring' | 'paused' | 'failed' | 'promoting' | 'stopped' | 'fenced' | 'truncating'

@@ -10,6 +10,7 @@ import { apis } from '../../protocol/apis.ts'
 import { buildBatch } from '../../protocol/records/batch-builder.ts'
 import { ask, batchOf, createTopic, produceRaw } from '../../sim/cluster-requests.ts'
 import { bootstrapServersOf, startSites } from '../../sim/mirroring/sites.ts'
+import { mayHaveLostRecords } from '../replicas/lost-history.ts'
 
 test('over ZooKeeper, mirror states are hidden and survive a restore and a restart', async () => {
   const properties = { 'transaction.partition.verification.enable': 'false' }
@@ -51,5 +52,7 @@ test('over ZooKeeper, mirror states are hidden and survive a restore and a resta
   await west.startAll()
   assert.deepEqual(stored(), before)
   assert.ok((west.partition('t', 0)?.leaderEpoch ?? 0) >= 1_000_000)
+  // A replica that was down during the failover must not take that gap for a recovery of the metadata, and set its records aside.
+  assert.equal(mayHaveLostRecords(west.image(), west.partition('t', 0)?.topicId ?? '', 0, 0), false)
   assert.equal((await produceRaw(west, 1, partition, batchOf('b'))).errorCode, 0)
 })

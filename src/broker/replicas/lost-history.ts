@@ -1,19 +1,28 @@
 // Decides whether records that a replica is about to drop may have been committed (decision 0108).
 import type { Epoch, Offset, Uuid } from '../../base/units.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
+import { mirrorOf, promotionEpochGap, type TopicMirror } from '../../metadata/mirrors.ts'
 import { recoveryGaps, recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
 import type { HostedPartition } from './hosted-partition.ts'
+import { followsSource } from './mirror-rules.ts'
 
 /**
  * Whether the partition's leader may lack records that were committed in `epoch`. A clean election keeps them all, so this takes an unclean
  * election since then, or metadata that was restored or recovered.
  */
 export function mayHaveLostRecords(image: ClusterImage, topicId: Uuid, partition: number, epoch: Epoch): boolean {
-  const state = image.partition(topicId, partition)
-  if (state === undefined || recoveryOffsetOf(image) !== null) return true
+  const topic = image.topics.byId(topicId)
+  const state = topic?.partitions[partition]
+  if (topic === undefined || state === undefined || recoveryOffsetOf(image) !== null) return true
+  return epoch < state.uncleanEpoch || epoch > state.leaderEpoch || hasRecoveryGap(epoch, state.leaderEpoch, mirrorOf(image, topic.name))
+}
+
+/** A mirror's epochs have gaps of the same size without a recovery: those of its source, and that of its promotion. */
+function hasRecoveryGap(epoch: Epoch, leaderEpoch: Epoch, mirror: TopicMirror | null): boolean {
+  if (followsSource(mirror)) return false
+  const promotionGap = mirror !== null && epoch < mirror.promotionEpoch ? promotionEpochGap : 0
   // A recovery adds its gap to an outdated epoch, so the distance may be smaller than the gap.
-  const wasRecovered = state.leaderEpoch - epoch > recoveryGaps.epochs / 2
-  return epoch < state.uncleanEpoch || epoch > state.leaderEpoch || wasRecovered
+  return leaderEpoch - epoch - promotionGap > recoveryGaps.epochs / 2
 }
 
 /**

@@ -1,6 +1,6 @@
 import type { Epoch } from '../../../base/units.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
-import { isSwitched, mirrorConfigs, mirrorOf, type TopicMirror, topicMirrorKey } from '../../../metadata/mirrors.ts'
+import { isSwitched, mirrorConfigs, mirrorOf, promotionEpochGap, type TopicMirror, topicMirrorKey } from '../../../metadata/mirrors.ts'
 import type { PartitionImage } from '../../../metadata/partition-image.ts'
 import { partitionToRecord, type TopicImage } from '../../../metadata/topics-image.ts'
 import { done, isRefused, type Outcome, refused } from '../outcome.ts'
@@ -8,8 +8,6 @@ import { recordBytesPerRequestMax } from '../settings.ts'
 import { type ControllerState, RecordBatch } from '../state.ts'
 import type { Transition } from './transitions.ts'
 
-/** More than the elections that a source can have had since its last mirrored batch. */
-export const promotionEpochGap = 1_000_000
 /** A source's epoch leaves room for a switch, and a switch leaves room for elections, within 31 bits. */
 export const sourceEpochMax: Epoch = 2_000_000_000
 const promotionEpochMax: Epoch = 2_100_000_000

@@ -1,12 +1,21 @@
 import type { Epoch } from '../../../base/units.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
 import { isMirrorable, matchesTopic } from '../../../metadata/mirror-patterns.ts'
-import { isRestoring, isSwitched, linkOf, mirrorConfigs, parseMirror, type TopicMirror, topicMirrorKey } from '../../../metadata/mirrors.ts'
+import {
+  isRestoring,
+  isSwitched,
+  linkOf,
+  mirrorConfigs,
+  parseMirror,
+  promotionEpochGap,
+  type TopicMirror,
+  topicMirrorKey,
+} from '../../../metadata/mirrors.ts'
 import { type Outcome, refused } from '../outcome.ts'
 import type { ControllerRequest } from '../commands.ts'
 import type { ControllerState } from '../state.ts'
 import { tieredMirrorProblem } from '../tiering/tiering-rules.ts'
-import { firstVersion, promotionEpochGap, sourceEpochMax } from './mirror-writer.ts'
+import { firstVersion, sourceEpochMax } from './mirror-writer.ts'
 import { enter, gapsMax } from './transitions.ts'
 
 /** Leaves room in the config value for the gaps. */
