@@ -137,6 +137,29 @@ for (const quorum of ['kraft', 'zookeeper'] as const) {
   })
 }
 
+// Brokers 2 and 3 end at offset 3. The leader's log starts before, at or after that offset, and so it cannot tell where they diverge.
+for (const [logStartOffset, isIdle] of [
+  [2, false],
+  [3, false],
+  [3, true],
+  [4, false],
+] as const) {
+  test(`records that an unclean leader never had are set aside if its ${isIdle ? 'empty ' : ''}log starts at ${logStartOffset}`, async () => {
+    const { world, admin, loseRecords, untilIsr, list, write } = await setUp()
+    await loseRecords(async () => {
+      for (const value of ['b', 'c']) await write(value)
+    })
+    for (const value of isIdle ? ['y'] : ['y', 'z', 'w']) await write(value)
+    const topics = [{ name: 't', partitions: [{ partitionIndex: 0, offset: logStartOffset }] }]
+    await ask(world, 4, apis.deleteRecords, { topics, timeoutMs: 100 })
+    for (const id of [2, 3]) world.start(id)
+    await untilIsr(2, 3, 4)
+    await world.clock.advance(3_000)
+    await world.run(recoverSetAside(admin, await list(), { into: 'saved' }))
+    assert.deepEqual(texts(world, 'saved'), ['a', 'b', 'c'])
+  })
+}
+
 test('a replica that was moved away after an unclean election is set aside whole, and outlasts restarts and weeks', async () => {
   const { world, admin, loseRecords, untilIsr, list } = await setUp()
   await loseRecords()
@@ -154,6 +177,19 @@ test('a replica that was moved away after an unclean election is set aside whole
     (await list()).map((it) => [it.reason, it.startOffset, it.endOffset]),
     [['unassigned', 0, 3]],
   )
+})
+
+test('a replica that returns after its records were deleted sets nothing aside', async () => {
+  const { world, untilIsr, list, write, problems } = await setUp()
+  await world.stop(3)
+  await write('b')
+  await world.clock.advance(200)
+  await world.stop(4)
+  await write('c')
+  await ask(world, 2, apis.deleteRecords, { topics: [{ name: 't', partitions: [{ partitionIndex: 0, offset: 2 }] }], timeoutMs: 100 })
+  for (const id of [3, 4]) world.start(id)
+  await untilIsr(2, 3, 4)
+  assert.deepEqual([await problems(), await list(), textsOf(world.recordsOf(3, 't', 0))], [[], [], ['c']])
 })
 
 test('a recovery decompresses, leaves out aborted transactions, and marks those without an outcome', async () => {

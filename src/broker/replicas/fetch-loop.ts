@@ -70,6 +70,8 @@ export class FetchLoop {
   private readonly queues: AppendQueues
   private readonly fetcher: ReplicaFetcher
   private readonly followed = new Set<HostedPartition>()
+  /** The action for which each partition's records are being set aside. */
+  private readonly settingAside = new Map<HostedPartition, FetchAction>()
   /** The time of the next `repeatOutOfSync` scan. */
   private repeatAt: Millis = -Infinity
   /** Every followed replica is in the ISR, and its high watermark has reached its log end offset. */
@@ -105,6 +107,7 @@ export class FetchLoop {
 
   follow(partition: HostedPartition, epoch: Epoch): void {
     this.followed.add(partition)
+    this.settingAside.delete(partition)
     this.lookups.cancel(partition)
     const { hosted, ports, throttle } = this.deps
     throttle.forget(partition)
@@ -278,11 +281,15 @@ export class FetchLoop {
   private applyTo(partition: HostedPartition, action: FetchAction): void {
     switch (action.type) {
       case 'append':
-        this.append(partition, action)
+        if (this.isUnverifiable(partition, action)) this.startAt(partition, action, action.logStartOffset)
+        else this.append(partition, action)
         return
       case 'advance':
         this.deps.throttle.onFetched(partition, 0, action.highWatermark)
-        this.onLeaderOffsets(partition, action)
+        // Unlike other actions, this one also arrives while the partition is suspended.
+        if (this.settingAside.has(partition)) return
+        if (this.isUnverifiable(partition, action)) this.startAt(partition, action, action.logStartOffset)
+        else this.onLeaderOffsets(partition, action)
         return
       case 'truncate': {
         const offset = truncationOffset(action, partition.log.endOffsetForEpoch(action.epoch), partition.log.logEndOffset)
@@ -293,11 +300,7 @@ export class FetchLoop {
         this.truncate(partition, action, action.offset)
         return
       case 'startAt':
-        this.logger.log(
-          partition,
-          `Truncating fully and starting at the leader's log start offset ${action.offset}, which is beyond the local log end offset ${partition.log.logEndOffset}`,
-        )
-        this.dropAllRecords(partition, action, () => partition.truncateFullyAndStartAt(action.offset))
+        this.startAt(partition, action, action.offset)
         return
       case 'askLeaderOffsets':
         void this.fetchLeaderOffsets(partition, action.leaderEpoch)
@@ -309,6 +312,23 @@ export class FetchLoop {
         else if (action.error !== ErrorCode.UNKNOWN_LEADER_EPOCH)
           this.logger.logIfPersistent(partition, `Leader ${this.leader} rejected a fetch with ${errorName(action.error)}`)
     }
+  }
+
+  /**
+   * A leader detects divergence only at offsets that it still has. If its log starts where this one ends, it accepts the fetch whatever this
+   * log holds, and following its log start offset would destroy records that it may never have had.
+   */
+  private isUnverifiable(partition: HostedPartition, leader: { readonly leaderEpoch: Epoch; readonly logStartOffset: Offset }): boolean {
+    if (partition.matchedEpoch === leader.leaderEpoch || leader.logStartOffset < partition.log.logEndOffset) return false
+    return mayOutliveLeader(this.deps.hosted.image, partition)
+  }
+
+  private startAt(partition: HostedPartition, action: FetchAction, offset: Offset): void {
+    this.logger.log(
+      partition,
+      `Truncating fully and starting at the leader's log start offset ${offset}; the local log ends at offset ${partition.log.logEndOffset}`,
+    )
+    this.dropAllRecords(partition, action, () => partition.truncateFullyAndStartAt(offset))
   }
 
   private append(partition: HostedPartition, action: Extract<FetchAction, { type: 'append' }>): void {
@@ -367,7 +387,8 @@ export class FetchLoop {
     const { topicId, partition: index, leaderEpoch } = action
     const { clock } = this.deps.ports
     const { log, directory } = partition
-    const isWanted = (): boolean => !this.stopped && this.followed.has(partition) && partition.replica.leaderEpoch === leaderEpoch
+    const isWanted = (): boolean => this.isFollowing(partition, leaderEpoch) && this.settingAside.get(partition) === action
+    this.settingAside.set(partition, action)
     this.fetcher.suspend(NEVER, topicId, index, leaderEpoch)
     try {
       const isDropped = await directory.setAside.addSuffix(log, offset, () => isWanted() && partition.log === log, drop)
@@ -381,6 +402,8 @@ export class FetchLoop {
         this.logger.log(partition, `Cannot truncate: ${directory.path} lacks the space to set the records aside. Free disk space.`)
         this.fetcher.suspend(clock.mono() + setAsideRetryMs, topicId, index, leaderEpoch)
       } else this.onActionFailed(partition, action, error)
+    } finally {
+      if (this.settingAside.get(partition) === action) this.settingAside.delete(partition)
     }
     this.scheduleFetches()
   }
