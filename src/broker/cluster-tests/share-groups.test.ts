@@ -127,3 +127,24 @@ test('late requests of a reset and of a deleted group change nothing in a new gr
     [3, 3, 3],
   )
 })
+
+test('a group that moves to an added partition of the offsets topic can replace its earlier state', async () => {
+  const world = await cluster()
+  const topics = [{ topicName: 't', partitions: partitions.map((partitionIndex) => ({ partitionIndex, startOffset: 0 })) }]
+  const first = coordinator(world)
+  await world.stop(first)
+  world.start(first)
+  await world.untilAllServe()
+  await ask(world, coordinator(world), apis.alterShareGroupOffsets, { groupId, topics })
+  await ask(world, 1, apis.createPartitions, {
+    topics: [{ name: OFFSETS_TOPIC, count: 2, assignments: null }],
+    timeoutMs: 5_000,
+    validateOnly: false,
+  })
+  await world.clock.advance(500)
+  const altered = await ask(world, world.leaderOf(OFFSETS_TOPIC, 1), apis.alterShareGroupOffsets, { groupId, topics })
+  assert.deepEqual(
+    altered.responses[0]?.partitions.map((it) => it.errorCode),
+    [0, 0, 0],
+  )
+})

@@ -206,11 +206,12 @@ export class GroupCoordinator implements GroupCoordinatorPort {
   async submit<K extends GroupApi>(groupId: string, command: ApiCommandOf<K>): Promise<GroupResponse<K>> {
     const running = this.stateChanges.runningFor(groupsChangedByAdmin(asCommand(command)))
     if (running.length > 0) await Promise.allSettled(running)
-    const position = this.partitions.get(this.partitionFor(groupId))?.position
+    const offsetsPartition = this.partitionFor(groupId)
+    const position = this.partitions.get(offsetsPartition)?.position
     const reply = this.refuseIfOverBudget(groupId, asCommand(command)) ?? (await this.submitTo(groupId, asCommand(command)))
     if (!hasStateChanges(reply)) return responseOf(command, reply)
     const offsetsTopicId = this.options.image.topics.byName(OFFSETS_TOPIC)?.id ?? NO_UUID
-    const completed = this.stateChanges.run(reply, { ...noStateVersion, offsetsTopicId, ...position })
+    const completed = this.stateChanges.run(reply, { ...noStateVersion, offsetsTopicId, offsetsPartition, ...position })
     if (reply.api !== 'shareGroupHeartbeat') return responseOf(command, await completed)
     completed.catch((error: unknown) =>
       this.options.containedErrors.report('coordinator', 'Failed to initialize the state of a share group', error),

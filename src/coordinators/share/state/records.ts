@@ -94,7 +94,7 @@ export function decodeShareStateRecord(
 }
 
 /** An upper bound for a record's framing, and the fixed fields of its key and value, including the state version. */
-const fixedBytesMax = 152
+const fixedBytesMax = 156
 const stateBatchBytes = 20
 
 /** An upper bound on the size, in a batch, of a record with this many state batches. */

@@ -204,7 +204,7 @@ test('random requests, cold snapshots, pruning and reloads keep the state of a m
 
 test('the state version survives snapshots and a reload, and orders requests whatever their state epochs', () => {
   const shard = new Shard(1)
-  const version = { offsetsTopicId: key.topicId, coordinatorEpoch: 2, offset: 10, resets: 0 }
+  const version = { offsetsTopicId: key.topicId, offsetsPartition: 0, coordinatorEpoch: 2, offset: 10, resets: 0 }
   const initialize = (stateEpoch: number, startOffset: number, at: StateVersion) =>
     shard.submit({ api: 'initialize', key, state: { stateEpoch, startOffset, version: at } }).errorCode
   const deposed = { ...version, coordinatorEpoch: 1, offset: 99 }

@@ -6,6 +6,7 @@ import { int32, int64, type Message, type Tagged, uuid } from '../../../protocol
 const stateVersionField = new PrivateField('ShareStateVersion', 21_601, {
   /** The position in `__consumer_offsets` at which the group coordinator decided the change. */
   offsetsTopicId: uuid('0+'),
+  offsetsPartition: int32('0+'),
   coordinatorEpoch: int32('0+'),
   offset: int64('0+'),
   /** How often a leader has since replaced a state that was out of range. */
@@ -19,7 +20,13 @@ const stateVersionField = new PrivateField('ShareStateVersion', 21_601, {
 export type StateVersion = Message<typeof stateVersionField.schema>
 
 /** The version of a state that Kafka or an earlier release initialized. */
-export const noStateVersion: StateVersion = { offsetsTopicId: NO_UUID, coordinatorEpoch: NO_EPOCH, offset: NO_OFFSET, resets: 0 }
+export const noStateVersion: StateVersion = {
+  offsetsTopicId: NO_UUID,
+  offsetsPartition: -1,
+  coordinatorEpoch: NO_EPOCH,
+  offset: NO_OFFSET,
+  resets: 0,
+}
 
 export function stateVersionOf(message: Tagged): StateVersion | undefined {
   return stateVersionField.read(message) ?? undefined
@@ -30,8 +37,8 @@ export function stateVersionTag(version: StateVersion | undefined): Tagged {
   return version === undefined ? {} : stateVersionField.write(version)
 }
 
-/** Negative if `one` is older. Null if the versions have no order, because they do not come from the same offsets topic. */
+/** Negative if `one` is older. Null if the versions have no order, because they do not come from the same log. */
 export function compareStateVersions(one: StateVersion, other: StateVersion): number | null {
-  if (one.offsetsTopicId !== other.offsetsTopicId) return null
+  if (one.offsetsTopicId !== other.offsetsTopicId || one.offsetsPartition !== other.offsetsPartition) return null
   return one.coordinatorEpoch - other.coordinatorEpoch || one.offset - other.offset || one.resets - other.resets
 }
