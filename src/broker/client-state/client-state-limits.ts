@@ -53,7 +53,7 @@ export class ClientStateLimits {
       capacity: () => Math.max(this.limitOf('producers'), defaultClientStateLimit('producers', heapBytes)),
       retryWindowMs: () => view.config.clientState.producerMinIdleMs,
       nextProducerId: () => view.image.nextProducerId,
-      now: () => ports.clock.wall(),
+      clock: ports.clock,
       onEvicted: (partition, count, mayRetry) => this.onEvicted(partition, count, mayRetry),
     })
   }

@@ -125,6 +125,16 @@ test('a refused producer gets in once others are idle, with its batches in order
   assert.deepEqual([problems, warnings], [[], ['producer-state-evicted t-0']])
 })
 
+test('a jump of the wall clock makes no producer idle', async () => {
+  const world = await oneBroker({ 'odradek.producer.state.max.entries': '20' })
+  const send = (producerId: number) => produceRaw(world, 1, at, buildTestBatch({ producerId }))
+  for (let id = 0; id < 25; id += 1) await send(id)
+  await world.clock.advance(20_000)
+  world.node(1).clock.wallShiftMs += 3_600_000
+  await send(25)
+  assert.equal((await send(0)).baseOffset, 0)
+})
+
 test('health names a group whose offset is beyond the end of the log', async () => {
   const world = await oneBroker({})
   await produceRaw(world, 1, at, buildTestBatch({}))

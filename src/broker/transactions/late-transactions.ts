@@ -11,7 +11,7 @@ const lateTransactionBufferMs: Millis = 300_000
  * transaction's last batch, because clients set the timestamps. A mirror's transactions stay open while it is paused.
  */
 export function lateTransactionPartitions(clock: Clock, config: ServerConfig, hosted: HostedPartitions): string[] {
-  const lateBefore = clock.wall() - config.transactionMaxTimeoutMs - lateTransactionBufferMs
+  const lateBefore = clock.mono() - config.transactionMaxTimeoutMs - lateTransactionBufferMs
   const partitions: string[] = []
   for (const it of hosted.all())
     if (it.isLeader && it.mirror === null && (it.log.oldestTransaction()?.seenAt ?? Infinity) < lateBefore) partitions.push(it.name)

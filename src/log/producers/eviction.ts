@@ -1,5 +1,5 @@
 // Selects the producers that a partition forgets before they expire (decision 0078). Open transactions are never passed in.
-import type { Offset, Timestamp } from '../../base/units.ts'
+import type { Millis, Offset, Timestamp } from '../../base/units.ts'
 import type { ProducerEntry } from './producer-state.ts'
 
 /** One eviction removes at most an eighth of a partition's producers. */
@@ -8,7 +8,7 @@ export function evictionSize(producers: number): number {
 }
 
 /** The producers that this replica has not seen since `idleBefore`. Those that wrote least go first. */
-export function selectIdle(entries: readonly ProducerEntry[], idleBefore: Timestamp): readonly ProducerEntry[] {
+export function selectIdle(entries: readonly ProducerEntry[], idleBefore: Millis): readonly ProducerEntry[] {
   return entries
     .filter((it) => it.seenAt !== undefined && it.seenAt <= idleBefore)
     .sort((a, b) => historyOf(a) - historyOf(b) || lastOffsetOf(a) - lastOffsetOf(b))

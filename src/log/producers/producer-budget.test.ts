@@ -19,7 +19,7 @@ function boundedLogs(capacity = 10_000) {
     capacity: () => capacity,
     retryWindowMs: () => retryWindowMs,
     nextProducerId: () => broker.nextProducerId,
-    now: () => broker.now,
+    clock: { mono: () => broker.now, wall: () => broker.now },
     onEvicted: (_partition, count, mayRetry) => void (broker[mayRetry ? 'lostProducers' : 'idleEvictions'] += count),
   })
   const tail = new TailBudget({ tailBytesMax: 0, tailBytesPerLogMax: 0 }, world.disk)
@@ -129,8 +129,8 @@ test('open transactions may exceed the capacity', async () => {
 
 test('one partition does not take all of a large budget', () => {
   const max = (): number => 5 * partitionEntriesMax
-  const clock = { retryWindowMs: () => retryWindowMs, now: () => now }
-  const budget = new ProducerBudget({ entriesMax: max, capacity: max, nextProducerId: () => 0, onEvicted: () => assert.fail(), ...clock })
+  const times = { retryWindowMs: () => retryWindowMs, clock: { mono: () => now, wall: () => now } }
+  const budget = new ProducerBudget({ entriesMax: max, capacity: max, nextProducerId: () => 0, onEvicted: () => assert.fail(), ...times })
   const state = new ProducerState(1, budget)
   budget.add(state, 't-0')
   const batch = { producerEpoch: 0, baseSequence: 0, lastOffsetDelta: 0, maxTimestamp: now, transactional: false, control: null }

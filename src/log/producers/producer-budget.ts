@@ -1,4 +1,5 @@
-import type { Millis, Timestamp } from '../../base/units.ts'
+import type { Clock } from '../../base/ports.ts'
+import type { Millis } from '../../base/units.ts'
 import { evictionSize, selectIdle, selectOldest } from './eviction.ts'
 import type { ProducerState } from './producer-state.ts'
 
@@ -27,7 +28,7 @@ export interface ProducerBudgetOptions {
   retryWindowMs(): Millis
   /** Ids from this one on have not been allocated yet. */
   nextProducerId(): number
-  now(): Timestamp
+  readonly clock: Pick<Clock, 'mono' | 'wall'>
   /** `mayRetry`: the producers wrote within the retry window, so their retries are stored twice. */
   onEvicted(partition: string, count: number, mayRetry: boolean): void
 }
@@ -37,7 +38,7 @@ interface Account {
   readonly partition: string
   entries: number
   /** When a search last found too few idle producers. */
-  exhaustedAt: Timestamp
+  exhaustedAt: Millis
 }
 
 /**
@@ -56,9 +57,9 @@ export class ProducerBudget {
   private readonly options: ProducerBudgetOptions
   private readonly accounts = new Map<ProducerState, Account>()
   private total = 0
-  private nextSearchAt: Timestamp = 0
+  private nextSearchAt: Millis = -Infinity
   private entriesUntilRetry = 0
-  private flood: { readonly firstProducerId: number; lastSeenAt: Timestamp } | null = null
+  private flood: { readonly firstProducerId: number; lastSeenAt: Millis } | null = null
 
   constructor(options: ProducerBudgetOptions) {
     this.options = options
@@ -68,8 +69,9 @@ export class ProducerBudget {
     return this.total
   }
 
-  now(): Timestamp {
-    return this.options.now()
+  /** Monotonic, so that a jump of the wall clock makes no producer idle. */
+  now(): Millis {
+    return this.options.clock.mono()
   }
 
   get retryWindowMs(): Millis {
@@ -152,7 +154,7 @@ export class ProducerBudget {
   private evictOldest(grown: ProducerState): void {
     const accounts = [...this.candidates(grown, overflowLoad * this.options.capacity())]
     accounts.sort((a, b) => b.state.evictableCount - a.state.evictableCount)
-    for (const idleBefore of [this.now() - this.retryWindowMs, Infinity]) {
+    for (const idleBefore of [this.options.clock.wall() - this.retryWindowMs, Infinity]) {
       for (const { state, partition } of accounts) {
         const count = state.evict((entries) => selectOldest(entries, idleBefore))
         if (count > 0) return this.options.onEvicted(partition, count, idleBefore === Infinity)

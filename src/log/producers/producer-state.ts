@@ -1,5 +1,5 @@
 import type { Int64 } from '../../base/int64.ts'
-import type { Offset, Timestamp } from '../../base/units.ts'
+import type { Millis, Offset, Timestamp } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { ProducerDescription } from '../outcomes.ts'
 import { type CompletedTransaction, OpenTransactions } from '../transactions/open-transactions.ts'
@@ -36,8 +36,8 @@ export interface ProducerEntry {
   readonly currentTxnFirstOffset: Offset
   /** Set if the producer's last batch is a marker. It only orders evictions, and snapshots lack it. */
   readonly markerOffset?: Offset
-  /** When this replica last applied or loaded a batch of the producer, by its own clock. Missing in a log without a budget. */
-  readonly seenAt?: Timestamp | undefined
+  /** When this replica last applied or loaded a batch of the producer, by its monotonic clock. Missing in a log without a budget. */
+  readonly seenAt?: Millis | undefined
 }
 
 /** The writer of a leader's append. A coordinator's batches have no sequences, so only their epochs are checked. */
@@ -116,7 +116,7 @@ export class ProducerState {
     return this.entries.get(producerId)
   }
 
-  /** Replaces the state with `entries`, the state just before `offset`. It leaves out the producers that have expired at `now`. */
+  /** Replaces the state with `entries`, the state just before `offset`. Without a budget, it leaves out those that have expired at `now`. */
   load(entries: Iterable<ProducerEntry>, offset: Offset, now: Timestamp): void {
     this.entries = new Map()
     this.budget?.recount(this)
@@ -258,9 +258,10 @@ export class ProducerState {
 
   private isExpired(entry: ProducerEntry, now: Timestamp): boolean {
     if (entry.producerId === resetProducerId) return false
+    if (entry.currentTxnFirstOffset >= 0 || now - Number(entry.lastTimestamp) < this.expirationMs) return false
     // Clients set the timestamps, so a producer that writes old records may still retry.
-    if (entry.seenAt !== undefined && now - entry.seenAt < Math.min(this.expirationMs, this.budget?.retryWindowMs ?? 0)) return false
-    return entry.currentTxnFirstOffset < 0 && now - Number(entry.lastTimestamp) >= this.expirationMs
+    const { budget } = this
+    return !budget || budget.now() - (entry.seenAt ?? -Infinity) >= Math.min(this.expirationMs, budget.retryWindowMs)
   }
 }
 
@@ -275,7 +276,7 @@ function hasAllBatches({ epoch, batches }: ProducerEntry): boolean {
 }
 
 /** Returns the entry after the batch. Undefined if the producer is unknown and the batch is a control batch other than a marker. */
-export function nextEntry(before: ProducerEntry | undefined, append: ProducerAppend, seenAt?: Timestamp): ProducerEntry | undefined {
+export function nextEntry(before: ProducerEntry | undefined, append: ProducerAppend, seenAt?: Millis): ProducerEntry | undefined {
   const { control } = append
   if (control !== null) return control.type === 'other' ? before : { ...afterMarker(before, append, control.coordinatorEpoch), seenAt }
   const batch: ProducerBatch = {
