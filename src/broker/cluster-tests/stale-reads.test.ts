@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { readRecords } from '../../admin/records/read-records.ts'
 import type { NodeId } from '../../base/units.ts'
+import { AdminClient } from '../../network/client/admin-client.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
@@ -43,6 +44,27 @@ for (const seed of [1, 2, 3]) {
     assert.equal(await isServed(), false)
   })
 }
+
+test('a consumer leaves a frozen leader that was also its source of metadata', async () => {
+  const world = new ClusterWorld(3, 1)
+  await world.startAll()
+  const [frozen = 0, successor = 0] = ids.filter((id) => id !== world.activeController())
+  await createOn(world, 't', [frozen, successor], [{ name: 'min.insync.replicas', value: '1' }])
+  const admin = world.admin('', 60_000)
+  const client = new AdminClient(admin.ports, { ...admin.options, bootstrap: [world.endpoint(frozen)] })
+  const pages = readRecords(client, { topic: 't', from: { type: 'start' }, toEnd: false })
+  // The second page follows the first fetch.
+  await world.run(pages.next().then(() => pages.next()))
+  world.freeze(frozen)
+  await world.until(() => world.leaderOf('t', 0) === successor, 30_000)
+  await world.clock.advance(500)
+  await produceRaw(world, successor, { topic: 't', partition: 0 }, batchOf('a'))
+  const firstValue = async (): Promise<string> => {
+    for await (const { records } of pages) if (records[0] !== undefined) return String(records[0].value)
+    return assert.fail('the reader has ended')
+  }
+  assert.equal(await world.run(firstValue(), 70_000), 'a')
+})
 
 test('a consumer notices a truncation although the new leader has written past its offset', async () => {
   const world = new ClusterWorld(3, 2)

@@ -67,13 +67,14 @@ export class LeaderCache {
     this.ageMs = metadataAgeMsMin
   }
 
-  /** Keeps the old leaders if the broker does not respond. The next call then asks another one. */
+  /** Asks a second broker if the first fails, because the first may be the hung leader. Keeps the old leaders if both fail. */
   async maybeRefresh(): Promise<void> {
-    if (this.client.ports.clock.mono() < this.refreshAt) return
-    try {
-      this.update(await this.client.metadata(this.topics, singleAttempt(this.client)))
-    } catch (error) {
-      if (!isConnectionFailure(error)) throw error
+    for (let asked = 0; asked < 2 && this.client.ports.clock.mono() >= this.refreshAt; asked += 1) {
+      try {
+        this.update(await this.client.metadata(this.topics, singleAttempt(this.client)))
+      } catch (error) {
+        if (!isConnectionFailure(error)) throw error
+      }
     }
   }
 
