@@ -245,6 +245,51 @@ for (const elections of [0, 3]) {
   })
 }
 
+/** Three controllers with `kraft.version` 1. All nodes find them through bootstrap servers. */
+async function startDynamicWorld(): Promise<ClusterWorld> {
+  const world = await startWorld({ ...separate, controllers: 3 })
+  await world.clock.advance(1_000)
+  const featureUpdates = [{ feature: 'kraft.version', maxVersionLevel: 1, upgradeType: 1 }]
+  assert.equal((await ask(world, 4, apis.updateFeatures, { featureUpdates, timeoutMs: requestMs })).errorCode, ErrorCode.NONE)
+  await world.clock.advance(1_000)
+  const controllerQuorumBootstrapServers = [1, 2, 3].map((id) => world.controllerEndpoint(id))
+  for (const id of world.nodes.keys()) {
+    world.kill(id, true)
+    world.reconfigure(id, { controllerQuorumVoters: [], controllerQuorumBootstrapServers })
+  }
+  await world.startAll(30_000)
+  await untilInSync(world)
+  return world
+}
+
+test('dynamic quorum: removing the leader causes no conflict, but restoring the voters from before that does', async () => {
+  const world = await startDynamicWorld()
+  const restore = backUpMetadata(world)
+  const voterId = world.activeController() ?? assert.fail()
+  const voterDirectoryId = /directory\.id=(\S+)/.exec(world.node(voterId).disk.readSmall('/metadata/meta.properties').toString())?.[1] ?? ''
+  const removal = await ask(world, 4, apis.removeRaftVoter, { clusterId: world.clusterId, voterId, voterDirectoryId })
+  assert.equal(removal.errorCode, ErrorCode.NONE)
+  await world.until(() => ![null, voterId].includes(world.activeController()), 10_000)
+  const stale = await change(world)
+  world.start(stale)
+  await untilInSync(world)
+  assertNoAlarm(world)
+
+  for (const id of [1, 2, 3, stale]) world.kill(id)
+  const undo = backUpMetadata(world)
+  restore()
+  for (const id of [1, 2, 3, stale]) world.start(id)
+  await untilHeld(world, [4, 5, 6])
+  await assertConflict(world, 4, [4, 5, 6])
+  assertKept(world)
+
+  for (const id of [1, 2, 3]) world.kill(id)
+  undo()
+  for (const id of [1, 2, 3]) world.start(id)
+  await untilInSync(world)
+  assertKept(world)
+})
+
 test('an active controller notices an ensemble that was restored within its session', async () => {
   const world = await startWorld({ quorum: 'zookeeper', ensemble: { tickMs: 1_000 } }, { 'zookeeper.session.timeout.ms': '15000' })
   const restore = backUpMetadata(world)
@@ -283,6 +328,7 @@ test('a broker holds itself if the controller ignores its position, as Kafka doe
   await world.until(() => world.brokerIds.every((id) => brokerOf(world, id).status().isHeld), 10_000)
   await world.clock.advance(3_000)
   await assertConflict(world, 2, [2])
+  assert.match(world.lines.join('\n'), /node 2 error metadata-conflict.*upgrade the controllers.*check\.enable=false/)
   assert.ok([...world.image().brokers.all()].every((it) => it.fenced))
   assertKept(world)
 

@@ -1,7 +1,7 @@
 import type { Log } from '../../base/ports.ts'
 import { NO_OFFSET, type Offset } from '../../base/units.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
-import { conflictRemedy } from '../../metadata/quorum-recovery.ts'
+import { conflictRemedy, lossCheckKey } from '../../metadata/quorum-recovery.ts'
 import { type HistoryPosition, positionOf, verify } from '../../metadata/timeline.ts'
 import { historyPositionField } from '../../protocol/metadata-history-fields.ts'
 import type { Tagged } from '../../protocol/schema.ts'
@@ -73,7 +73,7 @@ export class HistoryCheck {
   }
 
   /** Sets the view's `hold`, and logs a change. */
-  setHold(hold: MetadataView['hold']): void {
+  setHold(hold: MetadataView['hold'], remedy = conflictRemedy): void {
     const { view, log, position } = this
     if (hold === view.hold) return
     view.hold = hold
@@ -85,8 +85,16 @@ export class HistoryCheck {
     const known = position === null ? '' : ` (up to offset ${position.offset})`
     const message =
       `The cluster's metadata lacks changes that this broker has acted on${known}: it was restored from a backup, or belongs to another ` +
-      `cluster with the same id. The broker serves no partitions and keeps all its logs. ${conflictRemedy}`
+      `cluster with the same id. The broker serves no partitions and keeps all its logs. ${remedy}`
     log.write('error', 'metadata-conflict', message)
+  }
+
+  /** Holds the broker although the controller has admitted it. That controller runs Kafka or an older release, and cannot recover. */
+  holdUnnoticed(): void {
+    const remedy =
+      "Bring back the current metadata, or upgrade the controllers to this release and run 'odradek metadata recover'. " +
+      `To accept the metadata as it is, start once with ${lossCheckKey}=false; the broker then sets aside the logs that it does not list.`
+    this.setHold('conflict', remedy)
   }
 
   async close(): Promise<void> {

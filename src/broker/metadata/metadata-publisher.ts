@@ -102,7 +102,7 @@ export class MetadataPublisher {
     if (view.appliedOffset < lifecycle.brokerEpoch || !hasRegistration(view.image, nodeId, lifecycle.brokerEpoch)) return
     // Kafka's controllers and older releases admit any broker. All that this broker has acted on must precede its registration.
     if (!check.admits(view.image, lifecycle.brokerEpoch)) {
-      check.setHold('conflict')
+      check.holdUnnoticed()
       return this.serveWithoutReplicas()
     }
     check.setHold(null)

@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Ports } from '../../base/ports.ts'
+import { positionFileName } from '../../broker/metadata/position-file.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { readStoredMetadata } from '../../metadata/quorum/recovery/stored-metadata.ts'
+import { parsePosition, verify } from '../../metadata/timeline.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ask, createTopic } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
@@ -67,6 +69,25 @@ test('a controller that has not started gets the current metadata, even if it wa
   await world.stop(1)
   assert.match(await migrate(fromZooKeeper), /nothing to do/)
   assert.notEqual(stored().image.topics.byName('later'), undefined)
+})
+
+test('the broker proves the history of the metadata after a migration in each direction', async () => {
+  const { world, disk, config, ensemble, migrate } = await stoppedNode()
+  const overZooKeeper = new ClusterWorld(1, 1, { 'zookeeper.connect': ensemble.connect }, { quorum: 'zookeeper' }).node(1).config
+  for (const [direction, next] of [
+    [toZooKeeper, overZooKeeper],
+    [fromZooKeeper, config],
+  ] as const) {
+    const [line = ''] = disk.readSmall(`${config.logDirs[0]}/${positionFileName}`).toString().split('\n')
+    const position = parsePosition(line) ?? assert.fail(line)
+    await migrate(direction)
+    world.reconfigure(1, next)
+    await world.startAll()
+    const { image, offset } = world.node(1).incarnation?.broker.metadata ?? assert.fail()
+    assert.equal(verify(image, position, offset + 1), 'proven')
+    await createTopic(world, direction.name, 1)
+    await world.stop(1)
+  }
 })
 
 test('a missing replica is refused although the shutdown has moved it from the ISR to the ELR', async () => {
