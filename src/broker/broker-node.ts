@@ -9,6 +9,7 @@ import { OpenFiles } from '../log/open-files.ts'
 import { TailBudget } from '../log/tail.ts'
 import type { ClusterHistory } from '../metadata/history-entry.ts'
 import type { ClusterImage } from '../metadata/image.ts'
+import { conflictSeenBy, type MetadataConflict } from '../metadata/timeline.ts'
 import { brokerFamilies } from '../base/metrics/families/broker.ts'
 import { Histogram } from '../base/metrics/histogram.ts'
 import type { MetricWriter } from '../base/metrics/writer.ts'
@@ -289,6 +290,11 @@ export class BrokerNode {
   /** Whether a transaction that this broker coordinates is waiting for its markers. */
   get isWritingMarkers(): boolean {
     return this.transactions.isWritingMarkers
+  }
+
+  get metadataConflict(): MetadataConflict | null {
+    const { view } = this.context
+    return conflictSeenBy(this.config.nodeId, view.hold === 'conflict', view.image)
   }
 
   /** The metadata image, and the offset of the last record applied to it. */

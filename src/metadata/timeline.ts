@@ -59,6 +59,13 @@ export interface HeldBroker {
   readonly position: HistoryPosition | null
 }
 
+export interface MetadataConflict {
+  /** The brokers that have acted on changes which the metadata lacks. */
+  readonly brokers: readonly NodeId[]
+  /** The controller makes no changes. */
+  readonly isFrozen: boolean
+}
+
 interface Parsed {
   readonly text: string | undefined
   readonly timeline: Timeline
@@ -143,6 +150,13 @@ export function heldBrokerIn(name: string, value: string | null): (HeldBroker & 
 export function isFrozen(image: ClusterImage): boolean {
   for (const { reason } of heldBrokers(image).values()) if (reason === 'conflict') return true
   return false
+}
+
+/** The conflict as one broker sees it. The metadata does not list its own conflict if the controller runs Kafka or an older release. */
+export function conflictSeenBy(brokerId: NodeId, isInConflict: boolean, image: ClusterImage): MetadataConflict | null {
+  const brokers = new Set([...heldBrokers(image)].flatMap(([id, { reason }]) => (reason === 'waiting' ? [] : [id])))
+  if (isInConflict) brokers.add(brokerId)
+  return brokers.size === 0 ? null : { brokers: [...brokers].sort((a, b) => a - b), isFrozen: isFrozen(image) }
 }
 
 /** The ConfigRecord that stores the timeline. */

@@ -48,11 +48,12 @@ export class HealthSource {
     const status = isController && needsController ? await node.controllerStatus() : null
     const controller = status === null ? 'unresponsive' : this.controllerHealth(status)
     const voters = check === 'quorum' && status !== null && isVoter(status) ? await this.votersOf(status.quorum) : []
+    const needsBroker = check === 'ready' || check === 'in-sync' || (check === 'started' && !node.hasStarted)
     return evaluate(check, {
       nodeId: config.nodeId,
       hasStarted: node.hasStarted,
       isStopping: node.isStopping,
-      broker: check === 'ready' || check === 'in-sync' ? node.brokerStatus() : null,
+      broker: needsBroker ? node.brokerStatus() : null,
       controller: isController ? controller : null,
       voters,
       voterLagMsMax: config.controllerQuorumFetchTimeoutMs,

@@ -68,7 +68,8 @@ export class NodeRun {
     const [{ httpsCertificate, serveHttp }, { HealthSource }] = await Promise.all([import('./serve-http.ts'), import('./health-source.ts')])
     const health = new HealthSource(this.ports, this.config, this)
     const certificate = this.config.httpSslEnable ? await httpsCertificate(this.ports, this.config) : {}
-    const startedBroker = (): BrokerNode | null => (this.hasStarted ? this.broker : null)
+    // A broker that is held at start-up serves admin requests, so the console can show the conflict.
+    const startedBroker = (): BrokerNode | null => (this.hasStarted || this.brokerStatus()?.isHeld === true ? this.broker : null)
     const node: ServedNode & ConsoleNode = {
       config: this.config,
       ports: this.ports,

@@ -6,7 +6,7 @@ import type { HealthReport, TieredTopicHealth } from '../../protocol/health-fiel
 import type { UnreachableBroker } from '../../protocol/unreachable-brokers.ts'
 import type { QuorumReplica } from '../quorum.ts'
 import type { BlockedRepair } from '../../protocol/repair-fields.ts'
-import type { MetadataConflict } from './history-findings.ts'
+import type { MetadataConflict } from '../../metadata/timeline.ts'
 import type { MirrorHealth } from './mirror-findings.ts'
 
 export interface LogDirectoryState {

@@ -1,18 +1,11 @@
 // Reads and reports a conflict between the metadata and the brokers' disks (decision 0106).
-import type { NodeId } from '../../base/units.ts'
 import { conflictRemedy } from '../../metadata/quorum-recovery.ts'
+import type { MetadataConflict } from '../../metadata/timeline.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { apis } from '../../protocol/apis.ts'
 import { historyConflictField } from '../../protocol/metadata-history-fields.ts'
 import { brokersText } from '../history/wording.ts'
 import type { Problem } from './evaluate.ts'
-
-export interface MetadataConflict {
-  /** The brokers that have acted on changes which the metadata lacks. */
-  readonly brokers: readonly NodeId[]
-  /** The controller makes no changes. */
-  readonly isFrozen: boolean
-}
 
 /** Null without a conflict, and if the responding broker runs Kafka or an older release. */
 export async function readMetadataConflict(client: AdminClient): Promise<MetadataConflict | null> {

@@ -6,6 +6,7 @@ const broker: BrokerHealth = {
   state: 'running',
   hasSession: true,
   isIsolated: false,
+  isHeld: false,
   outOfSync: { count: 0, partitions: [] },
   offlineDirectories: 0,
 }
@@ -40,6 +41,14 @@ const cases: readonly (readonly [string, Partial<NodeHealth>, Record<string, str
   ],
   ['a node that shuts down', { isStopping: true }, { ready: 'shutting-down', 'in-sync': 'shutting-down' }],
   ['an isolated broker', { broker: { ...broker, isIsolated: true } }, { ready: 'broker-isolated', 'in-sync': 'broker-isolated' }],
+  ...[false, true].map(
+    (hasStarted) =>
+      [
+        `a broker that is held ${hasStarted ? 'after' : 'during'} its start`,
+        { hasStarted, broker: { ...broker, state: 'starting', isHeld: true } },
+        { ready: 'metadata-conflict', 'in-sync': 'metadata-conflict' },
+      ] as const,
+  ),
   ['a fenced broker', { broker: { ...broker, state: 'fenced' } }, { ready: 'broker-fenced', 'in-sync': 'broker-fenced' }],
   ['a broker outside an ISR', { broker: behind }, { 'in-sync': 'replicas-out-of-sync' }],
   [

@@ -1,4 +1,5 @@
 import { type Millis, NO_NODE, type NodeId, type Offset, type Timestamp } from '../../base/units.ts'
+import { conflictRemedy } from '../../metadata/quorum-recovery.ts'
 
 /**
  * The health checks, as pure functions of a node's state. A check passes when it finds no reason to fail.
@@ -9,6 +10,7 @@ import { type Millis, NO_NODE, type NodeId, type Offset, type Timestamp } from '
  *  3. `in-sync` looks only at this node's own replicas and metadata log. A lost node therefore never makes another one fail it, as long as
  *     the quorum has a leader.
  *  4. `quorum` fails when the other voters are not known to be a majority.
+ *  5. A held broker passes `started`. A restart would not end the conflict, and the operator needs the broker to end it.
  */
 export const healthChecks = ['live', 'started', 'ready', 'in-sync', 'quorum'] as const
 export type HealthCheck = (typeof healthChecks)[number]
@@ -20,6 +22,7 @@ export interface Reason {
     | 'shutting-down'
     | 'broker-fenced'
     | 'broker-isolated'
+    | 'metadata-conflict'
     | 'no-controller-session'
     | 'replicas-out-of-sync'
     | 'log-directory-offline'
@@ -37,6 +40,7 @@ export interface BrokerHealth {
   readonly state: 'starting' | 'fenced' | 'running' | 'shutting-down' | 'stopped'
   readonly hasSession: boolean
   readonly isIsolated: boolean
+  readonly isHeld: boolean
   readonly outOfSync: { readonly count: number; readonly partitions: readonly string[] }
   readonly offlineDirectories: number
 }
@@ -81,6 +85,10 @@ const isolated: Reason = {
   code: 'broker-isolated',
   message: 'The broker is cut off from the cluster, and sends its clients to other brokers. Check the network between the nodes.',
 }
+const conflict: Reason = {
+  code: 'metadata-conflict',
+  message: `The broker serves no partitions, because the metadata lacks changes that brokers have acted on. ${conflictRemedy}`,
+}
 const metadataBehind: Reason = {
   code: 'metadata-behind',
   message: 'The controller has not caught up with the quorum leader, or cannot reach it.',
@@ -96,7 +104,7 @@ export function evaluate(check: HealthCheck, node: NodeHealth): readonly Reason[
     case 'live':
       return []
     case 'started':
-      return node.hasStarted ? [] : [starting]
+      return node.hasStarted || node.broker?.isHeld === true ? [] : [starting]
     case 'ready':
       return lifecycleReasons(node) ?? readyReasons(node)
     case 'in-sync':
@@ -106,8 +114,9 @@ export function evaluate(check: HealthCheck, node: NodeHealth): readonly Reason[
   }
 }
 
-function lifecycleReasons({ hasStarted, isStopping }: NodeHealth): readonly Reason[] | null {
+function lifecycleReasons({ hasStarted, isStopping, broker }: NodeHealth): readonly Reason[] | null {
   if (isStopping) return [shuttingDown]
+  if (broker?.isHeld === true) return [conflict]
   return hasStarted ? null : [starting]
 }
 

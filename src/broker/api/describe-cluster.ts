@@ -1,4 +1,4 @@
-import { heldBrokers, isFrozen } from '../../metadata/timeline.ts'
+import { conflictSeenBy } from '../../metadata/timeline.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { historyConflictField } from '../../protocol/metadata-history-fields.ts'
 import type { Tagged } from '../../protocol/schema.ts'
@@ -42,12 +42,9 @@ export function describeClusterHandler(broker: BrokerContext): Handler<'describe
   }
 }
 
-/** The metadata does not list this broker's own conflict if the controller runs Kafka or an older release. */
 function conflictField(broker: BrokerContext): Tagged {
-  const brokers = new Set([...heldBrokers(broker.image)].flatMap(([id, { reason }]) => (reason === 'waiting' ? [] : [id])))
-  if (broker.hold?.() === 'conflict') brokers.add(broker.brokerId)
-  if (brokers.size === 0) return {}
-  return historyConflictField.write({ brokers: [...brokers].sort((a, b) => a - b), isFrozen: isFrozen(broker.image) })
+  const conflict = conflictSeenBy(broker.brokerId, broker.hold?.() === 'conflict', broker.image)
+  return conflict === null ? {} : historyConflictField.write(conflict)
 }
 
 function failed(errorCode: ErrorCode, errorMessage: string, endpointType: number): ResponseDraftOf<'describeCluster'> {

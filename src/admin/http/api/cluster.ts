@@ -153,6 +153,7 @@ function healthStateOf({ node, broker, caller }: RequestContext, probed: ProbeRe
     partitions,
     quorum: quorumStateOf(probed, node.config.zookeeper !== null),
     mirrors: visibleMirrors(probed.mirrors, caller),
+    metadataConflict: broker.metadataConflict,
     minIsr: new Map([...topics].map((topic) => [topic, broker.minIsrOf(topic)])),
   }
 }
