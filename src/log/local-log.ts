@@ -600,7 +600,10 @@ export class LocalLog {
   deleteOldestSegment(): void {
     const [oldest] = this.segmentList
     assert(oldest !== undefined && this.segmentList.length > 1, 'the active segment is never deleted')
-    this.failOnError(() => oldest.remove(this.ports.disk))
+    this.failOnError(() => {
+      this.options.beforeRemoval?.()
+      oldest.remove(this.ports.disk)
+    })
     this.segmentList.shift()
     this.invalidateReads()
     this.directoryUnsynced = true

@@ -13,6 +13,7 @@ import {
 import { CleanerCheckpoint } from './compaction/cleaner-checkpoint.ts'
 import { renamedPath, isDeletedName, isStrayName, isValidTopicName } from './directory-names.ts'
 import { DirectoryCheckpoints, type HighWatermarkOf, checkpointEntry } from './directory/checkpoint-files.ts'
+import { CheckpointMarker } from './directory/checkpoint-marker.ts'
 import { type DeletedMetadata, type DeletionManifest, encodeManifest, manifestName } from './directory/deletion-manifest.ts'
 import { FutureLogs } from './directory/future-logs.ts'
 import { type KeptLog, KeptLogs } from './directory/kept-logs.ts'
@@ -79,6 +80,8 @@ export class LogDirectory {
   private opened = false
   private abandoned = false
   private readonly checkpoints: DirectoryCheckpoints
+  private readonly checkpointMarker: CheckpointMarker
+  private brokerEpoch = -1
   private readonly cleanerCheckpoint: CleanerCheckpoint
   private readonly futureLogs: FutureLogs
   /** Serializes checkpoint writes. */
@@ -95,6 +98,7 @@ export class LogDirectory {
       ? parseMetaProperties(ports.disk.readSmall(this.identityPath).toString())
       : null
     this.checkpoints = new DirectoryCheckpoints(ports, options.path, this.hasLog)
+    this.checkpointMarker = new CheckpointMarker(ports.disk, options.path)
     this.strays = new StrayLogs(ports, options.shared.files, this.paths)
     this.kept = new KeptLogs(ports, options)
     this.setAside = new SetAsideLogs(ports, options.path, (path) => this.pendingDeletions.push(path))
@@ -135,6 +139,24 @@ export class LogDirectory {
   /** The broker epoch of the previous process if all its data is still here; -1 if data may have been lost. Valid after `openAll`. */
   get previousBrokerEpoch(): number {
     return this.markers.previousRun.brokerEpoch
+  }
+
+  /** The logs that the previous process left in this directory, and that are gone. Valid after `openAll`, until the first checkpoint. */
+  get missingLogs(): readonly string[] {
+    return this.cleanShutdown || this.isCheckpointCurrent ? this.checkpoints.missingLogs() : []
+  }
+
+  /** Whether the log has lost its last records since the previous process wrote them. Valid after `openAll`, until the first checkpoint. */
+  hasLostEnd(log: PartitionLog): boolean {
+    return log.validEndOffset < log.logEndOffset || (this.isCheckpointCurrent && this.endsBelowCheckpoint(log))
+  }
+
+  private get isCheckpointCurrent(): boolean {
+    return !this.cleanShutdown && this.checkpointMarker.wasLeftBy(this.previousBrokerEpoch)
+  }
+
+  private endsBelowCheckpoint(log: PartitionLog): boolean {
+    return log.logEndOffset < (this.checkpoints.offsetOf('highWatermarks', log.name) ?? 0)
   }
 
   /** Open logs by `topic-partition`. */
@@ -284,6 +306,7 @@ export class LogDirectory {
     const { name } = current
     const future = this.futureLogs.open.get(name)
     assert(future !== undefined && from.open.get(name) === current, 'the current log and its future log are both open')
+    this.checkpointMarker.beforeRemoval()
     const log = future.promote(current, this.paths.pathOf(name))
     this.futureLogs.forget(name)
     this.open.set(name, log)
@@ -294,7 +317,7 @@ export class LogDirectory {
 
   /** Like `remove`, for a future log. Throws DiskError. */
   removeFuture(topic: string, partition: number): void {
-    this.pendingDeletions.push(...this.futureLogs.remove(partitionName(topic, partition)))
+    this.queueDeletions(this.futureLogs.remove(partitionName(topic, partition)))
   }
 
   /** Like `quarantine`, for a future log whose source is gone. One that failed to open is deleted. Throws DiskError. */
@@ -310,7 +333,12 @@ export class LogDirectory {
 
   /** Like `remove`, for a log that a future log has replaced. Throws DiskError. */
   removeReplaced(topic: string, partition: number): void {
-    this.pendingDeletions.push(...this.futureLogs.removeReplaced(partitionName(topic, partition)))
+    this.queueDeletions(this.futureLogs.removeReplaced(partitionName(topic, partition)))
+  }
+
+  private queueDeletions(paths: readonly string[]): void {
+    this.pendingDeletions.push(...paths)
+    if (paths.length > 0) this.checkpointMarker.beforeRemoval()
   }
 
   /**
@@ -335,6 +363,7 @@ export class LogDirectory {
     const name = partitionName(topic, partition)
     const log = this.open.get(name)
     if (log === undefined && !this.closed.has(name)) return
+    this.checkpointMarker.beforeRemoval()
     this.open.delete(name)
     this.pendingRenames.set(name, log === undefined || keepWith === null ? null : this.writeManifest(log, keepWith))
     this.renameOrPostpone(name, log)
@@ -407,6 +436,7 @@ export class LogDirectory {
     this.prepareName(topic, partition)
     this.forget(name)
     const path = this.paths.pathOf(name)
+    this.checkpointMarker.beforeRemoval()
     this.checkpoints.restore(
       { topic, partition },
       { recoveryPoints: recoveryPoint, logStarts: logStartOffset, highWatermarks: highWatermark },
@@ -440,6 +470,7 @@ export class LogDirectory {
   quarantine(topic: string, partition: number, reason: SetAsideReason = 'corrupt'): void {
     const name = partitionName(topic, partition)
     const log = this.open.get(name)
+    this.checkpointMarker.beforeRemoval()
     if (log !== undefined) {
       log.abandon()
       this.setAside.addLog(log.directory, log, log, reason)
@@ -486,6 +517,7 @@ export class LogDirectory {
 
   /** Records the epoch with which the broker has registered (`ShutdownMarkers`). */
   markRunning(brokerEpoch: number): Promise<void> {
+    this.brokerEpoch = brokerEpoch
     return this.failure === null ? this.markers.markRunning(brokerEpoch) : Promise.resolve()
   }
 
@@ -543,10 +575,9 @@ export class LogDirectory {
 
   private async openFound(found: FoundLog, config: LogConfig): Promise<void> {
     const { topic, partition, path, isFuture } = found
-    const { cleanShutdown } = this
-    const how = isFuture
-      ? { onCorruption: this.options.onCorruption }
-      : { verifiesLogStart: cleanShutdown || this.previousBrokerEpoch >= 0 }
+    const { cleanShutdown, isCheckpointCurrent } = this
+    const copiedLogStart = this.checkpoints.copiedLogStart(partitionName(topic, partition))
+    const how = isFuture ? { onCorruption: this.options.onCorruption } : { copiedLogStart, isCheckpointCurrent }
     const open = (): Promise<PartitionLog> => this.openLog(() => path, topic, partition, null, config, { cleanShutdown, ...how })
     if (isFuture) await this.futureLogs.addFound(partitionName(topic, partition), path, open)
     else this.keep(await open())
@@ -566,7 +597,7 @@ export class LogDirectory {
     partition: number,
     topicId: Uuid | null,
     config: LogConfig,
-    overrides: Partial<Pick<PartitionLogOptions, 'cleanShutdown' | 'onCorruption' | 'verifiesLogStart'>>,
+    overrides: Partial<Pick<PartitionLogOptions, 'cleanShutdown' | 'onCorruption' | 'copiedLogStart' | 'isCheckpointCurrent'>>,
   ): Promise<PartitionLog> {
     const name = partitionName(topic, partition)
     const options: Omit<PartitionLogOptions, 'directory'> = {
@@ -588,6 +619,7 @@ export class LogDirectory {
       cleanedOffset: this.cleanerCheckpoint.offsetOf(name),
       beforeLoweringRecoveryPoint: (recoveryPoint) => this.guardNow(() => this.checkpoints.lowerRecoveryPoint(name, recoveryPoint)),
       beforeLoweringCleanedOffset: (offset) => this.cleanerCheckpoint.lower(name, offset),
+      beforeRemoval: () => this.checkpointMarker.beforeRemoval(),
       ...overrides,
     }
     // An I/O error here takes the directory offline. If the log merely stayed closed, nothing would notice the missing replica.
@@ -615,7 +647,16 @@ export class LogDirectory {
     this.checkOnline()
     // A log start offset may have risen between two slices, and its checkpoint must not be ahead of the epochs.
     for (const log of this.live()) if (log.logStartOffset !== (this.checkpoints.offsetOf('logStarts', log.name) ?? 0)) log.saveEpochs()
-    await this.guard(this.checkpoints.write(this.live(), highWatermarkOf))
+    await this.guard(this.writeAndMarkCheckpoints(highWatermarkOf))
+  }
+
+  private async writeAndMarkCheckpoints(highWatermarkOf: HighWatermarkOf): Promise<void> {
+    const { checkpoints, checkpointMarker } = this
+    const { removals } = checkpointMarker
+    await checkpoints.write(this.live(), highWatermarkOf)
+    if (this.abandoned || checkpointMarker.removals !== removals || checkpointMarker.isWrittenFor(this.brokerEpoch)) return
+    if (checkpoints.missingLogs().length === 0 && !this.live().some((it) => this.endsBelowCheckpoint(it)))
+      checkpointMarker.write(this.brokerEpoch)
   }
 
   private async saveEpochs(): Promise<void> {
@@ -631,6 +672,7 @@ export class LogDirectory {
     disk.descriptors.waitingIfShort(() => {
       this.checkpoints.load()
       this.cleanerCheckpoint.load()
+      this.checkpointMarker.consume()
     })
     const { clean } = await this.markers.consume()
     if (clean) await this.guard(disk.syncDirectory(this.path))

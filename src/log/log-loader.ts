@@ -88,23 +88,24 @@ export async function loadLog(ports: LogPorts, options: PartitionLogOptions, isN
   }
 }
 
-async function loadInto(producers: ProducerState, ports: LogPorts, options: PartitionLogOptions, isNew: boolean): Promise<LoadedLog> {
+async function loadInto(producers: ProducerState, ports: LogPorts, stored: PartitionLogOptions, isNew: boolean): Promise<LoadedLog> {
   const { disk } = ports
-  const { directory } = options
-  const files = options.shared.files
+  const { directory } = stored
+  const files = stored.shared.files
   const now = ports.clock.wall()
-  const namesBefore = options.cleanShutdown ? disk.list(directory).join() : null
+  const namesBefore = stored.cleanShutdown ? disk.list(directory).join() : null
   const names = isNew ? new Set<string>() : cleanUpLeftovers(disk, files, directory)
   const segments = segmentBases(names).map((base) => Segment.load(files, disk, directory, base, names, now))
-  const epochs = readEpochs(ports, options, names)
+  const epochs = readEpochs(ports, stored, names)
+  const options = withVerifiedLogStart(ports, stored, epochs)
   const snapshots = new ProducerSnapshots(disk, directory, names)
   const hasPrefix = names.has(prefixFileName) || names.has(prefixMarkerName)
   const isMarked = (segment: Segment): boolean => names.has(corruptMarkerOf(segment.logPath).slice(directory.length + 1))
-  const placeholder = hasPrefix ? null : maybeReplaceLostSegments(ports, options, segments, epochs)
-  const prefix = hasPrefix ? loadPrefix(ports, options, { segments, epochs, snapshots }) : null
-  const knownEpochs = withPrefixEpochs(prefix, epochs ?? [])
   const isKafkas = !options.cleanShutdown && options.pageCacheSurvived === true && isLeftOpenByKafka(segments.at(-1))
   if (isKafkas) options.onLeftOpenByKafka?.()
+  const placeholder = hasPrefix || isKafkas ? null : maybeReplaceLostSegments(ports, options, segments, epochs)
+  const prefix = hasPrefix ? loadPrefix(ports, options, { segments, epochs, snapshots }) : null
+  const knownEpochs = withPrefixEpochs(prefix, epochs ?? [])
   const recovery: Recovery = {
     ports,
     options,
@@ -115,10 +116,7 @@ async function loadInto(producers: ProducerState, ports: LogPorts, options: Part
     corruptRanges: [],
     segments,
     prefix,
-    logStartOffset: Math.max(
-      hasPrefix ? options.logStartOffset : verifiedLogStart(ports, options, epochs),
-      prefix?.logStartOffset ?? segments[0]?.baseOffset ?? 0,
-    ),
+    logStartOffset: Math.max(options.logStartOffset, prefix?.logStartOffset ?? segments[0]?.baseOffset ?? 0),
     logEndOffset: segments[0]?.baseOffset ?? 0,
     recoveryPoint: options.recoveryPoint,
     epochs: new LeaderEpochCache(knownEpochs),
@@ -174,21 +172,22 @@ function readEpochs(ports: LogPorts, options: PartitionLogOptions, names: Readon
 }
 
 /**
- * The log start offset checkpoint has no checksum, and a digit that raises it would delete records. The first leader epoch starts at the log
- * start offset and is saved earlier, so it cannot be lower unless a power failure has lost that write.
+ * The log start offset checkpoint has no checksum, and a digit that raises it would delete records. Its copy confirms it. Kafka and
+ * earlier releases write no copy, but the first leader epoch starts at the log start offset too.
  */
-function verifiedLogStart(ports: LogPorts, options: PartitionLogOptions, epochs: readonly EpochStart[] | null): Offset {
+function withVerifiedLogStart(ports: LogPorts, options: PartitionLogOptions, epochs: readonly EpochStart[] | null): PartitionLogOptions {
   const { logStartOffset, directory } = options
-  const confirmed = epochs?.[0]?.startOffset ?? logStartOffset
-  if (options.verifiesLogStart !== true || confirmed >= logStartOffset) return logStartOffset
+  const confirmed = Math.max(options.copiedLogStart ?? logStartOffset, epochs?.[0]?.startOffset ?? 0)
+  if (confirmed >= logStartOffset) return options
   const message = `The checkpointed log start offset ${logStartOffset} of ${directory} does not match its ${epochFileName}. Keeping the records from offset ${confirmed} on.`
   ports.log.write('warn', 'checkpoint-unreadable', message)
-  return confirmed
+  return { ...options, logStartOffset: confirmed }
 }
 
 /**
- * After a clean shutdown, both checkpoints name the log start offset. If the first segment begins later, the oldest ones were lost, and
- * followers would delete their copies. An empty segment takes their place, which recovery then finds too short. Throws DiskError.
+ * If no segment was deleted since the last checkpoint, both checkpoints name the log start offset. A first segment that begins later shows
+ * that the oldest ones were lost, and followers would delete their copies. An empty segment takes their place, which recovery then finds
+ * too short. Throws DiskError.
  */
 function maybeReplaceLostSegments(
   ports: LogPorts,
@@ -197,7 +196,8 @@ function maybeReplaceLostSegments(
   epochs: readonly EpochStart[] | null,
 ): Segment | null {
   const { logStartOffset, shared, directory } = options
-  const isVerified = options.onCorruption === 'keep' && options.cleanShutdown && epochs?.[0]?.startOffset === logStartOffset
+  const isCurrent = options.cleanShutdown || options.isCheckpointCurrent === true
+  const isVerified = options.onCorruption === 'keep' && isCurrent && epochs?.[0]?.startOffset === logStartOffset
   if (!isVerified || (options.cleanedOffset ?? null) !== null || (segments[0]?.baseOffset ?? 0) <= logStartOffset) return null
   const placeholder = Segment.create(shared.files, directory, logStartOffset, ports.clock.wall(), true)
   segments.unshift(placeholder)

@@ -207,3 +207,10 @@ test('TS-7: a transaction that spans both tiers is aborted in both', async () =>
   removeFiles(world, /snapshot|txn/)
   assert.deepEqual(await abortedAt(await world.open({ cleanShutdown: true, recoveryPoint: 3 }), 1), ['7:0-2'])
 })
+
+test('a checkpointed log start offset counts only as far as its copy confirms it', async () => {
+  const { world, log } = await tieredLog()
+  await log.deleteLocalSegmentsBelow(5)
+  await log.close()
+  assert.deepEqual(offsetsOf(await world.open({ logStartOffset: 7, copiedLogStart: 1 })), [1, 4, 8])
+})

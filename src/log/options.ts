@@ -49,8 +49,12 @@ export interface PartitionLogOptions {
   readonly verifyAll?: boolean
   /** The handling of invalid bytes that no crash explains: reject with CorruptLogError, open the log around them, or truncate as Kafka does. */
   readonly onCorruption: 'refuse' | 'keep' | 'truncate'
-  /** The leader epoch checkpoint is at least as recent as `logStartOffset`, and can confirm it. */
-  readonly verifiesLogStart?: boolean
+  /** If given, a higher `logStartOffset` counts only as far as the leader epoch checkpoint confirms it. */
+  readonly copiedLogStart?: Offset
+  /** The previous process crashed, but had removed nothing since its last checkpoint (`CheckpointMarker`). */
+  readonly isCheckpointCurrent?: boolean
+  /** Called before a truncation or the deletion of a segment. Throws DiskError. */
+  readonly beforeRemoval?: () => void
   /**
    * The machine has not rebooted since the log was last written. Invalid bytes can then be a torn write only at the very end of the log
    * (`isTornWrite`).

@@ -374,7 +374,12 @@ export class PartitionLog {
 
   private truncate(work: () => void): void {
     const { local } = this
-    local.guarded(() => local.failOnError(() => local.ports.disk.descriptors.waitingIfShort(work)))
+    local.guarded(() =>
+      local.failOnError(() => {
+        local.options.beforeRemoval?.()
+        local.ports.disk.descriptors.waitingIfShort(work)
+      }),
+    )
   }
 
   /** LeaderEpochFileCache.endOffsetFor */

@@ -21,3 +21,9 @@ export const historyConflictField = new PrivateField('HistoryConflict', 21_002, 
   /** The controller makes no changes. */
   isFrozen: bool('0+'),
 })
+
+/**
+ * In BrokerRegistration and BrokerHeartbeat requests: the offset of the position that the process has written to all its log directories,
+ * or -1. A later process that finds an older position runs on a restored disk.
+ */
+export const storedPositionField = new PrivateField('StoredPosition', 21_503, { offset: int64('0+') })

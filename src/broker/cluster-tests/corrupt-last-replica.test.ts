@@ -130,17 +130,30 @@ test('the corrupt records of a compacted topic can be deleted, and no others', a
   assert.deepEqual(await readEach(world, 3, count), expected(3, count))
 })
 
-test('a missing oldest segment is corruption, and not a deletion', async () => {
+for (const how of ['stop', 'kill'] as const)
+  test(`after a ${how}, a missing oldest segment is corruption, and not a deletion`, async () => {
+    const world = await setUp(1, { 'segment.ms': '1000' })
+    await world.clock.advance(2_000)
+    await produce(world, count)
+    const { disk } = world.node(2)
+    const backup = Buffer.from(disk.readSmall(segment))
+    await world.clock.advance(6_000)
+    await restart(world, how, () => disk.remove(segment))
+    assert.deepEqual(await readEach(world, count - 1, count + 1), [null, valueAt(count)])
+    assert.match(await problemsOf(world), /^replica-corrupt: .* at offsets 0 to 5 /)
+    await restart(world, 'stop', () => disk.replaceSmallSync(segment, backup))
+    assert.deepEqual(await readEach(world, 0, count + 1), expected(0, count + 1))
+  })
+
+test('a segment that was deleted just before a kill is not missed', async () => {
   const world = await setUp(1, { 'segment.ms': '1000' })
   await world.clock.advance(2_000)
   await produce(world, count)
-  const { disk } = world.node(2)
-  const backup = Buffer.from(disk.readSmall(segment))
-  await restart(world, 'stop', () => disk.remove(segment))
-  assert.deepEqual(await readEach(world, count - 1, count + 1), [null, valueAt(count)])
-  assert.match(await problemsOf(world), /^replica-corrupt: .* at offsets 0 to 5 /)
-  await restart(world, 'stop', () => disk.replaceSmallSync(segment, backup))
-  assert.deepEqual(await readEach(world, 0, count + 1), expected(0, count + 1))
+  await world.clock.advance(6_000)
+  await deleteBefore(world, count)
+  await restart(world, 'kill')
+  assert.equal(world.node(2).disk.exists(segment), false)
+  assert.equal(await problemsOf(world), '')
 })
 
 test('a restored file ends the corruption', async () => {
@@ -193,6 +206,7 @@ test('a digit that raises the checkpointed log start offset deletes nothing', as
   for (const [how, digit] of [
     ['stop', 4],
     ['kill', 9],
+    ['power loss', 5],
   ] as const) {
     await restart(world, how, () =>
       disk.replaceSmallSync(

@@ -208,3 +208,65 @@ test('health warns after a sole replica has lost power, but not after a kill or 
     assert.deepEqual([healthy, warnings.map((it) => [it.kind, ...it.partitions])], [true, power ? [['unclean-recovery', 't-0']] : []])
   }
 })
+
+async function assertWarnings(world: ClusterWorld, expected: readonly string[]): Promise<void> {
+  await world.until(() => world.leaderOf('t', 0) >= 0, 20_000)
+  const { healthy, warnings } = await healthOf(world)
+  assert.deepEqual([healthy, warnings.map((it) => it.kind)], [true, expected])
+}
+
+for (const path of ['/data/t-0', `/data/t-0/${'0'.repeat(20)}.log`]) {
+  test(`health warns if ${path} of a sole replica is removed after a kill`, async () => {
+    const { world, ids } = await setUp({ replicas: 1 })
+    await world.clock.advance(6_000)
+    world.kill(2)
+    const { disk } = world.node(2)
+    if (disk.isDirectory(path)) disk.removeTree(path)
+    else disk.remove(path)
+    await start(world, ids)
+    await assertWarnings(world, ['unclean-recovery'])
+  })
+}
+
+test('a topic that was deleted just before a kill is not missed', async () => {
+  const { world, ids } = await setUp({ replicas: 1 })
+  await createTopic(world, 'u', 2)
+  await world.run(world.client().produce({ topic: 'u', partition: 0 }, [{ value: Buffer.from('a') }], { timeoutMs: requestMs }))
+  await world.clock.advance(6_000)
+  const { disk } = world.node(2)
+  await ask(world, 1, apis.deleteTopics, { topics: [{ name: 'u' }], timeoutMs: requestMs })
+  await world.until(() => !disk.exists('/data/u-0'), 1_000)
+  world.kill(2)
+  assert.match(disk.readSmall('/data/replication-offset-checkpoint').toString(), /^u 0 1$/m)
+  await start(world, ids)
+  await assertWarnings(world, [])
+})
+
+test('health warns if a sole replica starts from a block-level snapshot with its markers', async () => {
+  const { world, ids } = await setUp({ replicas: 1 })
+  const { disk } = world.node(2)
+  const image = imageOf(disk, '/data')
+  const stamp = disk.stampOf('/data/meta.properties')
+  await produce(world, 'late')
+  await createTopic(world, 'u', 1)
+  await world.clock.advance(1_000)
+  await world.stop(2)
+  restoreImage(disk, '/data', image)
+  disk.stampOf = () => stamp
+  await start(world, ids)
+  await assertWarnings(world, ['unclean-recovery'])
+})
+
+for (const how of ['stop', 'kill'] as const) {
+  test(`a directory that is copied after a ${how} comes back with a passing health`, async () => {
+    const { world, ids } = await setUp({ replicas: 1 })
+    await world.clock.advance(6_000)
+    if (how === 'stop') await world.stop(2)
+    else world.kill(2)
+    const { disk } = world.node(2)
+    restoreImage(disk, '/data', imageOf(disk, '/data'))
+    await start(world, ids)
+    await assertRecords(world, ids, ['early'])
+    await assertWarnings(world, how === 'stop' ? [] : ['unclean-recovery'])
+  })
+}

@@ -3,7 +3,7 @@ import { NO_OFFSET, type Offset } from '../../base/units.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { conflictRemedy, lossCheckKey } from '../../metadata/quorum-recovery.ts'
 import { type HistoryPosition, positionOf, verify } from '../../metadata/timeline.ts'
-import { historyPositionField } from '../../protocol/metadata-history-fields.ts'
+import { historyPositionField, storedPositionField } from '../../protocol/metadata-history-fields.ts'
 import type { Tagged } from '../../protocol/schema.ts'
 import type { BrokerContext } from '../broker-context.ts'
 import type { MetadataView } from './metadata-view.ts'
@@ -36,9 +36,10 @@ export class HistoryCheck {
     this.isPositionOutdated = previousBrokerEpoch > (this.position?.offset ?? NO_OFFSET)
   }
 
-  /** The tagged field for registrations and heartbeats. */
+  /** The tagged fields for registrations and heartbeats. */
   field(others: Tagged): Tagged {
-    return historyPositionField.write({ positions: this.position === null ? [] : [this.position], acceptsLoss: this.acceptsLoss }, others)
+    const stored = storedPositionField.write({ offset: Math.min(...this.files.map((it) => it.writtenOffset)) }, others)
+    return historyPositionField.write({ positions: this.position === null ? [] : [this.position], acceptsLoss: this.acceptsLoss }, stored)
   }
 
   /** Whether the broker may act on an image whose history ends before `endOffset`. If so, this sets the view's `continuity`. */

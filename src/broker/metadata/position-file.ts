@@ -1,6 +1,6 @@
 import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
 import { DiskError, type Ports, type Timer } from '../../base/ports.ts'
-import type { Millis } from '../../base/units.ts'
+import { type Millis, NO_OFFSET, type Offset } from '../../base/units.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import { formatPosition, type HistoryPosition, parsePosition } from '../../metadata/timeline.ts'
 import { crc32c } from '../../protocol/records/crc32c.ts'
@@ -19,6 +19,8 @@ const warningIntervalMs: Millis = 60_000
  * is missing or too old never causes a false conflict.
  */
 export class PositionFile {
+  /** The offset of the last position that this process has written. */
+  writtenOffset: Offset = NO_OFFSET
   private readonly ports: Pick<Ports, 'clock' | 'disk' | 'log'>
   private readonly directory: LogDirectory
   private readonly path: string
@@ -62,6 +64,7 @@ export class PositionFile {
     } catch (error) {
       return this.onFailed(error)
     }
+    this.writtenOffset = position.offset
     this.isDirty = true
     this.maybeScheduleSync()
   }

@@ -1,6 +1,5 @@
 import { DiskError, type Ports } from '../../base/ports.ts'
-import { type Offset, partitionName, type Uuid } from '../../base/units.ts'
-import { CheckpointError, parseOffsets } from '../../log/checkpoints.ts'
+import { type Offset, type Uuid } from '../../base/units.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import { writeSmall } from '../../log/small-file.ts'
 import { INCOMPLETE_DISK_EPOCH, randomPartOf, saltedLineage } from '../../metadata/incarnation.ts'
@@ -39,7 +38,7 @@ export function verifyPreviousRun(deps: Deps, directories: readonly LogDirectory
     .map((directory) => ({ directory, last: readStart(deps, directory), stamp: disk.stampOf?.(`${directory.path}/meta.properties`) ?? '' }))
   const repeated = previousBrokerEpoch < 0 ? undefined : online.find((it) => it.last?.previousBrokerEpoch === previousBrokerEpoch)?.last
   const causes = online.flatMap(({ directory, last, stamp }) => {
-    const cause = replacement(deps, directory, last, stamp) ?? lostRecords(deps, directory, directories)
+    const cause = replacement(deps, directory, last, stamp) ?? lostRecords(directory, directories)
     return cause === null ? [] : `${directory.path} ${cause}`
   })
   const isIncomplete = causes.length > 0 || repeated?.isIncomplete === true
@@ -72,18 +71,10 @@ function differ(one: string, other: string, isSameBoot: boolean): boolean {
   return isSameBoot && device !== '' && otherDevice !== '' && device !== otherDevice
 }
 
-function lostRecords(deps: Deps, directory: LogDirectory, all: readonly LogDirectory[]): string | null {
-  for (const it of directory.logs.values()) if (it.validEndOffset < it.logEndOffset) return `has lost the last records of ${it.name}`
-  // After a crash, the checkpoint can still list a log that was deleted.
-  const text = directory.cleanShutdown ? readIfPresent(deps, `${directory.path}/recovery-point-offset-checkpoint`) : null
-  try {
-    const names = text === null ? [] : parseOffsets(text).flatMap((it) => (it.offset > 0 ? partitionName(it.topic, it.partition) : []))
-    const missing = names.find((name) => !all.some((it) => it.failure !== null || it.holds(name) || it.hasFuture(name)))
-    return missing === undefined ? null : `has lost the log of ${missing}`
-  } catch (error) {
-    if (!(error instanceof CheckpointError)) throw error
-    return null
-  }
+function lostRecords(directory: LogDirectory, all: readonly LogDirectory[]): string | null {
+  for (const it of directory.logs.values()) if (directory.hasLostEnd(it)) return `has lost the last records of ${it.name}`
+  const missing = directory.missingLogs.find((name) => !all.some((it) => it.failure !== null || it.holds(name) || it.hasFuture(name)))
+  return missing === undefined ? null : `has lost the log of ${missing}`
 }
 
 function pathOf(directory: LogDirectory): string {

@@ -14,6 +14,9 @@ const fileNames = {
 /** Returns a log's entry for replication-offset-checkpoint, or null to keep the stored entry. */
 export type HighWatermarkOf = (log: PartitionLog) => Offset | null
 
+/** Kafka's format has no room for a checksum, so a second file repeats the log start offsets above 0. */
+const logStartsCopyName = '.odradek_log_starts'
+
 export type Checkpoint = keyof typeof fileNames
 
 /** An unchanged file is rewritten after this time, so that an idle broker also detects a disk that rejects writes. */
@@ -40,6 +43,7 @@ interface PendingWrite {
  *    deletion takes effect. The only exception is a corrupt log that failed to open (`markCorrupt`).
  * 2. A log's entries are kept while the log exists, even if it failed to open. The next startup needs the recovery point to distinguish
  *    corruption or data loss from a torn write.
+ * 3. A log start offset rises in the copy first.
  */
 export class DirectoryCheckpoints {
   private readonly ports: LogPorts
@@ -55,6 +59,7 @@ export class DirectoryCheckpoints {
   private readonly written = new Map<Checkpoint, Offsets & { readonly at: Millis }>()
   /** Counts lowered entries, so that a write in progress can detect that its content is stale. */
   private lowerings = 0
+  private logStartsCopy: ReadonlyMap<string, CheckpointedOffset> = new Map()
 
   /** `hasLog` reports whether the directory holds a log of that name, open or not. */
   constructor(ports: LogPorts, directory: string, hasLog: (name: string) => boolean) {
@@ -70,10 +75,22 @@ export class DirectoryCheckpoints {
       logStarts: readOffsets(this.ports, this.pathOf('logStarts')),
       highWatermarks: readOffsets(this.ports, this.pathOf('highWatermarks')),
     }
+    this.logStartsCopy = readOffsets(this.ports, `${this.directory}/${logStartsCopyName}`)
   }
 
   offsetOf(checkpoint: Checkpoint, name: string): Offset | undefined {
     return this.stored[checkpoint].get(name)?.offset
+  }
+
+  /** Below the checkpoint's entry if a digit has changed there, or if Kafka or an earlier release has raised it. */
+  copiedLogStart(name: string): Offset {
+    return this.logStartsCopy.get(name)?.offset ?? 0
+  }
+
+  /** The logs that had records at the last checkpoint, and that the directory no longer holds. */
+  missingLogs(): readonly string[] {
+    const entries = [...this.stored.recoveryPoints, ...this.stored.highWatermarks]
+    return entries.flatMap(([name, { offset }]) => (offset > 0 && !this.hasLog(name) ? name : []))
   }
 
   /** Brings all three files up to date durably. Rejects with DiskError. */
@@ -84,12 +101,21 @@ export class DirectoryCheckpoints {
       ...this.prepareWrite('logStarts', logs, (log) => log.logStartOffset),
       ...this.prepareWrite('highWatermarks', logs, highWatermarkOf),
     ]
+    if (due.some((it) => it.checkpoint === 'logStarts')) await this.maybeCopyLogStarts()
     for (const { checkpoint, content } of due) {
       const at = this.ports.clock.mono()
       await this.ports.disk.replaceSmall(this.pathOf(checkpoint), this.textOf(checkpoint))
       if (this.lowerings === lowerings) this.written.set(checkpoint, { ...content, at })
     }
     if (this.lowerings !== lowerings) this.writeNow('recoveryPoints')
+  }
+
+  private async maybeCopyLogStarts(): Promise<void> {
+    const raised = new Map([...this.stored.logStarts].filter(([, it]) => it.offset > 0))
+    const copy = this.logStartsCopy
+    if (raised.size === copy.size && [...raised].every(([name, it]) => copy.get(name)?.offset === it.offset)) return
+    await this.ports.disk.replaceSmall(`${this.directory}/${logStartsCopyName}`, formatOffsets([...raised.values()]))
+    this.logStartsCopy = raised
   }
 
   /**

@@ -5,7 +5,7 @@ import { hasCordonedDirectories } from '../../../metadata/metadata-version.ts'
 import { heldBrokers, isFrozen, locate, timelineOf, verify } from '../../../metadata/timeline.ts'
 import { busyPartitionsField } from '../../../protocol/busy-partitions.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { heldBrokerField, historyPositionField } from '../../../protocol/metadata-history-fields.ts'
+import { heldBrokerField, historyPositionField, storedPositionField } from '../../../protocol/metadata-history-fields.ts'
 import { unreachableBrokersOf } from '../../../protocol/unreachable-brokers.ts'
 import { excludedBrokersField } from '../../../protocol/excluded-brokers.ts'
 import { holdBroker } from '../cluster/history-conflicts.ts'
@@ -43,6 +43,8 @@ export function heartbeatOnThisHistory(state: ControllerState, now: Millis, requ
   if (broker === undefined || broker.epoch !== request.brokerEpoch || heldBrokers(state.image).has(broker.id))
     return { errorCode: ErrorCode.STALE_BROKER_EPOCH, shouldShutDown: false }
   state.sessions.touch(now, broker, request.currentMetadataOffset)
+  const stored = storedPositionField.read(request)
+  if (stored !== null) state.historyReports.storedPositions.set(broker.id, { brokerEpoch: broker.epoch, offset: stored.offset })
   if (isFrozen(state.image))
     return {
       errorCode: ErrorCode.NONE,

@@ -64,7 +64,7 @@ export function registerBroker(state: ControllerState, now: Millis, request: Req
     removeFromIsrs(state, request.brokerId, [...state.index.inIsrOf(request.brokerId)].filter(kept), out)
     const lost = isrOrElrPartitions(state, request.brokerId).filter((it) => !kept(it))
     removeAfterDataLoss(state, request.brokerId, lost, out)
-    if (existing !== undefined && !keptAllData(existing, request, context)) skipProducerIds(state, request.brokerId, epoch, out)
+    if (existing !== undefined && !keptAllData(state, existing, request, context)) skipProducerIds(state, request.brokerId, epoch, out)
   }
   if (held.has(request.brokerId)) out.add('config', heldBrokerRecord(request.brokerId, null))
   state.sessions.touch(now, { id: request.brokerId, epoch, features: request.features }, NO_OFFSET)
@@ -114,7 +114,7 @@ function retainedPartitions(
   context: RequestContext,
 ): (partition: PartitionKey) => boolean {
   if (existing === undefined) return () => false
-  const all = keptAllData(existing, request, context)
+  const all = keptAllData(state, existing, request, context)
   // A broker that names another epoch was restored from a copy, which lacks records that it had flushed.
   const flushesFirst = isOdradekBroker(existing.features) && request.previousBrokerEpoch === NO_OFFSET
   return (partition) => hasDirectoryOf(state, request, existing, partition) && (all || (flushesFirst && isDurable(state, partition)))
@@ -136,9 +136,17 @@ function hasDirectoryOf(
  * From v3, a broker that lost no data sends the epoch of its previous registration. Unlike Kafka, an incarnation of the same lineage also
  * qualifies: it covers a broker that never learned that epoch.
  */
-function keptAllData(existing: BrokerImage, request: Request, context: RequestContext): boolean {
+function keptAllData(state: ControllerState, existing: BrokerImage, request: Request, context: RequestContext): boolean {
+  if (hasOlderPosition(state, existing, request)) return false
   if (isSameLineage(existing.incarnationId, request.incarnationId)) return true
   return context.version >= 3 && existing.epoch === request.previousBrokerEpoch
+}
+
+/** Recognizes a block-level snapshot of a running broker, whose markers name the right epoch. */
+function hasOlderPosition({ historyReports }: ControllerState, existing: BrokerImage, request: Request): boolean {
+  const stored = historyReports.storedPositions.get(existing.id)
+  const position = historyPositionField.read(request)?.positions[0]
+  return position !== undefined && stored?.brokerEpoch === existing.epoch && position.offset < stored.offset
 }
 
 /** Whether the broker's disks show that this metadata is stale, or that the cluster was re-created. The broker would remove its logs. */

@@ -1,5 +1,5 @@
 // The controller's part in verifying the history of the metadata (decision 0106).
-import { type Millis, NEVER, NO_NODE, type NodeId } from '../../../base/units.ts'
+import { type Millis, NEVER, NO_NODE, type NodeId, type Offset } from '../../../base/units.ts'
 import { type BrokerImage, brokerToRecord } from '../../../metadata/brokers-image.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
 import { recoveryGaps, recoveryOffsetOf } from '../../../metadata/quorum-recovery.ts'
@@ -45,6 +45,8 @@ export class HistoryReports {
   private readonly heldAt = new Map<NodeId, Millis>()
   /** The brokers whose last heartbeat proved that they run on this history. */
   readonly confirming = new Set<NodeId>()
+  /** From each broker's last heartbeat (`storedPositionField`). Unlike a session, it outlasts a shutdown. */
+  readonly storedPositions = new Map<NodeId, { readonly brokerEpoch: Offset; readonly offset: Offset }>()
   private activatedAt: Millis = 0
 
   constructor(image: ClusterImage) {
@@ -53,6 +55,7 @@ export class HistoryReports {
 
   begin(now: Millis): void {
     this.heldAt.clear()
+    this.storedPositions.clear()
     this.confirming.clear()
     this.activatedAt = now
   }
