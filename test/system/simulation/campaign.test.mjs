@@ -35,6 +35,19 @@ test(`${Math.ceil(seeds / 5)} ZooKeeper-mode clusters survive node and ensemble 
   assert.equal(status, 0, out)
 })
 
+for (const [quorum, count] of [
+  ['kraft', seeds],
+  ['zookeeper', Math.ceil(seeds / 3)],
+]) {
+  test(`${count} ${quorum} clusters keep their records through restores, missing volumes and power losses`, async (t) => {
+    const { status, out } = await simulate('--workload', 'restores', '--quorum', quorum, '--seeds', String(count))
+    const totals = out.trimEnd().split('\n').at(-1) ?? ''
+    t.diagnostic(totals)
+    assert.equal(status, 0, out)
+    assert.match(totals, /\d+ unclean recoveries/)
+  })
+}
+
 test('--explain prints a description of the run, a legend and the timeline', async () => {
   const { status, out } = await simulate('--seed', '1', '--explain')
   assert.equal(status, 0, out)
