@@ -3,6 +3,7 @@ import type { Millis } from '../../../base/units.ts'
 import { connectProblems } from './advice.ts'
 import { type ConnectString } from './connect-string.ts'
 import { responseBytesMax, requestBytesMax, requestsWaitingMax, type ZooKeeperOptions, type ZooKeeperPorts } from './options.ts'
+import { RefusedHandshakes } from './refused-handshakes.ts'
 import { SaslLogin } from './sasl-login.ts'
 import { ServerList } from './server-list.ts'
 import { type Outstanding, ServerLink, type ServerLinkEvents } from './server-link.ts'
@@ -28,7 +29,7 @@ const closeMsMax: Millis = 1_000
  * A ZooKeeper session, which outlives its connections.
  *
  *   new → connecting (dial, handshake, SASL login) → preparing (only the first time) → connected → connecting (connection lost) → …
- *   any state → ended (closed, reported as expired by a server, or authentication failed)
+ *   any state → ended (closed, reported as expired by a server, ahead of a restored ensemble, or authentication failed)
  *
  * Requests are queued while the session is not connected. A request in flight on a lost connection fails with `connectionLoss` and is not
  * resent. A write on a lost connection is never executed after a write on the next one, because the leader rejects writes from a server
@@ -48,6 +49,7 @@ export class Session {
   private readonly options: ZooKeeperOptions
   private readonly events: SessionEvents
   private readonly servers: ServerList
+  private readonly refusals: RefusedHandshakes
   private watched = new Watched()
   private state: 'new' | 'connecting' | 'preparing' | 'connected' | 'ended' = 'new'
   private isPrepared = false
@@ -65,11 +67,16 @@ export class Session {
     this.options = options
     this.events = events
     this.servers = new ServerList(servers, ports.entropy)
+    this.refusals = new RefusedHandshakes(servers.length)
     this.sasl = options.sasl === undefined ? null : new SaslLogin(options.sasl, ports.entropy)
   }
 
   get expiresAt(): Millis {
     return this.timeoutMs === 0 ? 0 : this.acknowledgedAt + this.timeoutMs
+  }
+
+  private get hasTimedOut(): boolean {
+    return this.lastZxid > 0n && this.ports.clock.mono() > this.expiresAt
   }
 
   start(): void {
@@ -156,7 +163,7 @@ export class Session {
       return connection.destroy()
     }
     const handshake = {
-      lastZxidSeen: this.lastZxid,
+      lastZxidSeen: this.refusals.startAttempt(this.hasTimedOut) === 'probe' ? 0n : this.lastZxid,
       timeoutMs: Math.round(this.options.sessionTimeoutMs),
       sessionId: this.sessionId,
       password: this.password,
@@ -189,6 +196,7 @@ export class Session {
   private onHandshake(link: ServerLink, response: ConnectResponse, sentAt: Millis): void {
     if (response.timeoutMs <= 0) return this.endBy('expired', 'sessionExpired')
     this.linkOpenedAt = this.ports.clock.mono()
+    if (this.refusals.onAccepted() === 'probe') return link.destroy()
     if (response.readOnly) return this.giveUp(link, connectProblems.readOnly)
     this.servers.onConnected()
     this.sessionId = response.sessionId
@@ -269,6 +277,10 @@ export class Session {
   private onLost(unsent: readonly Outstanding[]): void {
     this.link = null
     if (this.state === 'ended') return rejectAll(unsent, this.endedBy)
+    if (this.linkOpenedAt === null && this.refusals.onRefused() === 'ensembleIsBehind') {
+      rejectAll(unsent, 'sessionExpired')
+      return this.endBy('expired', 'sessionExpired')
+    }
     if (this.linkOpenedAt === null) this.problem = connectProblems.noHandshake
     else this.servers.onDisconnected(this.ports.clock.mono() - this.linkOpenedAt)
     const wasConnected = this.state === 'connected'
