@@ -300,6 +300,48 @@ test('an active controller notices an ensemble that was restored within its sess
   assertKept(world)
 })
 
+test('a running node gives up its session with an ensemble that was restored to an earlier zxid', async () => {
+  const world = await startWorld({ quorum: 'zookeeper' })
+  const ensemble = world.ensemble ?? assert.fail()
+  const restore = backUpMetadata(world)
+  for (let elections = 0; elections < 2; elections += 1) {
+    const { leader } = ensemble
+    ensemble.kill(leader)
+    await world.until(() => ensemble.leader >= 0, 10_000)
+    ensemble.launch(leader)
+    await world.clock.advance(1_000)
+  }
+  await change(world)
+  await world.clock.advance(1_000)
+  restore()
+  await untilHeld(world, [1, 2])
+  assertKept(world)
+})
+
+test('a voter does not continue its log with that of restored voters that have repeated its epoch', async () => {
+  const world = await startWorld({ quorum: 'kraft', controllers: 3, hasSeparateRoles: true, survivesCrashes: true })
+  const elect = async (ids: readonly NodeId[], changes: number): Promise<string | undefined> => {
+    for (const id of ids) world.start(id)
+    await world.until(() => world.activeController() !== null, 10_000)
+    const controller = world.controllerPeer(world.activeController() ?? assert.fail())
+    for (let hours = 1; hours <= changes; hours += 1) await setRetention(world, controller, hours * 3_600_000)
+    return world.lines
+      .join()
+      .match(/(?<=is the active controller \(epoch )\d+/g)
+      ?.at(-1)
+  }
+  for (const id of world.nodes.keys()) world.kill(id)
+  const image = imageOf(world.node(1).disk, '/metadata')
+  const epoch = await elect([1, 3], 2)
+  for (const id of [1, 3]) world.kill(id)
+  restoreImage(world.node(1).disk, '/metadata', image)
+  assert.equal(await elect([1, 2], 20), epoch)
+
+  const voter = world.start(3)
+  await world.until(() => voter.failure !== null, 15_000)
+  assert.match(voter.failure ?? '', /lacks records that this node holds/)
+})
+
 test('a log directory that returns with another history proves no deletion', async () => {
   const world = await startWorld(separate, { 'log.dirs': '/data/%id,/more/%id' })
   const restore = backUpMetadata(world)

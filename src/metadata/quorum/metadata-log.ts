@@ -10,7 +10,7 @@ import { MalformedError } from '../../protocol/reader.ts'
 import type { EpochStart, LogOutline, OffsetAndEpoch } from '../raft/log-shape.ts'
 import { bootstrapOffset, type VotersRecord } from '../raft/voter-history.ts'
 import { type DurablePoint, durablePointFileName } from './durable-point.ts'
-import { batchesIn, type MetadataBatch, metadataBatchBytesMax } from './metadata-batch.ts'
+import { batchesIn, leaderIdOf, type MetadataBatch, metadataBatchBytesMax } from './metadata-batch.ts'
 import type { MetadataSnapshot } from './metadata-quorum.ts'
 import { quorumStateFileName } from './quorum-state.ts'
 import {
@@ -63,6 +63,8 @@ export class MetadataLog {
   lacksSnapshot = false
   /** The checksum of the batch at offset 0; undefined if the log was opened or fetched without that batch. */
   firstBatchCrc: number | undefined
+  /** By epoch: its leader's first batch, if this node has read or appended it. */
+  private readonly leaderChanges = new Map<Epoch, { readonly offset: Offset; readonly crc: number }>()
   private memorySnapshot: { readonly id: OffsetAndEpoch; readonly bytes: SnapshotBytes } | null = null
   private receiving: { readonly id: OffsetAndEpoch; chunks: Buffer[]; size: number } | null = null
 
@@ -134,7 +136,7 @@ export class MetadataLog {
     // After the same crash, a diverged log can be longer than the snapshot.
     if (latest !== null && start.offset < latest.offset && epochs.every(({ epoch }) => epoch < latest.epoch)) {
       disk.truncateFullyAndStartAt(latest.offset)
-      this.firstBatchCrc = undefined
+      this.forgetChecksums(0)
       this.batches = []
       return this.load(disk, snapshots)
     }
@@ -162,7 +164,7 @@ export class MetadataLog {
         const { header } = batch
         if (header.baseOffset > next) throw new MetadataLogError(`${this.directory} has no batch at offset ${next}`)
         next = header.lastOffset + 1
-        if (header.baseOffset === 0) this.firstBatchCrc = header.crc
+        this.keepChecksum(batch)
         if (header.leaderEpoch !== epochs.at(-1)?.epoch) {
           epochs.push({ epoch: header.leaderEpoch, startOffset: Math.max(header.baseOffset, start.offset) })
         }
@@ -186,6 +188,22 @@ export class MetadataLog {
     return [...first, ...this.batches.flatMap(votersRecordsOf).filter(({ offset }) => offset >= (latest?.offset ?? 0))]
   }
 
+  /** The checksum of the batch that begins an epoch. It covers the time of the election, and so differs if a restored quorum repeats the epoch. */
+  leaderChangeCrc(epoch: Epoch): number | undefined {
+    return this.leaderChanges.get(epoch)?.crc
+  }
+
+  private keepChecksum(batch: MetadataBatch): void {
+    const { baseOffset: offset, leaderEpoch, crc } = batch.header
+    if (offset === 0) this.firstBatchCrc = crc
+    if (!this.leaderChanges.has(leaderEpoch) && leaderIdOf(batch) !== undefined) this.leaderChanges.set(leaderEpoch, { offset, crc })
+  }
+
+  private forgetChecksums(from: Offset): void {
+    if (from === 0) this.firstBatchCrc = undefined
+    for (const [epoch, { offset }] of this.leaderChanges) if (offset >= from) this.leaderChanges.delete(epoch)
+  }
+
   // --- writing ---
 
   /** Appends complete batches at the log end offset. They are in the page cache on return. Throws DiskError. */
@@ -193,7 +211,7 @@ export class MetadataLog {
     for (const batch of batchesIn(bytes)) {
       assert(batch.header.baseOffset === this.end, `batch ${batch.header.baseOffset} continues the log at ${this.end}`)
       this.batches.push(batch)
-      if (this.end === 0) this.firstBatchCrc = batch.header.crc
+      this.keepChecksum(batch)
       this.end = batch.header.lastOffset + 1
     }
     const outcome = this.disk?.appendAsFollower(bytes, epoch)
@@ -207,7 +225,7 @@ export class MetadataLog {
   truncate(endOffset: Offset): void {
     this.batches = this.batches.filter((batch) => batch.header.lastOffset < endOffset)
     this.end = endOffset
-    if (endOffset === 0) this.firstBatchCrc = undefined
+    this.forgetChecksums(endOffset)
     this.disk?.truncateTo(endOffset)
     assert(this.disk === null || this.disk.logEndOffset === endOffset, 'the log is truncated at a batch boundary')
   }
@@ -389,7 +407,7 @@ export class MetadataLog {
     else this.installOnDisk(this.disk, id, syncNames)
     this.batches = []
     this.end = id.offset
-    this.firstBatchCrc = undefined
+    this.forgetChecksums(0)
   }
 
   private installOnDisk(disk: PartitionLog, id: OffsetAndEpoch, syncNames: () => void): void {

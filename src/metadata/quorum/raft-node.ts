@@ -343,7 +343,7 @@ export class RaftNode implements ControllerQuorum {
     this.maybeReportOldVoter(request)
     if ('leaderId' in request) this.addresses.onLeaderReported(request.leaderId, request.epoch, leaderEndpoint)
     return this.pendingRequests.register(maxBytes, (ticket) =>
-      this.input({ kind: 'request', ticket, request: this.compareFirstBatch(request) }),
+      this.input({ kind: 'request', ticket, request: this.compareChecksums(request) }),
     )
   }
 
@@ -354,13 +354,19 @@ export class RaftNode implements ControllerQuorum {
   }
 
   private withDriverFields(request: RaftRequest): RaftRequest {
-    return request.kind === 'fetch' ? { ...request, firstBatchCrc: this.log.firstBatchCrc, isFromBroker: !this.isController } : request
+    if (request.kind !== 'fetch') return request
+    const checksums = { firstBatchCrc: this.log.firstBatchCrc, leaderChangeCrc: this.log.leaderChangeCrc(request.lastFetchedEpoch) }
+    return { ...request, ...checksums, isFromBroker: !this.isController }
   }
 
-  private compareFirstBatch(request: RaftRequest): RaftRequest {
-    const own = this.log.firstBatchCrc
-    if (request.kind !== 'fetch' || own === undefined || (request.firstBatchCrc ?? own) === own) return request
-    return { ...request, hasOtherFirstBatch: true }
+  /** Raft matches logs by epoch and offset, which a new or restored quorum repeats with other records. */
+  private compareChecksums(request: RaftRequest): RaftRequest {
+    if (request.kind !== 'fetch') return request
+    const differ = (theirs?: number, own?: number): boolean => theirs !== undefined && own !== undefined && theirs !== own
+    const hasOtherHistory =
+      differ(request.firstBatchCrc, this.log.firstBatchCrc) ||
+      differ(request.leaderChangeCrc, this.log.leaderChangeCrc(request.lastFetchedEpoch))
+    return hasOtherHistory ? { ...request, hasOtherHistory } : request
   }
 
   private maybeReportOldVoter(request: RaftRequest): void {

@@ -3,7 +3,7 @@ import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { FetchResponse as FetchBody } from '../../protocol/messages/fetch.ts'
 import type { FetchSnapshotResponse as FetchSnapshotBody } from '../../protocol/messages/fetch-snapshot.ts'
-import { firstBatchField } from '../../protocol/metadata-loss-fields.ts'
+import { firstBatchField, leaderChangeField } from '../../protocol/metadata-loss-fields.ts'
 import { brokerFetchField } from '../../protocol/quorum-fields.ts'
 import { MalformedError } from '../../protocol/reader.ts'
 import type { Tagged } from '../../protocol/schema.ts'
@@ -202,8 +202,9 @@ async function sendFetch(peer: Peer, sender: RaftSender, request: FetchRequest, 
     replicaDirectoryId: request.replica.directoryId,
     highWatermark: request.highWatermark,
   }
-  const own = sender.fetchFields?.() ?? {}
-  const tags = request.firstBatchCrc === undefined ? own : firstBatchField.write({ crc: request.firstBatchCrc }, own)
+  let tags = sender.fetchFields?.() ?? {}
+  if (request.firstBatchCrc !== undefined) tags = firstBatchField.write({ crc: request.firstBatchCrc }, tags)
+  if (request.leaderChangeCrc !== undefined) tags = leaderChangeField.write({ crc: request.leaderChangeCrc }, tags)
   const draft = {
     clusterId: sender.clusterId,
     replicaState: { replicaId: request.replica.id, replicaEpoch: -1 },

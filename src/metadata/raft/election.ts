@@ -282,8 +282,16 @@ export function onBeginQuorumEpoch(core: RaftCore, now: Millis, ticket: Ticket, 
     learn(core, now, request.epoch, request.leaderId)
     if (core.role.kind === 'follower') onLeaderContact(core, core.role, now)
     else if (!core.leaderEnded && core.leaderId === request.leaderId) follow(core, now)
-  }
+  } else if (error === 'INVALID_REQUEST' && isSecondLeader(core, request)) learn(core, now, core.epoch + 1, NO_NODE)
   core.reply(ticket, { kind: 'beginQuorumEpoch', ...core.replyHeader(error ?? 'NONE') })
+}
+
+/**
+ * Voters that were restored from a backup have forgotten their votes, and can elect a second leader in an epoch. This node could never
+ * follow it, so it ends the epoch. The fetches of the next one show whose log has diverged.
+ */
+function isSecondLeader(core: RaftCore, { epoch, leaderId }: BeginQuorumEpochRequest): boolean {
+  return epoch === core.epoch && canLead(core, leaderId) && core.voters.hasId(leaderId) && ![NO_NODE, leaderId].includes(core.leaderId)
 }
 
 /** An epoch has one leader, and a static quorum's leader is a voter. Any other claim comes from a faulty peer and is rejected. */

@@ -123,7 +123,7 @@ export function onFetch(core: RaftCore, now: Millis, ticket: Ticket, received: F
   const fetchedBeforeAt = progress?.lastFetchAt ?? -1
   if (progress !== null) progress.lastFetchAt = now
   const position = core.log.validate(request.fetchOffset, request.lastFetchedEpoch)
-  if (request.hasOtherFirstBatch === true) return core.reply(ticket, { ...fetchReply(core), diverging: { offset: 0, epoch: 0 } })
+  if (request.hasOtherHistory === true) return core.reply(ticket, { ...fetchReply(core), diverging: { offset: 0, epoch: 0 } })
   if (position.kind === 'diverging') return core.reply(ticket, { ...fetchReply(core), diverging: position.from })
   if (position.kind === 'snapshot') return core.reply(ticket, { ...fetchReply(core), snapshotId: position.id })
   if (progress !== null) onReached(core, now, role, progress, request.fetchOffset, fetchedBeforeAt)

@@ -47,6 +47,15 @@ test('a candidate with a shorter log, an older last epoch, or an id outside the 
   }
 })
 
+test('a second leader of one epoch, as restored voters can elect, is rejected and ends the epoch', () => {
+  const fixture = new Fixture({ state: { epoch: 5, leaderId: -1, voted: null } })
+  fixture.request({ kind: 'beginQuorumEpoch', epoch: 5, leaderId: 2, voter: key(1) })
+  assert.equal(fixture.request({ kind: 'beginQuorumEpoch', epoch: 5, leaderId: 9, voter: key(1) })?.error, 'INVALID_REQUEST')
+  assert.equal(fixture.raft.epoch, 5)
+  fixture.request({ kind: 'beginQuorumEpoch', epoch: 5, leaderId: 3, voter: key(1) })
+  assert.deepEqual([fixture.raft.epoch, fixture.raft.leaderId], [6, -1])
+})
+
 test('requests for another voter or with an invalid epoch, leader or offset get the matching error', () => {
   const fixture = new Fixture({ state: { epoch: 5, leaderId: -1, voted: null } })
   assert.equal(fixture.request(voteRequest({ epoch: 6, voter: key(3) }))?.error, 'INVALID_VOTER_KEY')
