@@ -192,6 +192,27 @@ test('a replica that returns after its records were deleted sets nothing aside',
   assert.deepEqual([await problems(), await list(), textsOf(world.recordsOf(3, 't', 0))], [[], [], ['c']])
 })
 
+test('a replica that was moved while its broker had no power is a spare copy, until the other replicas lose their records', async () => {
+  const { world, admin, untilIsr, list, problems } = await setUp()
+  world.kill(2)
+  world.node(2).disk.reboot()
+  await world.run(reassign(admin, [{ ...at, to: [3] }]))
+  await untilIsr(3)
+  world.start(2)
+  assert.deepEqual(await problems(), [])
+
+  world.kill(3, true)
+  world.node(3).disk.removeTree('/data/3/t-0')
+  world.start(3)
+  await world.until(() => (world.partition('t', 0)?.uncleanEpoch ?? -1) >= 0, 10_000)
+  assert.deepEqual(
+    (await problems()).map((it) => [it.kind, it.nodes, it.partitions]),
+    [['set-aside-data', [2], ['t-0']]],
+  )
+  await world.run(recoverSetAside(admin, await list(), { into: 'saved' }))
+  assert.deepEqual([texts(world, 't'), texts(world, 'saved')], [[], ['a']])
+})
+
 test('a recovery decompresses, leaves out aborted transactions, and marks those without an outcome', async () => {
   const { world, admin, loseRecords, untilIsr, list, write } = await setUp()
   await loseRecords(async () => {

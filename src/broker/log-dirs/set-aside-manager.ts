@@ -19,6 +19,7 @@ const replacedRetentionMs: Millis = 7 * 24 * 3_600_000
  *
  *   set aside --an operator recovers or discards it-->              erased
  *   set aside --it is empty, or a complete replica replaces it-->   replaced
+ *   replaced  --its partition may have lost records since-->        set aside
  *   replaced  --its retention passes, or disk space is low-->       erased
  */
 export class SetAsideManager {
@@ -90,7 +91,16 @@ export class SetAsideManager {
   }
 
   private markReplaced(directory: LogDirectory): void {
-    for (const log of directory.setAside.all()) if (log.replacedAt === 0 && this.isReplaced(log)) directory.setAside.markReplaced(log)
+    for (const log of directory.setAside.all()) {
+      if (log.replacedAt === 0 && this.isReplaced(log)) directory.setAside.markReplaced(log)
+      else if (log.replacedAt > 0 && this.isNeededAgain(log)) directory.setAside.markReplaced(log, false)
+    }
+  }
+
+  private isNeededAgain({ sizeBytes, topicId, partition, lastEpoch }: SetAsideLog): boolean {
+    const { image, isHeld } = this.context.view
+    if (sizeBytes === 0 || isHeld || image.partition(topicId, partition) === undefined) return false
+    return mayHaveLostRecords(image, topicId, partition, lastEpoch)
   }
 
   private isReplaced({ reason, sizeBytes, topic, topicId, partition, lastEpoch }: SetAsideLog): boolean {

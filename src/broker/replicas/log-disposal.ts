@@ -32,7 +32,7 @@ export class LogDisposal {
 
   /** Decides by the current metadata, and returns the function that acts on it. */
   plan(directory: LogDirectory, log: PartitionLog, evidence: Evidence, matchedEpoch: Epoch = NO_EPOCH): () => void {
-    const reason = this.reasonToKeep(log, evidence, Math.max(matchedEpoch, log.latestEpoch))
+    const reason = this.reasonToKeep(directory, log, evidence, Math.max(matchedEpoch, log.latestEpoch))
     if (reason !== null) return () => this.setAside(directory, log, reason)
     const keepWith = this.deletedLogs.metadataOf(log)
     return () => directory.remove(log.topic, log.partition, keepWith)
@@ -82,7 +82,7 @@ export class LogDisposal {
     }
   }
 
-  private reasonToKeep(log: PartitionLog, evidence: Evidence, epoch: Epoch): SetAsideReason | null {
+  private reasonToKeep(directory: LogDirectory, log: PartitionLog, evidence: Evidence, epoch: Epoch): SetAsideReason | null {
     const { image, removedTopics } = this.context.view
     const { partition } = log
     // A power loss can tear partition.metadata.
@@ -96,8 +96,9 @@ export class LogDisposal {
     // A topic never loses partitions.
     if (state === undefined) return 'unknown-topic'
     if (mayHaveLostRecords(image, topicId, partition, epoch)) return 'unassigned'
-    // The next election of a partition without a leader may be unclean.
-    if (this.isTraced(evidence)) return state.leader < 0 ? 'duplicate' : null
+    // The next election may be unclean if the partition has no leader, or if the leader has lost power too and is not fenced yet.
+    const mayHaveLostPower = evidence === 'absence' && directory.previousBrokerEpoch < 0
+    if (this.isTraced(evidence)) return state.leader < 0 || mayHaveLostPower ? 'duplicate' : null
     // The leader epoch has not gone back, so the other replicas should have the records.
     return continuityOf(this.context) === 'unknown' ? 'duplicate' : 'unassigned'
   }

@@ -116,8 +116,8 @@ export class SetAsideLogs {
     return true
   }
 
-  markReplaced(log: SetAsideLog): void {
-    const replaced = { ...log, replacedAt: this.ports.clock.wall() }
+  markReplaced(log: SetAsideLog, isReplaced = true): void {
+    const replaced = { ...log, replacedAt: isReplaced ? this.ports.clock.wall() : 0 }
     this.byPath.set(log.path, replaced)
     this.tryWriteManifest(log.path, replaced)
   }
