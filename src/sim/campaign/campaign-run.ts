@@ -14,7 +14,7 @@ import { Digest } from './digest.ts'
 import { EnsembleChecker } from './ensemble-checker.ts'
 import type { EnsembleOptions } from './ensemble-options.ts'
 import type { PlannedFault } from './fault-kinds.ts'
-import { falseAlarmIn } from './false-alarms.ts'
+import { checkNothingIsSetAside, falseAlarmIn } from './false-alarms.ts'
 import { Faults } from './faults.ts'
 import { Nodes } from './nodes.ts'
 import { type CampaignOptions, hasSilentFaults } from './options.ts'
@@ -356,6 +356,7 @@ export class CampaignRun {
     if (this.quorumChecker instanceof EnsembleChecker) this.quorumChecker.checkAtEnd()
     else this.quorumChecker.check((id) => this.nodes.isStopping(id))
     this.checkHistory()
+    await checkNothingIsSetAside(world)
   }
 
   /** Faults can take effect after the cluster looked healthy: an isolated node gets fenced, or a controlled shutdown completes. */

@@ -1,5 +1,7 @@
-import type { LogLine } from '../cluster-world.ts'
-import { Violation } from '../violation.ts'
+import { listSetAside } from '../../admin/set-aside/list.ts'
+import { partitionName } from '../../base/units.ts'
+import type { ClusterWorld, LogLine } from '../cluster-world.ts'
+import { checkRule, Violation } from '../violation.ts'
 
 /** The harm that a run's faults may have done so far. */
 export interface Risks {
@@ -16,4 +18,13 @@ export function falseAlarmIn({ node, event, message }: LogLine, risks: Risks): V
   if (event === 'records-set-aside' && !risks.hasEndangeredRecords)
     return new Violation('D-3', `node ${node} sets records aside, but no committed record was at risk: ${message}`)
   return null
+}
+
+/** D-3: corrupt and spare copies are set aside silently. In a cluster that has recovered without loss, all are replaced. @throws Violation */
+export async function checkNothingIsSetAside(world: ClusterWorld): Promise<void> {
+  const admin = world.admin()
+  const { entries } = await world.run(listSetAside(admin))
+  admin.close()
+  const left = entries.filter((it) => !it.isReplaced).map((it) => `${partitionName(it.topic, it.partition)} (${it.reason})`)
+  checkRule(left.length === 0, 'D-3', () => `no committed record was lost, but health fails for set-aside logs: ${left.join(', ')}`)
 }
