@@ -1,5 +1,5 @@
 import { describeTopics, type TopicDescription } from '../../admin/topics.ts'
-import { type Millis, partitionName, type TopicPartition } from '../../base/units.ts'
+import { type Millis, partitionName, type TopicPartition, type Uuid } from '../../base/units.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import type { BatchClient } from '../batch-client.ts'
 import { sleep } from '../campaign/clients/client.ts'
@@ -19,6 +19,8 @@ const fetchTimeoutMs: Millis = 2_000
 export class Applications {
   /** The applications' topics when they were last listed. */
   topics: readonly TopicDescription[] = []
+  /** Topics whose deletion has failed, and may still take effect. They get no more records. */
+  readonly abandoned = new Set<Uuid>()
   private readonly context: RunContext
   private readonly checker: RecordChecker
   private running: Promise<unknown> | null = null
@@ -30,7 +32,7 @@ export class Applications {
   }
 
   get partitions(): readonly TopicPartition[] {
-    return this.topics.flatMap(partitionsOf)
+    return this.topics.filter((it) => !this.abandoned.has(it.id)).flatMap(partitionsOf)
   }
 
   async listTopics(): Promise<void> {

@@ -68,10 +68,13 @@ export class Changes {
 
   private async deleteTopic(topic: TopicDescription): Promise<void> {
     const { applications } = this
-    // The checker learns a record's topic id from the disks, so no record may arrive after it has read them.
     await applications.stop()
     this.checker.onDeleting(topic.id)
-    await this.send(`delete topic ${topic.name}`, (client) => deleteTopic(client, topic))
+    applications.abandoned.add(topic.id)
+    await this.send(`delete topic ${topic.name}`, async (client) => {
+      await deleteTopic(client, topic)
+      applications.abandoned.delete(topic.id)
+    })
     applications.topics = applications.topics.filter((it) => it.id !== topic.id)
     applications.start()
   }

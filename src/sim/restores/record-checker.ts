@@ -32,7 +32,7 @@ export class RecordChecker {
   readonly acknowledged: AcknowledgedRecord[] = []
   private readonly media: readonly Medium[]
   private readonly destroyed = new Set<string>()
-  private readonly deletedTopics = new Set<Uuid>()
+  private readonly deleted = new Set<string>()
   /** By value: the topic in which the record was first seen, and its locations when it was last seen. */
   private readonly topicIds = new Map<string, Uuid>()
   private readonly lastSeen = new Map<string, string>()
@@ -47,10 +47,10 @@ export class RecordChecker {
     return this.acknowledged.filter((it) => this.destroyed.has(it.value)).length
   }
 
-  /** Call before the request is sent. The deletion counts even if the request fails, because it may have taken effect. */
+  /** Call before the request is sent, while no record is in flight. The deletion counts even if the request fails, because it may have taken effect. */
   onDeleting(topicId: Uuid): void {
     this.scan()
-    this.deletedTopics.add(topicId)
+    for (const [value, id] of this.topicIds) if (id === topicId) this.deleted.add(value)
   }
 
   /** Runs a synchronous step of a fault. */
@@ -83,8 +83,7 @@ export class RecordChecker {
   missingFrom({ byPartition, recovered }: ReadRecords): readonly AcknowledgedRecord[] {
     this.scan()
     return this.acknowledged.filter(({ value, partition }) => {
-      const topicId = this.topicIds.get(value)
-      if (this.destroyed.has(value) || (topicId !== undefined && this.deletedTopics.has(topicId))) return false
+      if (this.destroyed.has(value) || this.deleted.has(value)) return false
       return byPartition.get(partition)?.has(value) !== true && !recovered.has(value)
     })
   }
