@@ -149,6 +149,8 @@ test('one command brings back the topics, partitions, replicas and records that 
   const health = await cluster.health()
   assert.deepEqual([health.problems, kindsOf(health.warnings)], [[], ['unclean-recovery', 'recovery-in-progress']])
 
+  assert.ok(!world.lines.some((it) => it.includes('has no effect')))
+
   const before = world.partition('stale', 0)
   assert.deepEqual(await cluster.recover(), { conflictingBrokers: [], topics: [] })
   assert.equal(world.partition('stale', 0), before)

@@ -16,6 +16,7 @@ import type { BrokerLifecycle } from './lifecycle.ts'
 import { type MetadataLoaderOptions, MetadataLoader } from './metadata-loader.ts'
 import { imageOf, type MetadataView } from './metadata-view.ts'
 import { hasRegistration } from './registration.ts'
+import { recoveryOffsetKey } from '../../metadata/quorum-recovery.ts'
 import { isControllerKey } from '../../metadata/controller-keys.ts'
 import { heldBrokers, locate, positionOf, timelineOf } from '../../metadata/timeline.ts'
 import { moveStarts } from '../../metadata/history-entry.ts'
@@ -173,7 +174,7 @@ function warnAboutIneffectiveConfigs(log: Log, brokerId: NodeId, records: readon
     const { resourceType, resourceName, name } = record.message
     const resource = { type: resourceType, name: resourceName }
     const isOtherBroker = resource.type === ResourceType.BROKER && resource.name !== '' && resource.name !== String(brokerId)
-    if (!isOtherBroker && !takesEffect(resource, name)) addTo(resourcesByConfig, name, resource)
+    if (!isOtherBroker && name !== recoveryOffsetKey && !takesEffect(resource, name)) addTo(resourcesByConfig, name, resource)
   }
   for (const [name, [first, ...others]] of resourcesByConfig) {
     if (first === undefined) continue
