@@ -157,7 +157,8 @@ runbook(
     }
 
     await losePower()
-    assert.match(await describe(), new RegExp(`Leader: none.*${book.quote('Elr')}: ${last.id}`))
+    // The broker that is down stays eligible only if the others have registered before it was fenced.
+    assert.match(await describe(), new RegExp(`Leader: none.*\\t${book.quote('Elr')}: ${last.id}?\\t`))
     assert.match(await book.run('odradek health', { status: 2 }), /offline, without a leader/)
     await deployment.start([last])
     await book.untilLogged(deployment.nodes, 'unclean-recovery')
