@@ -99,48 +99,6 @@ runbook('A deleted topic', three, async (book, deployment) => {
   await until('nothing can be restored', async () => !/^(interim|orders) /m.test(await book.run('topic restore -b')))
 })
 
-runbook('A corrupt replica', three, async (book, deployment) => {
-  const { cli, cluster } = deployment
-  const node = cluster.node(2)
-  const segmentOf = (topic) => deployment.pathOf(node, `${topic}-0`, `${'0'.repeat(20)}.log`)
-  const corrupt = (topic, value) => {
-    const bytes = readFileSync(segmentOf(topic))
-    bytes[bytes.indexOf(value)] ^= 1
-    writeFileSync(segmentOf(topic), bytes)
-  }
-  const restartWith = async (change) => {
-    await deployment.stop([node], 'SIGKILL')
-    change()
-    deployment.forgetLogs()
-    await deployment.start([node])
-  }
-  await cli.ok(`topic create single --replica-assignment ${node.id}`)
-  for (const value of ['first', 'second', 'third']) await cli.ok('produce single', { input: `${value}\n` })
-  const backup = readFileSync(segmentOf('single'))
-
-  await restartWith(() => {
-    corrupt('orders', deployment.acknowledged[0][0])
-    corrupt('single', 'second')
-  })
-  await book.untilLogged(node, 'replica-rotten')
-  await book.untilLogged(node, 'replica-irreplaceable')
-  await until('the replica is fetched again', () => readFileSync(segmentOf('orders')).includes(deployment.acknowledged[0][0]))
-  await deployment.untilProblem(book.quote('replica-corrupt'))
-  assert.ok((await book.run('odradek health', { status: 2 })).includes(segmentOf('single')))
-
-  await restartWith(() => writeFileSync(segmentOf('single'), backup))
-  await book.untilHealthy()
-  assert.deepEqual(await deployment.read('single'), ['first', 'second', 'third'])
-
-  await restartWith(() => corrupt('single', 'second'))
-  const [, before] = /--before (\d+)/.exec((await deployment.untilProblem('replica-corrupt')).message)
-  await book.run('delete-records', { add: ['single', '--before', before, '--yes'] })
-  assert.deepEqual(await deployment.read('single'), ['third'])
-  // A crash before the next checkpoint would undo the deletion.
-  const checkpoint = () => readFileSync(deployment.pathOf(node, 'log-start-offset-checkpoint'), 'utf8')
-  await until('the deletion is checkpointed', () => checkpoint().includes(`single 0 ${before}`))
-})
-
 runbook(
   'A partition without a leader',
   three,
@@ -227,8 +185,50 @@ runbook('Set-aside records', three, async (book, deployment) => {
 
   assert.match((await deployment.cli.run('set-aside discard')).stderr, /Name a topic/)
   assert.match((await deployment.cli.run('set-aside discard clicks')).stderr, /pass --yes/)
-  // An earlier test has left the copy of a corrupt replica.
-  const [{ id, topic }, ...others] = (await deployment.cli.json('set-aside list')).filter((it) => !it.isReplaced)
+  const [{ id, topic }, ...others] = await deployment.cli.json('set-aside list')
   assert.deepEqual([topic, others], ['clicks', []])
   await book.run('set-aside discard', { values: { orders: 'clicks' }, add: ['--id', id] })
+})
+
+// This test is last, because it leaves a set-aside copy. A later unclean election can make `health` report that copy.
+runbook('A corrupt replica', three, async (book, deployment) => {
+  const { cli, cluster } = deployment
+  const node = cluster.node(2)
+  const segmentOf = (topic) => deployment.pathOf(node, `${topic}-0`, `${'0'.repeat(20)}.log`)
+  const corrupt = (topic, value) => {
+    const bytes = readFileSync(segmentOf(topic))
+    bytes[bytes.indexOf(value)] ^= 1
+    writeFileSync(segmentOf(topic), bytes)
+  }
+  const restartWith = async (change) => {
+    await deployment.stop([node], 'SIGKILL')
+    change()
+    deployment.forgetLogs()
+    await deployment.start([node])
+  }
+  await cli.ok(`topic create single --replica-assignment ${node.id}`)
+  for (const value of ['first', 'second', 'third']) await cli.ok('produce single', { input: `${value}\n` })
+  const backup = readFileSync(segmentOf('single'))
+
+  await restartWith(() => {
+    corrupt('orders', deployment.acknowledged[0][0])
+    corrupt('single', 'second')
+  })
+  await book.untilLogged(node, 'replica-rotten')
+  await book.untilLogged(node, 'replica-irreplaceable')
+  await until('the replica is fetched again', () => readFileSync(segmentOf('orders')).includes(deployment.acknowledged[0][0]))
+  await deployment.untilProblem(book.quote('replica-corrupt'))
+  assert.ok((await book.run('odradek health', { status: 2 })).includes(segmentOf('single')))
+
+  await restartWith(() => writeFileSync(segmentOf('single'), backup))
+  await book.untilHealthy()
+  assert.deepEqual(await deployment.read('single'), ['first', 'second', 'third'])
+
+  await restartWith(() => corrupt('single', 'second'))
+  const [, before] = /--before (\d+)/.exec((await deployment.untilProblem('replica-corrupt')).message)
+  await book.run('delete-records', { add: ['single', '--before', before, '--yes'] })
+  assert.deepEqual(await deployment.read('single'), ['third'])
+  // A crash before the next checkpoint would undo the deletion.
+  const checkpoint = () => readFileSync(deployment.pathOf(node, 'log-start-offset-checkpoint'), 'utf8')
+  await until('the deletion is checkpointed', () => checkpoint().includes(`single 0 ${before}`))
 })
