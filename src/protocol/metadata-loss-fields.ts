@@ -9,5 +9,5 @@ export const storedTopicsField = new PrivateField('StoredTopics', 20_400, { topi
 /** In a Fetch request for the metadata log: the checksum of the replica's batch at offset 0, which covers the time of the first election. */
 export const firstBatchField = new PrivateField('FirstBatch', 20_401, { crc: uint32('0+') })
 
-/** In a Fetch request for the metadata log: the checksum of the batch that begins the replica's last epoch. */
-export const leaderChangeField = new PrivateField('LeaderChange', 20_402, { crc: uint32('0+') })
+/** In a Fetch request for the metadata log: the checksum of the replica's last batch. */
+export const lastBatchField = new PrivateField('LastBatch', 20_402, { crc: uint32('0+') })

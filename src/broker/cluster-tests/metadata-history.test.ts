@@ -319,7 +319,11 @@ test('a running node gives up its session with an ensemble that was restored to 
 })
 
 test('a voter does not continue its log with that of restored voters that have repeated its epoch', async () => {
-  const world = await startWorld({ quorum: 'kraft', controllers: 3, hasSeparateRoles: true, survivesCrashes: true })
+  // With frequent snapshots, the voter's log no longer holds the start of that epoch.
+  const world = await startWorld(
+    { quorum: 'kraft', controllers: 3, hasSeparateRoles: true, survivesCrashes: true },
+    { 'metadata.log.max.record.bytes.between.snapshots': '1024' },
+  )
   const elect = async (ids: readonly NodeId[], changes: number): Promise<string | undefined> => {
     for (const id of ids) world.start(id)
     await world.until(() => world.activeController() !== null, 10_000)
@@ -332,10 +336,10 @@ test('a voter does not continue its log with that of restored voters that have r
   }
   for (const id of world.nodes.keys()) world.kill(id)
   const image = imageOf(world.node(1).disk, '/metadata')
-  const epoch = await elect([1, 3], 2)
+  const epoch = await elect([1, 3], 30)
   for (const id of [1, 3]) world.kill(id)
   restoreImage(world.node(1).disk, '/metadata', image)
-  assert.equal(await elect([1, 2], 20), epoch)
+  assert.equal(await elect([1, 2], 34), epoch)
 
   const voter = world.start(3)
   await world.until(() => voter.failure !== null, 15_000)

@@ -9,8 +9,9 @@ import { TailBudget } from '../../log/tail.ts'
 import { MalformedError } from '../../protocol/reader.ts'
 import type { EpochStart, LogOutline, OffsetAndEpoch } from '../raft/log-shape.ts'
 import { bootstrapOffset, type VotersRecord } from '../raft/voter-history.ts'
+import { BatchChecksums } from './batch-checksums.ts'
 import { type DurablePoint, durablePointFileName } from './durable-point.ts'
-import { batchesIn, leaderIdOf, type MetadataBatch, metadataBatchBytesMax } from './metadata-batch.ts'
+import { batchesIn, type MetadataBatch, metadataBatchBytesMax } from './metadata-batch.ts'
 import type { MetadataSnapshot } from './metadata-quorum.ts'
 import { quorumStateFileName } from './quorum-state.ts'
 import {
@@ -63,8 +64,8 @@ export class MetadataLog {
   lacksSnapshot = false
   /** The checksum of the batch at offset 0; undefined if the log was opened or fetched without that batch. */
   firstBatchCrc: number | undefined
-  /** By epoch: its leader's first batch, if this node has read or appended it. */
-  private readonly leaderChanges = new Map<Epoch, { readonly offset: Offset; readonly crc: number }>()
+  /** Empty for a log that exists only in memory. */
+  readonly checksums = new BatchChecksums()
   private memorySnapshot: { readonly id: OffsetAndEpoch; readonly bytes: SnapshotBytes } | null = null
   private receiving: { readonly id: OffsetAndEpoch; chunks: Buffer[]; size: number } | null = null
 
@@ -188,20 +189,14 @@ export class MetadataLog {
     return [...first, ...this.batches.flatMap(votersRecordsOf).filter(({ offset }) => offset >= (latest?.offset ?? 0))]
   }
 
-  /** The checksum of the batch that begins an epoch. It covers the time of the election, and so differs if a restored quorum repeats the epoch. */
-  leaderChangeCrc(epoch: Epoch): number | undefined {
-    return this.leaderChanges.get(epoch)?.crc
-  }
-
-  private keepChecksum(batch: MetadataBatch): void {
-    const { baseOffset: offset, leaderEpoch, crc } = batch.header
-    if (offset === 0) this.firstBatchCrc = crc
-    if (!this.leaderChanges.has(leaderEpoch) && leaderIdOf(batch) !== undefined) this.leaderChanges.set(leaderEpoch, { offset, crc })
+  private keepChecksum({ header }: MetadataBatch): void {
+    if (header.baseOffset === 0) this.firstBatchCrc = header.crc
+    if (this.disk !== null) this.checksums.add(header)
   }
 
   private forgetChecksums(from: Offset): void {
     if (from === 0) this.firstBatchCrc = undefined
-    for (const [epoch, { offset }] of this.leaderChanges) if (offset >= from) this.leaderChanges.delete(epoch)
+    this.checksums.retain(0, from)
   }
 
   // --- writing ---
@@ -438,6 +433,7 @@ export class MetadataLog {
   /** Deletes the log before the snapshot `start`, and all older snapshots. Throws DiskError. */
   deletePrefix(start: OffsetAndEpoch): void {
     this.disk?.advanceLogStartOffset(start.offset)
+    this.checksums.retain(start.offset - 1, this.end)
     const old = [bootstrapSnapshotId, ...this.snapshots].filter((snapshot) => snapshot.offset < start.offset)
     this.snapshots = this.snapshots.filter((snapshot) => snapshot.offset >= start.offset)
     for (const snapshot of old) this.ports.disk.remove(this.pathOf(snapshot))

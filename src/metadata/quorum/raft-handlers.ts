@@ -1,6 +1,6 @@
 import { METADATA_TOPIC_ID, NO_NODE, NO_UUID } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { firstBatchField, leaderChangeField } from '../../protocol/metadata-loss-fields.ts'
+import { firstBatchField, lastBatchField } from '../../protocol/metadata-loss-fields.ts'
 import { brokerFetchField, replacedVotersField } from '../../protocol/quorum-fields.ts'
 import type { RaftReply, RaftRequest } from '../raft/messages.ts'
 import type { HandlersOf, RequestOf, ResponseDraftOf } from '../../network/server/handlers.ts'
@@ -149,7 +149,7 @@ async function fetch(node: MetadataLogServer, request: RequestOf<'fetch'>, versi
       highWatermark: requested.highWatermark,
       maxWaitMs: request.maxWaitMs,
       firstBatchCrc: firstBatchField.read(request)?.crc,
-      leaderChangeCrc: leaderChangeField.read(request)?.crc,
+      lastBatchCrc: lastBatchField.read(request)?.crc,
       isFromBroker: brokerFetchField.read(request) !== null,
     },
     // Kafka's replicas set only the request's limit, and leave the partition's at 0.

@@ -355,7 +355,10 @@ export class RaftNode implements ControllerQuorum {
 
   private withDriverFields(request: RaftRequest): RaftRequest {
     if (request.kind !== 'fetch') return request
-    const checksums = { firstBatchCrc: this.log.firstBatchCrc, leaderChangeCrc: this.log.leaderChangeCrc(request.lastFetchedEpoch) }
+    const checksums = {
+      firstBatchCrc: this.log.firstBatchCrc,
+      lastBatchCrc: this.log.checksums.at(request.fetchOffset - 1, request.lastFetchedEpoch),
+    }
     return { ...request, ...checksums, isFromBroker: !this.isController }
   }
 
@@ -365,7 +368,7 @@ export class RaftNode implements ControllerQuorum {
     const differ = (theirs?: number, own?: number): boolean => theirs !== undefined && own !== undefined && theirs !== own
     const hasOtherHistory =
       differ(request.firstBatchCrc, this.log.firstBatchCrc) ||
-      differ(request.leaderChangeCrc, this.log.leaderChangeCrc(request.lastFetchedEpoch))
+      differ(request.lastBatchCrc, this.log.checksums.at(request.fetchOffset - 1, request.lastFetchedEpoch))
     return hasOtherHistory ? { ...request, hasOtherHistory } : request
   }
 

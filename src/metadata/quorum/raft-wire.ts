@@ -3,7 +3,7 @@ import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { FetchResponse as FetchBody } from '../../protocol/messages/fetch.ts'
 import type { FetchSnapshotResponse as FetchSnapshotBody } from '../../protocol/messages/fetch-snapshot.ts'
-import { firstBatchField, leaderChangeField } from '../../protocol/metadata-loss-fields.ts'
+import { firstBatchField, lastBatchField } from '../../protocol/metadata-loss-fields.ts'
 import { brokerFetchField } from '../../protocol/quorum-fields.ts'
 import { MalformedError } from '../../protocol/reader.ts'
 import type { Tagged } from '../../protocol/schema.ts'
@@ -204,7 +204,7 @@ async function sendFetch(peer: Peer, sender: RaftSender, request: FetchRequest, 
   }
   let tags = sender.fetchFields?.() ?? {}
   if (request.firstBatchCrc !== undefined) tags = firstBatchField.write({ crc: request.firstBatchCrc }, tags)
-  if (request.leaderChangeCrc !== undefined) tags = leaderChangeField.write({ crc: request.leaderChangeCrc }, tags)
+  if (request.lastBatchCrc !== undefined) tags = lastBatchField.write({ crc: request.lastBatchCrc }, tags)
   const draft = {
     clusterId: sender.clusterId,
     replicaState: { replicaId: request.replica.id, replicaEpoch: -1 },

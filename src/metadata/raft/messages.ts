@@ -62,9 +62,9 @@ export interface FetchRequest {
   readonly maxWaitMs: Millis
   /** The checksum of the replica's batch at offset 0, if known. The driver sets and compares it. */
   readonly firstBatchCrc?: number | undefined
-  /** The same for the batch that begins `lastFetchedEpoch`. */
-  readonly leaderChangeCrc?: number | undefined
-  /** The recipient has another batch at offset 0, so equal offsets and epochs do not mean equal records. */
+  /** The same for the batch before `fetchOffset`. */
+  readonly lastBatchCrc?: number | undefined
+  /** The recipient has another batch in one of these places, so equal offsets and epochs do not mean equal records. */
   readonly hasOtherHistory?: boolean
   /** The sender is a broker, so it is no voter, whatever its id. The driver sets it. */
   readonly isFromBroker?: boolean
