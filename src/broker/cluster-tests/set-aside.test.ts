@@ -192,10 +192,9 @@ test('a replica that returns after its records were deleted sets nothing aside',
   assert.deepEqual([await problems(), await list(), textsOf(world.recordsOf(3, 't', 0))], [[], [], ['c']])
 })
 
-test('a replica that was moved while its broker had no power is a spare copy, until the other replicas lose their records', async () => {
+test('a replica that was moved after its broker had crashed is a spare copy, until the other replicas lose their records', async () => {
   const { world, admin, untilIsr, list, problems } = await setUp()
   world.kill(2)
-  world.node(2).disk.reboot()
   await world.run(reassign(admin, [{ ...at, to: [3] }]))
   await untilIsr(3)
   world.start(2)

@@ -96,9 +96,9 @@ export class LogDisposal {
     // A topic never loses partitions.
     if (state === undefined) return 'unknown-topic'
     if (mayHaveLostRecords(image, topicId, partition, epoch)) return 'unassigned'
-    // The next election may be unclean if the partition has no leader, or if the leader has lost power too and is not fenced yet.
-    const mayHaveLostPower = evidence === 'absence' && directory.previousBrokerEpoch < 0
-    if (this.isTraced(evidence)) return state.leader < 0 || mayHaveLostPower ? 'duplicate' : null
+    // The next election may be unclean if the partition has no leader, or if this broker's crash or restore has hit the leader too.
+    const hasCrashed = evidence === 'absence' && !directory.cleanShutdown
+    if (this.isTraced(evidence)) return state.leader < 0 || hasCrashed ? 'duplicate' : null
     // The leader epoch has not gone back, so the other replicas should have the records.
     return continuityOf(this.context) === 'unknown' ? 'duplicate' : 'unassigned'
   }
