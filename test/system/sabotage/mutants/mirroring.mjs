@@ -39,7 +39,7 @@ export const mirroringMutants = [
     name: 'a switch raises the leader epochs by only one',
     history: 'A running consumer ignores metadata below a source epoch that was never mirrored',
     rule: 'M-3',
-    edits: [{ file: 'controller/state/mirrors/mirror-writer.ts', find: 'promotionEpochGap = 1_000_000', replace: 'promotionEpochGap = 1' }],
+    edits: [{ file: 'metadata/mirrors.ts', find: 'promotionEpochGap = 1_000_000', replace: 'promotionEpochGap = 1' }],
     detectors: [pair({ faults: ['kill'], pauseMsMax: 800, switches: ['reachable'] })],
   },
   {
