@@ -1,3 +1,4 @@
+import type { Clock, Disk } from '../base/ports.ts'
 import type { NodeId, Timestamp, TopicPartition } from '../base/units.ts'
 import { type SetAsideReason, setAsideReasons } from '../protocol/set-aside.ts'
 import type { LogPorts } from './options.ts'
@@ -80,28 +81,33 @@ export function isDeletedName(name: string): boolean {
 
 /** Renames the directory of a closed log to a `-delete` name, and returns the new path. Throws DiskError. */
 export function renameForDeletion(ports: LogPorts, directory: string): string {
-  const path = renamedPath(directory, ports.clock.wall(), '-delete')
+  const path = renamedPath(ports, directory, '-delete')
   ports.disk.rename(directory, path)
   return path
 }
 
+type NamingPorts = { readonly clock: Pick<Clock, 'wall'>; readonly disk: Disk }
+
 /** Builds Kafka's name for a deleted or future log directory. Its 32 hexadecimal digits hold the time and a counter. */
-export function renamedPath(directory: string, now: Timestamp, kind: '-delete' | '-future'): string {
-  return withSuffix(directory, now.toString(16).padStart(16, '0'), kind)
+export function renamedPath({ clock, disk }: NamingPorts, directory: string, kind: '-delete' | '-future'): string {
+  return withSuffix(disk, directory, clock.wall().toString(16).padStart(16, '0'), kind)
 }
 
 /** Builds the name of a set-aside directory, which Kafka takes for a stray log. */
-export function setAsidePath(directory: string, now: Timestamp, reason: SetAsideReason): string {
-  return withSuffix(directory, setAsidePrefix + setAsideReasons.indexOf(reason).toString(16) + now.toString(16).padStart(12, '0'), '-stray')
+export function setAsidePath({ clock, disk }: NamingPorts, directory: string, reason: SetAsideReason): string {
+  const digits = setAsidePrefix + setAsideReasons.indexOf(reason).toString(16) + clock.wall().toString(16).padStart(12, '0')
+  return withSuffix(disk, directory, digits, '-stray')
 }
 
-let renameCount = 0
+/** Each disk has its own counter, because responses carry these names, and a simulation must not depend on earlier ones in its process. */
+const renameCounts = new WeakMap<Disk, number>()
 const fileNameMax = 255
 
 /** As in Kafka, a topic name that is too long is shortened, and the partition number stays. A future log must not pass for another topic's. */
-function withSuffix(directory: string, firstDigits: string, kind: '-delete' | '-stray' | '-future'): string {
+function withSuffix(disk: Disk, directory: string, firstDigits: string, kind: '-delete' | '-stray' | '-future'): string {
   const slash = directory.lastIndexOf('/')
-  renameCount += 1
+  const renameCount = (renameCounts.get(disk) ?? 0) + 1
+  renameCounts.set(disk, renameCount)
   const name = directory.slice(slash + 1).replace(numberSuffix, '')
   const number = kind === '-future' ? '' : (/-\d+$/.exec(name)?.[0] ?? '')
   const suffix = `${number}.${firstDigits}${renameCount.toString(16).padStart(16, '0')}${kind}`

@@ -286,7 +286,7 @@ export class LogDirectory {
     assert(!this.open.has(partitionName(topic, partition)), 'the current log is not in this directory')
     this.prepareName(topic, partition)
     const { onCorruption } = this.options
-    const path = renamedPath(`${this.path}/${of.name}`, this.ports.clock.wall(), '-future')
+    const path = renamedPath(this.ports, `${this.path}/${of.name}`, '-future')
     this.forget(partitionName(topic, partition))
     try {
       const log = await this.openLog(() => path, topic, partition, topicId, of.config, { onCorruption })

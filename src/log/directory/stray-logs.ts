@@ -93,7 +93,7 @@ export function findPartitions(ports: LogPorts, directory: string, onSetAside: (
       const partition = partitionName(place.topic, place.partition)
       // A release that ignores numbered directories has created the plain one, which sorts first, and has used it since.
       if (seen.has(partition)) {
-        const renamed = setAsidePath(path, ports.clock.wall(), 'duplicate')
+        const renamed = setAsidePath(ports, path, 'duplicate')
         disk.rename(path, renamed)
         onSetAside(renamed)
         log.write('warn', 'log-directory-foreign', `Renamed ${path} to ${renamed}: ${partition} has another directory`)

@@ -108,12 +108,16 @@ test('a whole log keeps its reason and offsets without its manifest, and reading
 })
 
 test('Kafka can parse the names, and older releases find no time in them to expire by', () => {
+  const newPorts = () => ({ clock: { wall: () => 5 }, disk: new World().disk })
   const longest = `data/${'t'.repeat(249)}-12`
-  for (const path of [setAsidePath(longest, 5, 'truncated'), renamedPath(longest, 5, '-delete')]) {
+  for (const path of [setAsidePath(newPorts(), longest, 'truncated'), renamedPath(newPorts(), longest, '-delete')]) {
     assert.match(path, /^data\/t+-12\.[0-9a-f]{32}-(stray|delete)$/)
     assert.equal(path.length, 'data/'.length + 255)
   }
-  const path = setAsidePath('data/a.b-0', 5, 'corrupt')
+  const ports = newPorts()
+  const path = setAsidePath(ports, 'data/a.b-0', 'corrupt')
+  assert.notEqual(setAsidePath(ports, 'data/a.b-0', 'corrupt'), path)
+  assert.equal(setAsidePath(newPorts(), 'data/a.b-0', 'corrupt'), path)
   assert.ok(!Number.isSafeInteger(Number.parseInt(path.slice(-38, -22), 16)))
   const at = { topic: 'a.b', partition: 0 }
   assert.deepEqual(parseStrayName(path), { at, reason: 'corrupt', time: 5 })

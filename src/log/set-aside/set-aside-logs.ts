@@ -85,7 +85,7 @@ export class SetAsideLogs {
   }
 
   private async addSuffixNow(log: PartitionLog, offset: Offset, isWanted: () => boolean, drop: () => void): Promise<boolean> {
-    const { clock, disk } = this.ports
+    const { disk } = this.ports
     const suffix = log.suffixFrom(offset)
     const [first] = suffix.parts
     if (first === undefined) {
@@ -95,7 +95,7 @@ export class SetAsideLogs {
     const sizeBytes = suffix.parts.reduce((sum, it) => sum + it.bytes, 0)
     const range = rangeOf(log, Math.max(first.baseOffset, log.logStartOffset), sizeBytes)
     const isValid = (): boolean => isWanted() && suffix.isCurrent()
-    let path = renamedPath(`${this.root}/${log.name}`, clock.wall(), '-delete')
+    let path = renamedPath(this.ports, `${this.root}/${log.name}`, '-delete')
     disk.makeDirectory(path)
     try {
       await storeSuffix(disk, suffix, path, isValid)
@@ -125,18 +125,14 @@ export class SetAsideLogs {
   /** The rename comes first, so that a crash does not leave half a log. */
   erase(path: string): void {
     const at = parseStrayName(path)?.at
-    const deleted = renamedPath(
-      `${this.root}/${partitionName(at?.topic ?? 'stray', at?.partition ?? 0)}`,
-      this.ports.clock.wall(),
-      '-delete',
-    )
+    const deleted = renamedPath(this.ports, `${this.root}/${partitionName(at?.topic ?? 'stray', at?.partition ?? 0)}`, '-delete')
     if (this.ports.disk.exists(path)) this.ports.disk.rename(path, deleted)
     this.byPath.delete(path)
     this.deleteLater(deleted)
   }
 
   private newPath({ topic, partition }: TopicPartition, reason: SetAsideReason): string {
-    return setAsidePath(`${this.root}/${partitionName(topic, partition)}`, this.ports.clock.wall(), reason)
+    return setAsidePath(this.ports, `${this.root}/${partitionName(topic, partition)}`, reason)
   }
 
   private onAdded(path: string, range: SetAsideRange, reason: SetAsideReason): void {
