@@ -21,6 +21,7 @@ class RandomRun {
   private before = new Map<string, PartitionImage>()
   private readonly elr: boolean
   private readonly copies = new AcknowledgedCopies()
+  private readonly lostData = new Set<number>()
   private readonly znodes = new ImageAndZnodes()
   private inZnodes = 0
   private mayAddTo = false
@@ -109,7 +110,9 @@ class RandomRun {
       dirs: [directory(id, disk)],
       previousEpoch: keepsData ? (known?.epoch ?? -1) : -1,
     })
-    if (response.errorCode === 0 && !keepsData) this.copies.lostBy(id)
+    if (response.errorCode !== 0 || keepsData) return
+    this.copies.lostBy(id)
+    this.lostData.add(id)
   }
 
   private connectionLost(): void {
@@ -153,6 +156,7 @@ class RandomRun {
     const topics = [{ topicId: partition.topicId, partitions: [{ partitionIndex: partition.partition }] }]
     const brokerEpoch = this.controller.epochs.get(brokerId) ?? -1
     this.controller.call('assignReplicasToDirs', { brokerId, brokerEpoch, directories: [{ id, topics }] })
+    if (id !== own) this.lostData.add(brokerId)
   }
 
   private alterPartition(): void {
@@ -260,7 +264,12 @@ class RandomRun {
     }
     assert.ok(leader === -1 || hasReplica(leader), `${why}: the leader's directory is online`)
     const isrAndElr = [...isr, ...partition.eligibleLeaderReplicas]
-    assert.ok(leader !== -1 || !isrAndElr.some((id) => active(id) && hasReplica(id)), `${why}: leaderless although a replica can lead`)
+    // Without ELR, a last ISR member that has lost data stays in the ISR. It leads only after a comparison of the logs.
+    const isInDoubt = (id: number): boolean => !this.elr && partition.lastKnownElr.includes(id) && this.lostData.has(id)
+    assert.ok(
+      leader !== -1 || !isrAndElr.some((id) => active(id) && hasReplica(id) && !isInDoubt(id)),
+      `${why}: leaderless although a replica can lead`,
+    )
     assert.ok(
       new Set(isrAndElr).size === isrAndElr.length && isrAndElr.every((id) => replicas.includes(id)),
       `${why}: ISR and ELR are disjoint subsets of the replicas`,
@@ -275,6 +284,8 @@ class RandomRun {
     if (after.leader !== before.leader) assert.ok(after.leaderEpoch > before.leaderEpoch, `${why}: a leader change bumps the epoch`)
     const gone = before.replicas.some((id) => !after.replicas.includes(id))
     if (gone) assert.ok(after.leaderEpoch > before.leaderEpoch, `${why}: removing a replica bumps the epoch`)
+    if (!this.elr && before.lastKnownElr.includes(after.leader))
+      assert.equal(after.leaderRecoveryState, 1, `${why}: the election of a replica that has lost data is unclean`)
     // Advancing time can cause several changes, and one may be an unclean election.
     if (unclean || after.leaderRecoveryState === 1) return
     const isrAndElr = [...before.isr, ...before.eligibleLeaderReplicas]
