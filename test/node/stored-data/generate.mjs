@@ -13,9 +13,10 @@ import { clusterSetting, committedOffsets, groupId, ordersStartOffset, topicsOf,
 import { startDev } from './dev-cluster.mjs'
 import { FeatureClient, featureSettings, writeFeatures } from './features.mjs'
 import { capture } from './simulated-storage.mjs'
+import { newSites, writeSites } from './sites.mjs'
 
 const [distArgument, formatArgument] = process.argv.slice(2)
-if (distArgument === undefined || !/^[12]$/.test(formatArgument ?? '')) {
+if (distArgument === undefined || !/^[123]$/.test(formatArgument ?? '')) {
   process.stderr.write('Usage: node test/node/stored-data/generate.mjs DIST_OF_THE_RELEASE FORMAT_VERSION\n')
   process.exit(2)
 }
@@ -25,7 +26,7 @@ const load = (path) => import(pathToFileURL(join(dist, path)).href)
 const { ClusterWorld } = await load('sim/cluster-world.js')
 const requests = await load('sim/cluster-requests.js')
 const { apis } = await load('protocol/apis.js')
-const { ZooKeeperClient } = await load('zookeeper/client.js')
+const { ZooKeeperClient } = await load(formatArgument === '3' ? 'metadata/zookeeper/client/client.js' : 'zookeeper/client.js')
 
 /** `odradek dev` writes these again at each start, and they contain paths of the machine. */
 const notStored = /server\.(log|properties)/
@@ -132,6 +133,21 @@ async function featuresFixture(quorum) {
   return { ...written, stoppedAt: world.clock.wall(), ...(await capture(world, ZooKeeperClient)) }
 }
 
+/** Node 3 of the mirroring cluster is killed. @param {'kraft' | 'zookeeper'} quorum */
+async function sitesFixture(quorum) {
+  const { east, west } = await newSites(load, { quorum })
+  await east.startAll()
+  await west.startAll()
+  await writeSites(load, { east, west })
+  west.kill(3)
+  for (const id of [1, 2]) await west.stop(id, 60_000)
+  await east.stop(1)
+  await west.clock.advance(5000)
+  return { stoppedAt: west.clock.wall(), east: await capture(east, ZooKeeperClient), west: await capture(west, ZooKeeperClient) }
+}
+
 const format = Number(formatArgument)
-writeArchive(format, 'zookeeper', await (format === 1 ? zookeeperFixture() : featuresFixture('zookeeper')))
-writeArchive(format, 'kraft', await (format === 1 ? kraftFixture() : featuresFixture('kraft')))
+const firstFixture = (/** @type {string} */ quorum) => (quorum === 'kraft' ? kraftFixture() : zookeeperFixture())
+const fixture = format === 1 ? firstFixture : format === 2 ? featuresFixture : sitesFixture
+writeArchive(format, 'zookeeper', await fixture('zookeeper'))
+writeArchive(format, 'kraft', await fixture('kraft'))

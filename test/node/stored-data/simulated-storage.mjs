@@ -1,4 +1,4 @@
-// Copies the disks and znodes of a stopped simulated cluster into a fixture, and back. `ZooKeeperClient` is from the cluster's build.
+// Copies the disks, znodes and bucket of a stopped simulated cluster into a fixture, and back. `ZooKeeperClient` is from the cluster's build.
 import assert from 'node:assert/strict'
 import { posix } from 'node:path'
 
@@ -8,12 +8,18 @@ export async function capture(world, ZooKeeperClient) {
     id,
     files: Object.fromEntries([...new Set([config.metadataLogDir, ...config.logDirs])].flatMap((path) => filesFrom(disk, path))),
   }))
-  return { znodes, disks }
+  const objects = [...(world.bucket?.objects ?? [])].map(([key, { bytes, modifiedAt }]) => ({
+    key,
+    data: bytes.toString('base64'),
+    modifiedAt,
+  }))
+  return { znodes, disks, objects }
 }
 
-export async function restore(world, ZooKeeperClient, { znodes, disks }) {
+export async function restore(world, ZooKeeperClient, { znodes, disks, objects = [] }) {
   if (world.ensemble !== null) await world.run(restoreZnodes(connect(world, ZooKeeperClient), znodes), 60_000)
   for (const { id, files } of disks) restoreDisk(world.node(id).disk, files)
+  for (const { key, data, modifiedAt } of objects) world.bucket.objects.set(key, { bytes: Buffer.from(data, 'base64'), modifiedAt })
 }
 
 function connect(world, ZooKeeperClient) {

@@ -1,0 +1,62 @@
+// This build starts on the disks, znodes and bucket of format version 3, in the simulated cluster, and continues its link and its restore.
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { before, describe, test } from 'node:test'
+import { pathToFileURL } from 'node:url'
+import { dist } from '../../rig/build.mjs'
+import { readArchive } from './archive.mjs'
+import { restore } from './simulated-storage.mjs'
+import { brokerInMaintenance, newSites, produce } from './sites.mjs'
+
+/** @param {string} path */
+const load = (path) => import(pathToFileURL(join(dist, path)).href)
+const { fetchRaw, textsOf } = await load('sim/cluster-requests.js')
+const { ZooKeeperClient } = await load('metadata/zookeeper/client/client.js')
+const { evaluateHealth } = await load('admin/health/evaluate.js')
+const { readHealthState } = await load('admin/health/read-state.js')
+const { restoreTopic } = await load('admin/restore/restore-topic.js')
+
+for (const quorum of ['kraft', 'zookeeper']) {
+  describe(`a ${quorum} cluster of format version 3`, () => {
+    const stored = readArchive(3, quorum)
+    const errors = []
+    let east, west
+
+    const read = async (topic) => {
+      const { leader, topicId } = west.partition(topic, 0)
+      return textsOf((await fetchRaw(west, leader, topicId, 0, 0, { maxWaitMs: 500 })).records)
+    }
+
+    before(async () => {
+      ;({ east, west } = await newSites(load, { quorum, onLine: (line) => line.level === 'error' && errors.push(line) }))
+      await west.clock.advance(stored.stoppedAt - west.clock.wall())
+      await restore(east, ZooKeeperClient, stored.east)
+      await restore(west, ZooKeeperClient, stored.west)
+      await east.startAll()
+      await west.startAll()
+      await west.clock.advance(5000)
+    })
+
+    test('is healthy, with its broker in maintenance', async () => {
+      const { problems, warnings } = evaluateHealth(await west.run(readHealthState(west.admin())))
+      assert.deepEqual([problems, warnings.map((it) => [it.kind, it.nodes])], [[], [['maintenance', [brokerInMaintenance]]]])
+    })
+
+    test('serves a record that is only in the bucket', async () => assert.deepEqual(await read('tiered'), ['uploaded']))
+
+    test('continues to mirror', async () => {
+      await produce(load, east, 'mirrored', 'later')
+      await west.clock.advance(3000)
+      assert.deepEqual(await read('mirrored'), ['copied', 'later'])
+    })
+
+    test('restores its deleted topic', async () => {
+      await west.run(restoreTopic(west.admin(), 'deleted'))
+      await west.clock.advance(1000)
+      assert.deepEqual(await read('deleted'), ['kept'])
+      assert.equal(west.image().configs.ofTopic('deleted').get('max.message.bytes'), '12345')
+    })
+
+    test('has logged no error', () => assert.deepEqual(errors, []))
+  })
+}
