@@ -2,6 +2,7 @@
 import { grouped } from '../base/grouped.ts'
 import type { TopicPartition } from '../base/units.ts'
 import type { ExternalChange, IgnoredZnode } from '../metadata/external-change.ts'
+import { exactFilterOf } from '../network/security/acls/acl-filter.ts'
 import { apis } from '../protocol/apis.ts'
 import { decode, encode } from '../protocol/codec.ts'
 import { ErrorCode, errorName } from '../protocol/errors.ts'
@@ -80,15 +81,7 @@ function securityCommandFor(change: Extract<ExternalChange, { kind: `${string}${
     case 'createAcls':
       return commandOf('createAcls', { creations: change.acls.map((it) => ({ ...it, resourcePatternType: it.patternType })) })
     case 'deleteAcls': {
-      const filters = change.acls.map((it) => ({
-        resourceTypeFilter: it.resourceType,
-        resourceNameFilter: it.resourceName,
-        patternTypeFilter: it.patternType,
-        principalFilter: it.principal,
-        hostFilter: it.host,
-        operation: it.operation,
-        permissionType: it.permissionType,
-      }))
+      const filters = change.acls.map(exactFilterOf)
       return commandOf('deleteAcls', { filters })
     }
   }

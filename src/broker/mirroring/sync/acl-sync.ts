@@ -4,7 +4,7 @@ import { isFetching, mirrorOf } from '../../../metadata/mirrors.ts'
 import type { AdminClient } from '../../../network/client/admin-client.ts'
 import { check } from '../../../network/client/admin-error.ts'
 import { PermissionType, WILDCARD } from '../../../network/security/acls/acl.ts'
-import { type AclBinding, ANY } from '../../../network/security/acls/acl-filter.ts'
+import { type AclBinding, ANY, exactFilterOf } from '../../../network/security/acls/acl-filter.ts'
 import { AclResource } from '../../../protocol/access-rules.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { type AclPlan, planAcls } from './acl-plan.ts'
@@ -73,15 +73,7 @@ async function createAcls(client: AdminClient, acls: readonly AclBinding[]): Pro
 
 async function deleteAcls(client: AdminClient, acls: readonly AclBinding[]): Promise<void> {
   for (const chunk of chunked(acls, aclsPerRequestMax)) {
-    const filters = chunk.map((it) => ({
-      resourceTypeFilter: it.resourceType,
-      resourceNameFilter: it.resourceName,
-      patternTypeFilter: it.patternType,
-      principalFilter: it.principal,
-      hostFilter: it.host,
-      operation: it.operation,
-      permissionType: it.permissionType,
-    }))
+    const filters = chunk.map(exactFilterOf)
     const { filterResults } = await client.toController(apis.deleteAcls, { filters })
     for (const it of filterResults) check(it.errorCode, 'delete a mirrored ACL', it.errorMessage)
   }

@@ -46,3 +46,16 @@ function matchesPattern({ patternTypeFilter: type, resourceNameFilter: name }: A
   if (acl.patternType === PatternType.PREFIXED) return name.startsWith(acl.resourceName)
   return acl.resourceName === name || acl.resourceName === WILDCARD
 }
+
+/** The DeleteAcls filter that matches only this ACL. */
+export function exactFilterOf(acl: AclBinding) {
+  return {
+    resourceTypeFilter: acl.resourceType,
+    resourceNameFilter: acl.resourceName,
+    patternTypeFilter: acl.patternType,
+    principalFilter: acl.principal,
+    hostFilter: acl.host,
+    operation: acl.operation,
+    permissionType: acl.permissionType,
+  }
+}
