@@ -138,6 +138,7 @@ test('TS-3: the log start is in the bucket before a segment is deleted, and surv
   await configure('retention.bytes', '-1')
   world.kill(1, true)
   await world.startAll(30_000)
+  await until(() => world.leaderOf('t', 0) === 1)
   await until(() => status().isListed && status().logStartOffset === 2)
   assert.equal(status().problem, '')
 })

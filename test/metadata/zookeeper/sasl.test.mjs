@@ -15,6 +15,9 @@ const kafka = { username: 'kafka', password: 'sécret', isRequired: true }
 const other = { username: 'other', password: 'пароль', isRequired: true }
 const empty = Buffer.alloc(0)
 
+/** The user's znode, and the controller's copy of it. */
+const secretZnodes = 2
+
 describe('a ZooKeeper server with SASL', { skip: withoutZooKeeper(), timeout: 300_000 }, () => {
   const systemProperties = { [enforce]: 'true' }
   const clients = []
@@ -108,7 +111,7 @@ describe('a ZooKeeper server with SASL', { skip: withoutZooKeeper(), timeout: 30
     assert.equal(from.code, 0, from.err)
     const to = await migrate(node, 'to-zookeeper', `${ensemble.connect}/migrated`, ['--set-acl'])
     assert.equal(to.code, 0, to.err)
-    assert.equal(await expectProtected(connect({ sasl: other }), '/migrated'), 1)
+    assert.equal(await expectProtected(connect({ sasl: other }), '/migrated'), secretZnodes)
   })
 
   test('a node logs in again after the server restarts', async () => {
@@ -132,7 +135,7 @@ describe('a ZooKeeper server with SASL', { skip: withoutZooKeeper(), timeout: 30
   })
 
   test('an anonymous client can neither change znodes nor read SCRAM credentials', async () => {
-    for (const chroot of ['/kafka', '/migrated']) assert.equal(await expectProtected(connect(), chroot), 1)
+    for (const chroot of ['/kafka', '/migrated']) assert.equal(await expectProtected(connect(), chroot), secretZnodes)
   })
 
   test('a digest login keeps its znodes beside a valid or an invalid SASL login', async () => {

@@ -34,6 +34,8 @@ runbook('A lost controller', dynamic, async (book, deployment) => {
   await deployment.start([joining])
   await book.untilHealthy()
   assert.match(await book.run('quorum status'), /Tolerated failures +1/)
+  // The next runbook adds its controller by hand.
+  deployment.configure(joining, { [key]: null })
 })
 
 runbook(
