@@ -54,11 +54,11 @@ export async function recoverMetadata(
   }
 }
 
-/** Null if the broker does not respond, or runs Kafka or an earlier release. The controller then names it. */
+/** Waits for a broker that is starting. Null if it does not respond, or runs Kafka or an earlier release; the controller then names it. */
 async function listLogs(client: AdminClient, broker: BrokerDescription): Promise<BrokerLogs | null> {
   try {
     const request = { topics: [], ...storedLogsField.write({ logs: [] }) }
-    const response = await client.toEndpoint(broker, apis.describeLogDirs, request, { retry: false })
+    const response = await client.toEndpoint(broker, apis.describeLogDirs, request)
     check(response.errorCode, action)
     const offline = response.results.find((it) => it.errorCode !== ErrorCode.NONE)
     if (offline !== undefined) {

@@ -208,6 +208,18 @@ test('a recovery waits for a broker that is down, unless it is excluded', async 
   assert.equal(cluster.world.partition('t', 0)?.isr.length, 3)
 })
 
+test('a recovery waits for a broker that is starting', async () => {
+  const cluster = await started(2)
+  await createTopic(cluster.world, 't', 2)
+  const restore = cluster.backUp()
+  await createTopic(cluster.world, 'later', 2)
+  await restore([2])
+  cluster.world.clock.after(2_000, () => void cluster.world.start(3))
+  await cluster.recover()
+  assert.equal(await cluster.values('later'), '')
+  assert.equal(cluster.world.partition('later', 0)?.isr.length, 2)
+})
+
 test('a retention that has reverted deletes nothing until the recovery is ended', async () => {
   const cluster = await started(1)
   const { world } = cluster
