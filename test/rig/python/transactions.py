@@ -26,7 +26,9 @@ class Confluent:
         errors = []
         for partition, value in records:
             producer.produce(topic, value, partition=partition, on_delivery=lambda error, _: errors.append(error))
-        producer.flush()
+        # After an error in a transaction, librdkafka keeps a record that awaits a retry until the abort, or until the transaction times out.
+        while producer.flush(0.1) > 0 and all(error is None for error in errors):
+            pass
         for error in errors:
             if error is not None:
                 raise self.kafka.KafkaException(error)
