@@ -1,6 +1,7 @@
 // The runbooks for the controllers of a dynamic quorum.
 import assert from 'node:assert/strict'
 import { renameSync } from 'node:fs'
+import { until } from '../../rig/cluster.mjs'
 import { without } from '../../rig/peers.mjs'
 import { Deployment, shared } from './deployment.mjs'
 import { runbook } from './runbook.mjs'
@@ -27,11 +28,18 @@ runbook('A lost controller', dynamic, async (book, deployment) => {
 
   const [key, value] = book.quote('controller.quorum.auto.join.enable').split('=')
   const joining = deployment.nodes.find((it) => it !== node)
+  const lostDisk = (await deployment.cli.json('quorum status')).voters.find((it) => it.id === joining.id).directoryId
   await deployment.stop([joining])
   deployment.loseDisks([joining])
   deployment.configure(joining, { [key]: value })
   await book.run('storage format', { on: joining })
   await deployment.start([joining])
+  // The cluster is also healthy between the removal of the old disk and the addition of the new one.
+  const hasJoined = async () => {
+    const { voters } = await deployment.cli.json('quorum status')
+    return voters.some((it) => it.id === joining.id && it.directoryId !== lostDisk)
+  }
+  await until('the new disk is a voter', hasJoined, { timeoutMs: 60_000 })
   await book.untilHealthy()
   assert.match(await book.run('quorum status'), /Tolerated failures +1/)
   // The next runbook adds its controller by hand.
