@@ -477,8 +477,7 @@ export class FetchLoop {
     }
     const action = { type: 'truncateTo', topicId, partition: index, leaderEpoch, offset: outcome.result.commonEnd } as const
     try {
-      if (action.offset < partition.log.logEndOffset) this.truncate(partition, action, action.offset)
-      else this.updatePosition(partition, leaderEpoch)
+      this.truncate(partition, action, action.offset)
     } catch (error) {
       this.onActionFailed(partition, action, error)
       this.fetcher.suspend(NEVER, topicId, index, leaderEpoch)

@@ -15,12 +15,17 @@ export interface RequestOptions {
   readonly timeoutMs: Millis
 }
 
+export interface LastBatch extends EpochEnd {
+  /** Null if the leader has no such batch, or cannot report it. */
+  readonly batch: { readonly offset: Offset; readonly crc: number } | null
+}
+
 /** A replica's queries of its leader's log, in one leader epoch. Each resolves with null if the request fails. */
 export interface LeaderLog {
   offset(which: keyof typeof timestamps): Promise<Offset | null>
   endOffsetForEpoch(epoch: Epoch): Promise<EpochEnd | null>
-  /** The leader's last batch of the epoch below `endOffset`. It is `none` if the leader has no such batch, or cannot report it. */
-  lastBatchOf(epoch: Epoch, endOffset: Offset): Promise<{ readonly offset: Offset; readonly crc: number } | 'none' | null>
+  /** `endOffsetForEpoch`, and the leader's last batch of that epoch below `endOffset`. */
+  lastBatchOf(epoch: Epoch, endOffset: Offset): Promise<LastBatch | null>
 }
 
 export function leaderLog(
@@ -47,7 +52,7 @@ export function leaderLog(
     },
     async lastBatchOf(leaderEpoch, endOffset) {
       const result = await describeEpoch(leaderEpoch, batchBeforeField.write({ endOffset }))
-      return result === null ? null : (batchChecksumField.read(result) ?? 'none')
+      return result === null ? null : { epoch: result.leaderEpoch, endOffset: result.endOffset, batch: batchChecksumField.read(result) }
     },
   }
 }

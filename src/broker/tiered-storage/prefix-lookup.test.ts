@@ -19,7 +19,7 @@ const leaderEpochs = new LeaderEpochCache([
 const leader: LeaderLog = {
   offset: (which) => Promise.resolve({ earliest: 0, earliestLocal: 2, earliestPendingUpload: 5, latest: 9 }[which]),
   endOffsetForEpoch: (epoch) => Promise.resolve(leaderEpochs.endOffsetFor(epoch, 9)),
-  lastBatchOf: () => Promise.resolve('none'),
+  lastBatchOf: () => Promise.resolve(null),
 }
 
 /** Uploads the end of a log that has one record, of its own producer, for each of `epochs`. */
