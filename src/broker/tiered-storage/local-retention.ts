@@ -1,5 +1,5 @@
 // Deletes the local segments that breach local retention, once the bucket provably has their records (TS-2).
-import type { Offset } from '../../base/units.ts'
+import type { Offset, Uuid } from '../../base/units.ts'
 import { type ChainLink, coveredUntil, firstEndingAfter, linkAt } from '../../log/remote/chain.ts'
 import { manifestKey } from '../../log/remote/object-names.ts'
 import { loadManifest, verifyIndexes } from '../../log/remote/segment-objects.ts'
@@ -49,8 +49,8 @@ async function listAround({ listing }: TieredReplica, offset: Offset): Promise<v
 /** Reads the manifests and indexes of the range. Returns the first offset that has no intact segment of this replica's history. */
 async function verifyUntil(tiered: TieredReplica, from: Offset, until: Offset): Promise<Offset> {
   const { hosted, listing, context } = tiered
-  // A follower cannot replace a segment, so it tries the same one again next time.
-  const damagedIds = hosted.isLeader ? tiered.damagedIds : new Set(tiered.damagedIds)
+  // A follower cannot replace a segment, so it tries the same one again next time, even one that failed while it led.
+  const damagedIds = hosted.isLeader ? tiered.damagedIds : new Set<Uuid>()
   let offset = from
   while (offset < until && tiered.isActive && !listing.hasConflict) {
     const link = linkAt(listing.chainWithout(damagedIds), offset)
