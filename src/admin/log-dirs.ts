@@ -11,6 +11,7 @@ import {
   tieredTopicsField,
 } from '../protocol/health-fields.ts'
 import { type RemoteStatus, remoteStatusField } from '../protocol/remote-status.ts'
+import type { Tagged } from '../protocol/schema.ts'
 import { type UnreachableBroker, unreachableBrokersOf } from '../protocol/unreachable-brokers.ts'
 import type { AdminClient, RetryOptions } from '../network/client/admin-client.ts'
 import { check, hasCode } from '../network/client/admin-error.ts'
@@ -77,6 +78,29 @@ export async function describeLogs(
     if (!hasCode(error, 'UNREACHABLE', 'REQUEST_TIMED_OUT', 'BROKER_NOT_AVAILABLE')) throw error
     const failure = error.code === 'REQUEST_TIMED_OUT' ? 'The request timed out.' : error.message
     return { failure, directories: [], cannotReach: [], sizes: new Map() }
+  }
+}
+
+/**
+ * Asks a broker for a list that a private field of DescribeLogDirs carries. The list is not whole if the broker is down, has an offline
+ * directory, or does not know the field.
+ */
+export async function listInLogDirs<Item>(
+  client: AdminClient,
+  broker: NodeId,
+  { action, field, read }: { action: string; field: (version: number) => Tagged; read: (response: Tagged) => readonly Item[] | undefined },
+): Promise<{ items: (Item & { broker: NodeId })[]; isWhole: boolean }> {
+  try {
+    const response = await client.toBroker(broker, apis.describeLogDirs, (version) => ({ topics: [], ...field(version) }), { retry: false })
+    check(response.errorCode, action)
+    const items = read(response)
+    return {
+      items: items?.map((it) => ({ ...it, broker })) ?? [],
+      isWhole: items !== undefined && response.results.every((it) => it.errorCode === ErrorCode.NONE),
+    }
+  } catch (error) {
+    if (!hasCode(error, 'UNREACHABLE', 'REQUEST_TIMED_OUT', 'BROKER_NOT_AVAILABLE')) throw error
+    return { items: [], isWhole: false }
   }
 }
 

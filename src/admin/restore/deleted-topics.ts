@@ -10,9 +10,9 @@ import {
   type ListedReplica,
   purgeReplicasField,
 } from '../../protocol/deleted-topics.ts'
-import { ErrorCode } from '../../protocol/errors.ts'
 import type { Tagged } from '../../protocol/schema.ts'
 import { describeCluster } from '../cluster.ts'
+import { listInLogDirs } from '../log-dirs.ts'
 
 export interface DeletedTopic {
   readonly name: string
@@ -43,7 +43,7 @@ export async function listDeletedTopics(client: AdminClient, intended?: Intended
   const brokers = (await describeCluster(client)).brokers.map((it) => it.id)
   const lists = await Promise.all(brokers.map((it) => listOnBroker(client, it, intended)))
   const byTopic = grouped(
-    lists.flatMap((it) => it.replicas),
+    lists.flatMap((it) => it.items),
     (it) => it.topicId,
   )
   return {
@@ -53,24 +53,12 @@ export async function listDeletedTopics(client: AdminClient, intended?: Intended
   }
 }
 
-async function listOnBroker(
-  client: AdminClient,
-  broker: NodeId,
-  intended?: IntendedUse,
-): Promise<{ replicas: BrokerReplica[]; isWhole: boolean }> {
-  try {
-    const request = { topics: [], ...deletedReplicasField.write({ replicas: [] }, intended && intendedUseField.write(intended)) }
-    const response = await client.toBroker(broker, apis.describeLogDirs, request, { retry: false })
-    check(response.errorCode, intended === undefined ? 'list deleted topics' : actionOf(intended))
-    const listed = deletedReplicasField.read(response)
-    return {
-      replicas: listed?.replicas.map((it) => ({ ...it, broker })) ?? [],
-      isWhole: listed !== null && response.results.every((it) => it.errorCode === ErrorCode.NONE),
-    }
-  } catch (error) {
-    if (!hasCode(error, 'UNREACHABLE', 'REQUEST_TIMED_OUT', 'BROKER_NOT_AVAILABLE')) throw error
-    return { replicas: [], isWhole: false }
-  }
+function listOnBroker(client: AdminClient, broker: NodeId, intended?: IntendedUse) {
+  return listInLogDirs(client, broker, {
+    action: intended === undefined ? 'list deleted topics' : actionOf(intended),
+    field: () => deletedReplicasField.write({ replicas: [] }, intended && intendedUseField.write(intended)),
+    read: (response) => deletedReplicasField.read(response)?.replicas,
+  })
 }
 
 function actionOf({ topics, use }: IntendedUse): string {

@@ -1,12 +1,10 @@
 import { grouped } from '../../base/grouped.ts'
 import type { NodeId, Timestamp } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
-import { check, hasCode } from '../../network/client/admin-error.ts'
-import { apis } from '../../protocol/apis.ts'
-import { ErrorCode } from '../../protocol/errors.ts'
 import { crc32c } from '../../protocol/records/crc32c.ts'
 import { type ListedSetAside, listSetAsideField, setAsideLogsField, type SetAsideRange } from '../../protocol/set-aside.ts'
 import { describeCluster } from '../cluster.ts'
+import { listInLogDirs } from '../log-dirs.ts'
 
 export interface SetAsideCopy {
   readonly broker: NodeId
@@ -38,7 +36,7 @@ export async function listSetAside(client: AdminClient): Promise<SetAsideList> {
   const brokers = (await describeCluster(client)).brokers.map((it) => it.id).sort((a, b) => a - b)
   const lists = await Promise.all(brokers.map((it) => listOnBroker(client, it)))
   const byRange = grouped(
-    lists.flatMap((it) => it.logs),
+    lists.flatMap((it) => it.items),
     (it) => JSON.stringify([it.topic, it.topicId, it.partition, it.startOffset, it.endOffset, it.lastEpoch, it.isReplaced]),
   )
   const entries = [...byRange].map(([range, logs]) => entryOf(range, logs))
@@ -56,19 +54,11 @@ function entryOf(range: string, logs: readonly BrokerLog[]): SetAsideEntry {
   return { id, topic, topicId, partition, startOffset, endOffset, lastEpoch, sizeBytes, reason, setAsideAt, isReplaced, copies }
 }
 
-async function listOnBroker(client: AdminClient, broker: NodeId): Promise<{ logs: BrokerLog[]; isWhole: boolean }> {
-  try {
+function listOnBroker(client: AdminClient, broker: NodeId) {
+  return listInLogDirs(client, broker, {
+    action: 'list set-aside records',
     // Version 1 has no tagged fields.
-    const request = (version: number) => ({ topics: [], ...(version >= 2 ? listSetAsideField.write({}) : {}) })
-    const response = await client.toBroker(broker, apis.describeLogDirs, request, { retry: false })
-    check(response.errorCode, 'list set-aside records')
-    const listed = setAsideLogsField.read(response)
-    return {
-      logs: listed?.logs.map((it) => ({ ...it, broker })) ?? [],
-      isWhole: listed !== null && response.results.every((it) => it.errorCode === ErrorCode.NONE),
-    }
-  } catch (error) {
-    if (!hasCode(error, 'UNREACHABLE', 'REQUEST_TIMED_OUT', 'BROKER_NOT_AVAILABLE')) throw error
-    return { logs: [], isWhole: false }
-  }
+    field: (version) => (version >= 2 ? listSetAsideField.write({}) : {}),
+    read: (response) => setAsideLogsField.read(response)?.logs,
+  })
 }
