@@ -169,29 +169,42 @@ test('a cluster whose controller has lost everything continues from the logs', a
   assert.deepEqual((await cluster.health()).problems, [])
 })
 
-test('records that two histories wrote at the same offset in the same epoch do not mix', async () => {
-  const cluster = await started(2)
-  const { world } = cluster
-  await createTopic(world, 't', 2, { 'unclean.leader.election.enable': 'true' })
-  await cluster.move('t', [2, 3])
-  await cluster.write('t', 0, 'common')
-  for (const id of [3, 2]) await world.stop(id)
-  const restore = cluster.backUp()
-  await cluster.start([2])
-  await cluster.write('t', 0, 'first', 'first')
-  const epoch = world.partition('t', 0)?.leaderEpoch
-  await restore([3])
-  await cluster.write('t', 0, 'second')
-  assert.equal(world.partition('t', 0)?.leaderEpoch, epoch)
-  await cluster.start([2])
-  await cluster.recover()
-  assert.equal(await cluster.values('t'), 'common,first,first')
-  const { problems } = await cluster.health()
-  assert.deepEqual(
-    problems.map(({ kind, nodes, partitions }) => ({ kind, nodes, partitions })),
-    [{ kind: 'set-aside-data', nodes: [3], partitions: ['t-0'] }],
-  )
-})
+for (const [variant, isFull] of [
+  ['', false],
+  [', even if the disk has no space to set them aside', true],
+] as const) {
+  test(`records that two histories wrote at the same offset in the same epoch do not mix${variant}`, async () => {
+    const cluster = await started(2)
+    const { world } = cluster
+    await createTopic(world, 't', 2, { 'unclean.leader.election.enable': 'true' })
+    await cluster.move('t', [2, 3])
+    await cluster.write('t', 0, 'common')
+    for (const id of [3, 2]) await world.stop(id)
+    const restore = cluster.backUp()
+    await cluster.start([2])
+    await cluster.write('t', 0, 'first', 'first')
+    const epoch = world.partition('t', 0)?.leaderEpoch
+    await restore([3])
+    await cluster.write('t', 0, 'second')
+    assert.equal(world.partition('t', 0)?.leaderEpoch, epoch)
+    await cluster.start([2])
+    const { disk } = world.node(3)
+    // A tail is first copied into a -delete directory.
+    if (isFull) disk.fault = (_operation, path) => (path.includes('-delete') ? 'ENOSPC' : null)
+    await cluster.recover()
+    if (isFull) {
+      await world.clock.advance(25_000)
+      assert.deepEqual(world.partition('t', 0)?.isr, [2])
+      disk.fault = () => null
+    }
+    assert.equal(await cluster.values('t'), 'common,first,first')
+    const { problems } = await cluster.health()
+    assert.deepEqual(
+      problems.map(({ kind, nodes, partitions }) => ({ kind, nodes, partitions })),
+      [{ kind: 'set-aside-data', nodes: [3], partitions: ['t-0'] }],
+    )
+  })
+}
 
 test('a recovery waits for a broker that is down, unless it is excluded', async () => {
   const cluster = await started(3)

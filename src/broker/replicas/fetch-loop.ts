@@ -394,7 +394,10 @@ export class FetchLoop {
       const isDropped = await directory.setAside.addSuffix(log, offset, () => isWanted() && partition.log === log, drop)
       if (!isWanted()) return
       if (isDropped) this.updatePosition(partition, leaderEpoch)
-      else this.fetcher.failed(clock.mono(), topicId, index, leaderEpoch)
+      else {
+        this.fetcher.failed(clock.mono(), topicId, index, leaderEpoch)
+        this.maybeCompareLater(partition, leaderEpoch, this.options.retryBackoffMs)
+      }
     } catch (error) {
       // The log may have been closed or removed.
       if (error instanceof DiskError && !isWanted()) return
@@ -402,6 +405,7 @@ export class FetchLoop {
         this.logger.log(partition, `Cannot truncate: ${directory.path} lacks the space to set the records aside. Free disk space.`)
         this.fetcher.suspend(clock.mono() + setAsideRetryMs, topicId, index, leaderEpoch)
       } else this.onActionFailed(partition, action, error)
+      this.maybeCompareLater(partition, leaderEpoch, setAsideRetryMs)
     } finally {
       if (this.settingAside.get(partition) === action) this.settingAside.delete(partition)
     }
@@ -467,23 +471,30 @@ export class FetchLoop {
     this.fetcher.suspend(NEVER, topicId, index, leaderEpoch)
     const outcome = await this.lookups.run(partition, leaderEpoch, findCommonEnd)
     if (outcome.kind === 'cancelled' || !this.isFollowing(partition, leaderEpoch)) return
-    const retry = (delayMs: Millis): void =>
-      void this.deps.ports.clock.after(delayMs, () => {
-        if (this.isFollowing(partition, leaderEpoch)) void this.compareWithLeader(partition, leaderEpoch)
-      })
     if (outcome.kind === 'failed') {
       this.logger.logIfPersistent(partition, `Cannot compare the log with that of leader ${this.leader}, and will retry: ${outcome.reason}`)
-      return retry(outcome.retryAfterMs)
+      return this.compareLater(partition, leaderEpoch, outcome.retryAfterMs)
     }
     const action = { type: 'truncateTo', topicId, partition: index, leaderEpoch, offset: outcome.result.commonEnd } as const
     try {
       this.truncate(partition, action, action.offset)
     } catch (error) {
       this.onActionFailed(partition, action, error)
-      this.fetcher.suspend(NEVER, topicId, index, leaderEpoch)
-      retry(this.options.retryBackoffMs)
+      this.compareLater(partition, leaderEpoch, this.options.retryBackoffMs)
     }
     this.scheduleFetches()
+  }
+
+  private compareLater(partition: HostedPartition, leaderEpoch: Epoch, delayMs: Millis): void {
+    this.fetcher.suspend(NEVER, partition.topicId, partition.partition, leaderEpoch)
+    this.deps.ports.clock.after(delayMs, () => {
+      if (this.isFollowing(partition, leaderEpoch)) void this.compareWithLeader(partition, leaderEpoch)
+    })
+  }
+
+  /** After a failed truncation, the next fetch usually finds the divergence again. It does not if two histories have used one epoch. */
+  private maybeCompareLater(partition: HostedPartition, leaderEpoch: Epoch, delayMs: Millis): void {
+    if (this.deps.mayHaveReusedEpochs()) this.compareLater(partition, leaderEpoch, delayMs)
   }
 
   private isFollowing(partition: HostedPartition, leaderEpoch: Epoch): boolean {
