@@ -14,7 +14,6 @@ import { brokerFamilies } from '../base/metrics/families/broker.ts'
 import { Histogram } from '../base/metrics/histogram.ts'
 import type { MetricWriter } from '../base/metrics/writer.ts'
 import { apis } from '../protocol/apis.ts'
-import { OFFSETS_TOPIC } from '../protocol/internal-topics.ts'
 import type { HandlerTable } from '../network/server/handlers.ts'
 import { brokerTable } from './api/broker-table.ts'
 import { ProducerIds } from './api/producer-ids.ts'
@@ -23,9 +22,8 @@ import type { BrokerContext } from './broker-context.ts'
 import type { BrokerNodeOptions } from './broker-options.ts'
 import { type BrokerStatus, brokerStatus } from './broker-status.ts'
 import { ClientStateLimits } from './client-state/client-state-limits.ts'
+import { ClientWorkarounds } from './client-workarounds/client-workarounds.ts'
 import { GroupCoordinator } from './coordinators/group-coordinator.ts'
-import { KafkajsRejoin } from './coordinators/kafkajs-rejoin.ts'
-import { findMovedMembers } from './coordinators/moved-members.ts'
 import { TransactionCoordinator } from './coordinators/transaction-coordinator.ts'
 import { IsolationMonitor } from './isolation/isolation-monitor.ts'
 import { ExporterMetrics } from './lag/exporter-metrics.ts'
@@ -83,8 +81,7 @@ export class BrokerNode {
   private readonly metadataManager: MetadataManager
   private readonly replicas: ReplicaManager
   private readonly groups: GroupCoordinator
-  private readonly rejoinChannel: BrokerChannel
-  private readonly kafkajsRejoin: KafkajsRejoin
+  private readonly workarounds: ClientWorkarounds
   private readonly transactions: TransactionCoordinator
   private readonly shareState: ShareStateService
   private readonly shares: SharePartitionManager
@@ -135,8 +132,7 @@ export class BrokerNode {
       leaseUntil: () => this.metadataManager.readLeaseUntil,
     })
     this.groups = this.createGroupCoordinator()
-    this.rejoinChannel = new BrokerChannel(this.context, `broker-${config.nodeId}-kafkajs-rejoin`)
-    this.kafkajsRejoin = new KafkajsRejoin({ ...this.context.ports, findMembers: (move) => findMovedMembers(this.rejoinChannel, move) })
+    this.workarounds = new ClientWorkarounds({ ...this.context, hasSession: () => this.hasSession })
     this.transactions = this.createTransactionCoordinator()
     this.logDirs = new LogDirManager(this.context, this.metadataManager, this.replicas)
     this.isolation = new IsolationMonitor(this.context, this.metadataManager, () => {
@@ -167,7 +163,7 @@ export class BrokerNode {
     await this.metadataManager.start(previousBrokerEpoch, incarnationId)
     this.logDirs.start()
     this.groups.start()
-    if (this.config.kafkajsRejoinEnable) this.watchCoordinatorMoves()
+    this.workarounds.start()
     this.transactions.start()
     this.shareState.coordinator.start()
     this.isolation.start()
@@ -197,8 +193,7 @@ export class BrokerNode {
     await this.logDirs.stop()
     this.context.links.stop()
     this.verifierChannel.close()
-    this.kafkajsRejoin.stop()
-    this.rejoinChannel.close()
+    this.workarounds.stop()
     this.shares.stop()
     this.deadLetters.stop()
     this.exporterMetrics.close()
@@ -237,7 +232,7 @@ export class BrokerNode {
     this.isolation.collectMetrics(writer)
     writer.add(brokerFamilies.metadataConflict, Number(context.view.hold !== null))
     this.shares.collectMetrics(writer)
-    this.kafkajsRejoin.collectMetrics(writer)
+    this.workarounds.collectMetrics(writer)
     this.deadLetters.collectMetrics(writer)
     this.mirrors.collectMetrics(writer)
     this.tiering?.collectMetrics(writer)
@@ -383,13 +378,6 @@ export class BrokerNode {
     })
   }
 
-  private watchCoordinatorMoves(): void {
-    const { view } = this.context
-    const update = (): void => this.kafkajsRejoin.onMetadata(view.image.topics.byName(OFFSETS_TOPIC)?.partitions ?? [])
-    update()
-    view.subscribe(update)
-  }
-
   private createVerifier(): PartitionVerifier {
     const { ports, view } = this.context
     return new PartitionVerifier({
@@ -485,7 +473,7 @@ export class BrokerNode {
       lifecycle,
       kraftVersion: () => this.metadataManager.kraftVersion,
       groups: this.groups,
-      kafkajsRejoin: this.kafkajsRejoin,
+      workarounds: this.workarounds,
       transactions: this.transactions,
       mirrors: this.mirrors,
       shares: this.shares,
@@ -494,7 +482,11 @@ export class BrokerNode {
       offsetsBeyondEnd: this.exporterMetrics.offsetsBeyondEnd,
       gate: this.listeners.gate,
       isolation: this.isolation,
-      findings: () => [...this.replicas.setAside.findings(), ...corruptReplicaFindings(this.config.nodeId, hosted.all())],
+      findings: () => [
+        ...this.replicas.setAside.findings(),
+        ...corruptReplicaFindings(this.config.nodeId, hosted.all()),
+        ...this.workarounds.findings(),
+      ],
       wrapHandlers: options.wrapHandlers,
       directories: servedDirectories(ports.disk, directories, hosted, moves, (it) => this.tiering?.partitionOf(it)?.status()),
       storedLogs: () => storedLogsOf(directories),

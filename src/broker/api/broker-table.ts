@@ -18,7 +18,7 @@ import type { GroupCoordinator } from '../coordinators/group-coordinator.ts'
 import { isolatedHandlers } from '../isolation/isolated-handlers.ts'
 import type { IsolationMonitor } from '../isolation/isolation-monitor.ts'
 import type { LinkMonitor } from '../links/link-monitor.ts'
-import type { KafkajsRejoin } from '../coordinators/kafkajs-rejoin.ts'
+import type { ClientWorkarounds } from '../client-workarounds/client-workarounds.ts'
 import type { StartupGate } from '../listeners/startup-gate.ts'
 import type { ReplicaMoves } from '../log-dirs/moves/replica-moves.ts'
 import type { ControllerChannel } from '../metadata/controller-channel.ts'
@@ -89,7 +89,7 @@ export interface BrokerParts {
   readonly lifecycle: BrokerLifecycle
   readonly groups: GroupCoordinator
   readonly mirrors: MirrorService
-  readonly kafkajsRejoin: KafkajsRejoin
+  readonly workarounds: ClientWorkarounds
   readonly transactions: TransactionCoordinatorPort
   readonly shareCoordinator: ShareCoordinatorPort
   readonly shareOffsets: ShareOffsetSources
@@ -152,7 +152,7 @@ export function brokerTable(parts: BrokerParts): HandlerTable {
     ...shareStateHandlers(parts.shareCoordinator),
     describeLogDirs: withClientReport({ ...parts, clock: ports.clock, log: ports.log }, others.describeLogDirs),
     produce: produceHandler(shared),
-    fetch: parts.kafkajsRejoin.guard(fetchHandler(shared)),
+    fetch: fetchHandler(shared),
     describeShareGroupOffsets: describeShareGroupOffsetsHandler(context, parts.shareOffsets),
     shareFetch: shareFetchHandler(shareDeps),
     shareAcknowledge: shareAcknowledgeHandler(shareDeps),
@@ -164,7 +164,7 @@ export function brokerTable(parts: BrokerParts): HandlerTable {
   }
   const { memberConnections } = context.groups
   const tracked = { ...all, ...(memberConnections && memberTrackingHandlers(all, memberConnections)) }
-  const handlers = readyHandlers(context, readinessRules(parts), tracked)
+  const handlers = parts.workarounds.wrap({ ...tracked, ...readyHandlers(context, readinessRules(parts), tracked) })
   // Produce is decoded in place, except while it has to wait at the gate or if a wrapper may keep it.
   const copiesProduce = (): boolean => !gate.isOpen || wrapHandlers !== undefined
   const node = { kind: 'broker', ports, authorizer: view.acls?.authorizer ?? null, image: () => view.image } as const

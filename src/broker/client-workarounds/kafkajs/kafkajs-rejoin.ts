@@ -1,15 +1,18 @@
-import { type Backoff, backoffMs } from '../../base/backoff.ts'
-import type { ContainedErrors } from '../../base/containment.ts'
-import type { Clock, Log } from '../../base/ports.ts'
-import { sleep } from '../../base/time-slices.ts'
-import { type Millis, NO_NODE, type NodeId } from '../../base/units.ts'
-import { brokerFamilies } from '../../base/metrics/families/broker.ts'
-import type { MetricWriter } from '../../base/metrics/writer.ts'
-import { ErrorCode } from '../../protocol/errors.ts'
-import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../network/server/handlers.ts'
-import { withoutRecords } from '../api/fetch/fetch-read.ts'
-import { clientHostOf } from '../api/groups/group-command.ts'
-import type { CoordinatorMove, MovedMember } from './moved-members.ts'
+import { type Backoff, backoffMs } from '../../../base/backoff.ts'
+import type { ContainedErrors } from '../../../base/containment.ts'
+import type { Clock, Log } from '../../../base/ports.ts'
+import { sleep } from '../../../base/time-slices.ts'
+import { type Millis, NO_NODE, type NodeId } from '../../../base/units.ts'
+import { brokerFamilies } from '../../../base/metrics/families/broker.ts'
+import type { MetricWriter } from '../../../base/metrics/writer.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { OFFSETS_TOPIC } from '../../../protocol/internal-topics.ts'
+import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
+import { withoutRecords } from '../../api/fetch/fetch-read.ts'
+import { clientHostOf } from '../../api/groups/group-command.ts'
+import { BrokerChannel } from '../../metadata/broker-channel.ts'
+import type { ClientWorkaround, WorkaroundContext } from '../client-workaround.ts'
+import { type CoordinatorMove, findMovedMembers, type MovedMember } from './moved-members.ts'
 
 export interface KafkajsRejoinDeps {
   readonly clock: Clock
@@ -32,6 +35,26 @@ const moveRetentionMs: Millis = 45_000
 const fetchDelayMaxMs: Millis = 250
 const lookupBackoff: Backoff = { firstMs: 25, maxMs: 2_000 }
 const kafkajsFetchVersion = 11
+
+/** Needed by kafkajs 2.2.4. */
+export function kafkajsRejoin(context: WorkaroundContext): ClientWorkaround {
+  const { ports, config, view } = context
+  const channel = new BrokerChannel(context, `broker-${config.nodeId}-kafkajs-rejoin`)
+  const rejoin = new KafkajsRejoin({ ...ports, findMembers: (move) => findMovedMembers(channel, move) })
+  const update = (): void => rejoin.onMetadata(view.image.topics.byName(OFFSETS_TOPIC)?.partitions ?? [])
+  return {
+    wrap: ({ fetch }) => ({ fetch: rejoin.guard(fetch) }),
+    start() {
+      update()
+      view.subscribe(update)
+    },
+    stop() {
+      rejoin.stop()
+      channel.close()
+    },
+    collectMetrics: (writer) => rejoin.collectMetrics(writer),
+  }
+}
 
 /**
  * Makes kafkajs consumers find their group's new coordinator (decision 0076). kafkajs looks up a coordinator only when it joins, and it

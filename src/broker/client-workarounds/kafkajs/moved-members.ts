@@ -1,11 +1,11 @@
-import type { Millis, NodeId } from '../../base/units.ts'
-import { PeerError } from '../../network/client/peer.ts'
-import { parseAssignment } from '../../coordinators/groups/subscriptions/consumer-protocol.ts'
-import { apis } from '../../protocol/apis.ts'
-import { ErrorCode } from '../../protocol/errors.ts'
-import { onlyLoadedMembersField } from '../../protocol/loaded-members.ts'
-import type { BrokerRequests } from '../metadata/broker-channel.ts'
-import { partitionOfKey } from './partition-of-key.ts'
+import type { Millis, NodeId } from '../../../base/units.ts'
+import { PeerError } from '../../../network/client/peer.ts'
+import { parseAssignment } from '../../../coordinators/groups/subscriptions/consumer-protocol.ts'
+import { apis } from '../../../protocol/apis.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { onlyLoadedMembersField } from '../../../protocol/loaded-members.ts'
+import type { BrokerRequests } from '../../metadata/broker-channel.ts'
+import { partitionOfKey } from '../../coordinators/partition-of-key.ts'
 
 /** Partitions of `__consumer_offsets` that one metadata batch moved to one broker. */
 export interface CoordinatorMove {

@@ -1,0 +1,27 @@
+import type { MetricWriter } from '../../base/metrics/writer.ts'
+import type { HandlersOf } from '../../network/server/handlers.ts'
+import type { ApiServedBy } from '../../protocol/apis.ts'
+import type { NodeFinding } from '../../protocol/health-fields.ts'
+import type { BrokerContext } from '../broker-context.ts'
+
+export type BrokerHandlers = HandlersOf<ApiServedBy<'broker'>>
+
+export interface WorkaroundContext extends BrokerContext {
+  /** Whether a controller has confirmed this broker's session recently. Otherwise its metadata may be stale. */
+  readonly hasSession: () => boolean
+}
+
+/**
+ * A deviation from Kafka's behaviour that avoids a bug in one client library. Requests of other clients must pass through unchanged.
+ * A disabled workaround is still created, so that its metrics exist. Creating one must therefore have no side effects.
+ */
+export interface ClientWorkaround {
+  /** Returns the handlers to replace. They run after authorization and before the readiness stage, and may be called before `start`. */
+  wrap(handlers: BrokerHandlers): Partial<BrokerHandlers>
+  /** Called when the broker is unfenced. */
+  start?(): void
+  stop?(): void
+  collectMetrics?(writer: MetricWriter): void
+  /** The conditions that `health` names. */
+  findings?(): readonly NodeFinding[]
+}

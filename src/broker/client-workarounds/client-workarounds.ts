@@ -1,0 +1,51 @@
+import type { MetricWriter } from '../../base/metrics/writer.ts'
+import type { ServerConfig } from '../../config/server-config.ts'
+import type { NodeFinding } from '../../protocol/health-fields.ts'
+import type { BrokerHandlers, ClientWorkaround, WorkaroundContext } from './client-workaround.ts'
+import { kafkajsRejoin } from './kafkajs/kafkajs-rejoin.ts'
+
+interface WorkaroundEntry {
+  readonly create: (context: WorkaroundContext) => ClientWorkaround
+  readonly isEnabled: (config: ServerConfig) => boolean
+}
+
+const workarounds: readonly WorkaroundEntry[] = [
+  // Each entry has a row in docs/reference/client-workarounds.md. Later entries see a request first.
+  { create: kafkajsRejoin, isEnabled: (config) => config.kafkajsRejoinEnable },
+]
+
+/** All workarounds of one broker. A disabled workaround only reports its metrics. */
+export class ClientWorkarounds {
+  private readonly all: ClientWorkaround[] = []
+  private readonly enabled: ClientWorkaround[] = []
+
+  constructor(context: WorkaroundContext) {
+    for (const { create, isEnabled } of workarounds) {
+      const workaround = create(context)
+      this.all.push(workaround)
+      if (isEnabled(context.config)) this.enabled.push(workaround)
+    }
+  }
+
+  wrap(handlers: BrokerHandlers): BrokerHandlers {
+    let wrapped = handlers
+    for (const workaround of this.enabled) wrapped = { ...wrapped, ...workaround.wrap(wrapped) }
+    return wrapped
+  }
+
+  start(): void {
+    for (const workaround of this.enabled) workaround.start?.()
+  }
+
+  stop(): void {
+    for (const workaround of this.enabled) workaround.stop?.()
+  }
+
+  collectMetrics(writer: MetricWriter): void {
+    for (const workaround of this.all) workaround.collectMetrics?.(writer)
+  }
+
+  findings(): readonly NodeFinding[] {
+    return this.enabled.flatMap((it) => it.findings?.() ?? [])
+  }
+}
