@@ -1,5 +1,5 @@
 // Fetches and builds the stock clients for the integration tests: Kafka's jars (Maven), the Java programs (javac), the franz-go program
-// (Go), the Python clients (pip) and MinIO (micromamba). Reports each missing tool, and exits 1 if any step fails.
+// (Go), the Python clients (pip), two Node clients (npm, g++) and MinIO (micromamba). Exits 1 if any step fails.
 //   node scripts/peers.mjs [--tier=full]     the full tier also needs the jars of Kafka 4.3.1, and a schema registry
 //   node scripts/peers.mjs --download        leaves out the Java builds, which need no network
 import { existsSync } from 'node:fs'
@@ -13,11 +13,13 @@ import {
   fetchStreamsJars,
   fetchZkDataJars,
   franzBinary,
+  installNodeClients,
   javaClassPath,
   jarsComplete,
   kafka43JarsComplete,
   createPythonEnvironment,
   minioBinary,
+  nodeClientsComplete,
   oldPythonRequirements,
   onPath,
   python,
@@ -71,6 +73,9 @@ await step('kafka-python 2.0.2', () => {
 })
 await step('MinIO, an S3 server', () => {
   if (!existsSync(minioBinary)) fetchMinio()
+})
+await step('Node clients of test/rig/node-clients', () => {
+  if (!nodeClientsComplete()) installNodeClients()
 })
 if (!process.argv.includes('--download')) {
   await step('Java programs of test/rig/java', () => javaClassPath())

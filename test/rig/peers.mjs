@@ -2,8 +2,8 @@
 // missing is skipped with the reason, or fails if ODRADEK_REQUIRE_PEERS=1. `node scripts/peers.mjs` installs the tools that can be fetched.
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
-import { homedir } from 'node:os'
+import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { availableParallelism, homedir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
@@ -81,10 +81,63 @@ const minioDirectory = join(cache, `minio-${minioVersion}`)
 /** The S3 server: MINIO_BINARY, or the one that scripts/peers.mjs installs. */
 export const minioBinary = process.env.MINIO_BINARY ?? join(minioDirectory, 'bin', 'minio')
 
-export function fetchMinio() {
-  rmSync(minioDirectory, { recursive: true, force: true })
-  const channel = ['--override-channels', '--channel', 'conda-forge']
-  runOrThrow('micromamba', ['create', '--yes', '--quiet', '--prefix', minioDirectory, ...channel, `minio-server=${minioVersion}`])
+/** @param {string} spec a package and its version @param {string} directory */
+function fetchFromCondaForge(spec, directory) {
+  rmSync(directory, { recursive: true, force: true })
+  runOrThrow('micromamba', ['create', '--yes', '--quiet', '--prefix', directory, '--override-channels', '--channel', 'conda-forge', spec])
+}
+
+export const fetchMinio = () => fetchFromCondaForge(`minio-server=${minioVersion}`, minioDirectory)
+
+const nodeClientsSource = join(root, 'test', 'rig', 'node-clients')
+const nodeClientsHash = createHash('sha1').update(readFileSync(join(nodeClientsSource, 'package-lock.json')))
+
+/** Its node_modules has @confluentinc/kafka-javascript and the current @platformatic/kafka. */
+export const nodeClientsDirectory = join(cache, `node-clients-${nodeClientsHash.digest('hex').slice(0, 16)}`)
+const nodeClientsRuntime = join(nodeClientsDirectory, 'node')
+
+export const nodeClientsComplete = () => existsSync(join(nodeClientsDirectory, '.complete'))
+
+/**
+ * The command line that runs a program on Node 24, where it imports the packages of test/rig/node-clients by their names.
+ * @param {string} program @param {...string} args
+ */
+export function nodeClientProgram(program, ...args) {
+  return [join(nodeClientsRuntime, 'bin', 'node'), '--import', join(nodeClientsSource, 'resolve.mjs'), program, ...args]
+}
+
+/**
+ * Confluent's install script downloads a binary from GitHub, or else the sources of OpenSSL and curl. This build needs only the package.
+ * It leaves out TLS, Kerberos, zstd and optimization, and compiles the C++ files as one unit, to save minutes.
+ */
+function buildConfluentAddon() {
+  const modules = join(nodeClientsDirectory, 'node_modules')
+  const cwd = join(modules, '@confluentinc', 'kafka-javascript')
+  const librdkafka = join(cwd, 'deps', 'librdkafka')
+  const disabled = ['ssl', 'gssapi', 'curl', 'zstd', 'lz4-ext', 'optimization', 'debug-symbols'].map((name) => `--disable-${name}`)
+  runOrThrow('bash', ['configure', '--no-download', ...disabled], { cwd: librdkafka })
+  runOrThrow('make', ['-s', `-j${availableParallelism()}`, '-C', 'src', 'librdkafka.a'], { cwd: librdkafka })
+  // The order matters: common.cc specializes templates, and librdkafka's files import a namespace with the addon's class names.
+  const sources = new Set([
+    join(cwd, 'src', 'common.cc'),
+    ...filesBelow(join(cwd, 'src'), '.cc'),
+    ...filesBelow(join(librdkafka, 'src-cpp'), '.cpp'),
+  ])
+  writeFileSync(join(cwd, 'addon.cc'), [...sources].map((file) => `#include "${file}"\n`).join(''))
+  const include = join(nodeClientsRuntime, 'include')
+  const headers = [cwd, join(modules, 'nan'), include, join(include, 'node'), join(librdkafka, 'src'), join(librdkafka, 'src-cpp')]
+  const flags = ['-std=c++20', '-w', '-shared', '-fPIC', ...headers.map((directory) => `-I${directory}`)]
+  mkdirSync(join(cwd, 'build'))
+  runOrThrow('g++', [...flags, '-o', 'build/confluent-kafka-javascript.node', 'addon.cc', join(librdkafka, 'src', 'librdkafka.a')], { cwd })
+}
+
+export function installNodeClients() {
+  rmSync(nodeClientsDirectory, { recursive: true, force: true })
+  fetchFromCondaForge('nodejs=24', nodeClientsRuntime)
+  for (const file of ['package.json', 'package-lock.json']) copyFileSync(join(nodeClientsSource, file), join(nodeClientsDirectory, file))
+  runOrThrow('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--prefix', nodeClientsDirectory], { cwd: nodeClientsDirectory })
+  buildConfluentAddon()
+  writeFileSync(join(nodeClientsDirectory, '.complete'), '')
 }
 
 const apicurioVersion = '2.6.13.Final'
@@ -244,6 +297,10 @@ const missing = {
   schemaRegistry() {
     const isInstalled = existsSync(apicurioJar) && python(schemaPythonRequirements) !== undefined
     return isInstalled ? undefined : `needs Apicurio Registry and Confluent's Python serializers; ${FETCH} --tier=full`
+  },
+  nodeClients() {
+    if (nodeClientsComplete()) return undefined
+    return `needs @confluentinc/kafka-javascript and @platformatic/kafka 2; ${FETCH} (requires micromamba, make and g++)`
   },
   kcat() {
     return onPath('kcat') === undefined ? 'needs kcat (Debian: apt-get install kcat)' : undefined
