@@ -135,8 +135,8 @@ function bundleForCodeCache(build, entry, exports) {
   )
 }
 
-/** The directories of `odradek` and `odradek/testing`. */
-const libraries = ['api', 'testing']
+/** The directories of `odradek`, `odradek/kafkajs` and `odradek/testing`. */
+const libraries = ['api', 'kafkajs', 'testing']
 
 /**
  * Bundles the program into a few files, because loading 250 modules one by one takes a third of a node's start-up time. Unit tests and
@@ -146,7 +146,8 @@ function bundle() {
   const app = join(dist, 'app')
   mkdirSync(app)
   for (const name of libraries) {
-    copyFileSync(join(dist, name, 'index.d.ts'), join(app, `${name}.d.cts`))
+    const declarations = join(dist, name, 'index.d.ts')
+    if (existsSync(declarations)) copyFileSync(declarations, join(app, `${name}.d.cts`))
     // The `require` entry, unless esbuild replaces it below.
     writeFileSync(join(app, `${name}.cjs`), `module.exports = require('../${name}/index.js')\n`)
   }

@@ -41,6 +41,7 @@ const DIRECTORIES = {
   sim: { layer: 5, ioClass: 'shell' },
   cli: { layer: 6, ioClass: 'shell' },
   api: { layer: 6, ioClass: 'shell' },
+  kafkajs: { layer: 6, ioClass: 'shell' },
   testing: { layer: 6, ioClass: 'shell' },
 }
 /** Globals that pure and ported code must not use: the pattern, a description and the replacement. */
@@ -162,6 +163,7 @@ for (const file of sources) {
 const ENTRIES = new Set([
   'api/index.ts',
   'cli/embedded-node.ts',
+  'kafkajs/index.ts',
   'testing/index.ts',
   'testing/cluster-thread.ts',
   'cli/main.ts',

@@ -1,10 +1,11 @@
-// The application under test. It reads orders and writes one invoice for each, using only kafkajs.
-import { Kafka, logLevel, Partitioners } from 'kafkajs'
+// The application under test. It reads orders and writes one invoice for each.
+import { Kafka, logLevel } from 'kafkajs'
+import { safeProducer } from 'odradek/kafkajs'
 
 /** Starts the service, and returns a function that stops it. */
 export async function startBilling(brokers) {
   const kafka = new Kafka({ clientId: 'billing', brokers, logLevel: logLevel.NOTHING })
-  const producer = kafka.producer({ idempotent: true, createPartitioner: Partitioners.DefaultPartitioner })
+  const producer = safeProducer(kafka, { idempotent: true })
   // A kafkajs consumer that uses up its retries restarts, and then waits for its old session to expire.
   const failover = { retry: { retries: 1, initialRetryTime: 100 }, sessionTimeout: 2000, heartbeatInterval: 200 }
   const consumer = kafka.consumer({ groupId: 'billing', maxWaitTimeInMs: 100, ...failover })

@@ -1,7 +1,8 @@
 // Tests the billing service against three brokers, with a new cluster for each test.
 import assert from 'node:assert/strict'
 import { afterEach, beforeEach, test } from 'node:test'
-import { Kafka, logLevel, Partitioners } from 'kafkajs'
+import { Kafka, logLevel } from 'kafkajs'
+import { safeProducer } from 'odradek/kafkajs'
 import { startCluster } from 'odradek/testing'
 import { startBilling } from './billing.js'
 
@@ -11,7 +12,7 @@ beforeEach(async () => {
   cluster = await startCluster({ brokers: 3, topics: { orders: { partitions: 1 }, invoices: { partitions: 1 } } })
   stopBilling = await startBilling(cluster.bootstrapServers)
   const kafka = new Kafka({ clientId: 'shop', brokers: cluster.bootstrapServers, logLevel: logLevel.NOTHING })
-  shop = kafka.producer({ idempotent: true, createPartitioner: Partitioners.DefaultPartitioner })
+  shop = safeProducer(kafka, { idempotent: true })
   await shop.connect()
 })
 

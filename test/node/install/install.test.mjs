@@ -131,7 +131,8 @@ describe('the tarball', () => {
 
     before(() => {
       cpSync(join(root, 'test', 'node', 'install', 'project'), project, { recursive: true })
-      for (const name of ['usage', 'node-api']) cpSync(join(project, 'types', `${name}.mts`), join(project, 'types', `${name}.cts`))
+      for (const name of ['usage', 'node-api', 'safe-producer'])
+        cpSync(join(project, 'types', `${name}.mts`), join(project, 'types', `${name}.cts`))
       writeFileSync(join(project, 'node-api-manual.mjs'), samplesOf('docs/node-api.md', 'Example'))
       writeFileSync(join(project, 'vitest', 'manual.spec.ts'), samplesOf('docs/testing.md', 'Vitest'))
       writeFileSync(join(project, 'jest', 'manual.spec.js'), samplesOf('docs/testing.md', 'Jest'))
@@ -167,6 +168,15 @@ describe('the tarball', () => {
       for (const file of ['usage.mjs', 'usage.cjs']) assert.equal(await node([join('types', 'build', file)]), '')
       assert.match(await node([join('types', 'build', 'node-api.mjs')]), /^1$/m)
       assert.match(await node([join('types', 'build', 'node-api.cjs')]), /^2$/m)
+    })
+
+    test('odradek/kafkajs has the types of kafkajs, and sends with import and require', async () => {
+      for (const file of ['safe-producer.mjs', 'safe-producer.cjs']) assert.equal(await node([join('types', 'build', file)]), '2 records\n')
+    })
+
+    test('odradek/kafkajs loads neither a package nor the broker', async () => {
+      const script = "require('odradek/kafkajs'); Object.keys(require.cache).map((file) => fs.statSync(file).size < 30_000).join()"
+      assert.equal(await node(['--print', script]), 'true\n')
     })
 
     test('npx odradek dev gives the partitions of a killed consumer to its successor', () =>

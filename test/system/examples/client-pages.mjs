@@ -24,10 +24,10 @@ function createProject(packages) {
   return project
 }
 
-/** @param {string} file @param {string} source @param {readonly string[]} brokers */
-function startProgram(file, source, brokers) {
+/** @param {string} file @param {string} source @param {readonly string[]} brokers @param {(file: string) => string[]} command */
+function startProgram(file, source, brokers, command) {
   writeFileSync(file, source)
-  const child = spawnBound([process.execPath, file], { env: { ...process.env, KAFKA_BROKERS: brokers.join() } })
+  const child = spawnBound(command(file), { env: { ...process.env, KAFKA_BROKERS: brokers.join() } })
   const program = { child, stdout: '', stderr: '', hasEnded: false }
   child.stdout.on('data', (bytes) => (program.stdout += bytes))
   child.stderr.on('data', (bytes) => (program.stderr += bytes))
@@ -41,13 +41,15 @@ function startProgram(file, source, brokers) {
  * keep running, and every line is stored and consumed.
  * @param {string} page path from the repository root
  * @param {Record<string, string>} packages the directory of each package that the programs import
- * @param {{ allowsDuplicates?: boolean }} [options] whether a line may be stored twice; it may always be consumed twice
+ * @param {object} [options]
+ * @param {(file: string) => string[]} [options.command] the command line that runs a program
+ * @param {boolean} [options.allowsDuplicates] whether a line may be stored twice; it may always be consumed twice
  */
-export async function runClientPage(page, packages, { allowsDuplicates = false } = {}) {
+export async function runClientPage(page, packages, { allowsDuplicates = false, command = (file) => [process.execPath, file] } = {}) {
   const project = createProject(packages)
   const cluster = await startCluster({ brokers: 3, topics: { orders: { partitions: 6 } }, config: { 'min.insync.replicas': 2 } })
   const programs = ['Producer', 'Consumer'].map((name) =>
-    startProgram(join(project, `${name}.mjs`), samplesOf(page, name), cluster.bootstrapServers),
+    startProgram(join(project, `${name}.mjs`), samplesOf(page, name), cluster.bootstrapServers, command),
   )
   const [producer, consumer] = programs
   const sent = []
