@@ -124,6 +124,7 @@ export function buildServerConfig(
     remoteStorage: objectStoreSettings(values.layer),
     console: consoleConfigOf(values),
     mirrorCredentialsDir: values.text('odradek.mirror.credentials.dir') || null,
+    librdkafkaReconnectEnable: values.boolean('odradek.librdkafka.reconnect.enable'),
     kafkajsRejoinEnable: values.boolean('odradek.kafkajs.rejoin.enable'),
     transactionPartitionVerificationEnable: values.boolean('transaction.partition.verification.enable'),
     addPartitionsToTxnRetryBackoffMs: values.number('add.partitions.to.txn.retry.backoff.ms'),

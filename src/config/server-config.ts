@@ -154,6 +154,7 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs, ShareCoordina
   /** Null without `odradek.remote.storage.url`. */
   readonly remoteStorage: ObjectStoreSettings | null
   readonly mirrorCredentialsDir: string | null
+  readonly librdkafkaReconnectEnable: boolean
   readonly kafkajsRejoinEnable: boolean
   readonly console: ConsoleConfig
   /** 0 disables scrubbing. */

@@ -13,7 +13,7 @@ export interface WorkaroundContext extends BrokerContext {
 
 /**
  * A deviation from Kafka's behaviour that avoids a bug in one client library. Requests of other clients must pass through unchanged.
- * A disabled workaround is still created, so that its metrics exist. Creating one must therefore have no side effects.
+ * A disabled workaround is still created, so that its metrics exist. Creating one must therefore start no timers or I/O.
  */
 export interface ClientWorkaround {
   /** Returns the handlers to replace. They run after authorization and before the readiness stage, and may be called before `start`. */

@@ -3,6 +3,7 @@ import type { ServerConfig } from '../../config/server-config.ts'
 import type { NodeFinding } from '../../protocol/health-fields.ts'
 import type { BrokerHandlers, ClientWorkaround, WorkaroundContext } from './client-workaround.ts'
 import { kafkajsRejoin } from './kafkajs/kafkajs-rejoin.ts'
+import { librdkafkaReconnect } from './librdkafka/librdkafka-reconnect.ts'
 
 interface WorkaroundEntry {
   readonly create: (context: WorkaroundContext) => ClientWorkaround
@@ -11,6 +12,7 @@ interface WorkaroundEntry {
 
 const workarounds: readonly WorkaroundEntry[] = [
   // Each entry has a row in docs/reference/client-workarounds.md. Later entries see a request first.
+  { create: librdkafkaReconnect, isEnabled: (config) => config.librdkafkaReconnectEnable },
   { create: kafkajsRejoin, isEnabled: (config) => config.kafkajsRejoinEnable },
 ]
 

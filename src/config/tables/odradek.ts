@@ -69,6 +69,9 @@ export const odradekRows: readonly ConfigKey[] = [
   string('odradek.mirror.credentials.dir', null, 'medium', {
     does: 'The directory with the TLS and SASL settings of mirror links: one file of client properties, `NAME.properties`, for each `--credentials NAME`.',
   }),
+  boolean('odradek.librdkafka.reconnect.enable', true, 'low', {
+    does: 'Whether a broker closes the connection of a librdkafka producer that stalls in `send_offsets_to_transaction`, so that the producer finds the group coordinator.',
+  }),
   boolean('odradek.kafkajs.rejoin.enable', true, 'low', {
     does: 'Whether a broker fails one fetch of a kafkajs consumer whose group coordinator has moved, so that the consumer finds the new one.',
   }),

@@ -17,6 +17,10 @@ export const brokerFamilies = {
   ),
   unreachableBrokers: gauge('odradek_unreachable_brokers', 'Unfenced brokers whose inter-broker listener this broker cannot reach.'),
   hangs: counter('odradek_broker_hangs_total', "Hangs of the event loop during which the watchdog ended the broker's connections."),
+  librdkafkaReconnects: counter(
+    'odradek_librdkafka_reconnects_total',
+    'Connections that were closed to send a transactional librdkafka producer to its group coordinator.',
+  ),
   kafkajsRejoins: counter('odradek_kafkajs_rejoins_total', 'Fetches that were failed to send a kafkajs consumer to its new coordinator.'),
   containedErrors: counter('odradek_contained_errors_total', 'Bugs that failed a request, a task or a coordinator of the broker.', [
     'scope',

@@ -1,0 +1,108 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { contextOf } from '../../../sim/broker/fake-broker.ts'
+import { ManualClock } from '../../../sim/manual-clock.ts'
+import { LibrdkafkaReconnect, waitAfterFailoverMs, waitMaxMs } from './librdkafka-reconnect.ts'
+
+const broker = { id: 1, epoch: 5, fenced: false }
+const producer = { transactionalId: 'writer', producerId: 7, producerEpoch: 0 }
+
+function setUp(softwareName = 'librdkafka', softwareVersion = '2.12.1', errorCode: ErrorCode = ErrorCode.NONE) {
+  const clock = new ManualClock()
+  const state = { hasCoordinator: true, disconnects: 0, close: () => {} }
+  const reconnect = new LibrdkafkaReconnect({ clock, log: { write: () => {} }, hasCoordinator: () => state.hasCoordinator })
+  reconnect.onBrokers([broker])
+  const respond = () => ({ errorCode, producerEpoch: 0 })
+  const handlers = reconnect.wrap({ initProducerId: respond, addOffsetsToTxn: respond, endTxn: respond })
+  const connection = {
+    ...contextOf(0).connection,
+    softwareName,
+    softwareVersion,
+    disconnect: () => void (state.disconnects += 1),
+    onClose(run: () => void) {
+      state.close = run
+      return () => {}
+    },
+  }
+  const context = { ...contextOf(0), connection }
+  const initRequest = { ...producer, producerId: -1, transactionTimeoutMs: 60_000, enable2Pc: false, keepPreparedTxn: false }
+  return {
+    state,
+    reconnect,
+    init: () => handlers.initProducerId(initRequest, context),
+    addOffsets: () => handlers.addOffsetsToTxn({ ...producer, groupId: 'readers' }, context),
+    end: (committed: boolean) => handlers.endTxn({ ...producer, committed }, context),
+    async disconnectsAfter(ms: number) {
+      await clock.advance(ms)
+      return state.disconnects
+    },
+  }
+}
+
+for (const [name, version, expected] of [
+  ['librdkafka', '2.10.0', 1],
+  ['librdkafka', '2.8.0', 0],
+  ['confluent-kafka-javascript', '1.11.1-librdkafka-2.16.0', 1],
+  ['confluent-kafka-python', '2.10.0-rdkafka-2.8.0', 0],
+  ['confluent-kafka-go', '2.12.0', 1],
+  ['binding', 'v1.0-rdkafka-ruby-v0.22-librdkafka-v2.11.0', 1],
+  ['apache-kafka-java', '4.1.0', 0],
+  ['', '', 0],
+] as const) {
+  test(`a stalled producer of "${name} ${version}" is ${expected === 1 ? 'disconnected once' : 'not disconnected'}`, async () => {
+    const client = setUp(name, version)
+    await client.addOffsets()
+    assert.equal(await client.disconnectsAfter(3 * waitMaxMs), expected)
+  })
+}
+
+for (const [change, brokers, waitMs] of [
+  ['is fenced', [{ ...broker, fenced: true }], waitAfterFailoverMs],
+  ['is unregistered', [], waitAfterFailoverMs],
+  ['restarts', [{ ...broker, epoch: 6 }], waitAfterFailoverMs],
+  ['joins', [broker, { ...broker, id: 2 }], waitMaxMs],
+] as const) {
+  test(`a stalled producer is disconnected ${waitMs} ms after a broker ${change}`, async () => {
+    const client = setUp()
+    await client.init()
+    await client.addOffsets()
+    client.reconnect.onBrokers(brokers)
+    assert.equal(await client.disconnectsAfter(waitMs - 1), 0)
+    assert.equal(await client.disconnectsAfter(1), 1)
+  })
+}
+
+test('EndTxn ends the wait, and only a commit lengthens the next one', async () => {
+  for (const committed of [true, false]) {
+    const client = setUp()
+    await client.addOffsets()
+    await client.end(committed)
+    assert.equal(await client.disconnectsAfter(waitMaxMs), 0)
+    await client.addOffsets()
+    assert.equal(await client.disconnectsAfter(waitAfterFailoverMs), committed ? 0 : 1)
+  }
+})
+
+test('the connection stays open until the group has had a coordinator for a whole wait', async () => {
+  const client = setUp()
+  client.state.hasCoordinator = false
+  await client.addOffsets()
+  assert.equal(await client.disconnectsAfter(5 * waitAfterFailoverMs), 0)
+  client.state.hasCoordinator = true
+  assert.equal(await client.disconnectsAfter(waitAfterFailoverMs), 0)
+  assert.equal(await client.disconnectsAfter(waitAfterFailoverMs), 1)
+})
+
+test('a failed AddOffsetsToTxn starts no wait', async () => {
+  const client = setUp('librdkafka', '2.12.1', ErrorCode.NOT_COORDINATOR)
+  await client.addOffsets()
+  assert.equal(await client.disconnectsAfter(waitMaxMs), 0)
+})
+
+test('the wait ends when the connection closes', async () => {
+  const client = setUp()
+  await client.addOffsets()
+  client.state.close()
+  assert.equal(await client.disconnectsAfter(waitMaxMs), 0)
+})

@@ -1,0 +1,164 @@
+import { brokerFamilies } from '../../../base/metrics/families/broker.ts'
+import type { MetricWriter } from '../../../base/metrics/writer.ts'
+import type { Clock, Log, Timer } from '../../../base/ports.ts'
+import { type Millis, NO_NODE } from '../../../base/units.ts'
+import type { BrokerImage } from '../../../metadata/brokers-image.ts'
+import { type ConnectionContext, noResponse, type RequestOf } from '../../../network/server/handlers.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { OFFSETS_TOPIC } from '../../../protocol/internal-topics.ts'
+import { partitionOfKey } from '../../coordinators/partition-of-key.ts'
+import type { BrokerHandlers, ClientWorkaround, WorkaroundContext } from '../client-workaround.ts'
+
+type TransactionHandlers = Pick<BrokerHandlers, 'initProducerId' | 'addOffsetsToTxn' | 'endTxn'>
+type Registration = Pick<BrokerImage, 'id' | 'epoch' | 'fenced'>
+
+export interface LibrdkafkaReconnectDeps {
+  readonly clock: Clock
+  readonly log: Pick<Log, 'write'>
+  hasCoordinator(groupId: string): boolean
+}
+
+interface Producer {
+  readonly connection: ConnectionContext
+  /** Whether the producer has yet to commit on this connection, or since a broker left the cluster. */
+  mayBeStale: boolean
+  /** Set from a successful AddOffsetsToTxn until the transaction ends. */
+  wait: { readonly request: RequestOf<'addOffsetsToTxn'>; readonly timer: Timer } | null
+}
+
+/**
+ * librdkafka repeats a lookup at most once a second. The wait also outlasts a short pause of the group coordinator: a disconnected client
+ * refreshes its metadata and retires the paused broker, which fails a transaction that has a request in flight there.
+ */
+export const waitAfterFailoverMs: Millis = 3_000
+/** A commit does not prove that the client's cache is current: the transaction may have had no offsets, or those of another group. */
+export const waitMaxMs: Millis = 10_000
+
+/** Needed by librdkafka from 2.10.0 to at least 2.16.0, and by its bindings. */
+export function librdkafkaReconnect({ ports, view }: WorkaroundContext): ClientWorkaround {
+  const reconnect = new LibrdkafkaReconnect({
+    ...ports,
+    hasCoordinator(groupId) {
+      const partitions = view.image.topics.byName(OFFSETS_TOPIC)?.partitions
+      return (partitions?.[partitionOfKey(groupId, partitions.length)]?.leader ?? NO_NODE) !== NO_NODE
+    },
+  })
+  const update = (): void => reconnect.onBrokers([...view.image.brokers.all()])
+  return {
+    wrap: (handlers) => reconnect.wrap(handlers),
+    start() {
+      update()
+      view.subscribe(update)
+    },
+    collectMetrics: (writer) => reconnect.collectMetrics(writer),
+  }
+}
+
+/**
+ * Unblocks librdkafka's `send_offsets_to_transaction`. The client retires a broker that Metadata omits, but keeps it in its cache of group
+ * coordinators. After AddOffsetsToTxn it waits for that broker, and repeats the lookup only when one of its connections opens or closes
+ * (`rd_kafka_coord_req_fsm`). The transaction coordinator therefore closes the connection if no EndTxn follows. The transaction stays open.
+ *
+ * Listing fenced brokers in Metadata would also help, but every librdkafka client would then try to use them.
+ */
+export class LibrdkafkaReconnect {
+  private readonly deps: LibrdkafkaReconnectDeps
+  private readonly producers = new Map<ConnectionContext, Producer>()
+  private liveBrokers: ReadonlySet<string> = new Set()
+  private closedConnections = 0
+
+  constructor(deps: LibrdkafkaReconnectDeps) {
+    this.deps = deps
+  }
+
+  wrap({ initProducerId, addOffsetsToTxn, endTxn }: TransactionHandlers): TransactionHandlers {
+    return {
+      initProducerId: (request, context) => {
+        // A producer without an id has just started, so its cache is empty.
+        const isNew = request.transactionalId !== null && request.producerId < 0
+        const producer = isNew ? this.producerOf(context.connection) : undefined
+        if (producer !== undefined) producer.mayBeStale = false
+        return initProducerId(request, context)
+      },
+      addOffsetsToTxn: (request, context) => {
+        const producer = this.producerOf(context.connection)
+        if (producer === undefined) return addOffsetsToTxn(request, context)
+        endWait(producer)
+        return Promise.resolve(addOffsetsToTxn(request, context)).then((response) => {
+          if (response !== noResponse && response.errorCode === ErrorCode.NONE) this.startWait(producer, request)
+          return response
+        })
+      },
+      endTxn: (request, context) => {
+        const producer = this.producerOf(context.connection)
+        if (producer !== undefined) {
+          endWait(producer)
+          if (request.committed) producer.mayBeStale = false
+        }
+        return endTxn(request, context)
+      },
+    }
+  }
+
+  /** Takes all registered brokers. */
+  onBrokers(brokers: readonly Registration[]): void {
+    const previous = [...this.liveBrokers]
+    this.liveBrokers = new Set(brokers.filter((it) => !it.fenced).map((it) => `${it.id} ${it.epoch}`))
+    if (previous.every((it) => this.liveBrokers.has(it))) return
+    for (const producer of this.producers.values()) {
+      producer.mayBeStale = true
+      if (producer.wait !== null) this.startWait(producer, producer.wait.request)
+    }
+  }
+
+  collectMetrics(writer: MetricWriter): void {
+    writer.add(brokerFamilies.librdkafkaReconnects, this.closedConnections)
+  }
+
+  /** Undefined for other clients. */
+  private producerOf(connection: ConnectionContext): Producer | undefined {
+    const known = this.producers.get(connection)
+    if (known !== undefined || !isAffected(connection)) return known
+    const producer: Producer = { connection, mayBeStale: true, wait: null }
+    this.producers.set(connection, producer)
+    connection.onClose(() => {
+      endWait(producer)
+      this.producers.delete(connection)
+    })
+    return producer
+  }
+
+  private startWait(producer: Producer, request: RequestOf<'addOffsetsToTxn'>): void {
+    endWait(producer)
+    if (!producer.connection.isOpen) return
+    const hadCoordinator = this.deps.hasCoordinator(request.groupId)
+    const timer = this.deps.clock.after(producer.mayBeStale ? waitAfterFailoverMs : waitMaxMs, () => {
+      // The client's lookup must succeed at any broker: its next connection is idle, so it cannot be recognized and closed again.
+      if (hadCoordinator && this.deps.hasCoordinator(request.groupId)) this.disconnect(producer, request)
+      else this.startWait(producer, request)
+    })
+    producer.wait = { request, timer }
+  }
+
+  private disconnect(producer: Producer, { transactionalId, groupId }: RequestOf<'addOffsetsToTxn'>): void {
+    endWait(producer)
+    this.closedConnections += 1
+    const message = `Closing the connection of transactional id ${JSON.stringify(transactionalId)}, so that librdkafka finds the coordinator of group ${JSON.stringify(groupId)}`
+    this.deps.log.write('debug', 'librdkafka-reconnect', message)
+    producer.connection.disconnect()
+  }
+}
+
+function endWait(producer: Producer): void {
+  producer.wait?.timer.cancel()
+  producer.wait = null
+}
+
+/** A binding may report its own name, and a version such as `1.11.1-librdkafka-2.16.0`. The last version is that of librdkafka. */
+function isAffected({ softwareName, softwareVersion }: ConnectionContext): boolean {
+  if (!/^confluent-kafka-|rdkafka/.test(softwareName) && !softwareVersion.includes('rdkafka')) return false
+  const version = /^(?:.*rdkafka-)?v?(\d+)\.(\d+)/.exec(softwareVersion)
+  if (version === null) return true
+  const major = Number(version[1])
+  return major > 2 || (major === 2 && Number(version[2]) >= 10)
+}
