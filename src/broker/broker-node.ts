@@ -132,7 +132,7 @@ export class BrokerNode {
       leaseUntil: () => this.metadataManager.readLeaseUntil,
     })
     this.groups = this.createGroupCoordinator()
-    this.workarounds = new ClientWorkarounds({ ...this.context, hasSession: () => this.hasSession })
+    this.workarounds = new ClientWorkarounds({ ...this.context, hosted: this.replicas.hosted, hasSession: () => this.hasSession })
     this.transactions = this.createTransactionCoordinator()
     this.logDirs = new LogDirManager(this.context, this.metadataManager, this.replicas)
     this.isolation = new IsolationMonitor(this.context, this.metadataManager, () => {

@@ -155,6 +155,7 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs, ShareCoordina
   readonly remoteStorage: ObjectStoreSettings | null
   readonly mirrorCredentialsDir: string | null
   readonly librdkafkaReconnectEnable: boolean
+  readonly kafkajsProducerGuardEnable: boolean
   readonly kafkajsRejoinEnable: boolean
   readonly console: ConsoleConfig
   /** 0 disables scrubbing. */

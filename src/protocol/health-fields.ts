@@ -54,3 +54,8 @@ export const tieredTopicsField = new PrivateField('TieredTopics', 20_499, {
   }),
 })
 export type TieredTopicHealth = Message<typeof tieredTopicsField.schema>['topics'][number]
+
+/** Empty in a DescribeLogDirs request. The response then lists the connected kafkajs producers that do not use `odradek/kafkajs`. */
+export const kafkajsProducersField = new PrivateField('KafkajsProducers', 21_800, {
+  producers: structs('0+', { clientId: string('0+'), host: string('0+') }),
+})

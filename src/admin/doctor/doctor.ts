@@ -7,6 +7,7 @@ import { describeTopics } from '../topics.ts'
 import { advertisedFinding, bootstrapFinding, type Reached } from './address-findings.ts'
 import { probeAddress, type Responder } from './address-probe.ts'
 import type { Finding } from './findings.ts'
+import { kafkajsProducerFindings, producerGuardKey } from './kafkajs-producers.ts'
 import { remoteStorageFindings } from './remote-storage.ts'
 import { objectStoreKeys } from '../../config/tables/object-store.ts'
 import { riskySettings, type TopicSettings } from './risky-settings.ts'
@@ -56,6 +57,8 @@ export async function diagnose(client: AdminClient): Promise<readonly Finding[]>
     const reachable = advertised.filter(({ broker, result }) => result.kind === 'broker' && isOwn(result) && result.nodeId === broker.id)
     const withStore = reachable.map(({ broker }) => broker.id).filter((id) => configs.get(id)?.get(objectStoreKeys.url.name))
     findings.push(...(await remoteStorageFindings(direct, withStore)))
+    const withGuard = reachable.map(({ broker }) => broker.id).filter((id) => configs.get(id)?.has(producerGuardKey))
+    findings.push(...(await kafkajsProducerFindings(direct, withGuard)))
   } catch (error) {
     if (!(error instanceof AdminError) || error.code === 'CANCELLED') throw error
     findings.push(unchecked(error.message))

@@ -3,10 +3,12 @@ import type { HandlersOf } from '../../network/server/handlers.ts'
 import type { ApiServedBy } from '../../protocol/apis.ts'
 import type { NodeFinding } from '../../protocol/health-fields.ts'
 import type { BrokerContext } from '../broker-context.ts'
+import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
 
 export type BrokerHandlers = HandlersOf<ApiServedBy<'broker'>>
 
 export interface WorkaroundContext extends BrokerContext {
+  readonly hosted: HostedPartitions
   /** Whether a controller has confirmed this broker's session recently. Otherwise its metadata may be stale. */
   readonly hasSession: () => boolean
 }

@@ -4,6 +4,7 @@ import type { NodeFinding } from '../../protocol/health-fields.ts'
 import type { BrokerHandlers, ClientWorkaround, WorkaroundContext } from './client-workaround.ts'
 import { kafkajsRejoin } from './kafkajs/kafkajs-rejoin.ts'
 import { librdkafkaReconnect } from './librdkafka/librdkafka-reconnect.ts'
+import { KafkajsProducerGuard } from './kafkajs/producer-guard.ts'
 
 interface WorkaroundEntry {
   readonly create: (context: WorkaroundContext) => ClientWorkaround
@@ -14,6 +15,7 @@ const workarounds: readonly WorkaroundEntry[] = [
   // Each entry has a row in docs/reference/client-workarounds.md. Later entries see a request first.
   { create: librdkafkaReconnect, isEnabled: (config) => config.librdkafkaReconnectEnable },
   { create: kafkajsRejoin, isEnabled: (config) => config.kafkajsRejoinEnable },
+  { create: (context) => new KafkajsProducerGuard(context), isEnabled: (config) => config.kafkajsProducerGuardEnable },
 ]
 
 /** All workarounds of one broker. A disabled workaround only reports its metrics. */

@@ -26,6 +26,9 @@ interface RemovedTopic {
   readonly isPurged: boolean
 }
 
+/** `changes` is null if a snapshot has replaced the image. */
+type ChangeListener = (changes: ClusterChanges | null) => void
+
 interface OffsetWaiter {
   readonly offset: Offset
   complete(applied: boolean): void
@@ -56,7 +59,7 @@ export class MetadataView {
   readonly acls: AclLoader | null
   private readonly staticConfig: ServerConfig
   private readonly waiters = new Set<OffsetWaiter>()
-  private readonly listeners = new Set<() => void>()
+  private readonly listeners = new Set<ChangeListener>()
 
   constructor(staticConfig: ServerConfig) {
     this.staticConfig = staticConfig
@@ -77,7 +80,7 @@ export class MetadataView {
     const changes = withoutTimeline(this.image.takeChanges())
     for (const { name } of changes.topicsDeleted.values()) this.deletedTopics.onDeleted(name, this.image.nextProducerId)
     if (changes.configs.some((it) => it.type === ResourceType.BROKER)) this.reconfigure()
-    this.notify()
+    this.notify(changes)
     return changes
   }
 
@@ -93,7 +96,7 @@ export class MetadataView {
     this.deletedTopics.onSnapshot(image.nextProducerId)
     this.appliedOffset = snapshot.endOffset - 1
     this.reconfigure()
-    this.notify()
+    this.notify(null)
   }
 
   /** The address at which other brokers reach a broker; undefined if it is not registered or has no such listener. */
@@ -117,14 +120,14 @@ export class MetadataView {
   }
 
   /** Calls `listener` after each change of the image, before the hosted partitions see it. Returns a function that unsubscribes. */
-  subscribe(listener: () => void): () => void {
+  subscribe(listener: ChangeListener): () => void {
     this.listeners.add(listener)
     return () => void this.listeners.delete(listener)
   }
 
   /** Promises continue after the current call stack, so hosted partitions and groups have seen the change before any waiter runs. */
-  private notify(): void {
-    for (const listener of this.listeners) listener()
+  private notify(changes: ClusterChanges | null): void {
+    for (const listener of this.listeners) listener(changes)
     for (const waiter of this.waiters) if (waiter.offset <= this.appliedOffset) waiter.complete(true)
   }
 

@@ -41,7 +41,14 @@ export interface ProducerEntry {
 }
 
 /** The writer of a leader's append. A coordinator's batches have no sequences, so only their epochs are checked. */
-export type AppendOrigin = { readonly kind: 'client' } | { readonly kind: 'coordinator'; readonly transactionVersion: number }
+export type AppendOrigin = {
+ readonly kind: 'client'
+ /**
+  * Set for a client that reuses sequence numbers for other records. It may go back in its sequence, and its batch is a duplicate only
+  * of the batch with this last offset, or of none if null.
+  */
+ readonly copyEndsAt?: Offset | null
+} | { readonly kind: 'coordinator'; readonly transactionVersion: number }
 
 export const fromClient: AppendOrigin = { kind: 'client' }
 
@@ -147,7 +154,8 @@ export class ProducerState {
     const { control } = append
     const hasSequence = control === null && origin.kind === 'client'
     const duplicate = hasSequence ? findDuplicate(before, append) : undefined
-    if (duplicate !== undefined) return { kind: 'duplicate', batch: duplicate }
+    const reusesSequences = hasSequence && origin.copyEndsAt !== undefined
+    if (duplicate !== undefined && (!reusesSequences || origin.copyEndsAt === duplicate.lastOffset)) return { kind: 'duplicate', batch: duplicate }
     if (append.producerEpoch < before.epoch) {
       return refuse(
         ErrorCode.INVALID_PRODUCER_EPOCH,
@@ -155,7 +163,7 @@ export class ProducerState {
       )
     }
     if (control !== null) return control.type === 'other' ? accept : checkMarker(append, control.coordinatorEpoch, before, origin)
-    if (hasSequence && !isInSequence(append, before)) return outOfOrder(append, before)
+    if (hasSequence && !isInSequence(append, before) && !(reusesSequences && leavesNoGap(append, before))) return outOfOrder(append, before)
     if (before.currentTxnFirstOffset >= 0 && !append.transactional) {
       return refuse(ErrorCode.INVALID_TXN_STATE, `producer ${append.producerId} has a transaction open and sent a batch outside it`)
     }
@@ -313,10 +321,15 @@ function afterMarker(before: ProducerEntry | undefined, append: ProducerAppend, 
   }
 }
 
-function findDuplicate(entry: ProducerEntry, append: ProducerAppend): ProducerBatch | undefined {
+/** The latest retained batch with the same epoch and sequence numbers. */
+export function findDuplicate(entry: ProducerEntry, append: Pick<ProducerAppend, 'producerEpoch' | 'baseSequence' | 'lastOffsetDelta'>): ProducerBatch | undefined {
   if (append.producerEpoch !== entry.epoch) return undefined
   const lastSequence = addToSequence(append.baseSequence, append.lastOffsetDelta)
-  return entry.batches.find((batch) => batch.lastSequence === lastSequence && firstSequence(batch) === append.baseSequence)
+  return entry.batches.findLast((batch) => batch.lastSequence === lastSequence && firstSequence(batch) === append.baseSequence)
+}
+
+function leavesNoGap({ producerEpoch, baseSequence }: ProducerAppend, before: ProducerEntry): boolean {
+  return producerEpoch === before.epoch && before.batches.some((batch) => baseSequence <= batch.lastSequence + 1)
 }
 
 function isInSequence(append: ProducerAppend, before: ProducerEntry): boolean {

@@ -2,6 +2,7 @@ import { type Borrowed, type BorrowedBytes, viewBytes } from '../../../base/borr
 import type { Clock, Log } from '../../../base/ports.ts'
 import { DiskError } from '../../../base/ports.ts'
 import { yieldToEventLoop } from '../../../base/time-slices.ts'
+import type { AppendOrigin } from '../../../log/append-plan.ts'
 import { runInSlices } from '../../../log/run-in-slices.ts'
 import { type Millis, NO_UUID, type Timestamp } from '../../../base/units.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
@@ -40,6 +41,11 @@ export interface ProduceDeps {
   readonly clientState: ClientStateLimits
   /** Reports a failed write. The directory may be full or faulty. */
   onDiskError(partition: HostedPartition, error: DiskError): void
+}
+
+export interface ProduceContext extends RequestContext {
+  /** A client workaround sets this to change how a partition checks the sequence numbers. */
+  readonly originOf?: (partition: HostedPartition) => AppendOrigin
 }
 
 type PartitionResult = NonNullable<NonNullable<ResponseDraftOf<'produce'>['responses']>[number]['partitionResponses']>[number]
@@ -173,7 +179,7 @@ function nameOrId({ topicId, name }: TopicRequest): string {
 
 class ProduceOperation implements BatchSource {
   readonly transactionalId: string | null
-  readonly context: RequestContext
+  readonly context: ProduceContext
   private firstError: ErrorCode | null = null
   private readonly deps: ProduceDeps
   private readonly firstBatches: FirstBatchOrder
@@ -381,7 +387,7 @@ class ProduceOperation implements BatchSource {
     }
     const isLent = isLong && this.request.acks === acksAll
     try {
-      const outcome = partition.appendAsLeader(viewBytes(records), now, isLent)
+      const outcome = partition.appendAsLeader(viewBytes(records), now, isLent, this.context.originOf?.(partition))
       if (outcome.kind === 'refused') return refusedBatch(partition, outcome)
       const result: PartitionResult = {
         index: partition.partition,

@@ -48,9 +48,12 @@ function isProduce(request: Request): request is HandlerRequest<'produce'> {
   return 'acks' in request
 }
 
-/** Copies the records of a Produce request, which are borrowed. */
 function owned(request: Request): Request {
-  if (!isProduce(request)) return request
+  return isProduce(request) ? withCopiedRecords(request) : request
+}
+
+/** The records of a Produce request are borrowed, so a request that waits needs a copy. */
+export function withCopiedRecords(request: HandlerRequest<'produce'>): HandlerRequest<'produce'> {
   const topicData = request.topicData.map((topic) => ({
     ...topic,
     partitionData: topic.partitionData.map(({ index, records }) => ({ index, records: records === null ? null : copyBytes(records) })),

@@ -1,0 +1,24 @@
+import { quoted } from '../../base/log-text.ts'
+import type { NodeId } from '../../base/units.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { check } from '../../network/client/admin-error.ts'
+import { apis } from '../../protocol/apis.ts'
+import { kafkajsProducersField } from '../../protocol/health-fields.ts'
+import type { Finding } from './findings.ts'
+
+export const producerGuardKey = 'odradek.kafkajs.producer.guard.enable'
+const namedProducersMax = 5
+
+/** Warns of the kafkajs producers that are connected to these brokers. Rejects with AdminError. */
+export async function kafkajsProducerFindings(client: AdminClient, brokerIds: readonly NodeId[]): Promise<readonly Finding[]> {
+  const request = { topics: [], ...kafkajsProducersField.write({ producers: [] }) }
+  const responses = await Promise.all(brokerIds.map((id) => client.toBroker(id, apis.describeLogDirs, request)))
+  for (const { errorCode } of responses) check(errorCode, 'list the kafkajs producers')
+  const producers = responses.flatMap((it) => kafkajsProducersField.read(it)?.producers ?? [])
+  const names = [...new Set(producers.map(({ clientId, host }) => `${quoted(clientId)} at ${host}`))].toSorted()
+  if (names.length === 0) return []
+  const list = names.slice(0, namedProducersMax).join(', ') + (names.length > namedProducersMax ? ' and others' : '')
+  const message = `kafkajs producers are connected: ${list}. When kafkajs retries a send() to several partitions, it can duplicate or lose records.`
+  const remedy = 'Create them with safeProducer() from odradek/kafkajs, or use @confluentinc/kafka-javascript.'
+  return [{ level: 'warning', code: 'kafkajs-producers', brokerId: null, message, remedy }]
+}
