@@ -16,7 +16,7 @@ export interface BrokerRequests {
   ): Promise<Message<Res>>
 }
 
-export type BrokerChannelView = Pick<MetadataView, 'image' | 'interBrokerEndpoint' | 'subscribe'>
+export type BrokerChannelView = Pick<MetadataView, 'image' | 'interBrokerEndpoint'> & { subscribe(listener: () => void): () => void }
 
 interface BrokerChannelDeps {
   readonly ports: PeerPorts

@@ -22,11 +22,11 @@ export interface AliasOptions {
 export function withLeaderAliases(response: ResponseDraftOf<'metadata'>, options: AliasOptions): ResponseDraftOf<'metadata'> {
   const { brokerIds, generations, isTls } = options
   if (brokerIds.length > brokersMax || brokerIds.some((id) => id >= firstAliasId)) return response
-  const { brokers = [], topics = [] } = response
-  const leaderAliases = new Map<NodeId | undefined, NodeId>()
+  const { brokers, topics } = response
+  const leaderAliases = new Map<NodeId, NodeId>()
   const aliases = brokers.flatMap((broker) => {
-    const position = brokerIds.findIndex((id) => id === broker.nodeId)
-    const spellings = position < 0 ? [] : otherSpellings(broker.host ?? '', isTls)
+    const position = brokerIds.indexOf(broker.nodeId)
+    const spellings = position < 0 ? [] : otherSpellings(broker.host, isTls)
     const idsByHost = new Map<string, NodeId>()
     for (const generation of generations) {
       const host = spellings[generation % spellings.length]
@@ -42,7 +42,7 @@ export function withLeaderAliases(response: ResponseDraftOf<'metadata'>, options
     brokers: [...brokers, ...aliases],
     topics: topics.map((topic) => ({
       ...topic,
-      partitions: (topic.partitions ?? []).map((partition) => {
+      partitions: topic.partitions.map((partition) => {
         const leaderId = leaderAliases.get(partition.leaderId)
         return leaderId === undefined ? partition : { ...partition, leaderId }
       }),

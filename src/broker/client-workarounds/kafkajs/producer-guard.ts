@@ -5,7 +5,6 @@ import type { Millis } from '../../../base/units.ts'
 import { usesTls } from '../../../config/tls-configs.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import { accessOf } from '../../../network/server/authorization/access.ts'
-import { deniedResponse } from '../../../network/server/authorization/denials.ts'
 import { type Handler, type HandlerRequest, noResponse, type RequestContext, type ResponseDraftOf } from '../../../network/server/handlers.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
@@ -34,7 +33,7 @@ const reportedProducersMax = 100
 const reportedClientIdLengthMax = 200
 
 /**
- * For kafkajs 2.0 to 2.2.4, whose `send()` can resolve with records missing (decision 0114). A retry partitions and routes all records
+ * For kafkajs 2.2.4, whose `send()` can resolve with records missing (decision 0114). A retry partitions and routes all records
  * again, but skips each broker object that has acknowledged a part of the call.
  *
  *  1. After a leader change, every broker refuses the next call to that topic. Nothing is acknowledged, so the retry stores each record once.
@@ -104,7 +103,7 @@ export class KafkajsProducerGuard implements ClientWorkaround {
       if (connection.role === 'unaffected') return produce(request, context)
       if (!this.maybeRefuse(connection, request, context)) return append(request, context)
       this.refusals += 1
-      return deniedResponse('produce', context.apiVersion, request, { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER, errorMessage: null })
+      return refusalOf(request)
     }
   }
 
@@ -165,6 +164,11 @@ export class KafkajsProducerGuard implements ClientWorkaround {
     const producers = clients.map(({ clientId, host }) => ({ clientId: clientId.slice(0, reportedClientIdLengthMax), host }))
     return { results: [], ...kafkajsProducersField.write({ producers }) }
   }
+}
+
+function refusalOf({ topicData }: HandlerRequest<'produce'>): ResponseDraftOf<'produce'> {
+  const refused = { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER, baseOffset: -1 }
+  return { responses: topicData.map(({ name, partitionData }) => ({ name, partitionResponses: partitionData.map(({ index }) => ({ index, ...refused })) })) }
 }
 
 function canSplitCall(topics: readonly TopicImage[]): boolean {
