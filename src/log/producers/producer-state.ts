@@ -41,14 +41,16 @@ export interface ProducerEntry {
 }
 
 /** The writer of a leader's append. A coordinator's batches have no sequences, so only their epochs are checked. */
-export type AppendOrigin = {
- readonly kind: 'client'
- /**
-  * Set for a client that reuses sequence numbers for other records. It may go back in its sequence, and its batch is a duplicate only
-  * of the batch with this last offset, or of none if null.
-  */
- readonly copyEndsAt?: Offset | null
-} | { readonly kind: 'coordinator'; readonly transactionVersion: number }
+export type AppendOrigin =
+  | {
+      readonly kind: 'client'
+      /**
+       * Set for a client that reuses sequence numbers for other records. It may go back in its sequence, and its batch is a duplicate only
+       * of the batch with this last offset, or of none if null.
+       */
+      readonly copyEndsAt?: Offset | null
+    }
+  | { readonly kind: 'coordinator'; readonly transactionVersion: number }
 
 export const fromClient: AppendOrigin = { kind: 'client' }
 
@@ -155,7 +157,8 @@ export class ProducerState {
     const hasSequence = control === null && origin.kind === 'client'
     const duplicate = hasSequence ? findDuplicate(before, append) : undefined
     const reusesSequences = hasSequence && origin.copyEndsAt !== undefined
-    if (duplicate !== undefined && (!reusesSequences || origin.copyEndsAt === duplicate.lastOffset)) return { kind: 'duplicate', batch: duplicate }
+    if (duplicate !== undefined && (!reusesSequences || origin.copyEndsAt === duplicate.lastOffset))
+      return { kind: 'duplicate', batch: duplicate }
     if (append.producerEpoch < before.epoch) {
       return refuse(
         ErrorCode.INVALID_PRODUCER_EPOCH,
@@ -322,7 +325,10 @@ function afterMarker(before: ProducerEntry | undefined, append: ProducerAppend, 
 }
 
 /** The latest retained batch with the same epoch and sequence numbers. */
-export function findDuplicate(entry: ProducerEntry, append: Pick<ProducerAppend, 'producerEpoch' | 'baseSequence' | 'lastOffsetDelta'>): ProducerBatch | undefined {
+export function findDuplicate(
+  entry: ProducerEntry,
+  append: Pick<ProducerAppend, 'producerEpoch' | 'baseSequence' | 'lastOffsetDelta'>,
+): ProducerBatch | undefined {
   if (append.producerEpoch !== entry.epoch) return undefined
   const lastSequence = addToSequence(append.baseSequence, append.lastOffsetDelta)
   return entry.batches.findLast((batch) => batch.lastSequence === lastSequence && firstSequence(batch) === append.baseSequence)

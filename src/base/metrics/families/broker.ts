@@ -21,8 +21,14 @@ export const brokerFamilies = {
     'odradek_librdkafka_reconnects_total',
     'Connections that were closed to send a transactional librdkafka producer to its group coordinator.',
   ),
-  kafkajsRefusals: counter('odradek_kafkajs_produce_refusals_total', 'Produce requests of kafkajs that were refused after a leader change.'),
-  kafkajsAliasResponses: counter('odradek_kafkajs_alias_responses_total', 'Metadata responses to kafkajs that named the leaders by aliases.'),
+  kafkajsRefusals: counter(
+    'odradek_kafkajs_produce_refusals_total',
+    'Produce requests of kafkajs that were refused after a leader change.',
+  ),
+  kafkajsAliasResponses: counter(
+    'odradek_kafkajs_alias_responses_total',
+    'Metadata responses to kafkajs that named the leaders by aliases.',
+  ),
   kafkajsRejoins: counter('odradek_kafkajs_rejoins_total', 'Fetches that were failed to send a kafkajs consumer to its new coordinator.'),
   containedErrors: counter('odradek_contained_errors_total', 'Bugs that failed a request, a task or a coordinator of the broker.', [
     'scope',

@@ -5,7 +5,13 @@ import { otherSpellings, withLeaderAliases } from './leader-aliases.ts'
 
 function responseFor(host: string) {
   const brokers = [4, 7].map((nodeId) => ({ nodeId, host, port: 9000 + nodeId }))
-  const partitions = [7, -1].map((leaderId, partitionIndex) => ({ errorCode: 0, partitionIndex, leaderId, replicaNodes: [7], isrNodes: [7] }))
+  const partitions = [7, -1].map((leaderId, partitionIndex) => ({
+    errorCode: 0,
+    partitionIndex,
+    leaderId,
+    replicaNodes: [7],
+    isrNodes: [7],
+  }))
   return { brokers, topics: [{ errorCode: 0, name: 'orders', partitions }] }
 }
 

@@ -5,13 +5,25 @@ import type { Millis } from '../../../base/units.ts'
 import { usesTls } from '../../../config/tls-configs.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import { accessOf } from '../../../network/server/authorization/access.ts'
-import { type Handler, type HandlerRequest, noResponse, type RequestContext, type ResponseDraftOf } from '../../../network/server/handlers.ts'
+import {
+  type Handler,
+  type HandlerRequest,
+  noResponse,
+  type RequestContext,
+  type ResponseDraftOf,
+} from '../../../network/server/handlers.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { kafkajsProducersField } from '../../../protocol/health-fields.ts'
 import { isSafeProducerTimeout } from '../../../protocol/safe-producer-mark.ts'
 import type { BrokerHandlers, ClientWorkaround, WorkaroundContext } from '../client-workaround.ts'
-import { type KafkajsClient, type KafkajsConnection, KafkajsConnections, type kafkajsVersions, mayBeProducer } from './kafkajs-connections.ts'
+import {
+  type KafkajsClient,
+  type KafkajsConnection,
+  KafkajsConnections,
+  type kafkajsVersions,
+  mayBeProducer,
+} from './kafkajs-connections.ts'
 import { type AliasOptions, withLeaderAliases } from './leader-aliases.ts'
 import { LeaderChanges } from './leader-changes.ts'
 import { comparingDuplicates } from './reused-sequences.ts'
@@ -112,7 +124,9 @@ export class KafkajsProducerGuard implements ClientWorkaround {
     const now = this.context.ports.clock.mono()
     connection.checkedAt ??= now
     const since = Math.max(connection.checkedAt, now - metadataAgeMsMax)
-    const changed = topicData.filter(({ name }) => this.changes.changedAt(name) > since && accessOf(context).has(apis.produce.rules.topic, name))
+    const changed = topicData.filter(
+      ({ name }) => this.changes.changedAt(name) > since && accessOf(context).has(apis.produce.rules.topic, name),
+    )
     if (canSplitCall(this.imagesOf(changed))) {
       connection.checkedAt = now
       connection.refusedUntil = now + refusalMs
@@ -168,7 +182,12 @@ export class KafkajsProducerGuard implements ClientWorkaround {
 
 function refusalOf({ topicData }: HandlerRequest<'produce'>): ResponseDraftOf<'produce'> {
   const refused = { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER, baseOffset: -1 }
-  return { responses: topicData.map(({ name, partitionData }) => ({ name, partitionResponses: partitionData.map(({ index }) => ({ index, ...refused })) })) }
+  return {
+    responses: topicData.map(({ name, partitionData }) => ({
+      name,
+      partitionResponses: partitionData.map(({ index }) => ({ index, ...refused })),
+    })),
+  }
 }
 
 function canSplitCall(topics: readonly TopicImage[]): boolean {

@@ -86,7 +86,9 @@ function haveSameRecords(stored: Buffer, sent: Buffer): boolean {
 
 function contentOf(batch: Buffer): string {
   const records = decodeRecords(batch, 0, decodedBytesMax)
-  return JSON.stringify(records.map(({ key, value, headers }) => [textOf(key), textOf(value), headers.map((it) => [it.key, textOf(it.value)])]))
+  return JSON.stringify(
+    records.map(({ key, value, headers }) => [textOf(key), textOf(value), headers.map((it) => [it.key, textOf(it.value)])]),
+  )
 }
 
 function textOf(bytes: Buffer | null): string | null {
