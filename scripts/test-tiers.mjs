@@ -34,6 +34,7 @@ const integration = [
   /^dist\/broker\/log-dirs\/corruption\./,
   /^dist\/broker\/cluster-tests\/(corrupt-last-replica|missing-volumes)\./,
   /^dist\/admin\/schema-registry\//,
+  /^dist\/broker\/client-workarounds\/platformatic\//,
   /^dist\/log\/compaction\/crash\./,
   /^dist\/schemas\/(avro|protobuf)\//,
   /^dist\/metadata\/quorum\/partial-faults\./,

@@ -23,7 +23,7 @@ async function createTopic(): Promise<void> {
 
 /** acks -1 means "all": every in-sync replica has the record before it is acknowledged. */
 async function produce(): Promise<void> {
-  const producer = new Producer({ clientId: 'orders', bootstrapBrokers, serializers: stringSerializers, idempotent: true })
+  const producer = new Producer({ clientId: 'orders', bootstrapBrokers, serializers: stringSerializers, idempotent: true, retries: 3 })
   try {
     for (let i = 0; i < records; i += 100) {
       const messages = Array.from({ length: 100 }, (_, n) => ({ topic, key: `customer-${n % 10}`, value: `order ${i + n}` }))

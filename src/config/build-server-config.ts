@@ -126,6 +126,7 @@ export function buildServerConfig(
     mirrorCredentialsDir: values.text('odradek.mirror.credentials.dir') || null,
     librdkafkaReconnectEnable: values.boolean('odradek.librdkafka.reconnect.enable'),
     kafkajsProducerGuardEnable: values.boolean('odradek.kafkajs.producer.guard.enable'),
+    platformaticFailoverEnable: values.boolean('odradek.platformatic.failover.enable'),
     kafkajsRejoinEnable: values.boolean('odradek.kafkajs.rejoin.enable'),
     transactionPartitionVerificationEnable: values.boolean('transaction.partition.verification.enable'),
     addPartitionsToTxnRetryBackoffMs: values.number('add.partitions.to.txn.retry.backoff.ms'),

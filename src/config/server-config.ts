@@ -157,6 +157,7 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs, ShareCoordina
   readonly librdkafkaReconnectEnable: boolean
   readonly kafkajsProducerGuardEnable: boolean
   readonly kafkajsRejoinEnable: boolean
+  readonly platformaticFailoverEnable: boolean
   readonly console: ConsoleConfig
   /** 0 disables scrubbing. */
   readonly logScrubBytesPerSecond: number

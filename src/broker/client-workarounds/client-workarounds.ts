@@ -5,6 +5,7 @@ import type { BrokerHandlers, ClientWorkaround, WorkaroundContext } from './clie
 import { kafkajsRejoin } from './kafkajs/kafkajs-rejoin.ts'
 import { librdkafkaReconnect } from './librdkafka/librdkafka-reconnect.ts'
 import { KafkajsProducerGuard } from './kafkajs/producer-guard.ts'
+import { platformaticFailover } from './platformatic/platformatic-failover.ts'
 
 interface WorkaroundEntry {
   readonly create: (context: WorkaroundContext) => ClientWorkaround
@@ -16,6 +17,7 @@ const workarounds: readonly WorkaroundEntry[] = [
   { create: librdkafkaReconnect, isEnabled: (config) => config.librdkafkaReconnectEnable },
   { create: kafkajsRejoin, isEnabled: (config) => config.kafkajsRejoinEnable },
   { create: (context) => new KafkajsProducerGuard(context), isEnabled: (config) => config.kafkajsProducerGuardEnable },
+  { create: platformaticFailover, isEnabled: (config) => config.platformaticFailoverEnable },
 ]
 
 /** All workarounds of one broker. A disabled workaround only reports its metrics. */

@@ -78,6 +78,9 @@ export const odradekRows: readonly ConfigKey[] = [
   boolean('odradek.kafkajs.rejoin.enable', true, 'low', {
     does: 'Whether a broker fails one fetch of a kafkajs consumer whose group coordinator has moved, so that the consumer finds the new one.',
   }),
+  boolean('odradek.platformatic.failover.enable', true, 'low', {
+    does: 'Whether a broker adapts its Metadata, Fetch and Produce responses to @platformatic/kafka, so that the client finds a new leader.',
+  }),
   boolean('odradek.console.enable', true, 'medium', {
     does: 'Whether the HTTP listener serves the console and its API. Metrics and health checks do not depend on it.',
   }),

@@ -30,6 +30,7 @@ export const brokerFamilies = {
     'Metadata responses to kafkajs that named the leaders by aliases.',
   ),
   kafkajsRejoins: counter('odradek_kafkajs_rejoins_total', 'Fetches that were failed to send a kafkajs consumer to its new coordinator.'),
+  platformaticRedirects: counter('odradek_platformatic_redirects_total', 'Fetches that sent @platformatic/kafka to look for new leaders.'),
   containedErrors: counter('odradek_contained_errors_total', 'Bugs that failed a request, a task or a coordinator of the broker.', [
     'scope',
   ]),

@@ -1,0 +1,87 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Peer } from '../../../network/client/peer.ts'
+import { apis } from '../../../protocol/apis.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { createTopic, requestMs } from '../../../sim/cluster-requests.ts'
+import { ClusterWorld } from '../../../sim/cluster-world.ts'
+
+const options = { timeoutMs: requestMs }
+
+async function cluster(properties: Readonly<Record<string, string>> = {}) {
+  const world = new ClusterWorld(3, 1, properties)
+  await world.startAll()
+  const topicId = await createTopic(world, 't', 3)
+  const leader = world.leaderOf('t', 0)
+  const follower = (leader % 3) + 1
+
+  async function connect(node: number, clientSoftwareName = 'platformatic-kafka') {
+    const peer = world.peer(node)
+    await world.run(peer.request(apis.apiVersions, 3, { clientSoftwareName, clientSoftwareVersion: '1' }, options))
+    return peer
+  }
+
+  async function fetchErrors(peer: Peer, { rackId = '', currentLeaderEpoch = -1, maxWaitMs = 0, minBytes = 1 } = {}) {
+    const topics = [{ topicId, partitions: [{ partition: 0, currentLeaderEpoch, fetchOffset: 0, partitionMaxBytes: 1024 }] }]
+    const { responses } = await world.run(peer.request(apis.fetch, 17, { maxWaitMs, minBytes, rackId, topics }, options))
+    return responses.flatMap(({ partitions }) => partitions.map((it) => it.errorCode))
+  }
+
+  async function listedFollower(peer: Peer, topics = [{ name: 't' }]) {
+    const { brokers } = await world.run(peer.request(apis.metadata, 12, { topics }, options))
+    return brokers.filter((it) => it.nodeId === follower).map(({ host, port }) => ({ host, port }))
+  }
+
+  async function killFollower() {
+    world.kill(follower)
+    await world.clock.advance(5000)
+  }
+
+  return { world, leader, follower, connect, fetchErrors, listedFollower, killFollower }
+}
+
+test('misdirected fetches alternate between an empty response and an error that refreshes metadata', async () => {
+  const { follower, connect, fetchErrors } = await cluster()
+  const peer = await connect(follower)
+  for (const expected of [[], [ErrorCode.FENCED_LEADER_EPOCH], []]) assert.deepEqual(await fetchErrors(peer), expected)
+  assert.deepEqual(await fetchErrors(peer, { rackId: 'a' }), [ErrorCode.NONE])
+  assert.deepEqual(await fetchErrors(peer, { currentLeaderEpoch: 0 }), [ErrorCode.NOT_LEADER_OR_FOLLOWER])
+})
+
+test('a fenced broker fails one fetch elsewhere, and has a live address for a minute', async () => {
+  const { world, leader, connect, fetchErrors, listedFollower, killFollower } = await cluster()
+  const peer = await connect(leader)
+  assert.deepEqual(await fetchErrors(peer), [ErrorCode.NONE])
+  await killFollower()
+  assert.deepEqual(await fetchErrors(peer), [ErrorCode.FENCED_LEADER_EPOCH])
+  assert.deepEqual(await fetchErrors(peer), [ErrorCode.NONE])
+  assert.deepEqual(await listedFollower(peer), [world.endpoint(leader)])
+  assert.deepEqual(await listedFollower(peer, []), [])
+  await world.clock.advance(60_000)
+  assert.deepEqual(await listedFollower(peer), [])
+})
+
+test('an idle fetch waits one second, unless it asks for more than one byte', async () => {
+  const { world, leader, connect, fetchErrors } = await cluster()
+  const peer = await connect(leader)
+  const secondsWaited = async (minBytes: number) => {
+    const from = world.clock.mono()
+    await fetchErrors(peer, { maxWaitMs: 4000, minBytes })
+    return Math.round((world.clock.mono() - from) / 1000)
+  }
+  assert.deepEqual([await secondsWaited(1), await secondsWaited(2)], [1, 4])
+})
+
+for (const [software, isEnabled] of [
+  ['apache-kafka-java', 'true'],
+  ['platformatic-kafka', 'false'],
+] as const) {
+  test(`${software} gets Kafka's responses when the key is ${isEnabled}`, async () => {
+    const { leader, follower, connect, fetchErrors, listedFollower, killFollower } = await cluster({
+      'odradek.platformatic.failover.enable': isEnabled,
+    })
+    assert.deepEqual(await fetchErrors(await connect(follower, software)), [ErrorCode.NOT_LEADER_OR_FOLLOWER])
+    await killFollower()
+    assert.deepEqual(await listedFollower(await connect(leader, software)), [])
+  })
+}

@@ -1,0 +1,147 @@
+import { brokerFamilies } from '../../../base/metrics/families/broker.ts'
+import type { MetricWriter } from '../../../base/metrics/writer.ts'
+import type { Clock } from '../../../base/ports.ts'
+import type { Millis, NodeId } from '../../../base/units.ts'
+import type { ClusterImage } from '../../../metadata/image.ts'
+import { accessOf } from '../../../network/server/authorization/access.ts'
+import {
+  type ConnectionContext,
+  noResponse,
+  type RequestContext,
+  type RequestOf,
+  type ResponseDraftOf,
+} from '../../../network/server/handlers.ts'
+import { apis } from '../../../protocol/apis.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { withoutRecords } from '../../api/fetch/fetch-read.ts'
+import type { BrokerHandlers, ClientWorkaround, WorkaroundContext } from '../client-workaround.ts'
+import { isPlatformaticFetch, isPlatformaticMetadata, isPlatformaticProduce } from './recognition.ts'
+import { fetchWithoutHints, produceWithoutHints } from './without-hints.ts'
+
+/** Twice the client's request timeout, after which it retries a fetch at a vanished host. */
+const aliasDurationMs: Millis = 60_000
+/** The client gives up on a dead broker after 3 s. Its next fetch must arrive here before that, to refresh its metadata. */
+const fetchWaitMaxMs: Millis = 1000
+
+/** A connection's previous fetch. */
+interface LastFetch {
+  readonly unfenced: readonly NodeId[]
+  readonly wasEmptied: boolean
+}
+
+/**
+ * Keeps a stream of @platformatic/kafka alive when leaders move. The client retries a failed fetch unchanged at the same node id, and ends
+ * the stream after three retries, or at once if Metadata omits that id. It groups its partitions by leader again only after a success.
+ *
+ * - Metadata lists a fenced broker with this broker's address, so that the retry reaches a live broker.
+ * - A fetch at the wrong broker succeeds without partitions. That changes none of the client's offsets.
+ * - FENCED_LEADER_EPOCH makes the client refresh its metadata. Version 1 does that for no other error, not even a refused connection.
+ */
+class PlatformaticFailover implements ClientWorkaround {
+  private readonly nodeId: NodeId
+  private readonly clock: Clock
+  private readonly view: { readonly image: ClusterImage }
+  private readonly lastFetches = new WeakMap<ConnectionContext, LastFetch>()
+  private readonly aliases = new Map<NodeId, { readonly brokerEpoch: number; readonly expiresAt: Millis }>()
+  private redirects = 0
+
+  constructor({ config, ports, view }: WorkaroundContext) {
+    this.nodeId = config.nodeId
+    this.clock = ports.clock
+    this.view = view
+  }
+
+  wrap(handlers: BrokerHandlers): Partial<BrokerHandlers> {
+    return {
+      metadata: (request, context) => {
+        const response = handlers.metadata(request, context)
+        // A consumer always names its topics. Admin calls that visit every broker name none.
+        if (!isPlatformaticMetadata(context) || (request.topics ?? []).length === 0) return response
+        return mapResponse(response, (it: ResponseDraftOf<'metadata'>) => this.withAliases(it))
+      },
+      produce: (request, context) => {
+        const response = handlers.produce(request, context)
+        return isPlatformaticProduce(context) ? mapResponse(response, produceWithoutHints) : response
+      },
+      fetch: (request, context) => {
+        if (!isPlatformaticFetch(request, context)) return handlers.fetch(request, context)
+        // With a larger minBytes, the application has chosen its wait for batching.
+        const maxWaitMs = request.minBytes > 1 ? request.maxWaitMs : Math.min(request.maxWaitMs, fetchWaitMaxMs)
+        return this.maybeRedirect(request, context) ?? mapResponse(handlers.fetch({ ...request, maxWaitMs }, context), fetchWithoutHints)
+      },
+    }
+  }
+
+  collectMetrics(writer: MetricWriter): void {
+    writer.add(brokerFamilies.platformaticRedirects, this.redirects)
+  }
+
+  private withAliases(response: ResponseDraftOf<'metadata'>): ResponseDraftOf<'metadata'> {
+    const brokers = [...(response.brokers ?? [])]
+    const own = brokers.find((it) => it.nodeId === this.nodeId)
+    if (own === undefined) return response
+    const now = this.clock.mono()
+    for (const { id, epoch, fenced } of this.view.image.brokers.all()) {
+      if (!fenced || this.aliases.get(id)?.brokerEpoch !== epoch) this.aliases.delete(id)
+      if (!fenced || brokers.some((it) => it.nodeId === id)) continue
+      const alias = this.aliases.get(id) ?? { brokerEpoch: epoch, expiresAt: now + aliasDurationMs }
+      this.aliases.set(id, alias)
+      if (now < alias.expiresAt) brokers.push({ ...own, nodeId: id })
+    }
+    return { ...response, brokers }
+  }
+
+  /** Misdirected fetches alternate between the empty response and the error, whose retry delay prevents a busy loop. */
+  private maybeRedirect(request: RequestOf<'fetch'>, context: RequestContext): ResponseDraftOf<'fetch'> | undefined {
+    const last = this.lastFetches.get(context.connection)
+    const unfenced = [...this.view.image.brokers.all()].filter((it) => !it.fenced).map((it) => it.id)
+    const isMisdirected = this.isMisdirected(request)
+    const wasEmptied = isMisdirected && last?.wasEmptied !== true
+    this.lastFetches.set(context.connection, { unfenced, wasEmptied })
+    // Version 2 uses fetch sessions, and refreshes its metadata when it loses a connection.
+    const hasLostBroker = request.sessionId === 0 && last !== undefined && last.unfenced.some((id) => !unfenced.includes(id))
+    if (!(isMisdirected || hasLostBroker) || !this.mayReadAll(request, context)) return undefined
+    this.redirects += 1
+    return { errorCode: ErrorCode.NONE, sessionId: 0, responses: wasEmptied ? [] : fencedPartitions(request) }
+  }
+
+  /** The Fetch handler must report unknown and denied topics. */
+  private mayReadAll({ topics }: RequestOf<'fetch'>, context: RequestContext): boolean {
+    return topics.every(({ topicId }) => {
+      const topic = this.view.image.topics.byId(topicId)
+      return topic !== undefined && accessOf(context).has(apis.fetch.rules.topic, topic.name)
+    })
+  }
+
+  private isMisdirected({ topics, rackId }: RequestOf<'fetch'>): boolean {
+    return topics.some(({ topicId, partitions }) =>
+      partitions.some(({ partition }) => {
+        const state = this.view.image.topics.byId(topicId)?.partitions[partition]
+        if (state === undefined || state.leader === this.nodeId) return false
+        // A consumer with a rack may read from a follower.
+        return rackId === '' || !state.replicas.includes(this.nodeId)
+      }),
+    )
+  }
+}
+
+type Result<Response> = Response | typeof noResponse
+
+function mapResponse<Response>(
+  result: NoInfer<Result<Response> | Promise<Result<Response>>>,
+  change: (response: Response) => Response,
+): Result<Response> | Promise<Result<Response>> {
+  const finish = (it: Result<Response>): Result<Response> => (it === noResponse ? noResponse : change(it))
+  return result instanceof Promise ? result.then(finish) : finish(result)
+}
+
+function fencedPartitions(request: RequestOf<'fetch'>): NonNullable<ResponseDraftOf<'fetch'>['responses']> {
+  return request.topics.map(({ topicId, partitions }) => ({
+    topicId,
+    partitions: partitions.map((it) => withoutRecords(it.partition, ErrorCode.FENCED_LEADER_EPOCH)),
+  }))
+}
+
+export function platformaticFailover(context: WorkaroundContext): ClientWorkaround {
+  return new PlatformaticFailover(context)
+}
