@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { contextOf } from '../../../sim/broker/fake-broker.ts'
 import { ManualClock } from '../../../sim/manual-clock.ts'
-import { LibrdkafkaReconnect, waitAfterFailoverMs, waitMaxMs } from './librdkafka-reconnect.ts'
+import { cacheLifetimeMs, LibrdkafkaReconnect, waitAfterFailoverMs, waitMaxMs } from './librdkafka-reconnect.ts'
 
 const broker = { id: 1, epoch: 5, fenced: false }
 const producer = { transactionalId: 'writer', producerId: 7, producerEpoch: 0 }
@@ -13,8 +13,8 @@ function setUp(softwareName = 'librdkafka', softwareVersion = '2.12.1', errorCod
   const state = { hasCoordinator: true, disconnects: 0, close: () => {} }
   const reconnect = new LibrdkafkaReconnect({ clock, log: { write: () => {} }, hasCoordinator: () => state.hasCoordinator })
   reconnect.onBrokers([broker])
-  const respond = () => ({ errorCode, producerEpoch: 0 })
-  const handlers = reconnect.wrap({ initProducerId: respond, addOffsetsToTxn: respond, endTxn: respond })
+  const respond = () => ({ errorCode })
+  const handlers = reconnect.wrap({ addOffsetsToTxn: respond, endTxn: respond })
   const connection = {
     ...contextOf(0).connection,
     softwareName,
@@ -26,13 +26,11 @@ function setUp(softwareName = 'librdkafka', softwareVersion = '2.12.1', errorCod
     },
   }
   const context = { ...contextOf(0), connection }
-  const initRequest = { ...producer, producerId: -1, transactionTimeoutMs: 60_000, enable2Pc: false, keepPreparedTxn: false }
   return {
     state,
     reconnect,
-    init: () => handlers.initProducerId(initRequest, context),
     addOffsets: () => handlers.addOffsetsToTxn({ ...producer, groupId: 'readers' }, context),
-    end: (committed: boolean) => handlers.endTxn({ ...producer, committed }, context),
+    commit: () => handlers.endTxn({ ...producer, committed: true }, context),
     async disconnectsAfter(ms: number) {
       await clock.advance(ms)
       return state.disconnects
@@ -65,7 +63,6 @@ for (const [change, brokers, waitMs] of [
 ] as const) {
   test(`a stalled producer is disconnected ${waitMs} ms after a broker ${change}`, async () => {
     const client = setUp()
-    await client.init()
     await client.addOffsets()
     client.reconnect.onBrokers(brokers)
     assert.equal(await client.disconnectsAfter(waitMs - 1), 0)
@@ -73,19 +70,27 @@ for (const [change, brokers, waitMs] of [
   })
 }
 
-test('EndTxn ends the wait, and only a commit lengthens the next one', async () => {
-  for (const committed of [true, false]) {
-    const client = setUp()
-    await client.addOffsets()
-    await client.end(committed)
-    assert.equal(await client.disconnectsAfter(waitMaxMs), 0)
-    await client.addOffsets()
-    assert.equal(await client.disconnectsAfter(waitAfterFailoverMs), committed ? 0 : 1)
-  }
+test('a commit ends the wait, and the next wait is still short', async () => {
+  const client = setUp()
+  await client.addOffsets()
+  client.reconnect.onBrokers([])
+  await client.commit()
+  assert.equal(await client.disconnectsAfter(waitMaxMs), 0)
+  await client.addOffsets()
+  assert.equal(await client.disconnectsAfter(waitAfterFailoverMs), 1)
+})
+
+test("the wait is long again when the client's cache has expired", async () => {
+  const client = setUp()
+  client.reconnect.onBrokers([])
+  assert.equal(await client.disconnectsAfter(cacheLifetimeMs), 0)
+  await client.addOffsets()
+  assert.equal(await client.disconnectsAfter(waitMaxMs - 1), 0)
 })
 
 test('the connection stays open until the group has had a coordinator for a whole wait', async () => {
   const client = setUp()
+  client.reconnect.onBrokers([])
   client.state.hasCoordinator = false
   await client.addOffsets()
   assert.equal(await client.disconnectsAfter(5 * waitAfterFailoverMs), 0)

@@ -9,7 +9,7 @@ import { OFFSETS_TOPIC } from '../../../protocol/internal-topics.ts'
 import { partitionOfKey } from '../../coordinators/partition-of-key.ts'
 import type { BrokerHandlers, ClientWorkaround, WorkaroundContext } from '../client-workaround.ts'
 
-type TransactionHandlers = Pick<BrokerHandlers, 'initProducerId' | 'addOffsetsToTxn' | 'endTxn'>
+type TransactionHandlers = Pick<BrokerHandlers, 'addOffsetsToTxn' | 'endTxn'>
 type Registration = Pick<BrokerImage, 'id' | 'epoch' | 'fenced'>
 
 export interface LibrdkafkaReconnectDeps {
@@ -20,8 +20,6 @@ export interface LibrdkafkaReconnectDeps {
 
 interface Producer {
   readonly connection: ConnectionContext
-  /** Whether the producer has yet to commit on this connection, or since a broker left the cluster. */
-  mayBeStale: boolean
   /** Set from a successful AddOffsetsToTxn until the transaction ends. */
   wait: { readonly request: RequestOf<'addOffsetsToTxn'>; readonly timer: Timer } | null
 }
@@ -31,8 +29,10 @@ interface Producer {
  * refreshes its metadata and retires the paused broker, which fails a transaction that has a request in flight there.
  */
 export const waitAfterFailoverMs: Millis = 3_000
-/** A commit does not prove that the client's cache is current: the transaction may have had no offsets, or those of another group. */
+/** The client also retires brokers for reasons that this broker does not see, such as losing all its connections. */
 export const waitMaxMs: Millis = 10_000
+/** By default, librdkafka drops a cached coordinator that it has not used for this long (`metadata.max.age.ms`). */
+export const cacheLifetimeMs: Millis = 900_000
 
 /** Needed by librdkafka from 2.10.0 to at least 2.16.0, and by its bindings. */
 export function librdkafkaReconnect({ ports, view }: WorkaroundContext): ClientWorkaround {
@@ -65,21 +65,15 @@ export class LibrdkafkaReconnect {
   private readonly deps: LibrdkafkaReconnectDeps
   private readonly producers = new Map<ConnectionContext, Producer>()
   private liveBrokers: ReadonlySet<string> = new Set()
+  private brokerLeftAt: Millis = -Infinity
   private closedConnections = 0
 
   constructor(deps: LibrdkafkaReconnectDeps) {
     this.deps = deps
   }
 
-  wrap({ initProducerId, addOffsetsToTxn, endTxn }: TransactionHandlers): TransactionHandlers {
+  wrap({ addOffsetsToTxn, endTxn }: TransactionHandlers): TransactionHandlers {
     return {
-      initProducerId: (request, context) => {
-        // A producer without an id has just started, so its cache is empty.
-        const isNew = request.transactionalId !== null && request.producerId < 0
-        const producer = isNew ? this.producerOf(context.connection) : undefined
-        if (producer !== undefined) producer.mayBeStale = false
-        return initProducerId(request, context)
-      },
       addOffsetsToTxn: (request, context) => {
         const producer = this.producerOf(context.connection)
         if (producer === undefined) return addOffsetsToTxn(request, context)
@@ -90,11 +84,8 @@ export class LibrdkafkaReconnect {
         })
       },
       endTxn: (request, context) => {
-        const producer = this.producerOf(context.connection)
-        if (producer !== undefined) {
-          endWait(producer)
-          if (request.committed) producer.mayBeStale = false
-        }
+        const producer = this.producers.get(context.connection)
+        if (producer !== undefined) endWait(producer)
         return endTxn(request, context)
       },
     }
@@ -105,8 +96,8 @@ export class LibrdkafkaReconnect {
     const previous = [...this.liveBrokers]
     this.liveBrokers = new Set(brokers.filter((it) => !it.fenced).map((it) => `${it.id} ${it.epoch}`))
     if (previous.every((it) => this.liveBrokers.has(it))) return
+    this.brokerLeftAt = this.deps.clock.mono()
     for (const producer of this.producers.values()) {
-      producer.mayBeStale = true
       if (producer.wait !== null) this.startWait(producer, producer.wait.request)
     }
   }
@@ -119,7 +110,7 @@ export class LibrdkafkaReconnect {
   private producerOf(connection: ConnectionContext): Producer | undefined {
     const known = this.producers.get(connection)
     if (known !== undefined || !isAffected(connection)) return known
-    const producer: Producer = { connection, mayBeStale: true, wait: null }
+    const producer: Producer = { connection, wait: null }
     this.producers.set(connection, producer)
     connection.onClose(() => {
       endWait(producer)
@@ -132,7 +123,8 @@ export class LibrdkafkaReconnect {
     endWait(producer)
     if (!producer.connection.isOpen) return
     const hadCoordinator = this.deps.hasCoordinator(request.groupId)
-    const timer = this.deps.clock.after(producer.mayBeStale ? waitAfterFailoverMs : waitMaxMs, () => {
+    const isAfterFailover = this.deps.clock.mono() - this.brokerLeftAt < cacheLifetimeMs
+    const timer = this.deps.clock.after(isAfterFailover ? waitAfterFailoverMs : waitMaxMs, () => {
       // The client's lookup must succeed at any broker: its next connection is idle, so it cannot be recognized and closed again.
       if (hadCoordinator && this.deps.hasCoordinator(request.groupId)) this.disconnect(producer, request)
       else this.startWait(producer, request)
