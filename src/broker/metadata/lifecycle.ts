@@ -8,9 +8,7 @@ import { apis } from '../../protocol/apis.ts'
 import { type BusyPartitions, busyPartitionsField } from '../../protocol/busy-partitions.ts'
 import { electionHorizonField, silentHeartbeatsMin } from '../../protocol/election-horizon.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
-import { type UnreachableBroker, unreachableBrokersField } from '../../protocol/unreachable-brokers.ts'
 import { type LogEnd, logEndsField, logEndsRequestField, type RequestedLogs } from '../../protocol/log-end-fields.ts'
-import { excludedBrokersOf } from '../../protocol/excluded-brokers.ts'
 import { superUsersRemedy } from '../../network/security/acls/acl.ts'
 import type { BrokerHeartbeatResponse } from '../../protocol/messages/broker-heartbeat.ts'
 import type { BrokerRegistrationRequestDraft } from '../../protocol/messages/broker-registration.ts'
@@ -48,7 +46,8 @@ export interface LifecycleOptions {
   readonly offlineLogDirs: () => readonly Uuid[]
   /** Null while they are unknown, which leaves the controller's list unchanged. */
   readonly cordonedLogDirs: () => readonly Uuid[] | null
-  readonly unreachableBrokers?: () => readonly UnreachableBroker[]
+  /** The fields from which the controller judges the fitness of the brokers. */
+  readonly fitnessFields?: () => Tagged
   readonly busyPartitions?: () => BusyPartitions
   readonly storageReport?: () => StorageReport
   readonly logEnds?: (requested: RequestedLogs) => readonly LogEnd[]
@@ -66,8 +65,8 @@ export interface LifecycleOptions {
   readonly withPosition?: (fields: Tagged) => Tagged
   /** Called before each heartbeat is sent. */
   readonly onHeartbeat?: () => void
-  /** Called with the list in each successful heartbeat response. */
-  readonly onExcludedBrokers?: (brokers: readonly NodeId[]) => void
+  /** Called with each successful heartbeat response. */
+  readonly onResponse?: (fields: Tagged) => void
 }
 
 /** The controller rejected the registration, or it timed out. The message gives the cause and the remedy. */
@@ -355,7 +354,7 @@ export class BrokerLifecycle {
   }
 
   private takePrivateFields(): Tagged {
-    let fields = unreachableBrokersField(this.options.unreachableBrokers?.() ?? [])
+    let fields = this.options.fitnessFields?.() ?? {}
     fields = this.options.withPosition?.(fields) ?? fields
     if (this.requestedLogs.length > 0) fields = logEndsField.write({ logs: this.options.logEnds?.(this.requestedLogs) ?? [] }, fields)
     this.requestedLogs = []
@@ -432,7 +431,7 @@ export class BrokerLifecycle {
     if (heldBrokerField.read(response) !== null) return this.options.onOtherHistory?.()
     switch (response.errorCode) {
       case ErrorCode.NONE:
-        this.options.onExcludedBrokers?.(excludedBrokersOf(response))
+        this.options.onResponse?.(response)
         this.isStorageRequested = storageRequestField.read(response) !== null
         this.requestedLogs = logEndsRequestField.read(response)?.partitions ?? []
         if (this.requestedLogs.length > 0) this.isHeartbeatQueued = true

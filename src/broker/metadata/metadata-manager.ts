@@ -16,6 +16,9 @@ import { aliveBroker, isUnfenced, lacksDirectories, registrationOf, sessionTimes
 import { createIncarnationId } from '../log-dirs/directories.ts'
 import { positionOf } from '../../metadata/timeline.ts'
 import { historyPositionField } from '../../protocol/metadata-history-fields.ts'
+import { type Degradation, degradationsOf } from '../../protocol/degradations.ts'
+import { excludedBrokersOf } from '../../protocol/excluded-brokers.ts'
+import { unreachableBrokersField } from '../../protocol/unreachable-brokers.ts'
 import type { Tagged } from '../../protocol/schema.ts'
 import { storageReport } from '../log-dirs/storage-report.ts'
 
@@ -26,6 +29,8 @@ const controlledShutdownTimeoutMs: Millis = 10_000
 export class MetadataManager {
   /** The brokers that the controller has excluded for repeated stalls (decision 0072). */
   excludedBrokers: readonly NodeId[] = []
+  /** All degraded brokers, from the last heartbeat response. */
+  degradations: readonly Degradation[] = []
   /** Carries all requests to the controller except registrations and heartbeats. */
   readonly channel: ControllerChannel
   readonly lifecycle: BrokerLifecycle
@@ -154,13 +159,16 @@ export class MetadataManager {
       isUnfencedInMetadata: () => isUnfenced(view.image, config.nodeId, this.lifecycle.brokerEpoch),
       offlineLogDirs: () => directories.filter((it) => it.failure !== null).map((it) => it.identity?.directoryId ?? NO_UUID),
       cordonedLogDirs: () => this.cordonedDirectoryIds(),
-      unreachableBrokers: () => this.context.links.unreachable,
+      fitnessFields: () => unreachableBrokersField(this.context.links.unreachable),
       busyPartitions: () => busyPartitions(ports.clock.mono(), view.image, this.subscribers().replicas.hosted.all()),
       storageReport: () => storageReport(this.context, this.subscribers().replicas.hosted.all()),
       logEnds: (requested) => logEnds(requested, view.image, this.subscribers().replicas),
       isRegistrationIncomplete: () => lacksDirectories(view.image, config.nodeId),
       onHeartbeat: () => options.backupHeartbeat?.onHeartbeat(this.lifecycle.brokerEpoch, this.quorum.leader.endpoint),
-      onExcludedBrokers: (brokers) => this.onExcludedBrokers(brokers),
+      onResponse: (fields) => {
+        this.degradations = degradationsOf(fields)
+        this.onExcludedBrokers(excludedBrokersOf(fields))
+      },
       // The controller has checked the stored position at the registration.
       withPosition: (fields) => (view.isHeld && view.hold === null ? fields : this.historyCheck.field(fields)),
       onHeld: (isInConflict) => {
