@@ -1,5 +1,5 @@
 // Fetches and builds the stock clients for the integration tests: Kafka's jars (Maven), the Java programs (javac), the franz-go program
-// (Go), the Python clients (pip), two Node clients (npm, g++) and MinIO (micromamba). Exits 1 if any step fails.
+// (Go), the Python clients (pip), two Node clients (npm, g++), MinIO and Kubernetes (micromamba). Exits 1 if any step fails.
 //   node scripts/peers.mjs [--tier=full]     the full tier also needs the jars of Kafka 4.3.1, and a schema registry
 //   node scripts/peers.mjs --download        leaves out the Java builds, which need no network
 import { existsSync } from 'node:fs'
@@ -9,6 +9,7 @@ import {
   fetchApicurio,
   fetchJars,
   fetchKafka43Jars,
+  fetchKubernetes,
   fetchMinio,
   fetchStreamsJars,
   fetchZkDataJars,
@@ -17,6 +18,7 @@ import {
   javaClassPath,
   jarsComplete,
   kafka43JarsComplete,
+  kubernetesComplete,
   createPythonEnvironment,
   minioBinary,
   nodeClientsComplete,
@@ -73,6 +75,9 @@ await step('kafka-python 2.0.2', () => {
 })
 await step('MinIO, an S3 server', () => {
   if (!existsSync(minioBinary)) fetchMinio()
+})
+await step("Kubernetes's API server", () => {
+  if (!kubernetesComplete()) fetchKubernetes()
 })
 await step('Node clients of test/rig/node-clients', () => {
   if (!nodeClientsComplete()) installNodeClients()

@@ -23,6 +23,8 @@ metadata:
   labels:
     app.kubernetes.io/name: odradek
 spec:
+  # No pod is ready while the quorum has no leader, but the brokers keep serving.
+  publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/name: odradek
   ports:

@@ -81,13 +81,34 @@ const minioDirectory = join(cache, `minio-${minioVersion}`)
 /** The S3 server: MINIO_BINARY, or the one that scripts/peers.mjs installs. */
 export const minioBinary = process.env.MINIO_BINARY ?? join(minioDirectory, 'bin', 'minio')
 
-/** @param {string} spec a package and its version @param {string} directory */
+/** @param {string | string[]} spec packages with their versions @param {string} directory */
 function fetchFromCondaForge(spec, directory) {
   rmSync(directory, { recursive: true, force: true })
-  runOrThrow('micromamba', ['create', '--yes', '--quiet', '--prefix', directory, '--override-channels', '--channel', 'conda-forge', spec])
+  runOrThrow('micromamba', [
+    'create',
+    '--yes',
+    '--quiet',
+    '--prefix',
+    directory,
+    '--override-channels',
+    '--channel',
+    'conda-forge',
+    ...[spec].flat(),
+  ])
 }
 
 export const fetchMinio = () => fetchFromCondaForge(`minio-server=${minioVersion}`, minioDirectory)
+
+const kubernetesVersion = '1.34.3'
+const kubernetesDirectory = join(cache, `kubernetes-${kubernetesVersion}`)
+
+/** @param {string} name etcd, kubectl, or a program of the control plane */
+export const kubernetesBinary = (name) => join(kubernetesDirectory, 'bin', name)
+
+export const kubernetesComplete = () => ['etcd', 'kubectl', 'kube-apiserver'].every((name) => existsSync(kubernetesBinary(name)))
+
+export const fetchKubernetes = () =>
+  fetchFromCondaForge(['etcd', `kubernetes-server=${kubernetesVersion}`, `kubernetes-client=${kubernetesVersion}`], kubernetesDirectory)
 
 const nodeClientsSource = join(root, 'test', 'rig', 'node-clients')
 const nodeClientsHash = createHash('sha1').update(readFileSync(join(nodeClientsSource, 'package-lock.json')))
@@ -306,6 +327,7 @@ const missing = {
     return onPath('kcat') === undefined ? 'needs kcat (Debian: apt-get install kcat)' : undefined
   },
   minio: () => (existsSync(minioBinary) ? undefined : `needs MinIO; set MINIO_BINARY, or ${FETCH} (requires micromamba)`),
+  kubernetes: () => (kubernetesComplete() ? undefined : `needs Kubernetes's API server; ${FETCH} (requires micromamba)`),
   compose: () => (onPath('docker-compose') === undefined ? 'needs docker-compose (Debian: apt-get install docker-compose)' : undefined),
   systemd: () => (onPath('systemd-analyze') === undefined ? 'needs systemd-analyze (Debian: apt-get install systemd)' : undefined),
   buildah() {

@@ -1,0 +1,69 @@
+// A real Kubernetes API server and its controllers, in a network namespace that has only a loopback. There is no kubelet, so no pod runs.
+import { execFile } from 'node:child_process'
+import { generateKeyPairSync, randomUUID } from 'node:crypto'
+import { once } from 'node:events'
+import { openSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { kubernetesBinary } from '../../rig/peers.mjs'
+import { spawnBound, temporaryDirectory, until } from '../../rig/processes.mjs'
+
+const etcdUrl = 'http://127.0.0.1:2379'
+
+export async function startControlPlane(t) {
+  const directory = temporaryDirectory('kubernetes')
+  const write = (name, content) => {
+    writeFileSync(join(directory, name), content)
+    return join(directory, name)
+  }
+  const token = randomUUID()
+  const key = write('key.pem', generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey.export({ type: 'sec1', format: 'pem' }))
+  const kubeconfig = write(
+    'kubeconfig',
+    JSON.stringify({
+      'current-context': 'test',
+      contexts: [{ name: 'test', context: { cluster: 'test', user: 'test' } }],
+      clusters: [{ name: 'test', cluster: { server: 'https://127.0.0.1:6443', 'certificate-authority': 'apiserver.crt' } }],
+      users: [{ name: 'test', user: { token } }],
+    }),
+  )
+
+  const namespace = spawnBound(['unshare', '--net', 'sh', '-ec', 'ip link set lo up; echo; exec sleep infinity'], {})
+  t.after(() => namespace.kill('SIGKILL'))
+  await once(namespace.stdout, 'data')
+  const enter = (program) => ['--target', String(namespace.pid), '--net', kubernetesBinary(program)]
+  const log = join(directory, 'log')
+  const start = (program, flags) => {
+    const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`)
+    const child = spawnBound(['nsenter', ...enter(program), ...args], { stdio: ['ignore', 'ignore', openSync(log, 'a')] })
+    t.after(() => child.kill('SIGKILL'))
+  }
+  /** Resolves with the standard output. Rejects after an error or a warning. */
+  const kubectl = async (args, input) => {
+    const flags = [`--kubeconfig=${kubeconfig}`, `--cache-dir=${directory}/cache`, '--warnings-as-errors']
+    const run = promisify(execFile)('nsenter', [...enter('kubectl'), ...flags, ...args])
+    run.child.stdin.end(input && JSON.stringify(input))
+    return (await run).stdout
+  }
+
+  start('etcd', { 'data-dir': join(directory, 'etcd'), 'listen-client-urls': etcdUrl, 'advertise-client-urls': etcdUrl })
+  start('kube-apiserver', {
+    'etcd-servers': etcdUrl,
+    'cert-dir': directory,
+    'bind-address': '127.0.0.1',
+    'advertise-address': '127.0.0.1',
+    'endpoint-reconciler-type': 'none',
+    'service-cluster-ip-range': '198.51.100.0/24',
+    'token-auth-file': write('tokens', `${token},admin,admin,system:masters\n`),
+    'service-account-issuer': 'test',
+    'service-account-key-file': key,
+    'service-account-signing-key-file': key,
+  })
+  const isReady = () => kubectl(['get', '--raw', '/readyz']).catch(() => false)
+  await until('the API server is ready', isReady, { timeoutMs: 120_000, everyMs: 1000 }).catch((cause) => {
+    throw new Error(readFileSync(log, 'utf8').slice(-3000), { cause })
+  })
+  const controllers = 'statefulset,disruption,serviceaccount,endpointslice'
+  start('kube-controller-manager', { kubeconfig, controllers, 'leader-elect': false, 'secure-port': 0 })
+  return kubectl
+}
