@@ -6,6 +6,7 @@ import kafkajs from 'kafkajs'
 import { safeProducer } from 'odradek/kafkajs'
 import { startCluster } from 'odradek/testing'
 import { cliFor } from '../../rig/cli.mjs'
+import { until } from '../../rig/processes.mjs'
 
 const { CompressionTypes, Kafka, logLevel, Partitioners } = kafkajs
 const topic = 'orders'
@@ -49,7 +50,7 @@ async function setUp(t, { config, client } = {}) {
     const records = await cluster.records(topic, { isolationLevel: 'read_uncommitted' })
     return messages.map(({ value }) => records.filter((it) => String(it.value) === value).length)
   }
-  return { cluster, admin, connectProducer, reassign, copiesOf }
+  return { cluster, admin, kafka, connectProducer, reassign, copiesOf }
 }
 
 const toBoth = (name) => [0, 1].map((partition) => ({ partition, value: `${name} ${partition}` }))
@@ -149,6 +150,52 @@ void test('repeated sequence numbers are a duplicate only with the same records'
     await send(next)
     assert.deepEqual(new Set(await copiesOf(next)), new Set([1]))
   }
+})
+
+void test('a repeated transaction is no duplicate of the aborted one', async (t) => {
+  const { cluster, kafka } = await setUp(t)
+  let attemptsLeft = 1
+  const partitioner = () => {
+    if ((attemptsLeft -= 1) < 0) throw new TypeError('no retry')
+    return 0
+  }
+  const producer = kafka().producer({ ...kinds.transactional, createPartitioner: () => partitioner })
+  t.after(() => producer.disconnect())
+  await producer.connect()
+  const call = { topic, messages: [{ value: 'order' }] }
+  const aborted = await producer.transaction()
+  await cluster.dropNextResponse('Produce')
+  await assert.rejects(aborted.send(call), /no retry/)
+  await aborted.abort()
+
+  attemptsLeft = Infinity
+  const repeated = await producer.transaction()
+  await cluster.dropNextResponse('Produce')
+  await repeated.send(call)
+  await repeated.commit()
+  assert.equal((await cluster.records(topic, { isolationLevel: 'read_uncommitted' })).length, 2)
+  assert.equal((await cluster.waitForRecords(topic, 1, { isolationLevel: 'read_committed' })).length, 1)
+})
+
+void test('no socket stays open after a retry has reconnected to an expired alias', async (t) => {
+  const { cluster, admin, kafka } = await setUp(t)
+  const sockets = []
+  let failuresLeft = 1
+  const socketFactory = ({ host, port, onConnect }) => {
+    if (cluster.broker(3).address.endsWith(`:${port}`) && (failuresLeft -= 1) >= 0) throw new Error('ECONNREFUSED')
+    sockets.push(connect({ host, port }, onConnect))
+    return sockets.at(-1)
+  }
+  // The delay outlasts the aliases of the previous attempt.
+  const retry = { initialRetryTime: 1200, factor: 0, multiplier: 1 }
+  const producer = kafka({ socketFactory }).producer({ createPartitioner: Partitioners.DefaultPartitioner, retry })
+  await producer.connect()
+  await producer.send({ topic, messages: toBoth('before') })
+  await admin.alterPartitionReassignments({ topics: [{ topic, partitionAssignment: [{ partition: 0, replicas: [3, 1] }] }] })
+  await cluster.waitForLeader(topic, 0, { not: 2 })
+  await producer.send({ topic, messages: toBoth('after') })
+  await producer.disconnect()
+  await until('all sockets have closed', () => sockets.every((it) => it.destroyed), { timeoutMs: 10_000 })
 })
 
 void test('doctor names connected kafkajs producers, and no other client', async (t) => {

@@ -36,6 +36,8 @@ export interface KafkajsConnection {
   /** The time of the first Produce request, or of the last one that was refused for a leader change. Null before the first. */
   checkedAt: Millis | null
   refusedUntil: Millis
+  /** The observed requests, and the Produce requests without topics among them. */
+  readonly requests: { all: number; empty: number }
 }
 
 /** The open connections whose requests all resemble those of kafkajs 2. */
@@ -48,9 +50,13 @@ export class KafkajsConnections {
   observe(api: keyof typeof kafkajsVersions, context: RequestContext): KafkajsConnection | null {
     const known = this.known.get(context.connection)
     if (known === null) return null
-    if (context.apiVersion === kafkajsVersions[api]) return known ?? this.add(context)
-    this.exclude(context.connection)
-    return null
+    if (context.apiVersion !== kafkajsVersions[api]) {
+      this.exclude(context.connection)
+      return null
+    }
+    const connection = known ?? this.add(context)
+    connection.requests.all += 1
+    return connection
   }
 
   observeProduce(request: HandlerRequest<'produce'>, context: RequestContext): KafkajsConnection | null {
@@ -76,6 +82,7 @@ export class KafkajsConnections {
       fetchedTopic: null,
       checkedAt: null,
       refusedUntil: -Infinity,
+      requests: { all: 0, empty: 0 },
     }
     client.connections.add(connection)
     this.clients.set(keyOf(name), client)

@@ -41,6 +41,8 @@ const generationsKept = 10
 const noticeMs: Millis = 10
 /** A client cannot connect to its aliases if it writes nothing, but asks this often and for this long although the leaders have settled. */
 const unreachable = { settledMs: 2_000, requests: 3, forMs: 1_500 } as const
+/** A connection that has carried only empty Produce requests for this long is closed. */
+const abandonedMs: Millis = 1_000
 const reportedProducersMax = 100
 const reportedClientIdLengthMax = 200
 
@@ -109,6 +111,7 @@ export class KafkajsProducerGuard implements ClientWorkaround {
     const append = comparingDuplicates(produce, this.context.hosted)
     return (request, context) => {
       const connection = this.connections.observeProduce(request, context)
+      if (connection !== null && request.topicData.length === 0) this.onEmptyProduce(connection, context)
       if (connection === null || request.acks === 0) return produce(request, context)
       connection.client.unusedAliases = null
       connection.role = isSafeProducerTimeout(request.timeoutMs) ? 'unaffected' : 'producer'
@@ -117,6 +120,19 @@ export class KafkajsProducerGuard implements ClientWorkaround {
       this.refusals += 1
       return refusalOf(request)
     }
+  }
+
+  /**
+   * A retry reconnects to the expired aliases of its earlier attempts, and sends them empty requests. `disconnect()` of kafkajs misses
+   * these sockets, so they would keep its process alive.
+   */
+  private onEmptyProduce({ requests }: KafkajsConnection, { connection: socket }: RequestContext): void {
+    requests.empty += 1
+    if (requests.all > 1) return
+    const timer = this.context.ports.clock.after(abandonedMs, () => {
+      if (requests.all === requests.empty) socket.disconnect()
+    })
+    socket.onClose(() => timer.cancel())
   }
 
   /** Returns true if the request may have been routed before a leader change. */

@@ -3,12 +3,12 @@
 import { viewBytes } from '../../../base/borrowed.ts'
 import { FatalError } from '../../../base/containment.ts'
 import type { Offset } from '../../../base/units.ts'
-import { type AppendOrigin, findDuplicate, type ProducerBatch } from '../../../log/producers/producer-state.ts'
+import { type AppendOrigin, findDuplicate, type ProducerBatch, type ProducerEntry } from '../../../log/producers/producer-state.ts'
 import { headerOrProblem } from '../../../log/segments/batch.ts'
 import { accessOf } from '../../../network/server/authorization/access.ts'
 import { type Handler, type HandlerRequest, noResponse, type RequestContext } from '../../../network/server/handlers.ts'
 import { apis } from '../../../protocol/apis.ts'
-import { batchHeaderBytes } from '../../../protocol/records/batch-header.ts'
+import { type BatchHeader, batchHeaderBytes } from '../../../protocol/records/batch-header.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
 import type { ProduceContext } from '../../api/produce/produce.ts'
 import { withCopiedRecords } from '../../api/readiness/ready-handlers.ts'
@@ -59,12 +59,19 @@ function candidatesOf(request: HandlerRequest<'produce'>, context: RequestContex
       const header = headerOrProblem(records, 0)
       if (typeof header === 'string') continue
       const entry = partition.log.producerEntry(header.producerId)
-      const stored = entry && findDuplicate(entry, header)
+      const stored = entry && findCopy(entry, header)
       if (stored !== undefined && accessOf(context).has(apis.produce.rules.topic, name))
         candidates.set(partition, { partition, records, stored })
     }
   }
   return [...candidates.values()]
+}
+
+/** kafkajs keeps its epoch after an abort, so the batch with these sequence numbers may belong to an aborted transaction. */
+function findCopy(entry: ProducerEntry, header: BatchHeader): ProducerBatch | undefined {
+  const stored = findDuplicate(entry, header)
+  if (stored === undefined || !header.isTransactional) return stored
+  return entry.currentTxnFirstOffset >= 0 && stored.lastOffset >= entry.currentTxnFirstOffset ? stored : undefined
 }
 
 async function isStored({ partition, records, stored }: Candidate): Promise<boolean> {
