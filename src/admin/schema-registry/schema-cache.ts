@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import type { SchemaId } from '../records/decoded-record.ts'
-import { BoundedCache } from './bounded-cache.ts'
+import { BoundedCache } from '../../base/bounded-cache.ts'
 import { type RegistryClient, retryAfterMs, type Schema } from './registry-client.ts'
 import { RegistryError } from './registry-error.ts'
 

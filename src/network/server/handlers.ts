@@ -102,6 +102,15 @@ export type Handler<Name extends ApiName> = (
   context: RequestContext,
 ) => HandlerResult<ResponseDraftOf<Name>> | Promise<HandlerResult<ResponseDraftOf<Name>>>
 
+/** Changes a handler's response, if it has one. A synchronous response stays synchronous. */
+export function mapResponse<Response>(
+  result: NoInfer<HandlerResult<Response> | Promise<HandlerResult<Response>>>,
+  change: (response: Response) => Response,
+): HandlerResult<Response> | Promise<HandlerResult<Response>> {
+  const finish = (it: HandlerResult<Response>): HandlerResult<Response> => (it === noResponse ? noResponse : change(it))
+  return result instanceof Promise ? result.then(finish) : finish(result)
+}
+
 /** A handler for each of these APIs. */
 export type HandlersOf<Names extends ApiName> = { readonly [Name in Names]: Handler<Name> }
 /** Any set of handlers. Declare a part of a node's table with `satisfies Handlers`, so that the compiler knows which APIs it covers. */

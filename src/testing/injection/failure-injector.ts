@@ -5,7 +5,14 @@ import type { TopicsImage } from '../../metadata/topics-image.ts'
 import { type ApiName, apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MalformedError } from '../../protocol/reader.ts'
-import { type ConnectionContext, type Handlers, noResponse, type RequestContext, type RequestOf } from '../../network/server/handlers.ts'
+import {
+  type ConnectionContext,
+  type Handlers,
+  mapResponse,
+  noResponse,
+  type RequestContext,
+  type RequestOf,
+} from '../../network/server/handlers.ts'
 import { ConnectionOrder } from './connection-order.ts'
 import { type ClientRequest, type FailurePlan, isSelected, planFailure } from './failure-plan.ts'
 import { FetchSessionTracker } from './fetch-session-tracker.ts'
@@ -96,7 +103,7 @@ export class FailureInjector {
     const body = sessions.onRequest(call.request.body as RequestOf<'fetch'>)
     // The broker rejects an unknown session, and the client then sends a full Fetch.
     if (body === null) return call.execute()
-    return mapResponse(this.handle({ ...call, request: { ...call.request, body } }), (response) => {
+    return mapResponse<Struct>(this.handle({ ...call, request: { ...call.request, body } }), (response) => {
       sessions.onResponse(body, Number(response['sessionId'] ?? 0))
       return response
     })
@@ -153,11 +160,6 @@ export class FailureInjector {
 
 function follow(plan: FailurePlan, call: Call): Response | Promise<Response> {
   return 'response' in plan ? plan.response : mapResponse(call.execute(plan.rest), plan.complete)
-}
-
-function mapResponse(response: Response | Promise<Response>, change: (response: Struct) => Struct): Response | Promise<Response> {
-  const apply = (it: Response): Response => (it === noResponse ? it : change(it))
-  return response instanceof Promise ? response.then(apply) : apply(response)
 }
 
 async function delay(rule: Rule, call: Call, ms: Millis): Promise<Response> {

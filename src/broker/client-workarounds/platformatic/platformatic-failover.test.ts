@@ -37,7 +37,7 @@ async function cluster(properties: Readonly<Record<string, string>> = {}) {
     await world.clock.advance(5000)
   }
 
-  return { world, leader, follower, connect, fetchErrors, listedFollower, killFollower }
+  return { world, topicId, leader, follower, connect, fetchErrors, listedFollower, killFollower }
 }
 
 test('misdirected fetches alternate between an empty response and an error that refreshes metadata', async () => {
@@ -70,6 +70,30 @@ test('an idle fetch waits one second, unless it asks for more than one byte', as
     return Math.round((world.clock.mono() - from) / 1000)
   }
   assert.deepEqual([await secondsWaited(1), await secondsWaited(2)], [1, 4])
+})
+
+test('an unnamed connection matches, unless its client id is that of a franz-go client', async () => {
+  const { world, leader, connect, listedFollower, killFollower } = await cluster()
+  await killFollower()
+  assert.deepEqual(await listedFollower(world.peer(leader)), [world.endpoint(leader)])
+  assert.deepEqual(await listedFollower(world.peer(leader, 'kgo')), [])
+  await connect(leader, 'kgo')
+  assert.deepEqual(await listedFollower(world.peer(leader)), [])
+  assert.deepEqual(await listedFollower(world.peer(leader, 'another')), [world.endpoint(leader)])
+})
+
+test('an idle fetch session keeps its wait if its partitions had the epochs of another client', async () => {
+  const { world, leader, topicId } = await cluster()
+  const secondsWaited = async (lastFetchedEpoch: number) => {
+    const peer = world.peer(leader)
+    const partitions = [{ partition: 0, currentLeaderEpoch: 0, lastFetchedEpoch, fetchOffset: 0, partitionMaxBytes: 1024 }]
+    const full = { maxWaitMs: 0, minBytes: 1, sessionEpoch: 0, topics: [{ topicId, partitions }] }
+    const { sessionId } = await world.run(peer.request(apis.fetch, 17, full, options))
+    const from = world.clock.mono()
+    await world.run(peer.request(apis.fetch, 17, { maxWaitMs: 4000, minBytes: 1, sessionId, sessionEpoch: 1, topics: [] }, options))
+    return Math.round((world.clock.mono() - from) / 1000)
+  }
+  assert.deepEqual([await secondsWaited(-1), await secondsWaited(0)], [4, 1])
 })
 
 for (const [software, isEnabled] of [

@@ -6,7 +6,7 @@ import type { ClusterImage } from '../../../metadata/image.ts'
 import { accessOf } from '../../../network/server/authorization/access.ts'
 import {
   type ConnectionContext,
-  noResponse,
+  mapResponse,
   type RequestContext,
   type RequestOf,
   type ResponseDraftOf,
@@ -15,7 +15,7 @@ import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { withoutRecords } from '../../api/fetch/fetch-read.ts'
 import type { BrokerHandlers, ClientWorkaround, WorkaroundContext } from '../client-workaround.ts'
-import { isPlatformaticFetch, isPlatformaticMetadata, isPlatformaticProduce } from './recognition.ts'
+import { PlatformaticRecognition } from './recognition.ts'
 import { fetchWithoutHints, produceWithoutHints } from './without-hints.ts'
 
 /** Twice the client's request timeout, after which it retries a fetch at a vanished host. */
@@ -41,6 +41,7 @@ class PlatformaticFailover implements ClientWorkaround {
   private readonly nodeId: NodeId
   private readonly clock: Clock
   private readonly view: { readonly image: ClusterImage }
+  private readonly recognition = new PlatformaticRecognition()
   private readonly lastFetches = new WeakMap<ConnectionContext, LastFetch>()
   private readonly aliases = new Map<NodeId, { readonly brokerEpoch: number; readonly expiresAt: Millis }>()
   private redirects = 0
@@ -53,18 +54,22 @@ class PlatformaticFailover implements ClientWorkaround {
 
   wrap(handlers: BrokerHandlers): Partial<BrokerHandlers> {
     return {
+      apiVersions: (request, context) => {
+        this.recognition.onApiVersions(request, context)
+        return handlers.apiVersions(request, context)
+      },
       metadata: (request, context) => {
         const response = handlers.metadata(request, context)
         // A consumer always names its topics. Admin calls that visit every broker name none.
-        if (!isPlatformaticMetadata(context) || (request.topics ?? []).length === 0) return response
+        if (!this.recognition.matchesMetadata(context) || (request.topics ?? []).length === 0) return response
         return mapResponse(response, (it: ResponseDraftOf<'metadata'>) => this.withAliases(it))
       },
       produce: (request, context) => {
         const response = handlers.produce(request, context)
-        return isPlatformaticProduce(context) ? mapResponse(response, produceWithoutHints) : response
+        return this.recognition.matchesProduce(context) ? mapResponse(response, produceWithoutHints) : response
       },
       fetch: (request, context) => {
-        if (!isPlatformaticFetch(request, context)) return handlers.fetch(request, context)
+        if (!this.recognition.matchesFetch(request, context)) return handlers.fetch(request, context)
         // With a larger minBytes, the application has chosen its wait for batching.
         const maxWaitMs = request.minBytes > 1 ? request.maxWaitMs : Math.min(request.maxWaitMs, fetchWaitMaxMs)
         return this.maybeRedirect(request, context) ?? mapResponse(handlers.fetch({ ...request, maxWaitMs }, context), fetchWithoutHints)
@@ -123,16 +128,6 @@ class PlatformaticFailover implements ClientWorkaround {
       }),
     )
   }
-}
-
-type Result<Response> = Response | typeof noResponse
-
-function mapResponse<Response>(
-  result: NoInfer<Result<Response> | Promise<Result<Response>>>,
-  change: (response: Response) => Response,
-): Result<Response> | Promise<Result<Response>> {
-  const finish = (it: Result<Response>): Result<Response> => (it === noResponse ? noResponse : change(it))
-  return result instanceof Promise ? result.then(finish) : finish(result)
 }
 
 function fencedPartitions(request: RequestOf<'fetch'>): NonNullable<ResponseDraftOf<'fetch'>['responses']> {
