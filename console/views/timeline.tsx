@@ -6,10 +6,10 @@ import { count, dateTime } from '../lib/format.ts'
 import { Card, Empty, Loaded, Page } from '../ui/index.ts'
 import { DevControls } from './dev-controls.tsx'
 import { Events } from './timeline/events.tsx'
-import { Figures, type IncidentProps, IncidentStatus, PhaseBar } from './timeline/figures.tsx'
+import { Figures, INCIDENT_REFRESH, type IncidentProps, IncidentStatus, PhaseBar } from './timeline/figures.tsx'
 
 export function TimelineView() {
-  const timeline = useData<Timeline>('/incidents', { refreshOn: ['metadata'] })
+  const timeline = useData<Timeline>('/incidents', INCIDENT_REFRESH)
   const since = timeline.data?.since ?? null
   const exportLink = (timeline.data?.incidents.length ?? 0) > 0 && (
     <a class="button" href={apiUrl('/incidents')} download="incidents.json">
@@ -19,7 +19,7 @@ export function TimelineView() {
   return (
     <Page
       title="Timeline"
-      subtitle={`Failovers, elections and ISR changes from the metadata log${since === null ? '' : `, since ${dateTime(since)}`}`}
+      subtitle={`Failovers, elections, ISR changes and degraded brokers${since === null ? '' : `, since ${dateTime(since)}`}`}
       actions={exportLink}
     >
       <DevControls />
@@ -33,7 +33,14 @@ export function TimelineView() {
               </Empty>
             </Card>
           ) : (
-            data.incidents.map((it, index) => <IncidentCard key={it.id} incident={it} timeline={data} isLatest={index === 0} />)
+            data.incidents.map((it, index) => (
+              <IncidentCard
+                key={it.kind === 'brokerDegraded' ? `${it.id} ${it.startedAt}` : it.id}
+                incident={it}
+                timeline={data}
+                isLatest={index === 0}
+              />
+            ))
           )
         }
       </Loaded>

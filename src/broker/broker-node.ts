@@ -44,6 +44,7 @@ import type { HostedPartition } from './replicas/hosted-partition.ts'
 import { ReplicaManager } from './replicas/replica-manager.ts'
 import { TopicSettingsCache } from './replicas/topic-settings.ts'
 import { WakeQueue } from './replicas/wake-queue.ts'
+import { degradationFinding } from '../protocol/degradations.ts'
 import { corruptReplicaFindings } from './replicas/corrupt-replica-findings.ts'
 import { verifyPreviousRun } from './replicas/previous-run.ts'
 import { DeadLetterWriter } from './share/dead-letters/dead-letter-writer.ts'
@@ -483,6 +484,7 @@ export class BrokerNode {
       gate: this.listeners.gate,
       isolation: this.isolation,
       findings: () => [
+        ...this.metadataManager.degradations.map(degradationFinding),
         ...this.replicas.setAside.findings(),
         ...corruptReplicaFindings(this.config.nodeId, hosted.all()),
         ...this.workarounds.findings(),

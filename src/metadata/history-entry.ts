@@ -1,4 +1,5 @@
 import type { Epoch, Millis, NodeId, Offset, Timestamp } from '../base/units.ts'
+import type { Degradation } from '../protocol/degradations.ts'
 import type { BrokerImage } from './brokers-image.ts'
 import { changedPartitions, ChangeLog, type ClusterChanges } from './changes.ts'
 import type { ClusterImage } from './image.ts'
@@ -63,6 +64,8 @@ export interface HistoryEntry {
   readonly brokenLinks?: { readonly from: NodeId; readonly to: readonly NodeId[] }
   /** This broker, if it was isolated before it received the batch. */
   readonly isolatedBroker?: NodeId
+  /** The controller's new finding about a broker; null if it has ended. It comes from a heartbeat response, after the batch at `offset`. */
+  readonly fitness?: { readonly broker: NodeId; readonly degradation: Degradation | null }
 }
 
 export interface ClusterHistory {

@@ -1,4 +1,5 @@
 import type { Millis, NodeId } from '../base/units.ts'
+import type { NodeFinding } from './health-fields.ts'
 import { PrivateField } from './private-field.ts'
 import { int32, string, structs, type Tagged } from './schema.ts'
 
@@ -56,7 +57,27 @@ function isOutcome(text: string): text is DegradationOutcome {
 }
 
 /** The cause with its figures, the outcome and the remedy, in three sentences. */
-export function describeDegradation({ broker, cause, subject, figureMs, peersMs, outcome }: Degradation): string {
+export function describeDegradation(degradation: Degradation): string {
+  return `${degradationCauseText(degradation)}. ${outcomeTexts[degradation.outcome]}. Check ${textsOf(degradation).suspect}.`
+}
+
+/** The first sentence of `describeDegradation`, without its full stop. */
+export function degradationCauseText(degradation: Degradation): string {
+  return `Broker ${degradation.broker} ${textsOf(degradation).finding}`
+}
+
+/** It fails `health` whatever the outcome: a demoted broker costs redundancy, and any other one slows its clients. */
+export function degradationFinding(degradation: Degradation): NodeFinding {
+  return {
+    kind: 'broker-degraded',
+    message: describeDegradation(degradation),
+    nodes: [degradation.broker],
+    partitions: [],
+    isWarning: false,
+  }
+}
+
+function textsOf({ cause, subject, figureMs, peersMs }: Degradation) {
   const figures = `${figureMs} ms, against ${peersMs} ms for its peers`
   const peers = `${subject.includes(',') ? 'brokers' : 'broker'} ${subject}`
   const [finding, suspect] = {
@@ -66,5 +87,5 @@ export function describeDegradation({ broker, cause, subject, figureMs, peersMs,
     stalls: [`has stalled repeatedly, and must run for ${figureMs} ms without a stall`, 'its disks, memory and CPU'],
     'broken-link': [`has a broken link with ${peers}`, 'the network, the firewall and advertised.listeners'],
   }[cause]
-  return `Broker ${broker} ${finding}. ${outcomeTexts[outcome]}. Check ${suspect}.`
+  return { finding, suspect }
 }

@@ -11,6 +11,7 @@ const TONES: Readonly<Record<IncidentEvent['type'], Tone>> = {
   lastMessage: 'bad',
   linkBroken: 'bad',
   isolated: 'bad',
+  degraded: 'bad',
   offline: 'bad',
   uncleanElection: 'bad',
   fenced: 'warn',
@@ -23,6 +24,7 @@ const TONES: Readonly<Record<IncidentEvent['type'], Tone>> = {
   registered: 'neutral',
   unregistered: 'neutral',
   snapshot: 'neutral',
+  recovered: 'ok',
   unfenced: 'ok',
   isrExpanded: 'ok',
 }

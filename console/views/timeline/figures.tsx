@@ -6,11 +6,15 @@ import './timeline.css'
 
 type Figure = Incident['detection']
 
+/** A degraded broker that is not demoted changes no metadata, so the incidents are also polled. */
+export const INCIDENT_REFRESH = { refreshOn: ['metadata'], everyMs: 5000 } as const
+
 const TICK_MS = 100
 const PHASE_NAMES: Readonly<Record<Incident['phases'][number]['type'], string>> = {
   undetected: 'Undetected',
   offline: 'Partitions offline',
   brokerDown: 'Broker down',
+  degraded: 'Broker degraded',
   catchingUp: 'Catching up',
 }
 

@@ -3,11 +3,11 @@ import { useData } from '../../lib/data.ts'
 import { dateTime } from '../../lib/format.ts'
 import { href } from '../../lib/router.ts'
 import { Card } from '../../ui/index.ts'
-import { Figures, IncidentStatus, PhaseBar } from './figures.tsx'
+import { Figures, INCIDENT_REFRESH, IncidentStatus, PhaseBar } from './figures.tsx'
 
 /** Renders nothing if there is no incident, or if the user may not see the timeline. */
 export function LatestIncident() {
-  const { data: timeline } = useData<Timeline>('/incidents', { query: { limit: 1 }, refreshOn: ['metadata'] })
+  const { data: timeline } = useData<Timeline>('/incidents', { query: { limit: 1 }, ...INCIDENT_REFRESH })
   const incident = timeline?.incidents[0]
   if (timeline === undefined || incident === undefined) return null
   return (

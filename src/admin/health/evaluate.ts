@@ -9,7 +9,7 @@ import { type BrokerState, type HealthState, isReassigning, isUp, type Partition
 import { diskFindings } from './disk-findings.ts'
 import { conflictProblems } from './history-findings.ts'
 import { mirrorWarnings } from './mirror-findings.ts'
-import { certificateFindings, maintenanceWarnings, nodeFindings } from './report-findings.ts'
+import { certificateFindings, isDegraded, maintenanceWarnings, nodeFindings } from './report-findings.ts'
 import { tieringWarnings } from './tiering-findings.ts'
 
 export const problemKinds = [
@@ -19,6 +19,7 @@ export const problemKinds = [
   'voter-replaced',
   'broker-fenced',
   'broker-unreachable',
+  'broker-degraded',
   'link-broken',
   'directory-offline',
   'disk-full',
@@ -268,5 +269,6 @@ function causeOf({ brokers }: HealthState, id: NodeId, leaders: ReadonlySet<Node
   const unreachable = (broker.cannotReach ?? []).map((it) => it.id).filter((it) => leaders.has(it))
   if (unreachable.length > 0) return `broker ${id} cannot reach ${brokersText(unreachable)}`
   if (broker.directories.some((it) => it.isFull === true)) return `broker ${id} has a full disk`
-  return broker.directories.some((it) => it.isOffline) ? `broker ${id} has an offline log directory` : `broker ${id} is not in sync`
+  if (broker.directories.some((it) => it.isOffline)) return `broker ${id} has an offline log directory`
+  return `broker ${id} is ${isDegraded(brokers, id) ? 'degraded' : 'not in sync'}`
 }

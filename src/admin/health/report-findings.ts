@@ -1,6 +1,7 @@
 // The problems and warnings that follow from the nodes' health reports. Pure.
 import { grouped } from '../../base/grouped.ts'
-import type { HealthState } from './cluster-state.ts'
+import type { NodeId } from '../../base/units.ts'
+import type { BrokerState, HealthState } from './cluster-state.ts'
 import type { Problem, ProblemKind } from './evaluate.ts'
 
 /** The findings that nodes have worded themselves, each once. One from a later release has the kind `other`. */
@@ -13,6 +14,11 @@ export function nodeFindings(state: HealthState, { isWarning }: { readonly isWar
     nodes,
     partitions,
   }))
+}
+
+/** Every broker passes on the controller's findings, so the degraded broker itself need not respond. */
+export function isDegraded(brokers: readonly BrokerState[], id: NodeId): boolean {
+  return brokers.flatMap((it) => it.report?.findings ?? []).some((it) => it.kind === 'broker-degraded' && it.nodes.includes(id))
 }
 
 export function maintenanceWarnings({ brokers, partitions, controllerReport }: HealthState): Problem[] {

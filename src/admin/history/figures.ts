@@ -33,6 +33,7 @@ export function detectionOf(state: IncidentState): Figure {
   const outage = [...state.outages.values()].find((it) => !it.isControlled)
   if (outage === undefined) {
     if (state.kind === 'controlledShutdown') return none('The broker announced its shutdown')
+    if (state.kind === 'brokerDegraded') return { ...unobserved, basis: 'This node does not know when the fault began' }
     return state.kind === 'leaderChange' ? none('No broker failed') : { ...unobserved, basis: 'The metadata log does not record the cause' }
   }
   if (outage.contact === null) return unobserved
@@ -55,7 +56,7 @@ export function withoutLeaderOf(state: IncidentState, now: Timestamp): Figure {
 
 export function fullSyncOf(state: IncidentState, now: Timestamp): Figure {
   if (state.hasGap) return skipped
-  if (state.phases.length === 0) return none('No replica left an ISR')
+  if (state.shrunkBrokers.size === 0 && state.phases.every((it) => it.type === 'degraded')) return none('No replica left an ISR')
   const { at, source } = startOf(state)
   if (state.endedAt === null) return { state: 'ongoing', ms: Math.max(0, now - at), basis: origins[source] }
   const basis = source === 'unobserved' ? origins.unobserved : `${origins[source]} to the last replica's return`

@@ -53,7 +53,33 @@ const returns: readonly Step[] = [
   { at: 5_500, partitions: [change('2:23', '2:231')] },
 ]
 
+const slowDisk = { broker: 1, cause: 'slow-disk', subject: '/d', figureMs: 60, peersMs: 2, outcome: 'demoted' } as const
+
 describe('incidents', () => {
+  test('a demotion is one incident that names its cause, whether the finding or the metadata arrives first', () => {
+    const found: Step = { at: 1_000, fitness: { broker: 1, degradation: slowDisk } }
+    const moved: Step = { at: 1_000, partitions: [change('1:123', '2:123')] }
+    const shrunk: Step = { at: 1_000, partitions: [change('2:123', '2:23')] }
+    const recovery: Step[] = [
+      { at: 9_000, fitness: { broker: 1, degradation: null } },
+      { at: 9_500, partitions: [change('2:23', '2:231')] },
+    ]
+    for (const position of [0, 1, 2]) {
+      const steps = [moved, shrunk].toSpliced(position, 0, found)
+      assert.match(only(steps).summary, /^Broker 1 has a slow disk.* \/d .*60 ms.*1 partition moved\. Broker 1 is still degraded\.$/)
+      const { title, phases, endedAt } = only([...steps, ...recovery])
+      assert.deepEqual([title, phases.map((it) => it.type), endedAt], ['Broker 1 degraded', ['degraded', 'catchingUp'], 9_500])
+    }
+  })
+
+  test('a degraded broker that is not demoted has an incident, which lasts until it recovers', () => {
+    const found: Step = { at: 1_000, fitness: { broker: 1, degradation: { ...slowDisk, outcome: 'needed' } } }
+    const { endedAt, brokers, fullSync, events } = only([found])
+    assert.deepEqual([endedAt, brokers, fullSync.state, events[0]?.metadataOffset], [null, [1], 'none', null])
+    assert.match(events[0]?.text ?? '', /not demoted/)
+    assert.equal(only([found, { at: 2 * overlapMs, fitness: { broker: 1, degradation: null } }]).endedAt, 2 * overlapMs)
+  })
+
   test('a lost broker has its figures, phases and events', () => {
     const incident = only([lost(broke(20)), ...returns])
     assert.deepEqual(figures(incident), ['measured 20', 'measured 20', 'measured 4520'])

@@ -1,5 +1,6 @@
 import { type Millis, NO_NODE, type NodeId, partitionName, type Timestamp } from '../../base/units.ts'
 import type { BrokerTransition, HistoryEntry, PartitionTransition } from '../../metadata/history-entry.ts'
+import { describeDegradation } from '../../protocol/degradations.ts'
 import { detectionOf, fullSyncOf, lossOf, startOf, withoutLeaderOf } from './figures.ts'
 import type { EventType, Incident } from './incident.ts'
 import { failedAt, IncidentState, type LeaderLoss, type Outage, type TimedEvent } from './incident-state.ts'
@@ -20,9 +21,10 @@ const partitionEvents: readonly PartitionEvent[] = ['offline', 'leaderElected', 
 /**
  * Groups history entries into incidents. It is pure: the same entries give the same incidents.
  *
- * 1. A fencing, a controlled shutdown, a controller election, a leader change or an ISR shrink opens an incident, or joins the latest open one.
- * 2. An incident tracks its brokers that are down, its partitions without a leader and its replicas outside the ISR. A recovery goes to the
- *    incident that tracks it. A replica that is reassigned away, a deleted topic and an unregistered broker count as recovered.
+ * 1. A fencing, a controlled shutdown, a degradation, a controller election, a leader change or an ISR shrink opens an incident, or joins
+ *    the latest open one.
+ * 2. An incident tracks its brokers that are down or degraded, its partitions without a leader and its replicas outside the ISR. A recovery
+ *    goes to the incident that tracks it. A replica that is reassigned away, a deleted topic and an unregistered broker count as recovered.
  * 3. An incident ends when it tracks nothing. A controller election thus ends at once, but the fencing of the old controller's broker reopens it.
  * 4. Time never goes back, although the clocks of successive controllers may differ.
  */
@@ -50,6 +52,7 @@ export class IncidentFold {
     for (const broker of entry.brokers) this.onBroker(entry, broker)
     for (const change of entry.partitions) if (this.isVisible(change.topic)) this.onPartition(entry, change, open)
     this.onMoves(entry)
+    this.onFitness(entry)
     if (entry.deletedTopics.length > 0) for (const state of open) this.onTopicsDeleted(state, new Set(entry.deletedTopics))
     for (const [state, changes] of this.touched) this.finish(state, entry, changes)
   }
@@ -77,6 +80,21 @@ export class IncidentFold {
     if (type === 'unfenced' || type === 'unregistered') state.down.delete(id)
     if (type === 'unregistered') for (const key of state.outOfSync.keys()) keepOutOfSync(state, key, (replica) => replica !== id)
     this.addEvent(state, entry, type === 'replaced' ? 'registered' : type, `Broker ${id} ${brokerTexts[type]}`)
+  }
+
+  private onFitness(entry: HistoryEntry): void {
+    if (entry.fitness === undefined) return
+    const { broker, degradation } = entry.fitness
+    let state = this.states.find((it) => it.degraded.has(broker))
+    if (degradation !== null) {
+      state ??= this.current(entry)
+      state.degraded.add(broker)
+      state.degradations.set(broker, degradation)
+      this.addEvent(state, entry, 'degraded', describeDegradation(degradation))
+    } else if (state !== undefined) {
+      state.degraded.delete(broker)
+      this.addEvent(state, entry, 'recovered', `Broker ${broker} no longer counts as degraded`)
+    }
   }
 
   /** A repair belongs to the incident of the lost broker. */
@@ -201,7 +219,8 @@ export class IncidentFold {
   ): void {
     this.touch(state)
     const partitions = all.slice(0, partitionsPerEventMax)
-    state.add({ type, at: this.now, metadataOffset: entry.offset, text, partitionCount: all.length, partitions })
+    const metadataOffset = entry.fitness === undefined ? entry.offset : null
+    state.add({ type, at: this.now, metadataOffset, text, partitionCount: all.length, partitions })
   }
 
   private finish(state: IncidentState, entry: HistoryEntry, changes: ReadonlyMap<PartitionEvent, readonly PartitionTransition[]>): void {
@@ -268,7 +287,7 @@ function incidentOf(state: IncidentState, now: Timestamp): Incident {
     kind,
     title: titleOf(state),
     summary: summaryOf(state),
-    brokers: [...new Set([...state.outages.keys(), ...state.shrunkBrokers])].sort((a, b) => a - b),
+    brokers: [...new Set([...state.outages.keys(), ...state.degradations.keys(), ...state.shrunkBrokers])].sort((a, b) => a - b),
     startedAt,
     endedAt,
     detection: detectionOf(state),

@@ -1,5 +1,6 @@
 import type { Millis, NodeId, Offset, Timestamp } from '../../base/units.ts'
 import type { Contact, ControllerTransition } from '../../metadata/history-entry.ts'
+import type { Degradation } from '../../protocol/degradations.ts'
 import type { IncidentEvent, IncidentKind, PhaseType } from './incident.ts'
 
 export const eventsPerIncidentMax = 100
@@ -35,6 +36,10 @@ export class IncidentState {
   controller: ControllerTransition | null = null
   /** Brokers that have not been unfenced yet. */
   readonly down = new Map<NodeId, Outage>()
+  /** The latest degradation of each broker. */
+  readonly degradations = new Map<NodeId, Degradation>()
+  /** Brokers that are still degraded. */
+  readonly degraded = new Set<NodeId>()
   /** Replicas that have not rejoined the ISR yet. */
   readonly outOfSync = new Map<string, { readonly topic: string; replicas: readonly NodeId[] }>()
   readonly offline = new Map<string, LeaderLoss & { readonly topic: string }>()
@@ -56,6 +61,7 @@ export class IncidentState {
 
   get kind(): IncidentKind {
     if (this.outages.size > 0) return [...this.outages.values()].every((it) => it.isControlled) ? 'controlledShutdown' : 'brokerLost'
+    if (this.degradations.size > 0) return 'brokerDegraded'
     if (this.shrunkBrokers.size + this.wentOffline.size > 0) return 'isrShrink'
     return this.controller === null ? 'leaderChange' : 'controllerChange'
   }
@@ -82,6 +88,11 @@ export class IncidentState {
     const type = this.currentPhase()
     this.endedAt = type === null ? at : null
     if (type === null || this.phases.at(-1)?.type === type) return
+    // The ISR changes of a demotion can arrive a heartbeat before their cause.
+    if (type === 'degraded' && this.phases.length === 1 && this.phases[0]?.type === 'catchingUp') {
+      this.phases[0] = { type, at: this.phases[0].at }
+      return
+    }
     if (this.phases.length >= eventsPerIncidentMax) this.phases.pop()
     this.phases.push({ type, at })
   }
@@ -89,6 +100,7 @@ export class IncidentState {
   private currentPhase(): PhaseType | null {
     if (this.offline.size > 0) return 'offline'
     if ([...this.down.values()].some((it) => !it.isBack)) return 'brokerDown'
+    if (this.degraded.size > 0) return 'degraded'
     return this.down.size + this.outOfSync.size > 0 ? 'catchingUp' : null
   }
 }

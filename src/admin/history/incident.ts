@@ -1,7 +1,14 @@
 import type { Millis, NodeId, Offset, Timestamp } from '../../base/units.ts'
 import type { PartitionTransition } from '../../metadata/history-entry.ts'
 
-export const incidentKinds = ['brokerLost', 'controlledShutdown', 'controllerChange', 'isrShrink', 'leaderChange'] as const
+export const incidentKinds = [
+  'brokerLost',
+  'controlledShutdown',
+  'brokerDegraded',
+  'controllerChange',
+  'isrShrink',
+  'leaderChange',
+] as const
 export type IncidentKind = (typeof incidentKinds)[number]
 
 export const eventTypes = [
@@ -13,6 +20,8 @@ export const eventTypes = [
   'controlledShutdown',
   'fenced',
   'excluded',
+  'degraded',
+  'recovered',
   'registered',
   'unfenced',
   'unregistered',
@@ -26,7 +35,7 @@ export const eventTypes = [
 ] as const
 export type EventType = (typeof eventTypes)[number]
 
-export const phaseTypes = ['undetected', 'offline', 'brokerDown', 'catchingUp'] as const
+export const phaseTypes = ['undetected', 'offline', 'brokerDown', 'degraded', 'catchingUp'] as const
 export type PhaseType = (typeof phaseTypes)[number]
 
 /** `ongoing`: `ms` is the value so far. `none`: there is nothing to measure. `ms` is null for `unknown` and `none`. */
@@ -59,7 +68,7 @@ export interface Phase {
 }
 
 export interface Incident {
-  /** The metadata offset of its first batch, which is the same on every node. */
+  /** The metadata offset of its first batch, which is the same on every node. If a degradation opens it, that of the batch before. */
   readonly id: Offset
   readonly kind: IncidentKind
   readonly title: string

@@ -1,5 +1,6 @@
 import type { NodeId } from '../../base/units.ts'
 import type { ControllerTransition } from '../../metadata/history-entry.ts'
+import { degradationCauseText } from '../../protocol/degradations.ts'
 import type { IncidentState } from './incident-state.ts'
 
 export function partitionsText(count: number): string {
@@ -29,6 +30,8 @@ export function titleOf(state: IncidentState): string {
       return `${capitalized(brokersText(outages.filter((it) => !it.isControlled).map((it) => it.id)))} lost`
     case 'controlledShutdown':
       return `Controlled ${outages.every((it) => it.isBack) ? 'restart' : 'shutdown'} of ${brokersText(state.outages.keys())}`
+    case 'brokerDegraded':
+      return `${capitalized(brokersText(state.degradations.keys()))} degraded`
     case 'isrShrink':
       return state.shrunkBrokers.size === 0 ? 'Partitions offline' : `${capitalized(brokersText(state.shrunkBrokers))} out of sync`
     case 'controllerChange':
@@ -52,22 +55,25 @@ export function summaryOf(state: IncidentState): string {
   return [...sentences, ...outcomeOf(state)].map((it) => `${capitalized(it)}.`).join(' ')
 }
 
-function causesOf({ outages, shrunkBrokers }: IncidentState): string[] {
+function causesOf({ outages, degradations, shrunkBrokers }: IncidentState): string[] {
   const lost = [...outages.values()].filter((it) => !it.isControlled).map((it) => it.id)
   const stopped = [...outages.keys()].filter((id) => !lost.includes(id))
-  const lagging = [...shrunkBrokers].filter((id) => !outages.has(id))
+  const lagging = [...shrunkBrokers].filter((id) => !outages.has(id) && !degradations.has(id))
   return [
+    ...Array.from(degradations.values(), degradationCauseText),
     ...(lost.length > 0 ? [`the controller fenced ${brokersText(lost)}`] : []),
     ...(stopped.length > 0 ? [`${brokersText(stopped)} performed a controlled shutdown`] : []),
     ...(lagging.length > 0 ? [`${brokersText(lagging)} left an ISR without being fenced`] : []),
   ]
 }
 
-function outcomeOf({ offline, down, outOfSync, phases }: IncidentState): readonly string[] {
+function outcomeOf({ offline, down, degraded, degradations, outOfSync, phases }: IncidentState): readonly string[] {
   const away = [...down.values()].filter((it) => !it.isBack).map((it) => it.id)
   if (offline.size > 0) return [`there is still no leader for ${partitionsText(offline.size)}`]
   if (away.length > 0) return [`${brokersText(away)} ${away.length === 1 ? 'is' : 'are'} still down`]
+  if (degraded.size > 0) return [`${brokersText(degraded)} ${degraded.size === 1 ? 'is' : 'are'} still degraded`]
   if (outOfSync.size > 0) return [`replicas of ${partitionsText(outOfSync.size)} are still catching up`]
   if (down.size > 0) return [`${brokersText(down.keys())} ${down.size === 1 ? 'is' : 'are'} starting`]
+  if (degradations.size > 0) return ['the degradation has ended, and the replicas are in sync']
   return phases.length > 0 ? ['the affected replicas are in sync again'] : []
 }

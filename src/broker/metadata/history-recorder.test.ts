@@ -30,6 +30,21 @@ describe('HistoryRecorder', () => {
     assert.deepEqual([history.since, history.entries().map((it) => it.offset)], [14, [16, 18, 20]])
   })
 
+  test("records each change of a degradation once, on the controller's clock", async () => {
+    const clock = new ManualClock()
+    const history = new HistoryRecorder(clock, 2)
+    const slow = { broker: 1, cause: 'slow-disk', subject: '/d', figureMs: 60, peersMs: 2, outcome: 'demoted' } as const
+    history.onBatch({ lastOffset: 7, epoch: 1, appendTime: 5_000 }, new ChangeLog())
+    for (const list of [[], [{ ...slow, outcome: 'needed' }], [slow], [{ ...slow, figureMs: 70 }], [], []] as const) {
+      await clock.advance(100)
+      history.onDegradations(list)
+    }
+    assert.deepEqual(
+      history.entries().map((it) => `${it.at} ${it.fitness?.degradation?.outcome ?? 'ended'}`),
+      ['5200 needed', '5300 demoted', '5500 ended'],
+    )
+  })
+
   test('the first snapshot starts the history, and a later one records the changes that it skipped', () => {
     const history = new HistoryRecorder(new ManualClock(), 1)
     history.onSnapshot(snapshot(10, 100), new ClusterImage(), imageWithBroker(false))

@@ -1,5 +1,5 @@
 import type { Clock } from '../../base/ports.ts'
-import { type Epoch, type Millis, NO_NODE, type NodeId, type Timestamp } from '../../base/units.ts'
+import { type Epoch, type Millis, NO_NODE, type NodeId, type Offset, type Timestamp } from '../../base/units.ts'
 import type { ClusterChanges } from '../../metadata/changes.ts'
 import {
   type BrokerTransition,
@@ -13,6 +13,7 @@ import {
 } from '../../metadata/history-entry.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import type { CommittedBatch, MetadataSnapshot, QuorumLeader } from '../../metadata/quorum/metadata-quorum.ts'
+import type { Degradation } from '../../protocol/degradations.ts'
 import { PeerContacts } from './peer-contacts.ts'
 
 /** The history holds this many changes, of about 100 bytes each. An entry itself counts as `entryWeight` changes. */
@@ -24,6 +25,7 @@ const liveBatchAgeMsMax: Millis = 2_000
 const linkReportMsMax: Millis = 5_000
 /** A fencing or an election that arrives later than this after an isolation has another cause. */
 const isolationReportMsMax: Millis = 30_000
+const noChanges = { isFromSnapshot: false, controller: null, brokers: [], partitions: [], deletedTopics: [] } as const
 
 type Position = Pick<CommittedBatch, 'lastOffset' | 'epoch' | 'appendTime' | 'leaderId'>
 
@@ -46,6 +48,8 @@ export class HistoryRecorder implements ClusterHistory {
   private weight = 0
   private controller: { readonly epoch: Epoch; readonly id: NodeId | null } | null = null
   private observedLeader: QuorumLeader | null = null
+  private lastBatch: { readonly offset: Offset; readonly at: Timestamp; readonly appliedAt: Millis } | null = null
+  private degradations: readonly Degradation[] = []
 
   constructor(clock: Clock, nodeId: NodeId, changesMax = historyChangesMax) {
     this.clock = clock
@@ -94,12 +98,30 @@ export class HistoryRecorder implements ClusterHistory {
     const latest = this.entries().at(-1)
     if (latest === undefined) return
     const brokers = [{ id, type: 'excluded', contact: null }] as const
-    this.keep({ offset: latest.offset, at: latest.at, isFromSnapshot: false, controller: null, brokers, partitions: [], deletedTopics: [] })
+    this.keep({ ...noChanges, offset: latest.offset, at: latest.at, brokers })
+  }
+
+  /**
+   * Records the changes to the controller's list, except stalls, which `onExcluded` records. Call it only while the metadata is current: the
+   * time counts from the last batch, to stay on the controller's clock.
+   */
+  onDegradations(all: readonly Degradation[]): void {
+    const before = this.degradations
+    if (this.lastBatch === null || all.length + before.length === 0) return
+    this.degradations = all.filter((it) => it.cause !== 'stalls')
+    const { offset, at, appliedAt } = this.lastBatch
+    for (const broker of new Set([...before, ...this.degradations].map((it) => it.broker))) {
+      const old = before.find((it) => it.broker === broker)
+      const degradation = this.degradations.find((it) => it.broker === broker) ?? null
+      if (old?.cause === degradation?.cause && old?.subject === degradation?.subject && old?.outcome === degradation?.outcome) continue
+      this.keep({ ...noChanges, offset, at: at + Math.floor(this.clock.mono() - appliedAt), fitness: { broker, degradation } })
+    }
   }
 
   private record(position: Position, changes: ClusterChanges, isFromSnapshot: boolean, moves: readonly MoveStart[] = []): void {
     const { lastOffset: offset, appendTime: at } = position
     this.since ??= at
+    this.lastBatch = { offset, at, appliedAt: this.clock.mono() }
     const controller = this.controllerChange(position)
     const partitions = partitionTransitions(changes)
     const isLive = !isFromSnapshot && this.clock.wall() - at <= liveBatchAgeMsMax

@@ -167,6 +167,7 @@ export class MetadataManager {
       onHeartbeat: () => options.backupHeartbeat?.onHeartbeat(this.lifecycle.brokerEpoch, this.quorum.leader.endpoint),
       onResponse: (fields) => {
         this.degradations = degradationsOf(fields)
+        if (isUnfenced(view.image, config.nodeId, this.lifecycle.brokerEpoch)) this.context.history.onDegradations(this.degradations)
         this.onExcludedBrokers(excludedBrokersOf(fields))
       },
       // The controller has checked the stored position at the registration.

@@ -35,7 +35,7 @@ const event = v.object({
 })
 
 const incident = v.object({
-  id: described(v.number(), 'The metadata offset of its first batch.'),
+  id: described(v.number(), 'The metadata offset of its first batch, or of the last batch before the degradation that opened it.'),
   kind: v.picklist(incidentKinds),
   title: v.string(),
   summary: v.string(),
