@@ -1,4 +1,4 @@
-// npm run outages: measures how long faults stall stock clients, and prints the table of docs/failover.md (test/broker/outages).
+// npm run outages: measures how faults stall and slow stock clients, and prints the tables of docs/failover.md (test/broker/outages).
 // Results and logs stay in .build/outages, so the table can be measured one row at a time.
 // Exit status: 1 if an acknowledged record was lost or a measurement could not run.
 import { prepare } from './prepare.mjs'
@@ -6,15 +6,16 @@ import { prepare } from './prepare.mjs'
 if (process.env.ODRADEK_DIST === undefined) prepare()
 // Imported late, because they need the dependencies and the build.
 const { Command, Option } = await import('commander')
-const { faults, measureOutage, missingPrerequisite } = await import('../test/broker/outages/measure.mjs')
-const { formatTable, implementations, profiles, saveResult } = await import('../test/broker/outages/table.mjs')
+const { faults } = await import('../test/broker/outages/faults.mjs')
+const { measureOutage, missingPrerequisite } = await import('../test/broker/outages/measure.mjs')
+const { formatTables, implementations, profiles, saveResult } = await import('../test/broker/outages/table.mjs')
 
 const anyOf = (flags, description, table) => new Option(flags, description).choices(Object.keys(table)).default(Object.keys(table))
 const command = new Command('npm run outages --')
   .addOption(anyOf('--cluster <names...>', 'the implementations to measure', implementations))
   .addOption(anyOf('--fault <names...>', 'the faults to inject', faults))
   .option('--steady <seconds>', 'end a run when all clients have made steady progress for this long', Number, 8)
-  .option('--watch <seconds>', 'end a run this long after the fault at the latest', Number, 40)
+  .option('--watch <seconds>', 'end a run this long after the fault at the latest; measuring latency takes 20 s', Number, 40)
   .option('--print', 'print the stored results without measuring')
   .parse()
 const options = command.opts()
@@ -32,4 +33,4 @@ if (!options.print) {
     }
   }
 }
-process.stdout.write(formatTable())
+process.stdout.write(formatTables())

@@ -326,6 +326,7 @@ const missing = {
   kcat() {
     return onPath('kcat') === undefined ? 'needs kcat (Debian: apt-get install kcat)' : undefined
   },
+  cc: () => (onPath('cc') === undefined ? 'needs a C compiler (Debian: apt-get install g++)' : undefined),
   minio: () => (existsSync(minioBinary) ? undefined : `needs MinIO; set MINIO_BINARY, or ${FETCH} (requires micromamba)`),
   kubernetes: () => (kubernetesComplete() ? undefined : `needs Kubernetes's API server; ${FETCH} (requires micromamba)`),
   compose: () => (onPath('docker-compose') === undefined ? 'needs docker-compose (Debian: apt-get install docker-compose)' : undefined),

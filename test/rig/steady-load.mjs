@@ -121,14 +121,19 @@ export async function startLoad(cluster) {
   )
   // `progress` and `verify` report the failure.
   running.catch(() => {})
+  /** Resolves when every partition has taken ten more records. */
+  async function advance() {
+    const targets = loads.map((it) => it.acknowledged + 10)
+    const isDone = () => isStopped || loads.every((it, at) => it.acknowledged >= targets[at])
+    await Promise.race([running, until('every partition takes records', isDone, { timeoutMs: retryTimeoutMs })])
+  }
   return {
     topic,
+    advance,
     /** Resolves when all replicas are in sync, and every partition has then taken ten more records. */
     async progress() {
       await Promise.race([running, cluster.waitInSync(topic, '__consumer_offsets')])
-      const targets = loads.map((it) => it.acknowledged + 10)
-      const isDone = () => isStopped || loads.every((it, at) => it.acknowledged >= targets[at])
-      await Promise.race([running, until('every partition takes records', isDone, { timeoutMs: retryTimeoutMs })])
+      await advance()
     },
     /** Ends the load. Each acknowledged record must be in the log once and in order. Resolves with their number. */
     async verify() {

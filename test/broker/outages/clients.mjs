@@ -1,12 +1,13 @@
 // Runs stock clients and records their progress. A client is a producer and a group consumer with one library and one profile of settings.
 // Its name is also the name of its topic.
 // Each library has a probe program, whose argument is JSON: { bootstrap, partitions, intervalMs, clients: [{ name, group, settings }] }.
-// A probe prints "NAME write PARTITION SEQUENCE" for an acknowledged record, whose value is that line, and "NAME read PARTITION OFFSET".
+// A probe prints "NAME write PARTITION SEQUENCE SENT_AT" for an acknowledged record, whose value is that line, and
+// "NAME read PARTITION OFFSET". SENT_AT is in milliseconds since 1970.
 import { createWriteStream } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { partitionCount } from '../../system/chaos/layout.mjs'
-import { longestOutage } from '../../system/chaos/outage.mjs'
+import { longestOutage, quantile } from '../../system/chaos/outage.mjs'
 import { javaProgram } from '../../rig/java.mjs'
 import { pythonProgram } from '../../rig/peers.mjs'
 import { spawnBound } from '../../rig/processes.mjs'
@@ -68,6 +69,8 @@ export class Clients {
   progress = new Map()
   /** @type {string[]} record values */
   acknowledged = []
+  /** @type {{ name: string, at: number, ms: number }[]} the time and latency of each acknowledgement */
+  latencies = []
   /** @type {import('node:child_process').ChildProcess[]} */
   probes = []
 
@@ -89,9 +92,19 @@ export class Clients {
 
   /** @param {string} line */
   onLine(line) {
-    const [name = '', kind = '', partition, position] = line.split(' ')
+    const [name = '', kind = '', partition, position, sentAt] = line.split(' ')
     this.progress.get(name)?.[kind].record(Number(partition), Number(position))
-    if (kind === 'write') this.acknowledged.push(line)
+    if (kind !== 'write') return
+    this.acknowledged.push(line)
+    this.latencies.push({ name, at: performance.now(), ms: Date.now() - Number(sentAt) })
+  }
+
+  /** Each client's write latency, over the records acknowledged in a period; NaN without any. @param {number} from @param {number} to */
+  latenciesBetween(from, to) {
+    return [...this.progress.keys()].map((name) => {
+      const all = this.latencies.filter((it) => it.name === name && it.at >= from && it.at < to).map((it) => it.ms)
+      return { name, medianMs: quantile(all, 0.5), p99Ms: quantile(all, 0.99) }
+    })
   }
 
   /** @param {number} from */

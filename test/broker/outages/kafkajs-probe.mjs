@@ -8,7 +8,7 @@ const report = (line) => void process.stdout.write(`${line}\n`)
 
 async function produce(name, producer, partition) {
   for (let sequence = 0; ; sequence += 1) {
-    const value = `${name} write ${partition} ${sequence}`
+    const value = `${name} write ${partition} ${sequence} ${Date.now()}`
     // After a leader change, send() can resolve with no result for a record that it has dropped.
     const results = await producer.send({ topic: name, messages: [{ partition, value }] }).catch(() => [])
     if (results.length > 0) report(value)

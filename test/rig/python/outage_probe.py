@@ -25,10 +25,11 @@ def produce(client):
     producer = Producer({"bootstrap.servers": plan["bootstrap"], **client["settings"]})
     for sequence in itertools.count():
         for partition in range(plan["partitions"]):
-            value = f"{client['name']} write {partition} {sequence}"
+            value = f"{client['name']} write {partition} {sequence} {int(time.time() * 1000)}"
             producer.produce(client["name"], value, partition=partition, on_delivery=on_delivery)
-        time.sleep(plan["intervalMs"] / 1000)
-        producer.poll(0)
+        deadline = time.monotonic() + plan["intervalMs"] / 1000
+        while (left := deadline - time.monotonic()) > 0.001:
+            producer.poll(left)
 
 
 def consume(client):

@@ -9,7 +9,7 @@
 import { spawn, spawnSync } from 'node:child_process'
 import { readlinkSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import { onPath } from '../../rig/peers.mjs'
+import { onPath, pythonProgram } from '../../rig/peers.mjs'
 import { spawnBound, until } from '../../rig/processes.mjs'
 import { clientsHost } from './network-model.mjs'
 
@@ -133,6 +133,8 @@ export class Lan {
     this.bridgeHost = bridgeHost
     this.dialerProcess = dialerProcess
     this.number = 0
+    /** @type {import('node:child_process').ChildProcess[]} */
+    this.relays = []
     /** @type {Map<number, (response: { error?: string }, socket?: import('node:net').Socket) => void>} */
     this.dialling = new Map()
     dialerProcess.on('message', (/** @type {any} */ response, /** @type {any} */ socket) => {
@@ -223,7 +225,29 @@ export class Lan {
     await this.bridgeHost.run(['ip', 'link', 'set', `lan-${id}`, state])
   }
 
+  /**
+   * Delays a host's packets in each direction, by putting a relay between its cable and the bridge. Healing drops the packets in the relay.
+   * @param {number} id @param {number} ms
+   * @returns {Promise<import('./network-model.mjs').Heal>}
+   */
+  async delay(id, ms) {
+    const [cable, relayEnd, bridgeEnd] = [`lan-${id}`, `relay-${id}`, `relayed-${id}`]
+    const link = (/** @type {string[]} */ ...commands) =>
+      this.bridgeHost.run(['ip', '-batch', '-'], commands.map((it) => `link ${it}\n`).join(''))
+    await link(`add ${relayEnd} type veth peer name ${bridgeEnd}`, `set ${relayEnd} up`, `set ${bridgeEnd} up`)
+    const argv = [...this.bridgeHost.enter, ...pythonProgram('frame_relay.py', String(ms), cable, relayEnd)]
+    const relay = spawnBound(argv, { stdio: ['ignore', 'pipe', 'inherit'] })
+    this.relays.push(relay)
+    await until('the relay is ready', () => relay.stdout?.read() !== null)
+    await link(`set ${cable} nomaster`, `set ${bridgeEnd} master lan`)
+    return async () => {
+      if (!relay.kill('SIGKILL')) throw new Error(`the relay of host ${id} exited during the fault`)
+      await link(`set ${bridgeEnd} nomaster`, `set ${cable} master lan`, `del ${relayEnd}`)
+    }
+  }
+
   stop() {
+    for (const relay of this.relays) relay.kill('SIGKILL')
     for (const { holder } of [this.bridgeHost, ...this.hosts]) holder.kill('SIGKILL')
   }
 }

@@ -38,7 +38,7 @@ public final class OutageProbe {
         var producer = new KafkaProducer<>(properties(plan, client), new StringSerializer(), new StringSerializer());
         for (long sequence = 0; ; sequence++) {
             for (int partition = 0; partition < plan.get("partitions").asInt(); partition++) {
-                String value = name + " write " + partition + " " + sequence;
+                String value = name + " write " + partition + " " + sequence + " " + System.currentTimeMillis();
                 producer.send(new ProducerRecord<>(name, partition, null, value), (metadata, error) -> {
                     if (error == null) System.out.println(value);
                 });
