@@ -11,7 +11,7 @@ import { type Api, apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ask, batchOf, createTopic, fetchOver, fetchRaw, produceOver, produceRaw, requestMs, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld, placeOf } from '../../sim/cluster-world.ts'
-import { referralAfterMs } from '../isolation/isolated-handlers.ts'
+import { referralAfterMs } from '../fitness/isolated-handlers.ts'
 
 const limit = { timeoutMs: requestMs }
 

@@ -13,7 +13,7 @@ import { LogStartSync } from './log-start-sync.ts'
 import { LogCleaner } from './log-cleaner.ts'
 import { openAllLogs } from './log-loading.ts'
 import { Scrubber } from './scrubber.ts'
-import { SlowDiskMonitor } from './slow-disk-monitor.ts'
+import { SlowDiskMonitor } from '../fitness/slow-disk-monitor.ts'
 import { DiskSpaceMonitor } from './disk-space-monitor.ts'
 import { BackgroundTasks } from './background-tasks.ts'
 

@@ -2,7 +2,7 @@ import type { Millis, NodeId, Offset } from '../../base/units.ts'
 import { Peer, PeerError, type PeerPorts } from '../../network/client/peer.ts'
 import type { Api } from '../../protocol/apis.ts'
 import type { Draft, Message, Schema } from '../../protocol/schema.ts'
-import type { LinkMonitor } from '../links/link-monitor.ts'
+import type { LinkMonitor } from '../fitness/link-monitor.ts'
 import type { MetadataView } from './metadata-view.ts'
 
 /** Sends requests to other brokers. `BrokerChannel` implements it. */

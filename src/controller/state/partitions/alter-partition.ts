@@ -9,7 +9,7 @@ import { ErrorCode, type ErrorName } from '../../../protocol/errors.ts'
 import { minIsrField } from '../../../protocol/min-isr-field.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
 import { changeContext, type ControllerState, type RecordBatch, uncleanElectionAllowed } from '../state.ts'
-import { connectedIsr } from './avoid-broken-links.ts'
+import { connectedIsr } from '../fitness/avoid-broken-links.ts'
 import { partitionChange } from './partition-change.ts'
 
 type Request = ControllerRequest<'alterPartition'>

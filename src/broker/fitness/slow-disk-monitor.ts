@@ -5,7 +5,7 @@ import { isActive } from '../../metadata/brokers-image.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import type { PartitionImage } from '../../metadata/partition-image.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
-import type { IsrWithdrawals } from './isr-withdrawals.ts'
+import type { IsrWithdrawals } from '../log-dirs/isr-withdrawals.ts'
 import { DiskLatencyState } from './disk-latency-state.ts'
 
 export interface SlowDiskMonitorOptions {

@@ -1,10 +1,10 @@
 import { type Millis, NO_NODE, type NodeId } from '../../../base/units.ts'
 import type { PartitionImage } from '../../../metadata/partition-image.ts'
 import type { RecordDraft } from '../../../metadata/record-types.ts'
-import type { BrokenLinks } from '../brokers/broken-links.ts'
+import type { BrokenLinks } from './broken-links.ts'
 import { electionsPerRoundMax } from '../settings.ts'
 import { changeContext, type ControllerState, type RecordBatch } from '../state.ts'
-import { type ChangeContext, partitionChange } from './partition-change.ts'
+import { type ChangeContext, partitionChange } from '../partitions/partition-change.ts'
 
 /**
  * One round over the leader partitions of the brokers with broken links. If it stops at the limit, the next round is due at once.

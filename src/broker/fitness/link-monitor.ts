@@ -5,7 +5,7 @@ import type { Endpoint } from '../../network/client/connections.ts'
 import { Peer, PeerError } from '../../network/client/peer.ts'
 import { apis } from '../../protocol/apis.ts'
 import type { UnreachableBroker } from '../../protocol/unreachable-brokers.ts'
-import { LinkState, type ProbeResult } from '../replication/link-state.ts'
+import { LinkState, type ProbeResult } from './link-state.ts'
 import type { MetadataView } from '../metadata/metadata-view.ts'
 
 /** A request is overdue this long after its expected wait, and again at each interval. */
