@@ -44,7 +44,7 @@ const integration = [
   /^dist\/sim\/boundaries\/boundaries\./,
   /^dist\/sim\/campaign\/campaign\./,
   /^dist\/sim\/campaign\/share\/injected-bugs\./,
-  /^dist\/sim\/(log-crash|quorum-power-loss|sliced-failover|timeline)\./,
+  /^dist\/sim\/(log-crash|quorum-power-loss|sliced-failover|slow-quorum|timeline)\./,
   /^dist\/sim\/(groups\/simulation|history\/valid-history|mirroring\/commands|replication\/simulation|zookeeper\/simulate)\./,
   /^dist\/testing\/host\/(faults|storage)\./,
 ]

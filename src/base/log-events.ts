@@ -259,6 +259,8 @@ export const logEvents = {
     'quorum-voters': 'The voters of a dynamic quorum, logged at start-up and after each change.',
     'voter-change-rejected': "The quorum leader rejected this controller's request to join or to update its address. It is retried.",
     'voter-address-rejected': "A voter's advertised address is unreachable and was not stored. Correct its `advertised.listeners`.",
+    'timeouts-extended': 'A controller has lengthened its timeouts, because disks, links or CPUs are slow. Failover takes longer.',
+    'timeouts-restored': 'A controller uses its configured timeouts again.',
     'quorum-leader': 'The leader of the metadata quorum changed.',
     'replica-moves-started': 'The controller has started reassignments to replace lost replicas, fill a new broker or relieve a disk.',
     'replica-moves-ended': 'Automatic reassignments have completed, or were cancelled for the given reason.',

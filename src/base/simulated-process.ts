@@ -20,10 +20,12 @@ export interface SimulatedWorld {
   readonly network: Network
 }
 
+type Phase = 'endOfIteration' | 'timer' | 'io'
+
 /**
  * A simulated process. It provides ports to its program, and implements kill -9, SIGSTOP and SIGCONT. Every event (timers, connections,
  * bytes, dial results) passes through `dispatch`. A dead process drops events. A frozen process queues them until it is thawed, while its
- * kernel keeps accepting connections and bytes.
+ * kernel keeps accepting connections and bytes. A process on the ports of another one is a thread, which can block on its own.
  */
 export class SimulatedProcess implements Clock, Network {
   private readonly world: SimulatedWorld
@@ -31,6 +33,11 @@ export class SimulatedProcess implements Clock, Network {
   private readonly onCrash: ((error: unknown) => void) | null
   private state: 'running' | 'frozen' | 'dead' = 'running'
   private held: (() => void)[] = []
+  /** The program's own time while it is ahead of the world's, after `block`. */
+  private blockedUntil: Millis = -Infinity
+  /** The events that wait for a blocked program. As in Node, the iteration ends first, and overdue timers run before sockets are read. */
+  private backlog: Record<Phase, (() => void)[]> | null = null
+  private readonly output: (() => void)[] = []
   private readonly connections = new Set<Connection>()
   private readonly listeners = new Set<Listener>()
 
@@ -71,7 +78,50 @@ export class SimulatedProcess implements Clock, Network {
     this.held = []
   }
 
-  dispatch(run: () => void): void {
+  get isBlocked(): boolean {
+    return this.backlog !== null
+  }
+
+  /** Simulates a blocking call. The program's clock jumps ahead, and its output and its events wait until the world has caught up. */
+  block(durationMs: Millis): void {
+    if (durationMs <= 0) return
+    this.blockedUntil = this.mono() + durationMs
+    if (this.backlog !== null) return
+    this.backlog = { endOfIteration: [], timer: [], io: [] }
+    this.world.clock.after(durationMs, () => this.runBacklog())
+  }
+
+  private get aheadMs(): Millis {
+    return this.backlog === null ? 0 : Math.max(0, this.blockedUntil - this.world.clock.mono())
+  }
+
+  private runBacklog(): void {
+    const { backlog, aheadMs } = this
+    if (aheadMs > 0) return void this.world.clock.after(aheadMs, () => this.runBacklog())
+    const run = backlog?.endOfIteration.shift() ?? backlog?.timer.shift() ?? backlog?.io.shift()
+    if (run === undefined) return void (this.backlog = null)
+    this.deliver(run)
+    this.world.clock.after(0, () => this.runBacklog())
+  }
+
+  /** Whether output must go through `emit`. */
+  get defersOutput(): boolean {
+    return this.aheadMs > 0 || this.output.length > 0
+  }
+
+  /** Runs an action that others can observe, in order, once the world has reached the program's time. */
+  emit(action: () => void): void {
+    if (!this.defersOutput) return action()
+    this.output.push(action)
+    this.world.clock.after(this.aheadMs, () => this.isDead || this.output.shift()?.())
+  }
+
+  dispatch(run: () => void, phase: Phase = 'io'): void {
+    if (this.backlog === null) this.deliver(run)
+    else this.backlog[phase].push(run)
+  }
+
+  private deliver(run: () => void): void {
     if (this.state === 'frozen') this.held.push(run)
     else if (this.state === 'running') this.runGuarded(run)
   }
@@ -87,19 +137,19 @@ export class SimulatedProcess implements Clock, Network {
   }
 
   mono(): Millis {
-    return this.world.clock.mono()
+    return Math.max(this.world.clock.mono(), this.blockedUntil)
   }
 
   wall(): number {
-    return this.world.clock.wall()
+    return this.world.clock.wall() + Math.floor(this.aheadMs)
   }
 
   after(delay: Millis, run: () => void): Timer {
     let cancelled = false
-    const timer = this.world.clock.after(delay, () =>
+    const timer = this.world.clock.after(this.aheadMs + delay, () =>
       this.dispatch(() => {
         if (!cancelled) run()
-      }),
+      }, 'timer'),
     )
     const cancel = (): void => {
       cancelled = true
@@ -109,7 +159,7 @@ export class SimulatedProcess implements Clock, Network {
   }
 
   endOfIteration(run: () => void): void {
-    this.world.clock.endOfIteration(() => this.dispatch(run))
+    this.world.clock.endOfIteration(() => this.dispatch(run, 'endOfIteration'))
   }
 
   dial(host: string, port: number, options: DialOptions): Promise<Connection> {
@@ -167,7 +217,7 @@ class ProcessConnection implements Connection {
     const dispatch = (run: () => void): void => this.process.dispatch(run)
     this.inner.start({
       onData: (bytes) => {
-        const kept = this.process.isStopped ? copyBytes(bytes) : bytes
+        const kept = this.process.isStopped || this.process.isBlocked ? copyBytes(bytes) : bytes
         dispatch(() => (this.isClosedLocally ? undefined : events.onData(kept)))
       },
       onHandshake: (peerSubject) => dispatch(() => events.onHandshake?.(peerSubject)),
@@ -181,7 +231,9 @@ class ProcessConnection implements Connection {
   }
 
   write(buffers: readonly Buffer[]): boolean {
-    return this.inner.write(buffers)
+    if (!this.process.defersOutput) return this.inner.write(buffers)
+    this.process.emit(() => this.inner.write(buffers))
+    return true
   }
 
   pendingBytes(): number {
@@ -198,11 +250,11 @@ class ProcessConnection implements Connection {
 
   end(): void {
     this.isClosedLocally = true
-    this.inner.end()
+    this.process.emit(() => this.inner.end())
   }
 
   destroy(): void {
     this.isClosedLocally = true
-    this.inner.destroy()
+    this.process.emit(() => this.inner.destroy())
   }
 }

@@ -45,6 +45,7 @@ export function buildServerConfig(
     controllerQuorumVoters: addresses.voters,
     controllerQuorumBootstrapServers: addresses.bootstrapServers,
     controllerReachabilityCheckEnable: values.boolean('odradek.controller.reachability.check.enable'),
+    adaptiveTimeoutMaxMs: values.number('odradek.adaptive.timeout.max.ms'),
     metadataLossCheckEnable: values.boolean('odradek.metadata.loss.check.enable'),
     controllerQuorumAutoJoinEnable: values.boolean('controller.quorum.auto.join.enable'),
     listeners: addresses.listeners,

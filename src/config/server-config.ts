@@ -63,6 +63,7 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs, ShareCoordina
   readonly controllerQuorumVoters: readonly VoterAddress[]
   readonly controllerQuorumBootstrapServers: readonly HostPort[]
   readonly controllerReachabilityCheckEnable: boolean
+  readonly adaptiveTimeoutMaxMs: Millis
   readonly metadataLossCheckEnable: boolean
   readonly controllerQuorumAutoJoinEnable: boolean
   readonly controllerQuorumElectionTimeoutMs: Millis

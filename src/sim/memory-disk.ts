@@ -11,6 +11,13 @@ export type DiskAction = 'create' | 'write' | 'truncate' | 'sync' | 'rename' | '
 
 export type Misdirection = 'nowhere' | { readonly path: string; readonly position: number }
 
+export interface SlowSyncs {
+  /** Blocks the calling thread for one fsync. */
+  block(path: string): void
+  /** Resolves after one fsync in the thread pool. */
+  wait(path: string): Promise<void>
+}
+
 export interface MemoryDiskOptions {
   /** The disk's capacity. A write beyond it is partial and throws ENOSPC. */
   readonly spaceBytes?: number
@@ -56,6 +63,8 @@ export class MemoryDisk implements Disk {
   syncsLate = false
   /** Called for every change. `sectors` is the number of sectors that a write touches, or 1 for other changes. */
   onChange: (action: DiskAction, path: string, sectors: number) => void = () => undefined
+  /** The latency of fsyncs, instead of `completion`. Null on a fast disk. */
+  slowSyncs: SlowSyncs | null = null
   private generation = 0
   private boots = 1
   private crashAt = Infinity
@@ -218,8 +227,15 @@ export class MemoryDisk implements Disk {
   }
 
   async replaceSmall(path: string, content: Buffer | string): Promise<void> {
-    this.replaceSmallSync(path, content)
-    await this.completion()
+    const { slowSyncs } = this
+    this.slowSyncs = null
+    try {
+      this.replaceSmallSync(path, content)
+    } finally {
+      this.slowSyncs = slowSyncs
+    }
+    if (slowSyncs !== null) await slowSyncs.wait(path)
+    await this.syncCompletion(path)
   }
 
   replaceSmallSync(path: string, content: Buffer | string): void {
@@ -239,17 +255,22 @@ export class MemoryDisk implements Disk {
   syncDirectoryNow(path: string): void {
     this.beforeChange('sync', path)
     this.directory(path).sync()
+    this.slowSyncs?.block(path)
+  }
+
+  private syncCompletion(path: string): Promise<void> {
+    return this.slowSyncs?.wait(path) ?? this.completion()
   }
 
   async syncDirectory(path: string): Promise<void> {
-    if (!this.syncsLate) {
+    if (!this.syncsLate && this.slowSyncs === null) {
       this.syncDirectoryNow(path)
       return this.completion()
     }
     this.beforeChange('sync', path)
     const { generation } = this
     const complete = this.directory(path).beginSync()
-    await this.completion()
+    await this.syncCompletion(path)
     if (this.generation === generation) complete()
   }
 
@@ -346,6 +367,7 @@ export class MemoryDisk implements Disk {
     const syncNow = (): void => {
       change('sync')
       node.sync()
+      this.slowSyncs?.block(path)
     }
     return {
       path,
@@ -366,13 +388,13 @@ export class MemoryDisk implements Disk {
         node.truncate(size)
       },
       sync: async () => {
-        if (!this.syncsLate) {
+        if (!this.syncsLate && this.slowSyncs === null) {
           syncNow()
           return this.completion()
         }
         change('sync')
         const complete = node.beginSync()
-        await this.completion()
+        await this.syncCompletion(path)
         if (this.generation === opened) complete()
       },
       syncNow,

@@ -1,5 +1,6 @@
 import type { Entropy, LogLevel, Ports } from '../base/ports.ts'
 import { Prng } from '../base/prng.ts'
+import { SimulatedProcess } from '../base/simulated-process.ts'
 import { type Millis, type NodeId, NO_UUID, type Offset } from '../base/units.ts'
 import { KRAFT_VERSION } from '../metadata/supported-features.ts'
 import type { CommittedBatch, MetadataSnapshot, QuorumEndpoint, QuorumLeader, QuorumListener } from '../metadata/quorum/metadata-quorum.ts'
@@ -54,6 +55,7 @@ export class RecordingListener implements QuorumListener {
 export interface QuorumMember {
   readonly id: NodeId
   readonly disk: MemoryDisk
+  readonly process: SimulatedProcess
   node: RaftNode
   listener: RecordingListener
   server: Server | null
@@ -87,7 +89,15 @@ export class QuorumWorld {
     disk = this.members.get(id)?.disk ?? new MemoryDisk(),
   ): Promise<QuorumMember> {
     disk.completion = () => Promise.resolve()
-    const member: QuorumMember = { id, disk, node: this.createNode(id, disk, options), listener: new RecordingListener(), server: null }
+    const process = new SimulatedProcess(this)
+    const member: QuorumMember = {
+      id,
+      disk,
+      process,
+      node: this.createNode(id, process.ports(this.ports(disk)), options),
+      listener: new RecordingListener(),
+      server: null,
+    }
     this.members.set(id, member)
     if (this.isVoter(id) || typeof options.directory === 'string') {
       const at = { ...this.addressOf(id), ...options.endpoints?.[0], listenerName: 'CONTROLLER', listenerKind: 'controller' as const }
@@ -98,7 +108,7 @@ export class QuorumWorld {
         () => features,
       )
       const table: HandlerTable = handlerTable({ ...raftHandlers(member.node), ...voterHandlers(member.node), apiVersions })
-      member.server = await serve(this.ports(disk), at, table)
+      member.server = await serve(process.ports(this.ports(disk)), at, table)
     }
     await member.node.start(member.listener)
     return member
@@ -108,8 +118,8 @@ export class QuorumWorld {
     return { host, port: firstPort + id }
   }
 
-  private createNode(id: NodeId, disk: MemoryDisk, options: Partial<RaftNodeOptions>): RaftNode {
-    return new RaftNode(this.ports(disk), {
+  private createNode(id: NodeId, ports: Ports, options: Partial<RaftNodeOptions>): RaftNode {
+    return new RaftNode(ports, {
       nodeId: id,
       clusterId: 'the-cluster',
       directoryId: NO_UUID,

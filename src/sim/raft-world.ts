@@ -11,6 +11,7 @@ import type {
   RaftResponse,
   VoterChange,
 } from '../metadata/raft/messages.ts'
+import { writesToFollow } from '../metadata/raft/leader.ts'
 import { kafkaTiming } from '../metadata/raft/peer-timeouts.ts'
 import { Raft } from '../metadata/raft/raft.ts'
 import { defaultTiming } from '../metadata/raft/roles.ts'
@@ -132,7 +133,12 @@ export class RaftWorld {
       voters: node.staticVoters,
       ...(this.options.quorum === 'static' ? {} : { dynamic }),
       observer: !node.isController,
-      timing: { ...defaultTiming, ...(this.isKafka(node.id) && kafkaTiming), parkedFetchesMax: 4 },
+      timing: {
+        ...defaultTiming,
+        ...(this.isKafka(node.id) && kafkaTiming),
+        parkedFetchesMax: 4,
+        adaptiveTimeoutMaxMs: this.adaptiveTimeoutMaxMs,
+      },
       state: node.written.state,
       log: node.written.outline(),
       loss: node.loss,
@@ -140,6 +146,11 @@ export class RaftWorld {
     })
     this.record(`${node.name} starts: ${node.machine.describe()}`)
     this.step(node, { kind: 'start' })
+  }
+
+  /** Every other seed has fixed timeouts, so that RAFT-14 is also checked against the configured value. */
+  private get adaptiveTimeoutMaxMs(): number {
+    return this.options.seed % 2 === 0 ? 0 : 2 * defaultTiming.fetchTimeoutMs
   }
 
   private isKafka(id: NodeId): boolean {
@@ -184,9 +195,11 @@ export class RaftWorld {
       if (voter.id === node.id) return Infinity
       const fetchedAt = this.lastFetches.get(`${node.id}/${epoch}/${this.oracle.replicaName(voter)}`) ?? this.leaderSince(node)
       const { fetchTimeoutMs } = this.isKafka(node.id) || this.isKafka(voter.id) ? kafkaTiming : defaultTiming
-      return fetchedAt + (1.5 * fetchTimeoutMs) / node.clockRate + 5
+      return fetchedAt + (1.5 * Math.max(fetchTimeoutMs, node.machine?.extendedTimeoutMs ?? 0)) / node.clockRate + 5
     })
-    const deadline = deadlines.sort((a, b) => b - a)[majority - 1] ?? 0
+    const establishBy =
+      node.machine?.isEstablished === true ? 0 : this.leaderSince(node) + (writesToFollow * this.adaptiveTimeoutMaxMs) / node.clockRate
+    const deadline = Math.max(establishBy, deadlines.sort((a, b) => b - a)[majority - 1] ?? 0)
     assert(
       this.now <= deadline || this.now - node.pausedUntil < 5,
       `RAFT-14: ${node.name} leads epoch ${epoch} without fetches from a majority, beyond ${deadline.toFixed(1)}`,

@@ -1,6 +1,7 @@
+import { notableDelayMs } from '../../base/adaptive-timeout.ts'
 import { assert } from '../../base/assert.ts'
 import type { Clock, Disk, Log } from '../../base/ports.ts'
-import { type Epoch, NO_NODE, type NodeId, type Offset } from '../../base/units.ts'
+import { type Epoch, type Millis, NO_NODE, type NodeId, type Offset } from '../../base/units.ts'
 import { EMPTY_LOG, type LogOutline } from '../raft/log-shape.ts'
 import type { DurableState, LogLoss, RaftEffect, WriteId } from '../raft/messages.ts'
 import type { RaftOptions } from '../raft/roles.ts'
@@ -26,6 +27,8 @@ export interface StoragePorts {
 export interface StorageEvents {
   /** This write and all earlier ones are durable. A later write may already have been reported. */
   onPersisted(write: WriteId): void
+  /** The writes of one event-loop iteration blocked the thread for this long. */
+  onBlocked(blockedMs: Millis): void
   /** An fsync failed, so the storage must not be used any more. */
   onError(error: unknown): void
 }
@@ -279,6 +282,7 @@ export class QuorumStorage {
   }
 
   private flushNow(): void {
+    const startedAt = this.ports.clock.mono()
     try {
       this.log.flushNow()
       if (this.unwrittenState !== null) this.writeState(this.unwrittenState)
@@ -286,7 +290,10 @@ export class QuorumStorage {
       return this.events.onError(error)
     }
     this.hasOnlyAppended = true
-    this.events.onPersisted(this.lastWrite)
+    const write = this.lastWrite
+    const blockedMs = this.ports.clock.mono() - startedAt
+    if (blockedMs >= notableDelayMs) this.events.onBlocked(blockedMs)
+    this.events.onPersisted(write)
   }
 
   /** Starts no more fsyncs, and ignores one that fails because the log was closed. */

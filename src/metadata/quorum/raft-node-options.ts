@@ -44,6 +44,8 @@ export interface RaftNodeOptions {
   readonly electionBackoffMaxMs?: number
   /** `controller.quorum.request.timeout.ms` */
   readonly requestTimeoutMs?: number
+  /** `odradek.adaptive.timeout.max.ms` */
+  readonly adaptiveTimeoutMaxMs?: number
   /** A broker's hooks for verifying the history of the metadata (decision 0106). */
   readonly observer?: {
     readonly fetchFields: (() => Tagged) | undefined
@@ -78,6 +80,7 @@ export function voterOptions(config: ServerConfig, identity: DirectoryIdentity):
     electionTimeoutMs: config.controllerQuorumElectionTimeoutMs,
     electionBackoffMaxMs: config.controllerQuorumElectionBackoffMaxMs,
     requestTimeoutMs: config.controllerQuorumRequestTimeoutMs,
+    adaptiveTimeoutMaxMs: config.adaptiveTimeoutMaxMs,
     segmentBytes: config.metadataLogSegmentBytes,
   }
 }
@@ -124,6 +127,7 @@ export function timingOf(options: RaftNodeOptions): RaftTiming {
   return {
     ...defaultTiming,
     fetchTimeoutMs,
+    adaptiveTimeoutMaxMs: options.adaptiveTimeoutMaxMs ?? defaultTiming.adaptiveTimeoutMaxMs,
     fetchMaxWaitMs: Math.min(fetchMaxWaitMs, Math.floor(fetchTimeoutMs * share)),
     electionTimeoutMs: options.electionTimeoutMs ?? defaultTiming.electionTimeoutMs,
     electionBackoffMaxMs: options.electionBackoffMaxMs ?? defaultTiming.electionBackoffMaxMs,

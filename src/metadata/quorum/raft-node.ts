@@ -42,6 +42,7 @@ import { RaftPeers } from './raft-peers.ts'
 import type { InboundResponse } from './raft-wire.ts'
 import { recordSecondQuorum, SecondQuorumCheck, secondQuorumError } from './second-quorum.ts'
 import { writeSnapshotFile } from './snapshot-file.ts'
+import { TimeoutLog } from './timeout-log.ts'
 import { notRunning, VoterChanges } from './voter-changes.ts'
 
 /** Limits the uncommitted records, so that a leader without followers does not run out of memory. */
@@ -68,6 +69,7 @@ export class RaftNode implements ControllerQuorum {
   private readonly pendingRequests: PendingRaftRequests
   private readonly delivery: QuorumDelivery
   private readonly warnings: FormattedVoterWarnings
+  private readonly timeoutLog: TimeoutLog
   private readonly secondQuorum: SecondQuorumCheck
   /** When each voter's address last rejected a request for that voter, in this epoch. */
   private readonly replacedAt = new Map<NodeId, Millis>()
@@ -75,6 +77,8 @@ export class RaftNode implements ControllerQuorum {
   private known: QuorumLeader = { id: NO_NODE, epoch: 0, endpoint: null }
   private timer: Timer | null = null
   private timerAt: Millis = NEVER
+  /** The total time for which the machine's clock has been stopped. */
+  private blockedMs: Millis = 0
   /** The values of the proposal that the machine is processing. */
   private proposed: readonly Buffer[] = []
   /** The response that the machine is processing. */
@@ -91,6 +95,7 @@ export class RaftNode implements ControllerQuorum {
     this.options = options
     this.storage = new QuorumStorage(ports, options, {
       onPersisted: (write) => this.input({ kind: 'persisted', write }),
+      onBlocked: (blockedMs) => this.onBlocked(blockedMs),
       onError: (error) => this.onError(error),
     })
     this.delivery = new QuorumDelivery(() => this.log, this.isController)
@@ -99,6 +104,7 @@ export class RaftNode implements ControllerQuorum {
       onError: (error) => this.onError(error),
     })
     this.warnings = new FormattedVoterWarnings(ports)
+    this.timeoutLog = new TimeoutLog(ports.log)
     this.addresses = new QuorumAddresses(options)
     const ownEndpoint = (): QuorumEndpoint | null => (this.isController ? this.endpointOf(options.nodeId) : null)
     const sender = {
@@ -113,6 +119,10 @@ export class RaftNode implements ControllerQuorum {
     this.peers = new RaftPeers(ports, sender, `raft-client-${options.nodeId}`, {
       endpointOf: (id) => this.endpointOf(id),
       onAddressFailed: (id, address) => this.addresses.onFailed(id, address),
+      onSlowResponse: (from, delayMs) => {
+        this.timeoutLog.onSlowResponse(from, delayMs)
+        this.input({ kind: 'slowResponse', delayMs })
+      },
       onResponse: (call, inbound, from) => this.onResponse(call, inbound, from),
       onFailed: (call, refused) => this.input({ kind: 'failed', call, refused }),
     })
@@ -166,8 +176,12 @@ export class RaftNode implements ControllerQuorum {
     return this.machine?.isCaughtUp ?? false
   }
 
+  get extendedTimeoutMs(): Millis {
+    return this.machine?.extendedTimeoutMs ?? 0
+  }
+
   get awaitedVoters(): AwaitedVoters | null {
-    return this.machine?.awaitedVoters(this.ports.clock.mono()) ?? null
+    return this.machine?.awaitedVoters(this.now()) ?? null
   }
 
   get highWatermark(): Offset {
@@ -389,7 +403,7 @@ export class RaftNode implements ControllerQuorum {
 
   /** Returns null when this node is not the leader. */
   describeQuorum(): QuorumDescription | null {
-    const now = this.ports.clock.mono()
+    const now = this.now()
     const found = this.machine?.replicaStates(now) ?? null
     if (found === null) return null
     const wall = this.ports.clock.wall()
@@ -422,10 +436,24 @@ export class RaftNode implements ControllerQuorum {
 
   // --- driving the machine ---
 
+  private now(): Millis {
+    return this.ports.clock.mono() - this.blockedMs
+  }
+
+  /**
+   * The machine's clock stops during a blocking fsync, so that a node's own disk never uses up the time that it gives its peers. The clock of
+   * an established leader keeps running, because that node must notice that it may have been replaced.
+   */
+  private onBlocked(delayMs: Millis): void {
+    if (this.machine?.isEstablished !== true) this.blockedMs += delayMs
+    this.timeoutLog.onSlowWrite(this.storage.directory ?? '', delayMs)
+    this.input({ kind: 'slowWrite', delayMs })
+  }
+
   private onResponse(call: CallId, inbound: InboundResponse, from: NodeId): void {
     const { response } = inbound
     if (response.error === 'INVALID_VOTER_KEY') {
-      this.replacedAt.set(from, this.ports.clock.mono())
+      this.replacedAt.set(from, this.now())
       this.warnings.onVoterReplaced(from, response.kind === 'beginQuorumEpoch')
     }
     this.addresses.onLeaderReported(response.leaderId, response.epoch, inbound.leaderEndpoint)
@@ -444,8 +472,9 @@ export class RaftNode implements ControllerQuorum {
     const { machine } = this
     if (machine === null || this.isStopped() || this.status === 'checking') return
     try {
-      for (const effect of step(machine, this.ports.clock.mono())) this.perform(effect)
+      for (const effect of step(machine, this.now())) this.perform(effect)
       this.maybeUpdateLeaderEndpoint()
+      if (this.isController) this.timeoutLog.update(machine.extendedTimeoutMs)
       this.arm(machine.wakeAt())
     } catch (error) {
       this.onError(error)
@@ -497,7 +526,7 @@ export class RaftNode implements ControllerQuorum {
     this.timer?.cancel()
     this.timer = null
     this.timerAt = at
-    if (at !== NEVER) this.timer = this.ports.clock.after(Math.max(0, at - this.ports.clock.mono()), () => this.onTimer())
+    if (at !== NEVER) this.timer = this.ports.clock.after(Math.max(0, at - this.now()), () => this.onTimer())
   }
 
   private onTimer(): void {

@@ -111,6 +111,7 @@ class RaftObserver implements MetadataObserver {
       bootstrapServers: config.controllerQuorumBootstrapServers,
       directory: null,
       listenerName: config.controllerListenerNames[0] ?? 'CONTROLLER',
+      adaptiveTimeoutMaxMs: config.adaptiveTimeoutMaxMs,
       fetchTimeoutMs: config.controllerQuorumFetchTimeoutMs,
       requestTimeoutMs: config.controllerQuorumRequestTimeoutMs,
       observer: {

@@ -1,3 +1,4 @@
+import { notableDelayMs } from '../../base/adaptive-timeout.ts'
 import { LastingFailure } from '../../base/lasting-failure.ts'
 import type { Clock, Entropy, Log, Network } from '../../base/ports.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
@@ -18,6 +19,7 @@ export interface RaftPeerEvents {
   endpointOf(id: NodeId): QuorumEndpoint | null
   /** The address did not respond, or another node responded there. */
   onAddressFailed(id: NodeId, address: QuorumEndpoint): void
+  onSlowResponse(peerName: string, delayMs: Millis): void
   onResponse(call: CallId, inbound: InboundResponse, from: NodeId): void
   /** `refused` means that the connection was refused, so no process listens at that address. */
   onFailed(call: CallId, refused: boolean): void
@@ -25,6 +27,7 @@ export interface RaftPeerEvents {
 
 const reconnectBackoffMs = 10
 const reconnectBackoffMaxMs = 100
+const timeoutFactorMax = 8
 
 /** The connections to other controllers, one for each lane, so that a vote never waits behind a long-polling fetch or a voter change. */
 export class RaftPeers {
@@ -34,6 +37,11 @@ export class RaftPeers {
   private readonly peers = new Map<string, Peer>()
   /** A controller responds with BROKER_NOT_AVAILABLE while it starts or stops. */
   private readonly unavailable = new Map<NodeId, LastingFailure>()
+  /**
+   * A timeout closes the connection, and the next request needs further round trips to open one. Each timeout therefore doubles the time
+   * that the connection gets. The machine keeps its own deadline, and learns from the late response how slow the peer is.
+   */
+  private readonly timeoutFactors = new WeakMap<Peer, number>()
   private readonly denied: LastingFailure
   private readonly clientId: string
   private closed = false
@@ -50,14 +58,20 @@ export class RaftPeers {
     if (this.closed) return
     const peer = this.peerFor(to, request.kind === 'fetch' || request.kind === 'fetchSnapshot' ? 'fetch' : 'vote')
     if (peer === null) return void this.ports.clock.after(0, () => this.closed || this.events.onFailed(call, true))
-    sendRaftRequest(peer, this.sender, request, timeoutMs).then(
+    const factor = this.timeoutFactors.get(peer) ?? 1
+    const dueAt = this.ports.clock.mono() + (request.kind === 'fetch' ? request.maxWaitMs : 0)
+    sendRaftRequest(peer, this.sender, request, factor * timeoutMs).then(
       (inbound) => {
+        const delayMs = this.ports.clock.mono() - dueAt
+        if (delayMs < notableDelayMs) this.timeoutFactors.delete(peer)
+        else this.events.onSlowResponse(this.nameOf(to), delayMs)
         this.unavailable.delete(to)
         if (isFromAnotherNode(to, request, inbound)) this.events.onAddressFailed(to, peer)
         if (!this.closed) this.events.onResponse(call, inbound, to)
       },
       (error: unknown) => {
         if (this.closed) return
+        if (error instanceof PeerError && error.code === 'ETIMEDOUT') this.timeoutFactors.set(peer, Math.min(timeoutFactorMax, 2 * factor))
         this.events.onAddressFailed(to, peer)
         this.onError(call, to, error)
       },

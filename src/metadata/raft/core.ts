@@ -16,7 +16,17 @@ import type {
   VoterChangeError,
 } from './messages.ts'
 import { PeerTimeouts } from './peer-timeouts.ts'
-import { type Call, earliest, type Follower, type Leader, type RaftOptions, type RaftTiming, type Role, unattached } from './roles.ts'
+import {
+  type Call,
+  type Candidacy,
+  earliest,
+  type Follower,
+  type Leader,
+  type RaftOptions,
+  type RaftTiming,
+  type Role,
+  unattached,
+} from './roles.ts'
 import { VoterHistory } from './voter-history.ts'
 import type { VoterSurvey } from './voter-survey.ts'
 import { type ReplicaKey, supportedKraftVersions, type Voter, type VoterSet } from './voters.ts'
@@ -56,6 +66,10 @@ export class RaftCore {
   highWatermark: Offset
   /** Elections lost since the last contact with a leader. Each one lengthens the backoff. */
   lostElections = 0
+  /** Set from this node's vote for itself until the epoch has a leader or ends. Never stored: a restarted node may have led the epoch. */
+  candidacy: Candidacy | null = null
+  /** After a slow vote, only its candidate gets a pre-vote until this time, so that an impatient third voter does not waste the write. */
+  voteReservedUntil: Millis = -Infinity
   stopping = false
   /** Terms that ended in a failed check-quorum since another voter's election request last reached this node. */
   unreachedTerms = 0
@@ -178,7 +192,7 @@ export class RaftCore {
    * leader, while waiting for the old response, would fail check-quorum.
    */
   private timeoutOf(to: NodeId, request: RaftRequest): Millis {
-    const { requestTimeoutMs } = this.timing
+    const { requestTimeoutMs } = this.timeouts
     const fetchTimeoutMs = this.timeouts.fetchTimeoutMs(to)
     return request.kind === 'fetch' ? Math.min(requestTimeoutMs, request.maxWaitMs + fetchTimeoutMs / 2) : requestTimeoutMs
   }
@@ -240,7 +254,7 @@ export class RaftCore {
   /** A random backoff that grows with the number of lost elections. */
   electionPause(): Millis {
     const { firstElectionMs: firstMs, electionBackoffMaxMs: maxMs } = this.timing
-    const longest = backoffMs({ firstMs, maxMs }, Math.min(this.lostElections, 10))
+    const longest = Math.max(backoffMs({ firstMs, maxMs }, Math.min(this.lostElections, 10)), this.timeouts.floorMs / 4)
     return this.between(Math.floor(longest / 4), longest)
   }
 
@@ -292,6 +306,7 @@ export class RaftCore {
     assert(epoch > this.epoch, `the epoch increases: ${epoch} > ${this.epoch}`)
     this.epoch = epoch
     this.deferredSince = null
+    this.candidacy = null
     this.voted = null
     this.leaderId = leaderId
     this.leaderEnded = false
@@ -300,6 +315,7 @@ export class RaftCore {
   learnLeader(leaderId: NodeId): void {
     if (this.leaderId === leaderId) return
     assert(this.leaderId === NO_NODE, `epoch ${this.epoch} has one leader: ${this.leaderId}, not ${leaderId}`)
+    this.candidacy = null
     this.leaderId = leaderId
   }
 

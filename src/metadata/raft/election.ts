@@ -4,7 +4,7 @@ import { type Epoch, type Millis, NEVER, NO_NODE, NO_UUID, type NodeId } from '.
 import type { RaftCore } from './core.ts'
 import { becomeLeader } from './leader.ts'
 import type { BeginQuorumEpochRequest, EndQuorumEpochRequest, ReplyHeader, VoteReply, VoteRequest } from './messages.ts'
-import type { Call, Candidate, Follower, Prospective } from './roles.ts'
+import type { Call, Candidacy, Candidate, Follower, Prospective } from './roles.ts'
 import { keyOf, type ReplicaKey, sameReplica } from './voters.ts'
 
 /** Leader election: discovering the leader, requesting and granting votes, and detecting a failed leader. */
@@ -81,10 +81,15 @@ export function becomeCandidate(core: RaftCore, now: Millis): void {
   assert(core.canBeCandidate, 'only an eligible voter becomes a candidate')
   core.moveToEpoch(core.epoch + 1, NO_NODE)
   core.voted = core.local
-  const ownVote = core.persistState()
-  core.enter({ kind: 'candidate', granted: new Set(), refused: new Set(), deadline: core.electionRoundEnds(now), ownVote })
+  core.candidacy = { startedAt: now, ownVote: core.persistState(), denied: new Set() }
   core.announceLeader()
+  beginVotingRound(core, now, core.candidacy)
+}
+
+function beginVotingRound(core: RaftCore, now: Millis, candidacy: Candidacy): void {
+  core.enter({ kind: 'candidate', granted: new Set(), refused: new Set(), deadline: core.electionRoundEnds(now), candidacy })
   requestVotes(core, now, false)
+  onOwnVoteDurable(core, now)
 }
 
 function requestVotes(core: RaftCore, now: Millis, preVote: boolean): void {
@@ -111,6 +116,7 @@ export function onVoteReply(core: RaftCore, now: Millis, call: Call, reply: Vote
   if (reply.epoch === epoch && reply.leaderId === call.to && call.to === core.leaderId && !core.leaderEnded) return follow(core, now)
   if (reply.error === 'NONE' && reply.granted && reply.epoch === epoch) role.granted.add(call.to)
   else role.refused.add(call.to)
+  if (role.kind === 'candidate' && role.refused.has(call.to)) role.candidacy.denied.add(call.to)
   afterVote(core, now, role)
 }
 
@@ -124,14 +130,14 @@ export function onVoteFailed(core: RaftCore, now: Millis, call: Call): void {
 /** A candidate's own vote counts only once it is durable. */
 export function onOwnVoteDurable(core: RaftCore, now: Millis): void {
   const role = core.role
-  if (role.kind !== 'candidate' || role.granted.has(core.local.id) || !core.writes.isDurable(role.ownVote)) return
+  if (role.kind !== 'candidate' || role.granted.has(core.local.id) || !core.writes.isDurable(role.candidacy.ownVote)) return
   role.granted.add(core.local.id)
   afterVote(core, now, role)
 }
 
 function afterVote(core: RaftCore, now: Millis, role: Prospective | Candidate): void {
   if (core.voters.isMajority(role.granted)) {
-    if (role.kind === 'prospective') onPreVoteWon(core, now)
+    if (role.kind === 'prospective') onPreVoteWon(core, now, role)
     else becomeLeader(core, now, core.voters.voters.filter((voter) => role.granted.has(voter.id)).map(keyOf))
   } else if (!core.voters.canWin(role.refused)) {
     onElectionLost(core, now)
@@ -142,8 +148,12 @@ function afterVote(core: RaftCore, now: Millis, role: Prospective | Candidate): 
  * Winning an election needs only outbound connections, but leading needs inbound ones. A node that the voters failed to reach therefore
  * lets them go first, for a time that doubles with each such term. The time is limited, because it may have the only complete log.
  */
-function onPreVoteWon(core: RaftCore, now: Millis): void {
+function onPreVoteWon(core: RaftCore, now: Millis, { granted }: Prospective): void {
   if (core.survey !== null) return onElectionLost(core, now)
+  // Voters that were too slow for the last round have stored their votes by now, and repeat them without a write. A new epoch would cost
+  // the same fsyncs again, and time out again.
+  const { candidacy } = core
+  if (candidacy !== null && ![...granted].some((id) => candidacy.denied.has(id))) return beginVotingRound(core, now, candidacy)
   if (core.unreachedTerms === 0) return becomeCandidate(core, now)
   core.deferredSince ??= now
   const deferralMs = Math.min(2 ** core.unreachedTerms, deferralTimeoutsMax) * core.timeouts.electionTimeoutMs(core.voters)
@@ -238,6 +248,8 @@ function wouldVote(core: RaftCore, now: Millis, request: VoteRequest): boolean {
   const role = core.role
   if (role.kind === 'leader') return false
   if (role.kind === 'follower' && !hasLostLeader(core, now, role)) return false
+  const awaitsResult = core.leaderId === NO_NODE && now < core.voteReservedUntil
+  if (awaitsResult && core.voted !== null && core.voted.id !== request.candidate.id) return false
   return isUpToDate(core, request)
 }
 
@@ -347,6 +359,16 @@ export function onLeaderRefused(core: RaftCore, now: Millis): void {
   role.leaderRefused = true
   const soon = now + core.between(core.timing.refusedPauseMinMs, core.timing.refusedPauseMaxMs)
   if (core.canBeCandidate) role.electionAt = Math.min(role.electionAt, soon)
+}
+
+/** The timer of the current role was set before the write showed how slow the disks are. */
+export function onSlowWrite(core: RaftCore, now: Millis, delayMs: Millis): void {
+  const { role } = core
+  core.timeouts.adaptive.raise(now, 2 * delayMs)
+  const extensionMs = Math.min(delayMs, core.timing.adaptiveTimeoutMaxMs)
+  core.voteReservedUntil = now + Math.min(extensionMs, core.timing.requestTimeoutMs)
+  if (role.kind === 'unattached') role.electionAt += extensionMs
+  else if (role.kind === 'candidate') role.deadline += extensionMs
 }
 
 export function onElectionTimer(core: RaftCore, now: Millis): void {

@@ -35,7 +35,9 @@ export function followerWakeAt(core: RaftCore, role: Follower): Millis {
  * An observer gives up sooner than a voter, because giving up causes no election: it probes the voters and learns the leader immediately.
  */
 function observerGivesUpAt(core: RaftCore, role: Follower): Millis {
-  return role.lastContactAt + core.timing.fetchMaxWaitMs + core.timeouts.fetchTimeoutMs(role.leaderId) / 4
+  return (
+    role.lastContactAt + core.timing.fetchMaxWaitMs + Math.max(core.timeouts.fetchTimeoutMs(role.leaderId) / 4, core.timeouts.floorMs / 2)
+  )
 }
 
 /**

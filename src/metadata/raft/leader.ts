@@ -18,6 +18,9 @@ import { keyOf, type ReplicaKey } from './voters.ts'
 
 /** The leader: the epoch's first record, follower fetches, the high watermark, check-quorum, and leadership transfer. */
 
+/** Before its first acknowledgement, a follower may block in this many writes that are as slow as its vote: epoch, truncation and append. */
+export const writesToFollow = 3
+
 export function becomeLeader(core: RaftCore, now: Millis, granting: readonly ReplicaKey[]): void {
   assert(
     core.isElectable && core.role.kind === 'candidate' && core.writes.stateIsDurable,
@@ -37,6 +40,7 @@ export function becomeLeader(core: RaftCore, now: Millis, granting: readonly Rep
     change: null,
     reported: new Map(),
     established: false,
+    establishBy: now + writesToFollow * Math.min(now - core.role.candidacy.startedAt, core.timing.adaptiveTimeoutMaxMs),
     resignsAt: NEVER,
   }
   core.enter(role)
@@ -122,6 +126,7 @@ export function onFetch(core: RaftCore, now: Millis, ticket: Ticket, received: F
   const progress = progressOf(core, now, role, request.replica)
   const fetchedBeforeAt = progress?.lastFetchAt ?? -1
   if (progress !== null) progress.lastFetchAt = now
+  if (progress !== null && core.voters.has(request.replica)) observeFetchGap(core, now, role, fetchedBeforeAt, request)
   const position = core.log.validate(request.fetchOffset, request.lastFetchedEpoch)
   if (request.hasOtherHistory === true) return core.reply(ticket, { ...fetchReply(core), diverging: { offset: 0, epoch: 0 } })
   if (position.kind === 'diverging') return core.reply(ticket, { ...fetchReply(core), diverging: position.from })
@@ -129,6 +134,20 @@ export function onFetch(core: RaftCore, now: Millis, ticket: Ticket, received: F
   if (progress !== null) onReached(core, now, role, progress, request.fetchOffset, fetchedBeforeAt)
   if (core.role !== role) return core.reply(ticket, core.noRecords('BROKER_NOT_AVAILABLE'))
   respondOrPark(core, now, role, ticket, request)
+}
+
+/** A leader sends few requests, so it measures how long it went without a majority. A slow minority does not show in that figure. */
+function observeFetchGap(
+  core: RaftCore,
+  now: Millis,
+  role: Leader,
+  fetchedBeforeAt: Millis,
+  { replica, maxWaitMs: waitMs }: FetchRequest,
+): void {
+  const majorityAt = core.voters.reachedByMajority((id) =>
+    id === replica.id ? fetchedBeforeAt : (role.voters.get(id)?.lastFetchAt ?? now),
+  )
+  core.timeouts.adaptive.onDelay(now, now - majorityAt - waitMs)
 }
 
 function fetchReply(core: RaftCore): FetchReply {
@@ -245,9 +264,10 @@ function durableAt(core: RaftCore, role: Leader, id: NodeId): Offset {
 
 function checkQuorumAt(core: RaftCore, role: Leader): Millis {
   if (core.isOnlyVoter) return NEVER
-  return core.voters.reachedByMajority((id) =>
+  const silentAt = core.voters.reachedByMajority((id) =>
     id === core.local.id ? NEVER : (role.voters.get(id)?.lastFetchAt ?? -1) + checkQuorumFactor * core.timeouts.fetchTimeoutMs(id),
   )
+  return role.established ? silentAt : Math.max(silentAt, role.establishBy)
 }
 
 export function leaderWakeAt(core: RaftCore, role: Leader): Millis {

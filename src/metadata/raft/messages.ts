@@ -212,6 +212,10 @@ export type CallId = number
 export type WriteId = number
 
 export type RaftInput =
+  /** A response took this long beyond the wait that its request allowed. Its call may have been abandoned. */
+  | { readonly kind: 'slowResponse'; readonly delayMs: Millis }
+  /** A write blocked this node for this long. The other voters' disks may be just as slow. */
+  | { readonly kind: 'slowWrite'; readonly delayMs: Millis }
   /** The first input. Sent exactly once. */
   | { readonly kind: 'start' }
   | { readonly kind: 'request'; readonly ticket: Ticket; readonly request: RaftRequest }

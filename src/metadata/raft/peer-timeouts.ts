@@ -1,3 +1,4 @@
+import { AdaptiveTimeout } from '../../base/adaptive-timeout.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
 import type { RaftTiming } from './roles.ts'
 import type { VoterSet } from './voters.ts'
@@ -8,13 +9,27 @@ export const kafkaTiming = { fetchTimeoutMs: 2000, electionTimeoutMs: 1000, fetc
 /**
  * The timeouts that apply to each peer (decision 0063). A peer that runs with Kafka's timing gets at least Kafka's default timeouts, and
  * every other peer gets the configured ones. A peer's latest fetch or fetch response decides, because a node can restart as the other program.
+ * While disks, links or CPUs are slow, all timeouts have a common floor (decision 0120).
  */
 export class PeerTimeouts {
+  readonly adaptive: AdaptiveTimeout
+  /** The floor of the fetch timeout. It changes only in `update`, so that deadlines stay the same between two inputs. */
+  floorMs: Millis = 0
   private readonly timing: RaftTiming
   private readonly withKafkaTiming = new Set<NodeId>()
 
   constructor(timing: RaftTiming) {
     this.timing = timing
+    this.adaptive = new AdaptiveTimeout(timing.adaptiveTimeoutMaxMs)
+  }
+
+  update(now: Millis, hasLeader: boolean): void {
+    if (!hasLeader) this.adaptive.onDeadlineMissed(now)
+    this.floorMs = this.adaptive.floorMs(now)
+  }
+
+  get requestTimeoutMs(): Millis {
+    return Math.max(this.timing.requestTimeoutMs, this.floorMs)
   }
 
   /** A fetch without a wait is a probe for the leader, which shows nothing about the sender's timing. */
@@ -28,12 +43,12 @@ export class PeerTimeouts {
   }
 
   fetchTimeoutMs(id: NodeId): Millis {
-    return Math.max(this.timing.fetchTimeoutMs, this.withKafkaTiming.has(id) ? kafkaTiming.fetchTimeoutMs : 0)
+    return Math.max(this.timing.fetchTimeoutMs, this.floorMs, this.withKafkaTiming.has(id) ? kafkaTiming.fetchTimeoutMs : 0)
   }
 
   /** An election may need any voter's vote, so a round fits the slowest voter. */
   electionTimeoutMs({ voters }: VoterSet): Millis {
     const isMixed = voters.some(({ id }) => this.withKafkaTiming.has(id))
-    return Math.max(this.timing.electionTimeoutMs, isMixed ? kafkaTiming.electionTimeoutMs : 0)
+    return Math.max(this.timing.electionTimeoutMs, this.floorMs / 2, isMixed ? kafkaTiming.electionTimeoutMs : 0)
   }
 }

@@ -11,6 +11,7 @@ import {
   onEndQuorumEpoch,
   onLeaderRefused,
   onOwnVoteDurable,
+  onSlowWrite,
   onVoteFailed,
   onVoteReply,
   onVoteRequest,
@@ -64,6 +65,8 @@ import type { VoterSet } from './voters.ts'
  *   Follower     fetches                 fetch timeout, or the leader refuses a connection → Prospective;
  *                                        the leader steps down → Unattached; first successor in EndQuorumEpoch → Candidate
  *   Resigned     sends EndQuorumEpoch    all voters responded, or timed out → Unattached
+ *
+ * A candidate whose round timed out returns to Candidate in the same epoch, if the voters that grant its next pre-vote have not denied it.
  *
  * An observer is either Unattached, where it probes the voters for the leader, or Follower. A voter that lost acknowledged records
  * (`LogLoss`) acts as an observer until it has all committed records again. In a static quorum of two it still votes, because the other
@@ -131,6 +134,17 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
 
   get leaderId(): NodeId {
     return this.core.leaderEnded ? NO_NODE : this.core.leaderId
+  }
+
+  /** The fetch timeout while slowness keeps it above the configured one; otherwise 0. */
+  get extendedTimeoutMs(): Millis {
+    const { timeouts, timing } = this.core
+    return timeouts.floorMs > timing.fetchTimeoutMs ? timeouts.floorMs : 0
+  }
+
+  /** Whether this node leads, and has committed a record in its epoch. */
+  get isEstablished(): boolean {
+    return this.core.role.kind === 'leader' && this.core.role.established
   }
 
   get highWatermark(): Offset {
@@ -221,6 +235,7 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
 
   private finishStep(now: Millis): readonly RaftEffect[] {
     const { core } = this
+    core.timeouts.update(now, core.role.kind === 'leader' || core.role.kind === 'follower')
     maybeEndSurvey(core, now)
     if (core.role.kind === 'leader') advanceMembership(core, now, core.role)
     else if (core.role.kind === 'follower') updateElectionTimer(core, core.role)
@@ -242,6 +257,10 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
         return this.onResponse(now, input.call, input.response)
       case 'failed':
         return this.onFailed(now, input.call, input.refused)
+      case 'slowResponse':
+        return core.timeouts.adaptive.onDelay(now, input.delayMs)
+      case 'slowWrite':
+        return onSlowWrite(core, now, input.delayMs)
       case 'peerRefused':
         if (core.role.kind === 'follower' && core.role.leaderId === input.id) onLeaderRefused(core, now)
         return

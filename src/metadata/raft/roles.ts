@@ -25,6 +25,8 @@ export interface RaftTiming {
   /** How long a leader that shuts down waits for a voter to catch up. */
   readonly leadershipTransferMs: Millis
   readonly requestTimeoutMs: Millis
+  /** The limit up to which measured delays lengthen the timeouts. */
+  readonly adaptiveTimeoutMaxMs: Millis
   readonly retryBackoffMs: Millis
   /** Fetches beyond this number get an immediate response instead of being parked. */
   readonly parkedFetchesMax: number
@@ -47,6 +49,7 @@ export const defaultTiming: RaftTiming = {
   refusedPauseMaxMs: 100,
   leadershipTransferMs: 100,
   requestTimeoutMs: 2000,
+  adaptiveTimeoutMaxMs: 30_000,
   retryBackoffMs: 20,
   parkedFetchesMax: 1000,
   observerSessionMs: 300_000,
@@ -113,9 +116,17 @@ export interface Candidate {
   readonly kind: 'candidate'
   readonly granted: Set<NodeId>
   readonly refused: Set<NodeId>
-  readonly deadline: Millis
+  deadline: Millis
+  readonly candidacy: Candidacy
+}
+
+/** This node's bid for one epoch, which can take several rounds. */
+export interface Candidacy {
+  readonly startedAt: Millis
   /** The write of the candidate's own vote, which counts once it is durable. */
   readonly ownVote: WriteId
+  /** The voters that responded without granting their vote. */
+  readonly denied: Set<NodeId>
 }
 
 export interface Progress {
@@ -175,6 +186,8 @@ export interface Leader {
   readonly reported: Map<NodeId, Voter>
   /** Whether the `leading` effect has been emitted. */
   established: boolean
+  /** Until the leader is established, check-quorum does not end its term before this time. */
+  readonly establishBy: Millis
   /**
    * The deadline of a leadership transfer, or NEVER. During the transfer the leader accepts no proposals, and resigns as soon as a voter
    * catches up.

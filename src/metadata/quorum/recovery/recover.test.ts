@@ -44,7 +44,7 @@ function recover(world: ClusterWorld, disk: MemoryDisk, excludedBrokers: readonl
 
 function openLog(world: ClusterWorld, disk: MemoryDisk) {
   const options = { nodeId: 1, clusterId: 'c', directoryId: 'd', voters: [], directory: '/metadata', listenerName: 'CONTROLLER' }
-  const events = { onPersisted: () => {}, onError: () => assert.fail() }
+  const events = { onBlocked: () => {}, onPersisted: () => {}, onError: () => assert.fail() }
   const storage = new QuorumStorage({ clock: world.clock, disk, log: { write: () => {} } }, options, events)
   return world.run(storage.open())
 }

@@ -1,0 +1,33 @@
+import type { Clock } from '../base/ports.ts'
+import type { Prng } from '../base/prng.ts'
+import type { SimulatedProcess } from '../base/simulated-process.ts'
+import { sleep } from '../base/time-slices.ts'
+import type { Millis } from '../base/units.ts'
+import type { SlowSyncs } from './memory-disk.ts'
+
+/** Slow hardware under simulated threads. */
+
+/** Each fsync takes `delayMs(path)`. A synchronous one blocks the thread that owns the path, if that thread runs. */
+export function slowSyncs(threadOf: (path: string) => SimulatedProcess | undefined, delayMs: (path: string) => Millis): SlowSyncs {
+  return {
+    block: (path) => threadOf(path)?.block(delayMs(path)),
+    wait: (path) => {
+      const thread = threadOf(path)
+      return thread === undefined ? Promise.resolve() : sleep(thread, delayMs(path))
+    },
+  }
+}
+
+/** The longest time that a starved thread runs between two pauses. */
+const sliceMsMax: Millis = 50
+
+/** Pauses the threads for up to `pauseMs` at a time, as a CPU quota does. Returns a function that ends the fault. */
+export function starve(clock: Clock, random: Prng, threads: () => readonly SimulatedProcess[], pauseMs: Millis): () => void {
+  const pause = (): void => {
+    const durationMs = random.between(Math.floor(pauseMs / 2), pauseMs)
+    for (const thread of threads()) if (!thread.isBlocked) thread.block(durationMs)
+    timer = clock.after(durationMs + random.between(sliceMsMax / 5, sliceMsMax), pause)
+  }
+  let timer = clock.after(0, pause)
+  return () => timer.cancel()
+}
