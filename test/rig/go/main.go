@@ -8,6 +8,7 @@
 //	franz group-admin BOOTSTRAP GROUP TOPIC PROTOCOL
 //	franz share BOOTSTRAP GROUP TOPIC COUNT
 //	franz transactions BOOTSTRAP
+//	franz failover PLAN
 //	franz secured
 //	franz witness
 package main
@@ -180,6 +181,8 @@ func main() {
 		groupAdmin(ctx, seeds, args[2], args[3], args[4])
 	case "share":
 		share(ctx, seeds, args[2], args[3], number(4))
+	case "failover":
+		failover(args[1])
 	case "transactions":
 		transactions(seeds)
 	default:
