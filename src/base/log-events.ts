@@ -143,7 +143,8 @@ export const logEvents = {
     'log-directory-offline': 'The broker starts without a log directory that it cannot use.',
     'log-directory-full': 'A log directory refuses records. See [a full disk](../operations/recovery.md#a-full-disk).',
     'log-directory-has-room': 'A full log directory accepts records again.',
-    'log-directory-slow': 'Fsyncs are slow, and leadership moves away. See [a slow disk](../operations/recovery.md#a-slow-disk).',
+    'log-directory-slow':
+      'Fsyncs take longer than `odradek.log.dir.slow.sync.ms`. See [a slow disk](../operations/recovery.md#a-slow-disk).',
     'log-directory-fast': 'A slow log directory has recovered.',
     'log-directory-not-measured': 'The free space of a log directory could not be read.',
     'log-directory-not-tried': 'The latency probe of a log directory failed.',
@@ -272,6 +273,10 @@ export const logEvents = {
     'controller-registration': 'The registration of this controller failed and is retried.',
     'features-skipped': 'An update to the feature levels of a Kafka release left unsupported features disabled.',
     'broker-fenced': 'The controller fenced a broker.',
+    'broker-degraded': 'A broker is [degraded](../failover.md#a-broker-is-degraded). The line gives the cause and its figures.',
+    'broker-is-slow': 'The slow broker repeats the finding of `broker-degraded` in its own log.',
+    'broker-recovered': 'A broker is no longer degraded.',
+    'controller-degraded': 'The active controller resigns, because its node has a slow link or too little CPU time.',
     'broker-excluded':
       'A broker has stalled repeatedly and stays out of ISRs and leadership for a time. Check its CPU, memory, disk and network.',
     'broker-unfenced': 'The controller unfenced a broker.',

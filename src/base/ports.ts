@@ -15,6 +15,8 @@ export interface Ports {
   readonly disk: Disk
   readonly network: Network
   readonly log: Log
+  /** Absent in simulation, where work takes no time. */
+  readonly thread?: Thread
   /** Absent in simulation. */
   readonly http?: Http
   /** Absent where descriptors are unlimited. */
@@ -70,6 +72,20 @@ export interface Clock {
   after(delay: Millis, run: () => void, mayBeLateBy?: Millis): Timer
   /** Calls `run` at the end of the current event-loop iteration, before further input is read. Use it to batch the iteration's work. */
   endOfIteration(run: () => void): void
+}
+
+/** Totals since the start. */
+export interface ThreadTimes {
+  /** The CPU time of the whole process, which includes the garbage collector's threads. */
+  readonly cpuMs: Millis
+  /** The time that this thread has spent in blocking disk calls. */
+  readonly diskMs: Millis
+}
+
+export interface Thread {
+  times(): ThreadTimes
+  /** Uses all the CPU time that it gets, until `ms` have passed. */
+  spin(ms: Millis): void
 }
 
 export interface Entropy {

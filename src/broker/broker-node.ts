@@ -25,6 +25,7 @@ import { ClientStateLimits } from './client-state/client-state-limits.ts'
 import { ClientWorkarounds } from './client-workarounds/client-workarounds.ts'
 import { GroupCoordinator } from './coordinators/group-coordinator.ts'
 import { TransactionCoordinator } from './coordinators/transaction-coordinator.ts'
+import { FitnessMonitor } from './fitness/fitness-monitor.ts'
 import { IsolationMonitor } from './fitness/isolation-monitor.ts'
 import { ExporterMetrics } from './lag/exporter-metrics.ts'
 import { LinkMonitor } from './fitness/link-monitor.ts'
@@ -91,6 +92,7 @@ export class BrokerNode {
   private readonly verifier: PartitionVerifier
   private readonly markerWriter: MarkerWriter
   private readonly exporterMetrics: ExporterMetrics
+  private readonly fitness: FitnessMonitor
   private readonly isolation: IsolationMonitor
   private readonly mirrors: MirrorService
   private hasStarted = false
@@ -107,6 +109,7 @@ export class BrokerNode {
       replicas: this.replicas,
       groups: this.groups,
       gate: this.listeners.gate,
+      fitness: this.fitness,
     }))
     this.replicas = new ReplicaManager(this.context, this.metadataManager, {
       onPartitionChanged: (partition) => {
@@ -136,6 +139,7 @@ export class BrokerNode {
     this.workarounds = new ClientWorkarounds({ ...this.context, hosted: this.replicas.hosted, hasSession: () => this.hasSession })
     this.transactions = this.createTransactionCoordinator()
     this.logDirs = new LogDirManager(this.context, this.metadataManager, this.replicas)
+    this.fitness = new FitnessMonitor(this.context, () => this.replicas.hosted.all(), this.logDirs.createWithdrawals())
     this.isolation = new IsolationMonitor(this.context, this.metadataManager, () => {
       for (const partition of this.replicas.hosted.all()) partition.expireProduces()
       this.listeners.disconnectClients()
@@ -167,6 +171,7 @@ export class BrokerNode {
     this.workarounds.start()
     this.transactions.start()
     this.shareState.coordinator.start()
+    this.fitness.start()
     this.isolation.start()
     this.mirrors.start()
     this.tiering?.start()
@@ -190,6 +195,7 @@ export class BrokerNode {
     await this.metadataManager.beginShutdown()
     this.mirrors.stop()
     this.tiering?.stop()
+    this.fitness.stop()
     this.isolation.stop()
     await this.logDirs.stop()
     this.context.links.stop()
@@ -222,7 +228,7 @@ export class BrokerNode {
   }
 
   async collectMetrics(writer: MetricWriter): Promise<void> {
-    const { context, replicas, logDirs, hasStarted } = this
+    const { context, replicas, logDirs, fitness, hasStarted } = this
     this.listeners.collectMetrics(writer)
     this.transactions.collectMetrics(writer)
     context.clientState.collectMetrics(writer, {
@@ -237,7 +243,7 @@ export class BrokerNode {
     this.deadLetters.collectMetrics(writer)
     this.mirrors.collectMetrics(writer)
     this.tiering?.collectMetrics(writer)
-    await collectBroker(writer, { context, replicas, logDirs, hasStarted, lifecycle: this.metadataManager.lifecycle.state })
+    await collectBroker(writer, { context, replicas, logDirs, fitness, hasStarted, lifecycle: this.metadataManager.lifecycle.state })
     await this.exporterMetrics.collect(writer)
   }
 

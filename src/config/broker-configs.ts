@@ -21,6 +21,7 @@ import { transactionsRows } from './tables/transactions.ts'
 import { uncleanRecoveryKey } from './tables/unclean-recovery.ts'
 import { zookeeperRows } from './tables/zookeeper.ts'
 import { repairKeys, repairStateKey } from './tables/repair.ts'
+import { demotionKey } from './tables/demotion.ts'
 
 /** Every key that `server.properties` accepts: those of KafkaConfig and the `odradek.` keys. */
 export const brokerConfigs: ReadonlyMap<string, ConfigKey> = byName([
@@ -41,6 +42,7 @@ export const brokerConfigs: ReadonlyMap<string, ConfigKey> = byName([
   ...zookeeperRows,
   ...odradekRows,
   uncleanRecoveryKey,
+  demotionKey,
   ...Object.values(repairKeys),
   ...Object.values(objectStoreKeys),
   ...schemaRegistryKeys,

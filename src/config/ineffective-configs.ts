@@ -4,11 +4,13 @@ import { connectionRateKey } from './quota-configs.ts'
 import { isDynamicSaslKey } from './sasl-settings.ts'
 import { repairKeys } from './tables/repair.ts'
 import { uncleanRecoveryKey } from './tables/unclean-recovery.ts'
+import { demotionKey } from './tables/demotion.ts'
 
-/** The controller decides on unclean elections and on repairs, and reads no broker's own value. */
+/** The controller decides on unclean elections, demotions and repairs, and reads no broker's own value. */
 const ignoredPerBroker: ReadonlySet<string> = new Set([
   'unclean.leader.election.enable',
   uncleanRecoveryKey.name,
+  demotionKey.name,
   ...Object.values(repairKeys).map((it) => it.name),
 ])
 

@@ -23,6 +23,11 @@ export function writeControllerMetrics(writer: MetricWriter, status: ControllerS
   writer.add(families.appliedLagMs, status.appliedLagMs)
   writer.add(families.expiredSessions, counts.expiredSessions)
   writer.add(families.brokerExclusions, counts.brokerExclusions)
+  for (const { broker, cause, subject, outcome, figureMs } of status.degradations ?? []) {
+    const pairs = labels({ broker: String(broker), cause, subject, outcome })
+    writer.add(families.degradedBroker, 1, pairs)
+    writer.add(families.degradedBrokerLatency, figureMs / 1000, pairs)
+  }
   writer.add(families.newActiveControllers, counts.newActiveControllers)
   writer.add(families.unreachableFailovers, status.unreachableFailovers)
   writer.add(families.ignoredZnodes, status.ignoredZnodes ?? 0)

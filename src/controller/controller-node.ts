@@ -43,6 +43,7 @@ import { RaftNode } from '../metadata/quorum/raft-node.ts'
 import { voterOptions } from '../metadata/quorum/raft-node-options.ts'
 import { submitExternalChange } from './external-changes.ts'
 import { ReachabilityCheck } from './reachability-check.ts'
+import { SlowNodeResignation } from './slow-node-resignation.ts'
 
 export interface ControllerNodeOptions {
   readonly config: ServerConfig
@@ -82,6 +83,7 @@ export class ControllerNode {
   private readonly host: StateMachineHost<ControllerCommand, MetadataRecord, ControllerReply>
   private readonly watch: BrokerWatch
   private readonly reachability: ReachabilityCheck
+  private readonly slowNode: SlowNodeResignation
   private readonly eventLog: ControllerEventLog
   private readonly stats: ControllerStats
   private readonly registration: ControllerRegistration
@@ -143,6 +145,7 @@ export class ControllerNode {
       onConnectionLost: (broker) => this.submit({ api: 'brokerConnectionLost', brokerId: broker.id, brokerEpoch: broker.epoch }, () => {}),
     })
     this.reachability = new ReachabilityCheck(ports, settings, this.quorum, () => this.image)
+    this.slowNode = new SlowNodeResignation(ports, config.nodeId, this.quorum)
     this.eventLog = new ControllerEventLog(ports)
     this.registration = new ControllerRegistration(this.ports, config, {
       leader: () => this.quorum.leader,
@@ -234,6 +237,7 @@ export class ControllerNode {
         brokersInMaintenance: brokersInMaintenance(image).length,
       },
       repair: host.isActive ? (this.stateMachine.repair?.status ?? null) : null,
+      degradations: host.isActive ? this.stateMachine.degradations : [],
       certificates: this.ports.tlsStores?.certificates() ?? [],
       counts: stats.counts(),
       unreachableFailovers: quorum.brokerSessions?.takeovers() ?? this.reachability.resignations,
@@ -261,6 +265,7 @@ export class ControllerNode {
         onHeartbeat: (id, connection) => {
           this.eventLog.onHeartbeat(id)
           this.reachability.onHeartbeat(id)
+          if (this.host.isActive) this.slowNode.onHeartbeat(this.epoch, this.stateMachine.degradations)
           this.watch.onHeartbeat(id, connection)
         },
       },

@@ -260,7 +260,9 @@ export class LocalLog {
     if (written === 0) this.maybeRoll(plan, now)
     if (this.active.size === 0) this.directoryUnsynced = true
     try {
+      const startedAt = this.ports.clock.mono()
       this.active.append(records, plan.batches, this.config, written)
+      this.options.onAppended?.(records.length, this.ports.clock.mono() - startedAt)
       this.active.modifiedAt = now
       this.end = last.lastOffset + 1
       this.updateEpochsAndProducers(records, plan)

@@ -63,6 +63,13 @@ export class LogDirectory {
   readonly path: string
   /** The disk is full: the broker rejects new records, and everything else continues. The broker's free space monitor sets this. */
   isFull = false
+  /** Totals of the appends to this directory's logs. */
+  readonly appended = { count: 0, bytes: 0, ms: 0 }
+  private readonly onAppended = (bytes: number, ms: number): void => {
+    this.appended.count += 1
+    this.appended.bytes += bytes
+    this.appended.ms += ms
+  }
   readonly kept: KeptLogs
   readonly setAside: SetAsideLogs
   private readonly ports: LogPorts
@@ -611,6 +618,7 @@ export class LogDirectory {
       pageCacheSurvived: this.markers.previousRun.brokerEpoch >= 0,
       onLeftOpenByKafka: () => this.markers.onKafkaCrash(),
       shared: this.options.shared,
+      onAppended: this.onAppended,
       producerIdExpirationMs: this.options.producerIdExpirationMs,
       onCorruption: this.options.onCorruptionDetected === undefined ? this.options.onCorruption : 'keep',
       onFailure: (error) => this.goOffline(error),

@@ -43,6 +43,8 @@ export interface PartitionLogOptions {
   /** The last shutdown was clean: skip recovery, and use the checkpoints and indexes as they are. */
   readonly cleanShutdown: boolean
   readonly shared: LogShared
+  /** Called after each write of records to the active segment. */
+  readonly onAppended?: (bytes: number, elapsed: Millis) => void
   /** `producer.id.expiration.ms` */
   readonly producerIdExpirationMs: number
   /** Verifies every batch and rebuilds every index, even below the recovery point and after a clean shutdown. For small, critical logs. */

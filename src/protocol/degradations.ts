@@ -10,7 +10,6 @@ const outcomeTexts = {
   demoted: 'It is demoted until it recovers',
   needed: 'It is not demoted, because its partitions have too few other in-sync replicas',
   limit: 'It is not demoted, because another broker is',
-  disabled: 'It is not demoted, because odradek.broker.demotion.enable is false',
 } as const
 export type DegradationOutcome = keyof typeof outcomeTexts
 
@@ -27,7 +26,12 @@ export interface Degradation {
   readonly outcome: DegradationOutcome
 }
 
-/** In a BrokerHeartbeat response: all degraded brokers. */
+/** Whether the cause was found by comparing latencies. */
+export function isSlowness({ cause }: Degradation): boolean {
+  return cause !== 'stalls' && cause !== 'broken-link'
+}
+
+/** In a BrokerHeartbeat response: all degraded brokers. In a request: the slow ones from the last response. */
 const field = new PrivateField('Degradations', 22_100, {
   degradations: structs('0+', {
     broker: int32('0+'),

@@ -3,7 +3,7 @@ import type { Tagged } from './schema.ts'
 import { Writer } from './writer.ts'
 
 /**
- * An Odradek controller adds one tagged field to the BrokerHeartbeat response: the brokers that are excluded for repeated stalls, as one
+ * An Odradek controller adds one tagged field to the BrokerHeartbeat response: the brokers that are excluded as slow or stalling, as one
  * int32 each (decision 0072). Like the field in envelope-offset.ts, it stays out of the schema.
  */
 const excludedBrokersTag = 20_372

@@ -50,14 +50,14 @@ test('a voter whose address has another disk is named, with the remedy', () => {
 })
 
 test('a degraded broker is named once and fails the check, whether it is demoted or not', () => {
-  const problemsOf = (outcome: 'demoted' | 'disabled', isr: readonly number[]): string => {
+  const problemsOf = (outcome: 'demoted' | 'limit', isr: readonly number[]): string => {
     const findings = [degradationFinding({ broker: 3, cause: 'slow-disk', subject: '/d', figureMs: 60, peersMs: 2, outcome })]
     const brokers = [1, 2, 3].map((id) => broker(id, { report: { brokersInMaintenance: [], certificates: [], findings } }))
     const { healthy, problems } = evaluateHealth(cluster({ brokers, partitions: [partition(0, isr)] }))
     assert.equal(healthy, false)
     return problems.map((it) => `${it.kind}: ${it.message}`).join('\n')
   }
-  assert.match(problemsOf('disabled', [3, 1, 2]), /^broker-degraded: Broker 3 .* \/d .*60 ms.*not demoted.*$/)
+  assert.match(problemsOf('limit', [3, 1, 2]), /^broker-degraded: Broker 3 .* \/d .*60 ms.*not demoted.*$/)
   assert.match(problemsOf('demoted', [1, 2]), /^broker-degraded: .*\nunder-replicated: .*broker 3 is degraded\.$/)
 })
 

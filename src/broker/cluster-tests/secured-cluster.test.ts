@@ -91,8 +91,8 @@ test('a wrong inter-broker password is logged once per peer with the remedy, and
   const failures = lines.filter((it) => it.event === 'peer-authentication-failed')
   assert.deepEqual(
     failures.map((it) => it.node).sort((a, b) => a - b),
-    // A failed fetch makes a follower check its links to both other brokers.
-    [2, 2, 3, 3].filter((id) => id !== world.leaderOf('t', 0)),
+    // Each broker measures its links to both others.
+    [2, 2, 3, 3],
   )
   assert.equal(new Set(failures.map((it) => `${it.node} ${it.message}`)).size, failures.length)
   for (const { message } of failures)

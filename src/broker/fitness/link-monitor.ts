@@ -167,7 +167,10 @@ export class LinkMonitor {
     if (result === 'responded' && this.logged.delete(broker)) log.write('info', 'link-restored', `This broker can reach ${target} again`)
     if (!link.isUnreachable || this.logged.has(broker)) return
     this.logged.add(broker)
-    const remedy = 'Check the network, the firewall and advertised.listeners.'
+    const remedy =
+      result === 'no response'
+        ? 'It accepts connections, so check its disks and CPU first.'
+        : 'Check the network, the firewall and advertised.listeners.'
     log.write('warn', 'link-broken', `Unable to reach ${target} (${result}); reporting it to the controller. ${remedy}`)
   }
 }

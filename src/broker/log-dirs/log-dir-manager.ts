@@ -13,18 +13,18 @@ import { LogStartSync } from './log-start-sync.ts'
 import { LogCleaner } from './log-cleaner.ts'
 import { openAllLogs } from './log-loading.ts'
 import { Scrubber } from './scrubber.ts'
-import { SlowDiskMonitor } from '../fitness/slow-disk-monitor.ts'
 import { DiskSpaceMonitor } from './disk-space-monitor.ts'
 import { BackgroundTasks } from './background-tasks.ts'
 
-/** Loads and closes the log directories, handles full, slow and failed disks, and runs the background tasks on the logs. */
+/** Loads and closes the log directories, handles full and failed disks, and runs the background tasks on the logs. */
 export class LogDirManager {
   /** The progress of `load`: the logs that are left, by directory path. */
   readonly logsToLoad = new Map<string, number>()
+  /** Each monitor has its own instance, so that one's request in flight does not suppress another's. */
+  readonly createWithdrawals: () => IsrWithdrawals
   private readonly context: BrokerContext
   private readonly failures: DirectoryFailureHandler
   private readonly spaceMonitor: DiskSpaceMonitor
-  private readonly slowDiskMonitor: SlowDiskMonitor
   private readonly scrubber: Scrubber
   private readonly cleaner: LogCleaner
   private readonly tasks: BackgroundTasks
@@ -34,12 +34,11 @@ export class LogDirManager {
     { channel, lifecycle }: MetadataManager,
     { hosted, fetchers, assignments, deletedLogs, setAside }: ReplicaManager,
   ) {
-    const { ports, config, options, view, settings, directories } = context
+    const { ports, config, options, view, directories } = context
     const brokerId = config.nodeId
     const image = () => view.image
     const partitions = () => hosted.all()
-    // Each monitor has its own instance, so that one's request in flight does not suppress the other's.
-    const createWithdrawals = () =>
+    this.createWithdrawals = () =>
       new IsrWithdrawals({ log: ports.log, channel, assignments, brokerId, brokerEpoch: () => lifecycle.brokerEpoch, image })
     this.context = context
     this.failures = new DirectoryFailureHandler({
@@ -56,22 +55,13 @@ export class LogDirManager {
     })
     this.spaceMonitor = new DiskSpaceMonitor(ports, {
       directories,
-      withdrawals: createWithdrawals(),
+      withdrawals: this.createWithdrawals(),
       logStartSync: new LogStartSync(ports, { brokerId, endpointOf: (leader) => view.interBrokerEndpoint(leader) }),
       lowBytes: config.logDirLowSpaceBytes,
       intervalMs: config.logDirSpaceCheckIntervalMs,
       image,
       partitions,
       onSpaceAvailable: () => hosted.openMissing(),
-    })
-    this.slowDiskMonitor = new SlowDiskMonitor(ports, {
-      directories,
-      withdrawals: createWithdrawals(),
-      brokerId,
-      slowMs: config.logDirSlowSyncMs,
-      image,
-      partitions,
-      minInsyncReplicas: (topic) => settings.of(topic).topic.minInsyncReplicas,
     })
     this.scrubber = new Scrubber(ports, hosted, { bytesPerSecond: config.logScrubBytesPerSecond, intervalMs: config.logScrubIntervalMs })
     this.cleaner = new LogCleaner(ports, hosted, () => view.config)
@@ -94,7 +84,6 @@ export class LogDirManager {
     const previousBrokerEpoch = await openAllLogs(ports, directories, (topic) => settings.of(topic).log, onProgress)
     const incarnationId = createIncarnationId(ports, previousBrokerEpoch)
     this.spaceMonitor.start()
-    this.slowDiskMonitor.start()
     return { previousBrokerEpoch, incarnationId }
   }
 
@@ -116,7 +105,6 @@ export class LogDirManager {
   async stop(): Promise<void> {
     this.tasks.stop()
     this.spaceMonitor.stop()
-    this.slowDiskMonitor.stop()
     await this.cleaner.stop()
     this.scrubber.stop()
     this.failures.stop()
@@ -137,10 +125,6 @@ export class LogDirManager {
         this.context.ports.log.write('error', 'log-directory-not-closed', message)
       }
     }
-  }
-
-  isSlow(directory: LogDirectory): boolean {
-    return this.slowDiskMonitor.isSlow(directory)
   }
 
   onOffline(path: string, error: DiskError): void {

@@ -16,26 +16,28 @@ import { aliveBroker, isUnfenced, lacksDirectories, registrationOf, sessionTimes
 import { createIncarnationId } from '../log-dirs/directories.ts'
 import { positionOf } from '../../metadata/timeline.ts'
 import { historyPositionField } from '../../protocol/metadata-history-fields.ts'
-import { type Degradation, degradationsOf } from '../../protocol/degradations.ts'
+import { type Degradation, degradationsOf, isSlowness } from '../../protocol/degradations.ts'
 import { excludedBrokersOf } from '../../protocol/excluded-brokers.ts'
-import { unreachableBrokersField } from '../../protocol/unreachable-brokers.ts'
 import type { Tagged } from '../../protocol/schema.ts'
 import { storageReport } from '../log-dirs/storage-report.ts'
+import type { FitnessMonitor } from '../fitness/fitness-monitor.ts'
 
 const heartbeatTimeoutMs: Millis = 1_000
 const controlledShutdownTimeoutMs: Millis = 10_000
 
+type Subscribers = MetadataSubscribers & { readonly fitness: Pick<FitnessMonitor, 'heartbeatFields' | 'onHeartbeatResponse'> }
+
 /** The broker's link to the controllers: follows the metadata log, registers the broker and sends its heartbeats. */
 export class MetadataManager {
-  /** The brokers that the controller has excluded for repeated stalls (decision 0072). */
+  /** The brokers that the controller has excluded as slow or stalling (decision 0121). */
   excludedBrokers: readonly NodeId[] = []
-  /** All degraded brokers, from the last heartbeat response. */
+  /** The degraded brokers in the last heartbeat response. `LinkMonitor` reports broken links, with their direction and address. */
   degradations: readonly Degradation[] = []
   /** Carries all requests to the controller except registrations and heartbeats. */
   readonly channel: ControllerChannel
   readonly lifecycle: BrokerLifecycle
   private readonly context: BrokerContext
-  private readonly subscribers: () => MetadataSubscribers
+  private readonly subscribers: () => Subscribers
   private readonly quorum: MetadataObserver
   /** Heartbeats have their own connection: responses arrive in order, so a slow request would delay them. */
   private readonly heartbeatChannel: ControllerChannel
@@ -44,7 +46,7 @@ export class MetadataManager {
   private incarnationId: Uuid = NO_UUID
 
   /** `subscribers` is first called after `start`, so it may return subsystems that are constructed later. */
-  constructor(context: BrokerContext, subscribers: () => MetadataSubscribers) {
+  constructor(context: BrokerContext, subscribers: () => Subscribers) {
     const { config, options, view } = context
     const ports = withDialer(context.ports, controllerSecurity(config))
     const { clusterId } = context.identity
@@ -135,7 +137,7 @@ export class MetadataManager {
     const added = brokers.filter((id) => !this.excludedBrokers.includes(id))
     if (added.length === 0 && brokers.length === this.excludedBrokers.length) return
     this.excludedBrokers = brokers
-    for (const id of added) this.context.history.onExcluded(id)
+    for (const id of added) if (!this.degradations.some((it) => it.broker === id && isSlowness(it))) this.context.history.onExcluded(id)
     this.subscribers().replicas.hosted.onBrokersChanged()
   }
 
@@ -159,15 +161,16 @@ export class MetadataManager {
       isUnfencedInMetadata: () => isUnfenced(view.image, config.nodeId, this.lifecycle.brokerEpoch),
       offlineLogDirs: () => directories.filter((it) => it.failure !== null).map((it) => it.identity?.directoryId ?? NO_UUID),
       cordonedLogDirs: () => this.cordonedDirectoryIds(),
-      fitnessFields: () => unreachableBrokersField(this.context.links.unreachable),
+      fitnessFields: () => this.subscribers().fitness.heartbeatFields(),
       busyPartitions: () => busyPartitions(ports.clock.mono(), view.image, this.subscribers().replicas.hosted.all()),
       storageReport: () => storageReport(this.context, this.subscribers().replicas.hosted.all()),
       logEnds: (requested) => logEnds(requested, view.image, this.subscribers().replicas),
       isRegistrationIncomplete: () => lacksDirectories(view.image, config.nodeId),
       onHeartbeat: () => options.backupHeartbeat?.onHeartbeat(this.lifecycle.brokerEpoch, this.quorum.leader.endpoint),
       onResponse: (fields) => {
-        this.degradations = degradationsOf(fields)
+        this.degradations = degradationsOf(fields).filter((it) => it.cause !== 'broken-link')
         if (isUnfenced(view.image, config.nodeId, this.lifecycle.brokerEpoch)) this.context.history.onDegradations(this.degradations)
+        this.subscribers().fitness.onHeartbeatResponse(fields)
         this.onExcludedBrokers(excludedBrokersOf(fields))
       },
       // The controller has checked the stored position at the registration.

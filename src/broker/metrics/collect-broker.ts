@@ -12,6 +12,7 @@ import type { ReplicaManager } from '../replicas/replica-manager.ts'
 import { lateTransactionPartitions } from '../transactions/late-transactions.ts'
 import { collectOfflineReplicas, collectReplicas } from './collect-replicas.ts'
 import { type BrokerTraffic, trafficCounters } from './traffic.ts'
+import type { FitnessMonitor } from '../fitness/fitness-monitor.ts'
 
 /** The values of Kafka's BrokerState. */
 const brokerStates = { starting: 1, recovery: 2, running: 3, pendingControlledShutdown: 6, shuttingDown: 7 } as const
@@ -19,6 +20,7 @@ const brokerStates = { starting: 1, recovery: 2, running: 3, pendingControlledSh
 export interface MeasuredBroker {
   readonly context: BrokerContext
   readonly replicas: ReplicaManager
+  readonly fitness: FitnessMonitor
   readonly logDirs: LogDirManager
   readonly lifecycle: LifecycleState
   readonly hasStarted: boolean
@@ -36,7 +38,7 @@ export async function collectBroker(writer: MetricWriter, broker: MeasuredBroker
   writer.add(brokerFamilies.lateTransactions, lateTransactionPartitions(clock, context.view.config, replicas.hosted).length)
   for (const scope of ['request', 'task', 'coordinator'] as const)
     writer.add(brokerFamilies.containedErrors, containedErrors.count(scope), labels({ scope }))
-  collectDirectories(writer, context, broker.logDirs)
+  collectDirectories(writer, context, broker.logDirs, broker.fitness)
   await collectReplicas(writer, context, replicas, slices)
   if (state === brokerStates.running) await collectOfflineReplicas(writer, context, replicas, slices)
   await collectTraffic(writer, context.traffic, clock, slices)
@@ -50,7 +52,7 @@ function stateOf({ lifecycle, hasStarted }: MeasuredBroker): number {
   return lifecycle === 'starting' ? brokerStates.starting : brokerStates.recovery
 }
 
-function collectDirectories(writer: MetricWriter, context: BrokerContext, manager: LogDirManager): void {
+function collectDirectories(writer: MetricWriter, context: BrokerContext, manager: LogDirManager, fitness: FitnessMonitor): void {
   const { ports, config, directories, flushTimes } = context
   const online = directories.filter(({ failure }) => failure === null)
   writer.add(logFamilies.offlineDirectories, config.logDirs.length - online.length)
@@ -62,7 +64,7 @@ function collectDirectories(writer: MetricWriter, context: BrokerContext, manage
     const deletedBytes = directory.kept.all().reduce((sum, it) => sum + (it.isStray ? 0 : it.manifest.sizeBytes), 0)
     writer.add(logFamilies.deletedBytes, deletedBytes, pairs)
     writer.add(logFamilies.isFull, Number(directory.isFull), pairs)
-    writer.add(logFamilies.isSlow, Number(manager.isSlow(directory)), pairs)
+    writer.add(logFamilies.isSlow, Number(fitness.isSlow(directory)), pairs)
     try {
       const { free, total } = ports.disk.space(directory.path)
       writer.add(logFamilies.freeBytes, free, pairs)

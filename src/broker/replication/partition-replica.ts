@@ -14,7 +14,7 @@ export interface BrokerView {
   brokerEpoch(brokerId: NodeId): number
   /** The broker runs Apache Kafka. */
   isKafka(brokerId: NodeId): boolean
-  /** The controller has excluded the broker for repeated stalls (decision 0072). */
+  /** The controller has excluded the broker as slow or stalling (decision 0121). */
   isExcluded(brokerId: NodeId): boolean
 }
 

@@ -130,8 +130,8 @@ export const odradekRows: readonly ConfigKey[] = [
   long('odradek.log.dir.slow.sync.ms', 2000, 'low', {
     valid: atLeast(0),
     does:
-      'A log directory counts as slow after three consecutive fsync probes take this long, and its leaders move to other replicas. For topics where acks=all waits for an fsync ' +
-      '(`flush.messages`), its replicas also stay out of the ISR while `min.insync.replicas` other replicas are in sync. 0 disables the check.',
+      'A log directory counts as slow after three consecutive fsync probes take this long, even if no producer waits for fsyncs. Its broker is then ' +
+      '[demoted](../failover.md#a-broker-is-degraded), unless its peers are slow too. 0 disables all measurements of the disks.',
   }),
   boolean('odradek.link.check.enable', true, 'low', {
     does: 'Whether this broker reports the brokers that it cannot reach, so that the controller moves leadership to reachable replicas.',

@@ -1,19 +1,17 @@
 import { assert, unreachable } from '../../base/assert.ts'
 import type { Decision, Ticket } from '../../base/machine.ts'
-import type { Entropy, Log } from '../../base/ports.ts'
+import type { Entropy } from '../../base/ports.ts'
 import { type Millis, NEVER, type NodeId, type Offset } from '../../base/units.ts'
 import type { HostedStateMachine } from '../../base/state-machine/state-machine-host.ts'
 import { isActive } from '../../metadata/brokers-image.ts'
 import { ClusterImage } from '../../metadata/image.ts'
 import type { MetadataRecord, RecordType } from '../../metadata/record-types.ts'
 import { isFrozen, isHeldBrokerKey } from '../../metadata/timeline.ts'
-import { BrokenLinks } from './fitness/broken-links.ts'
 import { brokerHeartbeat, heartbeatOnThisHistory } from './brokers/broker-heartbeat.ts'
 import { registerBroker } from './brokers/broker-registration.ts'
 import { continueFailover, fenceBroker } from './brokers/fencing.ts'
 import { Sessions, type SilentNode } from './brokers/sessions.ts'
 import { SlicedFailover } from './brokers/sliced-failover.ts'
-import { Stalls } from './fitness/stalls.ts'
 import { unregisterBroker } from './brokers/unregister-broker.ts'
 import { activate } from './cluster/activation.ts'
 import { registerController, unregisterController } from './cluster/controllers.ts'
@@ -27,7 +25,6 @@ import { alterMirror } from './mirrors/alter-mirror.ts'
 import { updateMirrorTopics } from './mirrors/update-mirror-topics.ts'
 import { assignReplicasToDirs } from './partitions/assign-directories.ts'
 import { alterPartition } from './partitions/alter-partition.ts'
-import { avoidBrokenLinks } from './fitness/avoid-broken-links.ts'
 import { electLeaders, electUncleanLeaders, rebalanceLeaders } from './partitions/elect-leaders.ts'
 import { MaintenanceDrain } from './partitions/maintenance-drain.ts'
 import { PartitionIndex } from './partitions/partition-index.ts'
@@ -47,6 +44,8 @@ import { OpenRestores } from './topics/open-restores.ts'
 import { ReportedLogs } from './unclean-recovery/reported-logs.ts'
 import { UncleanRecovery } from './unclean-recovery/unclean-recovery.ts'
 import { updateRemoteDeletion } from './tiering/remote-folders.ts'
+import { Fitness, type FitnessObserver } from './fitness/fitness.ts'
+import type { Degradation } from '../../protocol/degradations.ts'
 
 /** The record types that can affect a heartbeat response. */
 const brokerRecords: ReadonlySet<RecordType> = new Set([
@@ -67,11 +66,9 @@ const commandsDuringFailover: ReadonlySet<ControllerCommand['api']> = new Set([
 ])
 
 /** Receives the events that leave no trace in the records, for metrics and the log. */
-export interface ControllerObserver {
-  readonly log: Log
+export interface ControllerObserver extends FitnessObserver {
   onDecide(command: ControllerCommand): void
   onSessionExpired(): void
-  onBrokerExcluded(broker: NodeId, forMs: Millis): void
 }
 
 /** A wake-up later than this means that the controller itself stalled and could not receive heartbeats. */
@@ -80,7 +77,7 @@ const lateWakeMsMin: Millis = 100
 /**
  * The controller's state machine, like Kafka's QuorumController. Invariants:
  *
- *  1. Only `replay` changes the image and the index. `decide` changes only the sessions, stalls and broken links, which are not in the log.
+ *  1. Only `replay` changes the image and the index. `decide` changes only the sessions and the brokers' fitness, which are not in the log.
  *  2. The controller is a standby, with no deadlines, until the `activate` command. There is no command to deactivate it: after a
  *     resignation the host creates a new instance, or later activates this one again.
  *  3. A decision never changes a partition twice, because both changes would start from the same state. Brokers are therefore fenced
@@ -114,8 +111,6 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     this.observer = observer
     const { image } = this
     const index = new PartitionIndex()
-    const stalls = new Stalls(settings.stallExclusionMaxMs, (broker, forMs) => observer?.onBrokerExcluded(broker, forMs))
-    const links = new BrokenLinks((broker) => image.brokers.isActive(broker))
     this.state = {
       settings,
       rules,
@@ -124,8 +119,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
       index,
       sessions: new Sessions(settings),
       failover: new SlicedFailover(image, index, settings.failoverSliceSize),
-      links,
-      stalls,
+      fitness: new Fitness(() => this.state, settings.stallExclusionMaxMs, observer),
       reportedLogs: new ReportedLogs(image),
       restores: new OpenRestores(image, entropy),
       historyReports: new HistoryReports(image),
@@ -137,6 +131,10 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
 
   get index(): PartitionIndex {
     return this.state.index
+  }
+
+  get degradations(): readonly Degradation[] {
+    return this.state.fitness.degradations
   }
 
   expectOffset(next: Offset): void {
@@ -206,7 +204,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
   }
 
   private newBatch(now: Millis): RecordBatch {
-    this.state.stalls.advanceTo(now)
+    this.state.fitness.stalls.advanceTo(now)
     if (this.state.topicRules.size > 0) this.state.topicRules.clear()
     return new RecordBatch(this.image.metadataVersion)
   }
@@ -232,8 +230,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     sessions.begin(now, this.image.brokers.all(), silent, this.state.nextOffset - 1)
     if (replacedLeadsUntil > now) sessions.postponeAll(replacedLeadsUntil)
     this.state.failover.resume()
-    this.state.links.clear()
-    this.state.stalls.clear()
+    this.state.fitness.beginTerm(now)
     this.state.reportedLogs.clear()
     this.state.historyReports.begin(now)
     this.state.restores.clear()
@@ -262,7 +259,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     return Math.min(
       historyReports.nextReleaseAt,
       this.nextExpiry()?.at ?? NEVER,
-      this.state.links.nextRoundAt,
+      this.state.fitness.nextRoundAt,
       this.drain?.nextRoundAt ?? NEVER,
       this.nextRebalance,
       this.nextUncleanRound,
@@ -300,8 +297,8 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
       // Heartbeats that arrived during the stall are still unread, so allow time to process them.
       if (late > lateWakeMsMin) sessions.extendAll(late)
       else this.fenceSilent(expired.id, out)
-    } else if (this.state.links.nextRoundAt <= now) {
-      avoidBrokenLinks(this.state, now, out)
+    } else if (this.state.fitness.nextRoundAt <= now) {
+      this.state.fitness.runRound(now, out)
     } else if (this.drain !== null && this.drain.nextRoundAt <= now) {
       this.drain.runRound(now, out)
     } else if (this.recovery.nextRoundAt <= now) {
@@ -322,7 +319,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     const broker = this.image.brokers.byId(id)
     assert(broker !== undefined && !broker.fenced, `the session of broker ${id} expired, but it is fenced or not registered`)
     this.observer?.onSessionExpired()
-    this.state.stalls.onSessionExpired(broker)
+    this.state.fitness.stalls.onSessionExpired(broker)
     fenceBroker(this.state, broker, out)
   }
 }

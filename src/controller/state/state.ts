@@ -19,10 +19,9 @@ import type { MetadataRecord, RecordDraft, RecordType } from '../../metadata/rec
 import { isOdradekBroker } from '../../metadata/session-times.ts'
 import { ELR_VERSION } from '../../metadata/supported-features.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
-import type { BrokenLinks } from './fitness/broken-links.ts'
+import type { Fitness } from './fitness/fitness.ts'
 import type { Sessions } from './brokers/sessions.ts'
 import type { SlicedFailover } from './brokers/sliced-failover.ts'
-import type { Stalls } from './fitness/stalls.ts'
 import type { HistoryReports } from './cluster/history-conflicts.ts'
 import type { ConfigRules } from './configs/config-rules.ts'
 import type { ChangeContext } from './partitions/partition-change.ts'
@@ -42,8 +41,7 @@ export interface ControllerState {
   readonly index: PartitionIndex
   readonly sessions: Sessions
   readonly failover: SlicedFailover
-  readonly links: BrokenLinks
-  readonly stalls: Stalls
+  readonly fitness: Fitness
   readonly reportedLogs: ReportedLogs
   readonly historyReports: HistoryReports
   readonly restores: OpenRestores
@@ -91,7 +89,7 @@ export function changeContext(
   return {
     metadataVersion: state.image.metadataVersion,
     isActive,
-    isExcluded: (broker) => state.stalls.isExcluded(broker),
+    isExcluded: (broker) => state.fitness.isExcluded(broker),
     isInMaintenance: (broker) => isInMaintenance(state.image, broker),
     hasReplica: (broker) => hasOnlineDirectory(state, partition, broker),
     hostOf: (broker) => hostIn(state, broker),
@@ -111,7 +109,7 @@ function comparesLogs(state: ControllerState, { replicas }: PartitionImage): boo
 
 /** Chooses a broker in maintenance only if there is no other candidate, or if broken links let no other candidate commit. */
 export function chooseLeader(
-  { image, links }: ControllerState,
+  { image, fitness: { links } }: ControllerState,
   topic: string,
   candidates: readonly NodeId[],
   replicas: readonly NodeId[],

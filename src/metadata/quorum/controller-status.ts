@@ -5,6 +5,7 @@ import type { ControllerCounts } from './controller-stats.ts'
 import type { QuorumEndpoint } from './metadata-quorum.ts'
 import type { QuorumDescription } from './raft-node-options.ts'
 import type { RepairStatus } from '../../controller/state/repair/replica-repair.ts'
+import type { Degradation } from '../../protocol/degradations.ts'
 
 /** The values of Kafka's `current-state` metric. With ZooKeeper, a controller is `leader`, `follower` or `unattached`. */
 export type QuorumRole = Role['kind'] | 'observer'
@@ -17,6 +18,8 @@ export interface ControllerStatus {
   readonly cluster: ClusterCounts
   /** Null on a standby. */
   readonly repair: RepairStatus | null
+  /** Empty on a standby. */
+  readonly degradations?: readonly Degradation[]
   readonly counts: ControllerCounts
   readonly certificates: readonly CertificateStatus[]
   /** This node's resignations because brokers did not reach it (KRaft), or its takeovers (ZooKeeper). */

@@ -2,6 +2,8 @@
 export const diskActivity = {
   /** One element: the number of blocking calls in progress. Other threads may read it. */
   calls: new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT)),
+  /** The total duration of the completed blocking calls. */
+  blockedMs: 0,
   bytesWritten: 0,
   /** Completed closes of files, and asynchronous fsyncs of files and directories. */
   syncsAndCloses: 0,

@@ -12,6 +12,7 @@ import { systemHttp } from './http.ts'
 import { limitDeletedFiles } from './deferred-deletion.ts'
 import { SystemNetwork } from './network.ts'
 import { SendBuffers } from './send-buffers.ts'
+import { systemThread } from './thread.ts'
 
 export interface SystemPorts extends Ports {
   readonly clock: SystemClock
@@ -55,6 +56,7 @@ export function nodePorts(
   const network = new SystemNetwork(log, { addresses, listeners, buffers, backlog, budget, descriptors })
   return {
     addresses,
+    thread: systemThread,
     clock,
     entropy: new SystemEntropy(),
     http: systemHttp,

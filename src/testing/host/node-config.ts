@@ -73,6 +73,7 @@ function testDefaults(brokers: number): ConfigOverrides {
     // A restarted broker waits for as long as the test keeps the controllers down.
     'initial.broker.registration.timeout.ms': intMax,
     // A nearly full or busy disk is normal on a build machine, and must not move leaders.
+    'odradek.broker.demotion.enable': false,
     'odradek.broker.stall.exclusion.max.ms': 0,
     'odradek.deleted.topic.retention.ms': 0,
     'odradek.log.dir.low.space.bytes': 0,

@@ -24,6 +24,16 @@ export const controllerFamilies = {
     'odradek_controller_broker_exclusions_total',
     'Stalls after which this controller kept a broker out of ISRs and leadership.',
   ),
+  degradedBroker: gauge(
+    'odradek_controller_degraded_broker',
+    '1 for each degraded broker, on the active controller. `subject` is the directory, or the brokers at the other end of the link.',
+    ['broker', 'cause', 'subject', 'outcome'],
+  ),
+  degradedBrokerLatency: gauge(
+    'odradek_controller_degraded_broker_latency_seconds',
+    'The latency at which the broker was found slow. For `stalls`, the exclusion time; 0 for `broken-link`.',
+    ['broker', 'cause', 'subject', 'outcome'],
+  ),
   repairsWaiting: gauge(
     'odradek_controller_repairs_waiting',
     'Partitions with a replica on a lost broker whose replacement has not started.',

@@ -17,7 +17,7 @@ export const logFamilies = {
   totalBytes: gauge('kafka_log_dir_total_bytes', "The size of the directory's file system.", ['dir']),
   deletedBytes: gauge('odradek_log_dir_deleted_bytes', 'Bytes of deleted topics that are kept for a restore.', ['dir']),
   isFull: gauge('odradek_log_dir_full', '1 while the directory rejects appends for lack of space.', ['dir']),
-  isSlow: gauge('odradek_log_dir_slow', "1 while the directory's fsyncs are slow.", ['dir']),
+  isSlow: gauge('odradek_log_dir_slow', "1 while the directory's writes or fsyncs are slow.", ['dir']),
   setAsideLogs: gauge('odradek_set_aside_logs', 'Set-aside ranges that fail `health` until an operator recovers or discards them.'),
   setAsideBytes: gauge('odradek_set_aside_bytes', 'Disk space of all set-aside ranges and stray logs.'),
   corruptReplicas: counter('odradek_corrupt_replicas_total', 'Replicas in which corruption was found.'),

@@ -1,13 +1,11 @@
 import { unreachable } from '../../../base/assert.ts'
-import type { Millis, NodeId, Offset } from '../../../base/units.ts'
+import type { Millis, Offset } from '../../../base/units.ts'
 import { type BrokerImage, isActive } from '../../../metadata/brokers-image.ts'
 import { hasCordonedDirectories } from '../../../metadata/metadata-version.ts'
 import { heldBrokers, isFrozen, locate, timelineOf, verify } from '../../../metadata/timeline.ts'
 import { busyPartitionsField } from '../../../protocol/busy-partitions.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { heldBrokerField, historyPositionField, storedPositionField } from '../../../protocol/metadata-history-fields.ts'
-import { unreachableBrokersOf } from '../../../protocol/unreachable-brokers.ts'
-import { excludedBrokersField } from '../../../protocol/excluded-brokers.ts'
 import { holdBroker } from '../cluster/history-conflicts.ts'
 import type { ControllerRequest, ControllerResponse } from '../commands.ts'
 import { sameList } from '../partitions/partition-change.ts'
@@ -52,7 +50,7 @@ export function heartbeatOnThisHistory(state: ControllerState, now: Millis, requ
       isFenced: broker.fenced,
       shouldShutDown: request.wantShutDown,
     }
-  recordLinks(state, now, request)
+  const fitnessFields = state.fitness.onHeartbeat(now, request)
   const from = phaseOf(broker)
   // During a sliced failover a heartbeat changes no metadata. The broker repeats its requests in every heartbeat.
   const { failover } = state
@@ -69,7 +67,7 @@ export function heartbeatOnThisHistory(state: ControllerState, now: Millis, requ
     isCaughtUp: isCaughtUp(state, broker, request),
     isFenced: to === 'fenced' || to === 'shut down',
     shouldShutDown: to === 'shut down',
-    ...excludedBrokersField(exclusionsToAnnounce(state)),
+    ...fitnessFields,
   }
 }
 
@@ -87,19 +85,6 @@ function runsOnThisHistory(state: ControllerState, now: Millis, request: Request
   if (isRegistered && !field.acceptsLoss && verify(image, position, nextOffset) === 'conflict')
     holdBroker(state, now, broker, { isInConflict: true, position }, out)
   return false
-}
-
-/** A heartbeat without an offset comes from the backup thread or from a broker without a lease. Neither knows the state of the links. */
-function recordLinks(state: ControllerState, now: Millis, request: Request): void {
-  if (request.currentMetadataOffset < 0) return
-  const unreachable = unreachableBrokersOf(request).map((it) => it.id)
-  state.links.onHeartbeat(now, request.brokerId, unreachable, state.nextOffset)
-}
-
-/** While another broker is unreachable, an ISR may be unable to commit without the excluded ones, whatever its size. */
-function exclusionsToAnnounce({ stalls, links }: ControllerState): readonly NodeId[] {
-  const excluded = stalls.excluded()
-  return excluded.length > 0 && links.impaired().every((id) => excluded.includes(id)) ? excluded : []
 }
 
 function phaseOf(broker: BrokerImage): BrokerPhase {

@@ -19,7 +19,7 @@ export function fenceBroker(state: ControllerState, broker: BrokerImage, out: Re
 /** Unfences the broker and retries the election of every leaderless partition. */
 export function unfenceBroker(state: ControllerState, broker: BrokerImage, out: RecordBatch): void {
   out.add('brokerRegistrationChange', { brokerId: broker.id, brokerEpoch: broker.epoch, fenced: -1 })
-  state.stalls.onUnfenced(broker)
+  state.fitness.stalls.onUnfenced(broker)
   const isActive = (id: NodeId): boolean => id === broker.id || state.image.brokers.isActive(id)
   for (const key of state.index.leaderless.all()) change(state, key, isActive, () => ({}), out)
 }

@@ -20,7 +20,7 @@ export function unregisterBroker(
   removeFromIsrs(state, brokerId, state.index.inIsrOf(brokerId), out)
   out.add('unregisterBroker', { brokerId, brokerEpoch: broker.epoch })
   maybeEndMaintenance(state, brokerId, out)
-  state.stalls.forget(broker.id)
+  state.fitness.stalls.forget(broker.id)
   state.sessions.forget(brokerId)
   return done
 }

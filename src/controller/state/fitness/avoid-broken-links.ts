@@ -1,30 +1,29 @@
-import { type Millis, NO_NODE, type NodeId } from '../../../base/units.ts'
+import { NO_NODE, type NodeId } from '../../../base/units.ts'
 import type { PartitionImage } from '../../../metadata/partition-image.ts'
 import type { RecordDraft } from '../../../metadata/record-types.ts'
 import type { BrokenLinks } from './broken-links.ts'
-import { electionsPerRoundMax } from '../settings.ts'
-import { changeContext, type ControllerState, type RecordBatch } from '../state.ts'
+import { changeContext, type ControllerState } from '../state.ts'
 import { type ChangeContext, partitionChange } from '../partitions/partition-change.ts'
+import type { Changes } from './demotion.ts'
 
 /**
- * One round over the leader partitions of the brokers with broken links. If it stops at the limit, the next round is due at once.
+ * The changes for the leader partitions of the brokers with broken links.
  *
  *  1. Leadership moves to a better connected ISR member. The old leader stays in the ISR if it reaches the new one.
  *  2. Followers that cannot reach the leader leave the ISR, unless that would take it below min ISR and so help no write.
  *  3. If no ISR member could commit but an ELR member could, the ISR is emptied, as if its members were fenced, and that replica is elected.
  */
-export function avoidBrokenLinks(state: ControllerState, now: Millis, out: RecordBatch): void {
-  for (const broker of state.links.affected()) {
+export function* avoidBrokenLinks(state: ControllerState): Changes {
+  const { links } = state.fitness
+  for (const broker of links.affected()) {
     for (const key of state.index.inIsrOf(broker)) {
-      if (out.size >= electionsPerRoundMax) return state.links.onRoundInterrupted(now)
       const topic = state.image.topics.byId(key.topicId)
       const partition = topic?.partitions[key.partition]
-      if (topic === undefined || partition?.leader !== broker || !state.links.shouldAvoid(broker, topic.name)) continue
-      const draft = changeOf(state.links, partition, changeContext(state, topic, partition))
-      if (draft !== null && draft.leader !== NO_NODE) out.add('partitionChange', draft)
+      if (topic === undefined || partition?.leader !== broker || !links.shouldAvoid(broker, topic.name)) continue
+      const draft = changeOf(links, partition, changeContext(state, topic, partition))
+      if (draft !== null && draft.leader !== NO_NODE) yield draft
     }
   }
-  state.links.onRoundCompleted(now, state.nextOffset)
 }
 
 function changeOf(links: BrokenLinks, partition: PartitionImage, context: ChangeContext): RecordDraft<'partitionChange'> | null {

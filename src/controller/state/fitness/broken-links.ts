@@ -1,8 +1,7 @@
-import { type Millis, NEVER, type NodeId, type Offset } from '../../../base/units.ts'
+import type { Millis, NodeId } from '../../../base/units.ts'
 import { TRANSACTIONS_TOPIC } from '../../../protocol/internal-topics.ts'
+import type { Degradation } from '../../../protocol/degradations.ts'
 
-/** The least time between two rounds of `avoidBrokenLinks`. */
-const roundIntervalMs: Millis = 250
 /** Leadership returns to a broker this long after its links have recovered. The time doubles with each failure, up to the maximum. */
 const quietMsMin: Millis = 30_000
 const quietMsMax: Millis = 960_000
@@ -24,13 +23,10 @@ interface Impairment {
  * Only broken links count. A broker that has lost the controller too is left to its session, which outlasts its lease.
  */
 export class BrokenLinks {
-  /** When `avoidBrokenLinks` must run. */
-  nextRoundAt: Millis = NEVER
   private readonly isActive: (broker: NodeId) => boolean
   private readonly reports = new Map<NodeId, Map<NodeId, 'reported' | 'broken'>>()
   private readonly degrees = new Map<NodeId, { inbound: number; outbound: number }>()
   private readonly impairments = new Map<NodeId, Impairment>()
-  private lastRound = { at: -Infinity, offset: -1 }
 
   constructor(isActive: (broker: NodeId) => boolean) {
     this.isActive = isActive
@@ -40,13 +36,10 @@ export class BrokenLinks {
     this.reports.clear()
     this.degrees.clear()
     this.impairments.clear()
-    this.nextRoundAt = NEVER
   }
 
-  /** Schedules a round if a link is broken, and the graph or the metadata log, which ends at `offset`, has changed since the last one. */
-  onHeartbeat(now: Millis, broker: NodeId, unreachable: readonly NodeId[], offset: Offset): void {
+  onHeartbeat(now: Millis, broker: NodeId, unreachable: readonly NodeId[]): void {
     if (unreachable.length === 0 && this.reports.size === 0) return
-    const before = this.broken().join()
     const known = this.reports.get(broker)
     this.reports.set(broker, new Map(unreachable.map((to) => [to, known?.get(to) ?? 'reported'])))
     for (const [from, targets] of this.reports) {
@@ -54,20 +47,23 @@ export class BrokenLinks {
       if (targets.has(broker)) targets.set(broker, 'broken')
       if (targets.size === 0 || !this.isActive(from)) this.reports.delete(from)
     }
-    const broken = this.broken()
-    this.countDegrees(broken)
+    this.countDegrees(this.broken())
     this.updateImpairments(now)
-    if (broken.length > 0 && (broken.join() !== before || offset !== this.lastRound.offset))
-      this.nextRoundAt = Math.min(this.nextRoundAt, Math.max(now, this.lastRound.at + roundIntervalMs))
   }
 
-  onRoundInterrupted(now: Millis): void {
-    this.nextRoundAt = now
-  }
-
-  onRoundCompleted(now: Millis, offset: Offset): void {
-    this.lastRound = { at: now, offset }
-    this.nextRoundAt = NEVER
+  degradations(): readonly Degradation[] {
+    return this.impaired().map((broker) => {
+      const ends = new Set(
+        this.broken()
+          .filter((link) => link.includes(broker))
+          .flat(),
+      )
+      const subject = [...ends]
+        .filter((id) => id !== broker)
+        .sort((a, b) => a - b)
+        .join()
+      return { broker, cause: 'broken-link', subject, figureMs: 0, peersMs: 0, outcome: 'demoted' }
+    })
   }
 
   isBroken(from: NodeId, to: NodeId): boolean {
@@ -130,7 +126,7 @@ export class BrokenLinks {
     return replicas.filter((replica) => this.isActive(replica) && !this.isBroken(replica, leader)).length
   }
 
-  private broken(): readonly (readonly [from: NodeId, to: NodeId])[] {
+  broken(): readonly (readonly [from: NodeId, to: NodeId])[] {
     return [...this.reports].flatMap(([from, targets]) =>
       [...targets.keys()].filter((to) => this.isBroken(from, to)).map((to) => [from, to] as const),
     )

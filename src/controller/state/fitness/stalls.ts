@@ -1,4 +1,6 @@
 import { type Millis, NEVER, type NodeId, type Offset } from '../../../base/units.ts'
+import type { Degradation } from '../../../protocol/degradations.ts'
+import { intMax } from '../../../config/config-key.ts'
 
 /** Stalls that cause no exclusion. One or two pauses happen to sound brokers too. */
 const toleratedStalls = 2
@@ -28,14 +30,7 @@ interface StallHistory {
 
 /**
  * Counts each broker's stalls, and excludes a broker that keeps stalling from ISRs and leadership (decision 0072). A stall is an expired
- * session, or a removal from an ISR for lag.
- *
- *   admitted --a stall beyond the tolerated ones-->    excluded
- *   excluded --another stall-->                        excluded, for twice as long
- *   excluded --runs for the exclusion time, restarts--> admitted
- *
- * An exclusion only delays joining an ISR and ranks the valid candidates of an election. It never makes a replica electable or leaves a
- * partition without a leader, so this state need not be in the log.
+ * session, or a removal from an ISR for lag. Each further stall doubles the exclusion, and a restart ends it.
  */
 export class Stalls {
   private readonly exclusionMaxMs: Millis
@@ -92,8 +87,17 @@ export class Stalls {
     return this.isExcluded(broker) && this.now < (this.histories.get(broker)?.stalledAt ?? 0) + announcementMs
   }
 
-  excluded(): readonly NodeId[] {
-    return [...this.histories.keys()].filter((broker) => this.isExcluded(broker))
+  degradations(): readonly Degradation[] {
+    return [...this.histories]
+      .filter(([broker]) => this.isExcluded(broker))
+      .map(([broker, { exclusionMs }]) => ({
+        broker,
+        cause: 'stalls',
+        subject: '',
+        figureMs: Math.min(exclusionMs, intMax),
+        peersMs: 0,
+        outcome: 'demoted',
+      }))
   }
 
   private record({ id, epoch }: Incarnation, resumedAt: Millis): void {

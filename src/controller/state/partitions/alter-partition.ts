@@ -99,22 +99,33 @@ function alterOne(
 }
 
 /** Whether `avoidBrokenLinks` would undo the whole expansion. A follower with a broken link may still fetch over an old connection. */
-function addsOnlyDisconnected({ links }: ControllerState, partition: PartitionImage, isr: readonly NodeId[], minIsr: number): boolean {
+function addsOnlyDisconnected(
+  { fitness: { links } }: ControllerState,
+  partition: PartitionImage,
+  isr: readonly NodeId[],
+  minIsr: number,
+): boolean {
   const { leader, replicas } = partition
   const isNew = (id: NodeId): boolean => !partition.isr.includes(id)
   return isr.some(isNew) && !connectedIsr(links, { leader, isr, replicas }, minIsr).some(isNew)
 }
 
-/**
- * Leaders apply an exclusion themselves once they know of it. A Kafka leader never does, and a lasting refusal would gain nothing there: it
- * would repeat the proposal, and hold the high watermark for that follower all the same.
- */
-function addsExcludedBroker({ stalls }: ControllerState, { isr }: PartitionImage, proposed: readonly NodeId[], minIsr: number): boolean {
-  return !needsExcludedReplica(isr.length, minIsr) && proposed.some((id) => !isr.includes(id) && stalls.isNewlyExcluded(id))
+function addsExcludedBroker(
+  { fitness }: ControllerState,
+  { isr, leader }: PartitionImage,
+  proposed: readonly NodeId[],
+  minIsr: number,
+): boolean {
+  return !needsExcludedReplica(isr.length, minIsr) && proposed.some((id) => !isr.includes(id) && fitness.refusesToAdd(id, leader))
 }
 
 /** A removed follower counts as stalled only if another follower keeps up. Otherwise the leader may be the cause. */
-function trackLag({ stalls, image }: ControllerState, requester: NodeId, { isr }: PartitionImage, accepted: readonly NodeId[]): void {
+function trackLag(
+  { fitness: { stalls }, image }: ControllerState,
+  requester: NodeId,
+  { isr }: PartitionImage,
+  accepted: readonly NodeId[],
+): void {
   for (const id of accepted) if (!isr.includes(id)) stalls.onJoinedIsr(id)
   if (accepted.length < 2) return
   for (const id of isr) {

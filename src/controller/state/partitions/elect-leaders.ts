@@ -87,7 +87,7 @@ export function rebalanceLeaders(state: ControllerState, now: Millis, out: Recor
     if (out.size >= electionsPerRoundMax) return true
     const topic = state.image.topics.byId(topicId)
     const preferred = topic?.partitions[partition]?.replicas[0] ?? NO_NODE
-    if (topic !== undefined && state.links.isQuiet(now, preferred)) elect(state, topic, partition, 'preferred', out)
+    if (topic !== undefined && state.fitness.links.isQuiet(now, preferred)) elect(state, topic, partition, 'preferred', out)
   }
   return false
 }

@@ -62,7 +62,11 @@ export class MaintenanceDrain {
 }
 
 /** Ranks the preferred replica first, which saves a later election, and then the brokers with the fewest leaderships. */
-function successorOf({ isr, replicas }: PartitionImage, context: ChangeContext, leaderships: (id: NodeId) => number): NodeId | undefined {
+export function successorOf(
+  { isr, replicas }: PartitionImage,
+  context: ChangeContext,
+  leaderships: (id: NodeId) => number,
+): NodeId | undefined {
   const order = (a: NodeId, b: NodeId): number =>
     Number(context.isExcluded(a)) - Number(context.isExcluded(b)) ||
     Number(b === replicas[0]) - Number(a === replicas[0]) ||

@@ -44,7 +44,7 @@ export interface ChangeContext {
   readonly metadataVersion: number
   /** Whether a broker is allowed to lead. */
   readonly isActive: (broker: NodeId) => boolean
-  /** Whether a broker has stalled repeatedly. It is then the last candidate of an election. */
+  /** Whether a broker is slow or has stalled repeatedly. It is then the last candidate of an election. */
   readonly isExcluded: (broker: NodeId) => boolean
   readonly isInMaintenance: (broker: NodeId) => boolean
   /** Whether the directory of the broker's replica is online. False after the disk was replaced. */

@@ -51,7 +51,7 @@ export class Round {
     this.input = input
     this.topology = { hostOf: (id) => hosts.get(id) ?? id, rackOf: (id) => image.brokers.byId(id)?.rack }
     this.targets = usableBrokers(image.brokers.all())
-      .filter(({ id, fenced }) => !fenced && !isInMaintenance(image, id) && !state.stalls.isExcluded(id))
+      .filter(({ id, fenced }) => !fenced && !isInMaintenance(image, id) && !state.fitness.isExcluded(id))
       .map((it) => it.id)
       .filter((id) => reports.directoriesOf(id).length > 0)
     for (const topic of image.topics.all()) for (const partition of topic.partitions) if (partition !== undefined) this.add(partition)
@@ -86,7 +86,9 @@ export class Round {
 
   canCopy(partition: PartitionImage, to: NodeId): boolean {
     const { state, cancellations } = this.input
-    return !partition.replicas.includes(to) && !state.links.isBroken(to, partition.leader) && !cancellations.hasFailed(partition, to)
+    return (
+      !partition.replicas.includes(to) && !state.fitness.links.isBroken(to, partition.leader) && !cancellations.hasFailed(partition, to)
+    )
   }
 
   /** Returns false if the move must wait for a later wave. */

@@ -278,7 +278,7 @@ export function addPartition(
   { replicas, isr: active, leaderEpoch }: NewPartition,
   out: RecordBatch,
 ): void {
-  const isr = active.filter((broker) => !state.stalls.isExcluded(broker))
+  const isr = active.filter((broker) => !state.fitness.isExcluded(broker))
   for (const broker of active) if (!isr.includes(broker) && needsExcludedReplica(isr.length, minIsr)) isr.push(broker)
   const isEligible = leaderEpoch === undefined && isElrEnabled(state) && isr.length < Math.min(minIsr, replicas.length)
   out.add('partition', {

@@ -19,7 +19,7 @@ test('three consecutive slow probes mark a disk slow, and three much faster ones
 })
 
 async function cluster(seed: number, configs: Readonly<Record<string, string>>) {
-  const world = new ClusterWorld(3, seed)
+  const world = new ClusterWorld(3, seed, { 'odradek.broker.demotion.enable': 'false' })
   await world.startAll()
   await createTopic(world, 't', 3, { 'min.insync.replicas': '2', ...configs })
   const client = world.client()

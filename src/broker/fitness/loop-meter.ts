@@ -1,0 +1,59 @@
+import type { Ports, ThreadTimes } from '../../base/ports.ts'
+import type { Millis } from '../../base/units.ts'
+import type { LatencyReport } from '../../protocol/latency-report.ts'
+import { SampleSeries } from './sample-series.ts'
+
+/** A millisecond of CPU time explains this many of delay. A process that gets a third of a core is busy, not starved. */
+const delayPerCpuMs = 3
+const spinMs: Millis = 40
+const noTimes: ThreadTimes = { cpuMs: 0, diskMs: 0 }
+
+/** Measures the delay of the event loop from the lateness of a timer, and how much of it is a wait for CPU time. */
+export class LoopMeter {
+  private readonly ports: Pick<Ports, 'clock' | 'thread'>
+  private readonly delays = new SampleSeries()
+  private readonly cpuWaits = new SampleSeries()
+  private readonly cores = new SampleSeries()
+  private period: { readonly times: ThreadTimes; elapsedMs: Millis; lateMs: Millis; weightedLateness: number }
+
+  constructor(ports: Pick<Ports, 'clock' | 'thread'>) {
+    this.ports = ports
+    this.period = this.newPeriod()
+  }
+
+  onTick(intervalMs: Millis, lateMs: Millis): void {
+    this.period.elapsedMs += intervalMs + lateMs
+    this.period.lateMs += lateMs
+    // More requests arrive during a long stall than during a short one.
+    this.period.weightedLateness += lateMs * (intervalMs + lateMs)
+  }
+
+  /** A broker without load stays below any CPU limit, so a demoted one needs `isProbing` to find out whether the limit is still there. */
+  endPeriod(now: Millis, isProbing: boolean): Pick<LatencyReport, 'loopDelayMs' | 'cpuWaitMs' | 'cpuCores'> {
+    const { times, elapsedMs, lateMs, weightedLateness } = this.period
+    const { cpuMs, diskMs } = this.times()
+    const delayMs = weightedLateness / elapsedMs
+    const unexplainedMs = lateMs - delayPerCpuMs * (cpuMs - times.cpuMs) - (diskMs - times.diskMs)
+    this.delays.add(delayMs)
+    this.cpuWaits.add(Math.max(unexplainedMs > 0 ? (delayMs * unexplainedMs) / lateMs : 0, isProbing ? this.probe() : 0))
+    this.cores.add((cpuMs - times.cpuMs) / elapsedMs)
+    this.cores.endPeriod(now)
+    this.period = this.newPeriod()
+    return { loopDelayMs: this.delays.endPeriod(now), cpuWaitMs: this.cpuWaits.endPeriod(now), cpuCores: this.cores.mean }
+  }
+
+  private probe(): Millis {
+    const { clock, thread } = this.ports
+    const [startedAt, before] = [clock.mono(), this.times()]
+    thread?.spin(spinMs)
+    return clock.mono() - startedAt - delayPerCpuMs * (this.times().cpuMs - before.cpuMs)
+  }
+
+  private times(): ThreadTimes {
+    return this.ports.thread?.times() ?? noTimes
+  }
+
+  private newPeriod(): LoopMeter['period'] {
+    return { times: this.times(), elapsedMs: 0, lateMs: 0, weightedLateness: 0 }
+  }
+}
