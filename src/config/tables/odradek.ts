@@ -146,7 +146,7 @@ export const odradekRows: readonly ConfigKey[] = [
     valid: atLeast(0),
     does:
       'Maximum time for which the controller keeps a broker that stalls repeatedly out of ISRs and leadership. The time is 5 s after the third ' +
-      'recent stall, and doubles with each further one. 0 disables the exclusion.',
+      'recent stall, and doubles with each further one. 0 disables the exclusion. It also limits how long a broker that was slow repeatedly must be sound before it returns.',
   }),
   long('odradek.broker.hang.timeout.ms', 2000, 'low', {
     valid: atLeast(0),

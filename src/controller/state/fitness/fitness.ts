@@ -67,6 +67,7 @@ export class Fitness {
     this.stalls = new Stalls(stallExclusionMaxMs, (broker, forMs) => observer?.onBrokerExcluded(broker, forMs))
     this.links = new BrokenLinks((broker) => state().image.brokers.isActive(broker))
     this.slow = new SlowBrokers({
+      probationMsMax: stallExclusionMaxMs,
       epochOf: (broker) => state().image.brokers.byId(broker)?.epoch,
       isNeeded: (broker) => state().index.inIsrCount(broker) > 0 && demote(state(), broker).next().done === true,
     })

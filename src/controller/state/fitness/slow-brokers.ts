@@ -6,7 +6,6 @@ import { findSlowness, hasRecovered } from './compare-with-peers.ts'
 const reportAgeMsMax: Millis = 4_000
 /** A slow broker's samples must be good for this long. Each relapse multiplies the time, because the fault may show only under load. */
 const probationMsMin: Millis = 5_000
-const probationMsMax: Millis = 900_000
 const relapseFactor = 6
 const relapseWindowMs: Millis = 600_000
 
@@ -24,6 +23,8 @@ interface Incarnation {
 }
 
 export interface SlowBrokersDeps {
+  /** `odradek.broker.stall.exclusion.max.ms` */
+  readonly probationMsMax: Millis
   /** Undefined for a broker that is not registered. */
   epochOf(broker: NodeId): Offset | undefined
   /** Whether no partition could do without the broker. */
@@ -86,8 +87,8 @@ export class SlowBrokers {
   private becomeSlow(now: Millis, broker: Incarnation, degradation: Degradation): void {
     const { recovery } = broker
     const isRelapse = recovery !== null && now - recovery.at < relapseWindowMs
-    const probationMs = isRelapse ? Math.min(probationMsMax, recovery.probationMs * relapseFactor) : probationMsMin
-    broker.slowness = { degradation, probationMs, goodSince: NEVER }
+    const probationMs = isRelapse ? Math.min(this.deps.probationMsMax, recovery.probationMs * relapseFactor) : 0
+    broker.slowness = { degradation, probationMs: Math.max(probationMsMin, probationMs), goodSince: NEVER }
     this.slow.add(degradation.broker)
   }
 
