@@ -9,6 +9,7 @@
 //   … --quorum zookeeper                                             use a simulated ZooKeeper ensemble, and inject faults into it too
 //   … --workload share                                               run a share group in place of the other groups and the transactions
 //   … --workload partial                                             run default clients through one lasting partial network fault
+//   … --workload slow                                                run default clients on slow disks, links or CPUs, and fail a node
 //   … --workload repair                                              lose brokers for good, with replica repair and balancing on
 //   … --workload mirroring                                           run two clusters through mirroring, switches and failbacks
 //   … --workload tiered-storage                                      tier a topic to a faulty store, and restore it into a new cluster
@@ -43,8 +44,8 @@ if (quorum !== 'kraft' && quorum !== 'zookeeper') {
   process.stderr.write('--quorum takes kraft or zookeeper\n')
   process.exit(64)
 }
-if (!['mixed', 'share', 'partial', 'repair', ...scenarioWorkloads].includes(workload)) {
-  process.stderr.write('--workload takes mixed, share, partial, repair, mirroring, tiered-storage or restores\n')
+if (!['mixed', 'share', 'partial', 'slow', 'repair', ...scenarioWorkloads].includes(workload)) {
+  process.stderr.write('--workload takes mixed, share, partial, slow, repair, mirroring, tiered-storage or restores\n')
   process.exit(64)
 }
 if (scenarioWorkloads.includes(workload) && values.shrink) {

@@ -51,6 +51,8 @@ const ballastBytes = 128 * 1024
 /** One incarnation of a node's process, from its start to its exit. */
 export interface NodeIncarnation {
   readonly process: SimulatedProcess
+  /** Both are the process itself, unless the world `hasThreads`. */
+  readonly threads: Readonly<Record<'broker' | 'controller', SimulatedProcess>>
   /** Never started on a node that is only a controller. */
   readonly broker: BrokerNode
   /** Never started on a node that is only a broker. */
@@ -120,6 +122,8 @@ export interface ClusterWorldOptions {
   readonly controllers?: number
   /** With KRaft, the `controllers` run no broker. */
   readonly hasSeparateRoles?: boolean
+  /** The broker and the controller of a node can block separately, as in production. */
+  readonly hasThreads?: boolean
   /** Brokers reach each other through a second listener. Default: they share the listener of the clients. */
   readonly hasInternalListener?: boolean
 }
@@ -295,21 +299,24 @@ export class ClusterWorld {
       return delay === 0 ? Promise.resolve() : new Promise((resolve) => void process.after(delay, resolve))
     }
     const { descriptorLimit } = this.options
+    const threads = { broker: this.threadOf(process), controller: this.threadOf(process) }
     const ports: Ports = {
-      ...process.ports({ disk: node.disk, entropy: this.entropy(), log: this.logOf(id) }),
+      ...threads.broker.ports({ disk: node.disk, entropy: this.entropy(), log: this.logOf(id) }),
       ...(descriptorLimit === undefined ? {} : { connectionBudget: DescriptorBudget.create(() => descriptorLimit) }),
       openObjectStore: ({ url }) => Promise.resolve(this.bucket.open(ports.clock, id, url)),
     }
+    const controllerPorts = threads.controller.ports(ports)
     const { zookeeper } = node.config
     const metadataPerSlice = this.options.brokerMetadataPerSlice ?? this.options.metadataPerSlice
     const incarnation: NodeIncarnation = {
       process,
-      controller: new ControllerNode(ports, {
+      threads,
+      controller: new ControllerNode(controllerPorts, {
         config: node.config,
         identity: this.identityOf(node),
         rules: configRules(node.config.staticConfig),
         ...(this.options.metadataPerSlice === undefined ? {} : { recordsPerSlice: this.options.metadataPerSlice }),
-        ...(zookeeper === null ? {} : { quorum: quorumFor(ports, node.config, zookeeper, this.clusterId) }),
+        ...(zookeeper === null ? {} : { quorum: quorumFor(controllerPorts, node.config, zookeeper, this.clusterId) }),
       }),
       broker: new BrokerNode(ports, node.config, {
         onFatal: (reason) => (incarnation.failure ??= reason),
@@ -341,6 +348,10 @@ export class ClusterWorld {
       (error: unknown) => (incarnation.failure ??= reasonOf(error)),
     )
     return incarnation
+  }
+
+  private threadOf(process: SimulatedProcess): SimulatedProcess {
+    return this.options.hasThreads === true ? new SimulatedProcess({ clock: process, network: process }) : process
   }
 
   private identityOf({ disk, config }: WorldNode) {

@@ -14,11 +14,13 @@ export interface LinkState {
   readonly delayMs: Millis
   /** Maximum extra delay, drawn at random for each write. */
   readonly jitterMs: Millis
+  /** The probability that a write is lost. TCP retransmits it, and later writes wait for it. */
+  readonly lossProbability: number
   /** The bandwidth; Infinity if unlimited. */
   readonly bytesPerMs: number
 }
 
-export const defaultLink: LinkState = { blocked: false, refusesNew: false, delayMs: 0, jitterMs: 0, bytesPerMs: Infinity }
+export const defaultLink: LinkState = { blocked: false, refusesNew: false, delayMs: 0, jitterMs: 0, lossProbability: 0, bytesPerMs: Infinity }
 
 interface Link {
   state: LinkState
@@ -29,6 +31,9 @@ interface Link {
 
 /** TCP retransmits within this time after a link is restored, however long it was blocked. */
 const retryMsMax: Millis = 3_000
+
+/** Linux's TCP_RTO_MIN. The timeout doubles with each loss of the same data. */
+const retransmitMsMin: Millis = 200
 
 /** The state of all directed links. */
 export class NetworkLinks {
@@ -78,9 +83,11 @@ export class NetworkLinks {
 
   /** The transfer time of `bytes`, in addition to the network's latency. */
   delayOf(from: Place, to: Place, bytes: number): Millis {
-    const { delayMs, jitterMs, bytesPerMs } = this.stateOf(from, to)
+    const { delayMs, jitterMs, lossProbability, bytesPerMs } = this.stateOf(from, to)
     const jitter = jitterMs === 0 ? 0 : this.prng.fraction() * jitterMs
-    return delayMs + jitter + bytes / bytesPerMs
+    let losses = 0
+    if (lossProbability > 0) while (this.prng.chance(lossProbability)) losses += 1
+    return delayMs + jitter + (2 ** losses - 1) * retransmitMsMin + bytes / bytesPerMs
   }
 }
 

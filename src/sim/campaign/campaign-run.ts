@@ -20,6 +20,7 @@ import { Nodes } from './nodes.ts'
 import { type CampaignOptions, hasSilentFaults } from './options.ts'
 import { DataLossPolicy } from './data-loss-policy.ts'
 import { placesOf, Workload } from './clients/workload.ts'
+import { TopicClients } from './partial/partition-clients.ts'
 import { PartialFaultWorkload } from './partial/workload.ts'
 import { laggingNodes, dispensable, obstacles } from './progress.ts'
 import { drain } from './clients/reader.ts'
@@ -29,6 +30,7 @@ import { RepairWorkload } from './repair/workload.ts'
 import { ReplicaChecker } from './replica-checker.ts'
 import { shareProperties } from './share/options.ts'
 import { sharePlacesOf, ShareWorkload } from './share/workload.ts'
+import { SlowFaultWorkload } from './slow/workload.ts'
 import { transactionPlacesOf, TransactionWorkload } from './transactions/workload.ts'
 import { EventLog } from './event-log.ts'
 import { NetworkFaults } from './network-faults.ts'
@@ -89,7 +91,10 @@ export class CampaignRun {
   private readonly workload: Workload
   private readonly transactions: TransactionWorkload | null
   private readonly share: ShareWorkload | null
-  private readonly partial: PartialFaultWorkload | null
+  private readonly partial: PartialFaultWorkload | null = null
+  private readonly slow: SlowFaultWorkload | null = null
+  /** The clients of a run with a lasting fault. */
+  private readonly defaultClients: TopicClients | null = null
   private readonly repair: RepairWorkload | null
   private uncaught: Error | null = null
   private nextCheckAt = 0
@@ -116,13 +121,19 @@ export class CampaignRun {
     this.transactions = options.transactions === null ? null : new TransactionWorkload(options.transactions, this.context, corruption)
     this.share = options.share === null ? null : new ShareWorkload(options.share, this.context, options.replicationFactor)
     const pass = (ms: Millis): Promise<void> => this.pass(ms)
-    this.partial = options.partial === null ? null : new PartialFaultWorkload(options.partial, this.context, pass)
+    if (options.partial !== null) {
+this.defaultClients = new TopicClients(this.context)
+this.partial = new PartialFaultWorkload(options.partial, this.context, this.defaultClients, pass)
+} else if (options.slow !== null) {
+this.defaultClients = new TopicClients(this.context)
+this.slow = new SlowFaultWorkload(options.slow, this.context, this.defaultClients, { world, networkFaults, nodes, prng, pass })
+}
     const repairDeps = { world, nodes, eventLog, prng, faults: this.faults, pass }
     this.repair = options.repair === null ? null : new RepairWorkload(options.repair, options, repairDeps)
   }
 
   private get acknowledged(): number {
-    return (this.partial ?? this.workload).acknowledged
+    return (this.defaultClients ?? this.workload).acknowledged
   }
 
   private createWorld(): ClusterWorld {
@@ -142,7 +153,8 @@ export class CampaignRun {
       metadataPerSlice: options.longAppendBytes < 1_000_000 ? 1 : 200,
       // With the controller's larger slices, this fills the brokers' assignment queues.
       brokerMetadataPerSlice: 1,
-      controllers: options.partial?.controllers ?? options.nodes,
+      controllers: (options.partial ?? options.slow)?.controllers ?? options.nodes,
+hasThreads: options.slow !== null,
       hasInternalListener: options.partial?.hasInternalListener ?? false,
       ...quorumSettings,
     })
@@ -157,6 +169,7 @@ export class CampaignRun {
   /** The data-loss policy leaves a complete leader, so only a corrupt replica has reason to be set aside. */
   private onLine(line: LogLine): void {
     this.eventLog.onLine(line)
+    this.slow?.onLine(line)
     this.uncaught ??= falseAlarmIn(line, { hasOlderMetadata: false, hasEndangeredRecords: this.corruption.wasCorrupted(line.node) })
   }
 
@@ -177,7 +190,7 @@ export class CampaignRun {
     this.eventLog.record('campaign', `${options.nodes} nodes are serving; faults begin`)
     this.workload.start()
     this.transactions?.start()
-    await (this.partial?.runFault(options.faultsMs) ?? this.repair?.runOutages() ?? this.faultsPhase())
+    await ((this.partial ?? this.slow)?.runFault(options.faultsMs) ?? this.repair?.runOutages() ?? this.faultsPhase())
     await this.healPhase()
     await this.quietPhase()
     return this.report()
@@ -202,7 +215,7 @@ export class CampaignRun {
       digest: this.digest.text,
       simulatedMs: clock.mono(),
       events: clock.events,
-      faults: this.partial === null ? this.faults.counts : new Map([['partial', 1]]),
+      faults: this.defaultClients === null ? this.faults.counts : new Map([[this.options.slow?.part ?? 'partial', 1]]),
       acknowledged: this.acknowledged,
       commits: this.transactions?.commits ?? 0,
       moves: this.repair?.checker.completedMoves ?? 0,
@@ -237,8 +250,8 @@ export class CampaignRun {
   /** Advances time, ends expired faults and handles processes that have exited. */
   private async passUntil(time: Millis): Promise<void> {
     const { clock } = this.world
-    // With a partial fault, no process restarts and no scheduled fault ends.
-    const stepMs = this.partial === null ? tickMs : checkIntervalMs
+    // With a lasting fault, no process exits and no scheduled fault ends.
+    const stepMs = this.defaultClients === null ? tickMs : checkIntervalMs
     while (clock.mono() < time) {
       await clock.advance(Math.min(stepMs, time - clock.mono()))
       if (this.uncaught !== null) throw this.uncaught
@@ -310,7 +323,7 @@ export class CampaignRun {
         ...(awaitsScrubber ? this.corruption.describe() : []),
         ...silence,
         ...this.workload.obstacles(),
-        ...(this.partial?.stalledSince(begin) ?? []),
+        ...(this.defaultClients?.stalledSince(begin) ?? []),
         ...(stalledTransactions?.() ?? []),
       ]
     })
@@ -336,7 +349,7 @@ export class CampaignRun {
 
   private async quietPhase(): Promise<void> {
     const { world } = this
-    await world.run(Promise.all([this.workload.stop(), this.transactions?.stop(), this.partial?.stop()]), quietMsMax)
+    await world.run(Promise.all([this.workload.stop(), this.transactions?.stop(), this.defaultClients?.stop()]), quietMsMax)
     // A disconnected follower stays in the ISR for a long time, so the cluster can look healthy before TCP has retransmitted.
     await this.passUntil(world.network.links.passableAt(world.clock.mono()) + 1_500)
     await world.run(drain(this.context, 'drain'), quietMsMax + drainMsPerRecord * this.acknowledged)

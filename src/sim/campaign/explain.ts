@@ -3,12 +3,14 @@ import type { CampaignOptions } from './options.ts'
 import type { PartialFaultOptions } from './partial/options.ts'
 import type { RepairOptions } from './repair/options.ts'
 import type { ShareOptions } from './share/options.ts'
+import type { SlowFaultOptions } from './slow/options.ts'
 import type { TransactionOptions } from './transactions/options.ts'
 
 /** Describes a run for a reader who is new to timelines. */
 export function explainOptions(options: CampaignOptions): string {
-  const { ensemble, transactions, share, partial, repair } = options
+  const { ensemble, transactions, share, partial, slow, repair } = options
   if (partial !== null) return [describePartialFault(options, partial), describeEnvironment(options), howToRead].join('\n')
+  if (slow !== null) return [describeSlowFault(options, slow), describeEnvironment(options), howToRead].join('\n')
   const quorumSettings = ensemble === null ? [] : [describeZooKeeper(ensemble)]
   return [
     describeCluster(options),
@@ -94,6 +96,13 @@ function describePartialFault(
   return (
     `The cluster: ${nodes} brokers, of which ${controllers} are controllers. Each partition has ${replicationFactor} replicas, ` +
     `min.insync.replicas=${minIsr}, and a producer and a consumer with default settings. One network fault lasts at least ${faultsMs / 1000} s.`
+  )
+}
+
+function describeSlowFault({ nodes }: CampaignOptions, { controllers, part, slowNodes, delayMs }: SlowFaultOptions): string {
+  return (
+    `The cluster: ${nodes} brokers, of which ${controllers} are controllers. Each partition has a producer and a consumer with default ` +
+    `settings. One slow fault (${part}) delays ${countOf(slowNodes, 'node')} by up to ${delayMs} ms at a time.`
   )
 }
 

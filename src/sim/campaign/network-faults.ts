@@ -38,16 +38,17 @@ export class NetworkFaults {
   }
 
   private stateOf(from: Place, to: Place): LinkState {
-    let { blocked, refusesNew, delayMs, jitterMs, bytesPerMs } = this.plain
+    let { blocked, refusesNew, delayMs, jitterMs, lossProbability, bytesPerMs } = this.plain
     for (const link of [...this.faults].flat()) {
       if (link.from !== from || link.to !== to) continue
       blocked ||= link.blocked === true
       refusesNew ||= link.refusesNew === true
       delayMs += link.delayMs ?? 0
       jitterMs += link.jitterMs ?? 0
+      lossProbability = Math.max(lossProbability, link.lossProbability ?? 0)
       bytesPerMs = Math.min(bytesPerMs, link.bytesPerMs ?? Infinity)
     }
-    return { blocked, refusesNew, delayMs, jitterMs, bytesPerMs }
+    return { blocked, refusesNew, delayMs, jitterMs, lossProbability, bytesPerMs }
   }
 }
 

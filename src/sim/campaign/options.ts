@@ -5,6 +5,7 @@ import { durableFaultKinds, faultKinds, type FaultKind, silentFaultKinds } from 
 import { type PartialFaultOptions, partialWorkloadOf } from './partial/options.ts'
 import { type RepairOptions, repairWorkloadOf } from './repair/options.ts'
 import { drawShare, type ShareOptions } from './share/options.ts'
+import { type SlowFaultOptions, slowWorkloadOf } from './slow/options.ts'
 import { drawTransactions, type TransactionOptions } from './transactions/options.ts'
 
 /** The cluster, clients and fault kinds of one run. */
@@ -59,6 +60,8 @@ export interface CampaignOptions {
   readonly share: ShareOptions | null
   /** One lasting fault that replaces the fault schedule; null in other runs. */
   readonly partial: PartialFaultOptions | null
+  /** One lasting slow fault that replaces the fault schedule; null in other runs. */
+  readonly slow: SlowFaultOptions | null
   /** Broker outages that replace the fault schedule; null in a run without replica repair. */
   readonly repair: RepairOptions | null
   /** The ZooKeeper ensemble; null in KRaft mode. */
@@ -69,7 +72,7 @@ export interface CampaignOptions {
 export type OptionOverrides = Partial<Omit<CampaignOptions, 'seed'>> & {
   readonly quorum?: 'kraft' | 'zookeeper'
   /** README.md describes each workload. */
-  readonly workload?: 'mixed' | 'share' | 'partial' | 'repair'
+  readonly workload?: 'mixed' | 'share' | 'partial' | 'slow' | 'repair'
 }
 
 /** Draws only fault kinds that the guarantees cover. Other combinations must be requested through `faults`. */
@@ -108,10 +111,12 @@ export function drawOptions(seed: number, { quorum = 'kraft', workload = 'mixed'
     transactions: drawTransactions(seed),
     share: null,
     partial: null,
+    slow: null,
     repair: null,
     ensemble: quorum === 'kraft' ? null : drawEnsemble(seed),
   }
   if (workload === 'partial') return { ...drawn, ...partialWorkloadOf(drawn), ...overrides }
+  if (workload === 'slow') return { ...drawn, ...slowWorkloadOf(drawn), ...overrides }
   if (workload === 'repair') return { ...drawn, ...repairWorkloadOf(drawn), ...overrides }
   const merged = { ...drawn, ...(workload === 'share' ? shareWorkloadOf(drawn) : {}), ...overrides }
   if (overrides.faults !== undefined) return merged
@@ -150,14 +155,15 @@ export function hasSilentFaults({ faults }: CampaignOptions): boolean {
 }
 
 export function describeOptions(options: CampaignOptions): string {
-  const { clockRates, faults, ensemble, transactions, share, partial, repair, ...rest } = options
+  const { clockRates, faults, ensemble, transactions, share, partial, slow, repair, ...rest } = options
   const plain = describeFields(rest)
   const rates = [...clockRates].map(([id, rate]) => `${id}: ${rate.toFixed(4)}`).join(', ')
   const quorumSettings = ensemble === null ? [] : [`ensemble (${describeEnsemble(ensemble)})`]
   const transactional = `transactions (${transactions === null ? 'none' : describeFields(transactions)})`
   const shareGroup = share === null ? [] : [`share group (${describeFields(share)})`]
   const repairSettings = repair === null ? [] : [`repair (${describeFields(repair)})`]
-  const faultList = partial === null ? `faults ${faults.join(' ')}` : `partial fault (${describeFields(partial)})`
+  const lasting = partial ?? slow
+  const faultList = lasting === null ? `faults ${faults.join(' ')}` : `lasting fault (${describeFields(lasting)})`
   return [plain, transactional, ...shareGroup, ...repairSettings, `clocks (${rates})`, faultList, ...quorumSettings].join(', ')
 }
 

@@ -9,7 +9,7 @@ const shortestMs = 20
 
 /** Draws the fault schedule of a run, in time order. */
 export function drawPlan(options: CampaignOptions): readonly PlannedFault[] {
-  if (options.partial !== null || options.repair !== null) return []
+  if (options.partial !== null || options.slow !== null || options.repair !== null) return []
   const plan = drawNodesPlan(options)
   return options.ensemble === null
     ? plan

@@ -69,6 +69,8 @@ export class ModelEnsemble implements LeaderSide {
   readonly settings: ServerSettings
   /** Starts as `ModelOptions.lagMsMax`; a test may change it. */
   lagMsMax: Millis
+  /** The time of one fsync of the transaction log. The later requests of a session, including its pings, wait for its write. */
+  syncMs: () => Millis = () => 0
   private readonly clock: Clock
   private readonly network: MemoryNetwork
   private readonly options: ModelOptions
@@ -354,7 +356,7 @@ export class ModelEnsemble implements LeaderSide {
   private hold(proposal: Proposal): void {
     if (this.commits === null) return
     this.proposals.push(proposal)
-    this.commits.send(this.delay() * 2, () => {
+    this.commits.send(this.delay() * 2 + this.syncMs(), () => {
       this.proposals.shift()
       this.commit(proposal)
     })

@@ -1,4 +1,4 @@
-import { type Millis, partitionName } from '../../../base/units.ts'
+import { type Millis, type NodeId, partitionName } from '../../../base/units.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { buildBatch } from '../../../protocol/records/batch-builder.ts'
 import { recordsIn } from '../../cluster-requests.ts'
@@ -30,6 +30,10 @@ export class PartitionClients {
     this.key = partitionName(context.topic, partition)
     this.producer = new DefaultClient(`producer of ${this.key}`, partition, context)
     this.consumer = new DefaultClient(`consumer of ${this.key}`, partition, context)
+  }
+
+  get places(): readonly string[] {
+    return [this.producer.name, this.consumer.name]
   }
 
   async run(): Promise<void> {
@@ -91,5 +95,40 @@ export class PartitionClients {
       fetchOffset = last.offset + 1
       this.consumedAt = world.clock.mono()
     }
+  }
+}
+
+/** The default clients of all partitions. */
+export class TopicClients {
+  readonly partitions: readonly PartitionClients[]
+  private readonly context: ClientContext
+  private running: Promise<unknown> = Promise.resolve()
+
+  constructor(context: ClientContext) {
+    this.context = context
+    this.partitions = Array.from({ length: context.partitions }, (_unused, partition) => new PartitionClients(partition, context))
+  }
+
+  get acknowledged(): number {
+    return this.partitions.reduce((sum, it) => sum + it.acknowledged, 0)
+  }
+
+  stalledSince(time: Millis): readonly string[] {
+    return this.partitions.flatMap((it) => it.stalledSince(time))
+  }
+
+  start(): void {
+    this.running = Promise.all(this.partitions.map((it) => it.run()))
+  }
+
+  /** Rejects the clients' connections to a broker. Returns a function that admits them again. */
+  rejectAt(id: NodeId): () => void {
+    const { world } = this.context
+    return world.network.reject(this.partitions.flatMap((it) => it.places), world.endpoint(id).port)
+  }
+
+  async stop(): Promise<void> {
+    for (const client of this.partitions) client.stop()
+    await this.running
   }
 }

@@ -4,7 +4,7 @@ import { type ClientContext, prngFor } from '../clients/client.ts'
 import { committedImage, partitionsOf } from '../progress.ts'
 import { describeRule, type PartialFault, partialFaultAt } from './fault.ts'
 import type { PartialFaultOptions } from './options.ts'
-import { PartitionClients } from './partition-clients.ts'
+import type { PartitionClients, TopicClients } from './partition-clients.ts'
 
 const outageMsMax: Millis = 10_000
 const checkIntervalMs: Millis = 100
@@ -18,30 +18,21 @@ export class PartialFaultWorkload {
   private readonly options: PartialFaultOptions
   private readonly context: ClientContext
   private readonly pass: (ms: Millis) => Promise<void>
-  private readonly clients: readonly PartitionClients[]
-  private running: Promise<unknown> = Promise.resolve()
+  private readonly clients: TopicClients
 
   /** `pass` advances time and runs the safety checkers. */
-  constructor(options: PartialFaultOptions, context: ClientContext, pass: (ms: Millis) => Promise<void>) {
+  constructor(options: PartialFaultOptions, context: ClientContext, clients: TopicClients, pass: (ms: Millis) => Promise<void>) {
     this.options = options
     this.context = context
     this.pass = pass
-    this.clients = Array.from({ length: context.partitions }, (_unused, partition) => new PartitionClients(partition, context))
-  }
-
-  get acknowledged(): number {
-    return this.clients.reduce((sum, it) => sum + it.acknowledged, 0)
-  }
-
-  stalledSince(time: Millis): readonly string[] {
-    return this.clients.flatMap((it) => it.stalledSince(time))
+    this.clients = clients
   }
 
   /** Starts the clients, and keeps the fault for at least `faultMs` of load. @throws Violation */
   async runFault(faultMs: Millis): Promise<void> {
     const { world, eventLog, topic, seed } = this.context
     const prng = prngFor(seed, 'partial fault')
-    this.running = Promise.all(this.clients.map((it) => it.run()))
+    this.clients.start()
     await this.pass(prng.between(1_000, 2_000))
     const controller = world.activeController()
     checkRule(controller !== null, 'LIVE-2', () => 'there is no active controller before the fault')
@@ -49,15 +40,10 @@ export class PartialFaultWorkload {
     eventLog.record('campaign', this.leadership())
     for (const rule of fault.rules) eventLog.record('fault', describeRule(rule))
     const removals = fault.rules.map((rule) => world.network.addRule(rule))
-    for (const client of this.clients) client.idleUntil = world.clock.mono() + this.options.idleMs
+    for (const client of this.clients.partitions) client.idleUntil = world.clock.mono() + this.options.idleMs
     await this.pass(this.options.idleMs)
     await this.checkLiveness(fault, faultMs)
     for (const remove of removals) remove()
-  }
-
-  async stop(): Promise<void> {
-    for (const client of this.clients) client.stop()
-    await this.running
   }
 
   private async checkLiveness({ majorities }: PartialFault, faultMs: Millis): Promise<void> {
@@ -72,7 +58,7 @@ export class PartialFaultWorkload {
       const since = clock.mono() - outageMsMax
       const current = this.leadership()
       checkRule(hasProgressSince(since), 'LIVE-1', () =>
-        [`no progress for ${outageMsMax / 1000} s; ${current}`, ...this.stalledSince(since)].join('\n  '),
+        [`no progress for ${outageMsMax / 1000} s; ${current}`, ...this.clients.stalledSince(since)].join('\n  '),
       )
       checkRule(current === settled, 'LIVE-2', () => `leadership still moves\n  from ${settled}\n  to ${current}`)
       await this.pass(checkIntervalMs)
@@ -81,7 +67,7 @@ export class PartialFaultWorkload {
 
   private clientsServedBy(majority: readonly NodeId[]): readonly PartitionClients[] {
     const { world, topic } = this.context
-    return this.clients.filter(({ partition }) => {
+    return this.clients.partitions.filter(({ partition }) => {
       const replicas = world.partition(topic, partition)?.replicas ?? []
       return replicas.filter((id) => majority.includes(id)).length >= this.options.minIsr
     })

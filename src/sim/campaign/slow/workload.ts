@@ -1,0 +1,116 @@
+import type { Millis, NodeId } from '../../../base/units.ts'
+import type { LogLine } from '../../cluster-world.ts'
+import { checkRule } from '../../violation.ts'
+import type { ClientContext } from '../clients/client.ts'
+import type { Nodes } from '../nodes.ts'
+import type { TopicClients } from '../partial/partition-clients.ts'
+import { beginSlowFault, type SlowFaultDeps } from './fault.ts'
+import type { SlowFaultOptions, SlowPart } from './options.ts'
+
+export interface SlowWorkloadDeps extends SlowFaultDeps {
+  readonly nodes: Nodes
+  /** Advances time and runs the safety checkers. */
+  readonly pass: (ms: Millis) => Promise<void>
+}
+
+/** A recovery may take this long, plus a number of delays. A link or a CPU delays every message, and a disk only the writes. */
+const outageMsMax: Millis = 10_000
+const delaysPerOutage: Readonly<Record<SlowPart, number>> = { metadataDisk: 20, disk: 30, link: 60, loss: 60, cpu: 40 }
+/** The shortest time without elections and fencings that counts as stable. */
+const stableMsMin: Millis = 6_000
+const checkIntervalMs: Millis = 250
+
+/**
+ * Runs default clients through one lasting slow fault, in which a node may fail and restart. While the fault lasts, it checks:
+ * - LIVE-3: on no partition do writes or reads pause for longer than the limit of a recovery.
+ * - LIVE-4: within twice that limit after each step, the cluster is stable. It has a controller, elects none, fences no broker, and
+ *   serves every partition. A restarted node has started.
+ */
+export class SlowFaultWorkload {
+  private readonly options: SlowFaultOptions
+  private readonly context: ClientContext
+  private readonly clients: TopicClients
+  private readonly deps: SlowWorkloadDeps
+  private lastChange: Pick<LogLine, 'at' | 'message'> = { at: 0, message: '' }
+
+  constructor(options: SlowFaultOptions, context: ClientContext, clients: TopicClients, deps: SlowWorkloadDeps) {
+    this.options = options
+    this.context = context
+    this.clients = clients
+    this.deps = deps
+  }
+
+  onLine(line: LogLine): void {
+    if (line.event === 'controller-elected' || line.event === 'broker-fenced') this.lastChange = line
+  }
+
+  /** @throws Violation */
+  async runFault(): Promise<void> {
+    const { nodes, prng, pass } = this.deps
+    const { part, delayMs, slowNodes, victim } = this.options
+    this.clients.start()
+    // Brokers first learn the usual round trips of their links.
+    await pass(prng.between(3_000, 4_000))
+    const first = prng.below(nodes.ids.length)
+    const ids = [...nodes.ids, ...nodes.ids].slice(first, first + slowNodes)
+    this.recordStep(`${part} of nodes ${ids.join(', ')}: delays of up to ${delayMs} ms`)
+    const ends = beginSlowFault(this.deps, this.options, ids)
+    if (victim === 'none' || prng.chance(0.4)) await this.untilStable()
+    else await pass(prng.below(3_000))
+    if (victim !== 'none') await this.failNode(this.pickVictim())
+    for (const end of ends) end()
+  }
+
+  private pickVictim(): NodeId {
+    const { world, nodes, prng } = this.deps
+    const id = this.options.victim === 'controller' ? world.activeController() : world.leaderOf(this.context.topic, 0)
+    return id === null || id < 0 ? prng.pick(nodes.ids) : id
+  }
+
+  private async failNode(id: NodeId): Promise<void> {
+    const { nodes } = this.deps
+    const { failure, restarts } = this.options
+    this.recordStep(`${failure} of node ${id}`)
+    if (failure === 'crash') nodes.kill(id)
+    else nodes.freeze(id)
+    // The clients would wait for a hung broker until their request timeout, whatever the cluster does.
+    const admitClients = this.clients.rejectAt(id)
+    await this.untilStable()
+    admitClients()
+    nodes.kill(id)
+    if (!restarts) return
+    this.recordStep(`restart of node ${id}`)
+    nodes.start(id)
+    await this.untilStable()
+  }
+
+  private recordStep(message: string): void {
+    this.context.eventLog.record('fault', message)
+    this.lastChange = { at: this.deps.world.clock.mono(), message }
+  }
+
+  private async untilStable(): Promise<void> {
+    const { clock } = this.deps.world
+    const { part, delayMs } = this.options
+    const limitMs = outageMsMax + delaysPerOutage[part] * delayMs
+    const begin = clock.mono()
+    for (let unstable = this.instabilities(); unstable.length > 0; unstable = this.instabilities()) {
+      const elapsedMs = clock.mono() - begin
+      const stalled = elapsedMs < limitMs ? [] : this.clients.stalledSince(clock.mono() - limitMs)
+      checkRule(stalled.length === 0, 'LIVE-3', () => [`no progress for ${limitMs / 1000} s`, ...stalled].join('\n  '))
+      checkRule(elapsedMs < 2 * limitMs, 'LIVE-4', () => [`not stable after ${(2 * limitMs) / 1000} s`, ...unstable].join('\n  '))
+      await this.deps.pass(checkIntervalMs)
+    }
+  }
+
+  private instabilities(): readonly string[] {
+    const { world, nodes } = this.deps
+    const stableAt = this.lastChange.at + stableMsMin + 3 * this.options.delayMs
+    const starting = nodes.ids.filter((id) => nodes.incarnationOf(id)?.started === false)
+    return [
+      ...(world.activeController() === null ? ['there is no active controller'] : []),
+      ...starting.map((id) => `node ${id} has not finished starting`),
+      ...(world.clock.mono() < stableAt ? [`the last change is recent: ${this.lastChange.message}`] : this.clients.stalledSince(stableAt)),
+    ]
+  }
+}
