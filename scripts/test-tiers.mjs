@@ -37,6 +37,7 @@ const integration = [
   /^dist\/broker\/client-workarounds\/platformatic\//,
   /^dist\/log\/compaction\/crash\./,
   /^dist\/schemas\/(avro|protobuf)\//,
+  /^dist\/controller\/slow-hardware\./,
   /^dist\/metadata\/quorum\/partial-faults\./,
   /^dist\/metadata\/quorum\/recovery\//,
   /^dist\/metadata\/zookeeper\/quorum\/(foreign-writes|server-settings|simulation|write-cluster)\./,

@@ -1,5 +1,6 @@
 import type { Millis } from './units.ts'
 
+export const adaptiveTimeoutMaxMsDefault: Millis = 30_000
 /** Shorter delays fit every default timeout, and are not recorded. */
 export const notableDelayMs: Millis = 100
 /** A timeout is at least this many times the delay that it must tolerate. */

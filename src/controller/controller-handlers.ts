@@ -33,6 +33,7 @@ import { describeConfigsHandler } from '../network/server/describe-configs.ts'
 import { type ConnectionContext, type Handler, type HandlersOf, handlerTable, type HandlerTable } from '../network/server/handlers.ts'
 import { saslHandlers } from '../network/server/sasl-listener.ts'
 import { describedController } from './controller-config.ts'
+import { extendedTimeoutField } from '../protocol/extended-timeout.ts'
 import { withElectionHorizon } from './election-horizon.ts'
 import { znodeFindings } from './external-changes.ts'
 import { describeControllersHandler } from './describe-controllers.ts'
@@ -51,7 +52,8 @@ export interface ControllerHandlerDeps {
   /** Null while this node is not the active controller. */
   activeEpoch(): Epoch | null
   submit(command: ControllerCommand, respond: (reply: ControllerReply) => void): void
-  onHeartbeat(broker: NodeId, connection: ConnectionContext): void
+  /** Returns a function to call when the response is ready. */
+  onHeartbeat(broker: NodeId, brokerEpoch: number, connection: ConnectionContext): () => void
 }
 
 /** ZooKeeper mode does not serve these APIs. */
@@ -142,9 +144,8 @@ function listReassignmentsHandler(deps: ControllerHandlerDeps): Handler<'listPar
 }
 
 function heartbeatHandler(deps: ControllerHandlerDeps): Handler<'brokerHeartbeat'> {
-  return (request, context) => {
-    if (deps.activeEpoch() !== null) deps.onHeartbeat(request.brokerId, context.connection)
-    if (deps.quorum.brokerSessions?.mayRenewLeases() === false) return { errorCode: ErrorCode.NOT_CONTROLLER, shouldShutDown: false }
+  return async (request, context) => {
+    const onResponse = deps.activeEpoch() === null ? undefined : deps.onHeartbeat(request.brokerId, request.brokerEpoch, context.connection)
     // A broker without a ZooKeeper session stays fenced, even if its heartbeats arrive.
     const lost = deps.quorum.brokerSessions?.isLost(request.brokerId) === true
     const command = {
@@ -152,9 +153,18 @@ function heartbeatHandler(deps: ControllerHandlerDeps): Handler<'brokerHeartbeat
       request: lost ? { ...request, wantFence: true } : request,
       context: { version: context.apiVersion },
     } as const
-    return submitCommand<'brokerHeartbeat'>(deps, command).then((response) =>
-      withElectionHorizon(response, deps.quorum.describeQuorum(), deps.config.controllerQuorumFetchTimeoutMs),
-    )
+    try {
+      const [response, mayRenew] = await Promise.all([
+        submitCommand<'brokerHeartbeat'>(deps, command),
+        deps.quorum.brokerSessions?.mayRenewLeases(),
+      ])
+      if (mayRenew === false) return { errorCode: ErrorCode.NOT_CONTROLLER, shouldShutDown: false }
+      const timeoutMs = deps.quorum.extendedTimeoutMs
+      const fields = timeoutMs === 0 ? {} : extendedTimeoutField.write({ timeoutMs }, response)
+      return withElectionHorizon({ ...response, ...fields }, deps.quorum.describeQuorum(), deps.config.controllerQuorumFetchTimeoutMs)
+    } finally {
+      onResponse?.()
+    }
   }
 }
 

@@ -29,6 +29,8 @@ export function writeControllerMetrics(writer: MetricWriter, status: ControllerS
     writer.add(families.degradedBrokerLatency, figureMs / 1000, pairs)
   }
   writer.add(families.newActiveControllers, counts.newActiveControllers)
+  writer.add(families.extendedFetchTimeout, (status.extendedTimeoutsMs?.fetch ?? 0) / 1000)
+  writer.add(families.extendedSessionTimeout, (status.extendedTimeoutsMs?.session ?? 0) / 1000)
   writer.add(families.unreachableFailovers, status.unreachableFailovers)
   writer.add(families.ignoredZnodes, status.ignoredZnodes ?? 0)
   writer.add(families.uncleanElections, counts.uncleanElections)

@@ -42,6 +42,7 @@ import type { CommittedBatch, MetadataSnapshot, QuorumLeader } from '../metadata
 import { RaftNode } from '../metadata/quorum/raft-node.ts'
 import { voterOptions } from '../metadata/quorum/raft-node-options.ts'
 import { submitExternalChange } from './external-changes.ts'
+import type { ConnectionContext } from '../network/server/handlers.ts'
 import { ReachabilityCheck } from './reachability-check.ts'
 import { SlowNodeResignation } from './slow-node-resignation.ts'
 
@@ -122,6 +123,7 @@ export class ControllerNode {
       failoverSliceSize: options.recordsPerSlice ?? recordsPerSliceDefault,
       sessionTimeoutMs: config.brokerSessionTimeoutMs,
       heartbeatIntervalMs: config.brokerHeartbeatIntervalMs,
+      adaptiveTimeoutMaxMs: config.adaptiveTimeoutMaxMs,
       stallExclusionMaxMs: config.brokerStallExclusionMaxMs,
       defaultReplicationFactor: config.defaultReplicationFactor,
       defaultPartitions: config.numPartitions,
@@ -241,6 +243,13 @@ export class ControllerNode {
       certificates: this.ports.tlsStores?.certificates() ?? [],
       counts: stats.counts(),
       unreachableFailovers: quorum.brokerSessions?.takeovers() ?? this.reachability.resignations,
+      extendedTimeoutsMs: {
+        fetch: quorum.extendedTimeoutMs,
+        session: Math.max(
+          0,
+          ...brokers.map((it) => (host.isActive && !it.fenced ? this.stateMachine.sessions.extendedTimeoutMs(it.id) : 0)),
+        ),
+      },
       ignoredZnodes: quorum.ignoredZnodes?.().length ?? 0,
       appliedOffset: host.appliedOffset,
       appliedLagMs: isBehind ? Math.max(0, this.ports.clock.wall() - stats.lastAppendTime) : 0,
@@ -262,12 +271,7 @@ export class ControllerNode {
         image: () => this.image,
         activeEpoch: () => (this.host.isActive ? this.epoch : null),
         submit: (command, respond) => this.submit(command, respond),
-        onHeartbeat: (id, connection) => {
-          this.eventLog.onHeartbeat(id)
-          this.reachability.onHeartbeat(id)
-          if (this.host.isActive) this.slowNode.onHeartbeat(this.epoch, this.stateMachine.degradations)
-          this.watch.onHeartbeat(id, connection)
-        },
+        onHeartbeat: (id, epoch, connection) => this.onHeartbeat(id, epoch, connection),
       },
       node,
     )
@@ -420,7 +424,22 @@ export class ControllerNode {
     const alive = [...this.image.brokers.all()].filter((it) => !it.fenced).map((it) => it.id)
     this.eventLog.onElected()
     this.watch.activate(alive)
+    this.stateMachine.sessions.allowForSlowElection(this.ports.clock.mono(), this.quorum.extendedTimeoutMs)
     if (this.quorum.usesVoting && this.options.config.controllerReachabilityCheckEnable) this.reachability.activate(epoch)
+  }
+
+  private onHeartbeat(id: NodeId, epoch: Offset, connection: ConnectionContext): () => void {
+    const { sessions } = this.stateMachine
+    const onResponse = sessions.awaitResponse(id, epoch)
+    const onContact = (): void => this.reachability.onHeartbeat(id, Math.max(sessions.extendedTimeoutMs(id), this.quorum.extendedTimeoutMs))
+    onContact()
+    this.eventLog.onHeartbeat(id)
+    if (this.host.isActive) this.slowNode.onHeartbeat(this.epoch, this.stateMachine.degradations)
+    this.watch.onHeartbeat(id, connection)
+    return () => {
+      onResponse(this.ports.clock.mono())
+      onContact()
+    }
   }
 
   private lead(epoch: Epoch): void {

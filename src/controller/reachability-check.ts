@@ -27,7 +27,7 @@ export class ReachabilityCheck {
   }
 
   activate(epoch: Epoch): void {
-    this.contacts.beginTerm(this.ports.clock.mono(), this.image().brokers.all())
+    this.contacts.beginTerm(this.ports.clock.mono() + this.quorum.extendedTimeoutMs, this.image().brokers.all())
     this.check(epoch)
   }
 
@@ -35,9 +35,9 @@ export class ReachabilityCheck {
     this.timer?.cancel()
   }
 
-  onHeartbeat(id: NodeId): void {
+  onHeartbeat(id: NodeId, extendedTimeoutMs: Millis): void {
     const broker = this.image().brokers.byId(id)
-    if (broker !== undefined) this.contacts.onHeartbeat(this.ports.clock.mono(), broker)
+    if (broker !== undefined) this.contacts.onHeartbeat(this.ports.clock.mono(), broker, extendedTimeoutMs)
   }
 
   private check(epoch: Epoch): void {

@@ -64,6 +64,8 @@ export interface HistoryEntry {
   readonly brokenLinks?: { readonly from: NodeId; readonly to: readonly NodeId[] }
   /** This broker, if it was isolated before it received the batch. */
   readonly isolatedBroker?: NodeId
+  /** The fetch timeout of the latest controller, which slowness has extended. It comes from a heartbeat response. */
+  readonly extendedTimeoutMs?: number
   /** The controller's new finding about a broker; null if it has ended. It comes from a heartbeat response, after the batch at `offset`. */
   readonly fitness?: { readonly broker: NodeId; readonly degradation: Degradation | null }
 }

@@ -20,7 +20,14 @@ export interface LinkState {
   readonly bytesPerMs: number
 }
 
-export const defaultLink: LinkState = { blocked: false, refusesNew: false, delayMs: 0, jitterMs: 0, lossProbability: 0, bytesPerMs: Infinity }
+export const defaultLink: LinkState = {
+  blocked: false,
+  refusesNew: false,
+  delayMs: 0,
+  jitterMs: 0,
+  lossProbability: 0,
+  bytesPerMs: Infinity,
+}
 
 interface Link {
   state: LinkState

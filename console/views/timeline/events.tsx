@@ -25,6 +25,7 @@ const TONES: Readonly<Record<IncidentEvent['type'], Tone>> = {
   unregistered: 'neutral',
   snapshot: 'neutral',
   recovered: 'ok',
+  timeoutsExtended: 'warn',
   unfenced: 'ok',
   isrExpanded: 'ok',
 }

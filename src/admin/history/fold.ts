@@ -53,6 +53,7 @@ export class IncidentFold {
     for (const change of entry.partitions) if (this.isVisible(change.topic)) this.onPartition(entry, change, open)
     this.onMoves(entry)
     this.onFitness(entry)
+    if (entry.extendedTimeoutMs !== undefined) this.onExtendedTimeout(entry.extendedTimeoutMs)
     if (entry.deletedTopics.length > 0) for (const state of open) this.onTopicsDeleted(state, new Set(entry.deletedTopics))
     for (const [state, changes] of this.touched) this.finish(state, entry, changes)
   }
@@ -95,6 +96,12 @@ export class IncidentFold {
       state.degraded.delete(broker)
       this.addEvent(state, entry, 'recovered', `Broker ${broker} no longer counts as degraded`)
     }
+  }
+
+  private onExtendedTimeout(timeoutMs: Millis): void {
+    const state = this.states.findLast((it) => it.controller !== null)
+    const text = `The controller extended its fetch timeout to ${timeoutMs} ms, because disks, links or CPUs are slow`
+    state?.add({ type: 'timeoutsExtended', at: state.endedAt ?? this.now, metadataOffset: null, text, partitionCount: 0, partitions: [] })
   }
 
   /** A repair belongs to the incident of the lost broker. */

@@ -22,6 +22,7 @@ export const eventTypes = [
   'excluded',
   'degraded',
   'recovered',
+  'timeoutsExtended',
   'registered',
   'unfenced',
   'unregistered',

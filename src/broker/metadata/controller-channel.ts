@@ -14,7 +14,7 @@ const retryBackoffMs: Millis = 25
 const neverSent: ReadonlySet<PeerErrorCode> = new Set(['ECONNREFUSED', 'EUNREACHABLE', 'EAUTHENTICATION', 'EBUSY'])
 
 export interface ChannelRequest<Res> {
-  /** Total timeout, including the search for the active controller. */
+  /** Total timeout, including the search for the active controller. A controller that keeps responding late gets longer. */
   readonly timeoutMs: Millis
   /** Extracts the top-level error code. On NOT_CONTROLLER the request is retried. */
   readonly errorOf: (response: Res) => number
@@ -35,12 +35,14 @@ export class ControllerChannel {
   private readonly ports: Ports
   private readonly clientId: string
   private readonly currentLeader: () => QuorumLeader
+  private readonly adaptiveTimeoutMaxMs: Millis
   private peer: Peer | null = null
   private endpoint: QuorumEndpoint | null = null
   private readonly waiting = new Set<() => void>()
   private closed = false
 
-  constructor(ports: Ports, clientId: string, currentLeader: () => QuorumLeader) {
+  constructor(ports: Ports, clientId: string, currentLeader: () => QuorumLeader, adaptiveTimeoutMaxMs: Millis = 0) {
+    this.adaptiveTimeoutMaxMs = adaptiveTimeoutMaxMs
     this.ports = ports
     this.clientId = clientId
     this.currentLeader = currentLeader
@@ -107,7 +109,12 @@ export class ControllerChannel {
     if (this.peer === null || !this.isAt(endpoint)) {
       this.peer?.close()
       this.endpoint = endpoint
-      this.peer = new Peer(this.ports, { host: endpoint.host, port: endpoint.port, clientId: this.clientId })
+      this.peer = new Peer(this.ports, {
+        host: endpoint.host,
+        port: endpoint.port,
+        clientId: this.clientId,
+        adaptiveTimeoutMaxMs: this.adaptiveTimeoutMaxMs,
+      })
     }
     return this.peer
   }

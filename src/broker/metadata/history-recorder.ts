@@ -45,6 +45,8 @@ export class HistoryRecorder implements ClusterHistory {
   private readonly kept = new Set<HistoryEntry>()
   /** Null unless this broker has had an isolation that no entry names yet. `endedAt` is Infinity while it lasts. */
   private isolation: { endedAt: Millis } | null = null
+  /** The epoch of the latest controller whose extended timeout has an entry. */
+  private extendedInEpoch: Epoch | null = null
   private weight = 0
   private controller: { readonly epoch: Epoch; readonly id: NodeId | null } | null = null
   private observedLeader: QuorumLeader | null = null
@@ -116,6 +118,15 @@ export class HistoryRecorder implements ClusterHistory {
       if (old?.cause === degradation?.cause && old?.subject === degradation?.subject && old?.outcome === degradation?.outcome) continue
       this.keep({ ...noChanges, offset, at: at + Math.floor(this.clock.mono() - appliedAt), fitness: { broker, degradation } })
     }
+  }
+
+  /** Timeouts grow around elections, so the entry joins the latest one. `timeoutMs` is 0 while the configured timeout applies. */
+  onExtendedTimeout(timeoutMs: Millis): void {
+    const epoch = this.controller?.epoch
+    if (timeoutMs === 0 || epoch === undefined || epoch === this.extendedInEpoch || epoch !== this.observedLeader?.epoch) return
+    this.extendedInEpoch = epoch
+    const latest = this.entries().at(-1)
+    if (latest !== undefined) this.keep({ ...noChanges, offset: latest.offset, at: latest.at, extendedTimeoutMs: timeoutMs })
   }
 
   private record(position: Position, changes: ClusterChanges, isFromSnapshot: boolean, moves: readonly MoveStart[] = []): void {

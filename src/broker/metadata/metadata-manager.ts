@@ -7,6 +7,7 @@ import type { BrokerContext } from '../broker-context.ts'
 import type { PeerVersions } from '../../network/client/negotiation.ts'
 import { hasCordonedDirectories } from '../../metadata/metadata-version.ts'
 import { logEnds } from '../replicas/log-ends.ts'
+import { extendedTimeoutField } from '../../protocol/extended-timeout.ts'
 import { ControllerChannel } from './controller-channel.ts'
 import { busyPartitions } from './failover-progress.ts'
 import { HistoryCheck } from './history-check.ts'
@@ -61,7 +62,8 @@ export class MetadataManager {
       options.createObserver?.({ clusterId, image: () => view.image, fetchFields }) ??
       raftObserver(ports, config, context.identity, fetchFields)
     this.historyCheck = new HistoryCheck(context)
-    const createChannel = (): ControllerChannel => new ControllerChannel(ports, `broker-${config.nodeId}`, () => this.quorum.leader)
+    const createChannel = (): ControllerChannel =>
+      new ControllerChannel(ports, `broker-${config.nodeId}`, () => this.quorum.leader, config.adaptiveTimeoutMaxMs)
     this.heartbeatChannel = createChannel()
     this.channel = createChannel()
     this.lifecycle = this.createLifecycle()
@@ -168,6 +170,7 @@ export class MetadataManager {
       isRegistrationIncomplete: () => lacksDirectories(view.image, config.nodeId),
       onHeartbeat: () => options.backupHeartbeat?.onHeartbeat(this.lifecycle.brokerEpoch, this.quorum.leader.endpoint),
       onResponse: (fields) => {
+        this.context.history.onExtendedTimeout(extendedTimeoutField.read(fields)?.timeoutMs ?? 0)
         this.degradations = degradationsOf(fields).filter((it) => it.cause !== 'broken-link')
         if (isUnfenced(view.image, config.nodeId, this.lifecycle.brokerEpoch)) this.context.history.onDegradations(this.degradations)
         this.subscribers().fitness.onHeartbeatResponse(fields)

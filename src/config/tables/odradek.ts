@@ -1,3 +1,4 @@
+import { adaptiveTimeoutMaxMsDefault } from '../../base/adaptive-timeout.ts'
 import { serverBrokersMax } from '../primitives.ts'
 import { stallExclusionMaxMsDefault } from '../stall-exclusion.ts'
 import { atLeast, between, boolean, int, list, long, string } from '../config-key.ts'
@@ -31,9 +32,9 @@ export const odradekRows: readonly ConfigKey[] = [
   boolean('odradek.controller.reachability.check.enable', true, 'low', {
     does: 'Whether an active controller that most nodes cannot reach is replaced. Over KRaft it resigns; over ZooKeeper a majority of the nodes replaces it before its session expires.',
   }),
-  int('odradek.adaptive.timeout.max.ms', 30_000, 'low', {
+  int('odradek.adaptive.timeout.max.ms', adaptiveTimeoutMaxMsDefault, 'low', {
     valid: atLeast(0),
-    does: 'Limit up to which the timeouts of controller elections and of requests to the controller grow while disks, links or CPUs are slow. 0 keeps them fixed.',
+    does: 'Limit up to which the timeouts of controller elections, broker sessions and requests to the controller grow while disks, links or CPUs are slow. 0 keeps them fixed.',
   }),
   boolean('odradek.metadata.loss.check.enable', true, 'low', {
     does: 'Whether a newly formatted controller waits for all voters, and a node refuses metadata that lacks changes which it has acted on. Disable it for one start to accept the loss.',

@@ -117,7 +117,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
       entropy,
       image,
       index,
-      sessions: new Sessions(settings),
+      sessions: new Sessions(settings, settings.adaptiveTimeoutMaxMs),
       failover: new SlicedFailover(image, index, settings.failoverSliceSize),
       fitness: new Fitness(() => this.state, settings.stallExclusionMaxMs, observer),
       reportedLogs: new ReportedLogs(image),
@@ -201,6 +201,10 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
   dependsOn(command: ControllerCommand, reply: ControllerReply): Offset | null {
     if (command.api !== 'brokerHeartbeat' || reply.api !== 'brokerHeartbeat' || reply.response.isFenced !== false) return null
     return this.state.sessions.heartbeatRecordsEnd(command.request.brokerId)
+  }
+
+  get sessions(): Pick<Sessions, 'allowForSlowElection' | 'awaitResponse' | 'extendedTimeoutMs'> {
+    return this.state.sessions
   }
 
   private newBatch(now: Millis): RecordBatch {
@@ -296,7 +300,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
     } else if (hasExpired) {
       // Heartbeats that arrived during the stall are still unread, so allow time to process them.
       if (late > lateWakeMsMin) sessions.extendAll(late)
-      else this.fenceSilent(expired.id, out)
+      else if (!sessions.renewIfWaiting(now, expired.id)) this.fenceSilent(expired.id, out)
     } else if (this.state.fitness.nextRoundAt <= now) {
       this.state.fitness.runRound(now, out)
     } else if (this.drain !== null && this.drain.nextRoundAt <= now) {

@@ -1,3 +1,4 @@
+import { adaptiveTimeoutMaxMsDefault } from '../../base/adaptive-timeout.ts'
 import type { Millis } from '../../base/units.ts'
 import { type FeatureRange, supportedFeatures } from '../../metadata/supported-features.ts'
 import { METADATA_VERSION_LATEST } from '../../metadata/metadata-version.ts'
@@ -15,6 +16,8 @@ export interface ControllerSettings {
   readonly heartbeatIntervalMs: Millis
   /** `odradek.broker.stall.exclusion.max.ms` */
   readonly stallExclusionMaxMs: Millis
+  /** `odradek.adaptive.timeout.max.ms` */
+  readonly adaptiveTimeoutMaxMs: Millis
   /** `default.replication.factor` */
   readonly defaultReplicationFactor: number
   /** `num.partitions` */
@@ -43,6 +46,7 @@ export interface ControllerSettings {
 export const defaultControllerSettings: Omit<ControllerSettings, 'nodeId' | 'clusterId'> = {
   ...defaultSessionTimes,
   stallExclusionMaxMs: stallExclusionMaxMsDefault,
+  adaptiveTimeoutMaxMs: adaptiveTimeoutMaxMsDefault,
   defaultReplicationFactor: 1,
   defaultPartitions: 1,
   deleteTopicEnable: true,

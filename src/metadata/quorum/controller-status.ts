@@ -24,6 +24,8 @@ export interface ControllerStatus {
   readonly certificates: readonly CertificateStatus[]
   /** This node's resignations because brokers did not reach it (KRaft), or its takeovers (ZooKeeper). */
   readonly unreachableFailovers: number
+  /** The quorum's fetch timeout and the longest broker session while slowness extends them; otherwise 0. */
+  readonly extendedTimeoutsMs?: { readonly fetch: Millis; readonly session: Millis }
   /** Znodes that another program wrote and that are not in effect. */
   readonly ignoredZnodes?: number
   /** The exclusive end offset of the replayed records. */

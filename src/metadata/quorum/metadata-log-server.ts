@@ -37,6 +37,8 @@ export interface ControllerQuorum extends MetadataQuorum, MetadataLogServer, Vot
   readonly role: QuorumRole
   /** Whether this node is the leader, or has all records that the leader last reported as committed. */
   readonly isCaughtUp: boolean
+  /** The fetch timeout while slowness keeps it above the configured one; otherwise 0. */
+  readonly extendedTimeoutMs: Millis
   /** Set while a newly formatted voter waits for other voters. */
   readonly awaitedVoters?: AwaitedVoters | null
   /** Whether this quorum uses Vote, BeginQuorumEpoch and EndQuorumEpoch. */
@@ -59,8 +61,8 @@ export interface BrokerSessions {
   onLost(listener: (broker: NodeId) => void): void
   /** The monotonic time until which a leader that this node took over from may still respond to heartbeats. */
   replacedLeadsUntil(): Millis
-  /** False while this leader may have been replaced without knowing it. It must then not respond to heartbeats. */
-  mayRenewLeases(): boolean
+  /** Resolves to false if this leader may have been replaced before the call. It must then not respond to the heartbeat. */
+  mayRenewLeases(): Promise<boolean>
   /** The number of leaders that this process has replaced before their sessions expired. */
   takeovers(): number
   /** Supplies the metadata image, which lists the nodes that confirm a takeover. */

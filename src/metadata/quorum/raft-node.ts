@@ -116,7 +116,8 @@ export class RaftNode implements ControllerQuorum {
         return ownEndpoint()
       },
     }
-    this.peers = new RaftPeers(ports, sender, `raft-client-${options.nodeId}`, {
+    const connections = { clientId: `raft-client-${options.nodeId}`, adaptiveTimeoutMaxMs: timingOf(options).adaptiveTimeoutMaxMs }
+    this.peers = new RaftPeers(ports, sender, connections, {
       endpointOf: (id) => this.endpointOf(id),
       onAddressFailed: (id, address) => this.addresses.onFailed(id, address),
       onSlowResponse: (from, delayMs) => {

@@ -2,7 +2,7 @@ import { notableDelayMs } from '../../base/adaptive-timeout.ts'
 import { LastingFailure } from '../../base/lasting-failure.ts'
 import type { Clock, Entropy, Log, Network } from '../../base/ports.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
-import { Peer, PeerError } from '../../network/client/peer.ts'
+import { Peer, PeerError, type PeerOptions } from '../../network/client/peer.ts'
 import { MalformedError } from '../../protocol/reader.ts'
 import type { CallId, RaftRequest } from '../raft/messages.ts'
 import type { QuorumEndpoint } from './metadata-quorum.ts'
@@ -25,9 +25,10 @@ export interface RaftPeerEvents {
   onFailed(call: CallId, refused: boolean): void
 }
 
+type ConnectionOptions = Pick<PeerOptions, 'clientId' | 'adaptiveTimeoutMaxMs'>
+
 const reconnectBackoffMs = 10
 const reconnectBackoffMaxMs = 100
-const timeoutFactorMax = 8
 
 /** The connections to other controllers, one for each lane, so that a vote never waits behind a long-polling fetch or a voter change. */
 export class RaftPeers {
@@ -37,20 +38,15 @@ export class RaftPeers {
   private readonly peers = new Map<string, Peer>()
   /** A controller responds with BROKER_NOT_AVAILABLE while it starts or stops. */
   private readonly unavailable = new Map<NodeId, LastingFailure>()
-  /**
-   * A timeout closes the connection, and the next request needs further round trips to open one. Each timeout therefore doubles the time
-   * that the connection gets. The machine keeps its own deadline, and learns from the late response how slow the peer is.
-   */
-  private readonly timeoutFactors = new WeakMap<Peer, number>()
   private readonly denied: LastingFailure
-  private readonly clientId: string
+  private readonly options: ConnectionOptions
   private closed = false
 
-  constructor(ports: PeerPorts, sender: RaftSender, clientId: string, events: RaftPeerEvents) {
+  constructor(ports: PeerPorts, sender: RaftSender, options: ConnectionOptions, events: RaftPeerEvents) {
     this.ports = ports
     this.sender = sender
     this.denied = new LastingFailure(ports.clock)
-    this.clientId = clientId
+    this.options = options
     this.events = events
   }
 
@@ -58,20 +54,18 @@ export class RaftPeers {
     if (this.closed) return
     const peer = this.peerFor(to, request.kind === 'fetch' || request.kind === 'fetchSnapshot' ? 'fetch' : 'vote')
     if (peer === null) return void this.ports.clock.after(0, () => this.closed || this.events.onFailed(call, true))
-    const factor = this.timeoutFactors.get(peer) ?? 1
+    // The connection may wait longer than the machine, which learns from the late response how slow the peer is.
     const dueAt = this.ports.clock.mono() + (request.kind === 'fetch' ? request.maxWaitMs : 0)
-    sendRaftRequest(peer, this.sender, request, factor * timeoutMs).then(
+    sendRaftRequest(peer, this.sender, request, timeoutMs).then(
       (inbound) => {
         const delayMs = this.ports.clock.mono() - dueAt
-        if (delayMs < notableDelayMs) this.timeoutFactors.delete(peer)
-        else this.events.onSlowResponse(this.nameOf(to), delayMs)
+        if (delayMs >= notableDelayMs) this.events.onSlowResponse(this.nameOf(to), delayMs)
         this.unavailable.delete(to)
         if (isFromAnotherNode(to, request, inbound)) this.events.onAddressFailed(to, peer)
         if (!this.closed) this.events.onResponse(call, inbound, to)
       },
       (error: unknown) => {
         if (this.closed) return
-        if (error instanceof PeerError && error.code === 'ETIMEDOUT') this.timeoutFactors.set(peer, Math.min(timeoutFactorMax, 2 * factor))
         this.events.onAddressFailed(to, peer)
         this.onError(call, to, error)
       },
@@ -119,7 +113,7 @@ export class RaftPeers {
     const known = this.peers.get(key)
     if (known?.host === address.host && known.port === address.port) return known
     known?.close()
-    const peer = new Peer(this.ports, { ...address, clientId: this.clientId, reconnectBackoffMs, reconnectBackoffMaxMs })
+    const peer = new Peer(this.ports, { ...address, ...this.options, reconnectBackoffMs, reconnectBackoffMaxMs })
     this.peers.set(key, peer)
     return peer
   }

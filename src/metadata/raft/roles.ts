@@ -1,3 +1,4 @@
+import { adaptiveTimeoutMaxMsDefault } from '../../base/adaptive-timeout.ts'
 import type { Ticket } from '../../base/machine.ts'
 import { type Epoch, type Millis, NEVER, type NodeId, type Offset } from '../../base/units.ts'
 import type { LogOutline, OffsetAndEpoch } from './log-shape.ts'
@@ -49,7 +50,7 @@ export const defaultTiming: RaftTiming = {
   refusedPauseMaxMs: 100,
   leadershipTransferMs: 100,
   requestTimeoutMs: 2000,
-  adaptiveTimeoutMaxMs: 30_000,
+  adaptiveTimeoutMaxMs: adaptiveTimeoutMaxMsDefault,
   retryBackoffMs: 20,
   parkedFetchesMax: 1000,
   observerSessionMs: 300_000,

@@ -10,6 +10,7 @@ import { Dialer, type DialerPorts } from './dialer.ts'
 import type { Link, Outstanding } from './link.ts'
 import { negotiate, type PeerVersions } from './negotiation.ts'
 import { PeerError } from './peer-error.ts'
+import { TimeoutGrowth } from './timeout-growth.ts'
 
 export { PeerError, type PeerErrorCode } from './peer-error.ts'
 
@@ -30,6 +31,8 @@ export interface PeerOptions {
   readonly requestsWaitingMax?: number
   /** A larger response counts as malformed; default 1 GiB. */
   readonly responseBytesMax?: number
+  /** Request timeouts grow up to this value while the peer responds too late (`TimeoutGrowth`). By default they are fixed. */
+  readonly adaptiveTimeoutMaxMs?: Millis
   readonly onConnected?: () => void
   /**
    * Called when an established connection ends, before its requests are rejected, but not for `close()`. `code` is null for FIN, a system
@@ -78,6 +81,7 @@ export class Peer {
   private readonly ports: PeerPorts
   private readonly dialer: Dialer
   private readonly options: PeerOptions
+  private readonly growth: TimeoutGrowth | null
   private link: Link | null = null
   /** The API versions of the current connection. The next connection may reach another program or release. */
   private negotiated: PeerVersions | null = null
@@ -97,6 +101,7 @@ export class Peer {
     this.ports = ports
     this.dialer = ports.dialer ?? new Dialer(ports)
     this.options = options
+    this.growth = options.adaptiveTimeoutMaxMs === undefined ? null : new TimeoutGrowth(options.adaptiveTimeoutMaxMs)
     this.host = options.host
     this.port = options.port
   }
@@ -215,12 +220,16 @@ export class Peer {
         throw this.error('EBUSY', 'too many requests are waiting for a response')
       const correlationId = this.nextCorrelationId
       this.nextCorrelationId = correlationId === correlationIdMax ? 0 : correlationId + 1
+      const now = this.ports.clock.mono()
       this.submit({
         correlationId,
         frame: writeRequest(api, version, correlationId, this.options.clientId, body),
-        deadline: this.ports.clock.mono() + options.timeoutMs,
+        deadline: now + (this.growth?.timeoutMs(now, options.timeoutMs) ?? options.timeoutMs),
         expectsResponse,
-        onResponse: (frame) => resolve(read(frame)),
+        onResponse: (frame) => {
+          this.growth?.onResponse(this.ports.clock.mono(), now + options.timeoutMs)
+          resolve(read(frame))
+        },
         onError: (error) => reject(this.error(error.code, `${api.name}: ${error.message}`)),
       })
     })
@@ -284,6 +293,7 @@ export class Peer {
   private onLost(code: string | null): void {
     if (this.state === 'closed') return
     this.link = null
+    if (code === 'ETIMEDOUT') this.growth?.onTimeout(this.ports.clock.mono())
     this.negotiated = null
     this.state = 'idle'
     // Reconnect immediately if the connection had delivered a response. Otherwise it counts as a failed attempt.

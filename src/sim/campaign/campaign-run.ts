@@ -122,12 +122,12 @@ export class CampaignRun {
     this.share = options.share === null ? null : new ShareWorkload(options.share, this.context, options.replicationFactor)
     const pass = (ms: Millis): Promise<void> => this.pass(ms)
     if (options.partial !== null) {
-this.defaultClients = new TopicClients(this.context)
-this.partial = new PartialFaultWorkload(options.partial, this.context, this.defaultClients, pass)
-} else if (options.slow !== null) {
-this.defaultClients = new TopicClients(this.context)
-this.slow = new SlowFaultWorkload(options.slow, this.context, this.defaultClients, { world, networkFaults, nodes, prng, pass })
-}
+      this.defaultClients = new TopicClients(this.context)
+      this.partial = new PartialFaultWorkload(options.partial, this.context, this.defaultClients, pass)
+    } else if (options.slow !== null) {
+      this.defaultClients = new TopicClients(this.context)
+      this.slow = new SlowFaultWorkload(options.slow, this.context, this.defaultClients, { world, networkFaults, nodes, prng, pass })
+    }
     const repairDeps = { world, nodes, eventLog, prng, faults: this.faults, pass }
     this.repair = options.repair === null ? null : new RepairWorkload(options.repair, options, repairDeps)
   }
@@ -154,7 +154,7 @@ this.slow = new SlowFaultWorkload(options.slow, this.context, this.defaultClient
       // With the controller's larger slices, this fills the brokers' assignment queues.
       brokerMetadataPerSlice: 1,
       controllers: (options.partial ?? options.slow)?.controllers ?? options.nodes,
-hasThreads: options.slow !== null,
+      hasThreads: options.slow !== null,
       hasInternalListener: options.partial?.hasInternalListener ?? false,
       ...quorumSettings,
     })

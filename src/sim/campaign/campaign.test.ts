@@ -116,3 +116,28 @@ for (const { quorum, seed, outages } of repairs) {
     assert.ok((report?.moves ?? 0) > 0)
   })
 }
+
+/** Each of these hits all three nodes, and the controller crashes during it. */
+const slowFaults = [
+  { quorum: 'kraft', part: 'metadataDisk', delayMs: 1_500, restarts: true },
+  { quorum: 'kraft', part: 'link', delayMs: 400, restarts: true },
+  { quorum: 'kraft', part: 'loss', delayMs: 200, restarts: false },
+  { quorum: 'zookeeper', part: 'metadataDisk', delayMs: 5_000, restarts: false },
+  { quorum: 'zookeeper', part: 'link', delayMs: 400, restarts: true },
+  { quorum: 'zookeeper', part: 'cpu', delayMs: 1_500, restarts: true },
+] as const
+
+for (const { quorum, ...fault } of slowFaults) {
+  test(`a slow cluster replaces its controller and becomes stable (${quorum}, ${fault.part})`, async () => {
+    const slow = { ...fault, lossProbability: 0.15, slowNodes: 3, victim: 'controller', failure: 'crash', controllers: 3 } as const
+    const { failure } = await runSeed(1, { overrides: { quorum, workload: 'slow', nodes: 3, slow } })
+    assert.equal(failure === null ? '' : describeFailure(failure), '')
+  })
+}
+
+test('a run with blocking fsyncs has the same digest twice', async () => {
+  const run = () => runSeed(14, { overrides: { workload: 'slow' } })
+  const { report, failure } = await run()
+  assert.equal(failure === null ? '' : describeFailure(failure), '')
+  assert.equal((await run()).report?.digest, report?.digest)
+})

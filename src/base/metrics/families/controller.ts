@@ -49,6 +49,14 @@ export const controllerFamilies = {
     'odradek_controller_unreachable_failovers_total',
     'Times that this node resigned because most brokers did not reach it (KRaft), or took over from an unreachable controller (ZooKeeper).',
   ),
+  extendedFetchTimeout: gauge(
+    'odradek_controller_extended_fetch_timeout_seconds',
+    'The quorum fetch timeout while slowness extends it; otherwise 0.',
+  ),
+  extendedSessionTimeout: gauge(
+    'odradek_controller_extended_session_timeout_seconds',
+    'The longest broker session that late heartbeats have extended; otherwise 0.',
+  ),
   ignoredZnodes: gauge('odradek_controller_ignored_znodes', 'Znodes that another program wrote and that the active controller ignores.'),
   uncleanElections: counter(
     'kafka_controller_controllerstats_uncleanleaderelections_total',

@@ -30,10 +30,10 @@ export class BrokerContacts {
     }
   }
 
-  onHeartbeat(now: Millis, { id, fenced, features }: BrokerImage): void {
+  onHeartbeat(now: Millis, { id, fenced, features }: BrokerImage, extendedTimeoutMs: Millis = 0): void {
     if (fenced && !this.silentAt.has(id)) return
     const { sessionTimeoutMs, heartbeatIntervalMs } = grantedTimes(this.configured, features)
-    this.silentAt.set(id, now + Math.max(0.75 * sessionTimeoutMs, 3 * heartbeatIntervalMs))
+    this.silentAt.set(id, now + Math.max(0.75 * Math.max(sessionTimeoutMs, extendedTimeoutMs), 3 * heartbeatIntervalMs))
   }
 
   /** The controller itself stalled, so heartbeats may be unread. */

@@ -18,12 +18,24 @@ export interface SilentNode {
   readonly forMs: Millis
 }
 
+/** One long gap between heartbeats is a pause. Two among the latest `count` are the broker's interval, if they exceed `minMs`. */
+interface GapRule {
+  readonly count: number
+  readonly minMs: Millis
+  readonly maxMs: Millis
+}
+
 interface Session {
   readonly epoch: Offset
   /** The times that follow from the registration and the controller's settings. */
   readonly granted: SessionTimes
-  /** The latest two gaps between heartbeats. Null for an Odradek broker, whose interval is known. */
-  gaps: readonly [Millis, Millis] | null
+  readonly gapRule: GapRule
+  /** The latest gaps between a heartbeat response and the next heartbeat. */
+  gaps: readonly Millis[]
+  /** The granted times, or longer ones while the gaps are long. */
+  times: SessionTimes
+  /** Heartbeats that wait for their response. */
+  waiting: number
   lastContact: Millis
   /** The metadata offset that the broker has replayed. */
   metadataOffset: Offset
@@ -40,8 +52,11 @@ interface Session {
 /** The longest a session is extended while all brokers are silent. Equals Kafka's default `broker.session.timeout.ms`. */
 const extendedSessionMsMax: Millis = kafkaSessionTimes.sessionTimeoutMs
 
-/** The longest heartbeat interval that is inferred from the gaps between a Kafka broker's heartbeats. */
-const observedIntervalMsMax: Millis = 20_000
+/** A Kafka broker declares no interval, so the gaps show its setting. */
+const kafkaGapRule: GapRule = { count: 2, minMs: 0, maxMs: 20_000 }
+
+/** The gaps of an Odradek broker show a slow link or CPU. Pauses with a second of regular heartbeats in between do not count. */
+const slowGapsCount = 5
 
 /** A session lasts at least this many observed heartbeat intervals. */
 const observedHeartbeatsPerSession = 3
@@ -62,10 +77,9 @@ export function grantedTimes(configured: SessionTimes, features: readonly Regist
   }
 }
 
-/** The granted times, or longer ones if the broker's heartbeats are slower. One long gap is a pause; two in a row are its interval. */
-function timesOf({ granted, gaps }: Session): SessionTimes {
-  const observed = gaps === null ? 0 : Math.min(...gaps, observedIntervalMsMax)
-  if (observed <= granted.heartbeatIntervalMs) return granted
+function observedTimes({ granted, gaps, gapRule }: Session): SessionTimes {
+  const observed = Math.min(gaps.toSorted((a, b) => b - a)[1] ?? 0, gapRule.maxMs)
+  if (observed <= Math.max(granted.heartbeatIntervalMs, gapRule.minMs)) return granted
   return { heartbeatIntervalMs: observed, sessionTimeoutMs: Math.max(granted.sessionTimeoutMs, observedHeartbeatsPerSession * observed) }
 }
 
@@ -80,14 +94,18 @@ function silenceMsOf({ sessionTimeoutMs, heartbeatIntervalMs }: SessionTimes): M
  */
 export class Sessions {
   private readonly configured: SessionTimes
+  private readonly adaptiveTimeoutMaxMs: Millis
   private readonly sessions = new Map<NodeId, Session>()
   private readonly fastFences = new Map<NodeId, Millis[]>()
   /** When all brokers count as silent, if no further heartbeat arrives. */
   private allSilentAt: Millis = -Infinity
   /** Time of the first heartbeat after the latest period in which all brokers were silent. */
   private silenceEndedAt: Millis = -Infinity
+  /** No session expires before this time. */
+  private graceUntil: Millis = -Infinity
 
-  constructor(configured: SessionTimes) {
+  constructor(configured: SessionTimes, adaptiveTimeoutMaxMs: Millis) {
+    this.adaptiveTimeoutMaxMs = adaptiveTimeoutMaxMs
     this.configured = configured
   }
 
@@ -116,22 +134,44 @@ export class Sessions {
     for (const session of this.sessions.values()) session.lastContact = start
   }
 
+  /** After a slow election, brokers need longer to find the new controller, which has not seen their gaps yet. Called for each term. */
+  allowForSlowElection(now: Millis, extendedTimeoutMs: Millis): void {
+    const graceMs = Math.min(extendedTimeoutMs + this.configured.sessionTimeoutMs, extendedSessionMsMax)
+    this.graceUntil = extendedTimeoutMs === 0 ? -Infinity : now + graceMs
+  }
+
   touch(now: Millis, broker: Registration, metadataOffset: Offset): void {
     const known = this.sessions.get(broker.id)
     const session = known?.epoch === broker.epoch ? known : this.open(now, broker)
-    if (session.gaps !== null) session.gaps = [session.gaps[1], now - session.lastContact]
+    session.gaps = [...session.gaps, now - session.lastContact].slice(-session.gapRule.count)
+    const observed = observedTimes(session)
+    session.times = observed === session.granted || this.mayExtend(now, session) ? observed : session.granted
     session.lastContact = now
     session.metadataOffset = Math.max(session.metadataOffset, metadataOffset)
     session.connectionLost = false
     if (now >= this.allSilentAt) this.silenceEndedAt = now
-    this.allSilentAt = Math.max(this.allSilentAt, now + silenceMsOf(timesOf(session)))
+    this.allSilentAt = Math.max(this.allSilentAt, now + silenceMsOf(session.times))
+  }
+
+  /** The only late broker among sound ones is fenced in time, because they can take over. */
+  private mayExtend(now: Millis, session: Session): boolean {
+    const others = [...this.sessions.values()].filter((it) => it !== session)
+    const isLate = (it: Session): boolean => it.gapRule !== kafkaGapRule && observedTimes(it) !== it.granted
+    const isSilent = (it: Session): boolean => now - it.lastContact > it.times.sessionTimeoutMs
+    return session.gapRule === kafkaGapRule || others.length < 2 || others.some((it) => isLate(it) || isSilent(it))
   }
 
   private open(now: Millis, { id, epoch, features }: Registration): Session {
+    const granted = grantedTimes(this.configured, features)
+    const minMs = granted.sessionTimeoutMs / observedHeartbeatsPerSession
+    const maxMs = this.adaptiveTimeoutMaxMs / observedHeartbeatsPerSession
     const session: Session = {
       epoch,
-      granted: grantedTimes(this.configured, features),
-      gaps: isOdradekBroker(features) ? null : [0, 0],
+      granted,
+      gapRule: isOdradekBroker(features) ? { count: slowGapsCount, minMs, maxMs } : kafkaGapRule,
+      gaps: [],
+      times: granted,
+      waiting: 0,
       lastContact: now,
       metadataOffset: NO_OFFSET,
       connectionLost: false,
@@ -141,6 +181,34 @@ export class Sessions {
     }
     this.sessions.set(id, session)
     return session
+  }
+
+  /**
+   * A broker sends no heartbeat while it waits for a response, which may need a commit on a slow disk. That wait is not its silence.
+   * Returns a function to call with the time of the response.
+   */
+  awaitResponse(broker: NodeId, epoch: Offset): (now: Millis) => void {
+    const session = this.sessions.get(broker)
+    if (session?.epoch !== epoch) return () => {}
+    session.waiting += 1
+    return (now) => {
+      session.waiting -= 1
+      session.lastContact = Math.max(session.lastContact, now)
+    }
+  }
+
+  /** Renews an expired session if its broker waits for a response. Returns whether it does. */
+  renewIfWaiting(now: Millis, broker: NodeId): boolean {
+    const session = this.sessions.get(broker)
+    if (session === undefined || session.waiting === 0) return false
+    session.lastContact = now + session.granted.heartbeatIntervalMs
+    return true
+  }
+
+  /** The session timeout while slow heartbeats keep it above the granted one; otherwise 0. */
+  extendedTimeoutMs(broker: NodeId): Millis {
+    const session = this.sessions.get(broker)
+    return session === undefined || session.times.sessionTimeoutMs === session.granted.sessionTimeoutMs ? 0 : session.times.sessionTimeoutMs
   }
 
   forget(broker: NodeId): void {
@@ -162,7 +230,7 @@ export class Sessions {
   isAlive(now: Millis, broker: NodeId, epoch: Offset): boolean {
     const session = this.sessions.get(broker)
     if (session === undefined || session.epoch !== epoch || session.connectionLost) return false
-    return now - session.lastContact < silenceMsOf(timesOf(session))
+    return now - session.lastContact < silenceMsOf(session.times)
   }
 
   /**
@@ -172,10 +240,10 @@ export class Sessions {
   expiresAt(broker: NodeId, epoch: Offset): Millis {
     const session = this.sessions.get(broker)
     if (session === undefined || session.epoch !== epoch) return NEVER
-    const times = timesOf(session)
+    const { times } = session
     const due = Math.max(session.lastContact + times.sessionTimeoutMs, this.silenceEndedAt + silenceMsOf(times))
     const latest = session.lastContact + Math.max(times.sessionTimeoutMs, extendedSessionMsMax)
-    return due >= this.allSilentAt ? latest : Math.min(due, latest)
+    return Math.max(this.graceUntil, due >= this.allSilentAt ? latest : Math.min(due, latest))
   }
 
   /** Extends all sessions after the controller itself stalled and could not receive heartbeats. Each broker gets two more intervals. */

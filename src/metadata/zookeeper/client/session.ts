@@ -58,6 +58,9 @@ export class Session {
   /** When the handshake of `link` completed; null until then. */
   private linkOpenedAt: Millis | null = null
   private queued: Outstanding[] = []
+  /** The time for the next attempt to create the session. That is a write, which waits for the ensemble's disks, so the time doubles. */
+  private creationMs: Millis = 0
+  private dialledAt: Millis = 0
   private nextXid = 1
   private pause: Timer | null = null
   private closing: Promise<void> | null = null
@@ -139,7 +142,7 @@ export class Session {
 
   private dial(): void {
     const { server, attemptMs } = this.servers.next(this.timeoutMs === 0 ? this.options.sessionTimeoutMs : this.timeoutMs)
-    const deadline = this.ports.clock.mono() + attemptMs
+    const deadline = this.ports.clock.mono() + Math.max(attemptMs, this.sessionId === 0n ? this.creationMs : 0)
     this.ports.network.dial(server.host, server.port, { timeoutMs: attemptMs }).then(
       (connection) => this.onDialled(connection, Math.max(1, deadline - this.ports.clock.mono())),
       (error: unknown) => {
@@ -162,6 +165,7 @@ export class Session {
       connection.start({ onData: () => {}, onDrain: () => {}, onClose: () => {} })
       return connection.destroy()
     }
+    this.dialledAt = this.ports.clock.mono()
     const handshake = {
       lastZxidSeen: this.refusals.startAttempt(this.hasTimedOut) === 'probe' ? 0n : this.lastZxid,
       timeoutMs: Math.round(this.options.sessionTimeoutMs),
@@ -189,7 +193,10 @@ export class Session {
       onEvent: (event) => this.onEvent(event),
       onAuthFailed: (code) => this.onAuthFailed(code),
       onWatchesUnsupported: () => void (this.watched = new Watched()),
-      onLost: (unsent) => this.onLost(unsent),
+      onLost: (unsent) => {
+        this.creationMs = Math.min(2 * (this.ports.clock.mono() - this.dialledAt), this.options.sessionTimeoutMs)
+        this.onLost(unsent)
+      },
     }
   }
 

@@ -37,6 +37,8 @@ export interface CandidacyEvents {
   /** This node has won an election and starts to read the znodes, or it has failed to read them. */
   onLoading(isLoading: boolean): void
   onElected(zk: ZooKeeper, elected: Elected, loaded: LoadedCluster): void
+  /** ZooKeeper served a read, and then left a write of the election without a response for a third of the session timeout. */
+  onTimedOut(): void
   /** The ensemble belongs to another cluster. The check is not retried. */
   onForeign(error: ForeignEnsembleError): void
 }
@@ -111,9 +113,11 @@ export class Candidacy {
 
   /** Returns true if the check must be retried. */
   private async refreshOnce(zk: ZooKeeper): Promise<boolean> {
+    let readAt: Millis = Infinity
     try {
       const [election, node] = await Promise.all([zk.exists(paths.controller), getOrNull(zk, paths.activeController)])
       if (!this.isCurrent(zk)) return false
+      readAt = this.ports.clock.mono()
       const own = (owner: bigint | undefined): boolean => owner === zk.sessionId
       const active = node === null ? null : ifReadable(() => activeControllerIn(textOf(node)))
       if (own(election?.ephemeralOwner) || own(node?.stat.ephemeralOwner)) {
@@ -132,6 +136,8 @@ export class Candidacy {
       if (active === null) return await this.campaign(zk, null)
       return this.mayTakeOver(active) && (await this.campaign(zk, active))
     } catch (error) {
+      const isLate = this.ports.clock.mono() - readAt >= zk.sessionTimeoutMs / 3
+      if (isLate && this.isCurrent(zk) && error instanceof ZooKeeperError && error.code === 'connectionLoss') this.events.onTimedOut()
       return this.onRefreshFailed(error)
     }
   }

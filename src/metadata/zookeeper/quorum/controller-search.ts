@@ -22,6 +22,8 @@ export function registeredControllers({ controllers, brokers }: ClusterImage, li
 }
 
 const requestTimeoutMs: Millis = 1_000
+/** A query takes three round trips. A poll ends with its majority, so a silent controller does not make it wait this long. */
+const pollTimeoutMs: Millis = 4_000
 
 /**
  * Finds the active controller by asking the other controllers, for a node that cannot reach ZooKeeper. Each responds with the leader and
@@ -46,7 +48,7 @@ export class ControllerSearch {
     if (this.isSearching) return null
     this.isSearching = true
     const controllers = this.controllers()
-    const named = await Promise.all(controllers.map((it) => this.queryController(it, known)))
+    const named = await Promise.all(controllers.map((it) => this.queryController(it, known, requestTimeoutMs)))
     this.isSearching = false
     let found: QuorumLeader | null = null
     for (const it of named) {
@@ -61,7 +63,7 @@ export class ControllerSearch {
     return new Promise((resolve, reject) => {
       let lost = 0
       const queries = controllers.map(async (it) => {
-        const named = await this.queryController(it, epoch)
+        const named = await this.queryController(it, epoch, pollTimeoutMs)
         if (named?.epoch === epoch && named.id === NO_NODE) lost += 1
         if (lost >= needed) resolve(true)
       })
@@ -72,6 +74,7 @@ export class ControllerSearch {
   private async queryController(
     { endpoint }: KnownController,
     epoch: Epoch,
+    timeoutMs: Millis,
   ): Promise<{ readonly id: NodeId; readonly epoch: Epoch } | null> {
     const peer = new Peer(this.ports, { ...endpoint, clientId: 'controller-search', dialTimeoutMs: requestTimeoutMs })
     try {
@@ -81,7 +84,7 @@ export class ControllerSearch {
         peer,
         this.sender,
         { kind: 'fetch', epoch, replica: { id: -1, directoryId: NO_UUID }, ...position },
-        requestTimeoutMs,
+        timeoutMs,
       )
       return { id: response.leaderId, epoch: response.epoch }
     } catch (error) {

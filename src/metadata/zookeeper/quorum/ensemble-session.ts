@@ -6,7 +6,7 @@ import { explain } from '../client/advice.ts'
 import { isWatchUnsupported, type SessionState, type ZooKeeper, ZooKeeperError } from '../client/zookeeper.ts'
 
 /** Creates a client that has not been started. */
-export type OpenZooKeeper = () => ZooKeeper
+export type OpenZooKeeper = (sessionTimeoutMs?: Millis) => ZooKeeper
 
 export interface EnsembleSessionEvents {
   /** Called on every connection. Changes may have been missed while disconnected. */
@@ -48,6 +48,8 @@ export class EnsembleSession {
   private usesPersistentWatches = true
   /** Why the previous session was rejected; null once a later one is connected. */
   private rejection: string | null = null
+  /** Overrides the configured session timeout. */
+  private timeoutMs: Millis | undefined
   private hasConnected = false
   private closed = false
 
@@ -65,13 +67,24 @@ export class EnsembleSession {
   }
 
   start(): void {
-    const zk = this.open()
+    const zk = this.open(this.timeoutMs)
     this.client = zk
     this.awaitServer()
     zk.start({
       onSession: (state) => this.client === zk && this.onSession(zk, state),
       onWatch: ({ path }) => this.client === zk && this.onWatch(zk, path),
     })
+  }
+
+  /** Ends the session, and starts one with another timeout. `undefined` stands for the configured one. */
+  replace(timeoutMs: Millis | undefined): void {
+    const { client } = this
+    this.timeoutMs = timeoutMs
+    if (client === null) return
+    this.client = null
+    void client.close()
+    this.events.onEnded()
+    this.start()
   }
 
   get zk(): ZooKeeper | null {

@@ -23,9 +23,9 @@ export interface PortsWithEnsemble extends Ports {
 const fetchTimeoutMsMin = 200
 
 function clientsOf(ports: PortsWithEnsemble, { connect, sessionTimeoutMs, digest, sasl }: ZooKeeperConfig): OpenZooKeeper {
-  const options = { connect, sessionTimeoutMs, isSensitive, sasl, ...(digest === null ? {} : { digest }) }
+  const options = { connect, isSensitive, sasl, ...(digest === null ? {} : { digest }) }
   const { clock, entropy, toEnsemble: network = ports.network } = ports
-  return () => new ZooKeeperClient({ clock, entropy, network }, options)
+  return (timeoutMs = sessionTimeoutMs) => new ZooKeeperClient({ clock, entropy, network }, { ...options, sessionTimeoutMs: timeoutMs })
 }
 
 function isSensitive(path: string): boolean {
@@ -48,6 +48,7 @@ export function quorumFor(ports: PortsWithEnsemble, config: ServerConfig, zookee
     fetchTimeoutMs: Math.max(config.controllerQuorumFetchTimeoutMs, fetchTimeoutMsMin),
     checksReachability: config.controllerReachabilityCheckEnable,
     holdsPartitions: () => holdAnyPartition(ports.disk, config.logDirs),
+    adaptiveTimeoutMaxMs: config.adaptiveTimeoutMaxMs,
     open: clientsOf(ports, zookeeper),
     onForeign: (error) =>
       void ports.clock.after(0, () => {
@@ -71,6 +72,7 @@ export function observerFor(
     fetchFields,
     controllers: () => registeredControllers(image(), listenerName),
     connectionTimeoutMs: zookeeper.connectionTimeoutMs,
+    adaptiveTimeoutMaxMs: config.adaptiveTimeoutMaxMs,
     open: clientsOf(ports, zookeeper),
   })
 }

@@ -10,6 +10,9 @@ export interface LeaderLeaseOptions {
   readonly isLatest: () => Promise<boolean>
 }
 
+/** Limits the reads that wait for an unreachable ensemble. */
+const readsMax = 1_000
+
 /**
  * Limits how long a leader that a majority has replaced still responds to heartbeats, like KRaft's check-quorum (decision 0075). Fetches
  * from half of the controllers extend the lease, and so does a read from ZooKeeper. Only the read renews an expired lease, because a
@@ -20,7 +23,7 @@ export class LeaderLease {
   private readonly options: LeaderLeaseOptions
   private readonly fetchedAt = new Map<NodeId, Millis>()
   private renewedAt: Millis
-  private isReading = false
+  private reads = 0
   private timer: Timer | null = null
 
   /** The caller has just read that its term is the latest. */
@@ -32,8 +35,19 @@ export class LeaderLease {
   }
 
   /** A single standby is no majority, so the leader then needs no lease. */
-  get isHeld(): boolean {
+  private get isHeld(): boolean {
     return this.clock.mono() < this.renewedAt + this.options.timeoutMs || this.options.standbys().length < 2
+  }
+
+  /**
+   * Whether no majority had replaced this leader at the time of the call. A slow read cannot keep the lease, which expires before the read
+   * returns. It still justifies one heartbeat response, because a broker counts its own lease from the sending of the heartbeat.
+   */
+  async confirm(): Promise<boolean> {
+    if (this.isHeld) return true
+    const now = this.clock.mono()
+    if (this.reads < readsMax) await this.read(now)
+    return this.renewedAt >= now
   }
 
   onFetch(id: NodeId): void {
@@ -49,18 +63,18 @@ export class LeaderLease {
     const now = this.clock.mono()
     const latestFirst = [now, ...standbys().map((id) => this.fetchedAt.get(id) ?? this.renewedAt)].sort((a, b) => b - a)
     if (this.isHeld) this.renewedAt = Math.max(this.renewedAt, Math.min(...latestFirst.slice(0, Math.ceil(latestFirst.length / 2))))
-    if (now - this.renewedAt >= timeoutMs / 2 && !this.isReading) void this.read(now)
+    if (now - this.renewedAt >= timeoutMs / 2 && this.reads === 0) void this.read(now)
     this.timer = this.clock.after(Math.ceil(timeoutMs / 4), () => this.renew())
   }
 
   private async read(sentAt: Millis): Promise<void> {
-    this.isReading = true
+    this.reads += 1
     try {
       if (await this.options.isLatest()) this.renewedAt = Math.max(this.renewedAt, sentAt)
     } catch (error) {
       if (!(error instanceof ZooKeeperError)) throw error
     } finally {
-      this.isReading = false
+      this.reads -= 1
     }
   }
 }

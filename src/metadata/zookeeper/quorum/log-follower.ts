@@ -24,6 +24,13 @@ export interface FollowerEvents {
   onSnapshot(snapshot: MetadataSnapshot): void
   /** Called after each refused connection while `isLeaderGone` holds. */
   onLeaderGone?(): void
+  /** A fetch has succeeded, this long after the end of its wait. Negative if it returned early. */
+  onDelay?(delayMs: Millis): void
+}
+
+export interface FollowerTiming {
+  readonly maxWaitMs?: Millis
+  readonly adaptiveTimeoutMaxMs?: Millis
 }
 
 const fetchMaxWaitMs: Millis = 500
@@ -48,6 +55,7 @@ export class LogFollower {
   private readonly replicaId: NodeId
   private readonly events: FollowerEvents
   private readonly maxWaitMs: Millis
+  private readonly adaptiveTimeoutMaxMs: Millis
   private leader: QuorumLeader | null = null
   private peer: Peer | null = null
   private timer: Timer | null = null
@@ -66,8 +74,9 @@ export class LogFollower {
   /** Incremented whenever the leader changes or the follower stops, which cancels the running fetch loop. */
   private generation = 0
 
-  constructor(ports: FollowerPorts, sender: RaftSender, replicaId: NodeId, events: FollowerEvents, maxWaitMs = fetchMaxWaitMs) {
-    this.maxWaitMs = Math.min(maxWaitMs, fetchMaxWaitMs)
+  constructor(ports: FollowerPorts, sender: RaftSender, replicaId: NodeId, events: FollowerEvents, timing: FollowerTiming = {}) {
+    this.adaptiveTimeoutMaxMs = timing.adaptiveTimeoutMaxMs ?? 0
+    this.maxWaitMs = Math.min(timing.maxWaitMs ?? Infinity, fetchMaxWaitMs)
     this.ports = ports
     this.sender = sender
     this.replicaId = replicaId
@@ -134,6 +143,7 @@ export class LogFollower {
     this.peer = new Peer(this.ports, {
       ...leader.endpoint,
       clientId: `metadata-${this.replicaId}`,
+      adaptiveTimeoutMaxMs: this.adaptiveTimeoutMaxMs,
       onConnected: () => {
         if (generation !== this.generation) return
         this.refusals = 0
@@ -194,6 +204,7 @@ export class LogFollower {
   }
 
   private async fetch(generation: number, leader: QuorumLeader, peer: Peer): Promise<boolean> {
+    const dueAt = this.ports.clock.mono() + this.maxWaitMs
     const { response, batches } = await sendRaftRequest(
       peer,
       this.sender,
@@ -212,6 +223,7 @@ export class LogFollower {
       return false
     this.lastContactAt = this.ports.clock.mono()
     this.servedEpoch = leader.epoch
+    this.events.onDelay?.(this.lastContactAt - dueAt)
     if (response.snapshotId !== null) {
       if (response.snapshotId.offset < this.at.offset) this.logWentBack(leader, response.snapshotId)
       return this.fetchSnapshot(generation, leader, peer, response.snapshotId)

@@ -16,6 +16,8 @@ export interface ZooKeeperObserverOptions {
   readonly clusterId: string
   readonly listenerName: string
   readonly fetchFields?: ObservedCluster['fetchFields']
+  /** `odradek.adaptive.timeout.max.ms`; by default, timeouts are fixed. */
+  readonly adaptiveTimeoutMaxMs?: Millis
   readonly open: OpenZooKeeper
   /** Startup fails if there is no connection within this time. */
   readonly connectionTimeoutMs: Millis
@@ -90,6 +92,7 @@ export class ZooKeeperObserver implements MetadataObserver {
         onCommitted: (batch) => this.listener?.onCommitted(batch),
         onSnapshot: (snapshot) => this.listener?.onSnapshot(snapshot),
       },
+      options,
     )
   }
 

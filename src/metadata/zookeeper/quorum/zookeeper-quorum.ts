@@ -28,6 +28,7 @@ import { type FollowerEvents, type FollowerPorts, LogFollower } from './log-foll
 import type { MetadataFeed } from './metadata-feed.ts'
 import type { LoadedCluster } from './cluster-load.ts'
 import { ControllerTerm } from './controller-term.ts'
+import { SessionExtension } from './session-extension.ts'
 import { ZnodeReconciler } from './znode-reconciler.ts'
 import { watchedPaths, ZnodeWatch } from './znode-watch.ts'
 import type { WriteProblem } from './znode-writer.ts'
@@ -44,6 +45,8 @@ export interface ZooKeeperQuorumOptions {
   readonly fetchTimeoutMs: Millis
   /** If false, a standby asks no other standby, and takes over only after refused connections. */
   readonly checksReachability: boolean
+  /** `odradek.adaptive.timeout.max.ms`; by default, timeouts are fixed. */
+  readonly adaptiveTimeoutMaxMs?: Millis
   readonly open: OpenZooKeeper
   /** The ensemble belongs to another cluster, so this node must stop. */
   readonly onForeign: (error: ForeignEnsembleError) => void
@@ -99,6 +102,7 @@ export class ZooKeeperQuorum implements ControllerQuorum {
   private readonly ports: FollowerPorts
   private readonly options: ZooKeeperQuorumOptions
   private readonly session: EnsembleSession
+  private readonly extension: SessionExtension
   private readonly follower: LogFollower
   private readonly server: FeedServer
   private readonly alive: AliveBrokers
@@ -139,6 +143,7 @@ export class ZooKeeperQuorum implements ControllerQuorum {
       },
       onEnded: () => this.endTerm('its ZooKeeper session ended'),
     })
+    this.extension = new SessionExtension(ports, this.session, options.adaptiveTimeoutMaxMs ?? 0, () => this.term !== null)
     this.candidacy = new Candidacy(ports, this.session, options, {
       activeEpoch: () => this.term?.epoch ?? null,
       onLost: (why) => this.endTerm(why),
@@ -152,6 +157,7 @@ export class ZooKeeperQuorum implements ControllerQuorum {
       }),
       onLoading: (isLoading) => this.watchMetadata(isLoading),
       onElected: (zk, elected, loaded) => this.beginTerm(zk, elected, loaded),
+      onTimedOut: () => this.extension.onLapse(),
       onForeign: (error) => {
         this.abandon()
         options.onForeign(error)
@@ -170,12 +176,14 @@ export class ZooKeeperQuorum implements ControllerQuorum {
         this.listener?.onSnapshot(snapshot)
       },
       onLeaderGone: () => this.leaderWatch.check(),
+      onDelay: (delayMs) => this.leaderWatch.onDelay(delayMs),
     }
-    this.follower = new LogFollower(ports, sender, options.nodeId, events, fetchWaitMs)
+    this.follower = new LogFollower(ports, sender, options.nodeId, events, { ...options, maxWaitMs: fetchWaitMs })
     const controllers = () => (options.checksReachability ? this.controllers() : [])
-    this.leaderWatch = new LeaderWatch(ports.clock, this.follower, new ControllerSearch(ports, sender, controllers), {
+    this.leaderWatch = new LeaderWatch(ports, this.follower, new ControllerSearch(ports, sender, controllers), {
       nodeId: options.nodeId,
       timeoutMs: this.silenceMsMax,
+      adaptiveTimeoutMaxMs: options.adaptiveTimeoutMaxMs ?? 0,
       controllers,
       onLost: () => this.candidacy.refresh(),
     })
@@ -190,7 +198,7 @@ export class ZooKeeperQuorum implements ControllerQuorum {
         this.brokerLost = listener
       },
       replacedLeadsUntil: () => this.candidacy.replacedLeadsUntil,
-      mayRenewLeases: () => this.lease?.isHeld === true,
+      mayRenewLeases: () => (this.term === null || this.lease === null ? Promise.resolve(false) : this.lease.confirm()),
       takeovers: () => this.candidacy.takeovers,
       useImage: (image) => {
         this.controllers = () => registeredControllers(image(), options.listenerName)
@@ -227,6 +235,10 @@ export class ZooKeeperQuorum implements ControllerQuorum {
 
   get isCaughtUp(): boolean {
     return this.role === 'leader' || this.follower.isCaughtUp
+  }
+
+  get extendedTimeoutMs(): Millis {
+    return this.leaderWatch.extendedTimeoutMs
   }
 
   get highWatermark(): Offset {
@@ -274,6 +286,7 @@ export class ZooKeeperQuorum implements ControllerQuorum {
   private abandonTimers(): void {
     this.deadline?.cancel()
     this.candidacy.stop()
+    this.extension.stop()
     this.leaderWatch.stop()
     this.lease?.stop()
   }
@@ -385,11 +398,12 @@ export class ZooKeeperQuorum implements ControllerQuorum {
   private beginTerm(zk: ZooKeeper, elected: Elected, loaded: LoadedCluster): void {
     const { epoch } = elected
     this.follower.stop()
-    this.leaderWatch.stop()
+    this.leaderWatch.onElected()
     this.lease = new LeaderLease(this.ports.clock, {
       timeoutMs: this.silenceMsMax,
       standbys: () => this.controllers().flatMap(({ id }) => (id === this.options.nodeId ? [] : [id])),
-      isLatest: () => zk.sync(paths.controllerEpoch).then(() => isLatestElection(zk, elected.epochVersion)),
+      // A session's requests execute in order, so the read follows the sync without a second round trip.
+      isLatest: () => Promise.all([zk.sync(paths.controllerEpoch), isLatestElection(zk, elected.epochVersion)]).then(([, it]) => it),
     })
     const { clock, log } = this.ports
     const { watch } = this
@@ -466,6 +480,7 @@ export class ZooKeeperQuorum implements ControllerQuorum {
       if (this.term === null) return
       if (this.session.aliveUntil > this.ports.clock.mono()) return this.armDeadline()
       this.endTerm('its ZooKeeper session may have expired')
+      this.extension.onLapse()
       this.candidacy.refresh()
     })
   }

@@ -30,7 +30,19 @@ const nodeShapes: readonly Shape[] = ['toPeer', 'fromPeer', 'pair', 'outbound', 
 
 /** Default timeouts, few records and no other clients or faults, so that a seed is cheap and a stall has one cause. */
 export const defaultClientsOnly: Partial<CampaignOptions> = {
-partitions: 3, pieceBytesMax: 65_536, durable: false, hasBoundarySettings: false, producers: 0, readers: 0, classicMembers: 0, consumerMembers: 0, hasAdmin: false, transactions: null, faults: [], healsInTwoSteps: false }
+  partitions: 3,
+  pieceBytesMax: 65_536,
+  durable: false,
+  hasBoundarySettings: false,
+  producers: 0,
+  readers: 0,
+  classicMembers: 0,
+  consumerMembers: 0,
+  hasAdmin: false,
+  transactions: null,
+  faults: [],
+  healsInTwoSteps: false,
+}
 
 export function partialWorkloadOf({ seed, ensemble }: CampaignOptions): Partial<CampaignOptions> {
   const prng = new Prng(seed + 37_000_039)
@@ -52,7 +64,10 @@ export function partialWorkloadOf({ seed, ensemble }: CampaignOptions): Partial<
     minIsr: prng.chance(replicationFactor === 2 ? 0.7 : 0.15) ? 1 : 2,
   }
   return {
-...defaultClientsOnly, nodes, replicationFactor, partial,
+    ...defaultClientsOnly,
+    nodes,
+    replicationFactor,
+    partial,
     // A long fault outlasts the request timeout and the first backoffs, after which leadership could move again.
     faultsMs: prng.chance(0.05) ? 70_000 : 16_000,
     ensemble: ensemble === null ? null : { ...ensemble, servers: 3, sessionMs: 6_000, tickMs: 2_000, faults: [] },

@@ -124,7 +124,10 @@ export class TopicClients {
   /** Rejects the clients' connections to a broker. Returns a function that admits them again. */
   rejectAt(id: NodeId): () => void {
     const { world } = this.context
-    return world.network.reject(this.partitions.flatMap((it) => it.places), world.endpoint(id).port)
+    return world.network.reject(
+      this.partitions.flatMap((it) => it.places),
+      world.endpoint(id).port,
+    )
   }
 
   async stop(): Promise<void> {

@@ -14,7 +14,11 @@ export interface SlowFaultDeps {
 }
 
 /** Slows down a part of these machines, also across restarts. Returns the functions that end the fault. */
-export function beginSlowFault(deps: SlowFaultDeps, { part, delayMs, lossProbability }: SlowFaultOptions, ids: readonly NodeId[]): (() => void)[] {
+export function beginSlowFault(
+  deps: SlowFaultDeps,
+  { part, delayMs, lossProbability }: SlowFaultOptions,
+  ids: readonly NodeId[],
+): (() => void)[] {
   const { world, prng } = deps
   const { ensemble } = world
   const drawDelayMs = (): Millis => prng.between(delayMs / 2, delayMs)

@@ -19,6 +19,8 @@ const delaysMs = {
   cpu: [100, 300, 700, 1_500],
 } as const
 
+const zookeeperSessionMs: Millis = 6_000
+
 export type SlowPart = keyof typeof delaysMs
 
 /** One lasting slow fault, and a crash during it. */
@@ -39,17 +41,19 @@ export interface SlowFaultOptions {
 
 export function slowWorkloadOf({ seed, ensemble }: CampaignOptions): Partial<CampaignOptions> {
   const prng = new Prng(seed + 41_000_041)
-  const nodes = prng.pick([3, 3, 3, 3, 4, 5])
+  const nodes = prng.pick([3, 3, 3, 3, 3, 3, 3, 3, 4, 4, 5, 5, 7])
   const part = prng.pick(['metadataDisk', 'disk', 'link', 'loss', 'cpu'] as const)
+  const delayMs = prng.pick<Millis>(delaysMs[part])
   const slow: SlowFaultOptions = {
     part,
-    delayMs: prng.pick<Millis>(delaysMs[part]),
+    delayMs,
     lossProbability: part === 'loss' ? prng.pick([0.02, 0.05, 0.15]) : 0,
     slowNodes: prng.pick([1, prng.between(2, nodes - 1), nodes]),
     victim: prng.pick(['controller', 'controller', 'leader', 'none'] as const),
     failure: prng.chance(0.25) ? 'hang' : 'crash',
-    restarts: prng.chance(0.5),
-    controllers: ensemble === null && prng.chance(0.5) ? 3 : nodes,
+    // A starting broker needs writes that fit its configured ZooKeeper timeouts.
+    restarts: prng.chance(0.5) && (ensemble === null || delayMs < zookeeperSessionMs / 3),
+    controllers: ensemble === null && (nodes > 5 || prng.chance(0.5)) ? 3 : nodes,
   }
   return {
     ...defaultClientsOnly,
@@ -57,6 +61,6 @@ export function slowWorkloadOf({ seed, ensemble }: CampaignOptions): Partial<Cam
     slow,
     // With `flush.messages=1`, every write waits for the slow disk.
     durable: part === 'disk' && prng.chance(0.5),
-    ensemble: ensemble === null ? null : { ...ensemble, servers: 3, sessionMs: 6_000, tickMs: 2_000, faults: [] },
+    ensemble: ensemble === null ? null : { ...ensemble, servers: 3, sessionMs: zookeeperSessionMs, tickMs: 2_000, faults: [] },
   }
 }

@@ -24,13 +24,14 @@ const checkIntervalMs: Millis = 250
  * Runs default clients through one lasting slow fault, in which a node may fail and restart. While the fault lasts, it checks:
  * - LIVE-3: on no partition do writes or reads pause for longer than the limit of a recovery.
  * - LIVE-4: within twice that limit after each step, the cluster is stable. It has a controller, elects none, fences no broker, and
- *   serves every partition. A restarted node has started.
+ *   serves every partition. A restarted node has started. The only slow broker may be fenced while all others run.
  */
 export class SlowFaultWorkload {
   private readonly options: SlowFaultOptions
   private readonly context: ClientContext
   private readonly clients: TopicClients
   private readonly deps: SlowWorkloadDeps
+  private slowIds: readonly NodeId[] = []
   private lastChange: Pick<LogLine, 'at' | 'message'> = { at: 0, message: '' }
 
   constructor(options: SlowFaultOptions, context: ClientContext, clients: TopicClients, deps: SlowWorkloadDeps) {
@@ -41,7 +42,8 @@ export class SlowFaultWorkload {
   }
 
   onLine(line: LogLine): void {
-    if (line.event === 'controller-elected' || line.event === 'broker-fenced') this.lastChange = line
+    const isSpare = this.slowIds.length === 1 && this.deps.nodes.absent.size === 0 && line.message.startsWith(`Broker ${this.slowIds[0]} `)
+    if (line.event === 'controller-elected' || (line.event === 'broker-fenced' && !isSpare)) this.lastChange = line
   }
 
   /** @throws Violation */
@@ -53,6 +55,7 @@ export class SlowFaultWorkload {
     await pass(prng.between(3_000, 4_000))
     const first = prng.below(nodes.ids.length)
     const ids = [...nodes.ids, ...nodes.ids].slice(first, first + slowNodes)
+    this.slowIds = ids
     this.recordStep(`${part} of nodes ${ids.join(', ')}: delays of up to ${delayMs} ms`)
     const ends = beginSlowFault(this.deps, this.options, ids)
     if (victim === 'none' || prng.chance(0.4)) await this.untilStable()
@@ -75,7 +78,9 @@ export class SlowFaultWorkload {
     else nodes.freeze(id)
     // The clients would wait for a hung broker until their request timeout, whatever the cluster does.
     const admitClients = this.clients.rejectAt(id)
+    nodes.absent.add(id)
     await this.untilStable()
+    nodes.absent.delete(id)
     admitClients()
     nodes.kill(id)
     if (!restarts) return
@@ -106,7 +111,7 @@ export class SlowFaultWorkload {
   private instabilities(): readonly string[] {
     const { world, nodes } = this.deps
     const stableAt = this.lastChange.at + stableMsMin + 3 * this.options.delayMs
-    const starting = nodes.ids.filter((id) => nodes.incarnationOf(id)?.started === false)
+    const starting = nodes.ids.filter((id) => nodes.incarnationOf(id)?.started !== true)
     return [
       ...(world.activeController() === null ? ['there is no active controller'] : []),
       ...starting.map((id) => `node ${id} has not finished starting`),
