@@ -145,6 +145,7 @@ export const logEvents = {
     'log-directory-has-room': 'A full log directory accepts records again.',
     'log-directory-slow':
       'Fsyncs take longer than `odradek.log.dir.slow.sync.ms`. See [a slow disk](../operations/recovery.md#a-slow-disk).',
+    'log-directory-hung': 'A disk call blocks the broker. Repeats every 10 s. See [a hung disk](../operations/recovery.md#a-hung-disk).',
     'log-directory-fast': 'A slow log directory has recovered.',
     'log-directory-not-measured': 'The free space of a log directory could not be read.',
     'log-directory-not-tried': 'The latency probe of a log directory failed.',

@@ -320,6 +320,7 @@ export const apis = {
   describeCluster: api(describeClusterRequest, describeClusterResponse, 'both', {
     operations: conditional('DESCRIBE', 'Cluster', 'To see the authorized operations. A broker returns the rest to every client.'),
     controller: conditional('ALTER', 'Cluster', 'For the whole request, if it goes to a controller.'),
+    hangReport: conditional('CLUSTER_ACTION', 'Cluster', 'To report a hung log directory, which only brokers do.'),
   }),
   describeProducers: api(describeProducersRequest, describeProducersResponse, 'broker', { topic: onEach('READ', 'Topic', 'last') }),
   brokerRegistration: api(brokerRegistrationRequest, brokerRegistrationResponse, 'controller', betweenNodes),

@@ -61,6 +61,14 @@ test('a degraded broker is named once and fails the check, whether it is demoted
   assert.match(problemsOf('demoted', [1, 2]), /^broker-degraded: .*\nunder-replicated: .*broker 3 is degraded\.$/)
 })
 
+test('a hung directory is named once, although the brokers report different durations', () => {
+  const brokers = [1, 2].map((id) => {
+    const findings = [{ kind: 'directory-hung', message: `/d hangs for ${id} s`, nodes: [3], partitions: [], isWarning: false }]
+    return broker(id, { report: { brokersInMaintenance: [], certificates: [], findings } })
+  })
+  assert.equal(evaluateHealth(cluster({ brokers })).problems.filter((it) => it.kind === 'directory-hung').length, 1)
+})
+
 test('each problem names its cause', () => {
   const directories = [{ path: '/d', isOffline: true, isCordoned: false }]
   const health = evaluateHealth(

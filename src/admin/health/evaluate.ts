@@ -22,6 +22,7 @@ export const problemKinds = [
   'broker-degraded',
   'link-broken',
   'directory-offline',
+  'directory-hung',
   'disk-full',
   'disk-nearly-full',
   'replica-corrupt',

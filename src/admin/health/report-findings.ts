@@ -1,19 +1,25 @@
 // The problems and warnings that follow from the nodes' health reports. Pure.
 import { grouped } from '../../base/grouped.ts'
 import type { NodeId } from '../../base/units.ts'
+import type { NodeFinding } from '../../protocol/health-fields.ts'
 import type { BrokerState, HealthState } from './cluster-state.ts'
 import type { Problem, ProblemKind } from './evaluate.ts'
 
 /** The findings that nodes have worded themselves, each once. One from a later release has the kind `other`. */
 export function nodeFindings(state: HealthState, { isWarning }: { readonly isWarning: boolean }, kinds: readonly ProblemKind[]): Problem[] {
   const all = [state.controllerReport, ...state.brokers.map((it) => it.report)].flatMap((it) => it?.findings ?? [])
-  const distinct = new Map(all.filter((it) => it.isWarning === isWarning).map((it) => [it.message, it]))
+  const distinct = new Map(all.filter((it) => it.isWarning === isWarning).map((it) => [identityOf(it), it]))
   return [...distinct.values()].map(({ kind, message, nodes, partitions }) => ({
     kind: kinds.find((it) => it === kind) ?? 'other',
     message,
     nodes,
     partitions,
   }))
+}
+
+/** The duration in the message about a hung directory can differ between the brokers that report it. */
+function identityOf({ kind, nodes, message }: NodeFinding): string {
+  return kind === 'directory-hung' ? `${kind} ${nodes.join()}` : message
 }
 
 /** Every broker passes on the controller's findings, so the degraded broker itself need not respond. */

@@ -15,6 +15,7 @@ import { type Handlers, type HandlersOf, handlerTable, type HandlerTable } from 
 import { saslHandlers } from '../../network/server/sasl-listener.ts'
 import type { BrokerNodeOptions } from '../broker-options.ts'
 import type { GroupCoordinator } from '../coordinators/group-coordinator.ts'
+import { HungPeers } from '../fitness/hung-peers.ts'
 import { isolatedHandlers } from '../fitness/isolated-handlers.ts'
 import type { IsolationMonitor } from '../fitness/isolation-monitor.ts'
 import type { LinkMonitor } from '../fitness/link-monitor.ts'
@@ -193,6 +194,7 @@ function contextOf({
   links,
   findings,
 }: BrokerParts): GroupHandlersContext {
+  const hungPeers = new HungPeers(ports.clock, identity.clusterId, (id) => view.image.brokers.byId(id)?.fenced === true)
   return {
     brokerId: view.config.nodeId,
     clusterId: identity.clusterId,
@@ -215,7 +217,8 @@ function contextOf({
     clock: ports.clock,
     entropy: ports.entropy,
     tlsStores: ports.tlsStores,
-    findings,
+    hungPeers,
+    findings: () => [...hungPeers.findings(), ...findings()],
     log: ports.log,
     controller: channel,
     controllerVersions,

@@ -19,6 +19,7 @@ import type { RemoteStatus } from '../../protocol/remote-status.ts'
 import type { DeletedLogs } from '../log-dirs/deleted-logs.ts'
 import type { SetAsideManager } from '../log-dirs/set-aside-manager.ts'
 import type { TopicMirror } from '../../metadata/mirrors.ts'
+import type { HungPeers } from '../fitness/hung-peers.ts'
 
 /** The handlers' view of a local replica. `HostedPartition` implements it. */
 export interface ServedPartition {
@@ -111,6 +112,7 @@ export interface BrokerContext {
   readonly entropy: Entropy
   readonly log: Log
   readonly tlsStores?: TlsStores | undefined
+  readonly hungPeers?: Pick<HungPeers, 'onReport'>
   readonly findings?: () => readonly NodeFinding[]
   readonly controller: ControllerRequests
   /** The active controller's API versions, if they are known. */

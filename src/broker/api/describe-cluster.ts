@@ -1,5 +1,7 @@
 import { conflictSeenBy } from '../../metadata/timeline.ts'
+import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { hungDirectoryField } from '../../protocol/hung-directory.ts'
 import { historyConflictField } from '../../protocol/metadata-history-fields.ts'
 import type { Tagged } from '../../protocol/schema.ts'
 import { accessOf } from '../../network/server/authorization/access.ts'
@@ -20,6 +22,8 @@ export function describeClusterHandler(broker: BrokerContext): Handler<'describe
     if (request.endpointType !== endpointTypeBroker) {
       return failed(ErrorCode.UNSUPPORTED_ENDPOINT_TYPE, 'Unsupported endpoint type', request.endpointType)
     }
+    const hung = hungDirectoryField.read(request)
+    if (hung !== null && accessOf(context).authorize(apis.describeCluster.rules.hangReport)) broker.hungPeers?.onReport(hung)
     const all = brokersOf(broker.image, context.connection.listenerName)
     const alive = all.filter((it) => !it.fenced)
     const withFenced = context.apiVersion >= 2

@@ -3,6 +3,8 @@ import { describe, test } from 'node:test'
 import { NO_UUID } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { hungDirectoryField } from '../../protocol/hung-directory.ts'
+import { accessOf, type Access } from '../../network/server/authorization/access.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
 import type { RequestOf } from '../../network/server/handlers.ts'
 import { AutoTopicCreator } from './auto-topics.ts'
@@ -180,6 +182,18 @@ describe('Metadata', () => {
 })
 
 describe('DescribeCluster', () => {
+  test('a report of a hung directory needs CLUSTER_ACTION', async (t) => {
+    const onReport = t.mock.fn()
+    const handler = describeClusterHandler(Object.assign(setUp().broker, { hungPeers: { onReport } }))
+    const report = hungDirectoryField.write({ clusterId: 'c', nodeId: 2, path: '/d', blockedMs: 3_000 })
+    const request = { includeClusterAuthorizedOperations: false, endpointType: 1, includeFencedBrokers: false, ...report }
+    const access: Access = { ...accessOf({}), authorize: ({ operation }) => operation !== 'CLUSTER_ACTION' }
+    await handler(request, { ...contextOf(2), access })
+    assert.equal(onReport.mock.callCount(), 0)
+    await handler(request, contextOf(2))
+    assert.equal(onReport.mock.callCount(), 1)
+  })
+
   test('fenced brokers are returned on request from version 2', () => {
     const { broker } = setUp()
     addBroker(broker.image, 2, { fenced: true })

@@ -1,3 +1,5 @@
+import type { DiskCallPublisher } from './blocked-call.ts'
+
 /** Counters for this thread's disk calls. */
 export const diskActivity = {
   /** One element: the number of blocking calls in progress. Other threads may read it. */
@@ -7,4 +9,6 @@ export const diskActivity = {
   bytesWritten: 0,
   /** Completed closes of files, and asynchronous fsyncs of files and directories. */
   syncsAndCloses: 0,
+  /** Set once a watchdog watches this thread. */
+  publisher: null as DiskCallPublisher | null,
 }

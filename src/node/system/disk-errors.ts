@@ -13,14 +13,14 @@ export function diskError(error: unknown, action: string, path: string): Error {
 /** Runs a blocking call, counts it in `diskActivity` and converts its errors. */
 export function runBlocking<T>(action: string, path: string, run: () => T): T {
   const startedAt = performance.now()
-  Atomics.add(diskActivity.calls, 0, 1)
+  if (Atomics.add(diskActivity.calls, 0, 1) === 0) diskActivity.publisher?.begin(path)
   try {
     return run()
   } catch (error) {
     throw diskError(error, action, path)
   } finally {
     diskActivity.blockedMs += performance.now() - startedAt
-    Atomics.sub(diskActivity.calls, 0, 1)
+    if (Atomics.sub(diskActivity.calls, 0, 1) === 1) diskActivity.publisher?.end()
   }
 }
 

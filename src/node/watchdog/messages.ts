@@ -1,5 +1,6 @@
 import type { Millis, NodeId } from '../../base/units.ts'
 import type { ClientSecurity } from '../../config/client-security.ts'
+import type { SharedDiskCall } from '../system/blocked-call.ts'
 import type { RemoteAddress } from '../system/socket-connection.ts'
 import type { ListenerSocket } from './listener-sockets.ts'
 
@@ -15,6 +16,7 @@ export const helperOutputFd = 3
 /** The `workerData` of the watchdog thread. */
 export interface WatchdogStart {
   readonly counters: Int32Array
+  readonly diskCall: SharedDiskCall
   /** `odradek.broker.hang.timeout.ms` */
   readonly timeoutMs: Millis
   readonly listenerPorts: readonly number[]
@@ -30,7 +32,7 @@ export interface WatchedBroker {
   readonly security: ClientSecurity
 }
 
-/** The only message to the helper process. The helper's only message reports that it has ended the connections. */
+/** The first message to the helper process; each later one is a `BlockedCall`. The helper responds once it has ended the connections. */
 export interface HelperStart extends WatchedBroker {
   readonly sockets: readonly ListenerSocket[]
 }

@@ -1,24 +1,35 @@
 // The entry point of the helper process, which holds copies of a hung broker's sockets (decision 0073). It never reads from a connection
 // or writes to one, so the broker finds every stream intact or ended when it resumes.
-import { write } from 'node:fs'
+import { createWriteStream } from 'node:fs'
 import { createServer, Socket } from 'node:net'
 import { sleep } from '../../base/time-slices.ts'
 import { type Millis, NO_OFFSET } from '../../base/units.ts'
 import { PeerProbe } from '../../broker/fitness/peer-probe.ts'
 import { withDialer } from '../../network/client/dialer.ts'
+import type { PeerPorts } from '../../network/client/peer.ts'
+import type { BlockedCall } from '../system/blocked-call.ts'
 import { SystemClock } from '../system/clock.ts'
 import { SystemEntropy } from '../system/entropy.ts'
 import { systemHttp } from '../system/http.ts'
 import { logLinesFromEnvironment } from '../system/log-lines.ts'
 import { SystemNetwork } from '../system/network.ts'
+import { HangReporter } from './hang-reporter.ts'
 import { identityOf } from './listener-sockets.ts'
 import { helperOutputFd, type HelperStart } from './messages.ts'
 
 const pollMs: Millis = 25
 const ignore = (): void => {}
 
+// A blocked output may be the cause of the hang. The stream writes asynchronously, and blocks only one thread of the pool.
+const output = createWriteStream('', { fd: helperOutputFd }).on('error', ignore)
+const log = logLinesFromEnvironment('info', undefined, (text) => void output.write(text))
+
 async function run(start: HelperStart): Promise<void> {
-  await waitUntilFenced(start)
+  const network = new SystemNetwork({ write: ignore })
+  const ports = withDialer({ clock: new SystemClock(), entropy: new SystemEntropy(), http: systemHttp, network }, start.security)
+  const reporter = new HangReporter(ports, log, start)
+  process.on('message', (call: BlockedCall) => reporter.onBlocked(call))
+  await waitUntilFenced(ports, start)
   // The node may have reused a descriptor between listing it and starting this process.
   const sockets = start.sockets.filter(({ fd, identity }) => identityOf(fd) === identity)
   for (const { fd, isListening } of sockets) {
@@ -26,8 +37,7 @@ async function run(start: HelperStart): Promise<void> {
     else new Socket({ fd, readable: false, writable: true }).on('error', ignore).end()
   }
   process.send?.('ended')
-  // The write is asynchronous, because a blocked output may be the cause of the hang.
-  logLinesFromEnvironment('info', undefined, (text) => write(helperOutputFd, text, ignore)).write(
+  log.write(
     'warn',
     'broker-hung',
     `The event loop of broker ${start.nodeId} hangs, and the broker is fenced. Ending its connections until it resumes, so that clients move to other brokers. Check its disks and CPU, and restart it if it does not resume.`,
@@ -36,9 +46,7 @@ async function run(start: HelperStart): Promise<void> {
 }
 
 /** Until another broker shows this one as fenced, clients would only be sent back here. While all brokers stall together, none responds. */
-async function waitUntilFenced(start: HelperStart): Promise<void> {
-  const network = new SystemNetwork({ write: ignore })
-  const ports = withDialer({ clock: new SystemClock(), entropy: new SystemEntropy(), http: systemHttp, network }, start.security)
+async function waitUntilFenced(ports: PeerPorts, start: HelperStart): Promise<void> {
   const probes = start.peers.map((peer) => new PeerProbe(ports, start, peer))
   while (probes.every((probe) => probe.fencedAtOffset === null)) {
     for (const probe of probes) void probe.maybeSend(NO_OFFSET)

@@ -6,6 +6,8 @@ import { interBrokerSecurity } from '../../config/client-security.ts'
 import { brokerFamilies } from '../../base/metrics/families/broker.ts'
 import type { MetricWriter } from '../../base/metrics/writer.ts'
 import type { MetricCollector } from '../parts.ts'
+import { DiskCallPublisher } from '../system/blocked-call.ts'
+import { diskActivity } from '../system/disk-activity.ts'
 import type { NodePorts } from '../system/ports.ts'
 import { counterAt, tickMs, type WatchdogStart, type WatchedBroker } from './messages.ts'
 
@@ -14,7 +16,8 @@ const restartBackoffMs: Millis = 60_000
 
 /**
  * The broker's handle to the watchdog thread, which has the broker's connections ended while its event loop hangs (decision 0073). A thread
- * costs memory, so it starts only once there is a topic, a client, and another broker for that client to move to.
+ * costs memory, so it starts only once there is a topic, a client, and another broker for that client to move to. With several log
+ * directories a topic is enough, because only the watchdog can name the one that hangs (decision 0124).
  */
 export class Watchdog implements MetricCollector {
   private readonly ports: NodePorts
@@ -48,7 +51,8 @@ export class Watchdog implements MetricCollector {
 
   private isNeeded(): boolean {
     const { topics, brokers } = this.broker.metadata.image
-    return topics.size > 0 && this.ports.connectionBudget.count('client') > 0 && [...brokers.all()].length > 1
+    if (topics.size === 0) return false
+    return this.broker.config.logDirs.length > 1 || (this.ports.connectionBudget.count('client') > 0 && [...brokers.all()].length > 1)
   }
 
   private update(): void {
@@ -78,11 +82,13 @@ export class Watchdog implements MetricCollector {
   }
 
   private startThread(): Worker {
-    const { listeners, controllerListenerNames, brokerHangTimeoutMs } = this.broker.config
+    const { listeners, controllerListenerNames, brokerHangTimeoutMs, logDirs, metadataLogDir } = this.broker.config
     const listenerPorts = listeners.filter(({ name }) => !controllerListenerNames.includes(name)).map(({ port }) => port)
     this.ports.disk.descriptors.checkAvailable('a thread')
+    diskActivity.publisher = new DiskCallPublisher([...logDirs, metadataLogDir])
+    const diskCall = diskActivity.publisher.shared
     const worker = new Worker(new URL('./watchdog-thread.js', import.meta.url), {
-      workerData: { counters: this.counters, timeoutMs: brokerHangTimeoutMs, listenerPorts } satisfies WatchdogStart,
+      workerData: { counters: this.counters, diskCall, timeoutMs: brokerHangTimeoutMs, listenerPorts } satisfies WatchdogStart,
       resourceLimits: { maxYoungGenerationSizeMb: 1 },
       execArgv: [],
     })
