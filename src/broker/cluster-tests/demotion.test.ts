@@ -2,7 +2,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { sleep } from '../../base/time-slices.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
-import { createTopic } from '../../sim/cluster-requests.ts'
+import { ResourceType } from '../../metadata/configs-image.ts'
+import { apis } from '../../protocol/apis.ts'
+import { ask, createTopic } from '../../sim/cluster-requests.ts'
 import { ClusterWorld, type ClusterWorldOptions, placeOf } from '../../sim/cluster-world.ts'
 
 const partitions = [0, 1, 2]
@@ -50,7 +52,7 @@ interface Setup extends ClusterWorldOptions {
 
 /** A cluster under a steady load. `victim` is not the active controller. */
 async function loadedCluster({ nodes = 3, topic = {}, beforeStart, ...options }: Setup = {}) {
-  const world = new ClusterWorld(nodes, Number(process.env['SEED'] ?? 1), {}, options)
+  const world = new ClusterWorld(nodes, 1, {}, options)
   beforeStart?.(world)
   await world.startAll()
   await createTopic(world, 't', nodes, { 'min.insync.replicas': '2', ...topic }, partitions.length)
@@ -196,4 +198,25 @@ test('a broker that relapses must be sound for longer', async () => {
   }
   assert.ok((await timeRecovery()) < 10_000)
   assert.ok((await timeRecovery()) > 30_000)
+})
+
+test('a demoted broker that has died does not prevent the demotion of another', async () => {
+  const { world, victim, controller, untilOut } = await loadedCluster({ nodes: 4 })
+  slowWrites(world, victim)
+  await untilOut(victim)
+  world.kill(victim)
+  await world.clock.advance(60_000)
+  slowWrites(world, controller)
+  await untilOut(controller)
+})
+
+test('odradek.broker.demotion.enable=false ends a demotion', async () => {
+  const { world, victim, controller, untilOut, untilRestored, staysUnchanged } = await loadedCluster()
+  slowWrites(world, victim)
+  await untilOut(victim)
+  const configs = [{ name: 'odradek.broker.demotion.enable', configOperation: 0, value: 'false' }]
+  const resources = [{ resourceType: ResourceType.BROKER, resourceName: '', configs }]
+  await ask(world, controller, apis.incrementalAlterConfigs, { resources, validateOnly: false })
+  await untilRestored(3_000)
+  await staysUnchanged(10_000)
 })

@@ -46,6 +46,7 @@ const readByName = [
   ...dynamicOnlyBrokerConfigs.keys(),
   ...Object.values(repairKeys).map((it) => it.name),
   'unclean.leader.election.enable',
+  'odradek.broker.demotion.enable',
   'odradek.unclean.recovery.enable',
   'remote.log.delete.on.disable',
   'remote.storage.enable',

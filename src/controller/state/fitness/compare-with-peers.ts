@@ -95,8 +95,10 @@ interface Link {
 
 /** Blames a broker if most of its links are slow. For one slow link between two otherwise sound brokers, it blames the higher id. */
 function slowLink(broker: NodeId, own: LatencyReport, reports: Reports): Finding | undefined {
+  const mine = linksOf(reports, (from, to) => from === broker || to === broker)
+  // This runs for every report, so a sound broker must not cost a look at all links.
+  if (mine.every((it) => it.sustainedMs <= it.floorMs)) return undefined
   const links = linksOf(reports)
-  const mine = links.filter((it) => it.ends.includes(broker))
   const others = links.filter((it) => !it.ends.includes(broker))
   const othersMs = others.map((it) => it.highMs)
   const slow = mine.filter((it) => isOutlier(it.sustainedMs - it.loopsMs, it.floorMs, othersMs))
@@ -112,11 +114,11 @@ function slowLink(broker: NodeId, own: LatencyReport, reports: Reports): Finding
   return isBlamed ? findingOf('slow-link', [first, ...further].join(), roundTrips(slow), roundTrips(others)) : undefined
 }
 
-function linksOf(reports: Reports): readonly Link[] {
+function linksOf(reports: Reports, isWanted: (from: NodeId, to: NodeId) => boolean = () => true): readonly Link[] {
   return [...reports].flatMap(([from, report]) =>
     report.links.flatMap(({ broker: to, baselineMs, roundTripMs }) => {
       const far = reports.get(to)
-      if (far === undefined) return []
+      if (far === undefined || !isWanted(from, to)) return []
       return {
         ends: [from, to],
         baselineMs,

@@ -19,6 +19,7 @@ export function* demote(state: ControllerState, broker: NodeId): Changes {
     if (leader === undefined || leader === broker || !context.isActive(leader)) continue
     const others = partition.isr.filter((id) => id !== broker)
     const leaves = state.fitness.appliesExclusions(leader) && !needsExcludedReplica(others.length, context.minIsr)
+    if (!leaves && leader === partition.leader) continue
     const draft = partitionChange(partition, leaves ? { isr: others } : {}, { ...context, isActive: (id) => id === leader })
     if (draft === null || draft.leader === NO_NODE) continue
     if (leader !== partition.leader) gained.set(leader, (gained.get(leader) ?? 0) + 1)
@@ -29,6 +30,7 @@ export function* demote(state: ControllerState, broker: NodeId): Changes {
 /** Elects the broker wherever it is the preferred replica and in the ISR. */
 export function* restoreLeaderships(state: ControllerState, broker: NodeId): Changes {
   for (const { topic, partition } of awaitingLeader(state, broker)) {
+    if (!partition.isr.includes(broker)) continue
     const draft = partitionChange(partition, { election: 'preferred' }, changeContext(state, topic, partition))
     if (draft?.leader === broker) yield draft
   }

@@ -103,6 +103,7 @@ export class Fitness {
     const wantsReports = this.readLatencies(now, request)
     // A heartbeat without an offset comes from the backup thread or from a broker without a lease. Neither knows the state of the links.
     if (request.currentMetadataOffset >= 0) this.links.onHeartbeat(now, request.brokerId, this.credibleUnreachable(request))
+    this.slow.forgetSilent(now)
     this.updateStates()
     const hasWork = this.demoted !== NO_NODE || this.returning.size > 0 || this.links.affected().length > 0
     if (!hasWork) this.lastRound.inputs = ''

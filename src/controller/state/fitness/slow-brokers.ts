@@ -4,6 +4,8 @@ import type { LatencyReport } from '../../../protocol/latency-report.ts'
 import { findSlowness, hasRecovered } from './compare-with-peers.ts'
 
 const reportAgeMsMax: Millis = 4_000
+/** A slow broker without a report for this long is down, and must not prevent the demotion of another. */
+const silenceMsMax: Millis = 60_000
 /** A slow broker's samples must be good for this long. Each relapse multiplies the time, because the fault may show only under load. */
 const probationMsMin: Millis = 5_000
 const relapseFactor = 6
@@ -12,6 +14,7 @@ const relapseWindowMs: Millis = 600_000
 interface Slowness {
   degradation: Degradation
   readonly probationMs: Millis
+  readonly since: Millis
   goodSince: Millis
 }
 
@@ -48,6 +51,15 @@ export class SlowBrokers {
   clear(): void {
     this.brokers.clear()
     this.slow.clear()
+  }
+
+  forgetSilent(now: Millis): void {
+    for (const id of this.slow) {
+      const broker = this.brokers.get(id)
+      if (now - (broker?.latest?.at ?? broker?.slowness?.since ?? now) <= silenceMsMax) continue
+      this.brokers.delete(id)
+      this.slow.delete(id)
+    }
   }
 
   /** Continues with a finding of the previous controller, unless this one knows better. */
@@ -88,7 +100,7 @@ export class SlowBrokers {
     const { recovery } = broker
     const isRelapse = recovery !== null && now - recovery.at < relapseWindowMs
     const probationMs = isRelapse ? Math.min(this.deps.probationMsMax, recovery.probationMs * relapseFactor) : 0
-    broker.slowness = { degradation, probationMs: Math.max(probationMsMin, probationMs), goodSince: NEVER }
+    broker.slowness = { degradation, probationMs: Math.max(probationMsMin, probationMs), since: now, goodSince: NEVER }
     this.slow.add(degradation.broker)
   }
 
