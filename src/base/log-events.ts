@@ -27,6 +27,8 @@ export const logEvents = {
     'watchdog-started': "The thread that watches the broker's event loop has started.",
     'watchdog-failed': 'The event loop watchdog is not running. Check the limits on processes, memory and open files.',
     'event-loop-gap': 'A thread stalled. Check CPU, memory and disk load.',
+    'memory-budget': 'Reports the memory limit, and the budgets that follow from it.',
+    'memory-limit-too-low': 'The memory limit is below the minimum. Raise it, or run fewer brokers.',
     'file-descriptor-budget': 'Reports how the file descriptor limit is divided between clients and log files.',
     'out-of-file-descriptors': 'An operation hit EMFILE or ENFILE and is retried. Raise `ulimit -n`.',
     'background-task-failed': 'A background task hit a bug and is retried with backoff. Report the stack trace.',

@@ -56,9 +56,9 @@ import { loadTiering } from './tiered-storage/load.ts'
 import type { RemoteLogManager } from './tiered-storage/remote-log-manager.ts'
 import { MarkerWriter } from './transactions/marker-writer.ts'
 import { PartitionVerifier } from './transactions/partition-verifier.ts'
+import { limitSlicedRuns } from '../log/run-in-slices.ts'
 
-/** Memory for the log tails (the caches of recent batches): of all partitions together, and of a single partition. */
-const tailBytesMax = 32 * 1024 * 1024
+/** The most that one partition may use of the memory for log tails (the caches of recent batches). */
 const tailBytesPerLogMax = 8 * 1024 * 1024
 const openFilesMaxDefault = 512
 
@@ -332,11 +332,13 @@ export class BrokerNode {
     const files = new OpenFiles(ports.disk, options.openFilesMax ?? openFilesMaxDefault)
     const flushTimes = new Histogram()
     const onFlushed = (elapsed: Millis): void => flushTimes.record(elapsed, ports.clock.mono())
+    const { tailBytes, decompressionBytes } = config.memory
+    limitSlicedRuns(ports.clock, decompressionBytes)
     const clientState = new ClientStateLimits(ports, view, options.heapBytes)
     const shared = {
       files,
       producers: clientState.producers,
-      tail: new TailBudget({ tailBytesMax, tailBytesPerLogMax }, ports.disk),
+      tail: new TailBudget({ tailBytesMax: tailBytes, tailBytesPerLogMax: Math.min(tailBytesPerLogMax, tailBytes / 2) }, ports.disk),
       onFlushed,
     }
     const { directories, identity } = openDirectories(ports, config, shared, {

@@ -18,6 +18,7 @@ import type { ZooKeeperLogin } from './zookeeper-login.ts'
 import { streamsGroupConfigsOf } from './streams-group-configs.ts'
 import { clientStateConfigsOf } from './client-state-configs.ts'
 import { tieredStorageConfigsOf } from './tiered-storage-configs.ts'
+import { memoryPlanOf } from './memory-plan.ts'
 
 /** Builds the typed configuration from validated values. */
 export function buildServerConfig(
@@ -84,6 +85,7 @@ export function buildServerConfig(
     brokerSessionTimeoutMs: values.number('broker.session.timeout.ms'),
     initialBrokerRegistrationTimeoutMs: values.number('initial.broker.registration.timeout.ms'),
     controlledShutdownEnable: values.boolean('controlled.shutdown.enable'),
+    memory: memoryPlanOf(values),
     socketRequestMaxBytes: values.number('socket.request.max.bytes'),
     socketListenBacklogSize: values.number('socket.listen.backlog.size'),
     maxConnections: values.number('max.connections'),

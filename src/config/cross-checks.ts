@@ -9,6 +9,7 @@ import type { ServerValues } from './server-values.ts'
 import { asNumber } from './values.ts'
 import { checkZooKeeper } from './zookeeper-configs.ts'
 import { checkTieredStorage } from './tiered-storage-configs.ts'
+import { memoryLimitKey } from './memory-plan.ts'
 
 /** Checks constraints between keys (KafkaConfig.validateValues), and rejects unsupported settings that are unsafe to ignore. */
 export function crossCheck(values: ServerValues, report: ReportProblem): void {
@@ -73,7 +74,8 @@ function checkHttpListener(values: ServerValues, report: ReportProblem): void {
 function checkLimits(values: ServerValues, report: ReportProblem): void {
   const queued = values.number('queued.max.request.bytes')
   const request = values.number('socket.request.max.bytes')
-  if (queued > 0 && queued < request)
+  // Under a memory limit, a budget that fits can be smaller. One request at a time may exceed it.
+  if (queued > 0 && queued < request && values.number(memoryLimitKey) === 0)
     report('queued.max.request.bytes', `must be at least socket.request.max.bytes (${request}), or -1 for no limit`)
   const problem = connectionsProblem(values.number('max.connections.per.ip'), values.text('max.connections.per.ip.overrides') ?? '')
   if (problem !== null) report(...problem)

@@ -19,6 +19,7 @@ import { parseAndExplain } from './typing-mistakes.ts'
 import { adviceFor } from './unknown-names.ts'
 import { validateValue } from './values.ts'
 import { isZooKeeperKey, readZooKeeperLogin, warnOfRepeatedChroot } from './zookeeper-configs.ts'
+import { withMemoryDefaults } from './memory-plan.ts'
 
 /**
  * Parses `server.properties` entries into a typed configuration, or returns all problems. Warnings do not prevent start-up. The caller
@@ -57,7 +58,8 @@ function parseLiterally(entries: readonly PropertyEntry[], jaasFile: JaasFileSou
     warn('log.dirs', `is not set, so data is stored in ${values.list('log.dir').join(',')}, which many systems clear at boot`)
   }
   if (problems.length > 0) return { problems: problems.sort((a, b) => a.line - b.line), warnings }
-  return { config: buildServerConfig(staticConfig, values, roles, nodeId, addresses, sasl, zookeeperLogin), warnings }
+  const fitted = withMemoryDefaults(staticConfig, given, warn)
+  return { config: buildServerConfig(fitted, new ServerValues(fitted), roles, nodeId, addresses, sasl, zookeeperLogin), warnings }
 }
 
 /** Listeners share the settings without a prefix, so each setting is reported once. */

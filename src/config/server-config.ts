@@ -13,6 +13,7 @@ import type { StreamsGroupConfigs } from './streams-group-configs.ts'
 import type { ClientStateConfigs } from './client-state-configs.ts'
 import type { ZooKeeperLogin } from './zookeeper-login.ts'
 import type { TieredStorageConfigs } from './tiered-storage-configs.ts'
+import type { MemoryPlan } from './memory-plan.ts'
 
 /** `zookeeper.connect` and related keys. */
 export interface ZooKeeperConfig {
@@ -101,6 +102,8 @@ export interface ServerConfig extends TopicDefaults, GroupConfigs, ShareCoordina
   readonly initialBrokerRegistrationTimeoutMs: Millis
   readonly controlledShutdownEnable: boolean
 
+  /** A budget that has a key of its own is only that key's default. */
+  readonly memory: MemoryPlan
   readonly socketRequestMaxBytes: number
   readonly socketListenBacklogSize: number
   readonly maxConnections: number

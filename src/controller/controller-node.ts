@@ -45,6 +45,7 @@ import { submitExternalChange } from './external-changes.ts'
 import type { ConnectionContext } from '../network/server/handlers.ts'
 import { ReachabilityCheck } from './reachability-check.ts'
 import { SlowNodeResignation } from './slow-node-resignation.ts'
+import { MemoryBudget } from '../network/server/memory-budget.ts'
 
 export interface ControllerNodeOptions {
   readonly config: ServerConfig
@@ -293,6 +294,7 @@ export class ControllerNode {
         clusterId: this.options.identity.clusterId,
         scramCredential: (user, mechanismType) => this.credentials.lookUp(user, mechanismType),
       })
+    const { requestBytes, responseBytes } = this.options.config.memory
     this.servers = await Promise.all(
       own.map((it) =>
         serve(
@@ -301,6 +303,7 @@ export class ControllerNode {
             host: it.host,
             port: it.port,
             listenerName: it.name,
+            memory: new MemoryBudget(requestBytes, responseBytes),
             tls: listenerTlsOf(this.options.config, it),
             security: { quotas, isNode, ...sasl(it) },
             ...shared,

@@ -10,8 +10,8 @@ import type { NodePart } from './parts.ts'
 import { SharedRequest } from './shared-request.ts'
 import type { NodePorts } from './system/ports.ts'
 
-/** The controller's heap holds the cluster metadata. A small young generation keeps an idle node small. */
-const heapLimits = { maxYoungGenerationSizeMb: 6, maxOldGenerationSizeMb: 512 }
+/** A small young generation keeps an idle node small. */
+const maxYoungGenerationSizeMb = 6
 
 /** A controller thread that takes longer to report its status counts as stalled. */
 const statusTimeoutMs: Millis = 1_000
@@ -47,7 +47,7 @@ export class ControllerWorker implements NodePart {
       this.onFailed = reject
       const worker = new Worker(new URL('./controller-thread.js', import.meta.url), {
         ...withSharedAddresses(this.data),
-        resourceLimits: heapLimits,
+        resourceLimits: { maxYoungGenerationSizeMb, maxOldGenerationSizeMb: this.data.config.memory.controllerHeapBytes / 2 ** 20 },
         execArgv: [],
       })
       this.worker = worker

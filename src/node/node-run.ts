@@ -31,6 +31,7 @@ import { diskActivity } from './system/disk-activity.ts'
 import { suspendOptimizer } from './system/optimizer.ts'
 import { type NodePorts, nodePorts } from './system/ports.ts'
 import { Watchdog } from './watchdog/watchdog.ts'
+import { applyMemoryLimit } from './memory-limit.ts'
 
 /** Below this limit, Node.js and its threads leave too few descriptors to open a log. */
 const descriptorLimitMin = 64
@@ -105,6 +106,7 @@ export class NodeRun {
     beforeLoadingPackages((name) => descriptors.waitingIfShort(() => descriptors.checkAvailable(name)))
     const identities = descriptors.waitingIfShort(() => checkDirectories(ports.disk, config, this.propertiesPath))
     logStart(ports.log, config, identities)
+    applyMemoryLimit(ports, config)
     checkFeatureLevels(ports.disk, config, this.propertiesPath)
     const ballast = new Ballast(ports, config.metadataLogDir, config.metadataBallastBytes)
     lockWorkingDirectories((path) => withBallastRetry(ballast, () => ports.disk.lockEarly(path)), config)

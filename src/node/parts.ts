@@ -35,7 +35,7 @@ export async function createBroker(ports: NodePorts, config: ServerConfig, onFat
     backupHeartbeat: new BackupHeartbeatWorker(ports, config),
     onBurst: suspendOptimizer,
     readClientProperties: async (path: string) => (await import('./client-properties.ts')).readClientProperties(path, process.env),
-    heapBytes: heapLimitBytes(),
+    heapBytes: heapLimitBytes(undefined, config.memory.brokerHeapBytes),
     openFilesMax: () => ports.connectionBudget.logFilesMax,
   }
   // A log directory whose meta.properties cannot be opened would count as failed.

@@ -32,11 +32,9 @@ export async function runServer(given: ServerArguments, brokers?: number): Promi
     // The supervisor has logged the warnings about the configuration.
     const configLog: Log = child === null ? log : { write: () => {} }
     const sources = sourcesOf(given, process.env, existsSync, configLog)
-    const load = (properties: ReadonlyMap<string, string>): ServerConfig => loadWith(sources, properties, configLog)
-    const loaded =
-      child === null
-        ? load(new Map(brokers === undefined ? [] : [['odradek.server.brokers', String(brokers)]]))
-        : configOfChild(child, load)
+    const count = new Map(brokers === undefined ? [] : [['odradek.server.brokers', String(brokers)]])
+    const load = (properties: ReadonlyMap<string, string>): ServerConfig => loadWith(sources, new Map([...count, ...properties]), configLog)
+    const loaded = child === null ? load(new Map()) : configOfChild(child, load)
     if (child === null) checkNoBrokerIsLeftOut(ports.disk, loaded)
     if (child === null && loaded.serverBrokers.count > 1) return await runSupervisor(ports, log, loaded)
     const config = await withListenerPorts(ports.network, log, loaded)

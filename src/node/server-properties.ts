@@ -11,6 +11,8 @@ import type { ServerConfig } from '../config/server-config.ts'
 import { systemProviders } from './config-providers.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'
 import { readPropertiesFile } from './properties-file.ts'
+import { memoryLimitKey } from '../config/memory-plan.ts'
+import { containerMemoryBytes } from './system/container-memory.ts'
 
 /** Stands for the file in messages about a node that has none. */
 export const environmentName = 'the environment'
@@ -66,7 +68,7 @@ export function readServerConfig(
   const overridden = new Set([...fromEnv, ...over].map((it) => it.name))
   const applies = (it: { readonly name: string }): boolean => !overridden.has(it.name)
   const parsed = parseWithProviders([...file.entries.filter(applies), ...fromEnv, ...over], systemProviders(process.env), (entries) =>
-    parseServerConfig(entries, jaasFile),
+    parseServerConfig(withContainerLimit(entries), jaasFile),
   )
   const placed = (it: ConfigProblem): PlacedProblem => ({
     ...it,
@@ -78,6 +80,12 @@ export function readServerConfig(
     problems: withoutMisplacedSecrets(file.entries, problems).map(placed),
     warnings: withoutMisplacedSecrets(file.entries, [...file.warnings.filter(applies), ...parsed.warnings]).map(placed),
   }
+}
+
+function withContainerLimit(entries: readonly PropertyEntry[]): readonly PropertyEntry[] {
+  const bytes = containerMemoryBytes()
+  if (bytes === null || entries.some(({ name }) => name === memoryLimitKey)) return entries
+  return [...entries, { name: memoryLimitKey, value: String(bytes), line: 0 }]
 }
 
 function describeProblem({ place, name, message }: PlacedProblem): string {

@@ -33,6 +33,8 @@ const empty = Buffer.alloc(0)
 export class FrameAssembler {
   /** It may change between frames. */
   frameBytesMax: number
+  /** The memory of a partial frame: a multiple of the bytes received, only those, or its whole size once the owner has reserved that. */
+  allocation: 'growing' | 'received' | 'whole' = 'growing'
   /** The unread pieces. The first has been read up to `at`. */
   private pieces: Buffer[] = []
   private at = 0
@@ -71,6 +73,11 @@ export class FrameAssembler {
     return this.size === -1 ? this.receivedSizeBytes : frameSizeBytes + this.receivedBytes
   }
 
+  /** Enough of the incomplete frame has arrived to justify memory for all of it. A declared size alone does not. */
+  get justifiesWholeFrame(): boolean {
+    return this.incompleteBytes >= Math.max(firstBytes, this.size / growthOfLarge)
+  }
+
   /** The declared size of the incomplete frame; -1 between frames. */
   get claimedBytes(): number {
     return this.size
@@ -84,7 +91,7 @@ export class FrameAssembler {
     const { receivedBytes, size } = this
     if (this.pieces.length > 0) return null
     if (size === -1) return this.receivedSizeBytes === 0 && this.lastBytes >= inPlaceBytesMin ? frameStartBuffer : null
-    if (receivedBytes === 0 || size - receivedBytes < inPlaceBytesMin) return null
+    if (this.allocation === 'received' || receivedBytes === 0 || size - receivedBytes < inPlaceBytesMin) return null
     if (this.assembled.length - receivedBytes < inPlaceBytesMin) this.grow(receivedBytes + inPlaceBytesMin, receivedBytes)
     return this.assembled.subarray(receivedBytes, size)
   }
@@ -150,6 +157,8 @@ export class FrameAssembler {
    * Capacities are counted back from the frame size, so the last and largest step copies at most a quarter of it (1/64 for large frames).
    */
   private capacityFor(needed: number): number {
+    if (this.allocation === 'whole') return this.size
+    if (this.allocation === 'received') return Math.max(needed, Math.min(this.size, firstBytes))
     let bytes = this.size
     if (bytes <= Math.min(this.lastBytes * 2, usualBytesMax)) return bytes
     if (bytes > sharedBytesMax && bytes / growthOfLarge < needed) return bytes

@@ -8,12 +8,18 @@ export const sharedBytesMax = 16 * 1024 * 1024
 const heldBytesMin = 64 * 1024
 
 /** The blocks in which all connections of a thread assemble frames that span reads (`FrameAssembler`). */
-const pool = new BufferPool({ largestBytes: sharedBytesMax, keptBytesMax: 32 * 1024 * 1024 })
+let pool = new BufferPool({ largestBytes: sharedBytesMax, keptBytesMax: 32 * 1024 * 1024 })
 /** The blocks for frames above `sharedBytesMax`. */
 export const largeFrames = new LargeFrames()
 
 /** The reference count of each pooled block: its assembler, plus each holder. */
 const users = new WeakMap<ArrayBufferLike, number>()
+
+/** Under a memory limit the pool is smaller, and the garbage collector must see every block. */
+export function limitFrameMemory(keptBytesMax: number): void {
+  pool = new BufferPool({ largestBytes: sharedBytesMax, keptBytesMax })
+  largeFrames.countsAll = true
+}
 
 /** Returns bytes of a frame that stay valid until `largeFrames.release`: the same memory for a large frame, and otherwise a copy. */
 export function retainBytes(bytes: BorrowedBytes): Buffer {

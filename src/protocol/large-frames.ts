@@ -15,6 +15,8 @@ const uncountedBytesMax = 400 * 1024 * 1024
  *  3. Blocks that V8 does not count (see `allocate`) total at most `uncountedBytesMax`.
  */
 export class LargeFrames {
+  /** Allocates only blocks that V8 counts. */
+  countsAll = false
   private readonly users = new WeakMap<ArrayBufferLike, number>()
   private unused: WeakRef<ArrayBufferLike>[] = []
   private uncountedBytes = 0
@@ -59,7 +61,7 @@ export class LargeFrames {
    * count SharedArrayBuffers. Beyond a few blocks the collection is useful, because it frees those that were never released.
    */
   private allocate(bytes: number): ArrayBufferLike {
-    if (this.uncountedBytes + bytes > uncountedBytesMax) return Buffer.allocUnsafeSlow(bytes).buffer
+    if (this.countsAll || this.uncountedBytes + bytes > uncountedBytesMax) return Buffer.allocUnsafeSlow(bytes).buffer
     const block = new SharedArrayBuffer(bytes)
     this.uncountedBytes += bytes
     this.collected.register(block, bytes)

@@ -5,9 +5,9 @@ import type { Millis } from '../../base/units.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import type { CodecResult, CodecTask } from './codec-thread.ts'
 import type { Problem } from './schema-cache.ts'
+import { unlimitedMemory } from '../../config/memory-plan.ts'
 
 export const taskTimeoutMs: Millis = 5_000
-const heapMbMax = 256
 const idleMs: Millis = 60_000
 
 /** The task at `index` exceeded a limit, and the thread was stopped. */
@@ -18,13 +18,15 @@ interface Overrun extends Problem {
 /** Runs codecs in a thread with time and memory limits, because schemas and records are untrusted. The thread ends when it is idle. */
 export class CodecWorker {
   private readonly clock: Clock
+  private readonly heapBytes: number
   private readonly closed: AbortSignal
   private readonly runningTask = new Int32Array(new SharedArrayBuffer(4))
   private worker: Worker | null = null
   private idleTimer: Timer | null = null
   private last: Promise<unknown> = Promise.resolve()
 
-  constructor(clock: Clock, closed: AbortSignal) {
+  constructor(clock: Clock, closed: AbortSignal, heapBytes = unlimitedMemory.codecHeapBytes) {
+    this.heapBytes = heapBytes
     this.clock = clock
     this.closed = closed
     closed.addEventListener('abort', () => this.stop())
@@ -81,7 +83,7 @@ export class CodecWorker {
   }
 
   private async start(): Promise<Worker> {
-    const options = { workerData: this.runningTask, resourceLimits: { maxOldGenerationSizeMb: heapMbMax }, execArgv: [] }
+    const options = { workerData: this.runningTask, resourceLimits: { maxOldGenerationSizeMb: this.heapBytes / 2 ** 20 }, execArgv: [] }
     // An error event without a listener would stop the process.
     const worker = new Worker(new URL('./codec-thread.js', import.meta.url), options).on('error', () => {})
     this.worker = worker

@@ -46,7 +46,7 @@ export class SchemaRegistry implements RecordDecoder {
   private readonly worker: CodecWorker
 
   /** Aborting `closed` ends the requests and the thread. */
-  constructor({ clock, entropy, http }: RegistryPorts, settings: SchemaRegistrySettings, closed: AbortSignal) {
+  constructor({ clock, entropy, http }: RegistryPorts, settings: SchemaRegistrySettings, closed: AbortSignal, codecHeapBytes?: number) {
     this.clock = clock
     const fetch: Http['fetch'] = (request) =>
       http.fetch({ ...request, signal: closed }).catch((error: unknown) => {
@@ -54,7 +54,7 @@ export class SchemaRegistry implements RecordDecoder {
       })
     this.client = new RegistryClient({ clock, entropy, http: { fetch } }, settings)
     this.schemas = new SchemaCache(clock, this.client)
-    this.worker = new CodecWorker(clock, closed)
+    this.worker = new CodecWorker(clock, closed, codecHeapBytes)
   }
 
   async *decode(records: readonly ConsumedRecord[]): AsyncGenerator<DecodedRecord[], void, undefined> {

@@ -133,6 +133,7 @@ export function brokerTable(parts: BrokerParts): HandlerTable {
     appendQueues: parts.appendQueues,
     verifier: parts.verifier,
     clientState: parts.clientState,
+    decompressedBatchBytes: view.config.memory.decompressedBatchBytes,
     fetchMaxBytes: view.config.fetchMaxBytes,
     replicaFetchMaxBytes: view.config.replicaFetchResponseMaxBytes,
     get image() {

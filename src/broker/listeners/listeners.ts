@@ -26,10 +26,10 @@ export class Listeners {
   private servers: readonly Server[] = []
 
   constructor(context: BrokerContext) {
-    const { queuedMaxRequestBytes } = context.config
+    const { queuedMaxRequestBytes, memory } = context.config
     const requestBytesMax = queuedMaxRequestBytes > 0 ? queuedMaxRequestBytes : Number.MAX_SAFE_INTEGER
     this.context = context
-    this.memory = new MemoryBudget(requestBytesMax, context.options.responseBytesMax)
+    this.memory = new MemoryBudget(requestBytesMax, context.options.responseBytesMax ?? memory.responseBytes, memory.isLimited)
   }
 
   /** Rejects with NetworkError if a listener cannot bind. */
@@ -108,6 +108,7 @@ export class Listeners {
     collectConnections(writer, this.servers)
     writer.add(requestFamilies.requestMemory, this.memory.requestBytes)
     writer.add(requestFamilies.responseMemory, this.memory.responseBytes)
+    writer.add(requestFamilies.memoryWaiters, this.memory.waiters)
   }
 
   async stop(): Promise<void> {

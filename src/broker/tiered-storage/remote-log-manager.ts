@@ -52,7 +52,8 @@ export class RemoteLogManager {
     this.broker = broker
     this.store = store
     this.deps = deps
-    this.reader = new RemoteReader({ store, clock: ports.clock, settings })
+    const dataCacheBytes = view.config.memory.remoteCacheBytes
+    this.reader = new RemoteReader({ store, clock: ports.clock, settings, dataCacheBytes, indexesCacheBytes: dataCacheBytes / 2 })
     this.context = {
       ports,
       store,

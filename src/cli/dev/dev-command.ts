@@ -144,17 +144,22 @@ class DevCluster {
     })
     this.nodes = layout.nodes.map(
       (place) =>
-        new NodeProcess(place, program, {
-          onEvent: (node, event) => {
-            // During shutdown the nodes report losing each other, which is expected.
-            if (!this.ending || event.level === 'error') this.printer.event(node.place.id, event)
-            if (event.event === 'shutdown-progress') this.stopTimer?.refresh()
-            if (event.event === 'broker-ready') this.onReady(node.place.id)
-            if (event.event === 'http-listening') this.sendOrigins()
+        new NodeProcess(
+          place,
+          program,
+          {
+            onEvent: (node, event) => {
+              // During shutdown the nodes report losing each other, which is expected.
+              if (!this.ending || event.level === 'error') this.printer.event(node.place.id, event)
+              if (event.event === 'shutdown-progress') this.stopTimer?.refresh()
+              if (event.event === 'broker-ready') this.onReady(node.place.id)
+              if (event.event === 'http-listening') this.sendOrigins()
+            },
+            onRequest: (node, request) => this.consoleRequests.respond(node, request),
+            onExit: (node, { how, wanted }) => this.onExit(node, wanted, how),
           },
-          onRequest: (node, request) => this.consoleRequests.respond(node, request),
-          onExit: (node, { how, wanted }) => this.onExit(node, wanted, how),
-        }),
+          layout.nodes.length,
+        ),
     )
     this.load = new LoadControl(layout, printer)
     this.consoleRequests = new ConsoleRequests({

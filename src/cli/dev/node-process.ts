@@ -2,6 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { closeSync, openSync } from 'node:fs'
 import type { DevRequest, DevResponse, FromSupervisor, NodeState, ToSupervisor } from '../../admin/http/dev-supervisor.ts'
 import type { NodeLayout } from './layout.ts'
+import { devNodesVariable } from '../../node/system/container-memory.ts'
 
 /** A log event that a node sends to its parent over IPC (see node/system/log-lines.ts). */
 export interface NodeEvent {
@@ -32,11 +33,13 @@ export class NodeProcess {
   private child: ChildProcess | null = null
   private askedToStop: ChildProcess | null = null
   private exited: Promise<void> = Promise.resolve()
+  private readonly nodeCount: number
   private readonly program: string
   private readonly events: NodeProcessEvents
 
   /** `program` is the CLI entry file, bundled or not. */
-  constructor(place: NodeLayout, program: string, events: NodeProcessEvents) {
+  constructor(place: NodeLayout, program: string, events: NodeProcessEvents, nodeCount = 1) {
+    this.nodeCount = nodeCount
     this.place = place
     this.httpPort = place.httpPort
     this.program = program
@@ -67,6 +70,7 @@ export class NodeProcess {
       // The node itself falls back to a free port, because another process could take a port that was probed here.
       env: {
         ...process.env,
+        [devNodesVariable]: String(this.nodeCount),
         ODRADEK_EVENTS: 'ipc',
         ODRADEK_SUPERVISOR: 'dev',
         ODRADEK_HTTP_PORT: this.place.isHttpPortRequired ? 'required' : 'preferred',

@@ -122,6 +122,12 @@ export const odradekRows: readonly ConfigKey[] = [
       "How long brokers keep a deleted topic's files for `topic restore`. They are erased earlier if free space falls below three times " +
       '`odradek.log.dir.low.space.bytes`. Group offsets are kept an hour longer. 0 erases both at once.',
   }),
+  long('odradek.memory.limit.bytes', 0, 'medium', {
+    valid: atLeast(0),
+    does:
+      'Memory from which the node derives its budgets, for all of its brokers together. If it is not set, the node uses the limit of its ' +
+      'container or systemd unit. 0 means no limit.',
+  }),
   long('odradek.log.dir.low.space.bytes', -1, 'medium', {
     valid: atLeast(-1),
     does:

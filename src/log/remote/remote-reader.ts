@@ -5,9 +5,8 @@ import type { RemoteSegment } from './object-names.ts'
 import { RemoteLog, type RemoteView, type SegmentReader } from './remote-log.ts'
 import { SegmentIndexes } from './segment-indexes.ts'
 import { downloadBytesMax, loadChunks, loadIndexes } from './segment-objects.ts'
+import { unlimitedMemory } from '../../config/memory-plan.ts'
 
-const dataCacheBytesDefault = 32 * 1024 * 1024
-const indexesCacheBytes = 16 * 1024 * 1024
 /** A download takes at most this part of the spare memory, so downloads shrink as readers are added. */
 const spareShare = 1 / 5
 /** Without spare memory, a download still covers one fetch, up to this part of the cache. Smaller ones would multiply the requests. */
@@ -19,6 +18,7 @@ export interface RemoteReaderDeps {
   readonly store: ObjectStore
   readonly clock: Clock
   readonly dataCacheBytes?: number
+  readonly indexesCacheBytes?: number
   settings(): { readonly downloadsMax: number; readonly fetchMaxBytesPerSecond: number; readonly fetchMaxWaitMs: number }
 }
 
@@ -32,7 +32,8 @@ export class RemoteReader {
 
   constructor(deps: RemoteReaderDeps) {
     this.deps = deps
-    this.dataCacheBytes = deps.dataCacheBytes ?? dataCacheBytesDefault
+    this.dataCacheBytes = deps.dataCacheBytes ?? unlimitedMemory.remoteCacheBytes
+    const { indexesCacheBytes = unlimitedMemory.remoteCacheBytes / 2 } = deps
     this.data = new DownloadCache(deps.clock, () => {
       const { downloadsMax, fetchMaxBytesPerSecond } = deps.settings()
       return { capacityBytes: this.dataCacheBytes, downloadsMax, bytesPerSecond: fetchMaxBytesPerSecond }

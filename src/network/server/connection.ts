@@ -116,6 +116,8 @@ export class ServerConnection implements ConnectionContext {
   private pausedAt: Millis | null = null
   private incompleteSince: Millis = 0
   private chargedIncomplete = 0
+  /** With a strict budget, the size of the incomplete request once it is admitted. */
+  private reservedBytes = 0
   private chargedUnread = 0
   private lastActivity: Millis
   private lastReadAt: Millis = 0
@@ -138,6 +140,7 @@ export class ServerConnection implements ConnectionContext {
     this.sasl = sasl === undefined ? null : this.createSaslSession(sasl)
     this.isLoggingIn = sasl !== undefined
     this.assembler = new FrameAssembler(sasl?.frameBytesMax ?? host.limits.requestBytesMax)
+    this.reserve(0)
     this.pipeline = new Pipeline(host.limits, host.memory)
     this.lastActivity = host.now()
     connection.start({
@@ -319,6 +322,7 @@ export class ServerConnection implements ConnectionContext {
     }
     this.assembler.copyUnread()
     if (this.state === 'open') {
+      this.maybeReserve()
       this.chargeIncomplete()
       this.setReading()
     }
@@ -331,7 +335,21 @@ export class ServerConnection implements ConnectionContext {
     return this.hasMemory()
   }
 
+  private maybeReserve(): void {
+    const { assembler } = this
+    if (assembler.allocation === 'received' && assembler.justifiesWholeFrame && !this.isLoggingIn && this.mayTake())
+      this.reserve(assembler.claimedBytes)
+  }
+
+  private reserve(bytes: number): void {
+    if (!this.host.memory.isStrict) return
+    this.host.memory.addReserved(bytes - this.reservedBytes)
+    this.reservedBytes = bytes
+    this.assembler.allocation = bytes > 0 ? 'whole' : 'received'
+  }
+
   private hasMemory(): boolean {
+    if (this.reservedBytes > 0) return true
     return this.exempt || this.isLoggingIn || this.host.memory.admits(this, this.assembler.claimedBytes)
   }
 
@@ -355,7 +373,7 @@ export class ServerConnection implements ConnectionContext {
   }
 
   private chargeIncomplete(): void {
-    const bytes = this.assembler.incompleteBytes
+    const bytes = Math.max(this.assembler.incompleteBytes, this.reservedBytes)
     if (bytes === this.chargedIncomplete || this.isLoggingIn) return
     if (this.chargedIncomplete === 0) this.incompleteSince = this.lastActivity
     const change = bytes - this.chargedIncomplete
@@ -365,6 +383,7 @@ export class ServerConnection implements ConnectionContext {
   }
 
   private releaseIncomplete(): void {
+    this.reserve(0)
     if (this.chargedIncomplete === 0) return
     const bytes = this.chargedIncomplete
     this.chargedIncomplete = 0
@@ -373,11 +392,10 @@ export class ServerConnection implements ConnectionContext {
   }
 
   private take(frame: BorrowedBytes, now: Millis): void {
-    this.releaseIncomplete()
     // A client id identifies a node only after the login.
     if (!this.hasSentRequest && !this.isLoggingIn) {
       const mayBeNode = (): boolean => this.host.security.isNode?.({ principal: this.principal, clientHost: this.canonicalHost }) ?? true
-      if (!this.host.admission.onFirstRequest(this, frame, mayBeNode)) return
+      if (!this.host.admission.onFirstRequest(this, frame, mayBeNode)) return this.releaseIncomplete()
       this.hasSentRequest = true
     }
     const slot: Slot = {
@@ -394,6 +412,8 @@ export class ServerConnection implements ConnectionContext {
     }
     this.slots.push(slot)
     this.pipeline.add(slot)
+    // Only now, or a waiting connection would be admitted to the memory that this request still holds.
+    this.releaseIncomplete()
     if (slot.apiKey === apis.saslHandshake.key && this.sasl === null) this.reportUnexpectedSasl()
     const response = this.sasl?.intercept(frame, slot.receivedAt) ?? dispatch(this.host.handlers, this, frame, slot.receivedAt)
     slot.handledAt = this.host.now()
@@ -531,6 +551,7 @@ export class ServerConnection implements ConnectionContext {
     this.state = 'closed'
     this.mute?.timer.cancel()
     const { memory } = this.host
+    this.reserve(0)
     memory.forget(this)
     memory.addIncomplete(-this.chargedIncomplete)
     this.pipeline.abandon()

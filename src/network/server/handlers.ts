@@ -14,6 +14,11 @@ export interface ResponseMemory {
   readonly responseBytesLeft: number
   /** A handler that adds bytes must subtract them again when it returns the response. */
   addResponse(bytes: number): void
+  /** The process has a memory limit, so a consumer's read must be admitted first. */
+  readonly isStrict: boolean
+  admitsRead(bytes: number): boolean
+  /** Calls `run` once when memory is free, in order of arrival. `run` must add its bytes at once. Returns a function that cancels. */
+  onResponseCapacity(run: () => void): () => void
 }
 
 /** The handler's view of a request's connection. */

@@ -54,7 +54,3 @@ export const defaultLimits: ServerLimits = {
   pendingResponseBytesMax: 1_048_576,
   stalledReaderMsMax: 2_000,
 }
-
-/** Process-wide limits, shared by the listeners that use the same `MemoryBudget`. */
-export const requestMemoryBytesMax = 268_435_456
-export const responseMemoryBytesMax = 268_435_456

@@ -452,3 +452,22 @@ test('a handler is notified once when its connection closes', async () => {
   await world.clock.settle()
   assert.equal(closes, 1)
 })
+
+test('a strict budget reserves whole requests, and completes all of them although it holds only one', async () => {
+  const world = new World({ pieceBytesMax: 8_192 })
+  const memory = new MemoryBudget(300_000, 300_000, true)
+  await world.serve({ produce: () => ({ responses: [] }) }, { memory })
+  const clients = []
+  for (const bytes of [400_000, 3_000_000, 400_000, 70_000])
+    clients.push({ client: await world.client(), frame: Buffer.concat(produce(1, bytes)) })
+  for (const { client, frame } of clients) {
+    client.connection.write([frame.subarray(0, 8_000)])
+    await world.clock.settle()
+  }
+  assert.ok(memory.requestBytes > 400_000 && memory.requestBytes < 430_000)
+  assert.equal(memory.waiters, 3)
+  for (const { client, frame } of clients.toReversed()) client.connection.write([frame.subarray(8_000)])
+  await world.clock.advance(100)
+  for (const { client } of clients) assert.deepEqual(client.ids(), [1])
+  assert.equal(memory.requestBytes, 0)
+})

@@ -10,6 +10,12 @@ import { type BrokerProcess, type ProcessListener, Supervisor } from './supervis
 /** These describe the parent of this process, and not of a broker's. */
 const uninherited = { ODRADEK_EVENTS: undefined, ODRADEK_SUPERVISOR: undefined, npm_lifecycle_script: undefined }
 
+/** The operator's own flag wins: in `execArgv` because it comes later. */
+function heapFlags({ memory }: ServerConfig): string[] {
+  if (!memory.isLimited || /semi.space/.test(process.env['NODE_OPTIONS'] ?? '')) return []
+  return [`--max-semi-space-size=${Math.floor(memory.semiSpaceBytes / 2 ** 20)}`]
+}
+
 /** Runs this process's command line once for each broker, and exits when the last one has stopped. @throws StartProblem */
 export function superviseBrokers(clock: Clock, log: Log, config: ServerConfig): Supervisor {
   checkLayout(config)
@@ -21,7 +27,7 @@ export function superviseBrokers(clock: Clock, log: Log, config: ServerConfig): 
 
   const spawnBroker = (index: number, listener: ProcessListener): BrokerProcess => {
     const nodeId = brokerIdAt(config, index)
-    const child = spawn(process.execPath, [...process.execArgv, ...process.argv.slice(1)], {
+    const child = spawn(process.execPath, [...heapFlags(config), ...process.execArgv, ...process.argv.slice(1)], {
       env: { ...process.env, ...uninherited, [childVariable]: `${index}:${nodeId}` },
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
       // In its own process group, a broker does not get the terminal's Ctrl-C out of order.

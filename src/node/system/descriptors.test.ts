@@ -7,6 +7,7 @@ import { mock, test, type TestContext } from 'node:test'
 import { DescriptorBudget } from '../../network/server/descriptor-budget.ts'
 import { descriptorLimitReader, reportedLimit } from './descriptor-limit.ts'
 import { nodePorts } from './ports.ts'
+import { unlimitedMemory } from '../../config/memory-plan.ts'
 
 function setUp(t: TestContext) {
   const directory = mkdtempSync(join(tmpdir(), 'odradek-descriptors-'))
@@ -14,6 +15,7 @@ function setUp(t: TestContext) {
   const budget = DescriptorBudget.create(() => 1_024)
   const ports = nodePorts({ write: (_level, _event, message) => void lines.push(message) }, budget, {
     listeners: [],
+    memory: unlimitedMemory,
     socketListenBacklogSize: 50,
   })
   const shortage = { code: 'EMFILE', failures: 0 }

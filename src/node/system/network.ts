@@ -40,6 +40,8 @@ export interface SystemNetworkOptions {
   /** The node's listeners. An IPv4 and an IPv6 listener may share a port. */
   readonly listeners?: readonly { readonly port: number }[]
   readonly backlog?: number
+  /** `MemoryPlan.socketBytes` */
+  readonly socketBytes?: number
   readonly buffers?: SendBuffers
   /** Outgoing connections are counted in it, but never refused. */
   readonly budget?: ConnectionBudget
@@ -70,7 +72,7 @@ export class SystemNetwork implements Network {
     this.listeners = listeners
     this.log = log
     this.backlog = backlog
-    this.shared = { reader: new SocketReader(), buffers }
+    this.shared = { reader: new SocketReader(options.socketBytes), buffers, socketBytes: options.socketBytes }
     this.tlsStores = new SystemTlsStores({ clock: this.clock, log })
     this.budget = budget
     this.descriptors = descriptors

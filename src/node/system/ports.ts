@@ -45,15 +45,15 @@ export function systemPorts(log: Log): SystemPorts {
 export function nodePorts(
   log: Log,
   budget: DescriptorBudget,
-  config: Pick<ServerConfig, 'listeners' | 'socketListenBacklogSize'>,
+  config: Pick<ServerConfig, 'listeners' | 'socketListenBacklogSize' | 'memory'>,
 ): NodePorts {
-  const { listeners, socketListenBacklogSize: backlog } = config
+  const { listeners, socketListenBacklogSize: backlog, memory } = config
   const clock = new SystemClock()
   const addresses = sharedAddressCache(clock, log)
-  const buffers = new SendBuffers()
+  const buffers = new SendBuffers(memory.poolBytes)
   const descriptors = systemDescriptors({ log, budget })
   limitDeletedFiles(budget.shares.deletedFiles)
-  const network = new SystemNetwork(log, { addresses, listeners, buffers, backlog, budget, descriptors })
+  const network = new SystemNetwork(log, { addresses, listeners, buffers, backlog, budget, descriptors, socketBytes: memory.socketBytes })
   return {
     addresses,
     thread: systemThread,

@@ -1,9 +1,8 @@
 import { BufferPool } from '../../base/buffer-pool.ts'
+import { unlimitedMemory } from '../../config/memory-plan.ts'
 
 /** A fetch requests 1 MiB per partition by default, and the log reads slightly more if it has to search. */
 const largestBytes = 4 * 1024 * 1024
-/** The pool size per thread: enough for the responses in flight to a few consumers. */
-const keptBytesMax = 32 * 1024 * 1024
 
 /**
  * The pool behind `Disk.bufferToSend`. A buffer is reused after a connection has sent it.
@@ -12,9 +11,13 @@ const keptBytesMax = 32 * 1024 * 1024
  * garbage collector.
  */
 export class SendBuffers {
-  private readonly pool = new BufferPool({ largestBytes, keptBytesMax })
+  private readonly pool: BufferPool
   /** The callback to run when a part of the memory has been sent. */
   private readonly onSentByMemory = new WeakMap<ArrayBufferLike, () => void>()
+
+  constructor(keptBytesMax = unlimitedMemory.poolBytes) {
+    this.pool = new BufferPool({ largestBytes, keptBytesMax })
+  }
 
   /** The content is uninitialized. */
   take(bytes: number): Buffer {

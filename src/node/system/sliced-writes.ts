@@ -3,7 +3,7 @@ import type { Socket } from 'node:net'
 /** Writes of this size or more are sliced. */
 export const longWriteBytes = 16 * 1024 * 1024
 /** Takes 0.1 ms to write, or 2 ms if the kernel has to find fresh memory. */
-const sliceBytes = 256 * 1024
+export const iterationWriteBytes = 256 * 1024
 
 interface Slice {
   readonly pieces: Buffer[]
@@ -12,7 +12,7 @@ interface Slice {
 }
 
 /**
- * Writes one slice to a socket per event-loop iteration. A write system call continues as long as the peer keeps up, so a fast peer on
+ * Writes in slices, `iterationWriteBytes` per iteration. A write system call continues as long as the peer keeps up, so a fast peer on
  * another CPU could otherwise block this thread for a whole 100 MB write.
  *
  * Invariants:
@@ -24,10 +24,13 @@ export class SlicedWrites {
   private readonly socket: Socket
   private readonly onIdle: () => void
   private readonly slices: Slice[] = []
+  private readonly sliceBytes: number
+  private bytesSinceYield = 0
   private bytes = 0
   isBusy = false
 
-  constructor(socket: Socket, onIdle: () => void) {
+  constructor(socket: Socket, onIdle: () => void, sliceBytes = iterationWriteBytes) {
+    this.sliceBytes = sliceBytes
     this.socket = socket
     this.onIdle = onIdle
   }
@@ -41,11 +44,11 @@ export class SlicedWrites {
     let slice: Slice = { pieces: [], bytes: 0 }
     for (const piece of pieces) {
       for (let at = 0; at < piece.length;) {
-        if (slice.bytes === sliceBytes) {
+        if (slice.bytes === this.sliceBytes) {
           this.slices.push(slice)
           slice = { pieces: [], bytes: 0 }
         }
-        const part = piece.subarray(at, at + sliceBytes - slice.bytes)
+        const part = piece.subarray(at, at + this.sliceBytes - slice.bytes)
         slice.pieces.push(part)
         slice.bytes += part.length
         at += part.length
@@ -65,6 +68,9 @@ export class SlicedWrites {
     this.bytes -= slice.bytes
     writeTogether(this.socket, slice.pieces, () => {
       slice.onSent?.()
+      this.bytesSinceYield += this.sliceBytes
+      if (this.bytesSinceYield < iterationWriteBytes) return this.writeNext()
+      this.bytesSinceYield = 0
       setImmediate(this.writeNext)
     })
   }

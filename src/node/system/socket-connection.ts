@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net'
 import { assert } from '../../base/assert.ts'
 import type { Connection, ConnectionEvents } from '../../base/ports.ts'
-import { longWriteBytes, SlicedWrites, writeTogether } from './sliced-writes.ts'
+import { iterationWriteBytes, longWriteBytes, SlicedWrites, writeTogether } from './sliced-writes.ts'
 
 /** The part of ConnectionEvents that receives data. */
 export type Receiver = Pick<ConnectionEvents, 'onData' | 'nextReadBuffer'>
@@ -21,7 +21,8 @@ export abstract class SocketConnection implements Connection {
   readonly localPort: number
   protected readonly socket: Socket
   /** Writes of this size or more are sliced. */
-  protected readonly longWriteBytes: number = longWriteBytes
+  protected longWriteBytes = longWriteBytes
+  protected sliceBytes = iterationWriteBytes
   private events: ConnectionEvents | null = null
   /** Created by the first long write. */
   private sliced: SlicedWrites | null = null
@@ -59,7 +60,7 @@ export abstract class SocketConnection implements Connection {
     let bytes = 0
     for (const piece of pieces) bytes += piece.length
     if (bytes < this.longWriteBytes && this.sliced?.isBusy !== true) return writeTogether(this.socket, pieces, onSent)
-    this.sliced ??= new SlicedWrites(this.socket, () => (this.isEnding ? this.socket.end() : this.maybeReportDrain()))
+    this.sliced ??= new SlicedWrites(this.socket, () => (this.isEnding ? this.socket.end() : this.maybeReportDrain()), this.sliceBytes)
     this.sliced.add(pieces, onSent)
   }
 

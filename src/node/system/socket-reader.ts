@@ -24,11 +24,16 @@ const longFrameBytes = 4 * 1024 * 1024
  * each.
  */
 export class SocketReader {
-  private readonly buffer = Buffer.allocUnsafeSlow(receiveBytes)
+  private readonly buffer: Buffer
   private readonly receivers = new WeakMap<Socket, Receiver>()
   private bytesInIteration = 0
   /** Sockets that resume reading in the next iteration. */
   private waiting: Socket[] = []
+
+  /** A connection that must wait for memory keeps what it has read, up to `bufferBytes`. */
+  constructor(bufferBytes = receiveBytes) {
+    this.buffer = Buffer.allocUnsafeSlow(bufferBytes)
+  }
 
   /** The `onread` option for an outgoing socket. `socketOf` returns that socket. */
   onReadOptions(socketOf: () => Socket | null): OnReadOpts {

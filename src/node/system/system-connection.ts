@@ -9,6 +9,8 @@ const smallBytesMax = 1_024
 export interface SocketBuffers {
   readonly reader: SocketReader
   readonly buffers: SendBuffers
+  /** `MemoryPlan.socketBytes` */
+  readonly socketBytes?: number | undefined
 }
 
 /** A connection that reads into the thread's receive buffer, and returns sent buffers to their pool. */

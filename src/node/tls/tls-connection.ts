@@ -9,15 +9,21 @@ import { handshakeFailure } from './handshake-failures.ts'
 
 /** A write is encrypted at once, into memory of the same size. Longer writes are sliced, so that they delay no other connection. */
 const longTlsWriteBytes = 2 * 1024 * 1024
+/** The most plain text in one TLS record. */
+const recordBytes = 16 * 1024
 
 /** A connection after its handshake. The buffers of one write are encrypted together, so they fill whole TLS records. */
 export class TlsConnection extends SystemConnection {
-  protected override readonly longWriteBytes = longTlsWriteBytes
+  protected override longWriteBytes = longTlsWriteBytes
   private readonly tcp: Socket
 
   constructor(socket: TLSSocket, tcp: Socket, remote: RemoteAddress, shared: SocketBuffers) {
     super(socket, remote, shared)
     this.tcp = tcp
+    // Node keeps the memory of a connection's largest write until the connection closes.
+    const { socketBytes = Infinity } = shared
+    if (socketBytes < this.sliceBytes)
+      this.longWriteBytes = this.sliceBytes = Math.max(1, Math.floor(socketBytes / recordBytes)) * recordBytes
     // A TLS error after the handshake, such as a corrupt record or an alert, does not close the socket by itself.
     socket.on('error', () => socket.destroy())
   }

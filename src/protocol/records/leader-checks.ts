@@ -33,6 +33,8 @@ export interface ProduceRules extends RecordRules {
   readonly maxMessageBytes: number
   /** Limits each record of a compressed batch, without its length prefix. */
   readonly maxDecompressedMessageBytes: number
+  /** The broker's memory for the records of one compressed batch. */
+  readonly decompressedBatchBytes?: number | undefined
   readonly segmentBytes: number
   readonly compressionType: 'producer' | 'uncompressed' | Exclude<Codec, 'none'>
   /** For gzip or zstd, where the topic's compression type makes the broker compress. */
@@ -66,8 +68,8 @@ const varintBytesMax = 5
 const decompressionPool = new BufferPool({ largestBytes: 4_194_304, keptBytesMax: 8_388_608 })
 
 /** The limit on a batch's decompressed size, for a topic with this `max.message.bytes`. */
-export function decompressedBytesMaxOf(maxMessageBytes: number): number {
-  return Math.max(decompressedBytesMax, maxMessageBytes)
+export function decompressedBytesMaxOf(maxMessageBytes: number, budgetBytes = decompressedBytesMax): number {
+  return Math.max(budgetBytes, maxMessageBytes)
 }
 
 /**
@@ -206,7 +208,7 @@ function* checkContent(
   try {
     let plain = records.subarray(batchHeaderBytes)
     if (header.codec !== 'none') {
-      const maxBytes = decompressedBytesMaxOf(rules.maxMessageBytes)
+      const maxBytes = decompressedBytesMaxOf(rules.maxMessageBytes, rules.decompressedBatchBytes)
       const checkPrefix = (prefix: Buffer): void => checkFirstRecordLength(prefix, header.codec, maxBytes)
       plain = yield* decompressInSlices(header.codec, plain, { maxBytes, strict: true, allocate, checkPrefix }, budget)
     }

@@ -16,6 +16,7 @@ import { NoControllerError } from '../../broker/metadata/controller-channel.ts'
 import type { BrokerContext, ServedPartition } from '../../broker/api/context.ts'
 import type { GroupHandlersContext } from '../../broker/api/groups/context.ts'
 import { FakeGroups } from './fake-groups.ts'
+import { MemoryBudget } from '../../network/server/memory-budget.ts'
 
 /** A broker for handler tests: a metadata image built from records, fake partitions and a stubbed controller. */
 
@@ -249,7 +250,7 @@ export function contextOf(apiVersion: number, listenerName = 'PLAINTEXT'): Reque
       localPort: 9092,
       softwareName: '',
       softwareVersion: '',
-      responseMemory: { responseBytesLeft: Infinity, addResponse: () => undefined },
+      responseMemory: new MemoryBudget(Infinity, Infinity),
       isOpen: true,
       onClose: () => () => undefined,
       setClientSoftware: () => undefined,

@@ -7,17 +7,16 @@ import type { PlannerInput, PlannerOutput } from './planner-thread.ts'
 
 /** Plans that run or wait in one process. Each holds a copy of the cluster's state. */
 const plansPendingMax = 4
-const heapMbMax = 1024
 
 let pending = 0
 let last: Promise<unknown> = Promise.resolve()
 
 /** Runs one plan at a time. Aborting ends the thread. */
-export async function planInWorker(input: PlannerInput, signal: AbortSignal): Promise<Plan> {
+export async function planInWorker(input: PlannerInput, signal: AbortSignal, heapBytes: number): Promise<Plan> {
   if (pending >= plansPendingMax)
     throw new AdminError('THROTTLING_QUOTA_EXCEEDED', `This node is already computing ${plansPendingMax} plans. Try again later.`)
   pending += 1
-  const result = last.then(() => run(input, signal)).finally(() => (pending -= 1))
+  const result = last.then(() => run(input, signal, heapBytes)).finally(() => (pending -= 1))
   last = result.then(
     () => {},
     () => {},
@@ -25,10 +24,10 @@ export async function planInWorker(input: PlannerInput, signal: AbortSignal): Pr
   return result
 }
 
-async function run(workerData: PlannerInput, signal: AbortSignal): Promise<Plan> {
+async function run(workerData: PlannerInput, signal: AbortSignal, heapBytes: number): Promise<Plan> {
   const cancelled = new AdminError('CANCELLED', 'The operation was cancelled.')
   if (signal.aborted) throw cancelled
-  const resourceLimits = { maxOldGenerationSizeMb: heapMbMax }
+  const resourceLimits = { maxOldGenerationSizeMb: heapBytes / 2 ** 20 }
   const worker = new Worker(new URL('./planner-thread.js', import.meta.url), { workerData, resourceLimits, execArgv: [] })
   try {
     const [output] = (await once(worker, 'message', { signal })) as [PlannerOutput]

@@ -194,7 +194,7 @@ export const reassignmentRoutes: readonly Route[] = [
       disableRackAware: v.optional(booleanParam),
     }),
     response: plan,
-    async handle({ admin, signal }, { query: { topics = '', drain, disableRackAware = false } }) {
+    async handle({ admin, node, signal }, { query: { topics = '', drain, disableRackAware = false } }) {
       const names = topics.split(',').flatMap((it) => it.trim() || [])
       const scope = {
         ...(names.length > 0 && { topics: names }),
@@ -202,7 +202,7 @@ export const reassignmentRoutes: readonly Route[] = [
         ignoreRacks: disableRackAware,
       }
       const state = await readClusterState(admin)
-      const result = { clusterId: state.clusterId, ...(await planInWorker({ state, scope }, signal)) }
+      const result = { clusterId: state.clusterId, ...(await planInWorker({ state, scope }, signal, node.config.memory.plannerHeapBytes)) }
       return { ...result, file: formatPlanFile(result) }
     },
   }),

@@ -47,7 +47,7 @@ const stateOf = perNode(({ config, ports, stopped }) => {
     settings && http
       ? () =>
           (loading ??= import('../../schema-registry/schema-registry.ts').then(
-            (it) => new it.SchemaRegistry({ ...ports, http }, settings, stopped),
+            (it) => new it.SchemaRegistry({ ...ports, http }, settings, stopped, config.memory.codecHeapBytes),
           ))
       : null
   return { open, urls: settings?.urls ?? [], requests: 0 }

@@ -27,6 +27,7 @@ export const requestFamilies = {
     'The same share, because one thread serves both sockets and requests.',
   ),
   requestMemory: gauge('odradek_request_memory_bytes', 'Memory held by incomplete and in-flight requests.'),
+  memoryWaiters: gauge('odradek_memory_waiting_requests', 'Requests that wait for request or response memory.'),
   responseMemory: gauge('odradek_response_memory_bytes', 'Memory held by unsent responses.'),
 }
 

@@ -192,3 +192,18 @@ test("a follower's response never has a log start offset beyond its fetch offset
   const reported = [2, -1].map((replicaId) => fetched(hosted, requested, { ...fetcher, replicaId }, null).logStartOffset)
   assert.deepEqual(reported, [1, 2])
 })
+
+for (const [responseBytesMax, outcome, batches] of [
+  [1, 'wait for each other beyond their maxWaitMs', [0]],
+  [0, 'end empty if no memory becomes free', []],
+] as const) {
+  test(`under a memory limit, fetches ${outcome}, and replication continues`, async () => {
+    const world = new ClusterWorld(2, 9, { 'odradek.memory.limit.bytes': '1' }, { responseBytesMax })
+    await world.startAll()
+    const topicId = await createTopic(world, 't', 2, {}, 2)
+    const partition = world.leaderOf('t', 0) === 1 ? 0 : 1
+    assert.equal((await produceRaw(world, 1, { topic: 't', partition }, batchOf('a'.repeat(100_000)))).errorCode, ErrorCode.NONE)
+    const responses = await Promise.all(Array.from({ length: 5 }, () => fetch(world, topicId, { fetchOffset: 0 }, partition)))
+    for (const it of responses) assert.deepEqual([it.highWatermark, it.batches], [1, batches])
+  })
+}

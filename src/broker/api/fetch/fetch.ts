@@ -33,6 +33,7 @@ import type { LeaderThrottle } from '../../replicas/leader-throttle.ts'
 import type { PeerContacts } from '../../metadata/peer-contacts.ts'
 import { LeaderHints } from '../leader-hints.ts'
 import type { Sleeper, WakeQueue } from '../../replicas/wake-queue.ts'
+import { memoryWaitMsMax, ReadPermit } from './read-permit.ts'
 
 export interface FetchDeps {
   readonly clock: Clock
@@ -101,6 +102,8 @@ class FetchOperation implements FetchWaiter, Sleeper {
   private minBytes: number
   /** Response memory reserved by this fetch and not yet handed to the connection. */
   private heldBytes = 0
+  /** Null for a follower, and without a memory limit. */
+  private readonly permit: ReadPermit | null
   /** Set after the first read. A follower fetch counts as an acknowledgement only once, on arrival. */
   private admitted = false
   private resume: (() => void) | null = null
@@ -143,6 +146,8 @@ class FetchOperation implements FetchWaiter, Sleeper {
       context.connection.exemptFromBudget()
       deps.contacts.onFollowerFetch(replicaId, context.connection)
     }
+    const memory = context.connection.responseMemory
+    this.permit = memory.isStrict && !isFollower(this.fetcher) ? new ReadPermit(memory, () => this.onTouched()) : null
     this.access = accessOf(context)
     const client = { principal: context.principal.text, aclVersion: this.access.aclVersion }
     this.session = deps.sessions.open(request, context.apiVersion, isFollower(this.fetcher), now, client)
@@ -166,6 +171,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
 
   /** The broker outlives a failed fetch, so the fetch must return its share of the response memory. */
   private fail(error: unknown): never {
+    this.permit?.close()
     this.hold(-this.heldBytes)
     this.session.abandon()
     throw error
@@ -182,7 +188,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
    */
   private isEnough(results: readonly Found[]): boolean {
     const now = this.deps.clock.mono()
-    if (this.superseded || this.abandoned || this.session.size === 0 || now >= this.deadline) return true
+    if (this.superseded || this.abandoned || this.session.size === 0 || now >= this.respondBy) return true
     if (isFollower(this.fetcher) && this.session.opensSession(now)) return true
     let sum = 0
     const isInFollowersSession = isFollower(this.fetcher) && this.session.kind === 'incremental'
@@ -196,6 +202,10 @@ class FetchOperation implements FetchWaiter, Sleeper {
     return sum > 0 && sum >= this.minBytes
   }
 
+  private get respondBy(): Millis {
+    return this.permit?.isWaiting === true ? this.deadline + memoryWaitMsMax : this.deadline
+  }
+
   private hasNewHighWatermark(partition: SessionPartition, data: FetchedPartition): boolean {
     const onArrival = this.highWatermarksOnArrival
     return onArrival === null ? partition.lacksHighWatermark(data) : data.highWatermark !== onArrival.get(partition)
@@ -207,7 +217,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
       this.resumeWait()
     })
     // This fetch was not yet watching the session during the first disk read, so check for missed changes.
-    this.touched = this.session.isTouched
+    this.touched ||= this.session.isTouched
     this.session.watch(this)
     this.deps.wakeQueue.schedule(this)
     while (!this.isEnough(results)) {
@@ -215,6 +225,8 @@ class FetchOperation implements FetchWaiter, Sleeper {
       this.session.markRead(results)
       this.hold(-this.heldBytes)
       results = []
+      this.permit?.endRead()
+      if (this.permit !== null) this.reschedule()
       if (!this.touched) await this.waitForWake()
       this.touched = false
       // If the session's next request has arrived, the new data belongs in its response.
@@ -228,9 +240,16 @@ class FetchOperation implements FetchWaiter, Sleeper {
     this.deps.wakeQueue.cancel(this)
     forget()
     if (!this.abandoned) return this.respond(results)
+    this.permit?.close()
     this.hold(-this.heldBytes)
     this.session.abandon()
     return { responses: [] }
+  }
+
+  /** A wait for memory moves `respondBy`. */
+  private reschedule(): void {
+    this.expired = false
+    this.deps.wakeQueue.schedule(this)
   }
 
   private waitForWake(): Promise<void> {
@@ -262,7 +281,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
   }
 
   wakeAt(): Millis {
-    return this.expired ? NEVER : this.deadline
+    return this.expired ? NEVER : this.respondBy
   }
 
   wake(): void {
@@ -278,6 +297,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
 
   /** Reads the candidate partitions in order, up to the size limit. Synchronous if all data is in memory. */
   private collect(): readonly Found[] | Promise<readonly Found[]> {
+    this.permit?.beginRead()
     const candidates = this.session.candidates()
     const budget = new ResponseBudget(this.bytesMax)
     const results: Found[] = []
@@ -367,6 +387,8 @@ class FetchOperation implements FetchWaiter, Sleeper {
     if (bytesMax === null) return found(requested, fetched(hosted, requested, this.fetcher, null))
     if (budget.isFull || isTooLittle)
       return found(requested, fetched(hosted, requested, this.fetcher, null), isTooLittle ? 0 : Infinity, true)
+    if (budget.isUntouched && this.permit?.acquire(firstBatchBytesMax(hosted, requested.fetchOffset)) === false)
+      return found(requested, fetched(hosted, requested, this.fetcher, null), 0, true)
     return this.readRecords(hosted, requested, end, budget, bytesMax)
   }
 
@@ -411,6 +433,8 @@ class FetchOperation implements FetchWaiter, Sleeper {
       // The next batch may be larger than the remaining space.
       const isLeftOut = read.sizeBytes === 0 && !budget.isUntouched
       budget.take(read)
+      // Trying the remaining space on every other partition would read a batch from each, only to drop it.
+      if (isLeftOut && this.permit !== null && maxBytes < bytesMax) budget.narrow(0)
       this.hold(read.sizeBytes)
       const hasMore = isLeftOut || (read.sizeBytes > 0 && read.endOffset < end)
       return found(requested, fetched(hosted, requested, this.fetcher, read), hasMore ? Infinity : read.sizeBytes, isLeftOut, read)
@@ -465,6 +489,7 @@ class FetchOperation implements FetchWaiter, Sleeper {
   }
 
   private respond(results: readonly Found[]): FetchResponse {
+    this.permit?.close()
     if (this.throttle?.admitFetch(this.heldBytes) === false) {
       this.hold(-this.heldBytes)
       return this.session.throttled()
@@ -480,6 +505,10 @@ class FetchOperation implements FetchWaiter, Sleeper {
     this.hold(-this.heldBytes)
     return { errorCode, sessionId, responses, nodeEndpoints: this.hints.endpoints() }
   }
+}
+
+function firstBatchBytesMax({ log }: HostedPartition, offset: Offset): number {
+  return Math.min(log.config.maxMessageBytes, log.bytesFrom(offset))
 }
 
 function found(partition: SessionPartition, data: FetchedPartition, bytes = 0, isLeftOut = false, read: Read | null = null): Found {

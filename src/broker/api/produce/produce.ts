@@ -36,6 +36,7 @@ export interface ProduceDeps {
   readonly hosted: HostedPartitions
   readonly settings: TopicSettingsCache
   readonly longAppends: LongAppendOptions
+  readonly decompressedBatchBytes: number
   readonly appendQueues: AppendQueues
   readonly verifier: PartitionVerifier
   readonly clientState: ClientStateLimits
@@ -357,7 +358,10 @@ class ProduceOperation implements BatchSource {
     if (leadership !== ErrorCode.NONE) return this.refusedWithHint(partition, leadership)
     const readOnly = partition.writeRefusal()
     if (readOnly !== null) return refused(index, readOnly.error, readOnly.message)
-    return { partition, rules: produceRulesOf(this.deps.settings.of(name), this.context.apiVersion, this.deps.clock.wall()) }
+    return {
+      partition,
+      rules: produceRulesOf(this.deps.settings.of(name), this.context.apiVersion, this.deps.clock.wall(), this.deps.decompressedBatchBytes),
+    }
   }
 
   /** Checks again after a yield that the partition can take the append. Returns the error result, or null. */

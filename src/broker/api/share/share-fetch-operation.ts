@@ -14,6 +14,7 @@ import type { Sleeper } from '../../replicas/wake-queue.ts'
 import type { Delivery, HostedSharePartition } from '../../share/hosted-share-partition.ts'
 import { consumerBytesMax, readFailureCode } from '../fetch/fetch-read.ts'
 import { failure, readablePartition, type ShareRequestDeps } from './share-request.ts'
+import { memoryWaitMsMax, ReadPermit } from '../fetch/read-permit.ts'
 
 export interface FetchedShare extends TopicPartitionId {
   readonly error: StateResult | null
@@ -51,6 +52,8 @@ export class ShareFetchOperation implements Sleeper {
   private acquiredRecords = 0
   /** Response memory reserved for the acquired batches. */
   private heldBytes = 0
+  /** Null without a memory limit. */
+  private readonly permit: ReadPermit | null
   private resume: (() => void) | null = null
   private isResumeScheduled = false
   /** A share-partition has changed since the last pass started. */
@@ -61,6 +64,8 @@ export class ShareFetchOperation implements Sleeper {
     this.context = context
     this.session = session
     this.request = request
+    const memory = context.connection.responseMemory
+    this.permit = memory.isStrict ? new ReadPermit(memory, this.onTouched) : null
     this.startedAt = deps.clock.mono()
     this.deadline = this.startedAt + Math.max(0, request.maxWaitMs)
     this.bytesMax = Math.min(request.maxBytes, deps.view.config.fetchMaxBytes, context.throttle?.fetchBytesMax ?? Infinity)
@@ -77,6 +82,7 @@ export class ShareFetchOperation implements Sleeper {
       await this.acquireOrWait()
     } finally {
       forget()
+      this.permit?.close()
       this.deps.wakeQueue.cancel(this)
       for (const { share } of this.targets) share?.unwatch(this.onTouched)
     }
@@ -120,12 +126,17 @@ export class ShareFetchOperation implements Sleeper {
       // The pipeline measures the first pass for `request_percentage`.
       if (!isFirst) throttle?.onResumed()
       for (const target of this.targets) this.resolve(target)
+      this.permit?.beginRead()
       const pass = isLast || this.hasMinBytes() ? this.acquire() : null
       if (!isFirst) throttle?.onPaused()
       await pass
+      this.permit?.endRead()
       if (this.acquiredRecords > 0 || this.mustReportErrors()) return
-      if (isLast && !this.awaitsPreparation()) return
-      this.sleepUntil = isLast ? this.startedAt + preparationWaitMs : this.deadline
+      const memoryDeadline = this.deadline + memoryWaitMsMax
+      if (!isLast) this.sleepUntil = this.deadline
+      else if (this.permit?.isWaiting === true && clock.mono() < memoryDeadline) this.sleepUntil = memoryDeadline
+      else if (this.awaitsPreparation()) this.sleepUntil = this.startedAt + preparationWaitMs
+      else return
       await new Promise<void>((resolve) => {
         this.resume = resolve
         wakeQueue.schedule(this)
@@ -167,6 +178,7 @@ export class ShareFetchOperation implements Sleeper {
       const [maxRecords, maxBytes] = [request.maxRecords - this.acquiredRecords, bytesMax - this.heldBytes]
       if (maxRecords <= 0 || maxBytes <= 0) return
       if (share === null) continue
+      if (this.permit?.acquire(Math.min(share.availableBytes(), share.hosted.log.config.maxMessageBytes)) === false) return
       const limits = {
         maxRecords,
         maxBytes,

@@ -51,7 +51,7 @@ export class LinkFetcher {
   constructor(context: MirrorContext, link: MirrorLink) {
     this.context = context
     this.link = link
-    this.throttle = new LinkThrottle(link.bytesPerSecond)
+    this.throttle = new LinkThrottle(link.bytesPerSecond, context.view.config.memory.mirrorLinkBytes)
     this.reporter = new ControllerReporter(context, link.name)
     this.task = new RepeatingTask(context.ports, `The leader lookup of mirror link ${link.name}`, () => this.step())
   }

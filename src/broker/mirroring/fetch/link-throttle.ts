@@ -1,9 +1,8 @@
 import type { Millis } from '../../../base/units.ts'
+import { unlimitedMemory } from '../../../config/memory-plan.ts'
 
 /** A response is appended in one event-loop iteration. With its headers, this size fits a pooled block of 4 MiB. */
 export const fetchBytesMax = 4_000_000
-/** For the concurrent fetches of one link together. */
-const linkBytesMax = 4 * fetchBytesMax
 /** A throttled fetch covers this much time, and unused quota is kept as long. Round trips up to this time reach the rate. */
 const burstMs: Millis = 500
 
@@ -11,16 +10,19 @@ const burstMs: Millis = 500
 export class LinkThrottle {
   totalBytes = 0
   private readonly bytesPerMs: number
+  /** For the concurrent fetches of the link together. */
+  private readonly linkBytesMax: number
   private paidAt: Millis = -Infinity
 
   /** 0 means no rate limit. */
-  constructor(bytesPerSecond: number) {
+  constructor(bytesPerSecond: number, linkBytesMax = unlimitedMemory.mirrorLinkBytes) {
+    this.linkBytesMax = linkBytesMax
     this.bytesPerMs = bytesPerSecond > 0 ? bytesPerSecond / 1000 : Infinity
   }
 
   /** The size of a fetch. The source exceeds it only for a single larger batch. */
   fetchBytes(fetchers: number): number {
-    return Math.ceil(Math.min(fetchBytesMax, Math.min(linkBytesMax, burstMs * this.bytesPerMs) / fetchers))
+    return Math.ceil(Math.min(fetchBytesMax, Math.min(this.linkBytesMax, burstMs * this.bytesPerMs) / fetchers))
   }
 
   /** Returns the time at which the fetcher that received the bytes may continue. Fetchers therefore take turns. */
