@@ -30,7 +30,7 @@ const integration = [
   /^dist\/broker\/mirroring\/(fetch\/link-fetcher|mirror-service)\./,
   /^dist\/broker\/cluster-tests\/(broken-links|empty-disks|exporter-metrics|isolation|maintenance|metadata-recovery|metadata-history|metrics|mirror-states|mirror-sync|remote-reads|replica-repair|restore|set-aside|tiered-topics|topic-restore)\./,
   /^dist\/sim\/tiered-storage\/(replicas|restore|simulation)\./,
-  /^dist\/broker\/cluster-tests\/(client-state|demotion|stale-reads)\./,
+  /^dist\/broker\/cluster-tests\/(client-state|demotion|overload|stale-reads)\./,
   /^dist\/broker\/log-dirs\/corruption\./,
   /^dist\/broker\/cluster-tests\/(corrupt-last-replica|missing-volumes)\./,
   /^dist\/admin\/schema-registry\//,

@@ -263,6 +263,9 @@ export const logEvents = {
     'quorum-voters': 'The voters of a dynamic quorum, logged at start-up and after each change.',
     'voter-change-rejected': "The quorum leader rejected this controller's request to join or to update its address. It is retried.",
     'voter-address-rejected': "A voter's advertised address is unreachable and was not stored. Correct its `advertised.listeners`.",
+    'sessions-extended':
+      'The active controller has lengthened the broker sessions, because the cluster is overloaded. A hung broker is fenced later.',
+    'sessions-restored': 'The overload has ended, and broker sessions have their configured length again.',
     'timeouts-extended': 'A controller has lengthened its timeouts, because disks, links or CPUs are slow. Failover takes longer.',
     'timeouts-restored': 'A controller uses its configured timeouts again.',
     'quorum-leader': 'The leader of the metadata quorum changed.',

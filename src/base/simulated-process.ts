@@ -37,6 +37,8 @@ export class SimulatedProcess implements Clock, Network {
   private blockedUntil: Millis = -Infinity
   /** The events that wait for a blocked program. As in Node, the iteration ends first, and overdue timers run before sockets are read. */
   private backlog: Record<Phase, (() => void)[]> | null = null
+  /** The rest of the backlog's current iteration. Later timers wait for it, so they cannot starve the sockets. */
+  private iteration: (() => void)[] = []
   private readonly output: (() => void)[] = []
   private readonly connections = new Set<Connection>()
   private readonly listeners = new Set<Listener>()
@@ -98,7 +100,8 @@ export class SimulatedProcess implements Clock, Network {
   private runBacklog(): void {
     const { backlog, aheadMs } = this
     if (aheadMs > 0) return void this.world.clock.after(aheadMs, () => this.runBacklog())
-    const run = backlog?.endOfIteration.shift() ?? backlog?.timer.shift() ?? backlog?.io.shift()
+    if (backlog !== null && this.iteration.length === 0) this.iteration = [...backlog.timer.splice(0), ...backlog.io.splice(0)]
+    const run = backlog?.endOfIteration.shift() ?? this.iteration.shift()
     if (run === undefined) return void (this.backlog = null)
     this.deliver(run)
     this.world.clock.after(0, () => this.runBacklog())

@@ -3,13 +3,9 @@ import type { Ports, Timer } from '../base/ports.ts'
 import type { Offset } from '../base/units.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { ClusterImage } from '../metadata/image.ts'
-import { encodeRecord } from '../metadata/record-frame.ts'
-import type { MetadataRecord } from '../metadata/record-types.ts'
+import { snapshotBatches } from '../metadata/quorum/snapshot-file.ts'
 import { unsupportedLevels } from '../metadata/supported-features.ts'
 import type { MetadataQuorum } from '../metadata/quorum/metadata-quorum.ts'
-
-/** Records in one batch of a snapshot. */
-const snapshotBatchRecords = 1024
 
 /** The state that a snapshot is written from. */
 export interface ReplayedState {
@@ -110,9 +106,4 @@ export class ControllerSnapshots {
       log.write('error', 'metadata-snapshot-failed', `Failed to write a metadata snapshot at offset ${appliedOffset}: ${String(error)}`)
     }
   }
-}
-
-function* snapshotBatches(records: readonly MetadataRecord[]): Iterable<readonly Buffer[]> {
-  for (let at = 0; at < records.length; at += snapshotBatchRecords)
-    yield records.slice(at, at + snapshotBatchRecords).map((it) => encodeRecord(it))
 }

@@ -62,6 +62,8 @@ export interface HistoryEntry {
   readonly moves?: readonly MoveStart[]
   /** The previous leaders of these partitions that this broker could not reach. */
   readonly brokenLinks?: { readonly from: NodeId; readonly to: readonly NodeId[] }
+  /** Set if the batch fences a broker while the sessions are extended for overload. */
+  readonly sessionExtensionMs?: Millis
   /** This broker, if it was isolated before it received the batch. */
   readonly isolatedBroker?: NodeId
   /** The fetch timeout of the latest controller, which slowness has extended. It comes from a heartbeat response. */

@@ -3,3 +3,6 @@ import { int32 } from './schema.ts'
 
 /** In a BrokerHeartbeat response, while slowness keeps the active controller's fetch timeout above the configured one. */
 export const extendedTimeoutField = new PrivateField('ExtendedTimeout', 22_001, { timeoutMs: int32('0+') })
+
+/** In a BrokerHeartbeat response while the cluster is overloaded. It does not extend the lease, because the next controller does not know it. */
+export const sessionExtensionField = new PrivateField('SessionExtension', 22_300, { extensionMs: int32('0+') })

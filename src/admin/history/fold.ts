@@ -100,7 +100,7 @@ export class IncidentFold {
 
   private onExtendedTimeout(timeoutMs: Millis): void {
     const state = this.states.findLast((it) => it.controller !== null)
-    const text = `The controller extended its fetch timeout to ${timeoutMs} ms, because disks, links or CPUs are slow`
+    const text = `The controller extended its fetch timeout to ${timeoutMs} ms, because the cluster is slow or overloaded`
     state?.add({ type: 'timeoutsExtended', at: state.endedAt ?? this.now, metadataOffset: null, text, partitionCount: 0, partitions: [] })
   }
 
@@ -231,7 +231,9 @@ export class IncidentFold {
   }
 
   private finish(state: IncidentState, entry: HistoryEntry, changes: ReadonlyMap<PartitionEvent, readonly PartitionTransition[]>): void {
-    const { brokenLinks: links, isolatedBroker } = entry
+    const { brokenLinks: links, isolatedBroker, sessionExtensionMs } = entry
+    if (sessionExtensionMs !== undefined)
+      this.addEvent(state, entry, 'timeoutsExtended', `The cluster was overloaded, so broker sessions were ${sessionExtensionMs} ms longer`)
     if (isolatedBroker !== undefined)
       this.addEvent(state, entry, 'isolated', `Broker ${isolatedBroker} was isolated, and sent its clients to other brokers`)
     if (links !== undefined) this.addEvent(state, entry, 'linkBroken', `Broker ${links.from} could not reach ${brokersText(links.to)}`)

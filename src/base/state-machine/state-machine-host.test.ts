@@ -285,6 +285,8 @@ test('a large decision takes several slices, is appended atomically, and delays 
   submit({ add: 50 })
   submit({ add: 1 })
   submit({ read: true })
+  assert.deepEqual([prepared.length, log.length, sum()], [0, 0, 0])
+  host.wake(0)
   assert.deepEqual([prepared.length, log.length, sum()], [2, 0, 0])
   assert.equal(host.wakeAt(), 0, 'due at once')
   let slices = 0

@@ -141,6 +141,8 @@ export class StateMachineHost<Command, Rec, Reply> {
   private readonly standby: StandbySlicing
   /** The end of a standby's pause in a large batch; null until the first `wake` for that batch. */
   private pausedUntil: Millis | null = null
+  /** The time of the latest `wake`. A command that has waited for slices is decided at this time, not at that of its arrival. */
+  private wokeAt: Millis = -Infinity
   private readonly sliced = new SlicedWork()
   /** The records of the large decision in progress. */
   private pending: readonly Rec[] = []
@@ -307,7 +309,7 @@ export class StateMachineHost<Command, Rec, Reply> {
     }
     if (this.sliced.isRunning) {
       const reply = this.current.respondWhileBusy?.(now, command, this.pending) ?? null
-      if (reply === null) return this.sliced.enqueue(() => this.submit(now, command, respond))
+      if (reply === null) return this.sliced.enqueue(() => this.submit(Math.max(now, this.wokeAt), command, respond))
       this.holdResponse(now, { command, respond }, reply, false)
       this.release()
       return
@@ -357,6 +359,7 @@ export class StateMachineHost<Command, Rec, Reply> {
 
   /** Runs the work that is due. Each decision sees the state left by the previous one. */
   wake(now: Millis): void {
+    this.wokeAt = now
     this.expireCommands(now)
     if (this.sliced.isRunning) {
       this.pausedUntil ??= now + this.standby.pauseMs
@@ -406,6 +409,8 @@ export class StateMachineHost<Command, Rec, Reply> {
   private *executeInSlices(log: StateMachineLog<Rec>, now: Millis, decision: Decision<Rec, Reply>): Generator<void, void> {
     const { records } = decision
     this.pending = records
+    // The decision itself was the first slice.
+    yield
     for (let at = 0; at < records.length && this.log === log; at += this.recordsPerSlice) {
       try {
         log.prepare?.(records.slice(at, at + this.recordsPerSlice))

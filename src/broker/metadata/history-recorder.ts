@@ -36,6 +36,8 @@ type Position = Pick<CommittedBatch, 'lastOffset' | 'epoch' | 'appendTime' | 'le
 export class HistoryRecorder implements ClusterHistory {
   readonly contacts: PeerContacts
   since: Timestamp | null = null
+  /** From the latest heartbeat response. */
+  sessionExtensionMs: Millis = 0
   /** The brokers that have become unreachable, and that no entry names yet. */
   private readonly unreachable = new Map<NodeId, Millis>()
   private readonly clock: Clock
@@ -146,6 +148,7 @@ export class HistoryRecorder implements ClusterHistory {
     }
     const deletedTopics = Array.from(changes.topicsDeleted.values(), (it) => it.name)
     if (controller === null && brokers.length + partitions.length + deletedTopics.length === 0) return
+    const { sessionExtensionMs } = this
     const isolation = controller !== null || brokers.some((it) => it.id === this.nodeId) ? this.takeIsolation() : {}
     this.keep({
       offset,
@@ -156,6 +159,7 @@ export class HistoryRecorder implements ClusterHistory {
       partitions,
       deletedTopics,
       ...(moves.length > 0 && { moves }),
+      ...(isLive && sessionExtensionMs > 0 && brokers.some((it) => it.type === 'fenced') && { sessionExtensionMs }),
       ...isolation,
       ...this.takeBrokenLinks(partitions),
     })

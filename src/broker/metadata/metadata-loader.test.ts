@@ -84,3 +84,16 @@ test('clearing for a snapshot discards the queued batches', async () => {
   await clock.settle()
   assert.deepEqual(applied, [[50, 1]])
 })
+
+test('a large snapshot replaces the queue, and is loaded in time slices before later batches', async () => {
+  const { clock, applied, loader } = setUp(10)
+  const values = Array.from({ length: 35 }, () => noOp)
+  loader.enqueue(batch(0, 35))
+  loader.loadSnapshot({ endOffset: 50, epoch: 1, lastContainedTimestamp: 0, batches: () => [values.splice(0)] }, (loaded) =>
+    applied.push([-1, [...loaded.batches()].flat().length]),
+  )
+  loader.enqueue(batch(50, 1))
+  assert.equal(applied.length, 0)
+  await clock.settle()
+  assert.equal(applied.join(' '), '-1,35 50,1')
+})

@@ -1,8 +1,9 @@
 import type { Clock, OnBurst, Timer } from '../../base/ports.ts'
 import { TimeSlices } from '../../base/time-slices.ts'
+import { ClusterImage } from '../../metadata/image.ts'
 import { decodeRecord } from '../../metadata/record-frame.ts'
 import type { MetadataRecord } from '../../metadata/record-types.ts'
-import type { CommittedBatch } from '../../metadata/quorum/metadata-quorum.ts'
+import type { CommittedBatch, MetadataSnapshot } from '../../metadata/quorum/metadata-quorum.ts'
 import { burstPartitionsMin } from '../replicas/open-queue.ts'
 
 /**
@@ -18,17 +19,17 @@ export interface MetadataLoaderOptions {
   readonly onBurst?: OnBurst
 }
 
-/** A queued batch, with the records decoded so far. */
-interface QueuedBatch {
-  readonly batch: CommittedBatch
+/** A batch or a snapshot. */
+interface QueuedRecords {
   readonly values: Iterator<Buffer>
-  readonly records: MetadataRecord[]
+  onRecord(record: MetadataRecord): void
+  onEnd(): void
 }
 
 type Apply = (batch: CommittedBatch, records: readonly MetadataRecord[]) => void
 
 /**
- * Decodes committed metadata batches and applies them in order, each one atomically. A large batch (a topic with a thousand partitions) is
+ * Decodes committed metadata batches and snapshots, and applies them in order, each one atomically. A large one (a thousand partitions) is
  * decoded over several time slices, so that requests are served meanwhile; later batches wait. UnsupportedRecordError and MalformedError
  * propagate to the quorum or the timer, and end the process.
  */
@@ -38,7 +39,7 @@ export class MetadataLoader {
   private readonly recordsPerSlice: number
   private readonly onBurst: OnBurst | undefined
   private endBurst: (() => void) | undefined
-  private queue: QueuedBatch[] = []
+  private queue: QueuedRecords[] = []
   private timer: Timer | null = null
 
   constructor(clock: Clock, apply: Apply, { metadataPerSlice = recordsPerSliceDefault, onBurst }: MetadataLoaderOptions) {
@@ -49,8 +50,33 @@ export class MetadataLoader {
   }
 
   enqueue(batch: CommittedBatch): void {
-    this.queue.push({ batch, values: batch.values[Symbol.iterator](), records: [] })
+    const records: MetadataRecord[] = []
+    const isLarge = batch.lastOffset - batch.baseOffset >= burstPartitionsMin
+    this.queue.push({
+      values: batch.values[Symbol.iterator](),
+      onRecord: (record) => {
+        records.push(record)
+        if (isLarge && record.type === 'partition') this.endBurst ??= this.onBurst?.()
+      },
+      onEnd: () => this.apply(batch, records),
+    })
     if (this.timer === null) this.runSlice()
+  }
+
+  /** Discards the queue and builds the snapshot's image. `onLoaded` gets a copy of the snapshot, because the original is valid only now. */
+  loadSnapshot(snapshot: MetadataSnapshot, onLoaded: (snapshot: MetadataSnapshot, image: ClusterImage) => void): void {
+    this.clear()
+    const batches = [...snapshot.batches()]
+    const image = new ClusterImage()
+    this.queue.push({
+      values: batches.flat().values(),
+      onRecord: (record) => image.apply(record),
+      onEnd: () => {
+        image.takeChanges()
+        onLoaded({ ...snapshot, batches: () => batches }, image)
+      },
+    })
+    this.runSlice()
   }
 
   /** Discards the queue, because a snapshot supersedes it or the broker is stopping. */
@@ -71,18 +97,16 @@ export class MetadataLoader {
     const slices = new TimeSlices(this.clock)
     let left = this.recordsPerSlice
     for (let next = this.queue[0]; next !== undefined; next = this.queue[0]) {
-      const { batch, values, records } = next
+      const { values } = next
       for (let value = values.next(); value.done !== true; value = values.next()) {
-        const record = decodeRecord(value.value)
-        records.push(record)
-        if (record.type === 'partition' && batch.lastOffset - batch.baseOffset >= burstPartitionsMin) this.endBurst ??= this.onBurst?.()
+        next.onRecord(decodeRecord(value.value))
         left -= 1
         if (left > 0 && !slices.isOver) continue
         this.timer = this.clock.after(0, () => this.runSlice())
         return
       }
       this.queue.shift()
-      this.apply(batch, records)
+      next.onEnd()
     }
     this.onQueueEmpty()
   }

@@ -7,7 +7,7 @@ import type { BrokerContext } from '../broker-context.ts'
 import type { PeerVersions } from '../../network/client/negotiation.ts'
 import { hasCordonedDirectories } from '../../metadata/metadata-version.ts'
 import { logEnds } from '../replicas/log-ends.ts'
-import { extendedTimeoutField } from '../../protocol/extended-timeout.ts'
+import { extendedTimeoutField, sessionExtensionField } from '../../protocol/extended-timeout.ts'
 import { ControllerChannel } from './controller-channel.ts'
 import { busyPartitions } from './failover-progress.ts'
 import { HistoryCheck } from './history-check.ts'
@@ -170,6 +170,7 @@ export class MetadataManager {
       isRegistrationIncomplete: () => lacksDirectories(view.image, config.nodeId),
       onHeartbeat: () => options.backupHeartbeat?.onHeartbeat(this.lifecycle.brokerEpoch, this.quorum.leader.endpoint),
       onResponse: (fields) => {
+        this.context.history.sessionExtensionMs = sessionExtensionField.read(fields)?.extensionMs ?? 0
         this.context.history.onExtendedTimeout(extendedTimeoutField.read(fields)?.timeoutMs ?? 0)
         this.degradations = degradationsOf(fields).filter((it) => it.cause !== 'broken-link')
         if (isUnfenced(view.image, config.nodeId, this.lifecycle.brokerEpoch)) this.context.history.onDegradations(this.degradations)

@@ -3,6 +3,7 @@ import type { Log } from '../../base/ports.ts'
 import type { NodeId, Offset } from '../../base/units.ts'
 import { takesEffect } from '../../config/ineffective-configs.ts'
 import { type ConfigResource, ResourceType } from '../../metadata/configs-image.ts'
+import type { ClusterImage } from '../../metadata/image.ts'
 import type { MetadataRecord } from '../../metadata/record-types.ts'
 import type { CommittedBatch, MetadataSnapshot } from '../../metadata/quorum/metadata-quorum.ts'
 import type { BrokerContext } from '../broker-context.ts'
@@ -14,7 +15,7 @@ import type { HistoryCheck } from './history-check.ts'
 import type { HistoryRecorder } from './history-recorder.ts'
 import type { BrokerLifecycle } from './lifecycle.ts'
 import { type MetadataLoaderOptions, MetadataLoader } from './metadata-loader.ts'
-import { imageOf, type MetadataView } from './metadata-view.ts'
+import type { MetadataView } from './metadata-view.ts'
 import { hasRegistration } from './registration.ts'
 import { recoveryOffsetKey } from '../../metadata/quorum-recovery.ts'
 import { isControllerKey } from '../../metadata/controller-keys.ts'
@@ -73,12 +74,14 @@ export class MetadataPublisher {
   }
 
   onSnapshot(snapshot: MetadataSnapshot): void {
+    this.loader.loadSnapshot(snapshot, (loaded, image) => this.applySnapshot(loaded, image))
+  }
+
+  private applySnapshot(snapshot: MetadataSnapshot, image: ClusterImage): void {
     const { view, lifecycle } = this
     const { replicas, groups, gate } = this.subscribers()
-    this.loader.clear()
     const namesBefore = [...view.image.topics.names()]
     const imageBefore = view.image
-    const image = imageOf(snapshot)
     const isRewind =
       view.appliedOffset >= 0 && locate(timelineOf(image), positionOf(imageBefore, view.appliedOffset), snapshot.endOffset) === 'outside'
     if (isRewind) gate.close()

@@ -7,7 +7,6 @@ import type { ServerConfig } from '../../config/server-config.ts'
 import type { ClusterChanges } from '../../metadata/changes.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
 import { ClusterImage } from '../../metadata/image.ts'
-import { decodeRecord } from '../../metadata/record-frame.ts'
 import type { MetadataRecord } from '../../metadata/record-types.ts'
 import type { MetadataSnapshot } from '../../metadata/quorum/metadata-quorum.ts'
 import { type AclLoader, aclLoaderFor } from '../../network/server/authorization/acl-loader.ts'
@@ -85,7 +84,7 @@ export class MetadataView {
   }
 
   /** `isRewind`: the snapshot is not a later state of the image, so the topics that it lacks were not deleted. */
-  replaceWith(snapshot: MetadataSnapshot, image = imageOf(snapshot), isRewind = false): void {
+  replaceWith(snapshot: MetadataSnapshot, image: ClusterImage, isRewind: boolean): void {
     if (isRewind) this.removedTopics.clear()
     else if (recoveryOffsetOf(image) === null) {
       for (const { id } of this.image.topics.all())
@@ -146,13 +145,6 @@ export class MetadataView {
     this.config = reconfigured(this.staticConfig, dynamicDefault, dynamicBroker, this.config)
     this.cordonedLogDirs = cordonedLogDirsOf(mergeLayers({ staticConfig, dynamicDefault, dynamicBroker }), logDirs)
   }
-}
-
-export function imageOf(snapshot: MetadataSnapshot): ClusterImage {
-  const image = new ClusterImage()
-  for (const values of snapshot.batches()) for (const value of values) image.apply(decodeRecord(value))
-  image.takeChanges()
-  return image
 }
 
 /** The timeline changes with every controller failover, and a change of a broker config would reconfigure all replicas. */

@@ -18,6 +18,10 @@ import type { AliveBroker } from '../../metadata/zookeeper/znodes/registration.t
 import { mirroringFeature } from '../../metadata/mirrors.ts'
 import { tieringFeature } from '../../metadata/tiered-topics.ts'
 
+/** Several times the cost of creating a log on a busy broker. */
+const openingMsPerPartition = 5
+const openingMsMax = 300_000
+
 /** This broker's heartbeat interval and lease. */
 export function sessionTimesOf(config: ServerConfig): SessionTimes {
   return brokerSessionTimes({ sessionTimeoutMs: config.brokerSessionTimeoutMs, heartbeatIntervalMs: config.brokerHeartbeatIntervalMs })
@@ -108,6 +112,7 @@ export function brokerView(
     },
     brokerEpoch: (id) => (id === brokerId ? ownEpoch() : (image().brokers.byId(id)?.epoch ?? -1)),
     isExcluded: (id) => excluded().includes(id),
+    openingMs: () => Math.min(openingMsMax, image().topics.partitionCount * openingMsPerPartition),
     isKafka: (id) => isKafkaBroker(image(), id),
   }
 }

@@ -1,9 +1,10 @@
 import { viewBytes } from '../../base/borrowed.ts'
 import { DiskError, isOutOfSpace, type Ports, type Timer } from '../../base/ports.ts'
-import { yieldToEventLoop } from '../../base/time-slices.ts'
+import { TimeSlices } from '../../base/time-slices.ts'
 import { type Epoch, type Millis, NEVER, type NodeId, type Offset } from '../../base/units.ts'
 import { Peer, PeerError } from '../../network/client/peer.ts'
 import { apis } from '../../protocol/apis.ts'
+import { WorkBudget } from '../../protocol/compression/work-budget.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { superUsersRemedy } from '../../network/security/acls/acl.ts'
 import type { FetchRequestDraft } from '../../protocol/messages/fetch.ts'
@@ -17,7 +18,7 @@ import { truncationOffset } from '../replication/truncation.ts'
 import type { LinkMonitor } from '../fitness/link-monitor.ts'
 import type { HostedPartition } from './hosted-partition.ts'
 import type { HostedPartitions } from './hosted-partitions.ts'
-import { type AppendQueues, discardWriteAhead, type LongAppendOptions, writeAhead } from '../api/produce/long-appends.ts'
+import { type AppendQueues, appendSliceMs, discardWriteAhead, type LongAppendOptions, writeAhead } from '../api/produce/long-appends.ts'
 import type { PeerContacts } from '../metadata/peer-contacts.ts'
 import { FetchLogger } from './fetch-logger.ts'
 import type { FollowerThrottle } from './follower-throttle.ts'
@@ -203,10 +204,8 @@ export class FetchLoop {
         peer.requestInPlace(apis.fetch, version, request, left, (response) => {
           if (isStale()) return undefined
           this.deps.contacts.onLeaderResponse(this.leader)
-          const actions = this.fetcher.onResponse(this.deps.ports.clock.mono(), response)
-          if (recordBytesOf(actions) >= this.longAppends.fromBytes) return this.applyInSlices(actions.map(retainRecords))
-          for (const action of actions) this.apply(action)
-          return undefined
+          const rest = this.applyFirstSlice(this.fetcher.onResponse(this.deps.ports.clock.mono(), response))
+          return rest.length === 0 ? undefined : this.applyInSlices(rest.map(retainRecords))
         }),
       )
       await this.deps.links.watch(this.leader, request.maxWaitMs ?? 0, fetched)
@@ -238,16 +237,31 @@ export class FetchLoop {
     return this.peer
   }
 
+  /** Returns the actions that must wait for further time slices. */
+  private applyFirstSlice(actions: readonly FetchAction[]): readonly FetchAction[] {
+    if (recordBytesOf(actions) >= this.longAppends.fromBytes) return actions
+    const slices = new TimeSlices(this.deps.ports.clock, appendSliceMs)
+    let applied = 0
+    for (const action of actions) {
+      if (applied > 0 && slices.isOver) break
+      this.apply(action)
+      applied += 1
+    }
+    return actions.slice(applied)
+  }
+
   /**
    * Applies the actions over several time slices. It finishes even if the connection is lost, because the fetcher expects the result of
    * each.
    */
   private async applyInSlices(actions: readonly FetchAction<Buffer>[]): Promise<void> {
+    const slices = new TimeSlices(this.deps.ports.clock, appendSliceMs)
+    const budget = new WorkBudget(this.longAppends.pieceBytes)
     for (const action of actions) {
       const partition = this.deps.hosted.peek(action.topicId, action.partition)
       if (partition !== undefined) await this.queues.enqueue(partition, () => this.applyLargeAction(partition, action))
       if (action.type === 'append') largeFrames.release(action.records)
-      await yieldToEventLoop(this.deps.ports.clock)
+      if (budget.spend(recordBytesOf([action])) || slices.isOver) await slices.next()
     }
     this.scheduleFetches()
   }
@@ -256,7 +270,7 @@ export class FetchLoop {
     const { leaderEpoch } = action
     // The action is stale once the leader epoch has changed, even if the leader is the same.
     const isStale = (): boolean => this.stopped || partition.replica.leaderEpoch !== leaderEpoch
-    if (action.type === 'append') {
+    if (action.type === 'append' && action.records.length >= this.longAppends.pieceBytes) {
       const { records } = action
       const write = (bytes: number): boolean => isStale() || partition.writeAheadAsFollower(records, leaderEpoch, bytes)
       await writeAhead(this.deps.ports.clock, records.length, this.longAppends.pieceBytes, write)

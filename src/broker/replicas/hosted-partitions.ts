@@ -61,7 +61,8 @@ export class HostedPartitions {
   readonly retentionLoweredAt = new Map<HostedPartition, Millis>()
   private readonly options: HostedPartitionsOptions
   private readonly byTopic = new Map<Uuid, Map<number, HostedPartition>>()
-  private resyncing = false
+  /** The replicas whose next assignment follows a snapshot. */
+  private readonly resynced = new WeakSet<HostedPartition>()
   private started = false
   private stopped = false
   private quarantineTimer: Timer | null = null
@@ -157,12 +158,13 @@ export class HostedPartitions {
     for (const hosted of [...this.all()]) {
       if (this.assignedState(hosted.topicId, hosted.partition) === undefined) this.drop(hosted, 'absence')
       else this.configure(hosted)
+      this.resynced.add(hosted)
     }
     this.tryRemoving('logs that are not assigned to this broker', () => this.removeLeftovers())
     this.assignmentQueue.clear()
-    this.resyncing = true
-    this.reconcileAll()
-    this.resyncing = false
+    for (const { topic, state } of partitionsOf(this.options.image)) this.onPartitionChanged(topic, state)
+    this.assignmentQueue.start()
+    for (const name of this.options.image.topics.names()) this.applyMirrorState(name)
     this.onBrokersChanged()
   }
 
@@ -274,7 +276,7 @@ export class HostedPartitions {
       topicId: state.topicId,
       replicas: state.replicas,
       isr: state.isr,
-      isReplaced: this.resyncing,
+      isReplaced: this.resynced.delete(hosted),
       leader: state.leader,
       leaderEpoch: state.leaderEpoch,
       partitionEpoch: state.partitionEpoch,

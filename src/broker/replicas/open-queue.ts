@@ -15,8 +15,9 @@ const sliceMsMin: Millis = 1
 const sliceMsMax: Millis = 5
 /** A slice grows to this share of the time that other work took since the last slice, so that a busy broker makes progress too. */
 const share = 1 / 4
-/** A longer queue gets the longest slices. A follower that opens a partition `replica.lag.time.max.ms` after its leader leaves the ISR. */
+/** A longer queue gets as much time as all other work, because the rejected requests for its partitions are part of that work. */
 const longQueueMin = 1_000
+const longQueueSliceMsMax: Millis = 25
 
 /** Opens partitions one at a time, in FIFO order. A large topic takes many time slices, and requests are served between them. */
 export class OpenQueue {
@@ -76,7 +77,8 @@ export class OpenQueue {
     const yieldedAt = this.clock.mono()
     await yieldToEventLoop(this.clock)
     const now = this.clock.mono()
-    if (this.isAwaited || this.waiting.size > longQueueMin) return now + sliceMsMax
+    if (this.isAwaited || this.waiting.size > longQueueMin)
+      return now + Math.min(longQueueSliceMsMax, Math.max(sliceMsMax, now - yieldedAt))
     return now + Math.min(sliceMsMax, Math.max(sliceMsMin, (now - yieldedAt) * share))
   }
 }

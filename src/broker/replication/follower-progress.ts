@@ -90,7 +90,7 @@ export class FollowerProgress {
     this.forgetFetches()
   }
 
-  private caughtUpAt(time: Millis): void {
+  caughtUpAt(time: Millis): void {
     if (time > this.lastCaughtUpTime) this.lastCaughtUpTime = time
   }
 

@@ -180,7 +180,10 @@ export class Leadership {
   appended(now: Millis, logEndOffset: Offset, durableOffset: Offset): void {
     assert(logEndOffset >= this.logEndOffset, 'a leader does not truncate its log')
     if (logEndOffset === this.logEndOffset) return
-    for (const follower of this.followers) follower.leaderAppends(now, this.logEndOffset)
+    for (const follower of this.followers) {
+      if (this.lagMsMax(follower) > this.options.replicaLagTimeMaxMs) follower.caughtUpAt(now)
+      follower.leaderAppends(now, this.logEndOffset)
+    }
     this.logEndOffset = logEndOffset
     this.onDurable(now, durableOffset)
   }
@@ -321,14 +324,24 @@ export class Leadership {
     let next: Millis = NEVER
     for (const follower of this.followers) {
       if (!follower.inIsr || follower.logEndOffset === this.logEndOffset) continue
-      next = Math.min(next, follower.lastCaughtUpTime + this.options.replicaLagTimeMaxMs)
+      next = Math.min(next, follower.lastCaughtUpTime + this.lagMsMax(follower))
     }
     return next
   }
 
+  /**
+   * With many partitions, a follower may take long to send its first fetch of an epoch. While every record is committed, an ISR member lacks
+   * nothing and delays no write, and removing it from thousands of ISRs would only add to its work.
+   */
+  private lagMsMax(follower: FollowerProgress): Millis {
+    const { replicaLagTimeMaxMs, brokers } = this.options
+    const mayBeOpening = follower.logEndOffset < 0 && follower.inIsr && this.highWatermark === this.logEndOffset
+    return mayBeOpening ? Math.max(replicaLagTimeMaxMs, brokers.openingMs?.() ?? 0) : replicaLagTimeMaxMs
+  }
+
   private proposeShrink(now: Millis): void {
     const behind = this.followers.filter(
-      (follower) => follower.inIsr && !follower.isCaughtUp(now, this.logEndOffset, this.options.replicaLagTimeMaxMs),
+      (follower) => follower.inIsr && !follower.isCaughtUp(now, this.logEndOffset, this.lagMsMax(follower)),
     )
     if (behind.length > 0) this.propose(this.isr.filter((id) => !behind.some((follower) => follower.brokerId === id)))
   }

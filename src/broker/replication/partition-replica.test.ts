@@ -32,8 +32,9 @@ class Fixture {
   readonly replica: PartitionReplica
   readonly kafkaBrokers = new Set<number>()
 
-  constructor(changes: Partial<PartitionAssignment> = {}) {
+  constructor(changes: Partial<PartitionAssignment> = {}, openingMs = 0) {
     const brokers = {
+      openingMs: () => openingMs,
       isEligibleForIsr: (id: number, epoch: number) => !this.ineligible.has(id) && (epoch === -1 || epoch === this.epochOf(id)),
       brokerEpoch: (id: number) => this.epochOf(id),
       isExcluded: () => false,
@@ -438,4 +439,13 @@ test('a shrink whose response has overtaken a raise of min ISR commits nothing u
   const shrunk = assignment({ isr: [1], partitionEpoch: 11 })
   fixture.step(lagMs, { type: 'configured', minInsyncReplicas: 2 }, { type: 'assigned', assignment: shrunk })
   assert.deepEqual([fixture.replica.isr, fixture.replica.highWatermark], [[1], 5])
+})
+
+test('a follower that may still be opening its replicas stays in the ISR until that time ends, or a record has waited for the maximum lag', () => {
+  assert.equal(new Fixture({ storedHighWatermark: 9 }, 5 * lagMs).replica.wakeAt(), lagMs)
+  const fixture = new Fixture({ storedHighWatermark: 10 }, 5 * lagMs)
+  assert.equal(fixture.replica.wakeAt(), 5 * lagMs)
+  fixture.step(2 * lagMs, { type: 'appended', logEndOffset: 11 })
+  fixture.step(2.5 * lagMs, { type: 'appended', logEndOffset: 12 })
+  assert.equal(fixture.replica.wakeAt(), 3 * lagMs)
 })

@@ -16,6 +16,8 @@ export interface BrokerView {
   isKafka(brokerId: NodeId): boolean
   /** The controller has excluded the broker as slow or stalling (decision 0121). */
   isExcluded(brokerId: NodeId): boolean
+  /** How long a sound broker may need to open all its replicas. */
+  openingMs?(): Millis
 }
 
 export interface PartitionReplicaOptions {

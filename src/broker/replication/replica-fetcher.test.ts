@@ -390,3 +390,10 @@ test('consecutive failures double the backoff, up to a limit that grows with the
     assert.deepEqual(backoffsOf(5_000, kind), [1, 2, 4, 8, 16, 20, 20, 1])
   }
 })
+
+test('many throttled replicas that get quota together are added over several requests', () => {
+  const { fetcher, followed, exchange } = limitedFetcher()
+  for (const it of followed) fetcher.throttle(it.topicId, it.partition, it.leaderEpoch)
+  for (const it of followed) fetcher.positioned(it.topicId, it.partition, it.leaderEpoch, it, 100)
+  assert.deepEqual([0, 0, 0, 0].map(exchange), ['0,1,2,3', '4,5', '6', ''])
+})

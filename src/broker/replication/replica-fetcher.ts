@@ -222,10 +222,12 @@ export class ReplicaFetcher {
   positioned(topicId: Uuid, partition: number, leaderEpoch: Epoch, position: LogPosition, bytesMax: number | null = null): void {
     const done = this.find(topicId, partition)
     if (done === undefined || done.leaderEpoch !== leaderEpoch) return
+    const isAddition = done.state === 'throttled' || done.state === 'delayed'
     this.leaveState(done)
     done.moveTo(position)
     done.bytesMax = bytesMax
-    this.session.change(done)
+    if (isAddition && this.session.changeCount >= this.additionsMax) this.delayUntil(-Infinity, done)
+    else this.session.change(done)
   }
 
   /** Completes an action for a replica that must wait for quota. The partition leaves the session until `positioned`. */

@@ -117,7 +117,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
       entropy,
       image,
       index,
-      sessions: new Sessions(settings, settings.adaptiveTimeoutMaxMs),
+      sessions: new Sessions(settings, settings.adaptiveTimeoutMaxMs, observer?.log),
       failover: new SlicedFailover(image, index, settings.failoverSliceSize),
       fitness: new Fitness(() => this.state, settings.stallExclusionMaxMs, observer),
       reportedLogs: new ReportedLogs(image),
@@ -154,7 +154,9 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
   decide(now: Millis, ticket: Ticket, command: ControllerCommand): Decision<MetadataRecord, ControllerReply> {
     this.observer?.onDecide(command)
     const out = this.newBatch(now)
-    return { records: out.records, replies: [{ to: ticket, reply: this.execute(now, command, out) }] }
+    const reply = this.execute(now, command, out)
+    this.state.sessions.onBatch(now, out.size)
+    return { records: out.records, replies: [{ to: ticket, reply }] }
   }
 
   private execute(now: Millis, command: ControllerCommand, out: RecordBatch): ControllerReply {
@@ -316,6 +318,7 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
       const more = electUncleanLeaders(this.state, out)
       this.nextUncleanRound = more ? now : now + this.state.settings.uncleanElectionIntervalMs
     }
+    sessions.onBatch(now, out.size)
     return { records: out.records, replies: [] }
   }
 

@@ -128,11 +128,14 @@ export class DirectoryCheckpoints {
     if (last !== undefined && isSameContent(last, content) && this.ports.clock.mono() - last.at < rewriteAfterMs) return []
     this.written.delete(checkpoint)
     const stored = this.stored[checkpoint]
-    for (const name of stored.keys()) if (!this.hasLog(name)) stored.delete(name)
+    // With 50,000 logs, a lookup for each would stall the broker for a fifth of a second.
     logs.forEach((log, at) => {
       const offset = content.offsets[at] ?? null
+      if (last?.logs[at] === log && last.offsets[at] === offset) return
       if (offset !== null && stored.get(log.name)?.offset !== offset) stored.set(log.name, checkpointEntry(log, offset))
     })
+    const hasOtherEntries = stored.size > logs.length || content.offsets.includes(null)
+    if (hasOtherEntries) for (const name of stored.keys()) if (!this.hasLog(name)) stored.delete(name)
     return [{ checkpoint, content }]
   }
 

@@ -6,6 +6,8 @@ import { MalformedError } from '../../protocol/reader.ts'
 import { batchHeaderBytes, batchSizeAt } from '../../protocol/records/batch-header.ts'
 import type { OffsetAndEpoch } from '../raft/log-shape.ts'
 import type { VoterSet } from '../raft/voters.ts'
+import { encodeRecord } from '../record-frame.ts'
+import type { MetadataRecord } from '../record-types.ts'
 import {
   batchesIn,
   controlRecordsOf,
@@ -173,6 +175,15 @@ export interface SnapshotContent {
   /** The voters of a dynamic quorum at the snapshot's end offset. */
   readonly voters?: VoterSet | null
   readonly batches: Iterable<readonly Buffer[]>
+}
+
+/** Records in one batch of a snapshot. */
+const snapshotBatchRecords = 1024
+
+/** Encodes each batch only when it is requested. */
+export function* snapshotBatches(records: readonly MetadataRecord[]): Iterable<readonly Buffer[]> {
+  for (let at = 0; at < records.length; at += snapshotBatchRecords)
+    yield records.slice(at, at + snapshotBatchRecords).map((it) => encodeRecord(it))
 }
 
 /** Encodes header, data and footer like Kafka's RecordsSnapshotWriter: offsets start at 0, and every batch has the snapshot's epoch. */

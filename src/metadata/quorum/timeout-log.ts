@@ -1,7 +1,8 @@
 import type { Log } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 
-const generalCause = "the other controllers are late. Check the controllers' disks, CPUs and links"
+const generalCause =
+  "thousands of partitions are changing, or the other controllers are late. If this lasts, check the controllers' disks, CPUs and links"
 
 /** Logs when a controller's fetch timeout first exceeds the configured one, each time it doubles, and when it returns. */
 export class TimeoutLog {

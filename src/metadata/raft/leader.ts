@@ -66,6 +66,7 @@ export function propose(core: RaftCore, now: Millis, role: Leader, count: number
   assert(count > 0, 'a batch has records')
   const baseOffset = core.log.endOffset
   const endOffset = baseOffset + count
+  core.timeouts.onBatch(now, count)
   core.log.append(core.epoch, endOffset)
   const write = core.writes.append(endOffset)
   core.emit({ kind: 'append', write, epoch: core.epoch, baseOffset, endOffset })

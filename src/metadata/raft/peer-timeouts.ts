@@ -1,4 +1,5 @@
 import { AdaptiveTimeout } from '../../base/adaptive-timeout.ts'
+import { BulkChanges } from '../../base/bulk-changes.ts'
 import type { Millis, NodeId } from '../../base/units.ts'
 import type { RaftTiming } from './roles.ts'
 import type { VoterSet } from './voters.ts'
@@ -13,8 +14,11 @@ export const kafkaTiming = { fetchTimeoutMs: 2000, electionTimeoutMs: 1000, fetc
  */
 export class PeerTimeouts {
   readonly adaptive: AdaptiveTimeout
+  private readonly bulkChanges = new BulkChanges()
   /** The floor of the fetch timeout. It changes only in `update`, so that deadlines stay the same between two inputs. */
   floorMs: Millis = 0
+  /** A second floor, during large metadata changes (decision 0122). It does not slow the election after a leader has died. */
+  bulkMs: Millis = 0
   private readonly timing: RaftTiming
   private readonly withKafkaTiming = new Set<NodeId>()
 
@@ -26,6 +30,13 @@ export class PeerTimeouts {
   update(now: Millis, hasLeader: boolean): void {
     if (!hasLeader) this.adaptive.onDeadlineMissed(now)
     this.floorMs = this.adaptive.floorMs(now)
+    this.bulkMs = Math.min(this.timing.fetchTimeoutMs + this.bulkChanges.allowanceMs(now), this.timing.adaptiveTimeoutMaxMs)
+  }
+
+  /** A controller has appended a batch. */
+  onBatch(now: Millis, records: number): void {
+    this.bulkChanges.onBatch(now, records)
+    this.update(now, true)
   }
 
   get requestTimeoutMs(): Millis {
@@ -43,7 +54,7 @@ export class PeerTimeouts {
   }
 
   fetchTimeoutMs(id: NodeId): Millis {
-    return Math.max(this.timing.fetchTimeoutMs, this.floorMs, this.withKafkaTiming.has(id) ? kafkaTiming.fetchTimeoutMs : 0)
+    return Math.max(this.timing.fetchTimeoutMs, this.floorMs, this.bulkMs, this.withKafkaTiming.has(id) ? kafkaTiming.fetchTimeoutMs : 0)
   }
 
   /** An election may need any voter's vote, so a round fits the slowest voter. */

@@ -139,7 +139,8 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
   /** The fetch timeout while slowness keeps it above the configured one; otherwise 0. */
   get extendedTimeoutMs(): Millis {
     const { timeouts, timing } = this.core
-    return timeouts.floorMs > timing.fetchTimeoutMs ? timeouts.floorMs : 0
+    const floorMs = Math.max(timeouts.floorMs, timeouts.bulkMs)
+    return floorMs > timing.fetchTimeoutMs ? floorMs : 0
   }
 
   /** Whether this node leads, and has committed a record in its epoch. */

@@ -6,6 +6,9 @@ import { diskError, runBlocking } from './disk-errors.ts'
 import { closeDeferringFree } from './deferred-deletion.ts'
 import { syncSlots } from './slots.ts'
 
+/** A new file dirties about four blocks: its inode, a bitmap, its directory and its data. */
+const creationBytes = 16 * 1024
+
 /** A file descriptor. Closing waits for pending calls, so that they never see the number reused for another file. */
 export class SystemFile implements File {
   readonly path: string
@@ -17,6 +20,7 @@ export class SystemFile implements File {
   constructor(path: string, create: boolean) {
     this.path = path
     this.fd = runBlocking('open', path, () => openSync(path, constants.O_RDWR | (create ? constants.O_CREAT : 0)))
+    if (create) diskActivity.bytesWritten += creationBytes
   }
 
   size(): number {

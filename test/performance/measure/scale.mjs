@@ -1,11 +1,13 @@
 // Measures three nodes with many partitions of 3 replicas: creation under load, failover after SIGKILL, restart and shutdown.
-//   node test/performance/measure/scale.mjs [--partitions 10000] [--rounds 1] [--only standby|active|shutdown] [--profile DIRECTORY]
+//   node test/performance/measure/scale.mjs [--partitions 10000] [--rounds 1] [--only hang,standby,active,shutdown] [--profile DIRECTORY] [--keep DIRECTORY]
 // A round kills one node that is not the active controller, and then the one that is. TMPDIR sets the data location.
-// --only measures the creation and that one event, without a restart.
+// --keep puts the data and the nodes' logs in a directory that is not removed.
+// --only measures the creation and the listed events. `hang` pauses a standby's node, once the sessions are no longer extended.
 // Failover is the time from the signal until each of 60 partitions, spread evenly, has acknowledged a write with acks=all. The client
 // retries every 10 ms and requests no metadata. Every partition holds a record and has been checkpointed before the first kill.
 // These 60 have traffic until the signal. A second time is for 60 idle partitions, which are written next.
-// Each line ends with the elections, the longest event-loop delay of any thread, and the CPU time of the nodes that ran throughout.
+// Each line ends with the elections, fencings and demotions since the previous line, the longest event-loop delay of any thread, and the
+// CPU time of the nodes that ran throughout. A signal accounts for one fencing, and for one election if it hits the active controller.
 // --profile writes a CPU profile of each thread for each line, which slows the nodes.
 import { readFileSync } from 'node:fs'
 import { loadavg } from 'node:os'
@@ -25,8 +27,12 @@ const values = optionsOf({
   rounds: { type: 'string', default: '1' },
   only: { type: 'string', default: '' },
   profile: { type: 'string', default: '' },
+  keep: { type: 'string', default: '' },
 })
-if (!['', 'standby', 'active', 'shutdown'].includes(values.only)) throw new Error('--only must be standby, active or shutdown')
+const rounds = Array.from({ length: Number(values.rounds) }, () => ['standby', 'active']).flat()
+const events = values.only === '' ? [...rounds, 'shutdown'] : values.only.split(',')
+if (!events.every((it) => ['hang', 'standby', 'active', 'shutdown'].includes(it)))
+  throw new Error('--only takes hang, standby, active and shutdown')
 const count = Number(values.partitions)
 /** The most partitions that one request may create. */
 const partitionsPerTopic = 10_000
@@ -52,6 +58,7 @@ const seconds = (/** @type {number} */ ms) => `${(ms / 1000).toFixed(2)} s`
 
 const cluster = await startCluster({
   kind: values.profile === '' ? 'odradek' : 'modules',
+  ...(values.keep === '' ? {} : { dir: resolve(values.keep) }),
   prepare(node) {
     loadIntoThreads(node, 'loop-on-signal.mjs')
     if (values.profile !== '') node.environment.PROFILE_PREFIX = resolve(values.profile, `node-${node.id}`)
@@ -71,21 +78,38 @@ function cpuMs(node) {
   return (Number(fields[11]) + Number(fields[12])) * 10
 }
 
-const quorumEpoch = () =>
-  until('the quorum has a leader', () => cluster.quorum().then((it) => it?.errorCode === 0 && it.leaderEpoch), { timeoutMs })
+const countedEvents = {
+  elections: 'controller-elected',
+  fencings: 'broker-fenced',
+  demotions: 'broker-degraded',
+  'ISR shrinks': 'isr-shrunk',
+}
+/** @type {Map<Node, number>} */
+const countedLengths = new Map()
+
+/** Counts the events that the nodes have logged since the last call. */
+function newEvents() {
+  let text = ''
+  for (const node of cluster.nodes) {
+    const log = readFileSync(node.logFile, 'utf8')
+    text += log.slice(countedLengths.get(node))
+    countedLengths.set(node, log.length)
+  }
+  return Object.entries(countedEvents)
+    .map(([name, event]) => `${text.split(`(${event})`).length - 1} ${name}`)
+    .join(', ')
+}
 
 /** Prints one line. @param {string} name @param {readonly Node[]} nodes the nodes that run throughout @param {() => Promise<string>} work */
 async function phase(name, nodes, work) {
   const cpu = () => nodes.reduce((sum, node) => sum + cpuMs(node), 0)
-  const epochBefore = await quorumEpoch()
   await Promise.all(nodes.map(sampleThreads))
   const cpuBefore = cpu()
   const result = await work()
   const cpuUsed = cpu() - cpuBefore
   const threads = (await Promise.all(nodes.map(sampleThreads))).flat()
   const stall = Math.max(...threads.map((it) => it.max)).toFixed(0)
-  const elections = (await quorumEpoch()) - epochBefore
-  process.stdout.write(`${name}: ${result}; ${elections} elections, stall ${stall} ms, CPU ${seconds(cpuUsed)}\n`)
+  process.stdout.write(`${name}: ${result}; ${newEvents()}, stall ${stall} ms, CPU ${seconds(cpuUsed)}\n`)
 }
 
 /** Sends the unacknowledged partitions to every node until all are acknowledged. @param {readonly Node[]} nodes @param {readonly TopicPartition[]} partitions */
@@ -160,6 +184,7 @@ function untilEveryPartition(holds) {
 
 async function measureCreation() {
   const stopLoad = await startLoad()
+  newEvents()
   await phase('creation under load', cluster.nodes, async () => {
     const createdMs = await timed(async () => {
       for (const topic of topics) await createTopic(topic, all.filter((it) => it.topic === topic).length)
@@ -175,21 +200,33 @@ async function measureCreation() {
   })
 }
 
-/** Waits until the ISRs are full and the preferred replicas lead, and then until the nodes have finished the resulting work. */
-async function settle() {
+/** Waits until the ISRs are full and the preferred replicas lead. */
+async function electPreferredLeaders() {
   await untilEveryPartition((it) => it.isrNodes.length === 3)
   // One request elects at most 10,000 leaders.
   for (let elected = 0; elected < count; elected += partitionsPerTopic)
     await cluster.ask('electLeaders', 2, { electionType: 0, topicPartitions: null, timeoutMs })
   await untilEveryPartition((it) => it.isrNodes.length === 3 && it.leaderId === it.replicaNodes[0])
+}
+
+async function untilSessionsAreRestored() {
+  const { logFile } = await cluster.activeController()
+  const latest = () =>
+    readFileSync(logFile, 'utf8')
+      .match(/\(sessions-\w+\)/g)
+      ?.at(-1)
+  await until('the sessions have their configured length', () => latest() !== '(sessions-extended)', { timeoutMs, everyMs: 250 })
+}
+
+async function keepProbesBusy() {
   for (const endsAt = performance.now() + 2000; performance.now() < endsAt; await sleep(100)) await writeTo(cluster.nodes, probes)
 }
 
-/** @param {string} name @param {Node} node */
-async function measureKill(name, node) {
+/** @param {string} name @param {Node} node @param {boolean} isLast @param {NodeJS.Signals} signal */
+async function measureKill(name, node, isLast, signal = 'SIGKILL') {
   const others = cluster.nodes.filter((it) => it !== node)
-  await phase(`SIGKILL of ${name}`, others, async () => {
-    node.kill('SIGKILL')
+  await phase(`${signal} of ${name}`, others, async () => {
+    node.kill(signal)
     const failoverMs = await timed(() => writeTo(others, probes))
     kills += 1
     const idleMs = failoverMs + (await timed(() => writeTo(others, probesOf(kills))))
@@ -197,8 +234,9 @@ async function measureKill(name, node) {
     await sleep(1000)
     return `failover ${seconds(failoverMs)}, idle partitions ${seconds(idleMs)}`
   })
+  if (signal !== 'SIGKILL') node.kill('SIGKILL')
   await node.waitDown()
-  if (values.only !== '') return
+  if (isLast) return
   await phase('  restart', others, async () => {
     const inSyncMs = await timed(() => node.restart().then(() => untilEveryPartition((it) => it.isrNodes.length === 3)))
     return `in every ISR after ${seconds(inSyncMs)}`
@@ -225,11 +263,14 @@ try {
   process.stdout.write(`${count} partitions of 3 replicas on three nodes\n`)
   await measureCreation()
   await sleep(idleAfterMs)
-  const rounds = Array.from({ length: Number(values.rounds) }, () => ['standby', 'active']).flat()
-  for (const event of values.only === '' ? [...rounds, 'shutdown'] : [values.only]) {
-    await settle()
-    if (event === 'standby') await measureKill('a node with a standby controller', await standby())
-    else if (event === 'active') await measureKill('the node with the active controller', await cluster.activeController())
+  for (const [at, event] of events.entries()) {
+    const isLast = at === events.length - 1
+    await phase('  preferred elections', cluster.nodes, async () => seconds(await timed(electPreferredLeaders)))
+    if (event === 'hang') await untilSessionsAreRestored()
+    await keepProbesBusy()
+    if (event === 'standby') await measureKill('a node with a standby controller', await standby(), isLast)
+    else if (event === 'hang') await measureKill('a node with a standby controller', await standby(), isLast, 'SIGSTOP')
+    else if (event === 'active') await measureKill('the node with the active controller', await cluster.activeController(), isLast)
     else await measureShutdown()
   }
   process.stdout.write(`load average ${loadavg()[0]?.toFixed(1)}\n`)

@@ -55,7 +55,7 @@ export const controllerFamilies = {
   ),
   extendedSessionTimeout: gauge(
     'odradek_controller_extended_session_timeout_seconds',
-    'The longest broker session that late heartbeats have extended; otherwise 0.',
+    'The longest broker session that late heartbeats or overload have extended; otherwise 0.',
   ),
   ignoredZnodes: gauge('odradek_controller_ignored_znodes', 'Znodes that another program wrote and that the active controller ignores.'),
   uncleanElections: counter(

@@ -13,6 +13,12 @@ export interface LongAppendOptions {
 /** One MiB takes about a millisecond. Smaller appends run without yielding. */
 export const longAppendDefaults: LongAppendOptions = { fromBytes: 16 * 1024 * 1024, pieceBytes: 1024 * 1024 }
 
+/**
+ * The appends of one request or fetch response yield after this time, whatever their size. A partition's first append creates files, and
+ * hundreds of those can take longer than the broker's session.
+ */
+export const appendSliceMs: Millis = 25
+
 /** A piece takes ten times as long when the kernel has no free memory, so it is written in steps, with a clock check after each. */
 const stepsPerPiece = 8
 const sliceMs: Millis = 2

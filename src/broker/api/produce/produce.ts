@@ -1,7 +1,7 @@
 import { type Borrowed, type BorrowedBytes, viewBytes } from '../../../base/borrowed.ts'
 import type { Clock, Log } from '../../../base/ports.ts'
 import { DiskError } from '../../../base/ports.ts'
-import { yieldToEventLoop } from '../../../base/time-slices.ts'
+import { TimeSlices } from '../../../base/time-slices.ts'
 import type { AppendOrigin } from '../../../log/append-plan.ts'
 import { runInSlices } from '../../../log/run-in-slices.ts'
 import { type Millis, NO_UUID, type Timestamp } from '../../../base/units.ts'
@@ -22,7 +22,7 @@ import type { TopicSettingsCache } from '../../replicas/topic-settings.ts'
 import { internalTopics } from '../../../protocol/internal-topics.ts'
 import type { PartitionVerifier } from '../../transactions/partition-verifier.ts'
 import { FirstBatchOrder } from './first-batch-order.ts'
-import { type AppendQueues, discardWriteAhead, type LongAppendOptions, writeAhead } from './long-appends.ts'
+import { type AppendQueues, appendSliceMs, discardWriteAhead, type LongAppendOptions, writeAhead } from './long-appends.ts'
 import { produceRulesOf } from './produce-rules.ts'
 import { type AppendCheck, type BatchSource, type ProducedBatch, TransactionalAppends } from './transactional-appends.ts'
 import { type RequestRefusal, transactionalRefusal } from './transactional-request.ts'
@@ -105,7 +105,7 @@ const errorsWithLogStartOffset: ReadonlySet<ErrorCode> = new Set([
 const ordinaryWorkRatio = 16
 
 /**
- * Produce (0), versions 3–13. Batches are appended in the event-loop iteration in which they arrive, except for large requests and
+ * Produce (0), versions 3–13. Batches are appended in the event-loop iteration in which they arrive, except for large or slow requests and
  * for the first batch of a transaction in a partition, which waits for the transaction coordinator (`TransactionalAppends`). With
  * acks=all, the response waits for all in-sync replicas. If the topic sets `flush.messages`, it also waits for the fsync: on the leader
  * with acks=1, and on every in-sync replica with acks=all.
@@ -188,6 +188,7 @@ class ProduceOperation implements BatchSource {
   private readonly transactions: TransactionalAppends
   private readonly requestRefusal: RequestRefusal | null
   private readonly deadline: Millis
+  private readonly slices: TimeSlices
   private readonly hints: LeaderHints
   private readonly topics: { readonly name: string; readonly topicId: string; readonly partitionResponses: PartitionResult[] }[] = []
   /** The appends that wait for a verification; null if there are none. */
@@ -204,16 +205,19 @@ class ProduceOperation implements BatchSource {
     this.request = request
     this.context = context
     this.deadline = deps.clock.mono() + Math.max(0, request.timeoutMs)
+    this.slices = new TimeSlices(deps.clock, appendSliceMs)
     const hasHints = context.apiVersion >= firstVersionWithHints
     this.hints = new LeaderHints(() => deps.image, context.connection.listenerName, { leaders: hasHints, endpoints: hasHints })
   }
 
-  /** Appends batches without yielding. Returns false if the budget ran out; `appendInSlices` then starts over with the unfinished batch. */
+  /** Appends batches without yielding. Returns false if the budget or the time ran out; `appendInSlices` then does the rest. */
   appendWithin(budget: WorkBudget): boolean {
     for (const topic of this.request.topicData) {
       const name = nameOf(topic, this.deps.image)
       const results = this.begin(topic)
       for (const data of topic.partitionData) {
+        const isFirst = results.length === 0 && this.topics.length === 1
+        if (!isFirst && this.slices.isOver) return false
         const admitted = this.admit(topic, name, data, budget)
         if (admitted === null) return false
         const slot = reserveSlot(results, topic, data.index)
@@ -230,7 +234,8 @@ class ProduceOperation implements BatchSource {
    * `own` is the request with records that stay valid across yields.
    */
   async appendInSlices(own: RequestOf<'produce'>): Promise<void> {
-    const { clock, image, longAppends } = this.deps
+    const { image, longAppends } = this.deps
+    const budget = new WorkBudget(longAppends.pieceBytes)
     if (this.deferred !== null) await this.awaitDeferred(this.deferred)
     this.unfinished += 1
     for (const [index, topic] of own.topicData.entries()) {
@@ -241,7 +246,7 @@ class ProduceOperation implements BatchSource {
         const slot = reserveSlot(results, topic, data.index)
         if ('partition' in admitted) await this.transactions.runInOrder(admitted, this, (check) => this.appendLong(slot, admitted, check))
         else this.recordResult(slot, data.records, () => admitted)
-        await yieldToEventLoop(clock)
+        if (budget.spend((data.records?.length ?? 0) * ordinaryWorkRatio) || this.slices.isOver) await this.slices.next()
       }
     }
     this.unfinished -= 1
@@ -251,7 +256,7 @@ class ProduceOperation implements BatchSource {
     const { clock, appendQueues, longAppends } = this.deps
     const { partition, records, now } = admitted
     return appendQueues.enqueue(partition, async () => {
-      if (check() === null)
+      if (records.length >= longAppends.pieceBytes && check() === null)
         await writeAhead(clock, records.length, longAppends.pieceBytes, (bytes) => partition.writeAheadAsLeader(records, now, bytes))
       this.recordResult(slot, records, (setResult) => this.recheck(partition, check) ?? this.write(admitted, setResult, true))
       discardWriteAhead(partition, this.deps.onDiskError)

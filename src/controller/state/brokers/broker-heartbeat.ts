@@ -5,6 +5,7 @@ import { hasCordonedDirectories } from '../../../metadata/metadata-version.ts'
 import { heldBrokers, isFrozen, locate, timelineOf, verify } from '../../../metadata/timeline.ts'
 import { busyPartitionsField } from '../../../protocol/busy-partitions.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { sessionExtensionField } from '../../../protocol/extended-timeout.ts'
 import { heldBrokerField, historyPositionField, storedPositionField } from '../../../protocol/metadata-history-fields.ts'
 import { holdBroker } from '../cluster/history-conflicts.ts'
 import type { ControllerRequest, ControllerResponse } from '../commands.ts'
@@ -50,6 +51,7 @@ export function heartbeatOnThisHistory(state: ControllerState, now: Millis, requ
       isFenced: broker.fenced,
       shouldShutDown: request.wantShutDown,
     }
+  const { extensionMs } = state.sessions
   const fitnessFields = state.fitness.onHeartbeat(now, request)
   const from = phaseOf(broker)
   // During a sliced failover a heartbeat changes no metadata. The broker repeats its requests in every heartbeat.
@@ -67,7 +69,7 @@ export function heartbeatOnThisHistory(state: ControllerState, now: Millis, requ
     isCaughtUp: isCaughtUp(state, broker, request),
     isFenced: to === 'fenced' || to === 'shut down',
     shouldShutDown: to === 'shut down',
-    ...fitnessFields,
+    ...(extensionMs === 0 ? fitnessFields : sessionExtensionField.write({ extensionMs }, fitnessFields)),
   }
 }
 

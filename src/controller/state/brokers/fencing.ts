@@ -20,8 +20,12 @@ export function fenceBroker(state: ControllerState, broker: BrokerImage, out: Re
 export function unfenceBroker(state: ControllerState, broker: BrokerImage, out: RecordBatch): void {
   out.add('brokerRegistrationChange', { brokerId: broker.id, brokerEpoch: broker.epoch, fenced: -1 })
   state.fitness.stalls.onUnfenced(broker)
-  const isActive = (id: NodeId): boolean => id === broker.id || state.image.brokers.isActive(id)
-  for (const key of state.index.leaderless.all()) change(state, key, isActive, () => ({}), out)
+  retryElections(state, state.failover.beginElections(), out, broker.id)
+}
+
+function retryElections(state: ControllerState, partitions: Iterable<PartitionKey>, out: RecordBatch, unfenced = NO_NODE): void {
+  const isActive = (id: NodeId): boolean => id === unfenced || state.image.brokers.isActive(id)
+  for (const key of partitions) change(state, key, isActive, () => ({}), out)
 }
 
 /** Moves leadership first. The broker keeps serving requests until the other brokers have seen the change. */
@@ -30,10 +34,11 @@ export function beginControlledShutdown(state: ControllerState, broker: BrokerIm
   out.add('brokerRegistrationChange', { brokerId: broker.id, brokerEpoch: broker.epoch, inControlledShutdown: 1 })
 }
 
-/** Writes the next slice of a large fencing or controlled shutdown. */
+/** Writes the next slice of a large fencing, unfencing or controlled shutdown. */
 export function continueFailover(state: ControllerState, now: Millis, out: RecordBatch): void {
   const slice = state.failover.nextSlice(now)
   if (slice === null) return
+  if (slice.broker === NO_NODE) return retryElections(state, slice.partitions, out)
   leaveIsrs(state, slice.broker, slice.partitions, out)
   if (out.size === 0) return
   const lastOffset = state.nextOffset + out.size - 1

@@ -1,7 +1,9 @@
+import type { Log } from '../../../base/ports.ts'
 import { type Millis, NEVER, type NodeId, NO_OFFSET, type Offset } from '../../../base/units.ts'
 import type { BrokerImage } from '../../../metadata/brokers-image.ts'
 import { kafkaSessionTimes, type SessionTimes } from '../../../config/session-times.ts'
 import { declaredSessionTimes, isOdradekBroker, type RegisteredFeature } from '../../../metadata/session-times.ts'
+import { Overload } from './overload.ts'
 import { fastFencesMax, fastFenceWindowMs } from '../settings.ts'
 import { silentHeartbeatsMin } from '../../../protocol/election-horizon.ts'
 
@@ -37,6 +39,10 @@ interface Session {
   /** Heartbeats that wait for their response. */
   waiting: number
   lastContact: Millis
+  /** The last heartbeat that this controller received, or NEVER. Unlike `lastContact`, it includes no grace period. */
+  heartbeatAt: Millis
+  /** The extension for overload. It changes only while the broker is responsive, so later load does not postpone a failover. */
+  extensionMs: Millis
   /** The metadata offset that the broker has replayed. */
   metadataOffset: Offset
   /** The heartbeat connection closed, and no heartbeat has arrived since. */
@@ -49,7 +55,7 @@ interface Session {
   heartbeatRecordsEnd: Offset
 }
 
-/** The longest a session is extended while all brokers are silent. Equals Kafka's default `broker.session.timeout.ms`. */
+/** The longest a session is extended while all brokers are silent or overloaded. Equals Kafka's default `broker.session.timeout.ms`. */
 const extendedSessionMsMax: Millis = kafkaSessionTimes.sessionTimeoutMs
 
 /** A Kafka broker declares no interval, so the gaps show its setting. */
@@ -83,6 +89,10 @@ function observedTimes({ granted, gaps, gapRule }: Session): SessionTimes {
   return { heartbeatIntervalMs: observed, sessionTimeoutMs: Math.max(granted.sessionTimeoutMs, observedHeartbeatsPerSession * observed) }
 }
 
+function timeoutMsOf({ granted, times, extensionMs }: Session): Millis {
+  return Math.max(times.sessionTimeoutMs, Math.min(granted.sessionTimeoutMs + extensionMs, extendedSessionMsMax))
+}
+
 /** Time without a heartbeat after which a broker counts as silent. */
 function silenceMsOf({ sessionTimeoutMs, heartbeatIntervalMs }: SessionTimes): Millis {
   return Math.min(sessionTimeoutMs, silentHeartbeatsMin * heartbeatIntervalMs)
@@ -95,6 +105,7 @@ function silenceMsOf({ sessionTimeoutMs, heartbeatIntervalMs }: SessionTimes): M
 export class Sessions {
   private readonly configured: SessionTimes
   private readonly adaptiveTimeoutMaxMs: Millis
+  private readonly overload: Overload
   private readonly sessions = new Map<NodeId, Session>()
   private readonly fastFences = new Map<NodeId, Millis[]>()
   /** When all brokers count as silent, if no further heartbeat arrives. */
@@ -104,9 +115,24 @@ export class Sessions {
   /** No session expires before this time. */
   private graceUntil: Millis = -Infinity
 
-  constructor(configured: SessionTimes, adaptiveTimeoutMaxMs: Millis) {
+  constructor(configured: SessionTimes, adaptiveTimeoutMaxMs: Millis, log?: Log) {
     this.adaptiveTimeoutMaxMs = adaptiveTimeoutMaxMs
     this.configured = configured
+    this.overload = new Overload(Math.min(adaptiveTimeoutMaxMs, extendedSessionMsMax) - configured.sessionTimeoutMs, log)
+  }
+
+  /** The time that sessions get in addition while the cluster is overloaded; otherwise 0. */
+  get extensionMs(): Millis {
+    return this.overload.extensionMs
+  }
+
+  /** The controller has decided to write this many records. */
+  onBatch(now: Millis, records: number): void {
+    if (records === 0) return
+    this.overload.onBatch(now, records)
+    if (this.extensionMs === 0) return
+    for (const session of this.sessions.values())
+      if (now - session.lastContact < silenceMsOf(session.times)) session.extensionMs = this.extensionMs
   }
 
   /**
@@ -146,6 +172,10 @@ export class Sessions {
     session.gaps = [...session.gaps, now - session.lastContact].slice(-session.gapRule.count)
     const observed = observedTimes(session)
     session.times = observed === session.granted || this.mayExtend(now, session) ? observed : session.granted
+    this.overload.onHeartbeat(now, broker.id, now - session.heartbeatAt - session.granted.heartbeatIntervalMs)
+    // A starting broker is late because it loads its logs, and a Kafka broker's interval is unknown.
+    if (session.metadataOffset >= 0 && session.gapRule !== kafkaGapRule) session.heartbeatAt = now
+    session.extensionMs = this.extensionMs
     session.lastContact = now
     session.metadataOffset = Math.max(session.metadataOffset, metadataOffset)
     session.connectionLost = false
@@ -173,6 +203,8 @@ export class Sessions {
       times: granted,
       waiting: 0,
       lastContact: now,
+      heartbeatAt: NEVER,
+      extensionMs: 0,
       metadataOffset: NO_OFFSET,
       connectionLost: false,
       shutdownOffset: null,
@@ -205,10 +237,10 @@ export class Sessions {
     return true
   }
 
-  /** The session timeout while slow heartbeats keep it above the granted one; otherwise 0. */
+  /** The session timeout while slow heartbeats or overload keep it above the granted one; otherwise 0. */
   extendedTimeoutMs(broker: NodeId): Millis {
     const session = this.sessions.get(broker)
-    return session === undefined || session.times.sessionTimeoutMs === session.granted.sessionTimeoutMs ? 0 : session.times.sessionTimeoutMs
+    return session === undefined || timeoutMsOf(session) === session.granted.sessionTimeoutMs ? 0 : timeoutMsOf(session)
   }
 
   forget(broker: NodeId): void {
@@ -241,7 +273,7 @@ export class Sessions {
     const session = this.sessions.get(broker)
     if (session === undefined || session.epoch !== epoch) return NEVER
     const { times } = session
-    const due = Math.max(session.lastContact + times.sessionTimeoutMs, this.silenceEndedAt + silenceMsOf(times))
+    const due = Math.max(session.lastContact + timeoutMsOf(session), this.silenceEndedAt + silenceMsOf(times) + session.extensionMs)
     const latest = session.lastContact + Math.max(times.sessionTimeoutMs, extendedSessionMsMax)
     return Math.max(this.graceUntil, due >= this.allSilentAt ? latest : Math.min(due, latest))
   }

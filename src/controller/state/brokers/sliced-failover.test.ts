@@ -135,3 +135,41 @@ test('a controlled shutdown is approved only after the other brokers have replay
   controller.passWithHeartbeats(1, 2, 3)
   assert.equal(isApproved(), true)
 })
+
+for (const elr of [true, false]) {
+  test(`an unfencing elects many leaders in slices, which a new controller completes (ELR ${elr})`, () => {
+    const [atomic, sliced] = [false, true].map((isSliced) => {
+      const { controller, fence, states } = setUp({ isSliced, elr })
+      const leaders = (): number => assignments.filter((_, at) => controller.partition('t', at).leader === 1).length
+      for (const id of [3, 2, 1]) {
+        fence(id)
+        controller.passWithHeartbeats(700, ...[1, 2].filter((it) => it < id))
+      }
+      assert.equal(controller.heartbeat(1).isFenced, false)
+      assert.equal(controller.partition('__consumer_offsets').leader, 1)
+      controller.pass(2)
+      assert.equal(leaders() < assignments.length, isSliced)
+      controller.host.resign()
+      controller.host.onSnapshot(controller.log.length, controller.log)
+      controller.lead()
+      controller.pass(20)
+      assert.equal(leaders(), assignments.length)
+      return states()
+    })
+    assert.deepEqual(sliced, atomic)
+  })
+}
+
+test('a broker that is already silent gains no time from a large change', () => {
+  const controller = new TestController({}).up(1, 2, 3)
+  controller.passWithHeartbeats(800, 1, 2)
+  controller.createTopic(
+    't',
+    Array.from({ length: 4_000 }, () => [1]),
+  )
+  controller.passWithHeartbeats(1_600, 1)
+  assert.deepEqual(
+    [2, 3].map((id) => controller.image.brokers.byId(id)?.fenced),
+    [false, true],
+  )
+})

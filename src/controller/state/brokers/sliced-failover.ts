@@ -5,7 +5,9 @@ import { internalTopics } from '../../../protocol/internal-topics.ts'
 import type { PartitionIndex, PartitionKey } from '../partitions/partition-index.ts'
 
 /** A controller that registers this feature completes a failover that its predecessor left unfinished. */
-export const slicedFailoverFeature = { name: 'odradek.sliced.failover', minSupportedVersion: 0, maxSupportedVersion: 1 } as const
+export const slicedFailoverFeature = { name: 'odradek.sliced.failover', minSupportedVersion: 0, maxSupportedVersion: 2 } as const
+/** From this version, it also completes the elections after an unfencing. */
+const electionsVersion = 2
 
 /** A failover of up to this many slices is written as one batch, which is faster than waiting for the brokers' reports. */
 const slicesPerBatchMax = 2
@@ -17,6 +19,7 @@ const sliceIntervalMs: Millis = 50
 const urgentIntervalMs: Millis = 1
 
 interface Failover {
+  /** The broker that leaves its ISRs; NO_NODE for the elections of leaderless partitions after an unfencing. */
   readonly broker: NodeId
   /** Iterates over the live index, which skips the partitions that earlier slices have changed. */
   readonly remaining: Iterator<PartitionKey>
@@ -28,7 +31,8 @@ interface Failover {
 }
 
 /**
- * Chooses the order and pace in which an inactive broker leaves many ISRs (decision 0102). Invariants:
+ * Chooses the order and pace in which an inactive broker leaves many ISRs, or an unfenced one becomes leader of many leaderless
+ * partitions (decision 0102). Invariants:
  *
  *  1. The broker's own record comes first, so a new controller finds the unfinished work in the metadata.
  *  2. Nothing else changes a partition or a broker until the last slice, so the slices have the same result as one batch.
@@ -60,6 +64,18 @@ export class SlicedFailover {
     const isLarge = this.index.inIsrCount(broker) > slicesPerBatchMax * this.sliceSize
     if (!isLarge || !this.isSupported() || !this.image.brokers.isActive(broker)) return this.index.inIsrOf(broker)
     this.start(broker)
+    return this.internalSliceOf(broker)
+  }
+
+  /** Like `begin`, for the leaderless partitions when a broker is unfenced. */
+  beginElections(): Iterable<PartitionKey> {
+    if (this.index.leaderless.size <= slicesPerBatchMax * this.sliceSize || !this.isSupported(electionsVersion))
+      return this.index.leaderless.all()
+    this.startElections()
+    return this.internalSliceOf(NO_NODE)
+  }
+
+  private internalSliceOf(broker: NodeId): readonly PartitionKey[] {
     const internal = [...internalTopics].flatMap((name) => this.image.topics.byName(name)?.partitions ?? [])
     return this.sliceOf(broker, internal.filter((it) => it !== undefined).values())
   }
@@ -71,6 +87,8 @@ export class SlicedFailover {
       if (isActive(broker)) continue
       for (const key of this.index.inIsrOf(broker.id)) if (this.isPending(broker.id, key)) return this.start(broker.id)
     }
+    // The metadata does not show whether the elections were complete. Repeating them is what any unfencing does.
+    if (this.index.leaderless.size > 0 && this.image.topics.partitionCount > slicesPerBatchMax * this.sliceSize) this.startElections()
   }
 
   prioritize(partitions: readonly PartitionKey[]): void {
@@ -104,6 +122,12 @@ export class SlicedFailover {
     this.running = { broker, remaining, busy: [], idleAt: null, intervalMs: sliceIntervalMs }
   }
 
+  /** These partitions are offline, so there are no pauses. */
+  private startElections(): void {
+    const remaining = this.index.leaderless.all()[Symbol.iterator]()
+    this.running = { broker: NO_NODE, remaining, busy: [], idleAt: 0, intervalMs: urgentIntervalMs }
+  }
+
   /** Takes pending partitions, each once, until the slice is full. */
   private sliceOf(broker: NodeId, candidates: Iterator<PartitionKey>): readonly PartitionKey[] {
     const slice = new Map<string, PartitionKey>()
@@ -118,11 +142,17 @@ export class SlicedFailover {
   /** A leaderless partition keeps its inactive ISR members, which are its only candidates. */
   private isPending(broker: NodeId, { topicId, partition }: PartitionKey): boolean {
     const state = this.image.partition(topicId, partition)
+    if (broker === NO_NODE) return state?.leader === NO_NODE
     return state !== undefined && state.leader !== NO_NODE && state.isr.includes(broker)
   }
 
-  private isSupported(): boolean {
+  private isSupported(version = 1): boolean {
     const controllers = [...this.image.controllers.all()]
-    return controllers.length > 0 && controllers.every(({ features }) => features.some((it) => it.name === slicedFailoverFeature.name))
+    return (
+      controllers.length > 0 &&
+      controllers.every(({ features }) =>
+        features.some((it) => it.name === slicedFailoverFeature.name && it.maxSupportedVersion >= version),
+      )
+    )
   }
 }

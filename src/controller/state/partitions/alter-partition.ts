@@ -119,15 +119,15 @@ function addsExcludedBroker(
   return !needsExcludedReplica(isr.length, minIsr) && proposed.some((id) => !isr.includes(id) && fitness.refusesToAdd(id, leader))
 }
 
-/** A removed follower counts as stalled only if another follower keeps up. Otherwise the leader may be the cause. */
+/** A removed follower counts as stalled only if another follower keeps up and the cluster is not overloaded. Otherwise it may not be the cause. */
 function trackLag(
-  { fitness: { stalls }, image }: ControllerState,
+  { fitness: { stalls }, image, sessions }: ControllerState,
   requester: NodeId,
   { isr }: PartitionImage,
   accepted: readonly NodeId[],
 ): void {
   for (const id of accepted) if (!isr.includes(id)) stalls.onJoinedIsr(id)
-  if (accepted.length < 2) return
+  if (accepted.length < 2 || sessions.extensionMs > 0) return
   for (const id of isr) {
     const broker = image.brokers.byId(id)
     if (broker !== undefined && id !== requester && !accepted.includes(id)) stalls.onLagged(broker)

@@ -1,12 +1,13 @@
 import type { Clock, Entropy, Log } from '../../../base/ports.ts'
+import { TimeSlices } from '../../../base/time-slices.ts'
 import type { Epoch, Timestamp } from '../../../base/units.ts'
 import type { ClusterImage } from '../../image.ts'
 import type { MetadataRecord } from '../../record-types.ts'
 import type { OffsetAndEpoch } from '../../raft/log-shape.ts'
 import { hiddenText, ZnodeDifferences } from '../znodes/differences.ts'
 import { isEmptyParent } from '../znodes/foreign-writes.ts'
-import { ImageInZnodes } from '../znodes/image-in-znodes.ts'
-import { ifReadable, parseObject } from '../znodes/json.ts'
+import { ImageInZnodes, recordsIn } from '../znodes/image-in-znodes.ts'
+import { ifReadable, parseObject, ZnodeError } from '../znodes/json.ts'
 import { lossText } from '../znodes/losses.ts'
 import { isAtOrBelow, paths, persistentPaths } from '../znodes/paths.ts'
 import { clusterIdText } from '../znodes/registration.ts'
@@ -15,6 +16,8 @@ import { type StoredLog, storedLogText } from '../znodes/stored-log.ts'
 import { ZnodePlan, type ZnodeTree } from '../znodes/znode-tree.ts'
 import { type ZooKeeper, ZooKeeperError, type ZooKeeperOperation } from '../client/zookeeper.ts'
 import { type Elected, isLatestElection, missingParents } from './election.ts'
+import { snapshotBatches } from '../../quorum/snapshot-file.ts'
+import { type SnapshotToServe, snapshotToServe } from './metadata-feed.ts'
 import { retryTransient, withRetries } from './retry.ts'
 import { type LoadedZnodes, loadZnodes, toleratingHidden } from './znode-load.ts'
 import { operationOf } from './znode-writer.ts'
@@ -36,6 +39,7 @@ export interface Candidate {
 export interface LoadedCluster extends Pick<LoadedZnodes, 'logVersion' | 'redo' | 'journal'> {
   readonly stored: StoredLog
   readonly image: ImageInZnodes
+  readonly snapshot: SnapshotToServe
   readonly differences: ZnodeDifferences
 }
 
@@ -61,13 +65,27 @@ const lostOffsetGap = 2 ** 20
  * In cases 2 and 3, the controller treats the differences like foreign writes during its term.
  */
 export async function loadCluster(ports: LoadPorts, zk: ZooKeeper, elected: Elected, candidate: Candidate): Promise<LoadedCluster | null> {
+  const loaded = await loadMetadata(ports, zk, elected, candidate)
+  if (loaded === null) return null
+  const { endOffset: offset, epoch, timestamp } = loaded.stored
+  const snapshot = await snapshotToServe(ports.clock, { offset, epoch }, timestamp, snapshotBatches(loaded.image.toRecords()))
+  // The leader's lease starts from this read, and large metadata takes seconds to parse and encode.
+  return (await isLatestElection(withRetries(ports.clock, zk), elected.epochVersion)) ? { ...loaded, snapshot } : null
+}
+
+async function loadMetadata(
+  ports: LoadPorts,
+  zk: ZooKeeper,
+  elected: Elected,
+  candidate: Candidate,
+): Promise<Omit<LoadedCluster, 'snapshot'> | null> {
   const requests = withRetries(ports.clock, zk)
   const { tree: found, stored, ...loaded } = await loadZnodes(toleratingHidden(requests), await missingParents(requests))
   if (!(await isLatestElection(requests, elected.epochVersion))) return null
   const clusterId = clusterIdText(candidate.clusterId)
   found.put(paths.clusterId, clusterId)
   const differences = new ZnodeDifferences()
-  const intact = stored?.checksum === found.checksum ? ifReadable(() => new ImageInZnodes(found)) : null
+  const intact = stored?.checksum === found.checksum ? await readImage(ports.clock, found) : null
   if (stored !== null && intact !== null) return { ...loaded, stored, image: intact, differences }
 
   const held = candidate.held()
@@ -96,6 +114,22 @@ export async function loadCluster(ports: LoadPorts, zk: ZooKeeper, elected: Elec
     ports.log.write('warn', 'metadata-salvaged', text)
   }
   return { ...loaded, stored: start, logVersion: loaded.logVersion + 1, image, differences }
+}
+
+/** Parses the znodes in time slices, so that the ZooKeeper session stays alive. Returns null if one is malformed. */
+async function readImage(clock: Clock, tree: ZnodeTree): Promise<ImageInZnodes | null> {
+  const slices = new TimeSlices(clock)
+  const records: MetadataRecord[] = []
+  try {
+    for (const record of recordsIn(tree)) {
+      records.push(record)
+      if (slices.isOver) await slices.next()
+    }
+  } catch (error) {
+    if (error instanceof ZnodeError) return null
+    throw error
+  }
+  return ifReadable(() => new ImageInZnodes(tree, records))
 }
 
 /** Adds the report to `found`, and returns its writes. The znode is not part of the metadata, so `health` fails until it is deleted. */

@@ -2,7 +2,7 @@ import { assert } from '../../../base/assert.ts'
 import type { Clock } from '../../../base/ports.ts'
 import type { Epoch, NodeId, Offset } from '../../../base/units.ts'
 import type { ClusterImage } from '../../image.ts'
-import { decodeRecord, encodeRecord } from '../../record-frame.ts'
+import { decodeRecord } from '../../record-frame.ts'
 import type { FoundZnode, ZnodeDifferences } from '../znodes/differences.ts'
 import type { ImageInZnodes } from '../znodes/image-in-znodes.ts'
 import { countsOf } from '../znodes/losses.ts'
@@ -19,7 +19,6 @@ import { type WriteProblem, ZnodeWriter } from './znode-writer.ts'
 
 /** Limits the total size of the uncommitted batches. */
 const uncommittedBytesMax = 64 * 1024 * 1024
-const snapshotBatchRecords = 1024
 
 /** `dropped`: ZooKeeper rejected an earlier batch, or the term has ended. */
 export type RestoreOutcome = { readonly kind: 'committed' | 'dropped' } | { readonly kind: 'rejected'; readonly message: string }
@@ -76,7 +75,7 @@ export class ControllerTerm {
   constructor(
     deps: TermDeps,
     { epoch, epochVersion }: Elected,
-    { image, differences, stored, logVersion, redo, journal }: LoadedCluster,
+    { image, snapshot, differences, stored, logVersion, redo, journal }: LoadedCluster,
     events: ControllerTermEvents,
   ) {
     this.deps = deps
@@ -87,7 +86,7 @@ export class ControllerTerm {
     this.stored = { ...stored, journal: 0 }
     this.committed = this.stored
     this.hasCopies = stored.checksum !== undefined
-    this.feed = new MetadataFeed({ offset: stored.endOffset, epoch: stored.epoch }, stored.timestamp, splitIntoSnapshotBatches(image))
+    this.feed = new MetadataFeed(snapshot)
     this.writer = new ZnodeWriter(
       deps.zk,
       deps.clock,
@@ -214,9 +213,4 @@ export class ControllerTerm {
   stopTrackingWrites(): void {
     this.trackedWrites = null
   }
-}
-
-function* splitIntoSnapshotBatches(image: ImageInZnodes): Iterable<readonly Buffer[]> {
-  const values = image.toRecords().map(encodeRecord)
-  for (let at = 0; at < values.length; at += snapshotBatchRecords) yield values.slice(at, at + snapshotBatchRecords)
 }

@@ -1,4 +1,5 @@
 import { AdaptiveTimeout } from '../../../base/adaptive-timeout.ts'
+import { BulkChanges } from '../../../base/bulk-changes.ts'
 import type { Clock, Ports, Timer } from '../../../base/ports.ts'
 import type { Epoch, Millis, NodeId } from '../../../base/units.ts'
 import { TimeoutLog } from '../../quorum/timeout-log.ts'
@@ -37,6 +38,7 @@ export class LeaderWatch {
   private readonly search: ControllerSearch
   private readonly options: LeaderWatchOptions
   private readonly adaptive: AdaptiveTimeout
+  private readonly bulkChanges = new BulkChanges()
   private readonly timeoutLog: TimeoutLog
   private hasResponded = false
   private leader: { readonly id: NodeId; readonly epoch: Epoch } | null = null
@@ -53,7 +55,13 @@ export class LeaderWatch {
   }
 
   private get timeoutMs(): Millis {
-    return Math.max(this.options.timeoutMs, this.adaptive.floorMs(this.clock.mono()))
+    const { timeoutMs, adaptiveTimeoutMaxMs } = this.options
+    const now = this.clock.mono()
+    return Math.max(timeoutMs, this.adaptive.floorMs(now), Math.min(timeoutMs + this.bulkChanges.allowanceMs(now), adaptiveTimeoutMaxMs))
+  }
+
+  onBatch(records: number): void {
+    this.bulkChanges.onBatch(this.clock.mono(), records)
   }
 
   get extendedTimeoutMs(): Millis {

@@ -8,7 +8,7 @@ import { MemoryNetwork } from '../../../sim/memory-network.ts'
 import { metadataLogHandlers } from '../../quorum/raft-handlers.ts'
 import { FeedServer } from './feed-server.ts'
 import { LogFollower } from './log-follower.ts'
-import { MetadataFeed } from './metadata-feed.ts'
+import { MetadataFeed, snapshotToServe } from './metadata-feed.ts'
 
 const endpoint = { host: 'h', port: 9 }
 const sender = { clusterId: 'c', listenerName: 'CONTROLLER', endpoint: null }
@@ -24,7 +24,8 @@ async function follow(endOffset: number) {
   const network = new MemoryNetwork(clock, { latencyMs: 1 })
   const ports = { clock, network, log, entropy: { uint32: () => prng.uint32(), uuid: () => prng.uuid() } }
   const leader = { id: 1, epoch: 5, endpoint }
-  const server = new FeedServer(clock, () => ({ leader, feed: new MetadataFeed({ offset: endOffset, epoch: 4 }, 0, []) }))
+  const feed = new MetadataFeed(await snapshotToServe(clock, { offset: endOffset, epoch: 4 }, 0, []))
+  const server = new FeedServer(clock, () => ({ leader, feed }))
   const handlers = metadataLogHandlers({
     ...sender,
     voters: [],

@@ -1,20 +1,22 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { ManualClock } from '../../../sim/manual-clock.ts'
 import { batchesIn, valuesOf } from '../../quorum/metadata-batch.ts'
-import { MetadataFeed } from './metadata-feed.ts'
+import { MetadataFeed, snapshotToServe } from './metadata-feed.ts'
 
+const clock = new ManualClock()
 const value = (text: string) => Buffer.from(text)
 const texts = (bytes: readonly Buffer[] | null) => bytes?.flatMap((it) => [...batchesIn(it)].flatMap(valuesOf).map(String)) ?? null
 
-function feed(): MetadataFeed {
-  const created = new MetadataFeed({ offset: 10, epoch: 3 }, 99, [[value('s')]])
+async function feed(): Promise<MetadataFeed> {
+  const created = new MetadataFeed(await snapshotToServe(clock, { offset: 10, epoch: 3 }, 99, [[value('s')]]))
   created.append(4, 100, [value('a'), value('b')])
   created.append(4, 101, [value('c')])
   return created
 }
 
-test('a fetch at the end of the snapshot or of a batch returns the following batches', () => {
-  const created = feed()
+test('a fetch at the end of the snapshot or of a batch returns the following batches', async () => {
+  const created = await feed()
   assert.deepEqual([created.startOffset, created.endOffset, created.endEpoch], [10, 13, 4])
   assert.deepEqual(texts(created.read(10, 3, 1e6)), ['a', 'b', 'c'])
   assert.deepEqual(texts(created.read(12, 4, 1e6)), ['c'])
@@ -22,8 +24,8 @@ test('a fetch at the end of the snapshot or of a batch returns the following bat
   assert.deepEqual(texts(created.read(10, 3, 1)), ['a', 'b'], 'at least one batch')
 })
 
-test('a fetch at another offset, or with a diverging epoch, needs the snapshot', () => {
-  const created = feed()
+test('a fetch at another offset, or with a diverging epoch, needs the snapshot', async () => {
+  const created = await feed()
   for (const [offset, epoch] of [
     [0, 0],
     [9, 3],
@@ -36,25 +38,25 @@ test('a fetch at another offset, or with a diverging epoch, needs the snapshot',
   assert.deepEqual([...created.latestSnapshot.batches()].flat().map(String), ['s'])
 })
 
-test('a log without earlier records is read from offset 0', () => {
-  const created = new MetadataFeed({ offset: 0, epoch: 0 }, -1, [])
+test('a log without earlier records is read from offset 0', async () => {
+  const created = new MetadataFeed(await snapshotToServe(clock, { offset: 0, epoch: 0 }, -1, []))
   assert.deepEqual(texts(created.read(0, 0, 1e6)), [])
   created.append(1, 5, [value('a')])
   assert.deepEqual(texts(created.read(0, 0, 1e6)), ['a'])
 })
 
-test('a new snapshot drops the batches before the previous snapshot', () => {
-  const created = feed()
-  created.putSnapshot(12, [[value('t')]])
+test('a new snapshot drops the batches before the previous snapshot', async () => {
+  const created = await feed()
+  await created.putSnapshot(clock, 12, [[value('t')]])
   assert.deepEqual([created.snapshotId, created.startOffset], [{ offset: 12, epoch: 4 }, 10])
   assert.notEqual(created.snapshotChunk({ offset: 10, epoch: 3 }), null)
   created.append(4, 102, [value('d')])
-  created.putSnapshot(14, [[value('u')]])
+  await created.putSnapshot(clock, 14, [[value('u')]])
   assert.equal(created.startOffset, 12)
   assert.equal(created.snapshotChunk({ offset: 10, epoch: 3 }), null)
   assert.deepEqual(texts(created.read(12, 4, 1e6)), ['c', 'd'])
   assert.equal(created.read(10, 3, 1e6), null)
   created.append(5, 103, [value('e')])
-  created.putSnapshot(15, [[value('v')]])
+  await created.putSnapshot(clock, 15, [[value('v')]])
   assert.deepEqual(texts(created.read(15, 5, 1e6)), [])
 })

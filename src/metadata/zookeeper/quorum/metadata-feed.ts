@@ -1,4 +1,6 @@
 import { assert } from '../../../base/assert.ts'
+import type { Clock } from '../../../base/ports.ts'
+import { TimeSlices } from '../../../base/time-slices.ts'
 import type { Epoch, Offset, Timestamp } from '../../../base/units.ts'
 import type { OffsetAndEpoch } from '../../raft/log-shape.ts'
 import { splitIntoBatches, dataBatch } from '../../quorum/metadata-batch.ts'
@@ -29,8 +31,8 @@ export class MetadataFeed {
   private batches: FeedBatch[] = []
   private bytesSince = 0
 
-  constructor(id: OffsetAndEpoch, lastContainedTimestamp: Timestamp, batches: Iterable<readonly Buffer[]>) {
-    this.snapshot = encoded(id, lastContainedTimestamp, batches)
+  constructor(snapshot: SnapshotToServe) {
+    this.snapshot = snapshot
   }
 
   get startOffset(): Offset {
@@ -75,14 +77,15 @@ export class MetadataFeed {
     })
   }
 
-  /** Adds a snapshot of the state at `endOffset`, and drops the batches before the previous snapshot. */
-  putSnapshot(endOffset: Offset, batches: Iterable<readonly Buffer[]>): void {
+  /** Adds a snapshot of the state at `endOffset`, and drops the batches before the previous snapshot. Calls must not overlap. */
+  async putSnapshot(clock: Clock, endOffset: Offset, batches: Iterable<readonly Buffer[]>): Promise<void> {
     if (endOffset <= this.snapshot.id.offset) return
     assert(endOffset <= this.endOffset, 'a snapshot contains only committed records')
     const last = this.batches.findLast((it) => it.lastOffset < endOffset)
     assert(last !== undefined, 'a snapshot ends at a batch boundary')
+    const snapshot = await snapshotToServe(clock, { offset: endOffset, epoch: last.epoch }, last.appendTime, batches)
     this.former = this.snapshot
-    this.snapshot = encoded({ offset: endOffset, epoch: last.epoch }, last.appendTime, batches)
+    this.snapshot = snapshot
     this.batches = this.batches.filter((it) => it.lastOffset >= (this.former?.id.offset ?? 0))
     this.bytesSince = this.batches.filter((it) => it.baseOffset >= endOffset).reduce((sum, it) => sum + it.bytes.length, 0)
   }
@@ -123,7 +126,19 @@ export class MetadataFeed {
   }
 }
 
-function encoded(id: OffsetAndEpoch, lastContainedTimestamp: Timestamp, batches: Iterable<readonly Buffer[]>): SnapshotToServe {
+/** Encodes a snapshot in time slices. */
+export async function snapshotToServe(
+  clock: Clock,
+  id: OffsetAndEpoch,
+  lastContainedTimestamp: Timestamp,
+  batches: Iterable<readonly Buffer[]>,
+): Promise<SnapshotToServe> {
   const writtenAt = Math.max(0, lastContainedTimestamp)
-  return { id, bytes: Buffer.concat([...encodeSnapshot({ id, lastContainedTimestamp, writtenAt, batches })]) }
+  const slices = new TimeSlices(clock)
+  const encoded: Buffer[] = []
+  for (const batch of encodeSnapshot({ id, lastContainedTimestamp, writtenAt, batches })) {
+    encoded.push(batch)
+    if (slices.isOver) await slices.next()
+  }
+  return { id, bytes: Buffer.concat(encoded) }
 }

@@ -169,6 +169,7 @@ export class ZooKeeperQuorum implements ControllerQuorum {
     const events: FollowerEvents = {
       onCommitted: (batch) => {
         this.deliveredEpoch = batch.epoch
+        this.leaderWatch.onBatch(batch.lastOffset + 1 - batch.baseOffset)
         this.listener?.onCommitted(batch)
       },
       onSnapshot: (snapshot) => {
@@ -315,9 +316,8 @@ export class ZooKeeperQuorum implements ControllerQuorum {
   }
 
   /** Only followers need the snapshot; the znodes do not. */
-  writeSnapshot(endOffset: Offset, batches: Iterable<readonly Buffer[]>): Promise<void> {
-    if (this.term !== null) this.feed?.putSnapshot(endOffset, batches)
-    return Promise.resolve()
+  async writeSnapshot(endOffset: Offset, batches: Iterable<readonly Buffer[]>): Promise<void> {
+    if (this.term !== null) await this.feed?.putSnapshot(this.ports.clock, endOffset, batches)
   }
 
   redeliver(): void {

@@ -29,10 +29,10 @@ export class ImageInZnodes {
   /** The records of the open transaction, including its BeginTransactionRecord. */
   private pending: MetadataRecord[] = []
 
-  /** @throws ZnodeError if a znode is malformed */
-  constructor(tree: ZnodeTree) {
+  /** Pass `records` if they have been read from the tree already. @throws ZnodeError if a znode is malformed */
+  constructor(tree: ZnodeTree, records = recordsIn(tree)) {
     this.tree = tree
-    for (const record of recordsIn(tree)) this.replay(record)
+    for (const record of records) this.replay(record)
     this.image.takeChanges()
   }
 
