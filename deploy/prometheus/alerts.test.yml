@@ -595,6 +595,40 @@ tests:
               summary: n1 cannot reach 2 other brokers
               runbook: docs/operations/alerts.md#kafkabrokerlinkbroken
 
+  - name: KafkaBrokerDegraded names the cause, outlasts a change of controller, and ignores a short fault
+    interval: 30s
+    input_series:
+      - series: 'odradek_controller_degraded_broker_latency_seconds{job="odradek",instance="n1",broker="1",cause="slow-disk",subject="/data",outcome="demoted"}'
+        values: 0.06x3 stale
+      - series: 'odradek_controller_degraded_broker_latency_seconds{job="odradek",instance="n2",broker="1",cause="slow-disk",subject="/data",outcome="demoted"}'
+        values: _x5 0.06x3 stale
+      - series: 'odradek_controller_degraded_broker_latency_seconds{job="odradek",instance="n2",broker="2",cause="slow-link",subject="1,3",outcome="limit"}'
+        values: 0.2x8 stale
+      - series: 'odradek_controller_degraded_broker_latency_seconds{job="odradek",instance="n2",broker="3",cause="starved-cpu",subject="",outcome="limit"}'
+        values: 0.09x8 stale
+      - series: 'odradek_controller_degraded_broker_latency_seconds{job="odradek",instance="n2",broker="4",cause="slow-disk",subject="/data",outcome="limit"}'
+        values: _x4 0.06 stale
+      - series: 'odradek_controller_degraded_broker_latency_seconds{job="odradek",instance="n2",broker="5",cause="broken-link",subject="1",outcome="limit"}'
+        values: 0x8 stale
+    alert_rule_test:
+      - { eval_time: 1m, alertname: KafkaBrokerDegraded, exp_alerts: [] }
+      - eval_time: 3m
+        alertname: KafkaBrokerDegraded
+        exp_alerts:
+          - exp_labels: { severity: warning, job: odradek, broker: '1', cause: slow-disk, subject: /data }
+            exp_annotations:
+              summary: 'Broker 1 is degraded: a write to /data takes 60ms'
+              runbook: docs/operations/alerts.md#kafkabrokerdegraded
+          - exp_labels: { severity: warning, job: odradek, broker: '2', cause: slow-link, subject: '1,3' }
+            exp_annotations:
+              summary: 'Broker 2 is degraded: a round trip to brokers 1,3 takes 200ms'
+              runbook: docs/operations/alerts.md#kafkabrokerdegraded
+          - exp_labels: { severity: warning, job: odradek, broker: '3', cause: starved-cpu }
+            exp_annotations:
+              summary: 'Broker 3 is degraded: waiting for a CPU takes 90ms'
+              runbook: docs/operations/alerts.md#kafkabrokerdegraded
+      - { eval_time: 6m, alertname: KafkaBrokerDegraded, exp_alerts: [] }
+
   - name: KafkaBrokerExcluded ignores earlier exclusions
     interval: 1m
     input_series:

@@ -280,6 +280,20 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot reach {{ $value }} other brokers'
           runbook: docs/operations/alerts.md#kafkabrokerlinkbroken
+      - alert: KafkaBrokerDegraded
+        # The range bridges a change of controller. Broken links and stalls have their own alerts.
+        expr: >-
+          max by (job, namespace, kafka_cluster, broker, cause, subject)
+          (max_over_time(odradek_controller_degraded_broker_latency_seconds{cause!~"broken-link|stalls"}[1m]))
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: >-
+            Broker {{ $labels.broker }} is degraded:
+            {{ if eq $labels.cause "slow-disk" }}a write to {{ $labels.subject }}
+            {{- else if eq $labels.cause "slow-link" }}a round trip to brokers {{ $labels.subject }}
+            {{- else }}waiting for a CPU{{ end }} takes {{ $value | humanizeDuration }}
+          runbook: docs/operations/alerts.md#kafkabrokerdegraded
       - alert: KafkaBrokerExcluded
         expr: sum by (job, namespace, kafka_cluster) (increase(odradek_controller_broker_exclusions_total[10m])) > 0
         labels: { severity: warning }

@@ -492,7 +492,8 @@ export class BrokerNode {
       gate: this.listeners.gate,
       isolation: this.isolation,
       findings: () => [
-        ...this.metadataManager.degradations.map(degradationFinding),
+        // Without a session, the list may be outdated.
+        ...(this.hasSession ? this.metadataManager.degradations : []).map(degradationFinding),
         ...this.replicas.setAside.findings(),
         ...corruptReplicaFindings(this.config.nodeId, hosted.all()),
         ...this.workarounds.findings(),

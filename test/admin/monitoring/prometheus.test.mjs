@@ -195,8 +195,11 @@ describe('Prometheus', { skip: without('prometheus') }, () => {
     const text = [...rules.map(({ expr }) => expr), ...panelQueries, ...variables].join(' ')
     const hasData = (expression) => until(`${expression} has data`, async () => (await query(expression)).length > 0, { everyMs: 100 })
     // This cluster has no certificates, links or tiered topics. certificates.test.mjs and the tests in console/ cover their metrics.
+    // It has no degraded broker either: see test/system/runbooks/degraded-broker.test.mjs.
     for (const name of new Set(
-      text.match(/\b(?!kafka_cluster\b|odradek_tls_|odradek_mirror_|odradek_remote_)(kafka|odradek|nodejs|process)_\w+/g),
+      text.match(
+        /\b(?!kafka_cluster\b|odradek_tls_|odradek_mirror_|odradek_remote_|odradek_controller_degraded_)(kafka|odradek|nodejs|process)_\w+/g,
+      ),
     ))
       await hasData(name)
     for (const expression of panelQueries) await hasData(expression)
