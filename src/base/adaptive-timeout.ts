@@ -60,6 +60,11 @@ export class AdaptiveTimeout {
     return this.current
   }
 
+  /** The timeout that the longest recent delay calls for, even if it occurred only once. */
+  get peakMs(): Millis {
+    return Math.max(0, ...this.delays.map((it) => it.floorMs))
+  }
+
   private limited(floorMs: Millis): Millis {
     return Math.min(this.maxMs, Math.ceil(floorMs))
   }

@@ -34,7 +34,7 @@ for (const quorum of ['kraft', 'zookeeper'] as const) {
     world.start(first)
     await world.clock.advance(35_000)
     assert.deepEqual(leader().controller.status()?.extendedTimeoutsMs, { fetch: 0, session: 0 })
-    assert.ok(count('timeouts-extended') > 0 && count('timeouts-restored') > 0)
+    assert.ok(count('timeouts-extended') > 0 && count(`node ${active()} info timeouts-restored`) > 0)
     world.freeze(active())
     await world.until(() => count('broker-fenced') === 2, 2_000)
   })

@@ -11,7 +11,6 @@ import type {
   RaftResponse,
   VoterChange,
 } from '../metadata/raft/messages.ts'
-import { writesToFollow } from '../metadata/raft/leader.ts'
 import { kafkaTiming } from '../metadata/raft/peer-timeouts.ts'
 import { Raft } from '../metadata/raft/raft.ts'
 import { defaultTiming } from '../metadata/raft/roles.ts'
@@ -197,8 +196,7 @@ export class RaftWorld {
       const { fetchTimeoutMs } = this.isKafka(node.id) || this.isKafka(voter.id) ? kafkaTiming : defaultTiming
       return fetchedAt + (1.5 * Math.max(fetchTimeoutMs, node.machine?.extendedTimeoutMs ?? 0)) / node.clockRate + 5
     })
-    const establishBy =
-      node.machine?.isEstablished === true ? 0 : this.leaderSince(node) + (writesToFollow * this.adaptiveTimeoutMaxMs) / node.clockRate
+    const establishBy = node.machine?.isEstablished === true ? 0 : this.leaderSince(node) + this.adaptiveTimeoutMaxMs / node.clockRate
     const deadline = Math.max(establishBy, deadlines.sort((a, b) => b - a)[majority - 1] ?? 0)
     assert(
       this.now <= deadline || this.now - node.pausedUntil < 5,

@@ -285,7 +285,8 @@ function electSooner(core: RaftCore, now: Millis): void {
 }
 
 function hasLostLeader(core: RaftCore, now: Millis, role: Follower): boolean {
-  return role.leaderRefused || now - role.lastContactAt >= core.timeouts.fetchTimeoutMs(role.leaderId)
+  // A follower that has timed out stays so until the next contact, even if its timeout has grown since.
+  return role.leaderRefused || core.lostElections > 0 || now - role.lastContactAt >= core.timeouts.fetchTimeoutMs(role.leaderId)
 }
 
 export function onBeginQuorumEpoch(core: RaftCore, now: Millis, ticket: Ticket, request: BeginQuorumEpochRequest): void {

@@ -19,7 +19,7 @@ import { keyOf, type ReplicaKey } from './voters.ts'
 /** The leader: the epoch's first record, follower fetches, the high watermark, check-quorum, and leadership transfer. */
 
 /** Before its first acknowledgement, a follower may block in this many writes that are as slow as its vote: epoch, truncation and append. */
-export const writesToFollow = 3
+const writesToFollow = 3
 
 export function becomeLeader(core: RaftCore, now: Millis, granting: readonly ReplicaKey[]): void {
   assert(
@@ -40,7 +40,8 @@ export function becomeLeader(core: RaftCore, now: Millis, granting: readonly Rep
     change: null,
     reported: new Map(),
     established: false,
-    establishBy: now + writesToFollow * Math.min(now - core.role.candidacy.startedAt, core.timing.adaptiveTimeoutMaxMs),
+    // A candidacy can also be old because of a network partition, so only a measured delay justifies the time.
+    establishBy: now + Math.min(writesToFollow * (now - core.role.candidacy.startedAt), core.timeouts.adaptive.peakMs),
     resignsAt: NEVER,
   }
   core.enter(role)

@@ -18,3 +18,10 @@ test('only late responses keep the extra time', () => {
   growth.onResponse(20_000, 20_500)
   assert.deepEqual([growth.timeoutMs(21_000, 1_000), growth.timeoutMs(23_000, 1_000)], [2_000, 1_000])
 })
+
+test('a peer that resumes after a pause soon has its usual timeout', () => {
+  const growth = new TimeoutGrowth(5_000)
+  growth.onTimeout(0)
+  for (let now = 1; now <= 10; now += 1) growth.onResponse(now, 1_000)
+  assert.equal(growth.timeoutMs(10, 1_000), 1_000)
+})

@@ -3,6 +3,8 @@ import type { Millis } from '../../base/units.ts'
 const firstExtraMs: Millis = 1_000
 /** The extra time ends when no request has needed it for this long, plus twice its own length. */
 const retentionMs: Millis = 10_000
+/** It also ends after this many timely responses in a row. One is not enough, because ApiVersions needs no commit. */
+const timelyResponsesMin = 10
 
 /**
  * Extra time for the requests to a peer that accepts connections but responds late. A timeout closes the connection, and the retry needs
@@ -11,6 +13,7 @@ const retentionMs: Millis = 10_000
 export class TimeoutGrowth {
   private readonly maxMs: Millis
   private extraMs: Millis = 0
+  private timelyResponses = 0
   private neededAt: Millis = -Infinity
 
   constructor(maxMs: Millis) {
@@ -25,10 +28,13 @@ export class TimeoutGrowth {
   onTimeout(now: Millis): void {
     this.extraMs = Math.min(this.maxMs, 2 * this.extraMs + firstExtraMs)
     this.neededAt = now
+    this.timelyResponses = 0
   }
 
   /** `dueAt` is the request's deadline without the extra time. */
   onResponse(now: Millis, dueAt: Millis): void {
     if (now > dueAt) this.neededAt = now
+    this.timelyResponses = now > dueAt ? 0 : this.timelyResponses + 1
+    if (this.timelyResponses >= timelyResponsesMin) this.extraMs = 0
   }
 }

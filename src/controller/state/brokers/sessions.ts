@@ -112,7 +112,9 @@ export class Sessions {
   private allSilentAt: Millis = -Infinity
   /** Time of the first heartbeat after the latest period in which all brokers were silent. */
   private silenceEndedAt: Millis = -Infinity
-  /** No session expires before this time. */
+  /** The broker on the node of the previous controller, if that was unresponsive, until its first heartbeat. */
+  private silentId: NodeId | null = null
+  /** No session expires before this time, except that of `silentId`. */
   private graceUntil: Millis = -Infinity
 
   constructor(configured: SessionTimes, adaptiveTimeoutMaxMs: Millis, log?: Log) {
@@ -143,6 +145,7 @@ export class Sessions {
   begin(now: Millis, brokers: Iterable<BrokerImage>, silent: SilentNode | null, lastOffset: Offset): void {
     this.sessions.clear()
     this.fastFences.clear()
+    this.silentId = silent?.id ?? null
     this.allSilentAt = now + silenceMsOf(this.configured)
     this.silenceEndedAt = -Infinity
     for (const broker of brokers) {
@@ -179,6 +182,7 @@ export class Sessions {
     session.lastContact = now
     session.metadataOffset = Math.max(session.metadataOffset, metadataOffset)
     session.connectionLost = false
+    if (broker.id === this.silentId) this.silentId = null
     if (now >= this.allSilentAt) this.silenceEndedAt = now
     this.allSilentAt = Math.max(this.allSilentAt, now + silenceMsOf(session.times))
   }
@@ -275,7 +279,8 @@ export class Sessions {
     const { times } = session
     const due = Math.max(session.lastContact + timeoutMsOf(session), this.silenceEndedAt + silenceMsOf(times) + session.extensionMs)
     const latest = session.lastContact + Math.max(times.sessionTimeoutMs, extendedSessionMsMax)
-    return Math.max(this.graceUntil, due >= this.allSilentAt ? latest : Math.min(due, latest))
+    const graceUntil = broker === this.silentId ? -Infinity : this.graceUntil
+    return Math.max(graceUntil, due >= this.allSilentAt ? latest : Math.min(due, latest))
   }
 
   /** Extends all sessions after the controller itself stalled and could not receive heartbeats. Each broker gets two more intervals. */

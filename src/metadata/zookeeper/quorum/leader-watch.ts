@@ -76,6 +76,10 @@ export class LeaderWatch {
     this.hasResponded = true
     this.adaptive.onDelay(now, delayMs)
     if (delayMs > 0) this.timeoutLog.onSlowResponse('the active controller', delayMs)
+    this.logTimeoutChange()
+  }
+
+  logTimeoutChange(): void {
     this.timeoutLog.update(this.extendedTimeoutMs)
   }
 

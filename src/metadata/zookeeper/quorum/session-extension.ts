@@ -17,6 +17,7 @@ export class SessionExtension {
   private readonly ports: Pick<Ports, 'clock' | 'log'>
   private readonly session: EnsembleSession
   private readonly maxMs: Millis
+  /** Also true while an elected node loads the metadata. */
   private readonly isLeader: () => boolean
   private lapsedAt: Millis = -Infinity
   /** Runs while the session is extended. */

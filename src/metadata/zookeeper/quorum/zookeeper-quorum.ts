@@ -143,7 +143,7 @@ export class ZooKeeperQuorum implements ControllerQuorum {
       },
       onEnded: () => this.endTerm('its ZooKeeper session ended'),
     })
-    this.extension = new SessionExtension(ports, this.session, options.adaptiveTimeoutMaxMs ?? 0, () => this.term !== null)
+    this.extension = new SessionExtension(ports, this.session, options.adaptiveTimeoutMaxMs ?? 0, () => this.watch !== null)
     this.candidacy = new Candidacy(ports, this.session, options, {
       activeEpoch: () => this.term?.epoch ?? null,
       onLost: (why) => this.endTerm(why),
@@ -335,6 +335,7 @@ export class ZooKeeperQuorum implements ControllerQuorum {
 
   handleRequest(request: RaftRequest, maxBytes: number): Promise<OutboundResponse> {
     if (request.kind === 'fetch' && request.epoch === this.term?.epoch) this.lease?.onFetch(request.replica.id)
+    this.leaderWatch.logTimeoutChange()
     return this.server.handleRequest(request, maxBytes)
   }
 

@@ -109,8 +109,8 @@ export const quorumMutants = [
     edits: [
       {
         file: leader,
-        find: 'if (core.isOnlyVoter) return NEVER\n  return core.voters.reachedByMajority',
-        replace: 'if (core.voters.majority > 0) return NEVER\n  return core.voters.reachedByMajority',
+        find: 'if (core.isOnlyVoter) return NEVER\n  const silentAt = core.voters.reachedByMajority',
+        replace: 'if (core.voters.majority > 0) return NEVER\n  const silentAt = core.voters.reachedByMajority',
       },
     ],
     detectors: [quorum(100)],
