@@ -220,3 +220,18 @@ test('odradek.broker.demotion.enable=false ends a demotion', async () => {
   await untilRestored(3_000)
   await staysUnchanged(10_000)
 })
+
+test('a broker does not return while its pings either time out or are quick', async () => {
+  const { world, victim, untilOut } = await loadedCluster()
+  const heal = slowLink(world, victim)
+  await untilOut(victim)
+  heal()
+  const { port } = world.interBrokerEndpoint(victim)
+  for (let round = 0; round < 6; round += 1) {
+    const removals = world.brokerIds.map((id) => world.network.addRule({ from: placeOf(id), port, action: 'drop' }))
+    await world.clock.advance(2_500)
+    for (const remove of removals) remove()
+    await world.clock.advance(800)
+  }
+  await untilOut(victim, 0)
+})

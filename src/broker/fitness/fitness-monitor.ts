@@ -31,7 +31,7 @@ const scanIntervalMs: Millis = 3_000
  *   detailed --nothing is late for `detailedForMs`-->                                       normal
  *   any      --no record for `idleAfterMs` and no slow broker, or no reports are wanted-->  idle
  *
- * The broker decides by itself only where no controller can: see `IsolationMonitor` and `SlowDiskFallback`.
+ * A cluster's only broker stays idle. A broker decides by itself only where no controller can: see `IsolationMonitor` and `SlowDiskFallback`.
  */
 export class FitnessMonitor {
   private readonly context: BrokerContext
@@ -132,7 +132,8 @@ export class FitnessMonitor {
   private updateActivity(now: Millis): void {
     const count = this.context.directories.reduce((sum, it) => sum + it.appended.count, 0)
     if (count !== this.lastAppend.count) this.lastAppend = { count, at: now }
-    const isIdle = !this.isRequested || (now >= this.lastAppend.at + idleAfterMs && this.slowBrokers.length === 0)
+    const isAlone = [...this.context.view.image.brokers.all()].length < 2
+    const isIdle = !this.isRequested || isAlone || (now >= this.lastAppend.at + idleAfterMs && this.slowBrokers.length === 0)
     this.loop = isIdle ? null : (this.loop ?? new LoopMeter(this.context.ports))
     if (this.isRequested) this.roundTrips.chooseTargets(isIdle)
     else this.roundTrips.disconnect()

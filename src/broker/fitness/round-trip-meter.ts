@@ -20,6 +20,8 @@ interface Link {
   readonly roundTrips: SampleSeries
   baselineMs: Millis
   pings: number
+  /** A timeout becomes a sample when the link responds again. Until then the link may be broken, which has other remedies. */
+  hasTimedOut: boolean
   nextPingAt: Millis
   peer: Peer | null
 }
@@ -74,7 +76,15 @@ export class RoundTripMeter {
   }
 
   private linkTo(id: NodeId, epoch: Offset): Link {
-    const link = this.links.get(id) ?? { epoch, roundTrips: new SampleSeries(), baselineMs: Infinity, pings: 0, nextPingAt: 0, peer: null }
+    const link = this.links.get(id) ?? {
+      epoch,
+      roundTrips: new SampleSeries(),
+      baselineMs: Infinity,
+      pings: 0,
+      hasTimedOut: false,
+      nextPingAt: 0,
+      peer: null,
+    }
     this.links.set(id, link)
     return link
   }
@@ -95,10 +105,13 @@ export class RoundTripMeter {
       const ms = clock.mono() - sentAt
       link.baselineMs = Math.min(link.baselineMs, ms)
       link.roundTrips.add(ms)
+      if (link.hasTimedOut) link.roundTrips.add(pingTimeoutMs)
+      link.hasTimedOut = false
       link.nextPingAt = sentAt + pingIntervalMsMin
       this.onDelay(ms - link.baselineMs)
     } catch (error) {
       if (!(error instanceof PeerError)) throw error
+      link.hasTimedOut ||= error.code === 'ETIMEDOUT'
       link.nextPingAt = clock.mono() + pingIntervalMsMin
     }
   }
