@@ -3,12 +3,14 @@ import type { Millis } from './units.ts'
 /** Smaller batches are routine, however many there are. */
 const batchRecordsMin = 200
 /** Fewer recent records fit every default timeout. */
-const recordsMin = 2_000
+export const bulkRecordsMin = 2_000
 const halfLifeMs: Millis = 5_000
 /** About ten times the CPU time that a node spends on one record without yielding. */
 const msPerRecord: Millis = 0.25
 /** Also limits how long the allowance outlasts the last batch: to 20 s. */
 const recordsMax = 32_000
+/** A leader repeats an announcement for this long, for the followers that are between two fetches. */
+export const announcementMs: Millis = 500
 
 /**
  * Predicts how long nodes may stall while they work through large metadata batches (decision 0122). Every node has that work at the same
@@ -17,6 +19,7 @@ const recordsMax = 32_000
 export class BulkChanges {
   private records = 0
   private countedAt: Millis = 0
+  private announced = { records: 0, at: 0 }
 
   onBatch(now: Millis, records: number): void {
     if (records < batchRecordsMin) return
@@ -24,12 +27,21 @@ export class BulkChanges {
     this.countedAt = now
   }
 
+  /** The leader is about to compute a batch of this size, and may stall before any follower sees it. */
+  onAnnounced(now: Millis, records: number): void {
+    this.announced = { records: Math.min(recordsMax, records), at: now }
+  }
+
   allowanceMs(now: Millis): Millis {
-    const records = this.recentRecords(now)
-    return records < recordsMin ? 0 : Math.ceil(records * msPerRecord)
+    const records = Math.max(this.recentRecords(now), decayed(this.announced.records, now - this.announced.at))
+    return records < bulkRecordsMin ? 0 : Math.ceil(records * msPerRecord)
   }
 
   private recentRecords(now: Millis): number {
-    return this.records * 2 ** (Math.min(0, this.countedAt - now) / halfLifeMs)
+    return decayed(this.records, now - this.countedAt)
   }
+}
+
+function decayed(records: number, ageMs: Millis): number {
+  return records / 2 ** (Math.max(0, ageMs) / halfLifeMs)
 }

@@ -1,3 +1,4 @@
+import { bulkRecordsMin } from '../base/bulk-changes.ts'
 import { asFatal, ContainedErrors, FatalError } from '../base/containment.ts'
 import type { DiskError, Ports, Timer } from '../base/ports.ts'
 import { type Epoch, NEVER, type NodeId, type Offset } from '../base/units.ts'
@@ -364,6 +365,7 @@ export class ControllerNode {
 
   private submit(command: ControllerCommand, respond: (reply: ControllerReply) => void): void {
     this.stats.onSubmitted(command)
+    this.maybeAnnounce(command)
     try {
       this.host.submit(this.ports.clock.mono(), command, (reply) => {
         if (this.resubmissions === null || reply.notController !== true) respond(reply)
@@ -373,6 +375,14 @@ export class ControllerNode {
       throw asFatal('the metadata log', error)
     }
     this.armTimer()
+  }
+
+  /** A decision cannot yield, so the other controllers must learn of a large one before it begins. */
+  private maybeAnnounce(command: ControllerCommand): void {
+    const records = this.host.isActive ? this.stateMachine.expectedRecords(command) : 0
+    if (records < bulkRecordsMin) return
+    this.host.pauseUntilWake()
+    this.quorum.announceBatch(records)
   }
 
   /**

@@ -260,6 +260,11 @@ export class StateMachineHost<Command, Rec, Reply> {
     this.committedEnd = endOffset
   }
 
+  /** Makes the commands that follow wait for the next `wake`, in order. */
+  pauseUntilWake(): void {
+    if (!this.sliced.isRunning) this.sliced.start([undefined].values())
+  }
+
   /** Synchronously finishes the large decision or batch in progress and everything queued behind it. */
   finishSlices(): void {
     this.sliced.finish()

@@ -93,10 +93,23 @@ test('a broker that hangs in an overloaded cluster is fenced within 9 s, and its
 })
 
 for (const quorum of ['kraft', 'zookeeper'] as const) {
+  test(`${quorum}: a controller that stalls on a large request is not replaced, though it has written nothing`, async () => {
+    const { world, create, stall, disruptions } = await cluster(3, { quorum })
+    await create(10_000, 4)
+    assert.equal(world.image().topics.partitionCount, 0)
+    await stall([world.activeController() ?? 1], 1_800)
+    await world.clock.advance(1_000)
+    assert.deepEqual(disruptions(), undisturbed, world.describe())
+  })
+
   test(`${quorum}: the first stall of each node after a large change causes no election and no fencing`, async () => {
-    const { world, create, stall, disruptions, count } = await cluster(3, { quorum })
+    const { world, stall, disruptions, count } = await cluster(3, { quorum })
     const leader = world.activeController() ?? 1
-    await create(5_000, 1)
+    // These 5,000 records are much cheaper to simulate than as many partitions.
+    const keys = ['producer_byte_rate', 'consumer_byte_rate', 'request_percentage', 'controller_mutation_rate']
+    const ops = keys.map((key) => ({ key, value: 50, remove: false }))
+    const entries = Array.from({ length: 1_250 }, (_, at) => ({ entity: [{ entityType: 'client-id', entityName: `c${at}` }], ops }))
+    await world.run(world.peer(1).request(apis.alterClientQuotas, 1, { entries, validateOnly: false }, { timeoutMs: 30_000 }))
     await stall([leader, (leader % 3) + 1], 1_400)
     assert.deepEqual(disruptions(), undisturbed, world.describe())
     await world.until(() => count('sessions-restored') === 1 && count('timeouts-restored') > 0, 6_000)

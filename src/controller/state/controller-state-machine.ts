@@ -21,6 +21,7 @@ import { allocateProducerIds } from './cluster/producer-ids.ts'
 import type { ApiCommand, ApiReply, ControllerCommand, ControllerReply, FenceCommand, InternalCommand } from './commands.ts'
 import { alterConfigs, incrementalAlterConfigs } from './configs/alter-configs.ts'
 import type { ConfigRules } from './configs/config-rules.ts'
+import { expectedRecords } from './expected-records.ts'
 import { alterMirror } from './mirrors/alter-mirror.ts'
 import { updateMirrorTopics } from './mirrors/update-mirror-topics.ts'
 import { assignReplicasToDirs } from './partitions/assign-directories.ts'
@@ -135,6 +136,10 @@ export class ControllerStateMachine implements HostedStateMachine<ControllerComm
 
   get degradations(): readonly Degradation[] {
     return this.state.fitness.degradations
+  }
+
+  expectedRecords(command: ControllerCommand): number {
+    return expectedRecords(this.state, command)
   }
 
   expectOffset(next: Offset): void {

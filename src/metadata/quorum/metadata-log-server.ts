@@ -32,6 +32,8 @@ export interface VoterAdmin {
 
 /** The quorum as a controller uses it: it elects the leader, and serves the log to followers and observers. */
 export interface ControllerQuorum extends MetadataQuorum, MetadataLogServer, VoterAdmin {
+  /** Extends the followers' timeouts, because this leader is about to compute a large batch. They are notified when the caller yields. */
+  announceBatch(records: number): void
   /** The highest epoch that this node has seen; -1 before the log is open. */
   readonly epoch: Epoch
   readonly role: QuorumRole

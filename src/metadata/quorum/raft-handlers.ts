@@ -1,6 +1,7 @@
 import { METADATA_TOPIC_ID, NO_NODE, NO_UUID } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { firstBatchField, lastBatchField } from '../../protocol/metadata-loss-fields.ts'
+import { announcedBatchField } from '../../protocol/extended-timeout.ts'
 import { brokerFetchField, replacedVotersField } from '../../protocol/quorum-fields.ts'
 import type { RaftReply, RaftRequest } from '../raft/messages.ts'
 import type { HandlersOf, RequestOf, ResponseDraftOf } from '../../network/server/handlers.ts'
@@ -184,7 +185,8 @@ function fetchResponse(
   }
   const topic = version >= 13 ? { topicId: METADATA_TOPIC_ID } : { topic: metadataTopic }
   const nodeEndpoints = version >= 16 ? endpoints(node, reply) : []
-  return { errorCode: ErrorCode.NONE, responses: [{ ...topic, partitions: [partition] }], nodeEndpoints }
+  const tags = version >= 12 && reply.announcedRecords !== undefined ? announcedBatchField.write({ records: reply.announcedRecords }) : {}
+  return { errorCode: ErrorCode.NONE, responses: [{ ...topic, partitions: [partition] }], nodeEndpoints, ...tags }
 }
 
 async function fetchSnapshot(node: MetadataLogServer, request: RequestOf<'fetchSnapshot'>): Promise<ResponseDraftOf<'fetchSnapshot'>> {

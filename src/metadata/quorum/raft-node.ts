@@ -435,6 +435,10 @@ export class RaftNode implements ControllerQuorum {
     return this.machine?.describe() ?? this.status
   }
 
+  announceBatch(records: number): void {
+    this.input({ kind: 'announceBatch', records })
+  }
+
   // --- driving the machine ---
 
   private now(): Millis {

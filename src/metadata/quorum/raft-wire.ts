@@ -4,6 +4,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import type { FetchResponse as FetchBody } from '../../protocol/messages/fetch.ts'
 import type { FetchSnapshotResponse as FetchSnapshotBody } from '../../protocol/messages/fetch-snapshot.ts'
 import { firstBatchField, lastBatchField } from '../../protocol/metadata-loss-fields.ts'
+import { announcedBatchField } from '../../protocol/extended-timeout.ts'
 import { brokerFetchField } from '../../protocol/quorum-fields.ts'
 import { MalformedError } from '../../protocol/reader.ts'
 import type { Tagged } from '../../protocol/schema.ts'
@@ -223,6 +224,7 @@ function readFetch(body: FetchBody): InboundResponse {
   const found = partitionOf({ errorCode: body.errorCode, topics: body.responses }, 'Fetch')
   const { leaderId, leaderEpoch } = found.currentLeader
   const { divergingEpoch, snapshotId } = found
+  const announced = announcedBatchField.read(body)
   const batches = found.records === null ? [] : [...batchesIn(found.records)]
   const response: RaftResponse = {
     kind: 'fetch',
@@ -236,6 +238,7 @@ function readFetch(body: FetchBody): InboundResponse {
     votersRecords: batches.flatMap(votersRecordsOf),
     // Raft does not use this field. Kafka leaves it an empty list, and every release of Odradek sends null.
     isFromKafka: found.abortedTransactions !== null,
+    ...(announced !== null && { announcedRecords: announced.records }),
   }
   return { ...withoutData(body, response), batches }
 }

@@ -93,6 +93,7 @@ function sendFetchSnapshot(core: RaftCore, now: Millis, role: Follower): number 
 
 export function onFetchResponse(core: RaftCore, now: Millis, call: Call, response: FetchResponse): void {
   core.timeouts.set(call.to, response.isFromKafka === true)
+  if (core.isController && response.announcedRecords !== undefined) core.timeouts.onAnnounced(now, response.announcedRecords)
   // Before the election timer restarts. A batch below the high watermark is usually old, and the leader has finished with it.
   for (const { baseOffset, endOffset } of core.isController ? response.batches : [])
     if (baseOffset >= core.log.endOffset && endOffset >= response.highWatermark) core.timeouts.onBatch(now, endOffset - baseOffset)

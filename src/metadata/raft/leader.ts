@@ -1,4 +1,5 @@
 import { assert } from '../../base/assert.ts'
+import { announcementMs } from '../../base/bulk-changes.ts'
 import type { Ticket } from '../../base/machine.ts'
 import { type Millis, NEVER, NO_NODE, type NodeId, type Offset } from '../../base/units.ts'
 import type { RaftCore } from './core.ts'
@@ -39,6 +40,7 @@ export function becomeLeader(core: RaftCore, now: Millis, granting: readonly Rep
     parked: [],
     change: null,
     reported: new Map(),
+    announced: null,
     established: false,
     // A candidacy can also be old because of a network partition, so only a measured delay justifies the time.
     establishBy: now + Math.min(writesToFollow * (now - core.role.candidacy.startedAt), core.timeouts.adaptive.peakMs),
@@ -61,6 +63,12 @@ export function becomeLeader(core: RaftCore, now: Millis, granting: readonly Rep
   })
   core.announceLeader()
   sendBeginQuorumEpoch(core, now, role)
+}
+
+export function announceBatch(core: RaftCore, now: Millis, role: Leader, records: number): void {
+  core.timeouts.onAnnounced(now, records)
+  role.announced = { records, until: now + announcementMs }
+  for (const fetch of role.parked.splice(0)) respondToFetch(core, fetch.ticket, fetch.fetchOffset)
 }
 
 export function propose(core: RaftCore, now: Millis, role: Leader, count: number): void {
@@ -126,6 +134,7 @@ export function onFetch(core: RaftCore, now: Millis, ticket: Ticket, received: F
   assert(core.role.kind === 'leader', 'only a leader gets past leaderOnlyError')
   const role = core.role
   const progress = progressOf(core, now, role, request.replica)
+  if (role.announced !== null && now >= role.announced.until) role.announced = null
   const fetchedBeforeAt = progress?.lastFetchAt ?? -1
   if (progress !== null) progress.lastFetchAt = now
   if (progress !== null && core.voters.has(request.replica)) observeFetchGap(core, now, role, fetchedBeforeAt, request)
@@ -153,8 +162,10 @@ function observeFetchGap(
 }
 
 function fetchReply(core: RaftCore): FetchReply {
+  const announced = core.role.kind === 'leader' ? core.role.announced : null
   return {
     kind: 'fetch',
+    ...(announced !== null && { announcedRecords: announced.records }),
     ...core.replyHeader('NONE'),
     highWatermark: reportedHighWatermark(core),
     logStartOffset: core.log.startOffset,

@@ -109,6 +109,8 @@ export interface FetchReply extends ReplyHeader {
   readonly snapshotId: OffsetAndEpoch | null
   /** The records to attach: at least the first batch at `from`, and none at or after `to`. Null if there are none. */
   readonly range: { readonly from: Offset; readonly to: Offset } | null
+  /** The size of a large batch that the leader is about to compute. */
+  readonly announcedRecords?: number
 }
 
 export interface FetchSnapshotReply extends ReplyHeader {
@@ -139,6 +141,7 @@ export interface FetchResponse extends ReplyHeader {
   /** The VotersRecords in `batches`, in log order. */
   readonly votersRecords?: readonly VotersRecord[]
   readonly isFromKafka?: boolean
+  readonly announcedRecords?: number
 }
 
 export interface FetchSnapshotResponse extends ReplyHeader {
@@ -216,6 +219,8 @@ export type RaftInput =
   | { readonly kind: 'slowResponse'; readonly delayMs: Millis }
   /** A write blocked this node for this long. The other voters' disks may be just as slow. */
   | { readonly kind: 'slowWrite'; readonly delayMs: Millis }
+  /** The controller is about to compute a large batch. */
+  | { readonly kind: 'announceBatch'; readonly records: number }
   /** The first input. Sent exactly once. */
   | { readonly kind: 'start' }
   | { readonly kind: 'request'; readonly ticket: Ticket; readonly request: RaftRequest }

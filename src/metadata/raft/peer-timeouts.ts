@@ -33,6 +33,11 @@ export class PeerTimeouts {
     this.bulkMs = Math.min(this.timing.fetchTimeoutMs + this.bulkChanges.allowanceMs(now), this.timing.adaptiveTimeoutMaxMs)
   }
 
+  onAnnounced(now: Millis, records: number): void {
+    this.bulkChanges.onAnnounced(now, records)
+    this.update(now, true)
+  }
+
   /** A controller has appended a batch. */
   onBatch(now: Millis, records: number): void {
     this.bulkChanges.onBatch(now, records)

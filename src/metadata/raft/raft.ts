@@ -41,6 +41,7 @@ import {
   onFetchSnapshot,
   onLeaderTimer,
   onResignedTimer,
+  announceBatch,
   propose,
   resignedWakeAt,
   replicaStates,
@@ -260,6 +261,9 @@ export class Raft implements Machine<RaftInput, RaftEffect> {
         return this.onFailed(now, input.call, input.refused)
       case 'slowResponse':
         return core.timeouts.adaptive.onDelay(now, input.delayMs)
+      case 'announceBatch':
+        if (core.role.kind === 'leader') announceBatch(core, now, core.role, input.records)
+        return
       case 'slowWrite':
         return onSlowWrite(core, now, input.delayMs)
       case 'peerRefused':

@@ -182,6 +182,7 @@ export interface Leader {
   readonly voters: Map<NodeId, VoterProgress>
   readonly observers: Map<string, Progress>
   parked: ParkedFetch[]
+  announced: { readonly records: number; readonly until: Millis } | null
   change: PendingVoterChange | null
   /** The UpdateRaftVoter requests of static voters in this epoch. */
   readonly reported: Map<NodeId, Voter>

@@ -64,7 +64,7 @@ function uniqueByName(topics: readonly Topic[]): Iterable<Topic> {
   return new Map(topics.map((topic) => [topic.name, topic])).values()
 }
 
-function partitionsWanted(state: ControllerState, request: Request): number {
+export function partitionsWanted(state: ControllerState, request: Request): number {
   let wanted = 0
   for (const { assignments, numPartitions } of request.topics) {
     wanted +=

@@ -1,3 +1,4 @@
+import { announcementMs } from '../../../base/bulk-changes.ts'
 import type { Clock, Timer } from '../../../base/ports.ts'
 import { NO_NODE, NO_UUID, type NodeId, type Offset, type Timestamp, type Uuid } from '../../../base/units.ts'
 import type {
@@ -36,6 +37,7 @@ export class FeedServer {
   private readonly state: () => FeedState
   private readonly waiting = new Set<Waiting>()
   private readonly readers = new Map<string, DescribedReplica>()
+  private announced = { records: 0, until: -Infinity }
 
   constructor(clock: Clock, state: () => FeedState) {
     this.clock = clock
@@ -51,6 +53,11 @@ export class FeedServer {
   /** Completes the waiting fetches. Called when there are new records, or when this node loses leadership. */
   onChange(): void {
     for (const it of [...this.waiting]) this.complete(it)
+  }
+
+  announceBatch(records: number): void {
+    this.announced = { records, until: this.clock.mono() + announcementMs }
+    this.onChange()
   }
 
   /** Lists this leader, then the replicas that fetched recently. The broker on this node has the same id, and is not listed separately. */
@@ -92,6 +99,7 @@ export class FeedServer {
       highWatermark: feed.endOffset,
       logStartOffset: feed.startOffset,
       snapshotId: records === null ? feed.snapshotId : null,
+      ...(this.clock.mono() < this.announced.until && { announcedRecords: this.announced.records }),
     }
     return { reply, records: records ?? [], chunk: null }
   }

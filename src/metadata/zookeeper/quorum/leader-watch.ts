@@ -60,6 +60,10 @@ export class LeaderWatch {
     return Math.max(timeoutMs, this.adaptive.floorMs(now), Math.min(timeoutMs + this.bulkChanges.allowanceMs(now), adaptiveTimeoutMaxMs))
   }
 
+  onAnnounced(records: number): void {
+    this.bulkChanges.onAnnounced(this.clock.mono(), records)
+  }
+
   onBatch(records: number): void {
     this.bulkChanges.onBatch(this.clock.mono(), records)
   }

@@ -26,6 +26,7 @@ export interface FollowerEvents {
   onLeaderGone?(): void
   /** A fetch has succeeded, this long after the end of its wait. Negative if it returned early. */
   onDelay?(delayMs: Millis): void
+  onAnnounced?(records: number): void
 }
 
 export interface FollowerTiming {
@@ -223,6 +224,7 @@ export class LogFollower {
       return false
     this.lastContactAt = this.ports.clock.mono()
     this.servedEpoch = leader.epoch
+    if (response.announcedRecords !== undefined) this.events.onAnnounced?.(response.announcedRecords)
     this.events.onDelay?.(this.lastContactAt - dueAt)
     if (response.snapshotId !== null) {
       if (response.snapshotId.offset < this.at.offset) this.logWentBack(leader, response.snapshotId)

@@ -177,6 +177,7 @@ export class ZooKeeperQuorum implements ControllerQuorum {
         this.listener?.onSnapshot(snapshot)
       },
       onLeaderGone: () => this.leaderWatch.check(),
+      onAnnounced: (records) => this.leaderWatch.onAnnounced(records),
       onDelay: (delayMs) => this.leaderWatch.onDelay(delayMs),
     }
     this.follower = new LogFollower(ports, sender, options.nodeId, events, { ...options, maxWaitMs: fetchWaitMs })
@@ -306,6 +307,10 @@ export class ZooKeeperQuorum implements ControllerQuorum {
   private onCommitted(batches: readonly CommittedBatch[]): void {
     for (const batch of batches) this.listener?.onCommitted(batch)
     this.server.onChange()
+  }
+
+  announceBatch(records: number): void {
+    this.server.announceBatch(records)
   }
 
   resign(epoch: Epoch): void {
