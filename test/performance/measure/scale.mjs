@@ -15,7 +15,7 @@ import { resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { optionsOf } from '../../../scripts/options.mjs'
 import { buildBatch, ErrorCode } from '../../rig/build.mjs'
-import { startCluster, until } from '../../rig/cluster.mjs'
+import { quorumMode, startCluster, until } from '../../rig/cluster.mjs'
 import { ask, connect } from '../../rig/wire.mjs'
 import { loadIntoThreads, sampleThreads } from './threads.mjs'
 
@@ -59,6 +59,8 @@ const seconds = (/** @type {number} */ ms) => `${(ms / 1000).toFixed(2)} s`
 const cluster = await startCluster({
   kind: values.profile === '' ? 'odradek' : 'modules',
   ...(values.keep === '' ? {} : { dir: resolve(values.keep) }),
+  // Test clusters have a much shorter session than this default.
+  properties: quorumMode === 'zookeeper' ? { 'zookeeper.session.timeout.ms': 18_000 } : {},
   prepare(node) {
     loadIntoThreads(node, 'loop-on-signal.mjs')
     if (values.profile !== '') node.environment.PROFILE_PREFIX = resolve(values.profile, `node-${node.id}`)
