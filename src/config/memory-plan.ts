@@ -71,6 +71,8 @@ export function planMemory(limitBytes: number, brokers = 1): MemoryPlan {
     processBytes,
     limitBytesMin: sharedBytes + brokers * processBytesMin,
     ...(Object.fromEntries(sizes) as Record<Budget, number>),
+    // A node has one controller, however many brokers it runs.
+    ...(brokers > 1 && { controllerHeapBytes: planMemory(limitBytes).controllerHeapBytes }),
   }
 }
 

@@ -109,6 +109,10 @@ export class Admission {
     return state.kind !== 'unidentified'
   }
 
+  isNode(connection: AdmittedConnection): boolean {
+    return this.states.get(connection)?.kind === 'node'
+  }
+
   onAuthenticated(connection: AdmittedConnection): void {
     this.unauthenticated.delete(connection)
   }

@@ -59,6 +59,8 @@ interface Slot extends InFlightRequest, RequestTimes {
 }
 
 const emptyResponse: readonly Buffer[] = []
+/** A silent client keeps the memory for its partial request this long while others wait. It is well below their request timeouts. */
+const silentReservationMsMax: Millis = 10_000
 const disconnectGraceMs: Millis = 100
 const wrongProtocolCauses = {
   http: 'the client sent an HTTP request, but this port serves the Kafka protocol',
@@ -114,6 +116,7 @@ export class ServerConnection implements ConnectionContext {
   private hasSentBytes = false
   private hasSentRequest = false
   private pausedAt: Millis | null = null
+  private resumedAt: Millis = 0
   private incompleteSince: Millis = 0
   private chargedIncomplete = 0
   /** With a strict budget, the size of the incomplete request once it is admitted. */
@@ -350,7 +353,9 @@ export class ServerConnection implements ConnectionContext {
 
   private hasMemory(): boolean {
     if (this.reservedBytes > 0) return true
-    return this.exempt || this.isLoggingIn || this.host.memory.admits(this, this.assembler.claimedBytes)
+    if (this.exempt || this.isLoggingIn || this.host.memory.admits(this, this.assembler.claimedBytes)) return true
+    // A follower's first Fetch must not wait for the produces that wait for it.
+    return this.host.admission.isNode(this)
   }
 
   private setReading(): void {
@@ -360,6 +365,7 @@ export class ServerConnection implements ConnectionContext {
       // Time during which reading was paused does not count against the peer.
       this.incompleteSince += now - this.pausedAt
       this.pausedAt = null
+      this.resumedAt = now
       this.connection.resume()
     } else {
       if (!this.hasMemory()) this.host.memory.onCapacity(this, this.resumeReading)
@@ -607,6 +613,8 @@ export class ServerConnection implements ConnectionContext {
     const { incompleteFrameMsMax, frameBytesPerSecondMin } = this.host.limits
     const bytes = this.assembler.incompleteBytes
     if (bytes === 0 || this.pausedAt !== null || this.isLoggingIn) return false
+    const silentMs = now - Math.max(this.lastReadAt, this.resumedAt)
+    if (this.reservedBytes > 0 && this.host.memory.waiters > 0 && silentMs > silentReservationMsMax) return true
     return now - this.incompleteSince > incompleteFrameMsMax + (bytes / frameBytesPerSecondMin) * 1000
   }
 }

@@ -11,6 +11,7 @@ import type { NodeQuotas, RequestThrottle } from './throttling/request-throttle.
 
 /** The response memory of all connections in a process. A large response counts from when it is built, and shrinks if little is left. */
 export interface ResponseMemory {
+  readonly responseBytesMax: number
   readonly responseBytesLeft: number
   /** A handler that adds bytes must subtract them again when it returns the response. */
   addResponse(bytes: number): void

@@ -471,3 +471,17 @@ test('a strict budget reserves whole requests, and completes all of them althoug
   for (const { client } of clients) assert.deepEqual(client.ids(), [1])
   assert.equal(memory.requestBytes, 0)
 })
+
+test('a client that stalls within a request delays no follower, and other clients for seconds', async () => {
+  const world = new World({ pieceBytesMax: 8_192 })
+  await world.serve({ produce: () => ({ responses: [] }) }, { memory: new MemoryBudget(300_000, 300_000, true), isInterBroker: true })
+  const [stalled, waiting, follower] = [await world.client(), await world.client(), await world.client()]
+  stalled.connection.write([Buffer.concat(produce(1, 400_000)).subarray(0, 8_000)])
+  await world.clock.settle()
+  follower.connection.write(writeRequest(apis.produce, 9, 1, 'broker-2-fetcher', { acks: 1, timeoutMs: 0, topicData: [] }))
+  for (const client of [waiting, follower]) client.connection.write(produce(2, 100_000))
+  await world.clock.advance(5_000)
+  assert.deepEqual([waiting.ids(), follower.ids()], [[], [1, 2]])
+  await world.clock.advance(10_000)
+  assert.deepEqual(waiting.ids(), [2])
+})

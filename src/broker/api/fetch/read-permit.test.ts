@@ -27,3 +27,8 @@ test('reads get memory in order of arrival, small ones overtake, and all of it r
   for (const it of [third, small]) it.close()
   assert.deepEqual([memory.responseBytes, memory.waiters], [0, 0])
 })
+
+test('a huge max.message.bytes does not delay small reads', () => {
+  const memory = new MemoryBudget(1, batchBytes, true)
+  for (const bytes of [2 ** 31 - 1, 100]) assert.ok(new ReadPermit(memory, () => {}).acquire(bytes))
+})

@@ -34,8 +34,10 @@ export class ReadPermit {
     this.isForNextRead = false
   }
 
-  /** Whether a first batch of up to `bytes` may be read now. If not, `onGranted` is called when the read should be repeated. */
-  acquire(bytes: number): boolean {
+  /** Whether a first batch of up to this size may be read now. If not, `onGranted` is called when the read should be repeated. */
+  acquire(batchBytesMax: number): boolean {
+    // `max.message.bytes` may be far above the real batches, and consumers at the end of a log must keep their margin.
+    const bytes = Math.min(batchBytesMax, this.memory.responseBytesMax)
     if (this.reservedBytes > 0 || bytes === 0) return true
     if (this.cancelWait !== null) return false
     if (this.memory.admitsRead(bytes)) {
