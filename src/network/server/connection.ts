@@ -334,8 +334,13 @@ export class ServerConnection implements ConnectionContext {
   private mayTake(): boolean {
     if (this.state !== 'open' || this.holding > 0 || this.mute !== null || this.pipeline.isFull) return false
     if (this.awaitsDrain || this.unsentBytes >= this.host.limits.pendingResponseBytesMax) return false
-    if (this.isClient && (this.host.timeBudget.isSpent || this.pipeline.isFullForClient)) return false
+    if (this.awaitsTimeBudget || (this.isClient && this.pipeline.isFullForClient)) return false
     return this.hasMemory()
+  }
+
+  /** A node's ping must not queue behind clients, or a busy broker would seem to have a slow link. */
+  private get awaitsTimeBudget(): boolean {
+    return this.isClient && this.host.timeBudget.isSpent && !this.host.admission.isNode(this)
   }
 
   private maybeReserve(): void {
@@ -369,7 +374,7 @@ export class ServerConnection implements ConnectionContext {
       this.connection.resume()
     } else {
       if (!this.hasMemory()) this.host.memory.onCapacity(this, this.resumeReading)
-      if (this.isClient && this.host.timeBudget.isSpent) this.host.timeBudget.onRenewed(this.resumeReading)
+      if (this.awaitsTimeBudget) this.host.timeBudget.onRenewed(this.resumeReading)
       // When memory is exhausted, other connections wait for the oldest partial request. That must not be a muted one.
       if (this.mute !== null) this.host.memory.hasIncomplete(this, false)
       if (this.pausedAt !== null) return

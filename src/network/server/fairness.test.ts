@@ -79,3 +79,24 @@ test('clients with slow requests share the time budget in order, and a follower 
   assert.deepEqual(served, [1, 11, 12, 2, 13, 14, 21, 22, 15, 16, 23])
   assert.deepEqual(other.ids(), [21, 22, 23])
 })
+
+test("a broker's ping does not wait behind busy clients", async (t) => {
+  const world = new World()
+  let now = world.clock.mono()
+  t.mock.method(world.clock, 'mono', () => now)
+  const served: number[] = []
+  const handler: Handlers['produce'] = (_request, { correlationId }) => {
+    served.push(correlationId)
+    if (correlationId > 10) now += defaultLimits.iterationMsMax
+    return { responses: [] }
+  }
+  await world.serve({ produce: handler }, { isInterBroker: true })
+  const [client, broker] = [await world.client(), await world.client()]
+  const ping = (id: number) => writeRequest(apis.produce, 9, id, 'broker-2-link-check', { acks: 1, timeoutMs: 0, topicData: [] })
+  broker.connection.write(ping(1))
+  await world.clock.settle()
+  client.connection.write([Buffer.concat([11, 12, 13].flatMap((id) => produce(id, 10)))])
+  broker.connection.write(ping(2))
+  await world.clock.settle()
+  assert.deepEqual(served, [1, 11, 2, 12, 13])
+})
