@@ -30,6 +30,8 @@ interface Waiting {
 
 /** DescribeQuorum omits replicas that have not fetched for this long. */
 const replicaExpiryMs = 60_000
+/** Compared with KRaft. The leader also plans and journals the znodes of a batch without yielding. */
+const costPerRecord = 3
 
 /** Serves Fetch and FetchSnapshot for the metadata log from the feed. A fetch at the log end waits for new records. */
 export class FeedServer {
@@ -56,7 +58,7 @@ export class FeedServer {
   }
 
   announceBatch(records: number): void {
-    this.announced = { records, until: this.clock.mono() + announcementMs }
+    this.announced = { records: records * costPerRecord, until: this.clock.mono() + announcementMs }
     this.onChange()
   }
 

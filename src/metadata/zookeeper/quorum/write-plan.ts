@@ -43,6 +43,9 @@ export interface MultiLimits {
   readonly chrootBytes: number
 }
 
+/** A server needs seconds for a multi that creates thousands of znodes, and serves no other write meanwhile. */
+const appliedChangesMax = 500
+
 /** The next multi of a batch. Multis are planned one at a time, so the limit can change in the middle of a batch. */
 export function planMulti(batch: ZnodeBatch, step: Step, limits: MultiLimits): PlannedMulti {
   switch (step.phase) {
@@ -54,7 +57,7 @@ export function planMulti(batch: ZnodeBatch, step: Step, limits: MultiLimits): P
     case 'journal':
       return planJournal(batch, step.at, step.pieces, limits)
     case 'apply': {
-      const changes = take(batch.changes, step.at, limits)
+      const changes = take(batch.changes, step.at, limits).slice(0, appliedChangesMax)
       const at = step.at + changes.length
       const completes = at === batch.changes.length
       const next = completes ? cleanup(batch.inherited ?? journalPaths(step.pieces), batch.after) : { ...step, at }

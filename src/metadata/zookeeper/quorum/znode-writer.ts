@@ -19,6 +19,8 @@ const harmlessRequestBytes = 1024
 const lossesMax = 3
 /** The maximum number of multis in flight. */
 const inFlightMax = 32
+/** No further multi is sent while so many operations are in flight. The session's pings wait behind them. */
+const inFlightOperationsMax = 1_000
 
 /**
  * These errors mean that the session has ended, or that another controller or program changed the znodes. A program's write causes one only
@@ -150,8 +152,12 @@ export class ZnodeWriter {
     this.pump()
   }
 
+  private hasCapacity(): boolean {
+    return this.inFlight.length < this.window && this.inFlight.reduce((sum, it) => sum + it.operations.length, 0) < inFlightOperationsMax
+  }
+
   private pump(): void {
-    while (this.state === 'writing' && this.inFlight.length < this.window) {
+    while (this.state === 'writing' && this.hasCapacity()) {
       const [batch] = this.queue
       // The batches behind an abandoned one depend on it
       if (batch === undefined || (this.abandoned !== null && this.abandoned.batch !== batch)) return
