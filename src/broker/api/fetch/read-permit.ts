@@ -38,7 +38,7 @@ export class ReadPermit {
   acquire(batchBytesMax: number): boolean {
     // `max.message.bytes` may be far above the real batches, and consumers at the end of a log must keep their margin.
     const bytes = Math.min(batchBytesMax, this.memory.responseBytesMax)
-    if (this.reservedBytes > 0 || bytes === 0) return true
+    if (this.reservedBytes > 0 || batchBytesMax === 0) return true
     if (this.cancelWait !== null) return false
     if (this.memory.admitsRead(bytes)) {
       this.reserve(bytes)
