@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Node } from '../rig/node.mjs'
-import { freePorts, removeDirectory, temporaryDirectory } from '../rig/processes.mjs'
+import { freePorts, temporaryDirectory } from '../rig/processes.mjs'
 
 /** @param {import('node:test').TestContext} t @param {string} [logDirectory] a directory that another node has already formatted */
 export async function singleNode(t, logDirectory) {
@@ -19,10 +19,10 @@ export async function singleNode(t, logDirectory) {
     'log.dirs': directory,
   }
   const node = new Node({ kind: 'odradek', id: 1, port, controllerPort, dataDir, properties })
+  // The directory stays until this process exits, because a second node may still write to it.
   t.after(async () => {
     node.kill()
     await node.waitDown()
-    removeDirectory(dataDir)
   })
   if (logDirectory === undefined) await node.format()
   return { node, directory, lockPath: join(directory, '.lock') }

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ContainedErrors } from '../../../base/containment.ts'
+import { unlimitedMemory } from '../../../config/memory-plan.ts'
 import type { MirrorLink, TopicMirror } from '../../../metadata/mirrors.ts'
 import { AdminClient } from '../../../network/client/admin-client.ts'
 import { PeerVersions } from '../../../network/client/negotiation.ts'
@@ -50,6 +51,7 @@ async function setUp({ brokers = 1, config = {}, pinnedId = '' } = {}) {
   }
   const context = {
     ports,
+    view: { config: { memory: unlimitedMemory } },
     connect: () =>
       Promise.resolve(new AdminClient(ports, { bootstrap: [...world.nodes.keys()].map((id) => world.endpoint(id)), timeoutMs: 10_000 })),
     updateTopics: ({ topics }: { topics: Update[] }) => {
