@@ -531,7 +531,12 @@ export class RaftNode implements ControllerQuorum {
     this.timer?.cancel()
     this.timer = null
     this.timerAt = at
-    if (at !== NEVER) this.timer = this.ports.clock.after(Math.max(0, at - this.now()), () => this.onTimer())
+    if (at === NEVER) return
+    const { clock } = this.ports
+    const delayMs = Math.max(0, at - this.now())
+    // Subtracting `blockedMs` can leave a rounding error that is too small to advance a simulated clock.
+    const isRoundingError = delayMs > 0 && clock.mono() + delayMs === clock.mono()
+    this.timer = clock.after(isRoundingError ? 1 : delayMs, () => this.onTimer())
   }
 
   private onTimer(): void {

@@ -141,3 +141,8 @@ test('a run with blocking fsyncs has the same digest twice', async () => {
   assert.equal(failure === null ? '' : describeFailure(failure), '')
   assert.equal((await run()).report?.digest, report?.digest)
 })
+
+test('a rounding error in the stopped clock of a voter does not make its timer spin', async () => {
+  const { failure } = await runSeed(70, { overrides: { quorum: 'kraft', workload: 'slow' } })
+  assert.equal(failure, null)
+})
