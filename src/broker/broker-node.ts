@@ -496,7 +496,6 @@ export class BrokerNode {
         ...(this.hasSession ? this.metadataManager.degradations : []).map(degradationFinding),
         ...this.replicas.setAside.findings(),
         ...corruptReplicaFindings(this.config.nodeId, hosted.all()),
-        ...this.workarounds.findings(),
       ],
       wrapHandlers: options.wrapHandlers,
       directories: servedDirectories(ports.disk, directories, hosted, moves, (it) => this.tiering?.partitionOf(it)?.status()),

@@ -1,7 +1,6 @@
 import type { MetricWriter } from '../../base/metrics/writer.ts'
 import type { HandlersOf } from '../../network/server/handlers.ts'
 import type { ApiServedBy } from '../../protocol/apis.ts'
-import type { NodeFinding } from '../../protocol/health-fields.ts'
 import type { BrokerContext } from '../broker-context.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
 
@@ -24,6 +23,4 @@ export interface ClientWorkaround {
   start?(): void
   stop?(): void
   collectMetrics?(writer: MetricWriter): void
-  /** The conditions that `health` names. */
-  findings?(): readonly NodeFinding[]
 }

@@ -1,6 +1,5 @@
 import type { MetricWriter } from '../../base/metrics/writer.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
-import type { NodeFinding } from '../../protocol/health-fields.ts'
 import type { BrokerHandlers, ClientWorkaround, WorkaroundContext } from './client-workaround.ts'
 import { kafkajsRejoin } from './kafkajs/kafkajs-rejoin.ts'
 import { librdkafkaReconnect } from './librdkafka/librdkafka-reconnect.ts'
@@ -49,9 +48,5 @@ export class ClientWorkarounds {
 
   collectMetrics(writer: MetricWriter): void {
     for (const workaround of this.all) workaround.collectMetrics?.(writer)
-  }
-
-  findings(): readonly NodeFinding[] {
-    return this.enabled.flatMap((it) => it.findings?.() ?? [])
   }
 }

@@ -12,6 +12,7 @@ import { withoutRecords } from '../../api/fetch/fetch-read.ts'
 import { clientHostOf } from '../../api/groups/group-command.ts'
 import { BrokerChannel } from '../../metadata/broker-channel.ts'
 import type { ClientWorkaround, WorkaroundContext } from '../client-workaround.ts'
+import { kafkajsVersions } from './kafkajs-connections.ts'
 import { type CoordinatorMove, findMovedMembers, type MovedMember } from './moved-members.ts'
 
 export interface KafkajsRejoinDeps {
@@ -34,7 +35,6 @@ interface RecentMove extends CoordinatorMove {
 const moveRetentionMs: Millis = 45_000
 const fetchDelayMaxMs: Millis = 250
 const lookupBackoff: Backoff = { firstMs: 25, maxMs: 2_000 }
-const kafkajsFetchVersion = 11
 
 /** Needed by kafkajs 2.2.4. */
 export function kafkajsRejoin(context: WorkaroundContext): ClientWorkaround {
@@ -158,7 +158,7 @@ export class KafkajsRejoin {
 
 /** kafkajs does not send its name. It uses neither fetch sessions nor leader epochs. */
 function resemblesKafkajs({ replicaId, sessionEpoch, topics }: RequestOf<'fetch'>, { apiVersion }: RequestContext): boolean {
-  return apiVersion === kafkajsFetchVersion && replicaId < 0 && sessionEpoch === -1 && topics[0]?.partitions[0]?.currentLeaderEpoch === -1
+  return apiVersion === kafkajsVersions.fetch && replicaId < 0 && sessionEpoch === -1 && topics[0]?.partitions[0]?.currentLeaderEpoch === -1
 }
 
 function keyOf({ clientHost, clientId, topic, partition }: MovedMember): string {
