@@ -8,7 +8,7 @@ function headerComment(file) {
   const end = lines.findIndex((line) => !line.startsWith('//') && !line.startsWith('#!'))
   return lines
     .slice(0, end)
-    .filter((line) => line.startsWith('//'))
+    .filter((line) => line.startsWith('//') && !line.startsWith('// @'))
     .map((line) => line.replace(/^\/\/ ?/, ''))
     .join('\n')
 }

@@ -1,9 +1,9 @@
 // Prepares a checkout: installs the locked packages, compiles, and builds the console. Each step is skipped if its output is up to date.
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { basename, dirname, join } from 'node:path'
+import { basename, dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 export const root = dirname(dirname(fileURLToPath(import.meta.url)))
@@ -23,6 +23,7 @@ const installArguments = [
   '--no-fund',
   '--loglevel=error',
 ]
+const esbuild = () => createRequire(import.meta.url)('esbuild')
 const tsc = join(root, 'node_modules', 'typescript', 'bin', 'tsc')
 
 /** A hash of the path, size and modification time of every source. An unchanged stamp means that nothing needs compiling. */
@@ -73,19 +74,50 @@ function runOrExit(what, { command, args, shell = false }) {
   process.stderr.write(`${what}: ${((Date.now() - started) / 1000).toFixed(1)} s\n`)
 }
 
-/** An incremental compilation keeps the output of deleted and renamed sources, and the test runner would still find it. */
+/** Without this, the output of deleted and renamed sources would be packed. */
 function removeStaleOutput() {
   rmSync(join(dist, 'app'), { recursive: true, force: true })
-  if (!existsSync(dist)) return
   for (const name of readdirSync(dist, { recursive: true, encoding: 'utf8' })) {
     const source = name.replace(/\.(js|js\.map|d\.ts)$/, '.ts')
     if (source !== name && !name.startsWith('console') && !existsSync(join(root, 'src', source))) rmSync(join(dist, name))
   }
 }
 
-function compile() {
-  const args = [tsc, '-p', 'tsconfig.json', '--incremental', '--tsBuildInfoFile', join(dist, '.tsbuildinfo')]
-  runOrExit('Compiling', { command: process.execPath, args })
+function compileFile(source, output, tsconfigRaw) {
+  const sourcefile = relative(dirname(output), source).replaceAll('\\', '/')
+  const options = { loader: 'ts', target: 'node20', sourcemap: true, sourcesContent: false, sourcefile, tsconfigRaw }
+  const { code, map } = esbuild().transformSync(readFileSync(source, 'utf8'), options)
+  // esbuild keeps the extensions of imports. The replacement has the same length, so the source map stays right.
+  const rewritten = code.replaceAll(/((?:from |import |import\()\s*"\.[^"]*)\.ts"/g, '$1.js"')
+  mkdirSync(dirname(output), { recursive: true })
+  writeFileSync(`${output}.map`, map)
+  writeFileSync(output, `${rewritten}//# sourceMappingURL=${basename(output)}.map\n`)
+}
+
+/** An output carries the modification time of its source, or of the compiler's settings if they are newer. */
+function compileChangedSources() {
+  const mtimeOf = (path) => statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? -1
+  const settingsFile = join(root, 'tsconfig.json')
+  const [settings, settingsMs] = [readFileSync(settingsFile, 'utf8'), mtimeOf(settingsFile)]
+  for (const name of readdirSync(join(root, 'src'), { recursive: true, encoding: 'utf8' })) {
+    if (!name.endsWith('.ts') || name.endsWith('.d.ts')) continue
+    const [source, output] = [join(root, 'src', name), join(dist, name.replace(/ts$/, 'js'))]
+    const mtimeMs = Math.max(mtimeOf(source), settingsMs)
+    if (Math.abs(mtimeOf(output) - mtimeMs) < 1) continue
+    try {
+      compileFile(source, output, settings)
+    } catch (error) {
+      process.stderr.write(`Compiling ${relative(root, source)} failed. ${error.message}\n`)
+      process.exit(1)
+    }
+    utimesSync(output, mtimeMs / 1000, mtimeMs / 1000)
+  }
+}
+
+/** Also writes the declaration files. */
+function checkTypes() {
+  const args = [tsc, '-p', 'tsconfig.json', '--emitDeclarationOnly', '--incremental', '--tsBuildInfoFile', join(dist, '.tsbuildinfo')]
+  runOrExit('Checking types', { command: process.execPath, args })
 }
 
 /**
@@ -140,48 +172,36 @@ const libraries = ['api', 'kafkajs', 'testing']
 
 /**
  * Bundles the program into a few files, because loading 250 modules one by one takes a third of a node's start-up time. Unit tests and
- * profiles use the unbundled modules, and so does everything else on a platform where esbuild does not run.
+ * profiles use the unbundled modules.
  */
 function bundle() {
   const app = join(dist, 'app')
   mkdirSync(app)
-  for (const name of libraries) {
-    const declarations = join(dist, name, 'index.d.ts')
-    if (existsSync(declarations)) copyFileSync(declarations, join(app, `${name}.d.cts`))
-    // The `require` entry, unless esbuild replaces it below.
-    writeFileSync(join(app, `${name}.cjs`), `module.exports = require('../${name}/index.js')\n`)
-  }
-  try {
-    const { buildSync } = createRequire(import.meta.url)('esbuild')
-    const build = (entries, options) =>
-      buildSync({
-        absWorkingDir: root,
-        entryPoints: entries.map((name) => join(dist, name)),
-        bundle: true,
-        packages: 'external',
-        format: 'esm',
-        platform: 'node',
-        target: 'node20',
-        logLevel: 'silent',
-        ...options,
-      })
-    for (const entry of programEntries)
-      build([entry], { splitting: true, entryNames: '[name]', outdir: app, external: ['*/server-command.js'] })
-    for (const [entry, exports] of Object.entries(cachedEntries)) bundleForCodeCache(build, entry, exports)
-    // Jest's loader can neither require an ES module nor run import(), so the libraries are also compiled to CommonJS.
-    for (const name of libraries)
-      build([`${name}/index.js`], {
-        format: 'cjs',
-        supported: { 'dynamic-import': false },
-        define: { 'import.meta.url': 'moduleUrl' },
-        banner: { js: "'use strict'\nconst moduleUrl = require('node:url').pathToFileURL(__filename).href" },
-        outfile: join(app, `${name}.cjs`),
-      })
-  } catch (error) {
-    process.stderr.write(
-      `The program was not bundled, so nodes start more slowly: ${error instanceof Error ? error.message : String(error)}\n`,
-    )
-  }
+  for (const name of libraries) copyFileSync(join(dist, name, 'index.d.ts'), join(app, `${name}.d.cts`))
+  const build = (entries, options) =>
+    esbuild().buildSync({
+      absWorkingDir: root,
+      entryPoints: entries.map((name) => join(dist, name)),
+      bundle: true,
+      packages: 'external',
+      format: 'esm',
+      platform: 'node',
+      target: 'node20',
+      logLevel: 'silent',
+      ...options,
+    })
+  for (const entry of programEntries)
+    build([entry], { splitting: true, entryNames: '[name]', outdir: app, external: ['*/server-command.js'] })
+  for (const [entry, exports] of Object.entries(cachedEntries)) bundleForCodeCache(build, entry, exports)
+  // Jest's loader can neither require an ES module nor run import(), so the libraries are also compiled to CommonJS.
+  for (const name of libraries)
+    build([`${name}/index.js`], {
+      format: 'cjs',
+      supported: { 'dynamic-import': false },
+      define: { 'import.meta.url': 'moduleUrl' },
+      banner: { js: "'use strict'\nconst moduleUrl = require('node:url').pathToFileURL(__filename).href" },
+      outfile: join(app, `${name}.cjs`),
+    })
 }
 
 const isCurrent = (file, stamp) => existsSync(file) && readFileSync(file, 'utf8') === stamp
@@ -202,20 +222,26 @@ function buildConsole() {
 
 function buildProgram() {
   const stamp = sourceStamp('src', 'tsconfig.json')
+  compile()
   if (isCurrent(stampFile, stamp)) return
   rmSync(stampFile, { force: true })
   removeStaleOutput()
-  compile()
+  checkTypes()
   bundle()
   writeFileSync(stampFile, stamp)
 }
 
-export function prepare() {
+/** The first steps of `prepare`, which are all that unit tests need. Types are not checked. */
+export function compile() {
   if (major < 20 || (major === 20 && minor < 19)) {
     process.stderr.write(`Odradek needs Node 20.19 or newer; this is ${process.version}.\n`)
     process.exit(1)
   }
   if (!installed()) runOrExit('Installing packages', npmCommand(installArguments))
+  compileChangedSources()
+}
+
+export function prepare() {
   buildProgram()
   buildConsole()
 }

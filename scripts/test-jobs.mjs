@@ -11,6 +11,8 @@ import { root } from './prepare.mjs'
  * @typedef {object} Job one Node process
  * @property {string} name
  * @property {string[]} args a script and its arguments
+ * @property {string[]} [nodeFlags]
+ * @property {number} seconds the estimated duration
  * @property {number} load the share of the machine that the job reserves, at most 1
  * @property {boolean} [isBackground] runs at the lowest priority, on the CPU time that the other jobs leave idle
  * @property {NodeJS.ProcessEnv} [env]
@@ -27,6 +29,8 @@ export default async function* reportOutcomes(events) {
   for await (const { type, data } of events) {
     if (type !== 'test:pass' && type !== 'test:fail') continue
     const { name, file = root, skip, nesting, details } = data
+    // Node 20 reports the tests that a name filter leaves out.
+    if (skip === 'test name does not match pattern') continue
     const outcome = {
       name: skip === undefined ? name : `${name}: ${skip === true ? 'no reason given' : skip}`,
       file: relative(root, file.startsWith('file:') ? fileURLToPath(file) : file).replaceAll('\\', '/'),
@@ -46,7 +50,8 @@ async function runJob(job, isLive) {
   writeFileSync(outcomesFile, '')
   const output = openSync(outputFile, 'a')
   const reporter = (name, destination) => [`--test-reporter=${name}`, `--test-reporter-destination=${destination}`]
-  const child = spawn(process.execPath, [...reporter('spec', 'stdout'), ...reporter(import.meta.url, outcomesFile), ...job.args], {
+  const flags = [...reporter('spec', 'stdout'), ...reporter(import.meta.url, outcomesFile), ...(job.nodeFlags ?? [])]
+  const child = spawn(process.execPath, [...flags, ...job.args], {
     cwd: root,
     env: { ...process.env, ...job.env },
     stdio: isLive ? ['ignore', 'inherit', 'inherit'] : ['ignore', output, output],
@@ -73,11 +78,11 @@ async function runJob(job, isLive) {
   return { job, ms, outcomes }
 }
 
-/** Starts each job as soon as its load fits. Large jobs go first, so that small ones fill the gaps at the end. @param {Job[]} jobs */
+/** Starts each job as soon as its load fits. Large and long jobs go first, so that small ones fill the gaps at the end. @param {Job[]} jobs */
 async function runQueue(jobs, isLive) {
   const running = new Map()
   const results = []
-  for (const job of jobs.toSorted((a, b) => b.load - a.load || b.args.length - a.args.length)) {
+  for (const job of jobs.toSorted((a, b) => b.load - a.load || b.seconds - a.seconds)) {
     while ([...running.keys()].reduce((sum, it) => sum + it.load, job.load) > 1) await Promise.race(running.values())
     const result = runJob(job, isLive).finally(() => running.delete(job))
     running.set(job, result)

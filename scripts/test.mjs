@@ -1,75 +1,72 @@
-// Runs one tier of the tests (scripts/test-tiers.mjs assigns the files).
+// Runs one tier of the tests. Each file declares its tier in its first lines; see test/README.md.
 //   npm test                              types, unit tests, real clusters with the JavaScript clients; needs only Node
 //   npm run test:integration              npm run check, simulations, other clients, Apache Kafka, ZooKeeper, and real faults
-//   npm run test:full                     long campaigns, slow variants, power cuts, all mutants, tests of the benchmark
+//   npm run test:full                     more seeds, more variants, and all mutants
 //   npm test -- log raft                  the files of any tier whose path contains one of the words
 //   npm test -- --tier=quick src/log/     the same within one tier, if that tier has such files
+//   npm test -- raft --name 'pre-vote'    only the tests and suites whose name matches a regular expression
+//   npm test -- --shard 2/4               the second of four parts of about equal duration
 //   npm test -- --list                    prints the selected files instead of running them
 // A test whose tool is missing is skipped and listed. With ODRADEK_REQUIRE_PEERS=1 the tools are fetched first and a skip is a failure.
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { parseArgs } from 'node:util'
 import { missingTool } from '../test/rig/peers.mjs'
-import { prepare, root } from './prepare.mjs'
+import { compile, prepare, root } from './prepare.mjs'
 import { runJobs } from './test-jobs.mjs'
-import { batchOf, downloadsPackages, isBackground, loadOf, testFiles, tiers, tiersOf } from './test-tiers.mjs'
+import { isBatch, jobsFor, shardsOf, zooKeeperJobsFor } from './test-plan.mjs'
+import { sourcePath, testFiles, tiers } from './test-tiers.mjs'
 
-const args = process.argv.slice(2)
-const namedTier = args.findLast((arg) => arg.startsWith('--tier='))?.slice('--tier='.length)
-const tier = namedTier ?? 'quick'
-const words = args.filter((arg) => !arg.startsWith('--tier=') && arg !== '--list')
-if (!Object.hasOwn(tiers, tier)) {
-  process.stderr.write(`Unknown tier ${tier}. The tiers are ${Object.keys(tiers).join(', ')}.\n`)
-  process.exit(64)
+function parseCommandLine() {
+  try {
+    const options = { tier: { type: 'string' }, name: { type: 'string' }, shard: { type: 'string' }, list: { type: 'boolean' } }
+    const { values, positionals } = parseArgs({ options, allowPositionals: true })
+    if (!Object.hasOwn(tiers, values.tier ?? 'quick'))
+      throw new Error(`Unknown tier ${values.tier}. The tiers are ${Object.keys(tiers).join(', ')}.`)
+    const [, index, count] = (/^(\d+)\/(\d{1,3})$/.exec(values.shard ?? '1/1') ?? []).map(Number)
+    if (!(index >= 1 && index <= count)) throw new Error('--shard takes I/N with 1 ≤ I ≤ N < 1000, such as 2/4.')
+    const namePattern = values.name === undefined ? undefined : new RegExp(values.name, 'i')
+    return { words: positionals, namedTier: values.tier, namePattern, shard: { index, count }, listsOnly: values.list }
+  } catch (error) {
+    process.stderr.write(`${error.message}\n`)
+    return process.exit(64)
+  }
 }
-const isWholeTier = words.length === 0
+
+const { words, namedTier, namePattern, shard, listsOnly } = parseCommandLine()
+const tier = namedTier ?? 'quick'
+const isWholeTier = words.length === 0 && namePattern === undefined
 const skipsFail = process.env.ODRADEK_REQUIRE_PEERS === '1'
 const fetchRetryDelaysMs = [5_000, 20_000]
 const slowestFilesListed = 20
 
 /** @type {import('./test-jobs.mjs').Outcome[]} */
 const outcomes = []
-const sourceOf = (file) => file.replace(/^dist\/(.*)\.js$/, 'src/$1.ts')
 
-/** The files to run, and the files to run over a ZooKeeper ensemble. */
-function selectFiles() {
-  const matching = testFiles().filter((file) => isWholeTier || words.some((word) => file.includes(word) || sourceOf(file).includes(word)))
-  const inTiers = (names) => ({
-    files: matching.filter((file) => tiersOf(file).some((name) => names.includes(name))),
-    zooKeeperFiles: matching.filter((file) => names.some((name) => tiers[name].overZooKeeper?.test(file))),
-  })
-  const inTier = inTiers([tier])
-  return isWholeTier || (namedTier !== undefined && inTier.files.length > 0) ? inTier : inTiers(Object.keys(tiers))
+/** @param {import('./test-tiers.mjs').TestFile[]} files */
+function selectJobs(files) {
+  const staysInTier = words.length === 0 || (namedTier !== undefined && files.some((file) => file.tiers.includes(tier)))
+  const isSelected = (name) => !staysInTier || name === tier
+  const jobs = jobsFor(files.filter((file) => file.tiers.some(isSelected)))
+  if (process.env.ODRADEK_QUORUM !== 'zookeeper')
+    jobs.push(...zooKeeperJobsFor(files.filter((file) => file.zooKeeperTiers.some(isSelected))))
+  if (isWholeTier && tier === 'integration')
+    jobs.push({ name: 'npm run check', args: ['scripts/check.mjs', '--prepared'], load: 1, seconds: 90, isBackground: true })
+  return shardsOf(jobs, shard.count)[shard.index - 1]
 }
 
-/** @param {string[]} files @returns {import('./test-jobs.mjs').Job[]} */
-function jobsFor(files) {
-  const jobs = new Map()
-  for (const file of files) {
-    const batch = batchOf(file)
-    const name = batch ?? file
-    // Every Node process parses the extra certificates when it starts.
-    const env = downloadsPackages(file) ? {} : { NODE_EXTRA_CA_CERTS: undefined }
-    const args = batch === undefined ? [] : ['scripts/test-batch.mjs']
-    if (!jobs.has(name)) jobs.set(name, { name, args, env, load: loadOf(file), isBackground: isBackground(file) })
-    jobs.get(name).args.push(file)
-  }
-  return [...jobs.values()]
+/** Records the job as skipped if it needs an ensemble and ZooKeeper is not installed. */
+function maybeSkip(job) {
+  const reason = job.env?.ODRADEK_QUORUM === 'zookeeper' ? missingTool('zookeeper') : undefined
+  if (reason !== undefined) outcomes.push({ name: reason, file: job.name, result: 'skipped' })
+  return reason !== undefined
 }
 
-function zooKeeperJobsFor(files) {
-  if (process.env.ODRADEK_QUORUM === 'zookeeper' || files.length === 0) return []
-  const reason = missingTool('zookeeper')
-  if (reason !== undefined) {
-    outcomes.push(...files.map((file) => ({ name: `over ZooKeeper: ${reason}`, file, result: 'skipped' })))
-    return []
-  }
-  return jobsFor(files).map((job) => ({
-    ...job,
-    name: `${job.name} over ZooKeeper`,
-    load: 1,
-    env: { ...job.env, ODRADEK_QUORUM: 'zookeeper' },
-  }))
+/** Source maps slow the start of a process down, so a whole tier loads them only for unit tests. */
+function nodeFlagsOf(job) {
+  const flags = !isWholeTier || job.args.at(-1).startsWith('dist/') ? ['--enable-source-maps'] : []
+  return namePattern === undefined ? flags : [...flags, `--test-name-pattern=${namePattern}`]
 }
 
 function succeeds(script, ...args) {
@@ -85,8 +82,6 @@ async function fetchPeers() {
   process.stdout.write('\nSome clients or tools could not be fetched. The tests that need them will fail.\n')
 }
 
-const isBatch = (job) => job.args[0] === 'scripts/test-batch.mjs'
-
 /** Leaves out background jobs, whose durations are mostly time spent waiting for the CPU. */
 function slowestFiles(results) {
   const msByFile = new Map()
@@ -95,7 +90,7 @@ function slowestFiles(results) {
     else msByFile.set(result.job.name, result.ms)
   }
   const slowest = [...msByFile].sort(([, a], [, b]) => b - a).slice(0, slowestFilesListed)
-  return slowest.map(([file, ms]) => `${(ms / 1000).toFixed(1).padStart(6)} s  ${sourceOf(file)}`)
+  return slowest.map(([file, ms]) => `${(ms / 1000).toFixed(1).padStart(6)} s  ${sourcePath(file)}`)
 }
 
 function list(title, lines) {
@@ -106,7 +101,7 @@ function list(title, lines) {
 function summarize() {
   const counted = outcomes.filter((it) => !it.isSuite || it.result === 'skipped')
   const [passed, failed, skipped] = ['passed', 'failed', 'skipped'].map((result) =>
-    counted.filter((it) => it.result === result).map(({ name, file }) => `${name} (${sourceOf(file)})`),
+    counted.filter((it) => it.result === result).map(({ name, file }) => `${name} (${sourcePath(file)})`),
   )
   list('Skipped', skipped)
   list('Failed', failed)
@@ -114,26 +109,26 @@ function summarize() {
   if (hasFatalSkips)
     process.stdout.write('\nSkips count as failures (ODRADEK_REQUIRE_PEERS=1). Install the missing tools; see test/README.md.\n')
   process.stdout.write(`\n${passed.length} passed, ${failed.length} failed, ${skipped.length} skipped\n`)
-  if (counted.length === 0) process.stdout.write('No test file matches.\n')
+  if (counted.length === 0) process.stdout.write('No test matches.\n')
   return passed.length > 0 && failed.length === 0 && !hasFatalSkips
 }
 
-async function runTests({ files, zooKeeperFiles }) {
+async function runTests(jobs) {
+  // Unit tests that share a process need neither types nor bundles, which take most of the time after an edit.
+  if (!isWholeTier && jobs.every(isBatch)) compile()
+  else prepare()
   process.env.ODRADEK_TIER = tier
-  for (const [name, value] of Object.entries(tiers[tier].env)) process.env[name] ??= value
+  for (const [name, value] of Object.entries(tiers[tier])) process.env[name] ??= value
   // test/rig/peers.mjs then fails any test that asks for a tool, so this tier is the same on every machine.
   if (isWholeTier && tier === 'quick') process.env.ODRADEK_NODE_ONLY = '1'
   else if (isWholeTier && skipsFail) await fetchPeers()
 
-  const jobs = [...jobsFor(files), ...zooKeeperJobsFor(zooKeeperFiles)]
-  if (isWholeTier && tier === 'integration')
-    jobs.unshift({ name: 'npm run check', args: ['scripts/check.mjs', '--prepared'], load: 1, isBackground: true })
-  process.stdout.write(`Running ${files.length} test files in ${jobs.length} processes …\n`)
+  process.stdout.write(`Running tests in ${jobs.length} ${jobs.length === 1 ? 'process' : 'processes'} …\n`)
   // An exit stops the running jobs.
   for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1))
-  const results = await runJobs(jobs)
+  const results = await runJobs(jobs.filter((job) => !maybeSkip(job)).map((job) => ({ ...job, nodeFlags: nodeFlagsOf(job) })))
   for (const { job, outcomes: ofJob } of results) outcomes.push(...(isBatch(job) ? ofJob : ofJob.map((it) => ({ ...it, file: job.name }))))
-  if (isWholeTier && tier === 'full') {
+  if (isWholeTier && tier === 'full' && shard.index === 1) {
     const file = 'scripts/sabotage.mjs'
     outcomes.push({ name: 'all mutants are killed', file, result: succeeds(file) ? 'passed' : 'failed' })
   }
@@ -141,7 +136,9 @@ async function runTests({ files, zooKeeperFiles }) {
   process.exitCode = summarize() ? 0 : 1
 }
 
-prepare()
-const selection = selectFiles()
-if (args.includes('--list')) for (const file of selection.files) console.log(`${sourceOf(file)} (${tiersOf(file).join(', ')})`)
-else await runTests(selection)
+const files = testFiles(words)
+const jobs = selectJobs(files)
+if (listsOnly) {
+  const selected = new Set(jobs.flatMap((job) => job.args.map(sourcePath)))
+  for (const file of files) if (selected.has(file.path)) console.log(`${file.path} (${file.tiers.join(', ')})`)
+} else await runTests(jobs)

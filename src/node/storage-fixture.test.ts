@@ -1,3 +1,4 @@
+// @needs own-process
 // Configurations for the tests of `odradek storage`. The log directories are /a and /b.
 import assert from 'node:assert/strict'
 import { parseServerConfig } from '../config/parse-server-config.ts'

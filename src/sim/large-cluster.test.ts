@@ -1,3 +1,5 @@
+// @tier full
+// @needs only-cpu
 // One simulated cluster of 30 brokers, three of which are also controllers. It prints the metadata figures that sizing relies on.
 // Simulated time counts timeouts and network round trips of 2 ms, but no CPU time and no disk latency.
 import assert from 'node:assert/strict'

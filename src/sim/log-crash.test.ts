@@ -1,3 +1,5 @@
+// @tier integration
+// @needs only-cpu
 import { test } from 'node:test'
 import { simulateLogCrash } from './log-crash.ts'
 

@@ -1,3 +1,5 @@
+// @tier integration
+// @needs only-cpu
 import { test } from 'node:test'
 import { simulateQuorumPowerLoss } from './quorum-power-loss.ts'
 

@@ -1,3 +1,4 @@
+// @tier integration
 // `connectAdmin()`, against a secured cluster of three brokers.
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'

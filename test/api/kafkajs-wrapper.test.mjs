@@ -1,3 +1,4 @@
+// @tier integration
 // Tests `odradek/kafkajs` with the real client. A scenario that runs with both producers also shows the plain client's fault.
 import assert from 'node:assert/strict'
 import { after, afterEach, before, beforeEach, test } from 'node:test'

@@ -1,3 +1,4 @@
+// @tier integration
 // `startNode()`, with real processes.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'

@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 10
 // The cluster commands with TLS, SASL and ACLs, and their messages when a connection or a broker fails.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'

@@ -1,3 +1,4 @@
+// @tier integration
 // The topic, config, acl and user commands against a cluster of processes. It also runs with CLUSTER=kafka.
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'

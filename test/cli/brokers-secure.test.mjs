@@ -1,3 +1,4 @@
+// @tier full
 // `odradek server --brokers N` with SASL_SSL on every listener and an authorizer: two hosts of two brokers each, on loopback.
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'

@@ -1,3 +1,6 @@
+// @tier integration
+// @alone keeps both cores busy
+// @seconds 10
 // `odradek server --brokers N` with real processes: two hosts of two brokers each, on loopback.
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'

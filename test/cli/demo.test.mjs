@@ -1,3 +1,4 @@
+// @tier full
 // `npm run demo` verifies its own result and leaves no process behind.
 import assert from 'node:assert/strict'
 import { join } from 'node:path'

@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 40
 // `odradek dev` without a terminal, and its start-up errors.
 import assert from 'node:assert/strict'
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'

@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 25
 // `odradek dev --secure`: the printed commands and the written client files work.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'

@@ -1,3 +1,6 @@
+// @tier integration
+// @alone expects no leader change but its own
+// @seconds 15
 // `odradek dev` in a terminal: its output and its keyboard commands.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 15
 // `produce` and `consume` under failovers, lost responses, slow readers and cancellation.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'

@@ -1,3 +1,4 @@
+// @tier integration
 // `produce`, `consume` and `group` against three brokers, checked with kafkajs. CLUSTER=kafka runs it against Apache Kafka.
 import assert from 'node:assert/strict'
 import { PassThrough } from 'node:stream'

@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 10
 // `odradek restore` from a directory into a cluster with an authorizer.
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'

@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 20
 // Signals, closed terminals and npx, for `odradek server` and `odradek dev` as real processes.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'

@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 10
 // Compares the tables in src/config with the definitions in Kafka's jars: names, types, defaults, update modes, synonyms, and the
 // validation of sample values. Needs Java and Kafka's jars (KAFKA_JARS, or those that scripts/peers.mjs fetches).
 import assert from 'node:assert/strict'

@@ -1,3 +1,4 @@
+// @tier integration
 // `odradek doctor` against one node that has a listener for each security protocol, and two with wrong advertised addresses.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'

@@ -1,3 +1,4 @@
+// @tier integration
 // A node that is configured by environment variables and config providers, as in a container.
 import assert from 'node:assert/strict'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'

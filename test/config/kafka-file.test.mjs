@@ -1,3 +1,4 @@
+// @tier integration
 // A file with the leftovers of a long-lived Kafka deployment formats, starts and serves a stock client.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'

@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 20
 // Reads key stores and trust stores as keytool and openssl write them, and compares principal names with Java's.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'

@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 20
 // `odradek migrate check` against one real Kafka node with SASL_SSL and an authorizer.
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'

@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 15
 // Kafka 4's quickstart: the settings of its config/server.properties, and its commands with `odradek` in place of the scripts.
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'

@@ -1,3 +1,4 @@
+// @tier integration
 // A node with a SASL listener that is configured as in a container: variables, a JAAS file and a config provider.
 import assert from 'node:assert/strict'
 import { pbkdf2Sync } from 'node:crypto'

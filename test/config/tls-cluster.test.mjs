@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 20
 // A controller and two brokers that use mutual TLS everywhere: start-up errors, wrong protocols, and a change of CA without a restart.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'

@@ -1,3 +1,4 @@
+// @tier integration
 // Compares partition changes with Kafka's PartitionChangeBuilder on random input: all election types, ISR shrinks and expansions, and
 // unclean restarts, with and without ELR. It omits the cases where the controller deliberately differs: automatic election of the last
 // known leader, partitions with one replica, reassignments, and the members of the last known ELR besides the last leader.

@@ -1,3 +1,4 @@
+// @tier full
 // Compacts the same log with Apache Kafka and with Odradek, and compares the records. Odradek's result must also pass Kafka's
 // DumpLogSegments. Odradek writes the partition (several codecs, idempotent producers, committed and aborted transactions), and the test
 // copies it into a Kafka broker's log directory. Both sides clean it once, and again after each of several more batches, so that tombstones

@@ -1,3 +1,4 @@
+// @tier full
 // A few rounds of file corruption. `node test/log/rot.mjs` runs thousands of corruptions.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

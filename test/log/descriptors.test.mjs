@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 15
 // Real nodes with a low file descriptor limit: idle connections, more partitions than descriptors, and a limit that drops while they run.
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'

@@ -1,3 +1,5 @@
+// @tier integration, full
+// @seconds 15
 // Applies the same random sequence of operations to Apache Kafka and to Odradek: produce, DeleteRecords, retention by time and size, rolls,
 // compaction and configuration changes. Responses, log start and end offsets, and records must match. Needs Java and Kafka's jars.
 //   node test/log/differential.test.mjs --seeds 200 [--from 1]     more sequences

@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 20
 // Directories that one program formats and the other starts on. Needs Java and Kafka's jars.
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'

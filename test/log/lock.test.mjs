@@ -1,3 +1,4 @@
+// @tier integration
 // The directory lock between pid namespaces, as between containers, and on a full disk. Needs Linux user namespaces.
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'

@@ -1,3 +1,4 @@
+// @tier integration
 // One of a running node's two log directories disappears, as after a pulled disk or an unmount.
 import assert from 'node:assert/strict'
 import { existsSync, renameSync } from 'node:fs'

@@ -1,3 +1,6 @@
+// @tier integration
+// @alone keeps both cores busy
+// @seconds 25
 // Moves replicas between the log directories of a broker under verifying producers. If Java is installed, it also uses Kafka's tools.
 import assert from 'node:assert/strict'
 import { existsSync, readdirSync, writeFileSync } from 'node:fs'

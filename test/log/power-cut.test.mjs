@@ -1,3 +1,4 @@
+// @tier full
 // A few power cuts. power-cut.mjs runs longer campaigns.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

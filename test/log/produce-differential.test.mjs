@@ -1,3 +1,5 @@
+// @tier integration, full
+// @seconds 10
 // Sends the same generated Produce requests to Apache Kafka and to Odradek, and compares responses and stored batches. Needs Kafka's jars and Java.
 //   node test/log/produce-differential.test.mjs --seeds 200 [--from 1]     more topics
 import assert from 'node:assert/strict'

@@ -1,3 +1,4 @@
+// @tier integration
 // Compares the encoding of every message version with Kafka's generated classes, in both directions. Kafka must encode the same JSON to the
 // same bytes, and must decode and re-encode Odradek's bytes unchanged. Messages are random; WIRE_SEED=n selects another seed.
 // Also compares the error table.

@@ -1,3 +1,4 @@
+// @tier integration
 // Compares every schema with the message definition in Kafka's jars: fields, order, types, versions, nullability, defaults and tags. Also
 // compares the keys, listeners and versions in the API table.
 import assert from 'node:assert/strict'

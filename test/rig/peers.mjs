@@ -366,7 +366,7 @@ export const missingTool = (tool) => missing[tool]()
  */
 export function without(...tools) {
   if (process.env.ODRADEK_NODE_ONLY === '1')
-    throw new Error(`This test needs ${tools.join(', ')}, but npm test needs only Node. Move it to another tier in scripts/test-tiers.mjs.`)
+    throw new Error(`This test needs ${tools.join(', ')}, but npm test needs only Node. Start its file with // @tier integration.`)
   const reasons = tools.map((tool) => missing[tool]()).filter((reason) => reason !== undefined)
   if (reasons.length === 0) return false
   if (process.env.ODRADEK_REQUIRE_PEERS === '1') throw new Error(`ODRADEK_REQUIRE_PEERS=1, but this test ${reasons.join('; ')}`)

@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 20
 // produce, waitForRecords, waitForAssignment, clearTopic, and the options port and console.
 import assert from 'node:assert/strict'
 import { after, afterEach, before, test } from 'node:test'

@@ -1,3 +1,4 @@
+// @seconds 10
 // Starting, stopping and failing. Each test has its own cluster.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'

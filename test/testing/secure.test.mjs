@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 20
 // `startCluster({ secure: true })`, as users of kafkajs and @platformatic/kafka see it.
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'

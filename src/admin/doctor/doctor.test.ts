@@ -1,3 +1,4 @@
+// @needs own-process
 import assert from 'node:assert/strict'
 import { before, test } from 'node:test'
 import { type Network, NetworkError } from '../../base/ports.ts'

@@ -1,3 +1,5 @@
+// @tier integration
+// @needs only-cpu
 import assert from 'node:assert/strict'
 import { test, type TestContext } from 'node:test'
 import { setImmediate } from 'node:timers/promises'

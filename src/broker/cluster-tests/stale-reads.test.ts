@@ -1,3 +1,5 @@
+// @tier integration
+// @needs only-cpu
 // A reader that misses a leader change must not return old offsets, or skip the new leader's records.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

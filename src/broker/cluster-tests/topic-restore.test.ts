@@ -1,3 +1,5 @@
+// @tier integration
+// @needs only-cpu
 import assert from 'node:assert/strict'
 import { test, type TestContext } from 'node:test'
 import { alterDeletedReplicas, listDeletedTopics, purgeDeletedTopic } from '../../admin/restore/deleted-topics.ts'

@@ -1,3 +1,5 @@
+// @tier integration
+// @needs only-cpu
 import assert from 'node:assert/strict'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'

@@ -1,3 +1,5 @@
+// @tier full
+// @needs only-cpu
 import assert from 'node:assert/strict'
 import { after, describe, test } from 'node:test'
 import { DiskError } from '../../base/ports.ts'

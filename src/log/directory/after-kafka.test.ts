@@ -1,3 +1,4 @@
+// @needs own-process
 import assert from 'node:assert/strict'
 import { describe, mock, test } from 'node:test'
 import { buildTestBatch, silentLog } from '../../sim/log-world.ts'

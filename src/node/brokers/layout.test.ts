@@ -1,3 +1,4 @@
+// @needs own-process
 import assert from 'node:assert/strict'
 import { normalize } from 'node:path'
 import { test } from 'node:test'

@@ -1,3 +1,4 @@
+// @needs own-process
 import assert from 'node:assert/strict'
 import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'

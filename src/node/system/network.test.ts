@@ -1,3 +1,4 @@
+// @needs own-process
 import assert from 'node:assert/strict'
 import { createHash, randomBytes, randomFillSync } from 'node:crypto'
 import dns from 'node:dns'

@@ -1,3 +1,4 @@
+// @needs own-process
 import { syncBuiltinESMExports } from 'node:module'
 import type { TestContext } from 'node:test'
 

@@ -1,3 +1,4 @@
+// @needs own-process
 import assert from 'node:assert/strict'
 import childProcess from 'node:child_process'
 import fs from 'node:fs'

@@ -1,3 +1,4 @@
+// @needs own-process
 import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
 import { Timers } from './timers.ts'

@@ -1,3 +1,4 @@
+// @needs own-process
 import assert from 'node:assert/strict'
 import type { TlsSettings } from '../../base/tls-settings.ts'
 import { tlsSettingsOf } from '../../config/tls-configs.ts'

@@ -1,3 +1,4 @@
+// @needs own-process
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ClusterEvents } from '../index.ts'

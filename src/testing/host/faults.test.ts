@@ -1,3 +1,5 @@
+// @tier integration
+// @needs own-process
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { connect, createServer } from 'node:net'

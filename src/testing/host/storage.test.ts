@@ -1,3 +1,5 @@
+// @tier integration
+// @needs own-process
 import assert from 'node:assert/strict'
 import fs, { existsSync, mkdtempSync, readdirSync, readlinkSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

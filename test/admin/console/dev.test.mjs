@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 30
 // The console's node buttons and demo load, on a real `odradek dev`.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'

@@ -1,3 +1,4 @@
+// @tier integration
 // The built files of the console, as the package ships them.
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'

@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 30
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import kafkajs from 'kafkajs'

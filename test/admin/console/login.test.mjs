@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 60
 // The console of a secured cluster: logins, and the views for users, ACLs and broker settings.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'

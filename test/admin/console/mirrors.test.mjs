@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 20
 // A link as the console, `odradek health` and the metrics show it.
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'

@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 20
 // The overview and the layout, from a healthy cluster through a failover and a lost quorum to a lost connection.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'

@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 20
 // A schema registry in the commands, the HTTP API and the console. Each test continues with the records of the previous ones.
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'

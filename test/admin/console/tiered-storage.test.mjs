@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 15
 // A tiered topic as the console, `topic describe`, `health` and the metrics show it.
 import assert from 'node:assert/strict'
 import { mkdirSync, readFileSync, renameSync } from 'node:fs'

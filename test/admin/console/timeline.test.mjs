@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 15
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { after, test } from 'node:test'

@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 20
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { apiOf } from '../../rig/api.mjs'

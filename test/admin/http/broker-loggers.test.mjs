@@ -1,3 +1,4 @@
+// @tier integration
 // Log levels, changed with Kafka's own kafka-configs.
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'

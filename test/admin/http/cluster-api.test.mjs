@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 15
 // The overview, the event stream and the console's files, on a cluster that loses first one node and then its quorum.
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'

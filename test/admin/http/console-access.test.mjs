@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 25
 // Who may use the console's API on a secured cluster, and as which user. The tables cover every declared route.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'

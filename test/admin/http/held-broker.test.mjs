@@ -1,3 +1,4 @@
+// @tier integration
 // A broker that starts on restored metadata, as Kubernetes and an operator see it over HTTP.
 import assert from 'node:assert/strict'
 import { cpSync, readFileSync, rmSync } from 'node:fs'

@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 25
 // The maintenance routes. The tests are the steps of one scenario, and share a cluster.
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'

@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 10
 // The record routes of the HTTP API, against one broker.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'

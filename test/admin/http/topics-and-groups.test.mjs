@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 10
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { after, before, test } from 'node:test'

@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 15
 // A controller and two brokers with TLS, whose certificates near their expiry while they run.
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'

@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 25
 // A real Prometheus scrapes a live cluster with the files in deploy/prometheus, and evaluates the rules and the dashboard's queries.
 import assert from 'node:assert/strict'
 import { execFile, spawnSync } from 'node:child_process'

@@ -1,3 +1,6 @@
+// @tier integration
+// @alone kafkajs must outlast each outage with its default retries
+// @seconds 35
 // The unmodified kafkajs producer never resolves a send() with records missing after a leader has moved.
 import assert from 'node:assert/strict'
 import { connect } from 'node:net'

@@ -1,3 +1,6 @@
+// @tier integration
+// @alone limits an outage
+// @seconds 80
 // The short form of `npm run clients`: the clients that must survive, with one fault that moves coordinators and one that does not.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,3 +1,4 @@
+// @tier integration
 // A real node with an injected bug in retention: the node keeps serving, and the test rig still reports the bug.
 import assert from 'node:assert/strict'
 import { join } from 'node:path'

@@ -1,3 +1,6 @@
+// @tier integration
+// @alone limits an outage
+// @seconds 30
 // Failover on real processes under a stock Java producer (acks=all). Whichever node is killed, paused or restarted, every acknowledged
 // record must be read back once and in order, and the producer may stall only briefly. This file runs one round of each case; `node
 // test/broker/failover/measure.mjs` measures many.

@@ -1,3 +1,6 @@
+// @tier integration
+// @alone limits an outage
+// @seconds 10
 // Real nodes whose main thread hangs while the process lives (decision 0073).
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'

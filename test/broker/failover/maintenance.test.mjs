@@ -1,3 +1,6 @@
+// @tier integration
+// @alone kafkajs must outlast each step with its default retries
+// @seconds 20
 // Maintenance with the CLI alone, while kafkajs produces. The tests are the steps of one scenario, and share a cluster.
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'

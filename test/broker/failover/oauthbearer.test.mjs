@@ -1,3 +1,4 @@
+// @tier full
 // Brokers, controllers and a Java client all log in with OAUTHBEARER, with tokens that expire during the test.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,3 +1,5 @@
+// @tier full
+// @zookeeper full
 // Automatic replica repair on real processes, under a stock Java producer.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

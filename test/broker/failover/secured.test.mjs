@@ -1,3 +1,4 @@
+// @tier full
 // Failover with SASL_SSL on every listener, an authorizer, and sessions so short that every connection re-authenticates throughout.
 // ODRADEK_SECURITY=sasl_ssl runs all cases of failover.test.mjs on a secured cluster.
 import assert from 'node:assert/strict'

@@ -1,3 +1,6 @@
+// @tier integration
+// @alone limits an outage
+// @seconds 35
 // Stock clients at their default settings leave a broker that they can reach but its peers cannot. Skipped unless run as root.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

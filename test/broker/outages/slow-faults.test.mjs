@@ -1,3 +1,6 @@
+// @tier integration
+// @alone brokers compare their latencies
+// @seconds 40
 // Slow disks and links on real processes. The test asserts states; `npm run outages` measures the times. Skipped unless run as root.
 import assert from 'node:assert/strict'
 import { join } from 'node:path'

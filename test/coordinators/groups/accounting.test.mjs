@@ -1,3 +1,4 @@
+// @tier full
 // A producer runs while members consume and commit. Other members join, leave, are killed and are paused beyond their session, and the
 // coordinator is killed. Every record must be delivered at least once and in order, no partition may have two owners at once, and no
 // committed offset may be lost or move back. Covers both protocols; each member is an unmodified Java consumer in its own process.

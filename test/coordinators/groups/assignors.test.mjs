@@ -1,3 +1,4 @@
+// @tier full
 // Compares the consumer protocol's assignors with Kafka's on random groups. `range` must give the same assignment. `uniform` must be as
 // balanced as Kafka's and move no more partitions. Each group is assigned, changed and assigned again, each side starting from its own
 // first result.

@@ -1,3 +1,4 @@
+// @zookeeper full
 // Sends the same sequences of raw requests to Apache Kafka and to Odradek, and expects the same responses. Kafka's responses are stored in
 // kafka-answers.json, so the test needs no Kafka. To record them:
 //   CLUSTER=kafka node test/coordinators/groups/differential.test.mjs --record

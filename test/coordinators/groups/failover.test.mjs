@@ -1,3 +1,6 @@
+// @tier integration
+// @alone limits an outage
+// @seconds 45
 // Kills or pauses the coordinator while members commit continuously. Commits must resume quickly, members must keep their partitions, and
 // no acknowledged commit may be lost. This runs a few rounds; `node test/coordinators/groups/measure.mjs` measures many.
 import assert from 'node:assert/strict'

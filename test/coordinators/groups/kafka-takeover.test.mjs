@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 30
 // Kafka, with its default feature levels, runs live groups of all four types. Odradek takes over its data directory, and then Kafka does
 // again. No member joins a second time: the new coordinator must accept the id and epoch that it has. Needs Java and Kafka's jars.
 import assert from 'node:assert/strict'

@@ -1,3 +1,6 @@
+// @tier integration
+// @alone limits an outage
+// @seconds 10
 // kafkajs consumers follow their group's coordinator to another broker. Without help they crash, and wait for their old sessions to expire.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

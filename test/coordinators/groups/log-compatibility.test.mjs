@@ -1,3 +1,4 @@
+// @tier full
 // Copies a __consumer_offsets partition from Apache Kafka to Odradek and the other way round. The new coordinator must describe every group
 // as the old one did. Kafka's dump-log must also read our partition. Needs Java and Kafka's jars.
 import assert from 'node:assert/strict'

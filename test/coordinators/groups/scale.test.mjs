@@ -1,3 +1,4 @@
+// @tier full
 // Rebalances 100 members and runs 200 groups side by side. Durations are reported but not checked, because that needs an idle machine.
 // `node test/coordinators/groups/scale.mjs` measures larger sizes.
 import { after, before, describe, test } from 'node:test'

@@ -1,3 +1,4 @@
+// @tier integration
 // Compares the responses to raw share-group requests with recorded ones from Apache Kafka. To record them:
 //   CLUSTER=kafka node test/coordinators/share/differential.test.mjs --record
 import { join } from 'node:path'

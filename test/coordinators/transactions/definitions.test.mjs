@@ -1,3 +1,4 @@
+// @tier integration
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { jarsDirectory, kafkaVersion, without } from '../../rig/peers.mjs'

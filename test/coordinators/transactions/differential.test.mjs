@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 15
 // Sends the same sequences of raw requests to Apache Kafka and to Odradek at each transaction.version, and expects the same responses,
 // markers and records in __transaction_state. Kafka's are stored in kafka-responses.txt, so the test needs no Kafka. To record them:
 //   CLUSTER=kafka node test/coordinators/transactions/differential.test.mjs --record

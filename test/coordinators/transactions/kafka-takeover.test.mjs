@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 35
 // Data directories with committed, aborted and open transactions move from Kafka to Odradek and back, at transaction.version 2. Kafka's
 // Java consumer reads them with read_committed. Producers send raw requests, so that their transactions stay open across restarts.
 // Needs Java and Kafka's jars.

@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 20
 // librdkafka commits offsets in a transaction after the group's coordinator has stopped. Without help it waits for the stopped broker.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,3 +1,4 @@
+// @tier full
 // Runs the sequences of the differential test against Apache Kafka. Needs Java and Kafka's jars.
 import { describe } from 'node:test'
 import { without } from '../../rig/peers.mjs'

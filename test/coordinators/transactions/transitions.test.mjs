@@ -1,3 +1,4 @@
+// @tier integration
 // Compares the transaction state machine with Kafka's TransactionCoordinator class for every combination of stored state, feature level and
 // request, including exhausted epochs. The responses, the markers and the bytes of the written records must be equal.
 import assert from 'node:assert/strict'

@@ -1,3 +1,4 @@
+// @tier full
 // The largest allowed CreateTopics request, on three combined nodes. The work must not stall the quorum or the broker heartbeats.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,3 +1,4 @@
+// @tier integration
 // Kafka's DumpLogSegments, with its metadata decoder, reads the metadata log, indexes and snapshots that an Odradek controller writes.
 // Needs Java and Kafka's jars.
 import assert from 'node:assert/strict'

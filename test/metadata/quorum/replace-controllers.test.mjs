@@ -1,3 +1,6 @@
+// @tier integration
+// @alone keeps both cores busy
+// @seconds 15
 // Replaces each of three controllers with Kafka's own kafka-metadata-quorum, while a stock producer writes. Needs Java.
 import assert from 'node:assert/strict'
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'

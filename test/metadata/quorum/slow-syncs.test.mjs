@@ -1,3 +1,5 @@
+// @tier integration
+// @alone forbids elections and fencing
 // An fsync can take seconds on a disk with gigabytes of dirty data. That must not cause an election or fence a broker.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,3 +1,4 @@
+// @tier full
 // The kernel may block a broker's append for longer than the session timeout. Under load, the broker is fenced only if the stall persists
 // (decision 0027).
 import assert from 'node:assert/strict'

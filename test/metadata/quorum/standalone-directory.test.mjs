@@ -1,3 +1,4 @@
+// @tier full
 // Odradek and Apache Kafka take turns on a directory that was formatted with `--standalone`. Needs Java and Kafka's jars.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,3 +1,4 @@
+// @tier full
 // The TCP link between the client and a real ensemble silently drops all traffic. The client must detect that before its session expires.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'

@@ -1,3 +1,4 @@
+// @tier integration
 // `odradek server --brokers N` in ZooKeeper mode, where every broker can become the controller.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 35
 // Runs the ZooKeeper client's conformance scenarios against a real ensemble. The unit tests run the same scenarios against the model.
 import { after, before, describe, test } from 'node:test'
 import { join } from 'node:path'

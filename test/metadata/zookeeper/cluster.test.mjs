@@ -1,3 +1,5 @@
+// @tier integration
+// @alone limits an outage
 // A cluster of real processes in ZooKeeper mode, on a real ensemble. Checks the content of the znodes and controller failover.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'

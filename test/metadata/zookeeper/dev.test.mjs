@@ -1,3 +1,4 @@
+// @tier full
 // `odradek dev` in ZooKeeper mode, with a managed ensemble and with an existing one. Startup errors must name a cause and a remedy.
 import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'

@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 15
 // Compares the simulation's ZooKeeper model with a real ensemble. The same requests from two clients, many of them invalid, must produce
 // the same responses and watch events.
 import assert from 'node:assert/strict'

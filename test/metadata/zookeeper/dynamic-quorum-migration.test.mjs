@@ -1,3 +1,4 @@
+// @tier full
 // `odradek migrate` takes a dynamic quorum to ZooKeeper, and refuses to create one. Needs ZooKeeper.
 import assert from 'node:assert/strict'
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'

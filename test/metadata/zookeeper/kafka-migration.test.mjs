@@ -1,3 +1,4 @@
+// @tier full
 // Migrates an Apache Kafka 3.9 cluster in ZooKeeper mode to Odradek with KRaft, in the same log directories and under a running producer.
 import assert from 'node:assert/strict'
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'

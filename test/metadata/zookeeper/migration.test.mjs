@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 35
 // Migrates a cluster from ZooKeeper mode to KRaft and back under a stock producer. No acknowledged record may be lost, and clients must see
 // the same state afterwards. An interrupted migration must leave the cluster usable in its old mode, and must succeed when repeated.
 import assert from 'node:assert/strict'

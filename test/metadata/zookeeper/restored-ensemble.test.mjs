@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 15
 // A real ZooKeeper server returns from a backup that is older than the brokers' logs.
 import assert from 'node:assert/strict'
 import { cpSync, readdirSync, renameSync, rmSync } from 'node:fs'

@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 15
 // One node against a real ZooKeeper server with SASL DIGEST-MD5. The tests run in order, on the same data.
 import assert from 'node:assert/strict'
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'

@@ -1,3 +1,4 @@
+// @tier full
 // Nodes that authenticate each other with SCRAM start from `--add-scram` in both modes. ACLs, users and quotas survive crashes, controller
 // failovers and both directions of the migration.
 import assert from 'node:assert/strict'

@@ -1,3 +1,5 @@
+// @tier integration
+// @alone uses short ZooKeeper sessions
 // A node against single real ZooKeeper servers with other settings. These tests confirm the server behaviour that the model ensemble imitates;
 // src/metadata/zookeeper/quorum/server-settings.test.ts has the other cases.
 import assert from 'node:assert/strict'

@@ -1,3 +1,4 @@
+// @tier integration
 // Mutual TLS with a real ensemble, using generated certificates. Covers PEM and PKCS12 stores, and servers that must be rejected.
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'

@@ -1,3 +1,4 @@
+// @tier full
 // Several clients run a random workload on a real ensemble while their connections break and servers are killed or paused. The simulation's
 // checker verifies their history.
 import assert from 'node:assert/strict'

@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 10
 // Files written for Kafka in ZooKeeper mode start as they are: no controller listener and no format step.
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'

@@ -1,3 +1,4 @@
+// @tier full
 // A real node with a small heap and default limits survives floods of every kind of client state, and recovers from its logs.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

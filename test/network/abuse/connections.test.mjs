@@ -1,3 +1,6 @@
+// @tier integration
+// @alone limits the latency of a well-behaved client
+// @seconds 15
 // Bad input on a connection: garbage, wrong frame lengths, partial frames, unread responses, unsupported versions and many connections. The
 // broker must return the right error or close the connection, and keep serving a well-behaved client.
 import assert from 'node:assert/strict'

@@ -1,3 +1,5 @@
+// @tier integration
+// @alone keeps both cores busy
 // More requests arrive than the broker handles in one event-loop iteration, so it pauses and resumes connections that have buffered
 // requests.
 import assert from 'node:assert/strict'

@@ -1,3 +1,6 @@
+// @tier integration
+// @alone keeps both cores busy
+// @seconds 100
 // Real nodes stay below their memory limit under heavy load, and serve every client. Nothing enforces the limit: the test reads the peak.
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'

@@ -1,3 +1,5 @@
+// @tier integration
+// @alone keeps both cores busy
 // All connections of a broker share one receive buffer, and fragmented frames are assembled in reused buffers. Requests that arrive in
 // interleaved fragments of any size must not pick up bytes of another request, on any replica.
 import assert from 'node:assert/strict'

@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 35
 // Stock clients use one secured node with every kind of credentials that they support, right and wrong. The node logs at debug level, and
 // the last tests search its log and its responses for secrets. CLUSTER=kafka runs the same tests against Kafka.
 import assert from 'node:assert/strict'

@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 15
 // Sends every API to Apache Kafka and to Odradek under many sets of ACLs, and expects the same responses. Kafka's are stored in
 // kafka-responses.txt, so the test needs no Kafka. To record them:
 //   CLUSTER=kafka node test/network/security/differential.test.mjs --record

@@ -1,3 +1,4 @@
+// @tier integration
 // ACLs with CIDR hosts, as kafkajs sees them on the IPv4 and IPv6 loopback addresses.
 import assert from 'node:assert/strict'
 import { connect } from 'node:net'

@@ -1,3 +1,4 @@
+// @tier integration
 // The Kubernetes files on a real API server. The test takes the place of the scheduler and the kubelets.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 10
 // Starts the compose files' services and the StatefulSet's pods as processes, with their own commands, variables and probes.
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'

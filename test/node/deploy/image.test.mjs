@@ -1,3 +1,5 @@
+// @tier full
+// @needs npm-registry
 // Builds the real Dockerfile with buildah and runs the image in a chroot, on the host's network. No container registry is contacted: the base
 // is a minimal Debian with this machine's Node, and npm installs from its cache. ODRADEK_DEBIAN_MIRROR selects the mirror, and
 // ODRADEK_DEBIAN_ROOT a directory that debootstrap has filled.

@@ -1,3 +1,4 @@
+// @tier integration
 // Checks the deployment files without running them.
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'

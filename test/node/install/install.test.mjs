@@ -1,3 +1,6 @@
+// @tier integration, full
+// @needs npm-registry
+// @seconds 115
 // Installs the package as a user does, runs `npx odradek dev`, and uses the libraries under each test runner. project/ holds the
 // user's files. Needs git, and the npm registry or a filled npm cache.
 import assert from 'node:assert/strict'
@@ -83,15 +86,15 @@ async function joinAndKill(project, port) {
 /** Packs a checkout that is already built, and returns the tarball's path. @param {string} checkout */
 function pack(checkout) {
   const directory = temporaryDirectory('tarball')
-  assert.doesNotMatch(run(checkout, 'npm', 'pack', '--pack-destination', directory), /Installing packages|Compiling/)
+  assert.doesNotMatch(run(checkout, 'npm', 'pack', '--pack-destination', directory), /Installing packages|Checking types/)
   return join(directory, readdirSync(directory)[0])
 }
 
 if (runsAllVariants) {
   test('a clone compiles once, and only if it has the development packages', () => {
     const clone = freshClone()
-    assert.doesNotMatch(run(clone, 'npm', 'ci', '--omit=dev'), /Installing packages|Compiling/)
-    assert.deepEqual(run(clone, 'npm', 'ci').match(/Installing packages|Compiling …/g), ['Compiling …'])
+    assert.doesNotMatch(run(clone, 'npm', 'ci', '--omit=dev'), /Installing packages|Checking types/)
+    assert.deepEqual(run(clone, 'npm', 'ci').match(/Installing packages|Checking types …/g), ['Checking types …'])
     pack(clone)
   })
 

@@ -1,3 +1,4 @@
+// @tier integration
 // The S3 store against a real server.
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'

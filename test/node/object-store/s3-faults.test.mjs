@@ -1,3 +1,5 @@
+// @tier integration
+// @alone uses short timeouts
 // The S3 store and its credential sources against scripted servers. Every address is on the loopback.
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'

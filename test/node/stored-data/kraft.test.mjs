@@ -1,3 +1,4 @@
+// @seconds 15
 // This build starts on the data directory that a release has written, serves all of its content, and continues to write to it.
 import assert from 'node:assert/strict'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'

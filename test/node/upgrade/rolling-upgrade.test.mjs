@@ -1,3 +1,7 @@
+// @tier integration
+// @needs npm-registry
+// @alone keeps both cores busy
+// @seconds 85
 // A cluster of each release becomes a cluster of this build, one node at a time and under load.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

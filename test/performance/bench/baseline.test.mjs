@@ -1,3 +1,4 @@
+// @tier full
 import assert from 'node:assert/strict'
 import { existsSync, statSync } from 'node:fs'
 import { test } from 'node:test'

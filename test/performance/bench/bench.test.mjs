@@ -1,3 +1,4 @@
+// @tier full
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { generate } from '../../../bench/generator/generator.mjs'

@@ -1,3 +1,4 @@
+// @tier full
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,3 +1,6 @@
+// @tier integration, full
+// @alone keeps both cores busy
+// @seconds 40
 // Runs a few chaos scenarios; `npm run chaos` runs all of them. No acknowledged record may be lost, duplicated or reordered, committed
 // offsets must never go backwards, and the cluster must recover. Outages are only reported here: `npm run chaos` enforces their limits on
 // an idle machine.

@@ -1,3 +1,4 @@
+// @tier full
 // Checks that faults of virtual hosts affect real packets as specified. Skipped unless run as root.
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'

@@ -1,3 +1,5 @@
+// @tier integration
+// @alone measures the delays that the proxy adds
 // Tests the fault-injecting proxy between plain sockets.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'

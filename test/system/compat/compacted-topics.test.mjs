@@ -1,3 +1,6 @@
+// @tier integration
+// @needs little-cpu
+// @seconds 15
 // Every stock client reads a compacted topic to its end: from several start offsets, with its default fetch size and with the smallest.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'

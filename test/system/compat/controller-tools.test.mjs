@@ -1,3 +1,5 @@
+// @tier full
+// @needs little-cpu
 // Runs Kafka's unmodified tools against three dedicated controllers and four brokers in two racks.
 import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'

@@ -1,3 +1,5 @@
+// @tier integration
+// @needs little-cpu
 // Tests `client.rack` (KIP-392) with kcat, whose fetch log shows the broker that delivered the records.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'

@@ -1,3 +1,6 @@
+// @tier integration
+// @needs little-cpu
+// @seconds 15
 // Tests franz-go, the Go client, through the program in test/rig/go.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'

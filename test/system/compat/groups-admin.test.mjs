@@ -1,3 +1,6 @@
+// @tier integration
+// @needs little-cpu
+// @seconds 40
 // The group operations of the Java AdminClient: listing, describing, offsets, member removal and group configuration.
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'

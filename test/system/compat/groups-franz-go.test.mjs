@@ -1,3 +1,6 @@
+// @tier integration, full
+// @needs little-cpu
+// @seconds 35
 // Consumer groups with franz-go in both protocols, through the program in test/rig/go.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'

@@ -1,3 +1,6 @@
+// @tier integration
+// @needs little-cpu
+// @seconds 80
 // The Java KafkaConsumer in groups of both protocols: delivery, offset commits and rebalances.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'

@@ -1,3 +1,4 @@
+// @seconds 25
 // Consumer groups with the two JavaScript clients: kafkajs (classic protocol) and @platformatic/kafka (both protocols).
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'

@@ -1,3 +1,6 @@
+// @tier integration
+// @needs little-cpu
+// @seconds 50
 // Group membership with the Java KafkaConsumer: client-side and server-side assignors, static members, and online migration between the
 // protocols.
 import assert from 'node:assert/strict'

@@ -1,3 +1,6 @@
+// @tier integration, full
+// @needs little-cpu
+// @seconds 45
 // Consumer groups with librdkafka (bundled in the confluent-kafka wheel; both protocols) and kafka-python, through the programs in
 // test/rig/python.
 import assert from 'node:assert/strict'

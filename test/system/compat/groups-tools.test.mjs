@@ -1,3 +1,6 @@
+// @tier integration
+// @needs little-cpu
+// @seconds 70
 // Kafka's command-line tools that consume in groups or manage them.
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'

@@ -1,3 +1,7 @@
+// @tier integration
+// @zookeeper integration
+// @needs little-cpu
+// @seconds 30
 // Apache Kafka's Java clients, unmodified and with default settings: AdminClient, KafkaProducer, and KafkaConsumer with assign.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'

@@ -1,3 +1,4 @@
+// @seconds 15
 // The two JavaScript clients: kafkajs and @platformatic/kafka. Their consumers require a group, so these tests read records with the
 // underlying fetch calls: @platformatic/kafka's Consumer.fetch, and kafkajs's private broker object.
 import assert from 'node:assert/strict'

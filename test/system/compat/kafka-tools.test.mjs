@@ -1,3 +1,6 @@
+// @tier integration
+// @needs little-cpu
+// @seconds 35
 // Checks the output and exit status of Apache Kafka's unmodified command-line tools. Where possible, they run one after another in one Java
 // process.
 import assert from 'node:assert/strict'

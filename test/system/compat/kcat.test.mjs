@@ -1,3 +1,7 @@
+// @tier integration
+// @zookeeper full
+// @needs little-cpu
+// @seconds 25
 // Tests kcat, the command-line client built on librdkafka.
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'

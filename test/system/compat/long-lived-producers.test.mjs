@@ -1,3 +1,6 @@
+// @tier integration
+// @needs little-cpu
+// @seconds 20
 // One idempotent producer of each client library keeps producing while its topic is re-created, emptied and moved to another leader,
 // and while the broker refuses new producers.
 import assert from 'node:assert/strict'

@@ -1,3 +1,5 @@
+// @tier integration
+// @needs little-cpu
 // Version 2 of @platformatic/kafka needs a newer Node, so its test runs in a child process.
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'

@@ -1,3 +1,5 @@
+// @tier integration
+// @needs little-cpu
 // A stream of @platformatic/kafka with its default retries continues when one broker's partitions go to two other brokers.
 // platformatic-2-failover.test.mjs runs this file with version 2.
 import assert from 'node:assert/strict'

@@ -1,3 +1,5 @@
+// @tier full
+// @needs little-cpu
 // Records travel from Confluent's Python serializers through `consume` and `produce` to its deserializers, with a real Apicurio registry.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'

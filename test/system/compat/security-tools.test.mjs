@@ -1,3 +1,5 @@
+// @tier integration
+// @needs little-cpu
 // Manages ACLs, SCRAM users and quotas with Kafka's unmodified tools, through a broker and through a controller.
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'

@@ -1,3 +1,6 @@
+// @tier integration
+// @needs little-cpu
+// @seconds 20
 // Share groups with unmodified clients and tools: Java's KafkaShareConsumer, franz-go, kafka-console-share-consumer and kafka-share-groups.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'

@@ -1,3 +1,7 @@
+// @tier integration
+// @zookeeper full
+// @needs little-cpu
+// @seconds 25
 // Transactions with librdkafka, kafka-python, franz-go and the Java clients of Kafka 3.9, which predate transaction version 2 (KIP-890).
 import { after, before, describe } from 'node:test'
 import { CommandProcess } from '../../rig/command-process.mjs'

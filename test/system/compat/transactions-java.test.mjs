@@ -1,3 +1,7 @@
+// @tier integration
+// @zookeeper full
+// @needs little-cpu
+// @seconds 25
 // Transactions with Apache Kafka's Java clients.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'

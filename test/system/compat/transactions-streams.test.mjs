@@ -1,3 +1,7 @@
+// @tier integration, full
+// @zookeeper full
+// @needs little-cpu
+// @seconds 40
 // Kafka Streams applications with exactly_once_v2 (test/rig/java/streams) keep exact counts while brokers are killed with SIGKILL. One uses the
 // classic protocol, and one a streams group, which kafka-streams-groups then manages. ODRADEK_KILLS is the number of kills. They rotate
 // between the streams group's coordinator, a transaction coordinator and a partition leader.

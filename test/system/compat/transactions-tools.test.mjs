@@ -1,3 +1,7 @@
+// @tier integration
+// @zookeeper full
+// @needs little-cpu
+// @seconds 15
 // kafka-transactions, with open, completed and hanging transactions.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'

@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 20
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import { nodeClientProgram, root, without } from '../../rig/peers.mjs'

@@ -1,3 +1,4 @@
+// @tier integration
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import { nodeClientProgram, root, without } from '../../rig/peers.mjs'

@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 35
 // Runs the unmodified client programs in examples/ against a three-node cluster.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'

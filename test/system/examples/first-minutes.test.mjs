@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 20
 // Runs the first commands of the README and of the getting-started page, and those that `odradek dev` prints.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'

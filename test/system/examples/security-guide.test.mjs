@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 30
 // Runs the commands of docs/operations/security.md in one shell, with free ports in place of the documented ones.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'

@@ -1,3 +1,6 @@
+// @tier integration, full
+// @needs npm-registry
+// @seconds 15
 // Runs the examples and the manual's samples of `odradek/testing`. test/node/install runs the samples for Vitest and Jest.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'

@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 20
 // `odradek mirror` with bad input and a misbehaving source, between two sites of one node. The tests build on each other.
 import assert from 'node:assert/strict'
 import { cpSync, readFileSync, renameSync, rmSync } from 'node:fs'

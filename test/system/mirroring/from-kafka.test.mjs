@@ -1,3 +1,4 @@
+// @tier full
 // Failover and promotion with Apache Kafka as the source.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

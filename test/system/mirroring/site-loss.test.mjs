@@ -1,3 +1,6 @@
+// @tier integration
+// @alone keeps both cores busy
+// @seconds 45
 // Failover, failback and promotion between two KRaft clusters.
 import { test } from 'node:test'
 import { without } from '../../rig/peers.mjs'

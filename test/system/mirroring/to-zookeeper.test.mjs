@@ -1,3 +1,4 @@
+// @tier full
 // Failover to a cluster over ZooKeeper, and back.
 import { test } from 'node:test'
 import { without } from '../../rig/peers.mjs'

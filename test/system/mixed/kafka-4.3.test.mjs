@@ -1,3 +1,4 @@
+// @tier full
 // Migration from Kafka 4.3.1 at its default feature levels. The way back stays open until the operator upgrades them.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

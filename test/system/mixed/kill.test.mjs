@@ -1,3 +1,4 @@
+// @tier full
 // In a mixed cluster with default timeouts, kill -9 of the active controller or of a partition leader, of either program, loses nothing.
 import { test } from 'node:test'
 import { without } from '../../rig/peers.mjs'

@@ -1,3 +1,4 @@
+// @tier full
 // An Odradek broker joins a Kafka cluster, and the CLI moves every partition to it and back, under groups of all four types and
 // transactions. The tests are the steps of one scenario, and share a cluster.
 import assert from 'node:assert/strict'

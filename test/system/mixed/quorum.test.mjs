@@ -1,3 +1,4 @@
+// @tier full
 // Odradek and Kafka controllers in one quorum, with Kafka's default timeouts. Controllers and brokers are separate processes. Needs Java.
 import assert from 'node:assert/strict'
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'

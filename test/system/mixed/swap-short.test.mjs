@@ -1,3 +1,6 @@
+// @tier integration
+// @alone keeps both cores busy
+// @seconds 55
 // The form of swap.test.mjs for CI. It skips the last two steps back to Kafka, because most of the time goes into starting JVMs.
 import { test } from 'node:test'
 import { without } from '../../rig/peers.mjs'

@@ -1,3 +1,4 @@
+// @tier full
 // A Kafka cluster with default timeouts becomes an Odradek cluster and then Kafka again, one node at a time, on the same directories and
 // server.properties. swap-short.test.mjs is the form for CI.
 import { test } from 'node:test'

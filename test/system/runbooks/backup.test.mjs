@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 70
 // Backup and restore, over KRaft and ZooKeeper.
 import assert from 'node:assert/strict'
 import { cpSync, renameSync, rmSync } from 'node:fs'

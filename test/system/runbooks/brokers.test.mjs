@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 40
 // The runbooks for brokers that are lost, cut off or hung. The quorum is static, and every link between nodes has a proxy.
 import assert from 'node:assert/strict'
 import { startProxiedCluster } from '../chaos/links.mjs'

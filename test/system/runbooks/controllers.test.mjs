@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 35
 // The runbooks for the controllers of a dynamic quorum.
 import assert from 'node:assert/strict'
 import { renameSync } from 'node:fs'

@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 25
 // The partitions need every replica, so the broker is not demoted. test/broker/outages/slow-faults.test.mjs covers a demoted broker.
 import { apiOf } from '../../rig/api.mjs'
 import { until } from '../../rig/cluster.mjs'

@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 40
 // The runbooks for disks. Each node has its metadata log in one directory, and a second directory on a small file system.
 import assert from 'node:assert/strict'
 import { existsSync, readdirSync, renameSync, rmSync } from 'node:fs'

@@ -1,3 +1,5 @@
+// @tier integration
+// @seconds 15
 // Real nodes, one of which blocks in a write to a log directory (decision 0124).
 import assert from 'node:assert/strict'
 import { readdirSync, rmSync, writeFileSync } from 'node:fs'

@@ -1,3 +1,7 @@
+// @tier integration, full
+// @needs only-cpu
+// @alone keeps both cores busy
+// @seconds 60
 // Runs `npm run sim -- --kind cluster` over the first ODRADEK_CLUSTERS seeds on all CPUs, and a fifth as many in ZooKeeper mode.
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'

@@ -1,3 +1,5 @@
+// @tier integration
+// @needs only-cpu
 // The source is a simulated cluster. The destination is one log, whose replica state and controller the tests script.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

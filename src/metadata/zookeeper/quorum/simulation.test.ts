@@ -1,3 +1,5 @@
+// @tier integration, full
+// @needs only-cpu
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { World } from './quorum-world.test.ts'

@@ -1,3 +1,5 @@
+// @tier integration
+// @needs only-cpu
 /** Each test breaks the share-partitions of a simulated cluster, and expects the checker to name the rule. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
