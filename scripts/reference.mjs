@@ -222,7 +222,7 @@ ${generatedNote}
 
 A node with \`odradek.http.listener\` serves these families at \`/metrics\`, in Prometheus's text format. Names that start with \`kafka_\` follow the
 JMX exporter's rules, as Strimzi configures them, or kafka_exporter. The exceptions are \`kafka_log_dir_*\` and \`kafka_consumergroup_lag_seconds\`, which
-only Odradek has, like the \`odradek_\` families. The response also has prom-client's \`process_*\` and \`nodejs_*\` families.
+only Odradek has, like the \`odradek_\` families. The response also has Node's usual \`process_*\` and \`nodejs_*\` families.
 
 - Traffic families have a series per topic, and one without \`topic\` for the whole broker. Select one kind with \`{topic=""}\` or \`{topic!=""}\`.
 - A topic's series disappear when its last replica leaves the broker. Requests for partitions that are not on the broker count only as request errors.

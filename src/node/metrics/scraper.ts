@@ -1,5 +1,4 @@
 import { performance } from 'node:perf_hooks'
-import { collectDefaultMetrics, Registry } from 'prom-client'
 import { ContainedErrors } from '../../base/containment.ts'
 import type { Log } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
@@ -8,18 +7,16 @@ import { requestFamilies } from '../../base/metrics/families/requests.ts'
 import { scrapeFamilies } from '../../base/metrics/families/scrape.ts'
 import { MetricWriter, type ScrapeOptions } from '../../base/metrics/writer.ts'
 import type { MetricCollector } from '../parts.ts'
+import { ProcessMetrics } from './process-metrics.ts'
 
 /** Serves the scrapes of one node. It is created by the first scrape, so a node that is never scraped does not sample its event loop. */
 export class Scraper {
-  private readonly processMetrics = new Registry()
+  private readonly processMetrics = new ProcessMetrics()
   private readonly loopIdle = new LoopIdle()
   private readonly containedErrors: ContainedErrors
 
   constructor(log: Log) {
     this.containedErrors = new ContainedErrors(log)
-    collectDefaultMetrics({ register: this.processMetrics })
-    // These gauges have a counter's suffix, which promtool rejects. Each is the sum of the family without the suffix.
-    for (const kind of ['handles', 'requests', 'resources']) this.processMetrics.removeSingleMetric(`nodejs_active_${kind}_total`)
   }
 
   /** @throws RangeError if `options.families` has an unknown name */
@@ -35,7 +32,7 @@ export class Scraper {
     writer.add(requestFamilies.handlerIdle, idle)
     writer.add(requestFamilies.networkIdle, idle)
     writer.add(scrapeFamilies.failedCollectors, failures.length)
-    return writer.finish() + (detailed || families.length > 0 ? '' : await this.processMetrics.metrics())
+    return writer.finish() + (detailed || families.length > 0 ? '' : this.processMetrics.scrape())
   }
 }
 
