@@ -1,6 +1,6 @@
 import { type Millis, NO_NODE, type NodeId, partitionName } from '../base/units.ts'
 import type { ClusterImage } from '../metadata/image.ts'
-import type { LifecycleState } from './metadata/lifecycle.ts'
+import type { LifecycleState } from './lifecycle/lifecycle.ts'
 
 /** A status names at most this many partitions. */
 export const namedPartitionsMax = 10

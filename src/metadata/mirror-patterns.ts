@@ -1,8 +1,7 @@
 // The topics and groups that a link selects.
 import { compileRegex, isInvalid } from '../base/regex.ts'
+import { topicNameLengthMax } from '../protocol/topic-names.ts'
 import type { MirrorLink } from './mirrors.ts'
-
-const topicNameLengthMax = 249
 
 /** The topic for the diverging records of another. `id` is an unsigned 32-bit integer. */
 export function divergedTopicName(topic: string, id: number): string {

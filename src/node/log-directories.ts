@@ -1,7 +1,7 @@
 import { dirname, join } from 'node:path'
 import { type Disk, DiskError, isDeadDisk } from '../base/ports.ts'
-import { burstPartitionsMin } from '../broker/replicas/open-queue.ts'
 import { shellQuoted } from '../base/shell-quoted.ts'
+import { burstPartitionsMin } from '../broker/context/broker-options.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import { CheckpointError, cleanShutdownName, parseMetaProperties, type DirectoryIdentity } from '../log/checkpoints.ts'
 import { exitCodes, StartProblem } from './exit-codes.ts'

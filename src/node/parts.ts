@@ -1,6 +1,6 @@
 import type { Ports } from '../base/ports.ts'
 import type { BrokerNode } from '../broker/broker-node.ts'
-import type { BrokerNodeOptions } from '../broker/broker-options.ts'
+import type { BrokerNodeOptions } from '../broker/broker-parts.ts'
 import type { ServerConfig, ZooKeeperConfig } from '../config/server-config.ts'
 import type { MetricWriter } from '../base/metrics/writer.ts'
 import { withEnsembleDialer } from './ensemble-dialer.ts'

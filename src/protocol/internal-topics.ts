@@ -5,3 +5,7 @@ export const SHARE_STATE_TOPIC = '__share_group_state'
 
 /** Topics that coordinators write and clients may not (org.apache.kafka.common.internals.Topic). */
 export const internalTopics: ReadonlySet<string> = new Set([OFFSETS_TOPIC, TRANSACTIONS_TOPIC, SHARE_STATE_TOPIC])
+
+export function isInternalTopic(name: string): boolean {
+  return internalTopics.has(name)
+}

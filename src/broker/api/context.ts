@@ -1,23 +1,21 @@
 import type { Int64 } from '../../base/int64.ts'
-import type { Clock, Entropy, Log, TlsStores } from '../../base/ports.ts'
-import type { Epoch, Millis, NodeId, Offset, Uuid } from '../../base/units.ts'
+import type { Entropy, TlsStores } from '../../base/ports.ts'
+import type { Epoch, NodeId, Offset, Uuid } from '../../base/units.ts'
 import type { BrokerLayers } from '../../config/layers.ts'
-import type { ServerConfig } from '../../config/server-config.ts'
 import type { ReadableLog } from '../../log/batch-checksum.ts'
 import type { StoredLogs } from '../../protocol/messages/recover-metadata.ts'
 import type { RemoteLog } from '../../log/remote/remote-log.ts'
 import type { EpochEnd, ProducerDescription, TimestampedOffset } from '../../log/outcomes.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import type { PeerVersions } from '../../network/client/negotiation.ts'
-import type { Api } from '../../protocol/apis.ts'
 import type { OffsetsRestore, StagedOnBroker } from '../../protocol/deleted-topics.ts'
 import type { ErrorCode } from '../../protocol/errors.ts'
 import type { NodeFinding } from '../../protocol/health-fields.ts'
-import type { Draft, Message, Schema } from '../../protocol/schema.ts'
 import type { UnreachableBroker } from '../../protocol/unreachable-brokers.ts'
 import type { RemoteStatus } from '../../protocol/remote-status.ts'
+import type { ForwardingContext } from '../channels/forwarding.ts'
 import type { DeletedLogs } from '../log-dirs/deleted-logs.ts'
-import type { SetAsideManager } from '../log-dirs/set-aside-manager.ts'
+import type { SetAsideManager } from '../replicas/set-aside-manager.ts'
 import type { TopicMirror } from '../../metadata/mirrors.ts'
 import type { HungPeers } from '../fitness/hung-peers.ts'
 
@@ -82,39 +80,19 @@ export interface ServedDirectory {
   space(): { readonly free: number; readonly total: number } | null
 }
 
-/** Sends requests to the active controller. `ControllerChannel` implements it. */
-export interface ControllerRequests {
-  /** Rejects with NoControllerError if no controller responds in time. */
-  request<Req extends Schema, Res extends Schema>(
-    api: Api<Req, Res>,
-    versionMax: number,
-    body: Draft<Req>,
-    options: { readonly timeoutMs: Millis; readonly errorOf: (response: Message<Res>) => number },
-  ): Promise<Message<Res>>
-}
-
 /** The handlers' view of the broker. */
-export interface BrokerContext {
+export interface HandlerContext extends ForwardingContext {
   readonly brokerId: NodeId
   readonly clusterId: string
   /** The metadata that this broker has applied. */
   readonly image: ClusterImage
-  /** Offset of the last record that `image` holds; -1 when none. */
-  readonly metadataOffset: Offset
-  /** Resolves with true once `image` holds the record at `offset`, or with false after `timeoutMs`. */
-  waitForMetadata(offset: Offset, timeoutMs: Millis): Promise<boolean>
-  /** The effective configuration, including dynamic updates. */
-  readonly config: ServerConfig
   readonly layers: BrokerLayers
   /** -1 until the broker has registered. */
   readonly brokerEpoch: Offset
-  readonly clock: Clock
   readonly entropy: Entropy
-  readonly log: Log
   readonly tlsStores?: TlsStores | undefined
   readonly hungPeers?: Pick<HungPeers, 'onReport'>
   readonly findings?: () => readonly NodeFinding[]
-  readonly controller: ControllerRequests
   /** The active controller's API versions, if they are known. */
   readonly controllerVersions?: () => PeerVersions | null
   partition(topic: string, partition: number): ServedPartition | undefined

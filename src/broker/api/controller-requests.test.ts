@@ -10,9 +10,9 @@ import { type HandlerTable, handlerTable } from '../../network/server/handlers.t
 import { ManualClock } from '../../sim/manual-clock.ts'
 import { addressBytes } from '../../protocol/inet-address.ts'
 import { PeerVersions } from '../../network/client/negotiation.ts'
-import { brokerHandlers } from './broker-table.ts'
+import { brokerHandlers } from '../broker-table.ts'
 import { addBroker, contextOf, FakeBroker, roundTrip } from '../../sim/broker/fake-broker.ts'
-import { ProducerIds } from './producer-ids.ts'
+import { ProducerIds } from '../coordinators/producer-ids.ts'
 import { initProducerIdHandler } from './transactions/init-producer-id.ts'
 
 function setUp() {

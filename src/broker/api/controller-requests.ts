@@ -3,8 +3,8 @@ import type { HandlersOf, RequestContext } from '../../network/server/handlers.t
 import { type Api, type ApiName, apiNames, apis, type ApiWithRoute } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Struct } from '../../protocol/response-layout.ts'
-import type { BrokerContext } from './context.ts'
-import { forward } from './forwarding.ts'
+import type { HandlerContext } from './context.ts'
+import { forward } from '../channels/forwarding.ts'
 
 /** Limits the wait for a new voter to catch up. This broker's other requests to the controller queue behind it. */
 const addVoterWaitMsMax = 5_000
@@ -21,7 +21,7 @@ const preprocessedApis = [
 type ForwardingHandlers = HandlersOf<Exclude<ApiWithRoute<'forwarded'>, (typeof preprocessedApis)[number]>>
 
 /** The APIs that the broker forwards unchanged to the controller. If forwarding fails, each item gets the error, as in Kafka's getErrorResponse. */
-export function controllerRequests(broker: BrokerContext): ForwardingHandlers {
+export function controllerRequests(broker: HandlerContext): ForwardingHandlers {
   const names = apiNames.filter((name) => apis[name].route === 'forwarded' && !preprocessedApis.some((it) => it === name))
   // Each handler works from its API's schema, which the compiler cannot follow.
   const handlers = Object.fromEntries(names.map((name) => [name, forwardingHandler(broker, name)])) as unknown as ForwardingHandlers
@@ -32,7 +32,7 @@ export function controllerRequests(broker: BrokerContext): ForwardingHandlers {
   }
 }
 
-function forwardingHandler(broker: BrokerContext, name: ApiName): (request: Struct, context: RequestContext) => Promise<Struct> {
+function forwardingHandler(broker: HandlerContext, name: ApiName): (request: Struct, context: RequestContext) => Promise<Struct> {
   const api: Api = apis[name]
   return async (request, context) => {
     const outcome = await forward(broker, api, request, context)

@@ -1,7 +1,7 @@
 import type { MetricWriter } from '../../base/metrics/writer.ts'
 import type { HandlersOf } from '../../network/server/handlers.ts'
 import type { ApiServedBy } from '../../protocol/apis.ts'
-import type { BrokerContext } from '../broker-context.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
 
 export type BrokerHandlers = HandlersOf<ApiServedBy<'broker'>>

@@ -16,7 +16,7 @@ import { storedTopicsField } from '../../protocol/metadata-loss-fields.ts'
 import { ask, createTopic, requestMs, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld, type ClusterWorldOptions } from '../../sim/cluster-world.ts'
 import { imageOf, restoreImage } from '../../sim/disk-image.ts'
-import { positionFileName } from '../metadata/position-file.ts'
+import { positionFileName } from '../lifecycle/position-file.ts'
 
 const properties = { 'metadata.log.dir': '/metadata', 'min.insync.replicas': '2' }
 const separate = { quorum: 'kraft', controllers: 1, hasSeparateRoles: true } as const

@@ -10,7 +10,7 @@ import { type HostedStateMachine, StateMachineHost, type StateMachineLog } from 
 import type { AppendOutcome } from '../../log/outcomes.ts'
 import { ErrorCode, type ErrorName, errorName } from '../../protocol/errors.ts'
 import type { BatchHeader } from '../../protocol/records/batch-header.ts'
-import type { Sleeper, WakeQueue } from '../replicas/wake-queue.ts'
+import type { Sleeper, WakeQueue } from '../scheduling/wake-queue.ts'
 import { loadLog, type ReadableLog } from './log-loading.ts'
 import type { StandbyState } from './standby-state.ts'
 

@@ -1,6 +1,6 @@
 import { assert } from '../../base/assert.ts'
 import type { ContainedErrors } from '../../base/containment.ts'
-import type { DiskError, Log } from '../../base/ports.ts'
+import type { Log } from '../../base/ports.ts'
 import { replyTo } from '../../base/reply-to.ts'
 import { type Millis, NEVER, NO_UUID, type Uuid } from '../../base/units.ts'
 import type {
@@ -23,17 +23,17 @@ import { type ClusterChanges, changedPartitions } from '../../metadata/changes.t
 import type { OffsetsRestore, StagedOnBroker } from '../../protocol/deleted-topics.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { type BatchHeader, type Codec, codecOf } from '../../protocol/records/batch-header.ts'
-import type { GroupCoordinatorPort } from '../api/groups/context.ts'
-import type { HostedPartition } from '../replicas/hosted-partition.ts'
+import type { HostedPartition, OnDiskError } from '../replicas/hosted-partition.ts'
 import { OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
-import type { WakeQueue } from '../replicas/wake-queue.ts'
+import type { WakeQueue } from '../scheduling/wake-queue.ts'
 import { CoordinatedPartition, type CoordinatorKind } from './coordinated-partition.ts'
 import { CoordinatedPartitions } from './coordinated-partitions.ts'
+import type { GroupCoordinatorPort } from './coordinator-ports.ts'
 import { GroupEventLog } from './group-event-log.ts'
 import { encodeGroupBatch, decodeGroupBatch } from './group-log.ts'
 import { type BrokerView, BrokerGroupsContext } from './groups-context.ts'
 import { MemberConnections } from './member-connections.ts'
-import { partitionOfKey } from './partition-of-key.ts'
+import { partitionOfKey } from '../metadata/partition-of-key.ts'
 import { ShareStateChanges, type ShareStateChangesDeps } from './share-state-changes.ts'
 import { Standbys } from './standbys.ts'
 import type { ClientStateLimits } from '../client-state/client-state-limits.ts'
@@ -46,7 +46,7 @@ export interface GroupCoordinatorOptions extends BrokerView {
   readonly persister: ShareStateChangesDeps['persister']
   /** The end of the broker's lease from the controller. Until then, no other broker can take over its leader partitions. */
   leaseUntil(): Millis
-  onDiskError(partition: HostedPartition, error: DiskError): void
+  readonly onDiskError: OnDiskError
 }
 
 type Coordinated = CoordinatedPartition<GroupCommand, GroupLogRecord, GroupReply>

@@ -7,7 +7,7 @@ import { ResourceType } from '../../metadata/configs-image.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
 import { OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
-import type { TopicSettingsCache } from '../replicas/topic-settings.ts'
+import type { TopicSettingsCache } from '../metadata/topic-settings.ts'
 import { consumerGroupConfigOf, groupSettingsOf, shareGroupConfigOf, streamsGroupConfigOf } from './group-settings.ts'
 
 export interface BrokerView {

@@ -5,7 +5,7 @@ import { NO_NODE } from '../../base/units.ts'
 import { PeerError } from '../../network/client/peer.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
-import { WakeQueue } from '../replicas/wake-queue.ts'
+import { WakeQueue } from '../scheduling/wake-queue.ts'
 import { type MarkerOwner, MarkerSender } from './marker-sender.ts'
 
 interface Sent {

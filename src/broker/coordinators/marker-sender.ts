@@ -9,8 +9,8 @@ import { printable } from '../../config/look-alikes.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import type { WriteTxnMarkersRequest, WriteTxnMarkersResponseDraft } from '../../protocol/messages/write-txn-markers.ts'
 import type { PreparedTransaction } from '../../coordinators/transactions/commands.ts'
-import { connectionsPerBrokerMax } from '../metadata/broker-channel.ts'
-import type { Sleeper, WakeQueue } from '../replicas/wake-queue.ts'
+import { connectionsPerBrokerMax } from '../channels/broker-channel.ts'
+import type { Sleeper, WakeQueue } from '../scheduling/wake-queue.ts'
 import { batchesOf, markerResults, type MarkerSource, markersRequest, type MarkerTarget } from './marker-batches.ts'
 
 export interface MarkerSenderDeps {

@@ -15,17 +15,17 @@ import {
 import { decodeShareStateRecord, encodeShareStateRecord, type ShareStateRecord } from '../../coordinators/share/state/records.ts'
 import { ShareStateMachine } from '../../coordinators/share/state/share-state-machine.ts'
 import { coordinatorKeyOf } from '../../coordinators/share/state/share-state.ts'
-import type { ShareCoordinatorPort } from '../api/share/share-state-handlers.ts'
-import type { BrokerContext } from '../broker-context.ts'
-import type { HostedPartition } from '../replicas/hosted-partition.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
+import type { HostedPartition, OnDiskError } from '../replicas/hosted-partition.ts'
 import { CoordinatedPartition, type CoordinatorKind } from './coordinated-partition.ts'
 import { CoordinatedPartitions } from './coordinated-partitions.ts'
-import { partitionOfKey } from './partition-of-key.ts'
+import { partitionOfKey } from '../metadata/partition-of-key.ts'
+import type { ShareCoordinatorPort } from './coordinator-ports.ts'
 
 export interface ShareCoordinatorOptions {
   /** The end of the broker's lease from the controller. Until then, no other broker can take over its leader partitions. */
   leaseUntil(): Millis
-  onDiskError(partition: HostedPartition, error: DiskError): void
+  readonly onDiskError: OnDiskError
 }
 
 type Coordinated = CoordinatedPartition<ShareStateCommand, ShareStateRecord, ShareStateReply>

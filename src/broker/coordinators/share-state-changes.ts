@@ -7,7 +7,7 @@ import type { ShareStateChange, StateFailures } from '../../coordinators/groups/
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import type { SharePartitionKey, StateResult } from '../../coordinators/share/state/share-state.ts'
 import type { StateVersion } from '../../coordinators/share/state/state-version.ts'
-import type { Persister } from '../share/persister.ts'
+import type { Persister } from './persister.ts'
 
 export interface ShareStateChangesDeps {
   readonly log: Log

@@ -1,5 +1,4 @@
 import { assert } from '../../base/assert.ts'
-import type { DiskError } from '../../base/ports.ts'
 import { replyTo } from '../../base/reply-to.ts'
 import { type Epoch, type Millis, NEVER, type NodeId } from '../../base/units.ts'
 import { printable } from '../../config/look-alikes.ts'
@@ -24,24 +23,24 @@ import { listTransactions } from '../../coordinators/transactions/describe.ts'
 import { decodeTransactionRecord, encodeTransactionRecord, type TransactionRecord } from '../../coordinators/transactions/records.ts'
 import { errorReply } from '../../coordinators/transactions/replies.ts'
 import { invalidRequestReply, TransactionStateMachine } from '../../coordinators/transactions/transaction-state-machine.ts'
-import type { ProducerIds } from '../api/producer-ids.ts'
-import type { ResponseTo, TransactionCoordinatorPort } from '../api/transactions/context.ts'
-import type { BrokerContext } from '../broker-context.ts'
+import type { ProducerIds } from './producer-ids.ts'
+import type { ResponseTo, TransactionCoordinatorPort } from './coordinator-ports.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
-import { BrokerChannel } from '../metadata/broker-channel.ts'
-import type { HostedPartition } from '../replicas/hosted-partition.ts'
+import { BrokerChannel } from '../channels/broker-channel.ts'
+import type { HostedPartition, OnDiskError } from '../replicas/hosted-partition.ts'
 import { CoordinatedPartition, type CoordinatorKind } from './coordinated-partition.ts'
 import { CoordinatedPartitions } from './coordinated-partitions.ts'
 import { Standbys } from './standbys.ts'
 import { type MarkerOwner, MarkerSender } from './marker-sender.ts'
-import { partitionOfKey } from './partition-of-key.ts'
+import { partitionOfKey } from '../metadata/partition-of-key.ts'
 import type { Client } from '../client-state/clients.ts'
 
 export interface TransactionCoordinatorOptions {
   readonly producerIds: ProducerIds
   /** The end of the broker's lease from the controller. Until then, no other broker can take over its leader partitions. */
   leaseUntil(): Millis
-  onDiskError(partition: HostedPartition, error: DiskError): void
+  readonly onDiskError: OnDiskError
   /** This broker's WriteTxnMarkers handler. */
   writeMarkers(request: WriteTxnMarkersRequest): Promise<WriteTxnMarkersResponseDraft>
 }

@@ -5,7 +5,7 @@ import { type Degradation, degradationsField, degradationsOf, describeDegradatio
 import { type LatencyReport, latencyReportField, latencyRequestField, samplePeriodMs } from '../../protocol/latency-report.ts'
 import type { Tagged } from '../../protocol/schema.ts'
 import { unreachableBrokersField } from '../../protocol/unreachable-brokers.ts'
-import type { BrokerContext } from '../broker-context.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import type { IsrWithdrawals } from '../log-dirs/isr-withdrawals.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import { DiskMeter } from './disk-meter.ts'

@@ -5,6 +5,7 @@ import type { Endpoint } from '../../network/client/connections.ts'
 import { Peer, PeerError } from '../../network/client/peer.ts'
 import { apis } from '../../protocol/apis.ts'
 import type { UnreachableBroker } from '../../protocol/unreachable-brokers.ts'
+import type { BrokerLinks } from '../channels/broker-channel.ts'
 import { LinkState, type ProbeResult } from './link-state.ts'
 import type { MetadataView } from '../metadata/metadata-view.ts'
 
@@ -23,7 +24,7 @@ interface PendingRequest {
 }
 
 /** Watches the requests to other brokers, and drives a `LinkState` for each broker. Sends nothing while responses arrive in time. */
-export class LinkMonitor {
+export class LinkMonitor implements BrokerLinks {
   private readonly ports: Ports
   private readonly view: MetadataView
   private readonly hasSession: () => boolean

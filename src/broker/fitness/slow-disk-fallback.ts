@@ -1,7 +1,7 @@
 import type { Millis } from '../../base/units.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import type { PartitionImage } from '../../metadata/partition-image.ts'
-import type { BrokerContext } from '../broker-context.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import type { IsrWithdrawals } from '../log-dirs/isr-withdrawals.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 

@@ -5,7 +5,7 @@ import { PeerError } from '../../network/client/peer.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import type { BrokerRequests } from '../metadata/broker-channel.ts'
+import type { BrokerRequests } from '../channels/broker-channel.ts'
 import { EndOffsetHistory } from './end-offset-history.ts'
 
 /** An unresponsive leader delays a scrape by this time, or by twice this time on a new connection. */

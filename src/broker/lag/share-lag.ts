@@ -6,7 +6,7 @@ import { shareGroupFamilies as families } from '../../base/metrics/families/shar
 import { labels, type MetricWriter } from '../../base/metrics/writer.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { coordinatorKeyOf, type SharePartitionKey, type StateSummaryResult } from '../../coordinators/share/state/share-state.ts'
-import type { Persister } from '../share/persister.ts'
+import type { Persister } from '../coordinators/persister.ts'
 
 export type LaggingGroup = Pick<ShareGroup, 'groupId' | 'statePartitions'>
 

@@ -12,7 +12,7 @@ import { type SaslListenerDeps, saslSecurity } from '../../network/server/sasl-l
 import { type Server, serve } from '../../network/server/serve.ts'
 import { ConnectionRates } from '../../network/server/throttling/connection-rates.ts'
 import { NodeQuotas } from '../../network/server/throttling/request-throttle.ts'
-import type { BrokerContext } from '../broker-context.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { StartupGate } from './startup-gate.ts'
 
 const stopGraceMs = 1_000

@@ -1,4 +1,4 @@
-import { DiskError, isDeadDisk, type Ports } from '../../base/ports.ts'
+import { DiskError, isDeadDisk, type Ports, type Disk } from '../../base/ports.ts'
 import type { Offset, Uuid } from '../../base/units.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { Ballast } from '../../log/ballast/ballast.ts'
@@ -128,4 +128,13 @@ export function createIncarnationId({ disk, entropy }: Pick<Ports, 'disk' | 'ent
   const random = entropy.uuid()
   const bootId = disk.bootId()
   return previousBrokerEpoch < 0 || bootId === null ? random : incarnationAfter(bootId, previousBrokerEpoch, random)
+}
+
+export function spaceOf(disk: Disk, directory: LogDirectory): ReturnType<Disk['space']> | null {
+  try {
+    return disk.space(directory.path)
+  } catch (error) {
+    if (error instanceof DiskError) return null
+    throw error
+  }
 }

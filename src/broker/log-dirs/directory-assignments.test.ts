@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../network/server/handlers.ts'
 import { FakeControllers } from '../../sim/fake-controllers.ts'
-import { ControllerChannel } from '../metadata/controller-channel.ts'
+import { ControllerChannel } from '../channels/controller-channel.ts'
 import { DirectoryAssignments } from './directory-assignments.ts'
 
 type Request = RequestOf<'assignReplicasToDirs'>

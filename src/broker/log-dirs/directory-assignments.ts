@@ -6,7 +6,7 @@ import { DIRECTORY_LOST } from '../../metadata/partition-image.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import type { AssignReplicasToDirsRequestDraft, AssignReplicasToDirsResponse } from '../../protocol/messages/assign-replicas-to-dirs.ts'
-import { type ControllerChannel, NoControllerError } from '../metadata/controller-channel.ts'
+import { type ControllerChannel, NoControllerError } from '../channels/controller-channel.ts'
 
 /** The directory of a replica. DIRECTORY_LOST means that the replica's data is gone. */
 export interface DirectoryAssignment {

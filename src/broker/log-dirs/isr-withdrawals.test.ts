@@ -4,7 +4,7 @@ import { directory, TestController } from '../../controller/state/fixture.test.t
 import { DIRECTORY_LOST } from '../../metadata/partition-image.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { FakeControllers } from '../../sim/fake-controllers.ts'
-import { ControllerChannel } from '../metadata/controller-channel.ts'
+import { ControllerChannel } from '../channels/controller-channel.ts'
 import { DirectoryAssignments } from './directory-assignments.ts'
 import { IsrWithdrawals } from './isr-withdrawals.ts'
 

@@ -8,7 +8,7 @@ import { hasDirectories } from '../../metadata/metadata-version.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { AlterPartitionResponse } from '../../protocol/messages/alter-partition.ts'
-import { type ControllerChannel, NoControllerError } from '../metadata/controller-channel.ts'
+import { type ControllerChannel, NoControllerError } from '../channels/controller-channel.ts'
 import type { DirectoryAssignments } from './directory-assignments.ts'
 
 const requestTimeoutMs: Millis = 2_000

@@ -4,9 +4,8 @@ import type { LogDirectory } from '../../log/log-directory.ts'
 import { apis } from '../../protocol/apis.ts'
 import { checkRestoreField, invalidReplicationFactor, type RestoreState, restoreStateField } from '../../protocol/deleted-topics.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import type { ControllerRequests } from '../api/context.ts'
-import type { BrokerContext } from '../broker-context.ts'
-import { NoControllerError } from '../metadata/controller-channel.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
+import { NoControllerError, type ControllerRequests } from '../channels/controller-channel.ts'
 
 const controllerTimeoutMs: Millis = 5_000
 

@@ -2,7 +2,7 @@ import type { TimeSlices } from '../../base/time-slices.ts'
 import { logFamilies } from '../../base/metrics/families/logs.ts'
 import { replicaFamilies as families } from '../../base/metrics/families/replicas.ts'
 import { labels, type MetricWriter } from '../../base/metrics/writer.ts'
-import type { BrokerContext } from '../broker-context.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { ReplicaManager } from '../replicas/replica-manager.ts'
 

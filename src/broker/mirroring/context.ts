@@ -1,7 +1,7 @@
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import type { SourceAddress, updateMirrorTopicsRequest, updateMirrorTopicsResponse } from '../../protocol/messages/mirrors.ts'
 import type { Draft, Message } from '../../protocol/schema.ts'
-import type { BrokerContext } from '../broker-context.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 
 /** What fetchers and link coordinators need from their broker. */
 export interface MirrorContext extends Pick<BrokerContext, 'ports' | 'view' | 'identity'> {

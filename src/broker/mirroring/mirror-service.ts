@@ -4,23 +4,29 @@ import { accessOf } from '../../network/server/authorization/access.ts'
 import type { RequestContext } from '../../network/server/handlers.ts'
 import type { appendRestoredRequest, describeMirrorsRequest, inspectMirrorSourceRequest } from '../../protocol/messages/mirrors.ts'
 import type { Message } from '../../protocol/schema.ts'
-import type { BrokerContext } from '../broker-context.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import { appendRestored } from './append-restored.ts'
 import { describeMirrors } from './describe-mirrors.ts'
 import type { MirrorDeps, MirrorManager } from './mirror-manager.ts'
 
+export interface MirroringModule {
+  readonly MirrorManager: typeof MirrorManager
+}
+
 /** The part of mirroring that every broker has. It loads the rest when a link exists or a source is inspected. */
 export class MirrorService {
   private readonly context: BrokerContext
   private readonly deps: MirrorDeps
+  private readonly preloaded: MirroringModule | undefined
   private manager: MirrorManager | null = null
   private loading: Promise<MirrorManager> | null = null
   private isStopped = false
 
-  constructor(context: BrokerContext, deps: MirrorDeps) {
+  constructor(context: BrokerContext, deps: MirrorDeps, preloaded?: MirroringModule) {
     this.context = context
     this.deps = deps
+    this.preloaded = preloaded
   }
 
   start(): void {
@@ -65,7 +71,7 @@ export class MirrorService {
   }
 
   private async load(): Promise<MirrorManager> {
-    const { MirrorManager } = this.context.options.mirroring ?? (await import('./mirror-manager.ts'))
+    const { MirrorManager } = this.preloaded ?? (await import('./mirror-manager.ts'))
     this.manager = new MirrorManager(this.context, this.deps)
     if (this.isStopped) this.manager.stop()
     this.manager.scheduleReconcile()

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
 import { plaintext } from '../../config/plaintext.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
-import type { BrokerContext } from '../broker-context.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { connectToSource } from './source-client.ts'
 
 const pinned = { security: plaintext, bootstrapServers: { value: 'SSL://East1:9092, east2:9092' } }

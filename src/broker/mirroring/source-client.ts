@@ -4,7 +4,7 @@ import { type ClientSecurity, plaintext } from '../../config/client-security.ts'
 import { parseHostPort } from '../../config/listeners.ts'
 import { AdminClient, type Endpoint } from '../../network/client/admin-client.ts'
 import type { SourceAddress } from '../../protocol/messages/mirrors.ts'
-import type { BrokerContext } from '../broker-context.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { SourceError } from './source-error.ts'
 
 const timeoutMs: Millis = 10_000

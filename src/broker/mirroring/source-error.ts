@@ -1,6 +1,6 @@
 import type { MirrorProblem } from '../../metadata/mirrors.ts'
 import { AdminError, hasCode } from '../../network/client/admin-error.ts'
-import { NoControllerError } from '../metadata/controller-channel.ts'
+import { NoControllerError } from '../channels/controller-channel.ts'
 
 export interface Problem {
   readonly problem: MirrorProblem

@@ -4,7 +4,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import type { IsrResponse, PartitionEffect, PartitionInput } from '../replication/partition-replica.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../network/server/handlers.ts'
 import { FakeControllers, fakeControllerHost } from '../../sim/fake-controllers.ts'
-import { ControllerChannel } from '../metadata/controller-channel.ts'
+import { ControllerChannel } from '../channels/controller-channel.ts'
 import { AlterPartitionManager, proposalsPerRequestMax } from './alter-partition-manager.ts'
 
 const topicId = 'AAAAAAAAAAAAAAAAAAAAAQ'

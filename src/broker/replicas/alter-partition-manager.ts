@@ -7,7 +7,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { minIsrField } from '../../protocol/min-isr-field.ts'
 import type { AlterPartitionResponse } from '../../protocol/messages/alter-partition.ts'
 import type { IsrResponse, PartitionEffect } from '../replication/partition-replica.ts'
-import { type ControllerChannel, NoControllerError } from '../metadata/controller-channel.ts'
+import { type ControllerChannel, NoControllerError } from '../channels/controller-channel.ts'
 import type { HostedPartition } from './hosted-partition.ts'
 
 type Proposal = Extract<PartitionEffect, { type: 'proposeIsr' }>

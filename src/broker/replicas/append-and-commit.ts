@@ -2,12 +2,12 @@ import { DiskError } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import type { AppendOutcome } from '../../log/outcomes.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import type { AppendQueues } from '../api/produce/long-appends.ts'
-import type { HostedPartition } from './hosted-partition.ts'
+import type { AppendQueues } from './long-appends.ts'
+import type { HostedPartition, OnDiskError } from './hosted-partition.ts'
 
 export interface AppendDeps {
   readonly appendQueues: AppendQueues
-  onDiskError(partition: HostedPartition, error: DiskError): void
+  readonly onDiskError: OnDiskError
 }
 
 const acksAll = -1

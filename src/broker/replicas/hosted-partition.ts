@@ -21,13 +21,16 @@ import {
   PartitionReplica,
   type PartitionReplicaOptions,
 } from '../replication/partition-replica.ts'
-import type { BrokerTraffic, Traffic } from '../metrics/traffic.ts'
+import type { BrokerTraffic, Traffic } from '../context/traffic.ts'
 import { type DurableCallback, GroupCommit } from './group-commit.ts'
 import type { RemoteLog } from '../../log/remote/remote-log.ts'
 import { type AbortedBySeal, MirrorReplica } from './mirror-replica.ts'
 import { followsSource } from './mirror-rules.ts'
 import { type TransactionMarker, VerificationGuards } from './verification-guard.ts'
-import type { Sleeper, WakeQueue } from './wake-queue.ts'
+import type { Sleeper, WakeQueue } from '../scheduling/wake-queue.ts'
+
+/** Reports a failed write to a partition. `LogDirManager` handles it. */
+export type OnDiskError = (partition: HostedPartition, error: DiskError) => void
 
 /** Handles the effects that reach beyond one partition. */
 export interface PartitionDeps {
@@ -45,7 +48,7 @@ export interface PartitionDeps {
   touched(partition: HostedPartition, kind: TouchKind): void
   /** Makes the fetches that include the partition validate it again. */
   wakeFetches(partition: HostedPartition): void
-  onDiskError(partition: HostedPartition, error: DiskError): void
+  readonly onDiskError: OnDiskError
 }
 
 /**

@@ -21,10 +21,10 @@ import { RemovalQueue } from './removal-queue.ts'
 import { quarantineUnopenedLog, discardOrphanedFutures } from './leftover-logs.ts'
 import type { Evidence, LogDisposal } from './log-disposal.ts'
 import type { Quarantine, QuarantineStep } from './quarantine.ts'
-import type { ReplicaMoves } from '../log-dirs/moves/replica-moves.ts'
+import type { ReplicaMoves } from './moves/replica-moves.ts'
 import { chooseDirectory, directoryToReport } from '../log-dirs/replica-placement.ts'
 import type { DeletedLogs } from '../log-dirs/deleted-logs.ts'
-import type { TopicSettingsCache } from './topic-settings.ts'
+import type { TopicSettingsCache } from '../metadata/topic-settings.ts'
 
 const quarantineCheckIntervalMs: Millis = 5_000
 

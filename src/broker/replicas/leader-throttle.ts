@@ -3,7 +3,7 @@ import type { NodeId, Offset } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { HostedPartition } from './hosted-partition.ts'
 import { ReplicationQuota } from './replication-quota.ts'
-import type { TopicSettingsCache } from './topic-settings.ts'
+import type { TopicSettingsCache } from '../metadata/topic-settings.ts'
 
 export interface LeaderThrottleDeps {
   readonly clock: Clock

@@ -2,7 +2,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Clock } from '../../base/ports.ts'
 import { ManualClock } from '../../sim/manual-clock.ts'
-import { burstPartitionsMin, OpenQueue } from './open-queue.ts'
+import { burstPartitionsMin } from '../context/broker-options.ts'
+import { OpenQueue } from './open-queue.ts'
 
 /** Opens topics with these partition counts, one after another, and returns the events in order. */
 async function eventsOf(...topics: readonly number[]): Promise<(number | string)[]> {

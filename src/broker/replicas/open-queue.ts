@@ -1,9 +1,7 @@
 import type { Clock, OnBurst } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import { yieldToEventLoop } from '../../base/time-slices.ts'
-
-/** A queue of this length counts as a burst: opening partitions then dominates the node's work for a while. */
-export const burstPartitionsMin = 200
+import { burstPartitionsMin } from '../context/broker-options.ts'
 
 /** Maximum partitions opened per time slice, however fast they open. */
 const perSliceMax = 32

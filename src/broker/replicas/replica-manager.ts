@@ -3,26 +3,27 @@ import type { Offset } from '../../base/units.ts'
 import { replicaSelectorOf } from '../../config/replica-selector.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import type { PartitionLog } from '../../log/partition-log.ts'
+import type { LongAppendOptions } from '../context/broker-options.ts'
 import { FetchSessions } from '../replication/fetch-sessions.ts'
-import { AppendQueues, longAppendDefaults, type LongAppendOptions } from '../api/produce/long-appends.ts'
-import type { BrokerContext } from '../broker-context.ts'
+import { AppendQueues, longAppendDefaults } from './long-appends.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { DirectoryAssignments } from '../log-dirs/directory-assignments.ts'
-import { createReplicaMoves } from '../log-dirs/moves/create-replica-moves.ts'
-import type { ReplicaMoves } from '../log-dirs/moves/replica-moves.ts'
-import type { MetadataManager } from '../metadata/metadata-manager.ts'
+import { createReplicaMoves } from './moves/create-replica-moves.ts'
+import type { ReplicaMoves } from './moves/replica-moves.ts'
+import type { MetadataManager } from '../lifecycle/metadata-manager.ts'
 import { recoveryOffsetOf } from '../../metadata/quorum-recovery.ts'
 import { brokerView, isKafkaBroker } from '../metadata/registration.ts'
 import { DeletedLogs } from '../log-dirs/deleted-logs.ts'
-import { SetAsideManager } from '../log-dirs/set-aside-manager.ts'
-import type { HostedPartition, PartitionDeps } from './hosted-partition.ts'
+import { SetAsideManager } from './set-aside-manager.ts'
+import type { HostedPartition, PartitionDeps, OnDiskError } from './hosted-partition.ts'
 import { HostedPartitions } from './hosted-partitions.ts'
 import { AlterPartitionManager } from './alter-partition-manager.ts'
-import type { PrefixFinder } from './leader-lookups.ts'
-import { FollowerThrottle } from './follower-throttle.ts'
+import type { PrefixFinder } from './fetchers/leader-lookups.ts'
+import { FollowerThrottle } from './fetchers/follower-throttle.ts'
 import { LeaderThrottle } from './leader-throttle.ts'
 import { LogDisposal } from './log-disposal.ts'
 import { IsrChangeLogger } from './isr-change-logger.ts'
-import { fetcherOptions, ReplicaFetcherManager } from './replica-fetcher-manager.ts'
+import { fetcherOptions, ReplicaFetcherManager } from './fetchers/replica-fetcher-manager.ts'
 import { Quarantine } from './quarantine.ts'
 
 const isrRetryBackoffMs = 50
@@ -32,7 +33,7 @@ const fetchSessionEvictionMs = 120_000
 export interface ReplicaEvents {
   /** A partition changed in a way other than an append, such as its role or its high watermark. */
   onPartitionChanged(partition: HostedPartition): void
-  onDiskError(partition: HostedPartition, error: DiskError): void
+  readonly onDiskError: OnDiskError
   onOutOfSpace(directory: LogDirectory): void
 }
 
@@ -56,7 +57,7 @@ export class ReplicaManager {
   findPrefix: PrefixFinder = () => Promise.resolve('tiered storage is not running on this broker')
   private readonly followerThrottle: FollowerThrottle
 
-  constructor(context: BrokerContext, metadata: MetadataManager, events: ReplicaEvents) {
+  constructor(context: BrokerContext, metadata: Pick<MetadataManager, 'channel' | 'lifecycle' | 'excludedBrokers'>, events: ReplicaEvents) {
     const { ports, config, options, view, settings, directories } = context
     const brokerId = config.nodeId
     const brokerEpoch = (): number => metadata.lifecycle.brokerEpoch
@@ -130,7 +131,7 @@ export class ReplicaManager {
         findPrefix: (partition, leader) => this.findPrefix(partition, leader),
         isKafka: (broker) => isKafkaBroker(view.image, broker),
         mayHaveReusedEpochs: () => recoveryOffsetOf(view.image) !== null,
-        onDiskError: (partition, error) => events.onDiskError(partition, error),
+        onDiskError: events.onDiskError,
       },
       fetcherOptions(config, options.metadataPerSlice),
     )
@@ -184,7 +185,7 @@ export class ReplicaManager {
       log: ports.log,
       wakeQueue,
       traffic,
-      onDiskError: (partition, error) => events.onDiskError(partition, error),
+      onDiskError: events.onDiskError,
       proposeIsr: (partition, effect) => proposals.propose(partition, effect),
       follow: (partition, leader, epoch) => {
         ports.log.write('debug', 'became-follower', `${partition.name}: became follower of broker ${leader} at leader epoch ${epoch}`)

@@ -1,6 +1,6 @@
 import type { Clock, Timer } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
-import type { TopicSettingsCache } from './topic-settings.ts'
+import type { TopicSettingsCache } from '../metadata/topic-settings.ts'
 
 /** A grant covers this much time at the configured rate. Small grants keep short transfers close to the rate. */
 const grantMs: Millis = 50

@@ -16,8 +16,8 @@ import {
   type StateWrite,
 } from '../../coordinators/share/state/share-state.ts'
 import type { StateVersion } from '../../coordinators/share/state/state-version.ts'
-import { partitionOfKey } from '../coordinators/partition-of-key.ts'
-import type { Persister } from './persister.ts'
+import { partitionOfKey } from '../metadata/partition-of-key.ts'
+import type { Persister } from '../coordinators/persister.ts'
 import type { StateRequestBatch } from './state-requests.ts'
 
 export interface PersisterDeps {

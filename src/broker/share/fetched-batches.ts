@@ -11,7 +11,7 @@ import {
   transactionalBit,
 } from '../../protocol/records/batch-header.ts'
 import type { FetchedBatch, OffsetRange } from '../../coordinators/share/partition/types.ts'
-import type { CommittedRead } from '../api/fetch/committed-read.ts'
+import type { CommittedRead } from '../replicas/committed-read.ts'
 
 /** A batch of a read, with its position: bytes [from, to) of `piece`. */
 export interface LocatedBatch extends FetchedBatch {

@@ -12,13 +12,13 @@ import { clientErrorOf, SharePartition } from '../../coordinators/share/partitio
 import type { AcknowledgementBatch, AcquiredRecords, ArchivingRecords, StateWrite } from '../../coordinators/share/partition/types.ts'
 import type { ReadStateResult, SharePartitionKey, StateResult } from '../../coordinators/share/state/share-state.ts'
 import { compareStateVersions, noStateVersion } from '../../coordinators/share/state/state-version.ts'
-import { type CommittedRead, readCommitted } from '../api/fetch/committed-read.ts'
-import { readForConsumer } from '../api/fetch/consumer-read.ts'
+import { type CommittedRead, readCommitted } from '../replicas/committed-read.ts'
+import { readForConsumer } from '../replicas/consumer-read.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
-import type { Sleeper, WakeQueue } from '../replicas/wake-queue.ts'
+import type { Sleeper, WakeQueue } from '../scheduling/wake-queue.ts'
 import type { DeadLetters } from './dead-letters/dead-letter.ts'
 import { bytesOfRanges, locateBatches } from './fetched-batches.ts'
-import type { Persister } from './persister.ts'
+import type { Persister } from '../coordinators/persister.ts'
 import type { ShareSettings } from './share-settings.ts'
 
 export interface SharePartitionDeps {

@@ -8,7 +8,7 @@ import { AcknowledgeType, type AcknowledgementBatch } from '../../coordinators/s
 import { type SessionRequest, type ShareSession, ShareSessions } from '../../coordinators/share/sessions/share-sessions.ts'
 import type { StateResult } from '../../coordinators/share/state/share-state.ts'
 import type { ConnectionContext } from '../../network/server/handlers.ts'
-import type { BrokerContext } from '../broker-context.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import { HostedSharePartition, type SharePartitionDeps } from './hosted-share-partition.ts'
 import { type ShareSettings, shareSettingsOf } from './share-settings.ts'

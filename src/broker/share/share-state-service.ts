@@ -1,9 +1,9 @@
 import { SHARE_STATE_TOPIC } from '../../protocol/internal-topics.ts'
-import { AutoTopicCreator } from '../api/auto-topics.ts'
-import type { ControllerRequests } from '../api/context.ts'
-import type { BrokerContext } from '../broker-context.ts'
+import { AutoTopicCreator } from '../channels/auto-topics.ts'
+import type { ControllerRequests } from '../channels/controller-channel.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import { ShareCoordinator, type ShareCoordinatorOptions } from '../coordinators/share-coordinator.ts'
-import { BrokerChannel } from '../metadata/broker-channel.ts'
+import { BrokerChannel } from '../channels/broker-channel.ts'
 import { CoordinatorPersister } from './coordinator-persister.ts'
 import { sendStateRequests } from './state-requests.ts'
 

@@ -6,7 +6,7 @@ import type { Tagged } from '../../protocol/schema.ts'
 import { failureReply, type ShareStateReply, type ShareStateRequest, successReply } from '../../coordinators/share/state/commands.ts'
 import { coordinatorKeyOf, type StateWrite } from '../../coordinators/share/state/share-state.ts'
 import { stateVersionOf, stateVersionTag } from '../../coordinators/share/state/state-version.ts'
-import type { BrokerRequests } from '../metadata/broker-channel.ts'
+import type { BrokerRequests } from '../channels/broker-channel.ts'
 
 type PartitionResult = Tagged & Partial<Omit<ShareStateReply, 'errorCode'>> & { readonly partition: number; readonly errorCode: number }
 

@@ -1,10 +1,9 @@
 import { type ObjectStore, uploadMaxMs } from '../../base/object-store.ts'
-import type { DiskError } from '../../base/ports.ts'
 import type { Millis, Uuid } from '../../base/units.ts'
 import type { TieredStorageConfigs } from '../../config/tiered-storage-configs.ts'
 import type { Slots } from '../../log/descriptors/slots.ts'
-import type { BrokerContext } from '../broker-context.ts'
-import type { HostedPartition } from '../replicas/hosted-partition.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
+import type { HostedPartition, OnDiskError } from '../replicas/hosted-partition.ts'
 import type { PartitionListing } from './partition-listing.ts'
 import type { UploadThrottle } from './upload-throttle.ts'
 
@@ -37,7 +36,7 @@ export interface TieringContext {
   settings(): TieredStorageConfigs
   hasLease(): boolean
   warn(partition: HostedPartition, problem: string): void
-  onDiskError(partition: HostedPartition, error: DiskError): void
+  readonly onDiskError: OnDiskError
 }
 
 /** The state that the jobs of one partition share. Jobs check the two flags again after each wait. */

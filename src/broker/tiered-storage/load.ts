@@ -1,10 +1,14 @@
-import type { BrokerContext } from '../broker-context.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
 import type { RemoteLogManager, TieringDeps } from './remote-log-manager.ts'
 
+export interface TieringModule {
+  readonly RemoteLogManager: typeof RemoteLogManager
+}
+
 /** Null if tiered storage is off; none of its code is then loaded. It sends no request to the store. */
-export async function loadTiering(context: BrokerContext, deps: TieringDeps): Promise<RemoteLogManager | null> {
-  const { config, ports, options } = context
+export async function loadTiering(context: BrokerContext, deps: TieringDeps, preloaded?: TieringModule): Promise<RemoteLogManager | null> {
+  const { config, ports } = context
   if (!config.tieredStorage.isEnabled || config.remoteStorage === null || ports.openObjectStore === undefined) return null
-  const { RemoteLogManager } = options.tiering ?? (await import('./remote-log-manager.ts'))
+  const { RemoteLogManager } = preloaded ?? (await import('./remote-log-manager.ts'))
   return new RemoteLogManager(context, await ports.openObjectStore(config.remoteStorage), deps)
 }

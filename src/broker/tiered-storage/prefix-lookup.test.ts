@@ -7,7 +7,7 @@ import { indexesKey, type RemoteSegment } from '../../log/remote/object-names.ts
 import { uploadSegment } from '../../log/remote/segment-objects.ts'
 import { buildTestBatch, FixedClock, LogWorld } from '../../sim/log-world.ts'
 import { MemoryBucket } from '../../sim/tiered-storage/memory-bucket.ts'
-import type { LeaderLog } from '../replicas/leader-offsets.ts'
+import type { LeaderLog } from '../replicas/fetchers/leader-offsets.ts'
 import { lookUpPrefix } from './prefix-lookup.ts'
 
 const bucket = new MemoryBucket(new FixedClock())

@@ -4,7 +4,7 @@ import type { EpochStart } from '../../log/leader-epoch-cache.ts'
 import type { LogPrefix } from '../../log/log-prefix.ts'
 import type { RemoteSegment } from '../../log/remote/object-names.ts'
 import { loadManifest, loadProducerSnapshot } from '../../log/remote/segment-objects.ts'
-import type { LeaderLog } from '../replicas/leader-offsets.ts'
+import type { LeaderLog } from '../replicas/fetchers/leader-offsets.ts'
 
 export interface PrefixLookup {
   readonly store: ObjectStore

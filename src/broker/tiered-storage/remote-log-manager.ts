@@ -9,14 +9,14 @@ import { partitionFolder } from '../../log/remote/object-names.ts'
 import { RemoteReader } from '../../log/remote/remote-reader.ts'
 import { topicFolder } from '../../log/remote/topic-object.ts'
 import { remoteFolderOf } from '../../metadata/tiered-topics.ts'
-import type { BrokerContext } from '../broker-context.ts'
-import type { MetadataManager } from '../metadata/metadata-manager.ts'
-import { RepeatingTask } from '../repeating-task.ts'
-import type { HostedPartition } from '../replicas/hosted-partition.ts'
-import type { LeaderLog } from '../replicas/leader-offsets.ts'
+import type { BrokerContext } from '../context/broker-context.ts'
+import type { MetadataManager } from '../lifecycle/metadata-manager.ts'
+import { RepeatingTask } from '../scheduling/repeating-task.ts'
+import type { HostedPartition, OnDiskError } from '../replicas/hosted-partition.ts'
+import type { LeaderLog } from '../replicas/fetchers/leader-offsets.ts'
 import type { ReplicaManager } from '../replicas/replica-manager.ts'
 import { collectTiering } from './collect-tiering.ts'
-import { defaultTiming, type TieringContext, TieringCounters } from './context.ts'
+import { defaultTiming, type TieringContext, TieringCounters, type TieringTiming } from './context.ts'
 import { lookUpPrefix } from './prefix-lookup.ts'
 import { TieredPartition } from './tiered-partition.ts'
 import { TopicTasks } from './topics/topic-tasks.ts'
@@ -28,9 +28,10 @@ const warningIntervalMs: Millis = 60_000
 const warningsPerInterval = 10
 
 export interface TieringDeps {
-  readonly replicas: ReplicaManager
+  readonly replicas: Pick<ReplicaManager, 'hosted' | 'findPrefix'>
   readonly metadata: Pick<MetadataManager, 'channel' | 'leaseUntil'>
-  readonly onDiskError: TieringContext['onDiskError']
+  readonly onDiskError: OnDiskError
+  readonly timing?: Partial<TieringTiming> | undefined
 }
 
 /** Runs tiered storage on one broker (Kafka's RemoteLogManager). It keeps a `TieredPartition` for each replica of a tiered topic. */
@@ -47,7 +48,7 @@ export class RemoteLogManager {
   private topicTasks: TopicTasks | null = null
 
   constructor(broker: BrokerContext, store: ObjectStore, deps: TieringDeps) {
-    const { ports, view, options } = broker
+    const { ports, view } = broker
     const settings: TieringContext['settings'] = () => view.config.tieredStorage
     this.broker = broker
     this.store = store
@@ -58,7 +59,7 @@ export class RemoteLogManager {
       ports,
       store,
       settings,
-      timing: { ...defaultTiming, ...options.tiering?.timing },
+      timing: { ...defaultTiming, ...deps.timing },
       counters: new TieringCounters(),
       uploads: new UploadThrottle(ports.clock, settings),
       maintenance: new Slots(maintenanceRequestsMax),

@@ -1,6 +1,6 @@
 import { parentPort, workerData } from 'node:worker_threads'
 import { assert } from '../../base/assert.ts'
-import { BackupHeartbeat } from '../../broker/metadata/backup-heartbeat.ts'
+import { BackupHeartbeat } from '../../broker/lifecycle/backup-heartbeat.ts'
 import { withDialer } from '../../network/client/dialer.ts'
 import { sharedAddressCache } from '../names/shared-address-cache.ts'
 import { SystemClock } from '../system/clock.ts'

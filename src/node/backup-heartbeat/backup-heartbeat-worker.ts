@@ -1,7 +1,7 @@
 import { Worker } from 'node:worker_threads'
 import type { Ports } from '../../base/ports.ts'
 import type { TlsSettings } from '../../base/tls-settings.ts'
-import type { HeartbeatTarget, BackupHeartbeatOptions } from '../../broker/metadata/backup-heartbeat.ts'
+import type { HeartbeatTarget, BackupHeartbeatOptions } from '../../broker/lifecycle/backup-heartbeat.ts'
 import { encodeBackupHeartbeat, sessionTimesOf } from '../../broker/metadata/registration.ts'
 import type { Millis } from '../../base/units.ts'
 import { type ClientSecurity, controllerSecurity } from '../../config/client-security.ts'

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Ports } from '../../base/ports.ts'
-import { positionFileName } from '../../broker/metadata/position-file.ts'
+import { positionFileName } from '../../broker/lifecycle/position-file.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { readStoredMetadata } from '../../metadata/quorum/recovery/stored-metadata.ts'
 import { parsePosition, verify } from '../../metadata/timeline.ts'

@@ -12,8 +12,8 @@ import { envelopeRequest } from '../../protocol/messages/envelope.ts'
 import type { Draft, Message, Schema } from '../../protocol/schema.ts'
 import { anonymous } from '../../network/security/principal.ts'
 import type { RequestContext } from '../../network/server/handlers.ts'
-import { NoControllerError } from '../../broker/metadata/controller-channel.ts'
-import type { BrokerContext, ServedPartition } from '../../broker/api/context.ts'
+import { NoControllerError } from '../../broker/channels/controller-channel.ts'
+import type { HandlerContext, ServedPartition } from '../../broker/api/context.ts'
 import type { GroupHandlersContext } from '../../broker/api/groups/context.ts'
 import { FakeGroups } from './fake-groups.ts'
 import { MemoryBudget } from '../../network/server/memory-budget.ts'
@@ -95,20 +95,20 @@ export class FakeBroker implements GroupHandlersContext {
   readonly clusterId = 'fake-cluster'
   readonly image = new ClusterImage()
   metadataOffset = 41
-  waitForMetadata: BrokerContext['waitForMetadata'] = (offset) => Promise.resolve(offset <= this.metadataOffset)
+  waitForMetadata: HandlerContext['waitForMetadata'] = (offset) => Promise.resolve(offset <= this.metadataOffset)
   config = fakeConfig()
   brokerEpoch = 101
   readonly lines: string[] = []
   readonly partitions: ServedPartition[] = []
-  readonly directories: BrokerContext['directories'] = []
-  moveReplica: BrokerContext['moveReplica'] = () => Promise.resolve(ErrorCode.LOG_DIR_NOT_FOUND)
+  readonly directories: HandlerContext['directories'] = []
+  moveReplica: HandlerContext['moveReplica'] = () => Promise.resolve(ErrorCode.LOG_DIR_NOT_FOUND)
   readonly seen: { readonly api: string; readonly version: number; readonly request: unknown }[] = []
   stub: ControllerStub = () => null
   readonly groups = new FakeGroups()
   readonly verifier = { verifyByName: async () => ErrorCode.NOT_LEADER_OR_FOLLOWER }
-  readonly clock: BrokerContext['clock']
+  readonly clock: HandlerContext['clock']
 
-  constructor(clock: BrokerContext['clock']) {
+  constructor(clock: HandlerContext['clock']) {
     this.clock = clock
     for (const id of [1, 2]) addBroker(this.image, id)
   }
@@ -124,7 +124,7 @@ export class FakeBroker implements GroupHandlersContext {
   readonly entropy = { uint32: () => 5, uuid: () => topicId }
   readonly log = { write: (level: string, event: string, message: string) => void this.lines.push(`${level} ${event} ${message}`) }
 
-  readonly controller: BrokerContext['controller'] = {
+  readonly controller: HandlerContext['controller'] = {
     request: async <Req extends Schema, Res extends Schema>(api: Api<Req, Res>, version: number, body: Draft<Req>) => {
       const response =
         api.name === 'Envelope' ? this.respondToEnvelope(encode(api.request, version, body)) : this.respond(api, version, body)

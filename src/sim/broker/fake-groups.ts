@@ -1,4 +1,4 @@
-import type { GroupCoordinatorPort } from '../../broker/api/groups/context.ts'
+import type { GroupCoordinatorPort } from '../../broker/coordinators/coordinator-ports.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { ApiCommand, ApiCommandOf, GroupApi, GroupReply, GroupResponse } from '../../coordinators/groups/commands.ts'
 import { refusedReply } from '../../coordinators/groups/replies.ts'

@@ -8,7 +8,7 @@ import { divergence } from '../../replication/truncation.ts'
 import type { ResponseDraftOf, ResponseMemory } from '../../../network/server/handlers.ts'
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'
 import type { LeaderHints } from '../leader-hints.ts'
-import type { CommittedRead } from './committed-read.ts'
+import type { CommittedRead } from '../../replicas/committed-read.ts'
 import { followsSource } from '../../replicas/mirror-rules.ts'
 
 export type FetchedPartition = NonNullable<NonNullable<ResponseDraftOf<'fetch'>['responses']>[number]['partitions']>[number]

@@ -9,8 +9,8 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import type { FetchContext, FetchSessions, FetchWaiter, PartitionResult, SessionPartition } from '../../replication/fetch-sessions.ts'
 import { type Access, accessOf } from '../../../network/server/authorization/access.ts'
 import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
-import { readCommitted } from './committed-read.ts'
-import { readForConsumer } from './consumer-read.ts'
+import { readCommitted } from '../../replicas/committed-read.ts'
+import { readForConsumer } from '../../replicas/consumer-read.ts'
 import {
   admitFetch,
   consumerBytesMax,
@@ -26,13 +26,13 @@ import {
   withoutRecords,
 } from './fetch-read.ts'
 import { type ConsumerLocation, preferredReadReplica } from './preferred-read-replica.ts'
-import type { TopicSettingsCache } from '../../replicas/topic-settings.ts'
+import type { TopicSettingsCache } from '../../metadata/topic-settings.ts'
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../../replicas/hosted-partitions.ts'
 import type { LeaderThrottle } from '../../replicas/leader-throttle.ts'
 import type { PeerContacts } from '../../metadata/peer-contacts.ts'
 import { LeaderHints } from '../leader-hints.ts'
-import type { Sleeper, WakeQueue } from '../../replicas/wake-queue.ts'
+import type { Sleeper, WakeQueue } from '../../scheduling/wake-queue.ts'
 import { memoryWaitMsMax, ReadPermit } from './read-permit.ts'
 
 export interface FetchDeps {

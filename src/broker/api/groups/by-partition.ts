@@ -1,5 +1,5 @@
 import { grouped } from '../../../base/grouped.ts'
-import type { GroupCoordinatorPort } from './context.ts'
+import type { GroupCoordinatorPort } from '../../coordinators/coordinator-ports.ts'
 
 interface Described {
   readonly groupId: string

@@ -1,7 +1,7 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { accessOf } from '../../../network/server/authorization/access.ts'
 import type { Handler, RequestContext } from '../../../network/server/handlers.ts'
-import { operationsOmitted } from '../topic-entries.ts'
+import { operationsOmitted } from '../metadata/topic-entries.ts'
 import { hasConsumerProtocol } from './enabled-protocols.ts'
 import { groupCommand, isGroupId } from './group-command.ts'
 import { byPartition } from './by-partition.ts'

@@ -1,7 +1,7 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { accessOf } from '../../../network/server/authorization/access.ts'
 import type { Handler } from '../../../network/server/handlers.ts'
-import { operationsOmitted } from '../topic-entries.ts'
+import { operationsOmitted } from '../metadata/topic-entries.ts'
 import { groupCommand } from './group-command.ts'
 import { byPartition } from './by-partition.ts'
 import type { GroupHandlersContext } from './context.ts'

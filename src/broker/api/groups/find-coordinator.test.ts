@@ -9,7 +9,7 @@ import { DenialLog } from '../../../network/server/authorization/denial-log.ts'
 import type { RequestOf } from '../../../network/server/handlers.ts'
 import { addBroker, addTopic, contextOf, FakeBroker, fakeConfig, roundTrip } from '../../../sim/broker/fake-broker.ts'
 import { ManualClock } from '../../../sim/manual-clock.ts'
-import { AutoTopicCreator } from '../auto-topics.ts'
+import { AutoTopicCreator } from '../../channels/auto-topics.ts'
 import { findCoordinatorHandler } from './find-coordinator.ts'
 
 const offsetsTopic = '__consumer_offsets'

@@ -1,6 +1,6 @@
 import type { Handler, Handlers } from '../../../network/server/handlers.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import type { AutoTopicCreator } from '../auto-topics.ts'
+import type { AutoTopicCreator } from '../../channels/auto-topics.ts'
 import { byPartition } from './by-partition.ts'
 import { consumerGroupDescribeHandler } from './consumer-group-describe.ts'
 import type { GroupHandlersContext } from './context.ts'

@@ -1,6 +1,6 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
-import type { BrokerContext } from '../context.ts'
+import type { HandlerContext } from '../context.ts'
 import { groupCommand, isGroupId } from './group-command.ts'
 import type { GroupHandlersContext } from './context.ts'
 import { mergedByTopic } from './offset-commit.ts'
@@ -24,7 +24,7 @@ export function offsetDeleteHandler(broker: GroupHandlersContext): Handler<'offs
   }
 }
 
-function hasPartition(broker: BrokerContext, name: string, index: number): boolean {
+function hasPartition(broker: HandlerContext, name: string, index: number): boolean {
   return broker.image.topics.byName(name)?.partitions[index] !== undefined
 }
 

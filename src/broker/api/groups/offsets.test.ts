@@ -6,7 +6,7 @@ import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { addTopic, contextOf, FakeBroker, roundTrip, topicId } from '../../../sim/broker/fake-broker.ts'
 import { ManualClock } from '../../../sim/manual-clock.ts'
-import { AutoTopicCreator } from '../auto-topics.ts'
+import { AutoTopicCreator } from '../../channels/auto-topics.ts'
 import { groupHandlers } from './group-handlers.ts'
 
 const otherId = 'b3RoZXItdG9waWMtaWQtMQ'

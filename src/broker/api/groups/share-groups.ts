@@ -1,7 +1,7 @@
 import { SHARE_VERSION } from '../../../metadata/supported-features.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Handler } from '../../../network/server/handlers.ts'
-import type { BrokerContext } from '../context.ts'
+import type { HandlerContext } from '../context.ts'
 import { describeModernGroups, undescribedGroup } from './consumer-group-describe.ts'
 import type { GroupHandlersContext } from './context.ts'
 import { groupCommand } from './group-command.ts'
@@ -9,7 +9,7 @@ import { groupCommand } from './group-command.ts'
 const unsupported = { errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage: 'The version of API is not supported.' }
 
 /** KafkaApis.isShareGroupProtocolEnabled: only the cluster's `share.version` decides. */
-export function hasShareGroups(broker: BrokerContext): boolean {
+export function hasShareGroups(broker: HandlerContext): boolean {
   return broker.image.features.level(SHARE_VERSION) >= 1
 }
 

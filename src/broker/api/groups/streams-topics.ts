@@ -6,9 +6,10 @@ import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import { accessOf } from '../../../network/server/authorization/access.ts'
 import type { RequestContext } from '../../../network/server/handlers.ts'
-import type { BrokerContext } from '../context.ts'
-import { forward } from '../forwarding.ts'
-import { isInternalTopic, isValidTopicName } from '../topic-entries.ts'
+import { isInternalTopic } from '../../../protocol/internal-topics.ts'
+import { isValidTopicName } from '../../../protocol/topic-names.ts'
+import type { HandlerContext } from '../context.ts'
+import { forward } from '../../channels/forwarding.ts'
 
 /** Topics beyond these limits are created on a later heartbeat. The controller rejects a request for more than 10,000 partitions. */
 const topicsInFlightMax = 1000
@@ -52,12 +53,12 @@ export function topicNamesProblem(names: readonly string[]): string | null {
  * the failure. A failed topic is retried after two heartbeat intervals, as in Kafka.
  */
 export class StreamsTopicCreator {
-  private readonly broker: BrokerContext
+  private readonly broker: HandlerContext
   private readonly inFlight = new Set<string>()
   /** Oldest first. */
   private readonly failures = new Map<string, { readonly reason: string; readonly retryAt: Millis }>()
 
-  constructor(broker: BrokerContext) {
+  constructor(broker: HandlerContext) {
     this.broker = broker
   }
 

@@ -14,16 +14,17 @@ import { MalformedError } from '../../../protocol/reader.ts'
 import { type BatchAccepted, type BatchRefused, checkInPieces, type ProduceRules } from '../../../protocol/records/leader-checks.ts'
 import { accessOf } from '../../../network/server/authorization/access.ts'
 import { type Handler, noResponse, type RequestContext, type RequestOf, type ResponseDraftOf } from '../../../network/server/handlers.ts'
+import type { LongAppendOptions } from '../../context/broker-options.ts'
 import type { DeletedTopics } from '../../metadata/deleted-topics.ts'
-import type { HostedPartition } from '../../replicas/hosted-partition.ts'
+import type { HostedPartition, OnDiskError } from '../../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../../replicas/hosted-partitions.ts'
 import { LeaderHints } from '../leader-hints.ts'
-import type { TopicSettingsCache } from '../../replicas/topic-settings.ts'
+import type { TopicSettingsCache } from '../../metadata/topic-settings.ts'
 import { internalTopics } from '../../../protocol/internal-topics.ts'
 import type { PartitionVerifier } from '../../transactions/partition-verifier.ts'
 import { FirstBatchOrder } from './first-batch-order.ts'
-import { type AppendQueues, appendSliceMs, discardWriteAhead, type LongAppendOptions, writeAhead } from './long-appends.ts'
-import { produceRulesOf } from './produce-rules.ts'
+import { type AppendQueues, appendSliceMs, discardWriteAhead, writeAhead } from '../../replicas/long-appends.ts'
+import { produceRulesOf } from '../../replicas/produce-rules.ts'
 import { type AppendCheck, type BatchSource, type ProducedBatch, TransactionalAppends } from './transactional-appends.ts'
 import { type RequestRefusal, transactionalRefusal } from './transactional-request.ts'
 import type { ClientStateLimits } from '../../client-state/client-state-limits.ts'
@@ -41,7 +42,7 @@ export interface ProduceDeps {
   readonly verifier: PartitionVerifier
   readonly clientState: ClientStateLimits
   /** Reports a failed write. The directory may be full or faulty. */
-  onDiskError(partition: HostedPartition, error: DiskError): void
+  readonly onDiskError: OnDiskError
 }
 
 export interface ProduceContext extends RequestContext {

@@ -6,7 +6,7 @@ import type { RequestContext } from '../../../network/server/handlers.ts'
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'
 import type { VerificationGuard } from '../../replicas/verification-guard.ts'
 import type { PartitionVerifier, VerificationOperation, VerificationRequest } from '../../transactions/partition-verifier.ts'
-import { AppendQueues } from './long-appends.ts'
+import { AppendQueues } from '../../replicas/long-appends.ts'
 import { TentativeSequences } from './tentative-sequences.ts'
 
 /** A validated batch of a Produce request. */

@@ -1,9 +1,9 @@
 import type { Millis } from '../../../base/units.ts'
 import { apiVersionsVersion, software } from '../../../network/client/negotiation.ts'
 import { apis } from '../../../protocol/apis.ts'
-import { NoControllerError } from '../../metadata/controller-channel.ts'
-import { waitAtMost } from '../bounded-waits.ts'
-import type { ForwardingContext } from '../forwarding.ts'
+import { NoControllerError } from '../../channels/controller-channel.ts'
+import { waitAtMost } from '../../scheduling/bounded-waits.ts'
+import type { ForwardingContext } from '../../channels/forwarding.ts'
 
 /** Counts from the start of a round, so an unreachable controller delays only the requests that arrive in this time. */
 export const catchUpWaitMsMax: Millis = 500

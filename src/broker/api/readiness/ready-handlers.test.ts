@@ -4,7 +4,7 @@ import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { ask, batchOf, produceOver } from '../../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../../sim/cluster-world.ts'
-import { creationWaitMsMax } from '../auto-topics.ts'
+import { creationWaitMsMax } from '../../channels/auto-topics.ts'
 import { catchUpWaitMsMax } from './metadata-catch-up.ts'
 
 const partitionCount = 12

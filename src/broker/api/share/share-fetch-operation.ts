@@ -10,7 +10,7 @@ import {
   type TopicPartitionId,
 } from '../../../coordinators/share/sessions/share-sessions.ts'
 import type { StateResult } from '../../../coordinators/share/state/share-state.ts'
-import type { Sleeper } from '../../replicas/wake-queue.ts'
+import type { Sleeper } from '../../scheduling/wake-queue.ts'
 import type { Delivery, HostedSharePartition } from '../../share/hosted-share-partition.ts'
 import { consumerBytesMax, readFailureCode } from '../fetch/fetch-read.ts'
 import { failure, readablePartition, type ShareRequestDeps } from './share-request.ts'

@@ -12,7 +12,7 @@ import type { StateResult } from '../../../coordinators/share/state/share-state.
 import type { MetadataView } from '../../metadata/metadata-view.ts'
 import type { HostedPartition } from '../../replicas/hosted-partition.ts'
 import type { HostedPartitions } from '../../replicas/hosted-partitions.ts'
-import type { WakeQueue } from '../../replicas/wake-queue.ts'
+import type { WakeQueue } from '../../scheduling/wake-queue.ts'
 import { succeeded } from '../../share/hosted-share-partition.ts'
 import type { SharePartitionManager } from '../../share/share-partition-manager.ts'
 import { type LeaderHint, LeaderHints } from '../leader-hints.ts'

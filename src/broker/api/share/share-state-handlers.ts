@@ -1,13 +1,9 @@
 import type { Uuid } from '../../../base/units.ts'
 import type { Handlers } from '../../../network/server/handlers.ts'
-import type { ShareStateReply, ShareStateRequest } from '../../../coordinators/share/state/commands.ts'
+import type { ShareStateRequest } from '../../../coordinators/share/state/commands.ts'
 import type { SharePartitionKey } from '../../../coordinators/share/state/share-state.ts'
 import { stateVersionOf, stateVersionTag } from '../../../coordinators/share/state/state-version.ts'
-
-/** The handlers' view of the share coordinator. */
-export interface ShareCoordinatorPort {
-  submit(request: ShareStateRequest): Promise<ShareStateReply>
-}
+import type { ShareCoordinatorPort } from '../../coordinators/coordinator-ports.ts'
 
 interface StateRequest<Partition> {
   readonly groupId: string

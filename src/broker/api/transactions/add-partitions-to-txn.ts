@@ -1,7 +1,7 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { AddPartitionsToTxnRequest, AddPartitionsToTxnResponseDraft } from '../../../protocol/messages/add-partitions-to-txn.ts'
 import type { Handler } from '../../../network/server/handlers.ts'
-import type { TransactionCoordinatorPort } from './context.ts'
+import type { TransactionCoordinatorPort } from '../../coordinators/coordinator-ports.ts'
 
 type Transactions = AddPartitionsToTxnRequest['transactions']
 

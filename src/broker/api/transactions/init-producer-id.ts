@@ -1,15 +1,15 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Handler, ResponseDraftOf } from '../../../network/server/handlers.ts'
 import { brokerWithoutTransactions } from '../../coordinators/transaction-support.ts'
-import type { BrokerContext } from '../context.ts'
-import type { TransactionCoordinatorPort } from './context.ts'
+import type { HandlerContext } from '../context.ts'
+import type { TransactionCoordinatorPort } from '../../coordinators/coordinator-ports.ts'
 
 /**
  * InitProducerId (22), versions 0–5. Without a transactional id, any broker returns a new producer id with epoch 0. With one, the coordinator
  * fences earlier producers and ends their transaction.
  */
 export function initProducerIdHandler(
-  broker: BrokerContext,
+  broker: HandlerContext,
   coordinator: Pick<TransactionCoordinatorPort, 'producerIds' | 'admitId' | 'submit'>,
 ): Handler<'initProducerId'> {
   return (request, context) => {

@@ -2,7 +2,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Handler, Handlers } from '../../../network/server/handlers.ts'
 import type { GroupHandlersContext } from '../groups/context.ts'
 import { addPartitionsToTxnHandler } from './add-partitions-to-txn.ts'
-import type { TransactionCoordinatorPort } from './context.ts'
+import type { TransactionCoordinatorPort } from '../../coordinators/coordinator-ports.ts'
 import { initProducerIdHandler } from './init-producer-id.ts'
 
 /** The handlers of the transaction coordinator. */

@@ -4,8 +4,8 @@ import { parseAssignment } from '../../../coordinators/groups/subscriptions/cons
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { onlyLoadedMembersField } from '../../../protocol/loaded-members.ts'
-import type { BrokerRequests } from '../../metadata/broker-channel.ts'
-import { partitionOfKey } from '../../coordinators/partition-of-key.ts'
+import type { BrokerRequests } from '../../channels/broker-channel.ts'
+import { partitionOfKey } from '../../metadata/partition-of-key.ts'
 
 /** Partitions of `__consumer_offsets` that one metadata batch moved to one broker. */
 export interface CoordinatorMove {

@@ -2,11 +2,11 @@ import { grouped } from '../../../base/grouped.ts'
 import { LogRateLimiter } from '../../../base/log-rate-limiter.ts'
 import { type Millis, NEVER } from '../../../base/units.ts'
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
-import { NoControllerError } from '../../metadata/controller-channel.ts'
+import { NoControllerError } from '../../channels/controller-channel.ts'
 import type { MirrorContext } from '../context.ts'
 import { type TopicUpdate, updateOf } from '../sync/link-topics.ts'
 import type { Gap, MirrorPartition } from './mirror-partition.ts'
-import { RepeatingTask } from '../../repeating-task.ts'
+import { RepeatingTask } from '../../scheduling/repeating-task.ts'
 
 const repeatMs: Millis = 250
 const logIntervalMs: Millis = 60_000

@@ -5,12 +5,10 @@ import { isFetching, type MirrorProblem, type TopicMirror } from '../../../metad
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { MalformedError } from '../../../protocol/reader.ts'
 import { batchHeaders, readBatchHeader } from '../../../protocol/records/batch-header.ts'
-import type { HostedPartition } from '../../replicas/hosted-partition.ts'
+import type { HostedPartition, OnDiskError } from '../../replicas/hosted-partition.ts'
 import type { LogPosition } from '../../replication/replica-fetcher.ts'
 import type { FetchStatus } from '../describe-mirrors.ts'
 import { type Problem, SourceError } from '../source-error.ts'
-
-export type OnDiskError = (partition: HostedPartition, error: DiskError) => void
 
 /** `to` is exclusive. */
 export interface Gap {

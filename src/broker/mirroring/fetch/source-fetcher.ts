@@ -8,7 +8,7 @@ import type { MirrorContext } from '../context.ts'
 import type { ControllerReporter } from './controller-reporter.ts'
 import { fetchBytesMax, type LinkThrottle } from './link-throttle.ts'
 import type { MirrorPartition } from './mirror-partition.ts'
-import { RepeatingTask } from '../../repeating-task.ts'
+import { RepeatingTask } from '../../scheduling/repeating-task.ts'
 import type { SourceConnection, SourcePartition } from './source-connection.ts'
 import type { Route } from './source-routes.ts'
 

@@ -11,8 +11,8 @@ import {
 import { printable } from '../../../config/look-alikes.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
 import type { ClusterImage } from '../../../metadata/image.ts'
-import { isValidTopicName } from '../../api/topic-entries.ts'
-import type { TopicSettingsCache } from '../../replicas/topic-settings.ts'
+import { isValidTopicName } from '../../../protocol/topic-names.ts'
+import type { TopicSettingsCache } from '../../metadata/topic-settings.ts'
 
 /** The reason why records are held. */
 export interface Problem {

@@ -5,8 +5,8 @@ import { deletionMarkerKey, topicFolder } from '../../../log/remote/topic-object
 import type { RemoteDeletion } from '../../../metadata/tiered-topics.ts'
 import { check } from '../../../network/client/admin-error.ts'
 import { apis } from '../../../protocol/apis.ts'
-import type { BrokerContext } from '../../broker-context.ts'
-import type { ControllerChannel } from '../../metadata/controller-channel.ts'
+import type { BrokerContext } from '../../context/broker-context.ts'
+import type { ControllerChannel } from '../../channels/controller-channel.ts'
 
 const controllerTimeoutMs: Millis = 10_000
 /** Covers the writes that were in progress when a topic was deleted, and the skew of the store's clock. */

@@ -6,7 +6,7 @@ import { decodeTopicObject, encodeTopicObject, topicFolder, type TopicObject, to
 import { remoteFolderOf } from '../../../metadata/tiered-topics.ts'
 import { AdminClient } from '../../../network/client/admin-client.ts'
 import { AdminError } from '../../../network/client/admin-error.ts'
-import type { BrokerContext } from '../../broker-context.ts'
+import type { BrokerContext } from '../../context/broker-context.ts'
 import { readGroupOffsets } from '../../mirroring/sync/group-offsets.ts'
 import { configsToStore, mergeOffsets } from './topic-description.ts'
 import { apis } from '../../../protocol/apis.ts'

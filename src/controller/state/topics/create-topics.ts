@@ -3,6 +3,7 @@ import { needsExcludedReplica } from '../../../config/stall-exclusion.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
 import { hasDirectories } from '../../../metadata/metadata-version.ts'
 import { isControllerKey } from '../../../metadata/controller-keys.ts'
+import { topicNameLengthMax } from '../../../protocol/topic-names.ts'
 import { restoredMirror } from '../mirrors/restored-mirror.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
 import { done, isRefused, type Outcome, refused } from '../outcome.ts'
@@ -297,8 +298,6 @@ export function addPartition(
   })
 }
 
-/** The maximum length of a topic name, in ASCII characters (org.apache.kafka.common.internals.Topic). */
-const topicNameLengthMax = 249
 const legal = /^[a-zA-Z0-9._-]+$/
 
 /** Returns Kafka's message for an invalid name, or null. */

@@ -47,7 +47,7 @@ export const clusterMutants = [
     name: 'a follower never truncates',
     history: 'The previous leader’s uncommitted records stay, and new records are appended after them',
     rule: 'REP-4',
-    edits: [{ file: 'broker/replicas/fetch-loop.ts', find: '() => partition.truncateTo(offset)', replace: '() => undefined' }],
+    edits: [{ file: 'broker/replicas/fetchers/fetch-loop.ts', find: '() => partition.truncateTo(offset)', replace: '() => undefined' }],
     detectors: [cluster(60, failovers)],
   },
   {
@@ -94,8 +94,8 @@ export const clusterMutants = [
     history:
       'Found by simulation: a leader learns late that a replica left the ISR and forgets that it caught up, and no later fetch corrects this',
     rule: 'REP-15',
-    edits: [{ file: 'broker/replicas/fetch-loop.ts', find: '    this.repeatOutOfSync(now)\n', replace: '' }],
-    detectors: [{ test: 'broker/log-dirs/full-disks.test.ts' }],
+    edits: [{ file: 'broker/replicas/fetchers/fetch-loop.ts', find: '    this.repeatOutOfSync(now)\n', replace: '' }],
+    detectors: [{ test: 'broker/log-tasks/full-disks.test.ts' }],
   },
   {
     name: 'a coordinator serves requests before it has loaded its log',

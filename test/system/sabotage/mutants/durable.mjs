@@ -5,8 +5,8 @@ const durable = [
   { test: 'broker/replication/partition-replica.test.ts' },
 ]
 const controller = [{ test: 'controller/state/partitions/eligible-leaders.test.ts' }, { test: 'controller/state/brokers/brokers.test.ts' }]
-const full = [{ test: 'broker/log-dirs/full-disks.test.ts' }, { test: 'broker/log-dirs/disk-space-monitor.test.ts' }]
-const corruption = [{ test: 'broker/log-dirs/corruption.test.ts' }]
+const full = [{ test: 'broker/log-tasks/full-disks.test.ts' }, { test: 'broker/log-tasks/disk-space-monitor.test.ts' }]
+const corruption = [{ test: 'broker/log-tasks/corruption.test.ts' }]
 
 /** @type {readonly import('../mutants.mjs').Mutant[]} */
 export const durableMutants = [
@@ -23,7 +23,7 @@ export const durableMutants = [
     rule: 'REP-1',
     edits: [
       {
-        file: 'broker/replicas/fetch-loop.ts',
+        file: 'broker/replicas/fetchers/fetch-loop.ts',
         find: 'if (!this.fetcher.flushing(this.deps.ports.clock.mono(), topicId, index, leaderEpoch)) return',
         replace: 'this.fetcher.updatePosition(topicId, index, leaderEpoch, positionOf(partition))\n    return',
       },
@@ -106,7 +106,7 @@ export const durableMutants = [
     rule: 'REP-2',
     edits: [
       {
-        file: 'broker/replicas/fetch-loop.ts',
+        file: 'broker/replicas/fetchers/fetch-loop.ts',
         find: '    if (error instanceof DiskError) this.deps.onDiskError(partition, error)\n',
         replace:
           "    const { log } = partition\n    if (error instanceof DiskError && error.code === 'ENOSPC' && action.type === 'append')\n      return this.fetcher.updatePosition(action.topicId, action.partition, action.leaderEpoch, { ...positionOf(partition), logEndOffset: log.logEndOffset + 1 })\n    if (error instanceof DiskError) this.deps.onDiskError(partition, error)\n",

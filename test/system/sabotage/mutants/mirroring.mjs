@@ -54,8 +54,8 @@ export const mirroringMutants = [
     history: "Its log has only the source's epochs, so a consumer cannot validate that position (KIP-320)",
     rule: 'M-3',
     edits: [
-      { file: 'broker/api/list-offsets.ts', find: 'this.epochAtEnd(partition)', replace: 'partition.replica.leaderEpoch' },
-      { file: 'broker/api/offset-for-leader-epoch.ts', find: '!followsSource(mirror)', replace: 'true' },
+      { file: 'broker/api/partitions/list-offsets.ts', find: 'this.epochAtEnd(partition)', replace: 'partition.replica.leaderEpoch' },
+      { file: 'broker/api/partitions/offset-for-leader-epoch.ts', find: '!followsSource(mirror)', replace: 'true' },
     ],
     detectors: [pair({ faults: ['kill'], pauseMsMax: 800, faultMsMax: 300 })],
   },

@@ -53,7 +53,7 @@ export const silentMutants = [
         replace: 'return failed.length === 0 && !failed.some(({ error }) => isOutOfSpace(error))',
       },
     ],
-    detectors: [{ test: 'broker/log-dirs/full-disks.test.ts' }],
+    detectors: [{ test: 'broker/log-tasks/full-disks.test.ts' }],
   },
   {
     name: 'a negative leader epoch skips the epoch check',
@@ -71,7 +71,7 @@ export const silentMutants = [
         replace: 'if (epoch < 0 || header.leaderEpoch < 0 || header.leaderEpoch === epoch) return null',
       },
     ],
-    detectors: [{ test: 'broker/log-dirs/corruption.test.ts' }],
+    detectors: [{ test: 'broker/log-tasks/corruption.test.ts' }],
   },
   {
     name: 'an index entry may point beyond its segment',

@@ -1,0 +1,22 @@
+import { type TieredTopicHealth, tieredTopicsField } from '../../../protocol/health-fields.ts'
+import type { Tagged } from '../../../protocol/schema.ts'
+import type { ServedDirectory } from '../context.ts'
+
+/** Adds one entry for each tiered topic, so that `health` need not ask for every partition. */
+export function withTieredTopics<R extends Tagged>(response: R, directories: readonly ServedDirectory[]): R {
+  const topics = new Map<string, TieredTopicHealth>()
+  for (const directory of directories.filter((it) => !it.offline)) {
+    for (const partition of directory.partitions) {
+      const status = directory.remoteStatus?.(partition)
+      if (status === undefined) continue
+      const { uploadLagBytes = 0, uploadLagMs = 0, problem = '' } = topics.get(partition.topic) ?? {}
+      topics.set(partition.topic, {
+        name: partition.topic,
+        uploadLagBytes: uploadLagBytes + status.uploadLagBytes,
+        uploadLagMs: Math.max(uploadLagMs, status.uploadLagMs),
+        problem: problem === '' ? status.problem : problem,
+      })
+    }
+  }
+  return topics.size === 0 ? response : { ...response, ...tieredTopicsField.write({ topics: [...topics.values()] }, response) }
+}

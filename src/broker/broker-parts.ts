@@ -1,0 +1,240 @@
+import { ContainedErrors } from '../base/containment.ts'
+import { Histogram } from '../base/metrics/histogram.ts'
+import type { Ports } from '../base/ports.ts'
+import type { Millis } from '../base/units.ts'
+import { interBrokerSecurity } from '../config/client-security.ts'
+import type { ServerConfig } from '../config/server-config.ts'
+import { OpenFiles } from '../log/open-files.ts'
+import { limitSlicedRuns } from '../log/run-in-slices.ts'
+import { TailBudget } from '../log/tail.ts'
+import { withDialer } from '../network/client/dialer.ts'
+import { apis } from '../protocol/apis.ts'
+import type { RequestedLogs } from '../protocol/log-end-fields.ts'
+import { addPartitionsToTxn } from './api/transactions/add-partitions-to-txn.ts'
+import { BrokerChannel } from './channels/broker-channel.ts'
+import { ClientStateLimits } from './client-state/client-state-limits.ts'
+import { ClientWorkarounds } from './client-workarounds/client-workarounds.ts'
+import type { BrokerContext } from './context/broker-context.ts'
+import type { BrokerOptions } from './context/broker-options.ts'
+import { BrokerTraffic } from './context/traffic.ts'
+import { GroupCoordinator } from './coordinators/group-coordinator.ts'
+import { ProducerIds } from './coordinators/producer-ids.ts'
+import { TransactionCoordinator } from './coordinators/transaction-coordinator.ts'
+import { FitnessMonitor } from './fitness/fitness-monitor.ts'
+import { IsolationMonitor } from './fitness/isolation-monitor.ts'
+import { LinkMonitor } from './fitness/link-monitor.ts'
+import { ExporterMetrics } from './lag/exporter-metrics.ts'
+import { MetadataManager } from './lifecycle/metadata-manager.ts'
+import { Listeners } from './listeners/listeners.ts'
+import { openDirectories } from './log-dirs/directories.ts'
+import { LogDirManager } from './log-tasks/log-dir-manager.ts'
+import { HistoryRecorder } from './metadata/history-recorder.ts'
+import { MetadataView } from './metadata/metadata-view.ts'
+import { TopicSettingsCache } from './metadata/topic-settings.ts'
+import { MirrorService, type MirroringModule } from './mirroring/mirror-service.ts'
+import { busyPartitions } from './replicas/busy-partitions.ts'
+import type { OnDiskError } from './replicas/hosted-partition.ts'
+import { logEnds } from './replicas/log-ends.ts'
+import { ReplicaManager } from './replicas/replica-manager.ts'
+import { storageReport } from './replicas/storage-report.ts'
+import { WakeQueue } from './scheduling/wake-queue.ts'
+import { DeadLetterWriter } from './share/dead-letters/dead-letter-writer.ts'
+import { SharePartitionManager } from './share/share-partition-manager.ts'
+import { ShareStateService } from './share/share-state-service.ts'
+import { loadTiering, type TieringModule } from './tiered-storage/load.ts'
+import type { TieringDeps } from './tiered-storage/remote-log-manager.ts'
+import { MarkerWriter } from './transactions/marker-writer.ts'
+import { PartitionVerifier } from './transactions/partition-verifier.ts'
+
+/** The most that one partition may use of the memory for log tails (the caches of recent batches). */
+const tailBytesPerLogMax = 8 * 1024 * 1024
+const openFilesMaxDefault = 512
+
+export interface BrokerNodeOptions extends BrokerOptions {
+  /** Replaces the import on first use, whose duration a simulation cannot control. */
+  readonly mirroring?: MirroringModule
+  /** Like `mirroring`. A simulation also shortens the intervals. */
+  readonly tiering?: TieringModule & Pick<TieringDeps, 'timing'>
+}
+
+export type BrokerParts = Readonly<ReturnType<typeof createParts>>
+
+/**
+ * Builds the parts of one broker in order, and starts none of them (compare Kafka's BrokerServer.startup). A part receives earlier parts as
+ * values. It reaches later parts only through the callbacks written here, which its constructor must not call.
+ *
+ * Opens and locks the log directories. @throws DirectoryProblem
+ */
+export function createParts(nodePorts: Ports, config: ServerConfig, options: BrokerNodeOptions) {
+  const context = createContext(nodePorts, config, options, {
+    onOffline: (path, error): void => logDirs.onOffline(path, error),
+    onCorruption: (topic, partition, error): void => hosted.onCorruption(topic, partition, error),
+    hasSession: (): boolean => metadata.hasSession,
+  })
+  const { ports, view, settings, wakeQueue, clientState } = context
+  const { clock } = ports
+  const onDiskError: OnDiskError = (partition, error) => logDirs.onDiskError(partition, error)
+
+  // The connections to clients and to the controller.
+  const listeners = new Listeners(context)
+  const metadata: MetadataManager = new MetadataManager(context, () => ({ replicas, groups, gate: listeners.gate, fitness, reports }))
+  const controller = metadata.channel
+  const leaseUntil = (): Millis => metadata.leaseUntil
+  const readLeaseUntil = (): Millis => metadata.readLeaseUntil
+
+  // The replicas, and the partition leader's part in transactions.
+  const replicas: ReplicaManager = new ReplicaManager(context, metadata, {
+    onPartitionChanged: (partition) => {
+      groups.onTouched(partition)
+      transactions.onTouched(partition)
+      shareState.coordinator.onTouched(partition)
+      mirrors.onPartitionChanged(partition)
+      shares.onPartitionChanged(partition)
+    },
+    onDiskError,
+    onOutOfSpace: (directory) => logDirs.onOutOfSpace(directory),
+  })
+  const { hosted, appendQueues } = replicas
+  const reports = {
+    busyPartitions: () => busyPartitions(clock.mono(), view.image, hosted.all()),
+    storageReport: () => storageReport(context, hosted.all()),
+    logEnds: (requested: RequestedLogs) => logEnds(requested, view.image, replicas),
+  }
+  const verifierChannel = new BrokerChannel(context, `broker-${config.nodeId}-txn-verifier`)
+  const verifier = new PartitionVerifier({
+    clock,
+    view,
+    hosted,
+    send: (coordinator, request) =>
+      coordinator === config.nodeId
+        ? addPartitionsToTxn(transactions, request.transactions, apis.addPartitionsToTxn.versionMax)
+        : verifierChannel.request(coordinator, apis.addPartitionsToTxn, request, { timeoutMs: view.config.requestTimeoutMs }),
+  })
+  const markerWriter = new MarkerWriter({
+    clock,
+    view,
+    hosted,
+    appendQueues,
+    completeOffsets: (partition, marker) => groups.completeTransaction(partition, marker),
+    onDiskError,
+  })
+
+  // Share groups and the coordinators.
+  const deadLetters = new DeadLetterWriter(context, { hosted, appendQueues, controller, onDiskError })
+  const shareState = new ShareStateService(context, controller, { leaseUntil, onDiskError })
+  const { persister } = shareState
+  const shares = new SharePartitionManager(context, { persister, deadLetters, leaseUntil: readLeaseUntil })
+  const groups = new GroupCoordinator({
+    ...ports,
+    clientState,
+    persister,
+    get image() {
+      return view.image
+    },
+    get config() {
+      return view.config
+    },
+    settings,
+    wakeQueue,
+    leaseUntil: readLeaseUntil,
+    onDiskError,
+  })
+  const producerIds = new ProducerIds({
+    ...ports,
+    config,
+    brokerId: config.nodeId,
+    get brokerEpoch() {
+      return metadata.lifecycle.brokerEpoch
+    },
+    get image() {
+      return view.image
+    },
+    controller,
+  })
+  const transactions = new TransactionCoordinator(context, {
+    producerIds,
+    leaseUntil,
+    onDiskError,
+    writeMarkers: (request) => markerWriter.write(request),
+  })
+
+  // Background work, monitors and optional features.
+  const logDirs = new LogDirManager(context, metadata, replicas)
+  const fitness = new FitnessMonitor(context, () => hosted.all(), logDirs.createWithdrawals())
+  const isolation = new IsolationMonitor(context, metadata, () => {
+    for (const partition of hosted.all()) partition.expireProduces()
+    listeners.disconnectClients()
+  })
+  const mirrors = new MirrorService(context, { hosted, controller, onDiskError }, options.mirroring)
+  const createTiering = () => loadTiering(context, { replicas, metadata, onDiskError, timing: options.tiering?.timing }, options.tiering)
+  const exporterMetrics = new ExporterMetrics(context, hosted, groups, persister)
+  const workarounds = new ClientWorkarounds({ ...context, hosted, hasSession: () => metadata.hasSession })
+
+  return {
+    context,
+    onDiskError,
+    listeners,
+    metadata,
+    replicas,
+    verifierChannel,
+    verifier,
+    markerWriter,
+    deadLetters,
+    shareState,
+    shares,
+    groups,
+    transactions,
+    logDirs,
+    fitness,
+    isolation,
+    mirrors,
+    createTiering,
+    exporterMetrics,
+    workarounds,
+  }
+}
+
+type ContextEvents = Parameters<typeof openDirectories>[3] & { readonly hasSession: () => boolean }
+
+function createContext(
+  ports: Ports,
+  config: ServerConfig,
+  options: BrokerOptions,
+  events: ContextEvents,
+): BrokerContext & { readonly links: LinkMonitor } {
+  const view = new MetadataView(config)
+  const files = new OpenFiles(ports.disk, options.openFilesMax ?? openFilesMaxDefault)
+  const flushTimes = new Histogram()
+  const onFlushed = (elapsed: Millis): void => flushTimes.record(elapsed, ports.clock.mono())
+  const { tailBytes, decompressionBytes } = config.memory
+  limitSlicedRuns(ports.clock, decompressionBytes)
+  const clientState = new ClientStateLimits(ports, view, options.heapBytes)
+  const shared = {
+    files,
+    producers: clientState.producers,
+    tail: new TailBudget({ tailBytesMax: tailBytes, tailBytesPerLogMax: Math.min(tailBytesPerLogMax, tailBytes / 2) }, ports.disk),
+    onFlushed,
+  }
+  const { directories, identity } = openDirectories(ports, config, shared, events)
+  const settings = new TopicSettingsCache(() => view.image, config)
+  const wakeQueue = new WakeQueue(ports.clock)
+  const brokerPorts = withDialer({ ...ports, containedErrors: new ContainedErrors(ports.log) }, interBrokerSecurity(config))
+  const links = new LinkMonitor(brokerPorts, view, events.hasSession)
+  const history = new HistoryRecorder(ports.clock, config.nodeId)
+  links.onUnreachable((broker) => history.onUnreachable(broker))
+  return {
+    ports: brokerPorts,
+    links,
+    config,
+    options,
+    identity,
+    directories,
+    view,
+    settings,
+    wakeQueue,
+    history,
+    traffic: new BrokerTraffic(ports.clock),
+    flushTimes,
+    clientState,
+  }
+}

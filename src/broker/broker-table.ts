@@ -1,0 +1,215 @@
+import { hasAuthorizer } from '../config/authorizer-configs.ts'
+import { finalizedFeatures, supportedFeatures } from '../metadata/supported-features.ts'
+import type { ApiServedBy } from '../protocol/apis.ts'
+import { degradationFinding } from '../protocol/degradations.ts'
+import { servedDirectories } from './api/storage/served-directories.ts'
+import type { BrokerParts } from './broker-parts.ts'
+import { storedLogsOf } from './log-dirs/stored-logs.ts'
+import { corruptReplicaFindings } from './replicas/corrupt-replica-findings.ts'
+import { apiVersionsHandler, type FeatureVersions } from '../network/server/api-versions.ts'
+import { authorizedHandlers } from '../network/server/authorization/authorized-handlers.ts'
+import { delegationTokenHandlers } from '../network/server/delegation-tokens.ts'
+import { describeAclsHandler } from '../network/server/describe-acls.ts'
+import { describeUserScramCredentialsHandler } from '../network/server/describe-scram-credentials.ts'
+import { describeConfigsHandler } from '../network/server/describe-configs.ts'
+import { type Handlers, type HandlersOf, handlerTable, type HandlerTable } from '../network/server/handlers.ts'
+import { saslHandlers } from '../network/server/sasl-listener.ts'
+import { HungPeers } from './fitness/hung-peers.ts'
+import { isolatedHandlers } from './fitness/isolated-handlers.ts'
+import type { RemoteLogManager } from './tiered-storage/remote-log-manager.ts'
+import { alterConfigsHandler, incrementalAlterConfigsHandler } from './api/configs/alter-configs.ts'
+import { alterReplicaLogDirsHandler } from './api/storage/alter-replica-log-dirs.ts'
+import { AutoTopicCreator } from './channels/auto-topics.ts'
+import { checkRemoteStorageHandler } from './api/storage/check-remote-storage.ts'
+import type { HandlerContext } from './api/context.ts'
+import { controllerRequests } from './api/controller-requests.ts'
+import { deleteRecordsHandler } from './api/partitions/delete-records.ts'
+import { describeClientQuotasHandler } from './api/configs/describe-client-quotas.ts'
+import { describeClusterHandler } from './api/metadata/describe-cluster.ts'
+import { describeLogDirsHandler } from './api/storage/describe-log-dirs.ts'
+import { describeProducersHandler } from './api/partitions/describe-producers.ts'
+import { describeTopicPartitionsHandler } from './api/metadata/describe-topic-partitions.ts'
+import { forwardableVersions } from './channels/forwarding.ts'
+import { fetchHandler } from './api/fetch/fetch.ts'
+import type { GroupHandlersContext } from './api/groups/context.ts'
+import { describeShareGroupOffsetsHandler } from './api/groups/describe-share-group-offsets.ts'
+import { groupHandlers } from './api/groups/group-handlers.ts'
+import { memberTrackingHandlers } from './api/groups/member-tracking.ts'
+import { listConfigResourcesHandler } from './api/configs/list-config-resources.ts'
+import { listOffsetsHandler } from './api/partitions/list-offsets.ts'
+import { metadataHandler } from './api/metadata/metadata.ts'
+import { offsetForLeaderEpochHandler } from './api/partitions/offset-for-leader-epoch.ts'
+import { produceHandler } from './api/produce/produce.ts'
+import { readinessRules } from './api/readiness/readiness-rules.ts'
+import { readyHandlers } from './api/readiness/ready-handlers.ts'
+import { shareAcknowledgeHandler } from './api/share/share-acknowledge.ts'
+import { shareFetchHandler } from './api/share/share-fetch.ts'
+import { shareStateHandlers } from './api/share/share-state-handlers.ts'
+import { transactionHandlers } from './api/transactions/transaction-handlers.ts'
+import { withClientReport } from './api/storage/client-report.ts'
+
+/** The handler table of a broker's listeners. Requests wait at the gate until the broker is ready to serve. */
+export function brokerTable(parts: BrokerParts, tiering: () => RemoteLogManager | null): HandlerTable {
+  const { ports, identity, view, settings, wakeQueue, history, clientState } = parts.context
+  const { wrapHandlers } = parts.context.options
+  const { hosted, sessions, leaderThrottle, longAppends, appendQueues } = parts.replicas
+  const { groups, transactions, shareState } = parts
+  const { endOffsets, offsetsBeyondEnd } = parts.exporterMetrics
+  const { gate } = parts.listeners
+  const shared = {
+    clock: ports.clock,
+    log: ports.log,
+    wakeQueue,
+    hosted,
+    sessions,
+    leaderThrottle,
+    contacts: history.contacts,
+    settings,
+    deletedTopics: view.deletedTopics,
+    longAppends,
+    appendQueues,
+    verifier: parts.verifier,
+    clientState,
+    decompressedBatchBytes: view.config.memory.decompressedBatchBytes,
+    fetchMaxBytes: view.config.fetchMaxBytes,
+    replicaFetchMaxBytes: view.config.replicaFetchResponseMaxBytes,
+    get image() {
+      return view.image
+    },
+    onDiskError: parts.onDiskError,
+  }
+  const shareDeps = { clock: ports.clock, wakeQueue, view, hosted, shares: parts.shares }
+  const context = handlerContext(parts, tiering)
+  const others = brokerHandlers(
+    context,
+    () => table,
+    () => parts.metadata.kraftVersion,
+  )
+  const all: HandlersOf<ApiServedBy<'broker'>> = {
+    ...others,
+    ...transactionHandlers(context, transactions),
+    ...shareStateHandlers(shareState.coordinator),
+    describeLogDirs: withClientReport(
+      { view, hosted, clientState, offsetsBeyondEnd, clock: ports.clock, log: ports.log },
+      others.describeLogDirs,
+    ),
+    produce: produceHandler(shared),
+    fetch: fetchHandler(shared),
+    describeShareGroupOffsets: describeShareGroupOffsetsHandler(context, { persister: shareState.persister, endOffsets }),
+    shareFetch: shareFetchHandler(shareDeps),
+    shareAcknowledge: shareAcknowledgeHandler(shareDeps),
+    describeMirrors: (request, sender) => parts.mirrors.describe(request, sender),
+    inspectMirrorSource: (request) => parts.mirrors.inspect(request),
+    appendRestored: (request) => parts.mirrors.appendRestored(request),
+    checkRemoteStorage: checkRemoteStorageHandler(ports, identity.clusterId, view.config.remoteStorage),
+    writeTxnMarkers: (request) => parts.markerWriter.write(request),
+  }
+  const { memberConnections } = context.groups
+  const tracked = { ...all, ...(memberConnections && memberTrackingHandlers(all, memberConnections)) }
+  const handlers = parts.workarounds.wrap({
+    ...tracked,
+    ...readyHandlers(context, readinessRules({ view, hosted, groups, transactions }), tracked),
+  })
+  // Produce is decoded in place, except while it has to wait at the gate or if a wrapper may keep it.
+  const copiesProduce = (): boolean => !gate.isOpen || wrapHandlers !== undefined
+  const node = { kind: 'broker', ports, authorizer: view.acls?.authorizer ?? null, image: () => view.image } as const
+  const authorized = authorizedHandlers(wrapHandlers?.(handlers) ?? handlers, node)
+  const served = isolatedHandlers(authorized, { clock: ports.clock, nodeId: view.config.nodeId, isolation: parts.isolation })
+  const table: HandlerTable = handlerTable(gate.guard(served), copiesProduce)
+  return table
+}
+
+function handlerContext(
+  { context, metadata, replicas, groups, verifier }: BrokerParts,
+  tiering: () => RemoteLogManager | null,
+): GroupHandlersContext {
+  const { ports, identity, view, settings, directories, links } = context
+  const { hosted, moves, deletedLogs, setAside } = replicas
+  const hungPeers = new HungPeers(ports.clock, identity.clusterId, (id) => view.image.brokers.byId(id)?.fenced === true)
+  return {
+    brokerId: view.config.nodeId,
+    clusterId: identity.clusterId,
+    get image() {
+      return view.image
+    },
+    get metadataOffset() {
+      return view.appliedOffset
+    },
+    waitForMetadata: (offset, timeoutMs) => view.waitForOffset(ports.clock, offset, timeoutMs),
+    get config() {
+      return view.config
+    },
+    get layers() {
+      return settings.layers()
+    },
+    get brokerEpoch() {
+      return metadata.lifecycle.brokerEpoch
+    },
+    clock: ports.clock,
+    entropy: ports.entropy,
+    tlsStores: ports.tlsStores,
+    hungPeers,
+    findings: () => [
+      ...hungPeers.findings(),
+      // Without a session, the list may be outdated.
+      ...(metadata.hasSession ? metadata.degradations : []).map(degradationFinding),
+      ...setAside.findings(),
+      ...corruptReplicaFindings(view.config.nodeId, hosted.all()),
+    ],
+    log: ports.log,
+    controller: metadata.channel,
+    controllerVersions: () => metadata.controllerVersions,
+    partition: (topic, partition) => hosted.byName(topic, partition),
+    directories: servedDirectories(ports.disk, directories, hosted, moves, (it) => tiering()?.partitionOf(it)?.status()),
+    hold: () => view.hold,
+    storedLogs: () => storedLogsOf(directories),
+    unreachableBrokers: () => links.unreachable,
+    deletedLogs,
+    stageOffsets: (restore) => groups.stageOffsets(restore),
+    setAside,
+    moveReplica: (topic, partition, path) => moves.request(topic, partition, path),
+    groups,
+    verifier,
+  }
+}
+
+/** All broker handlers except Produce, Fetch, WriteTxnMarkers and those of the transaction coordinator. `table` lazily returns the complete handler table, which ApiVersions advertises. */
+export function brokerHandlers(broker: GroupHandlersContext, table: () => HandlerTable, kraftVersion: () => number) {
+  const topicCreator = new AutoTopicCreator(broker)
+  const forwarded = controllerRequests(broker)
+  return {
+    apiVersions: apiVersionsHandler('broker', table, () => featureVersions(broker, kraftVersion()), {
+      identity: broker,
+      narrow: (ranges) => forwardableVersions(ranges, forwarded, broker.controllerVersions?.() ?? null),
+    }),
+    ...saslHandlers,
+    ...forwarded,
+    ...groupHandlers(broker, topicCreator),
+    metadata: metadataHandler(broker, topicCreator),
+    describeCluster: describeClusterHandler(broker),
+    describeTopicPartitions: describeTopicPartitionsHandler(broker),
+    describeConfigs: describeConfigsHandler(broker, broker.log),
+    describeAcls: describeAclsHandler(() => broker.image, hasAuthorizer(broker.config)),
+    describeUserScramCredentials: describeUserScramCredentialsHandler(() => broker.image),
+    describeClientQuotas: describeClientQuotasHandler(() => broker.image),
+    ...delegationTokenHandlers,
+    listConfigResources: listConfigResourcesHandler(broker),
+    alterConfigs: alterConfigsHandler(broker),
+    incrementalAlterConfigs: incrementalAlterConfigsHandler(broker),
+    alterReplicaLogDirs: alterReplicaLogDirsHandler(broker),
+    describeLogDirs: describeLogDirsHandler(broker),
+    describeProducers: describeProducersHandler(broker),
+    deleteRecords: deleteRecordsHandler(broker),
+    listOffsets: listOffsetsHandler(broker),
+    offsetForLeaderEpoch: offsetForLeaderEpochHandler(broker),
+  } satisfies Handlers
+}
+
+/** Features that support only level 0 are omitted (QuorumFeatures.defaultSupportedFeatureMap). */
+const supported = supportedFeatures.filter((it) => it.max > 0).map((it) => ({ name: it.name, minVersion: it.min, maxVersion: it.max }))
+
+/** The supported and finalized features for ApiVersions (18), as of this broker's metadata. */
+function featureVersions(broker: Pick<HandlerContext, 'image' | 'metadataOffset'>, kraftVersion: number): FeatureVersions {
+  const finalized = finalizedFeatures(broker.image.features.finalized, kraftVersion)
+  return { supportedFeatures: supported, finalizedFeatures: finalized, finalizedFeaturesEpoch: broker.metadataOffset }
+}

@@ -1,0 +1,208 @@
+import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
+import type { Millis } from '../../base/units.ts'
+import type { ServerConfig } from '../../config/server-config.ts'
+import type { ClusterImage } from '../../metadata/image.ts'
+import { apis } from '../../protocol/apis.ts'
+import { ErrorCode, errorName } from '../../protocol/errors.ts'
+import type { Message } from '../../protocol/schema.ts'
+import type { RequestContext, RequestOf } from '../../network/server/handlers.ts'
+import { OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC, isInternalTopic } from '../../protocol/internal-topics.ts'
+import { isValidTopicName } from '../../protocol/topic-names.ts'
+import { waitAtMost, waitUntil } from '../scheduling/bounded-waits.ts'
+import { forward, type ForwardingContext } from './forwarding.ts'
+
+/** Limits on auto-created topics per request and in flight. Topics beyond them are created when the client retries. */
+const topicsPerRequestMax = 100
+const topicsInFlightMax = 1000
+/** Counts from the start of a creation, so an unreachable controller delays only the requests that arrive in this time. */
+export const creationWaitMsMax: Millis = 1_000
+/** As a partition count or replication factor in CreateTopics, this selects the controller's default (KIP-464). */
+const controllerDefault = -1
+const clusterMetadataTopic = '__cluster_metadata'
+/** Every starting client triggers creation of its coordinator's topic, so retries and warnings after a failure are rate-limited. */
+const coordinatorTopicRetryMs: Millis = 250
+const coordinatorTopicWarningIntervalMs: Millis = 30_000
+
+/** For each coordinator's topic: the feature that needs it, and the key of its replication factor. */
+const coordinatorTopics: ReadonlyMap<string, { readonly feature: string; readonly key: string }> = new Map([
+  [OFFSETS_TOPIC, { feature: 'consumer groups', key: 'offsets.topic.replication.factor' }],
+  [TRANSACTIONS_TOPIC, { feature: 'transactions', key: 'transaction.state.log.replication.factor' }],
+  [SHARE_STATE_TOPIC, { feature: 'share groups', key: 'share.coordinator.state.topic.replication.factor' }],
+])
+
+type CreatorContext = ForwardingContext & { readonly image: ClusterImage }
+
+/**
+ * Auto-creates missing topics (DefaultAutoTopicCreationManager) by forwarding a CreateTopics request. Each topic has at most one request in
+ * flight.
+ */
+export class AutoTopicCreator {
+  private readonly broker: CreatorContext
+  /** The bounded wait for each topic that is being created. */
+  private readonly inFlight = new Map<string, Promise<void>>()
+  /** The latest failure to create each coordinator's topic. */
+  private readonly failures = new Map<string, { readonly retryAt: Millis; readonly warning: string; readonly limiter: LogRateLimiter }>()
+
+  constructor(broker: CreatorContext) {
+    this.broker = broker
+  }
+
+  /**
+   * Creates the topics, and resolves when this broker's metadata has them, their creation has failed, or `creationWaitMsMax` has passed.
+   * The result holds the topics that a retry may still find. Skips invalid names, and internal topics without a coordinator. The controller
+   * authorizes the client of `context`, or this broker if it is null.
+   */
+  async createMissing(names: readonly string[], context: RequestContext | null): Promise<ReadonlySet<string>> {
+    const capacity = Math.min(topicsPerRequestMax, topicsInFlightMax - this.inFlight.size)
+    const wanted = names.filter((name) => !this.inFlight.has(name) && this.isCreatable(name))
+    this.start(wanted.slice(0, capacity), context)
+    await Promise.all(new Set(names.flatMap((name) => this.inFlight.get(name) ?? [])))
+    return new Set([...wanted.slice(capacity), ...names.filter((name) => this.inFlight.has(name))])
+  }
+
+  private start(names: readonly string[], context: RequestContext | null): void {
+    if (names.length === 0) return
+    const creation = this.create(names, context)
+      .catch((error: unknown) => names.forEach((name) => this.warn(name, String(error))))
+      .finally(() => names.forEach((name) => this.inFlight.delete(name)))
+    const wait = waitAtMost(this.broker.clock, creationWaitMsMax, creation)
+    for (const name of names) this.inFlight.set(name, wait)
+  }
+
+  private isCreatable(name: string): boolean {
+    if (coordinatorTopics.has(name)) return this.broker.clock.mono() >= (this.failures.get(name)?.retryAt ?? -Infinity)
+    return isValidTopicName(name) && !isInternalTopic(name) && name !== clusterMetadataTopic
+  }
+
+  private async create(names: readonly string[], context: RequestContext | null): Promise<void> {
+    const { config } = this.broker
+    const topics = names.map((name) => creatableTopic(name, config))
+    const request = { topics, timeoutMs: config.requestTimeoutMs, validateOnly: false }
+    const outcome =
+      context === null
+        ? { response: await this.createAsBroker(request) }
+        : await forward(this.broker, apis.createTopics, request, creationContext(context))
+    if ('error' in outcome) throw new Error(errorName(outcome.error))
+    const created: string[] = []
+    for (const { name, errorCode, errorMessage } of outcome.response.topics) {
+      // TOPIC_ALREADY_EXISTS is harmless: another broker created the topic first.
+      if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.TOPIC_ALREADY_EXISTS) created.push(name)
+      else this.onFailure(name, errorCode, errorMessage)
+    }
+    await waitUntil(this.broker.clock, creationWaitMsMax, () =>
+      created.every((name) => this.broker.image.topics.byName(name) !== undefined),
+    )
+  }
+
+  private createAsBroker(request: RequestOf<'createTopics'>): Promise<Message<typeof apis.createTopics.response>> {
+    return this.broker.controller.request(apis.createTopics, apis.createTopics.versionMax, request, {
+      timeoutMs: request.timeoutMs,
+      errorOf: (response) => response.topics[0]?.errorCode ?? ErrorCode.NONE,
+    })
+  }
+
+  private onFailure(name: string, error: number, message: string | null): void {
+    const advice = this.advice(name, error)
+    this.warn(name, `${errorName(error)}${message === null ? '' : ` (${message})`}${advice}`)
+  }
+
+  private advice(name: string, error: number): string {
+    const topic = coordinatorTopics.get(name)
+    if (topic === undefined) return ''
+    if (error === ErrorCode.TOPIC_AUTHORIZATION_FAILED) return "; add this broker's principal to super.users on the controllers"
+    if (error !== ErrorCode.INVALID_REPLICATION_FACTOR) return ''
+    const { replicationFactor } = creatableTopic(name, this.broker.config)
+    return `; ${topic.feature} are unavailable until ${replicationFactor} brokers are running or ${topic.key} is lowered`
+  }
+
+  private warn(name: string, why: string): void {
+    const text = `${name}: ${why}`
+    if (coordinatorTopics.has(name) && this.throttleWarning(name, text)) return
+    this.broker.log.write('warn', 'auto-create-failed', `Auto topic creation failed for ${text}`)
+  }
+
+  private throttleWarning(name: string, warning: string): boolean {
+    const now = this.broker.clock.mono()
+    const last = this.failures.get(name)
+    const limiter = last?.warning === warning ? last.limiter : new LogRateLimiter(coordinatorTopicWarningIntervalMs)
+    this.failures.set(name, { retryAt: now + coordinatorTopicRetryMs, warning, limiter })
+    return !limiter.admit(now)
+  }
+}
+
+/** As in Kafka, the controller's throttle time does not apply to the Metadata request that caused the creation. */
+function creationContext({ throttle: _throttle, ...context }: RequestContext): RequestContext {
+  return { ...context, apiVersion: apis.createTopics.versionMax }
+}
+
+/** One topic of a CreateTopics request. */
+interface CreatableTopic {
+  readonly name: string
+  readonly numPartitions: number
+  readonly replicationFactor: number
+  readonly assignments: readonly []
+  readonly configs: readonly { readonly name: string; readonly value: string }[]
+}
+
+/**
+ * The definition of an auto-created topic (DefaultAutoTopicCreationManager.creatableTopic). `__consumer_offsets` gets the configs of
+ * GroupCoordinatorService.groupMetadataTopicConfigs, and `__transaction_state` those of TransactionCoordinator.transactionStateTopicConfigs.
+ * Other topics get the defaults that this broker's file sets, or else the controller's.
+ */
+function creatableTopic(name: string, config: ServerConfig): CreatableTopic {
+  if (name === TRANSACTIONS_TOPIC) return transactionsTopic(config)
+  if (name === SHARE_STATE_TOPIC) return shareStateTopic(config)
+  if (name !== OFFSETS_TOPIC) {
+    const numPartitions = config.staticConfig.has('num.partitions') ? config.numPartitions : controllerDefault
+    const replicationFactor = config.staticConfig.has('default.replication.factor') ? config.defaultReplicationFactor : controllerDefault
+    return { name, numPartitions, replicationFactor, assignments: [], configs: [] }
+  }
+  return {
+    name,
+    numPartitions: config.offsetsTopicNumPartitions,
+    replicationFactor: config.offsetsTopicReplicationFactor,
+    assignments: [],
+    configs: [
+      { name: 'cleanup.policy', value: 'compact' },
+      { name: 'compression.type', value: 'producer' },
+      { name: 'segment.bytes', value: String(config.offsetsTopicSegmentBytes) },
+    ],
+  }
+}
+
+/**
+ * ShareCoordinatorService.shareGroupStateTopicConfigs. The coordinator prunes the topic, so it has no retention. Kafka leaves
+ * `retention.bytes` to the broker's default, which would delete live snapshots.
+ */
+function shareStateTopic(config: ServerConfig): CreatableTopic {
+  return {
+    name: SHARE_STATE_TOPIC,
+    numPartitions: config.shareCoordinatorStateTopicNumPartitions,
+    replicationFactor: config.shareCoordinatorStateTopicReplicationFactor,
+    assignments: [],
+    configs: [
+      { name: 'cleanup.policy', value: 'delete' },
+      { name: 'compression.type', value: 'producer' },
+      { name: 'min.insync.replicas', value: String(config.shareCoordinatorStateTopicMinIsr) },
+      { name: 'retention.bytes', value: '-1' },
+      { name: 'retention.ms', value: '-1' },
+      { name: 'segment.bytes', value: String(config.shareCoordinatorStateTopicSegmentBytes) },
+    ],
+  }
+}
+
+function transactionsTopic(config: ServerConfig): CreatableTopic {
+  return {
+    name: TRANSACTIONS_TOPIC,
+    numPartitions: config.transactionStateLogNumPartitions,
+    replicationFactor: config.transactionStateLogReplicationFactor,
+    assignments: [],
+    configs: [
+      { name: 'cleanup.policy', value: 'compact' },
+      { name: 'compression.type', value: 'uncompressed' },
+      { name: 'min.insync.replicas', value: String(config.transactionStateLogMinIsr) },
+      { name: 'segment.bytes', value: String(config.transactionStateLogSegmentBytes) },
+      { name: 'unclean.leader.election.enable', value: 'false' },
+    ],
+  }
+}

@@ -1,0 +1,133 @@
+import type { Millis, NodeId, Offset } from '../../base/units.ts'
+import { Peer, PeerError, type PeerPorts } from '../../network/client/peer.ts'
+import type { Api } from '../../protocol/apis.ts'
+import type { Draft, Message, Schema } from '../../protocol/schema.ts'
+import type { MetadataView } from '../metadata/metadata-view.ts'
+
+/** Sends requests to other brokers. `BrokerChannel` implements it. */
+export interface BrokerRequests {
+  /** Uses the highest version that both brokers support. Rejects with PeerError, and never resends. */
+  request<Req extends Schema, Res extends Schema>(
+    brokerId: NodeId,
+    api: Api<Req, Res>,
+    body: Draft<Req>,
+    options: { readonly timeoutMs: Millis },
+  ): Promise<Message<Res>>
+}
+
+export type BrokerChannelView = Pick<MetadataView, 'image' | 'interBrokerEndpoint'> & { subscribe(listener: () => void): () => void }
+
+/** Detects broken links to other brokers from the requests sent over them. `LinkMonitor` implements it. */
+export interface BrokerLinks {
+  watch<T>(broker: NodeId, expectedWaitMs: Millis, response: Promise<T>): Promise<T>
+  onUnreachable(listener: (broker: NodeId) => void): void
+}
+
+interface BrokerChannelDeps {
+  readonly ports: PeerPorts
+  readonly view: BrokerChannelView
+  readonly links: BrokerLinks
+}
+
+/** Most of these requests wait for a commit. One that takes longer makes the link monitor check the broker. */
+const expectedWaitMs: Millis = 500
+
+interface Destination {
+  /** The broker epoch of the registration that the connections were opened for. */
+  readonly epoch: Offset
+  readonly endpoint: { readonly host: string; readonly port: number }
+  readonly connections: Connection[]
+  wasFenced: boolean
+}
+
+interface Connection {
+  readonly peer: Peer
+  requests: number
+}
+
+/** Beyond this many concurrent requests to one broker, requests share connections. */
+export const connectionsPerBrokerMax = 32
+
+/**
+ * Connections to the inter-broker listeners of other brokers (Kafka's InterBrokerSendThread).
+ *
+ *  1. A connection returns its responses in order, so each concurrent request gets its own connection, and a request that waits for one slow
+ *     partition delays no other request. Connections are opened on demand and reused.
+ *  2. When a broker is fenced, unreachable, unregistered or registered again, its pending requests are rejected at once instead of timing out.
+ */
+export class BrokerChannel implements BrokerRequests {
+  private readonly ports: PeerPorts
+  private readonly view: BrokerChannelView
+  private readonly links: BrokerLinks
+  private readonly clientId: string
+  private readonly destinations = new Map<NodeId, Destination>()
+  private readonly unsubscribe: () => void
+  private isClosed = false
+
+  constructor({ ports, view, links }: BrokerChannelDeps, clientId: string) {
+    this.ports = ports
+    this.view = view
+    this.links = links
+    this.clientId = clientId
+    this.unsubscribe = view.subscribe(() => this.disconnectStale())
+    links.onUnreachable((brokerId) => this.disconnect(brokerId))
+  }
+
+  async request<Req extends Schema, Res extends Schema>(
+    brokerId: NodeId,
+    api: Api<Req, Res>,
+    body: Draft<Req>,
+    options: { readonly timeoutMs: Millis },
+  ): Promise<Message<Res>> {
+    const connection = this.connectionTo(this.destinationOf(brokerId))
+    connection.requests += 1
+    try {
+      return await this.links.watch(brokerId, expectedWaitMs, connection.peer.requestNegotiated(api, body, options))
+    } finally {
+      connection.requests -= 1
+    }
+  }
+
+  /** Rejects all pending and later requests with ESHUTDOWN. */
+  close(): void {
+    this.isClosed = true
+    this.unsubscribe()
+    for (const brokerId of this.destinations.keys()) this.disconnect(brokerId)
+  }
+
+  private destinationOf(brokerId: NodeId): Destination {
+    if (this.isClosed) throw new PeerError('ESHUTDOWN', 'this broker is shutting down')
+    const known = this.destinations.get(brokerId)
+    if (known !== undefined) return known
+    const broker = this.view.image.brokers.byId(brokerId)
+    const endpoint = this.view.interBrokerEndpoint(brokerId)
+    if (broker === undefined || endpoint === undefined)
+      throw new PeerError('EUNREACHABLE', `broker ${brokerId} is not registered with the listener of inter.broker.listener.name`)
+    const destination = { epoch: broker.epoch, endpoint, connections: [], wasFenced: broker.fenced }
+    this.destinations.set(brokerId, destination)
+    return destination
+  }
+
+  private connectionTo({ endpoint, connections }: Destination): Connection {
+    const idle = connections.find((it) => it.requests === 0)
+    if (idle !== undefined) return idle
+    if (connections.length >= connectionsPerBrokerMax) return connections.reduce((least, it) => (it.requests < least.requests ? it : least))
+    const peer = new Peer(this.ports, { host: endpoint.host, port: endpoint.port, clientId: this.clientId })
+    const connection = { peer, requests: 0 }
+    connections.push(connection)
+    return connection
+  }
+
+  private disconnectStale(): void {
+    for (const [brokerId, destination] of this.destinations) {
+      const broker = this.view.image.brokers.byId(brokerId)
+      if (broker?.epoch !== destination.epoch || (broker.fenced && !destination.wasFenced)) this.disconnect(brokerId)
+      else destination.wasFenced = broker.fenced
+    }
+  }
+
+  private disconnect(brokerId: NodeId): void {
+    for (const { peer } of this.destinations.get(brokerId)?.connections ?? []) peer.close()
+    this.destinations.delete(brokerId)
+  }
+}

@@ -1,0 +1,33 @@
+import type { ContainedErrors } from '../../base/containment.ts'
+import type { Ports } from '../../base/ports.ts'
+import type { ServerConfig } from '../../config/server-config.ts'
+import type { DirectoryIdentity, LogDirectory } from '../../log/log-directory.ts'
+import type { Histogram } from '../../base/metrics/histogram.ts'
+import type { BrokerLinks } from '../channels/broker-channel.ts'
+import type { BrokerOptions } from './broker-options.ts'
+import type { HistoryRecorder } from '../metadata/history-recorder.ts'
+import type { MetadataView } from '../metadata/metadata-view.ts'
+import type { BrokerTraffic } from './traffic.ts'
+import type { TopicSettingsCache } from '../metadata/topic-settings.ts'
+import type { WakeQueue } from '../scheduling/wake-queue.ts'
+import type { ClientStateLimits } from '../client-state/client-state-limits.ts'
+
+/** The state that all subsystems of one broker share. */
+export interface BrokerContext {
+  readonly ports: Ports & { readonly containedErrors: ContainedErrors }
+  /** The static configuration. `view.config` includes dynamic changes. */
+  readonly config: ServerConfig
+  readonly options: BrokerOptions
+  readonly identity: DirectoryIdentity
+  /** The entries of `log.dirs` that could be opened. */
+  readonly directories: readonly LogDirectory[]
+  readonly view: MetadataView
+  readonly links: BrokerLinks
+  readonly history: HistoryRecorder
+  readonly settings: TopicSettingsCache
+  readonly wakeQueue: WakeQueue
+  readonly clientState: ClientStateLimits
+  readonly traffic: BrokerTraffic
+  /** The durations of log flushes. */
+  readonly flushTimes: Histogram
+}
