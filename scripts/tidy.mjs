@@ -44,6 +44,30 @@ const DIRECTORIES = {
   kafkajs: { layer: 6, ioClass: 'shell' },
   testing: { layer: 6, ioClass: 'shell' },
 }
+/** The directories of src/broker. Each imports only from those before it, types included. The files beside them come last. */
+const BROKER_ORDER = [
+  'replication',
+  'scheduling',
+  'metadata',
+  'channels',
+  'client-state',
+  'context',
+  'listeners',
+  'log-dirs',
+  'lifecycle',
+  'replicas',
+  'log-tasks',
+  'transactions',
+  'coordinators',
+  'share',
+  'lag',
+  'mirroring',
+  'tiered-storage',
+  'fitness',
+  'metrics',
+  'api',
+  'client-workarounds',
+]
 /** Globals that pure and ported code must not use: the pattern, a description and the replacement. */
 const BANNED = [
   [
@@ -117,6 +141,13 @@ const importPattern =
   /(?:^|\n)\s*(?:(?:import|export)\s[^'"`;]*?from|import)\s+['"]([^'"]+)['"]|\bimport\(\s*['"]([^'"]+)['"]\s*\)|new URL\(\s*['"](\.[^'"]+)['"]/g
 const imported = new Set()
 
+/** The position of a file in BROKER_ORDER; -1 in an unlisted directory, and undefined outside src/broker. */
+function brokerRankOf(file) {
+  const [top, directory, ...rest] = sourceName(file).split('/')
+  if (top !== 'broker') return undefined
+  return rest.length === 0 ? BROKER_ORDER.length : BROKER_ORDER.indexOf(directory)
+}
+
 function withoutComments(text) {
   return text.replace(/\/\*[\s\S]*?\*\//g, (block) => block.replace(/[^\n]/g, ' ')).replace(/(^|[^:'"`\\])\/\/[^\n]*/g, '$1')
 }
@@ -129,6 +160,8 @@ for (const file of sources) {
     report(file, 0, 'its directory has no layer: add it to scripts/tidy.mjs and docs/internals/architecture.md')
     continue
   }
+  const rank = brokerRankOf(file)
+  if (rank === -1 && !isTest) report(file, 0, 'add its directory to BROKER_ORDER in scripts/tidy.mjs and to docs/internals/architecture.md')
   const code = withoutComments(readFileSync(file, 'utf8'))
   for (const match of code.matchAll(importPattern)) {
     const target = match[1] ?? match[2] ?? match[3]
@@ -137,6 +170,8 @@ for (const file of sources) {
       const path = resolve(dirname(file), target)
       if (!isTest) imported.add(path.replace(/\.js$/, '.ts'))
       if (sourceName(path).startsWith('../') || isTest) continue
+      if (rank >= 0 && brokerRankOf(path) > rank)
+        report(file, line, `${sourceName(path)} comes later in BROKER_ORDER: move the shared code down, or declare an interface here`)
       const other = directoryOf(path)
       if (other === directory || DIRECTORIES[other] === undefined) continue
       const lower = DIRECTORIES[other].layer < rules.layer

@@ -2,6 +2,7 @@ import type { Millis, NodeId, Offset } from '../../base/units.ts'
 import { Peer, PeerError, type PeerPorts } from '../../network/client/peer.ts'
 import type { Api } from '../../protocol/apis.ts'
 import type { Draft, Message, Schema } from '../../protocol/schema.ts'
+import type { UnreachableBroker } from '../../protocol/unreachable-brokers.ts'
 import type { MetadataView } from '../metadata/metadata-view.ts'
 
 /** Sends requests to other brokers. `BrokerChannel` implements it. */
@@ -19,6 +20,7 @@ export type BrokerChannelView = Pick<MetadataView, 'image' | 'interBrokerEndpoin
 
 /** Detects broken links to other brokers from the requests sent over them. `LinkMonitor` implements it. */
 export interface BrokerLinks {
+  readonly unreachable: readonly UnreachableBroker[]
   watch<T>(broker: NodeId, expectedWaitMs: Millis, response: Promise<T>): Promise<T>
   onUnreachable(listener: (broker: NodeId) => void): void
 }
@@ -26,7 +28,7 @@ export interface BrokerLinks {
 interface BrokerChannelDeps {
   readonly ports: PeerPorts
   readonly view: BrokerChannelView
-  readonly links: BrokerLinks
+  readonly links: Pick<BrokerLinks, 'watch' | 'onUnreachable'>
 }
 
 /** Most of these requests wait for a commit. One that takes longer makes the link monitor check the broker. */
@@ -58,7 +60,7 @@ export const connectionsPerBrokerMax = 32
 export class BrokerChannel implements BrokerRequests {
   private readonly ports: PeerPorts
   private readonly view: BrokerChannelView
-  private readonly links: BrokerLinks
+  private readonly links: BrokerChannelDeps['links']
   private readonly clientId: string
   private readonly destinations = new Map<NodeId, Destination>()
   private readonly unsubscribe: () => void

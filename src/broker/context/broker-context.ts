@@ -12,7 +12,7 @@ import type { TopicSettingsCache } from '../metadata/topic-settings.ts'
 import type { WakeQueue } from '../scheduling/wake-queue.ts'
 import type { ClientStateLimits } from '../client-state/client-state-limits.ts'
 
-/** The state that all subsystems of one broker share. */
+/** The state that the parts of one broker share. A part picks the members that it uses. */
 export interface BrokerContext {
   readonly ports: Ports & { readonly containedErrors: ContainedErrors }
   /** The static configuration. `view.config` includes dynamic changes. */

@@ -22,6 +22,8 @@ import { CoordinatedPartitions } from './coordinated-partitions.ts'
 import { partitionOfKey } from '../metadata/partition-of-key.ts'
 import type { ShareCoordinatorPort } from './coordinator-ports.ts'
 
+type Context = Pick<BrokerContext, 'ports' | 'config' | 'view' | 'settings' | 'wakeQueue'>
+
 export interface ShareCoordinatorOptions {
   /** The end of the broker's lease from the controller. Until then, no other broker can take over its leader partitions. */
   leaseUntil(): Millis
@@ -39,7 +41,7 @@ export const recordsPerPrune = 4096
  * retention nor compaction. The coordinator prunes it instead, by moving the log start offset to the oldest snapshot that is still needed.
  */
 export class ShareCoordinator implements ShareCoordinatorPort {
-  private readonly context: BrokerContext
+  private readonly context: Context
   private readonly options: ShareCoordinatorOptions
   private readonly partitions: CoordinatedPartitions<ShareStateCommand, ShareStateRecord, ShareStateReply>
   /** The replicas that are being pruned. */
@@ -49,7 +51,7 @@ export class ShareCoordinator implements ShareCoordinatorPort {
   private isTopicCheckScheduled = false
   private hasLoggedUnknownRecord = false
 
-  constructor(context: BrokerContext, options: ShareCoordinatorOptions) {
+  constructor(context: Context, options: ShareCoordinatorOptions) {
     this.context = context
     this.options = options
     this.partitions = new CoordinatedPartitions(SHARE_STATE_TOPIC, context.ports.clock, (hosted) => this.coordinate(hosted))

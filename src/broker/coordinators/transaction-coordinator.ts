@@ -36,6 +36,8 @@ import { type MarkerOwner, MarkerSender } from './marker-sender.ts'
 import { partitionOfKey } from '../metadata/partition-of-key.ts'
 import type { Client } from '../client-state/clients.ts'
 
+type Context = Pick<BrokerContext, 'ports' | 'config' | 'view' | 'links' | 'settings' | 'wakeQueue' | 'clientState'>
+
 export interface TransactionCoordinatorOptions {
   readonly producerIds: ProducerIds
   /** The end of the broker's lease from the controller. Until then, no other broker can take over its leader partitions. */
@@ -60,7 +62,7 @@ const producerIdWaitMs: Millis = 1_000
  */
 export class TransactionCoordinator implements TransactionCoordinatorPort {
   readonly producerIds: ProducerIds
-  private readonly context: BrokerContext
+  private readonly context: Context
   private readonly options: TransactionCoordinatorOptions
   private readonly deps: TransactionsDeps
   private readonly standbys: Standbys<TransactionCommand, TransactionRecord, TransactionReply>
@@ -71,7 +73,7 @@ export class TransactionCoordinator implements TransactionCoordinatorPort {
   private hasLoggedUnknownRecord = false
   private nextExpiry: Millis = NEVER
 
-  constructor(context: BrokerContext, options: TransactionCoordinatorOptions) {
+  constructor(context: Context, options: TransactionCoordinatorOptions) {
     const { ports, config, view, wakeQueue } = context
     this.context = context
     this.options = options
@@ -277,7 +279,7 @@ function isRead(command: TransactionCommand): boolean {
 }
 
 function stateMachineDeps(
-  { ports, config, view, settings }: BrokerContext,
+  { ports, config, view, settings }: Context,
   producerIds: ProducerIds,
   counts: { timedOut: number },
 ): TransactionsDeps {

@@ -13,6 +13,8 @@ import { LoopMeter } from './loop-meter.ts'
 import { RoundTripMeter } from './round-trip-meter.ts'
 import { SlowDiskFallback, waitsForSync } from './slow-disk-fallback.ts'
 
+type Context = Pick<BrokerContext, 'ports' | 'config' | 'directories' | 'view' | 'links' | 'settings'>
+
 const tickMs = { idle: samplePeriodMs, normal: samplePeriodMs / 2, detailed: 25 } as const
 /** Lets an idle tick share its wake-up with a heartbeat. */
 const idleSlackMs: Millis = 200
@@ -34,7 +36,7 @@ const scanIntervalMs: Millis = 3_000
  * A cluster's only broker stays idle. A broker decides by itself only where no controller can: see `IsolationMonitor` and `SlowDiskFallback`.
  */
 export class FitnessMonitor {
-  private readonly context: BrokerContext
+  private readonly context: Context
   private readonly partitions: () => Iterable<HostedPartition>
   private readonly disks: readonly DiskMeter[]
   private readonly roundTrips: RoundTripMeter
@@ -51,7 +53,7 @@ export class FitnessMonitor {
   private detailedUntil: Millis = -Infinity
   private scannedAt: Millis = -Infinity
 
-  constructor(context: BrokerContext, partitions: () => Iterable<HostedPartition>, withdrawals: IsrWithdrawals) {
+  constructor(context: Context, partitions: () => Iterable<HostedPartition>, withdrawals: IsrWithdrawals) {
     const { ports, config, view, directories } = context
     this.context = context
     this.partitions = partitions

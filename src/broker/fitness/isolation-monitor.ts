@@ -9,6 +9,8 @@ import { sessionTimesOf } from '../metadata/registration.ts'
 import { type IsolationCause, IsolationState, type PeerObservation } from './isolation-state.ts'
 import { PeerProbe } from './peer-probe.ts'
 
+type Context = Pick<BrokerContext, 'ports' | 'config' | 'identity' | 'view' | 'history'>
+
 const observeIntervalMs: Millis = 100
 /** An active controller responds to its own node's heartbeats until it resigns, so they can outlast the other nodes by this long. */
 const exitBeforeOutageMsMax: Millis = 5_000
@@ -28,7 +30,7 @@ type Session = Pick<MetadataManager, 'leaseUntil' | 'voters'>
 export class IsolationMonitor {
   /** Null while the broker serves clients. */
   isolatedSince: Millis | null = null
-  private readonly context: BrokerContext
+  private readonly context: Context
   private readonly session: Session
   private readonly onIsolated: () => void
   /** Probing starts this long before the lease ends: halfway from the first missed heartbeat. */
@@ -37,7 +39,7 @@ export class IsolationMonitor {
   private timer: Timer | null = null
   private lastSplit: { readonly key: string; readonly splitsIsr: boolean } | null = null
 
-  constructor(context: BrokerContext, session: Session, onIsolated: () => void) {
+  constructor(context: Context, session: Session, onIsolated: () => void) {
     const { sessionTimeoutMs, heartbeatIntervalMs } = sessionTimesOf(context.config)
     this.context = context
     this.session = session

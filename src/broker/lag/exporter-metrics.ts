@@ -15,13 +15,15 @@ import { writeGroupMetrics } from './group-metrics.ts'
 import { OffsetsBeyondEnd } from './offsets-beyond-end.ts'
 import { ShareLag } from './share-lag.ts'
 
+type Context = Pick<BrokerContext, 'ports' | 'config' | 'view' | 'links'>
+
 /**
  * The metrics of kafka_exporter. That program reports the whole cluster once, and its dashboards sum over all series. Each series therefore
  * comes from one broker: a partition's from its leader, and a group's from its coordinator. The unfenced broker with the lowest id reports
  * the rest: the counts of brokers and partitions, and the partitions without a leader.
  */
 export class ExporterMetrics {
-  private readonly context: BrokerContext
+  private readonly context: Context
   private readonly hosted: HostedPartitions
   private readonly groups: GroupCoordinator
   private readonly channel: BrokerChannel
@@ -29,7 +31,7 @@ export class ExporterMetrics {
   readonly offsetsBeyondEnd: OffsetsBeyondEnd
   private readonly shareLag: ShareLag
 
-  constructor(context: BrokerContext, hosted: HostedPartitions, groups: GroupCoordinator, persister: Persister) {
+  constructor(context: Context, hosted: HostedPartitions, groups: GroupCoordinator, persister: Persister) {
     const { ports, view, config } = context
     this.context = context
     this.hosted = hosted

@@ -19,6 +19,8 @@ import { type Degradation, degradationsOf, isSlowness } from '../../protocol/deg
 import { excludedBrokersOf } from '../../protocol/excluded-brokers.ts'
 import type { Tagged } from '../../protocol/schema.ts'
 
+type Context = Pick<BrokerContext, 'ports' | 'config' | 'options' | 'identity' | 'directories' | 'view' | 'history'>
+
 const heartbeatTimeoutMs: Millis = 1_000
 const controlledShutdownTimeoutMs: Millis = 10_000
 
@@ -37,7 +39,7 @@ export class MetadataManager {
   /** Carries all requests to the controller except registrations and heartbeats. */
   readonly channel: ControllerChannel
   readonly lifecycle: BrokerLifecycle
-  private readonly context: BrokerContext
+  private readonly context: Context
   private readonly subscribers: () => Subscribers
   private readonly quorum: MetadataObserver
   /** Heartbeats have their own connection: responses arrive in order, so a slow request would delay them. */
@@ -47,7 +49,7 @@ export class MetadataManager {
   private incarnationId: Uuid = NO_UUID
 
   /** `subscribers` is first called after `start`, so it may return subsystems that are constructed later. */
-  constructor(context: BrokerContext, subscribers: () => Subscribers) {
+  constructor(context: Context, subscribers: () => Subscribers) {
     const { config, options, view } = context
     const ports = withDialer(context.ports, controllerSecurity(config))
     const { clusterId } = context.identity

@@ -15,17 +15,19 @@ import { NodeQuotas } from '../../network/server/throttling/request-throttle.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import { StartupGate } from './startup-gate.ts'
 
+type Context = Pick<BrokerContext, 'ports' | 'config' | 'options' | 'identity' | 'view'>
+
 const stopGraceMs = 1_000
 
 /** The broker's listeners: every entry of `listeners` except the controller's. They share one memory budget. */
 export class Listeners {
   readonly gate = new StartupGate()
-  private readonly context: BrokerContext
+  private readonly context: Context
   private readonly memory: MemoryBudget
   private readonly metrics = new RequestMetrics()
   private servers: readonly Server[] = []
 
-  constructor(context: BrokerContext) {
+  constructor(context: Context) {
     const { queuedMaxRequestBytes, memory } = context.config
     const requestBytesMax = queuedMaxRequestBytes > 0 ? queuedMaxRequestBytes : Number.MAX_SAFE_INTEGER
     this.context = context

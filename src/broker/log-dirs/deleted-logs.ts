@@ -12,6 +12,8 @@ import { selectExpired } from './deleted-log-expiry.ts'
 import { lowWatermark } from './free-space-state.ts'
 import { RestoreReservations } from './restore-reservations.ts'
 
+type Context = Pick<BrokerContext, 'ports' | 'config' | 'directories' | 'view' | 'settings'>
+
 /** Deleted logs are erased below this multiple of the low watermark, so that the space is free before the directory counts as full. */
 const spareFactor = 3
 
@@ -20,9 +22,9 @@ export class DeletedLogs {
   /** Set by tiered storage, which purges the topic's remote objects. */
   onPurged: ((topicId: Uuid) => void) | null = null
   readonly reservations: RestoreReservations
-  private readonly context: BrokerContext
+  private readonly context: Context
 
-  constructor(context: BrokerContext, controller: ControllerRequests) {
+  constructor(context: Context, controller: ControllerRequests) {
     this.context = context
     this.reservations = new RestoreReservations(context, controller)
   }

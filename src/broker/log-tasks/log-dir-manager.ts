@@ -16,13 +16,15 @@ import { Scrubber } from './scrubber.ts'
 import { DiskSpaceMonitor } from './disk-space-monitor.ts'
 import { BackgroundTasks } from './background-tasks.ts'
 
+type Context = Pick<BrokerContext, 'ports' | 'config' | 'options' | 'directories' | 'view' | 'settings'>
+
 /** Loads and closes the log directories, handles full and failed disks, and runs the background tasks on the logs. */
 export class LogDirManager {
   /** The progress of `load`: the logs that are left, by directory path. */
   readonly logsToLoad = new Map<string, number>()
   /** Each monitor has its own instance, so that one's request in flight does not suppress another's. */
   readonly createWithdrawals: () => IsrWithdrawals
-  private readonly context: BrokerContext
+  private readonly context: Context
   private readonly failures: DirectoryFailureHandler
   private readonly spaceMonitor: DiskSpaceMonitor
   private readonly scrubber: Scrubber
@@ -30,7 +32,7 @@ export class LogDirManager {
   private readonly tasks: BackgroundTasks
 
   constructor(
-    context: BrokerContext,
+    context: Context,
     { channel, lifecycle }: MetadataManager,
     { hosted, fetchers, assignments, deletedLogs, setAside }: ReplicaManager,
   ) {

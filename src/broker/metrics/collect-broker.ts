@@ -14,11 +14,13 @@ import { collectOfflineReplicas, collectReplicas } from './collect-replicas.ts'
 import { type BrokerTraffic, trafficCounters } from '../context/traffic.ts'
 import type { FitnessMonitor } from '../fitness/fitness-monitor.ts'
 
+type Context = Pick<BrokerContext, 'ports' | 'config' | 'directories' | 'view' | 'links' | 'settings' | 'traffic' | 'flushTimes'>
+
 /** The values of Kafka's BrokerState. */
 const brokerStates = { starting: 1, recovery: 2, running: 3, pendingControlledShutdown: 6, shuttingDown: 7 } as const
 
 export interface MeasuredBroker {
-  readonly context: BrokerContext
+  readonly context: Context
   readonly replicas: ReplicaManager
   readonly fitness: FitnessMonitor
   readonly logDirs: LogDirManager
@@ -52,7 +54,7 @@ function stateOf({ lifecycle, hasStarted }: MeasuredBroker): number {
   return lifecycle === 'starting' ? brokerStates.starting : brokerStates.recovery
 }
 
-function collectDirectories(writer: MetricWriter, context: BrokerContext, manager: LogDirManager, fitness: FitnessMonitor): void {
+function collectDirectories(writer: MetricWriter, context: Context, manager: LogDirManager, fitness: FitnessMonitor): void {
   const { ports, config, directories, flushTimes } = context
   const online = directories.filter(({ failure }) => failure === null)
   writer.add(logFamilies.offlineDirectories, config.logDirs.length - online.length)

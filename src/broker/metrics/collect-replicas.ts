@@ -6,6 +6,8 @@ import type { BrokerContext } from '../context/broker-context.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { ReplicaManager } from '../replicas/replica-manager.ts'
 
+type Context = Pick<BrokerContext, 'config' | 'view' | 'settings'>
+
 /** A partition's replication as its leader sees it. The flags are 0 or 1. */
 interface LeaderState {
   readonly isr: number
@@ -20,12 +22,7 @@ const notLeader: LeaderState = { isr: 0, replicationFactor: 0, underReplicated: 
 const summedFlags = ['underReplicated', 'underMinIsr', 'atMinIsr', 'reassigning'] as const
 
 /** Adds the series of each replica, and their sums. */
-export async function collectReplicas(
-  writer: MetricWriter,
-  context: BrokerContext,
-  replicas: ReplicaManager,
-  slices: TimeSlices,
-): Promise<void> {
+export async function collectReplicas(writer: MetricWriter, context: Context, replicas: ReplicaManager, slices: TimeSlices): Promise<void> {
   const sums = { partitions: 0, leaders: 0, underReplicated: 0, underMinIsr: 0, atMinIsr: 0, reassigning: 0 }
   let maxLag = 0
   let unreadable = 0
@@ -59,7 +56,7 @@ export async function collectReplicas(
 /** Call it only after the broker has started. Until then, replicas are closed without being offline. */
 export async function collectOfflineReplicas(
   writer: MetricWriter,
-  { view, config }: BrokerContext,
+  { view, config }: Context,
   { hosted }: ReplicaManager,
   slices: TimeSlices,
 ): Promise<void> {
@@ -73,7 +70,7 @@ export async function collectOfflineReplicas(
   writer.add(families.offlineReplicas, offline)
 }
 
-function leaderStateOf({ view, settings }: BrokerContext, hosted: HostedPartition): LeaderState {
+function leaderStateOf({ view, settings }: Context, hosted: HostedPartition): LeaderState {
   const state = hosted.isLeader ? view.image.partition(hosted.topicId, hosted.partition) : undefined
   if (state === undefined) return notLeader
   const { replicas, addingReplicas, removingReplicas } = state

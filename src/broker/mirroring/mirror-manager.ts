@@ -23,6 +23,8 @@ import { inspectSource } from './inspect-source.ts'
 import { LinkCoordinator } from './link-coordinator.ts'
 import { connectToSource } from './source-client.ts'
 
+type Context = Pick<BrokerContext, 'ports' | 'config' | 'options' | 'identity' | 'view'>
+
 export interface MirrorDeps {
   readonly hosted: HostedPartitions
   readonly controller: ControllerChannel
@@ -45,7 +47,7 @@ export class MirrorManager {
   private timer: Timer | null = null
   private isStopped = false
 
-  constructor(broker: BrokerContext, deps: MirrorDeps) {
+  constructor(broker: Context, deps: MirrorDeps) {
     this.nodeId = broker.config.nodeId
     this.context = createContext(broker, deps.controller)
     this.deps = deps
@@ -140,7 +142,7 @@ function stopUnless<T extends { stop(): void }>(running: Map<string, T>, isNeede
   }
 }
 
-function createContext(broker: BrokerContext, controller: ControllerChannel): MirrorContext {
+function createContext(broker: Context, controller: ControllerChannel): MirrorContext {
   const { ports, view, identity, config } = broker
   const own = view.interBrokerEndpoint(config.nodeId)
   const api = apis.updateMirrorTopics

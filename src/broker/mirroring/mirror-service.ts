@@ -10,20 +10,22 @@ import { appendRestored } from './append-restored.ts'
 import { describeMirrors } from './describe-mirrors.ts'
 import type { MirrorDeps, MirrorManager } from './mirror-manager.ts'
 
+type Context = Pick<BrokerContext, 'ports' | 'config' | 'options' | 'identity' | 'view'>
+
 export interface MirroringModule {
   readonly MirrorManager: typeof MirrorManager
 }
 
 /** The part of mirroring that every broker has. It loads the rest when a link exists or a source is inspected. */
 export class MirrorService {
-  private readonly context: BrokerContext
+  private readonly context: Context
   private readonly deps: MirrorDeps
   private readonly preloaded: MirroringModule | undefined
   private manager: MirrorManager | null = null
   private loading: Promise<MirrorManager> | null = null
   private isStopped = false
 
-  constructor(context: BrokerContext, deps: MirrorDeps, preloaded?: MirroringModule) {
+  constructor(context: Context, deps: MirrorDeps, preloaded?: MirroringModule) {
     this.context = context
     this.deps = deps
     this.preloaded = preloaded

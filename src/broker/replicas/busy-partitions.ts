@@ -1,5 +1,4 @@
 import { type Millis, NO_NODE } from '../../base/units.ts'
-import { isActive } from '../../metadata/brokers-image.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import type { BusyPartitions } from '../../protocol/busy-partitions.ts'
 import { type HostedPartition, isBusy } from './hosted-partition.ts'

@@ -8,11 +8,13 @@ import type { DeletedLogs } from '../log-dirs/deleted-logs.ts'
 import type { MetadataView } from '../metadata/metadata-view.ts'
 import { mayHaveLostRecords } from './lost-history.ts'
 
+type Context = Pick<BrokerContext, 'ports' | 'config' | 'directories' | 'view'>
+
 /** How the broker learned that a log is not assigned to it: it applied the record, or it compared its logs with the whole metadata. */
 export type Evidence = 'record' | 'absence'
 
 /** Whether the metadata continues the history that this broker's logs come from. */
-export function continuityOf({ view }: BrokerContext): MetadataView['continuity'] {
+export function continuityOf({ view }: Context): MetadataView['continuity'] {
   return recoveryOffsetOf(view.image) === null ? view.continuity : 'broken'
 }
 
@@ -22,10 +24,10 @@ export function continuityOf({ view }: BrokerContext): MetadataView['continuity'
  * Otherwise it is set aside. The methods that change files throw DiskError.
  */
 export class LogDisposal {
-  private readonly context: BrokerContext
+  private readonly context: Context
   private readonly deletedLogs: Pick<DeletedLogs, 'metadataOf'>
 
-  constructor(context: BrokerContext, deletedLogs: Pick<DeletedLogs, 'metadataOf'>) {
+  constructor(context: Context, deletedLogs: Pick<DeletedLogs, 'metadataOf'>) {
     this.context = context
     this.deletedLogs = deletedLogs
   }

@@ -11,6 +11,8 @@ import { mayHaveLostRecords } from './lost-history.ts'
 import type { DeletedLogs } from '../log-dirs/deleted-logs.ts'
 import { setAsideFindings } from './set-aside-findings.ts'
 
+type Context = Pick<BrokerContext, 'ports' | 'config' | 'directories' | 'view'>
+
 /** How long a replaced copy is kept for inspection. */
 const replacedRetentionMs: Millis = 7 * 24 * 3_600_000
 
@@ -23,10 +25,10 @@ const replacedRetentionMs: Millis = 7 * 24 * 3_600_000
  *   replaced  --its retention passes, or disk space is low-->       erased
  */
 export class SetAsideManager {
-  private readonly context: BrokerContext
+  private readonly context: Context
   private readonly deletedLogs: Pick<DeletedLogs, 'reservations' | 'missingBytes'>
 
-  constructor(context: BrokerContext, deletedLogs: SetAsideManager['deletedLogs']) {
+  constructor(context: Context, deletedLogs: SetAsideManager['deletedLogs']) {
     this.deletedLogs = deletedLogs
     this.context = context
   }

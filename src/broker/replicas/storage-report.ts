@@ -4,8 +4,10 @@ import type { BrokerContext } from '../context/broker-context.ts'
 import { spaceOf } from '../log-dirs/directories.ts'
 import type { HostedPartition } from './hosted-partition.ts'
 
+type Context = Pick<BrokerContext, 'ports' | 'directories' | 'view'>
+
 /** The free space and replica sizes by which the controller places its automatic moves. */
-export function storageReport({ ports, directories, view }: BrokerContext, partitions: Iterable<HostedPartition>): StorageReport {
+export function storageReport({ ports, directories, view }: Context, partitions: Iterable<HostedPartition>): StorageReport {
   const byDirectory = grouped(partitions, (it) => it.directory)
   return {
     directories: directories.flatMap((directory) => {

@@ -13,6 +13,8 @@ import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import { HostedSharePartition, type SharePartitionDeps } from './hosted-share-partition.ts'
 import { type ShareSettings, shareSettingsOf } from './share-settings.ts'
 
+type Context = Pick<BrokerContext, 'ports' | 'view' | 'wakeQueue'>
+
 const acknowledgeTypeNames = {
   Accept: AcknowledgeType.ACCEPT,
   Release: AcknowledgeType.RELEASE,
@@ -26,7 +28,7 @@ const acknowledgeTypeNames = {
  */
 export class SharePartitionManager {
   readonly sessions: ShareSessions
-  private readonly view: BrokerContext['view']
+  private readonly view: Context['view']
   private readonly deps: SharePartitionDeps
   private readonly byGroup = new Map<string, Map<HostedPartition, HostedSharePartition>>()
   private readonly byPartition = new Map<HostedPartition, Set<HostedSharePartition>>()
@@ -39,7 +41,7 @@ export class SharePartitionManager {
   private skippedMs: Millis = 0
   private isStopped = false
 
-  constructor({ ports, view, wakeQueue }: BrokerContext, deps: Pick<SharePartitionDeps, 'persister' | 'deadLetters' | 'leaseUntil'>) {
+  constructor({ ports, view, wakeQueue }: Context, deps: Pick<SharePartitionDeps, 'persister' | 'deadLetters' | 'leaseUntil'>) {
     this.view = view
     this.sessions = new ShareSessions(view.config.sharePartitions.sessionsMax)
     this.deps = {

@@ -7,13 +7,15 @@ import { BrokerChannel } from '../channels/broker-channel.ts'
 import { CoordinatorPersister } from './coordinator-persister.ts'
 import { sendStateRequests } from './state-requests.ts'
 
+type Context = Pick<BrokerContext, 'ports' | 'config' | 'view' | 'links' | 'settings' | 'wakeQueue'>
+
 /** Connects this broker's share coordinator, and the persister that reaches it and the coordinators on other brokers. */
 export class ShareStateService {
   readonly coordinator: ShareCoordinator
   readonly persister: CoordinatorPersister
   private readonly channel: BrokerChannel
 
-  constructor(context: BrokerContext, controller: ControllerRequests, options: ShareCoordinatorOptions) {
+  constructor(context: Context, controller: ControllerRequests, options: ShareCoordinatorOptions) {
     const { ports, config, view } = context
     const topicCreator = new AutoTopicCreator({
       ...ports,

@@ -22,13 +22,15 @@ import { TieredPartition } from './tiered-partition.ts'
 import { TopicTasks } from './topics/topic-tasks.ts'
 import { UploadThrottle } from './upload-throttle.ts'
 
+type Context = Pick<BrokerContext, 'ports' | 'config' | 'identity' | 'view' | 'settings'>
+
 const reconcileIntervalMs: Millis = 1_000
 const maintenanceRequestsMax = 8
 const warningIntervalMs: Millis = 60_000
 const warningsPerInterval = 10
 
 export interface TieringDeps {
-  readonly replicas: Pick<ReplicaManager, 'hosted' | 'findPrefix'>
+  readonly replicas: Pick<ReplicaManager, 'hosted' | 'deletedLogs' | 'findPrefix'>
   readonly metadata: Pick<MetadataManager, 'channel' | 'leaseUntil'>
   readonly onDiskError: OnDiskError
   readonly timing?: Partial<TieringTiming> | undefined
@@ -38,7 +40,7 @@ export interface TieringDeps {
 export class RemoteLogManager {
   readonly store: ObjectStore
   readonly reader: RemoteReader
-  private readonly broker: BrokerContext
+  private readonly broker: Context
   private readonly deps: TieringDeps
   private readonly context: TieringContext
   private readonly partitions = new Map<HostedPartition, TieredPartition>()
@@ -47,7 +49,7 @@ export class RemoteLogManager {
   private readonly task: RepeatingTask
   private topicTasks: TopicTasks | null = null
 
-  constructor(broker: BrokerContext, store: ObjectStore, deps: TieringDeps) {
+  constructor(broker: Context, store: ObjectStore, deps: TieringDeps) {
     const { ports, view } = broker
     const settings: TieringContext['settings'] = () => view.config.tieredStorage
     this.broker = broker

@@ -13,6 +13,8 @@ import { appendAndCommit, type AppendDeps } from '../../replicas/append-and-comm
 import type { HostedPartitions } from '../../replicas/hosted-partitions.ts'
 import type { Problem, Target } from './destination.ts'
 
+type Context = Pick<BrokerContext, 'ports' | 'config' | 'view' | 'links' | 'settings'>
+
 export interface DeadLetterProducerDeps extends AppendDeps {
   readonly hosted: Pick<HostedPartitions, 'get'>
   readonly controller: ControllerRequests
@@ -34,12 +36,12 @@ const adviceByError: ReadonlyMap<number, string> = new Map([
 
 /** Appends batches to dead-letter topics with acks=all, and creates such topics. Each method makes one attempt. */
 export class DeadLetterProducer {
-  private readonly context: BrokerContext
+  private readonly context: Context
   private readonly deps: DeadLetterProducerDeps
   private readonly channel: BrokerChannel
   private readonly creations = new Map<string, Promise<Problem>>()
 
-  constructor(context: BrokerContext, deps: DeadLetterProducerDeps) {
+  constructor(context: Context, deps: DeadLetterProducerDeps) {
     this.context = context
     this.deps = deps
     this.channel = new BrokerChannel(context, `broker-${context.config.nodeId}-dead-letters`)

@@ -17,6 +17,8 @@ import { DeadLetterProducer, type DeadLetterProducerDeps } from './dead-letter-p
 import { type Destination, destinationOf, type Problem, type Target } from './destination.ts'
 import { SourceRecords } from './source-records.ts'
 
+type Context = Pick<BrokerContext, 'ports' | 'config' | 'view' | 'links' | 'settings' | 'wakeQueue'>
+
 /** The download continues after this time, and the next attempt uses it. */
 const remoteReadMsMax = 5_000
 
@@ -71,7 +73,7 @@ const warningIntervalMs: Millis = 60_000
  *  3. A waiting queue holds offsets, never bytes. `share.partition.max.record.locks` bounds its jobs.
  */
 export class DeadLetterWriter implements DeadLetters, Sleeper {
-  private readonly context: BrokerContext
+  private readonly context: Context
   private readonly deps: DeadLetterProducerDeps
   private readonly producer: DeadLetterProducer
   private readonly queues = new Map<string, Queue>()
@@ -85,7 +87,7 @@ export class DeadLetterWriter implements DeadLetters, Sleeper {
   private isDispatchScheduled = false
   private isStopped = false
 
-  constructor(context: BrokerContext, deps: DeadLetterProducerDeps) {
+  constructor(context: Context, deps: DeadLetterProducerDeps) {
     this.context = context
     this.deps = deps
     this.producer = new DeadLetterProducer(context, deps)

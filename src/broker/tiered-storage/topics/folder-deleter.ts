@@ -8,6 +8,8 @@ import { apis } from '../../../protocol/apis.ts'
 import type { BrokerContext } from '../../context/broker-context.ts'
 import type { ControllerChannel } from '../../channels/controller-channel.ts'
 
+type Context = Pick<BrokerContext, 'ports' | 'identity' | 'view'>
+
 const controllerTimeoutMs: Millis = 10_000
 /** Covers the writes that were in progress when a topic was deleted, and the skew of the store's clock. */
 const ownWritesMsMax: Millis = 15 * 60_000
@@ -19,13 +21,13 @@ const recheckIntervalMs: Millis = 3_600_000
  * at doubling intervals, until every upload that was in progress has ended.
  */
 export class FolderDeleter {
-  private readonly context: BrokerContext
+  private readonly context: Context
   private readonly store: ObjectStore
   private readonly controller: ControllerChannel
   private readonly nextPassAt = new Map<Uuid, Timestamp>()
   private readonly recheckAt = new Map<Uuid, Timestamp>()
 
-  constructor(context: BrokerContext, store: ObjectStore, controller: ControllerChannel) {
+  constructor(context: Context, store: ObjectStore, controller: ControllerChannel) {
     this.context = context
     this.store = store
     this.controller = controller

@@ -11,6 +11,8 @@ import { readGroupOffsets } from '../../mirroring/sync/group-offsets.ts'
 import { configsToStore, mergeOffsets } from './topic-description.ts'
 import { apis } from '../../../protocol/apis.ts'
 
+type Context = Pick<BrokerContext, 'ports' | 'config' | 'identity' | 'view' | 'settings'>
+
 const describeOperationBit = 1 << 8
 const requestTimeoutMs: Millis = 10_000
 /** Stored objects are read again at this interval, which repairs one that was deleted, or replaced by a late write. */
@@ -24,13 +26,13 @@ export interface CommittedOffsets {
 
 /** Writes the object of a tiered topic when its partition count, settings or group offsets have changed. */
 export class TopicObjectWriter {
-  private readonly context: BrokerContext
+  private readonly context: Context
   private readonly store: ObjectStore
   private readonly client: AdminClient
   private readonly stored = new Map<string, TopicObject>()
   private verifyAt: Millis = 0
 
-  constructor(context: BrokerContext, store: ObjectStore) {
+  constructor(context: Context, store: ObjectStore) {
     const { ports, view, config } = context
     const own = view.interBrokerEndpoint(config.nodeId)
     this.context = context

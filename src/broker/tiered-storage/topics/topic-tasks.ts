@@ -10,6 +10,8 @@ import { RepeatingTask } from '../../scheduling/repeating-task.ts'
 import { FolderDeleter } from './folder-deleter.ts'
 import { TopicObjectWriter } from './topic-object-writer.ts'
 
+type Context = Pick<BrokerContext, 'ports' | 'config' | 'identity' | 'view' | 'settings'>
+
 const concurrentTopicsMax = 8
 const warningIntervalMs: Millis = 60_000
 const clusterFolder = /^[\w-]+\/$/
@@ -20,7 +22,7 @@ const namedClustersMax = 5
  * during a failover, so every step can be repeated.
  */
 export class TopicTasks {
-  private readonly context: BrokerContext
+  private readonly context: Context
   private readonly store: ObjectStore
   private readonly deleter: FolderDeleter
   private readonly tasks: readonly RepeatingTask[]
@@ -30,7 +32,7 @@ export class TopicTasks {
   private writer: TopicObjectWriter | null = null
   private isStopped = false
 
-  constructor(context: BrokerContext, store: ObjectStore, controller: ControllerChannel) {
+  constructor(context: Context, store: ObjectStore, controller: ControllerChannel) {
     this.context = context
     this.store = store
     this.deleter = new FolderDeleter(context, store, controller)
