@@ -79,7 +79,7 @@ describe('record batches', { skip }, () => {
       voterDirectoryId: 'AAAAAAAAAAAAAAAAAAAAAQ',
       endpoints: [{ name: 'CONTROLLER', host: 'localhost', port: 65535 }],
     }
-    return modules.controlBatch({ baseOffset: 9, leaderEpoch: 2, timestamp: 1000 }, [
+    return modules.buildBatch({ baseOffset: 9, leaderEpoch: 2, timestamp: 1000, isControl: true }, [
       modules.leaderChangeRecord({ leaderId: 3, voters: [{ voterId: 1 }, { voterId: 3 }], grantingVoters: [{ voterId: 3 }] }),
       modules.snapshotHeader(77),
       modules.snapshotFooter(),

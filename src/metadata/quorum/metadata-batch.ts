@@ -1,26 +1,9 @@
-import { assert } from '../../base/assert.ts'
 import type { Epoch, NodeId, Offset, Timestamp } from '../../base/units.ts'
-import { encode } from '../../protocol/codec.ts'
-import {
-  leaderChangeMessage,
-  type LeaderChangeMessageDraft,
-  snapshotFooterRecord,
-  snapshotHeaderRecord,
-} from '../../protocol/messages/control-records.ts'
+import type { LeaderChangeMessageDraft } from '../../protocol/messages/control-records.ts'
 import { MalformedError, Reader } from '../../protocol/reader.ts'
-import {
-  batchCrcIsValid,
-  batchHeaderBytes,
-  type BatchHeader,
-  batchSizeAt,
-  controlBit,
-  MAGIC,
-  readBatchHeader,
-  stampCrc,
-  writeInt64At,
-} from '../../protocol/records/batch-header.ts'
-import { recordBodyBytes } from '../../protocol/records/record-size.ts'
-import { Writer } from '../../protocol/writer.ts'
+import { buildBatch, type NewRecord } from '../../protocol/records/batch-builder.ts'
+import { batchCrcIsValid, batchHeaderBytes, type BatchHeader, batchSizeAt, readBatchHeader } from '../../protocol/records/batch-header.ts'
+import { leaderChangeRecord, snapshotFooter, snapshotHeader } from '../../protocol/records/control-batches.ts'
 
 /**
  * Record batches of the metadata log and its snapshots. They are uncompressed and have no producer id. Only control records have a key, and
@@ -34,16 +17,10 @@ const recordOverheadBytes = 24
 
 /** org.apache.kafka.common.record.ControlRecordType */
 export const controlType = { leaderChange: 2, snapshotHeader: 3, snapshotFooter: 4, kraftVersion: 5, kraftVoters: 6 } as const
-export type ControlType = (typeof controlType)[keyof typeof controlType]
 
 export interface MetadataBatch {
   readonly header: BatchHeader
   readonly bytes: Buffer
-}
-
-export interface NewControlRecord {
-  readonly type: ControlType
-  readonly value: Buffer
 }
 
 interface Stamp {
@@ -53,12 +30,11 @@ interface Stamp {
 }
 
 /** @throws RangeError when the values do not fit into one batch */
-export function dataBatch(stamp: Stamp, values: readonly Buffer[]): Buffer {
-  return batch(
-    stamp,
-    0,
-    values.map((value) => ({ key: null, value })),
-  )
+export function dataBatch({ baseOffset, epoch, timestamp }: Stamp, values: readonly Buffer[]): Buffer {
+  const size = values.reduce((sum, value) => sum + value.length + recordOverheadBytes, batchHeaderBytes)
+  if (size > metadataBatchBytesMax) throw new RangeError(`a metadata batch of ${size} bytes exceeds the maximum batch size`)
+  const records = values.map((value) => ({ value }))
+  return buildBatch({ baseOffset, leaderEpoch: epoch, timestamp }, records)
 }
 
 /** Splits the values into lists that each fit into one batch. @throws RangeError if a single value is too large for a batch */
@@ -79,73 +55,20 @@ export function splitIntoBatches(values: readonly Buffer[]): readonly (readonly 
   return lists
 }
 
-export function controlBatch(stamp: Stamp, records: readonly NewControlRecord[]): Buffer {
-  return batch(
-    stamp,
-    controlBit,
-    records.map(({ type, value }) => ({ key: controlKey(type), value })),
-  )
+export function controlBatch({ baseOffset, epoch, timestamp }: Stamp, records: readonly NewRecord[]): Buffer {
+  return buildBatch({ baseOffset, leaderEpoch: epoch, timestamp, isControl: true }, records)
 }
 
-export function leaderChangeBatch(stamp: Stamp, message: LeaderChangeMessageDraft, more: readonly NewControlRecord[] = []): Buffer {
-  return controlBatch(stamp, [{ type: controlType.leaderChange, value: encode(leaderChangeMessage, 0, message) }, ...more])
+export function leaderChangeBatch(stamp: Stamp, message: LeaderChangeMessageDraft, more: readonly NewRecord[] = []): Buffer {
+  return controlBatch(stamp, [leaderChangeRecord(message), ...more])
 }
 
-export function snapshotHeaderBatch(stamp: Stamp, lastContainedLogTimestamp: Timestamp, more: readonly NewControlRecord[] = []): Buffer {
-  const value = encode(snapshotHeaderRecord, 0, { version: 0, lastContainedLogTimestamp })
-  return controlBatch(stamp, [{ type: controlType.snapshotHeader, value }, ...more])
+export function snapshotHeaderBatch(stamp: Stamp, lastContainedLogTimestamp: Timestamp, more: readonly NewRecord[] = []): Buffer {
+  return controlBatch(stamp, [snapshotHeader(lastContainedLogTimestamp), ...more])
 }
 
 export function snapshotFooterBatch(stamp: Stamp): Buffer {
-  return controlBatch(stamp, [{ type: controlType.snapshotFooter, value: encode(snapshotFooterRecord, 0, { version: 0 }) }])
-}
-
-function controlKey(type: ControlType): Buffer {
-  const key = Buffer.alloc(4)
-  key.writeInt16BE(type, 2)
-  return key
-}
-
-function batch(stamp: Stamp, attributes: number, records: readonly { readonly key: Buffer | null; readonly value: Buffer }[]): Buffer {
-  assert(records.length > 0, 'a batch has records')
-  const size = records.reduce((sum, { value }) => sum + value.length + recordOverheadBytes, batchHeaderBytes)
-  if (size > metadataBatchBytesMax) throw new RangeError(`a metadata batch of ${size} bytes exceeds the maximum batch size`)
-  const writer = new Writer(size)
-  writer.raw(header(stamp, attributes, records.length))
-  for (const [at, record] of records.entries()) writeRecord(writer, at, record)
-  const bytes = writer.toBuffer()
-  bytes.writeInt32BE(bytes.length - 12, 8)
-  stampCrc(bytes, 0, bytes.length)
-  return bytes
-}
-
-function header(stamp: Stamp, attributes: number, count: number): Buffer {
-  const bytes = Buffer.alloc(batchHeaderBytes)
-  writeInt64At(bytes, 0, stamp.baseOffset)
-  bytes.writeInt32BE(stamp.epoch, 12)
-  bytes.writeInt8(MAGIC, 16)
-  bytes.writeInt16BE(attributes, 21)
-  bytes.writeInt32BE(count - 1, 23)
-  writeInt64At(bytes, 27, stamp.timestamp)
-  writeInt64At(bytes, 35, stamp.timestamp)
-  writeInt64At(bytes, 43, -1)
-  bytes.writeInt16BE(-1, 51)
-  bytes.writeInt32BE(-1, 53)
-  bytes.writeInt32BE(count, 57)
-  return bytes
-}
-
-function writeRecord(writer: Writer, offsetDelta: number, record: { readonly key: Buffer | null; readonly value: Buffer }): void {
-  const { key, value } = record
-  writer.varint(recordBodyBytes(offsetDelta, key, value))
-  writer.int8(0)
-  writer.varint(0)
-  writer.varint(offsetDelta)
-  writer.varint(key === null ? -1 : key.length)
-  if (key !== null) writer.raw(key)
-  writer.varint(value.length)
-  writer.raw(value)
-  writer.varint(0)
+  return controlBatch(stamp, [snapshotFooter()])
 }
 
 /** Yields the complete batches in `bytes` and verifies their CRCs. Ignores a partial batch at the end. @throws MalformedError */

@@ -1,9 +1,11 @@
-import { decode, encode } from '../../protocol/codec.ts'
+import { decode } from '../../protocol/codec.ts'
 import { kRaftVersionRecord, votersRecord } from '../../protocol/messages/control-records.ts'
 import { MalformedError } from '../../protocol/reader.ts'
+import type { NewRecord } from '../../protocol/records/batch-builder.ts'
+import { kraftVersionRecord, kraftVotersRecord } from '../../protocol/records/control-batches.ts'
 import type { VotersRecord } from '../raft/voter-history.ts'
 import { supportedKraftVersions, VoterSet } from '../raft/voters.ts'
-import { controlRecordsOf, controlType, type MetadataBatch, type NewControlRecord } from './metadata-batch.ts'
+import { controlRecordsOf, controlType, type MetadataBatch } from './metadata-batch.ts'
 
 /** The control records of a dynamic quorum (KIP-853): KRaftVersionRecord and VotersRecord. */
 
@@ -11,20 +13,19 @@ import { controlRecordsOf, controlType, type MetadataBatch, type NewControlRecor
 const dynamicKraftVersion = 1
 
 /** The records that start a dynamic quorum. Every snapshot repeats them. Empty for a static quorum. */
-export function dynamicQuorumRecords(voters: VoterSet | null): readonly NewControlRecord[] {
+export function dynamicQuorumRecords(voters: VoterSet | null): readonly NewRecord[] {
   if (voters === null) return []
-  const value = encode(kRaftVersionRecord, 0, { version: 0, kRaftVersion: dynamicKraftVersion })
-  return [{ type: controlType.kraftVersion, value }, encodeVoters(voters)]
+  return [kraftVersionRecord(dynamicKraftVersion), encodeVoters(voters)]
 }
 
-export function encodeVoters(set: VoterSet): NewControlRecord {
+export function encodeVoters(set: VoterSet): NewRecord {
   const voters = set.voters.map(({ id, directoryId, endpoints, kraftVersions }) => ({
     voterId: id,
     voterDirectoryId: directoryId,
     endpoints,
     kRaftVersionFeature: { minSupportedVersion: kraftVersions.min, maxSupportedVersion: kraftVersions.max },
   }))
-  return { type: controlType.kraftVoters, value: encode(votersRecord, 0, { version: 0, voters }) }
+  return kraftVotersRecord(voters)
 }
 
 /** The voter sets in a batch, with their offsets. @throws MalformedError, also for an unsupported kraft.version */

@@ -27,6 +27,7 @@ import {
   transactionalBit,
   writeInt64At,
 } from './batch-header.ts'
+import { recordBodyBytes } from './record-size.ts'
 
 export interface NewRecord {
   readonly key?: Buffer | null
@@ -95,15 +96,17 @@ export class BatchBuilder {
     const timestamp = record.timestamp ?? this.options.timestamp ?? NO_TIMESTAMP
     if (this.count === 0) this.baseTimestamp = timestamp
     this.maxTimestamp = Math.max(this.maxTimestamp, timestamp)
-    const body = new Writer(Math.min(4_096, BatchBuilder.recordBytesBound(record)))
-    body.int8(0)
-    body.varlong(timestamp - this.baseTimestamp)
-    body.varint(this.count)
-    writeNullable(body, record.key ?? null)
-    writeNullable(body, record.value)
-    writeHeaders(body, record.headers ?? [])
-    this.writer.varint(body.size)
-    for (const part of body.finish()) this.writer.raw(part)
+    const timestampDelta = timestamp - this.baseTimestamp
+    if (timestampDelta === 0 && record.headers === undefined) {
+      // The length is known in advance, which saves a buffer for each record of a large metadata batch.
+      this.writer.varint(recordBodyBytes(this.count, record.key ?? null, record.value))
+      writeBody(this.writer, record, 0, this.count)
+    } else {
+      const body = new Writer(Math.min(4_096, BatchBuilder.recordBytesBound(record)))
+      writeBody(body, record, timestampDelta, this.count)
+      this.writer.varint(body.size)
+      for (const part of body.finish()) this.writer.raw(part)
+    }
     this.count += 1
   }
 
@@ -146,6 +149,15 @@ export class BatchBuilder {
       (isControl === true ? controlBit : 0)
     )
   }
+}
+
+function writeBody(writer: Writer, record: NewRecord, timestampDelta: number, offsetDelta: number): void {
+  writer.int8(0)
+  writer.varlong(timestampDelta)
+  writer.varint(offsetDelta)
+  writeNullable(writer, record.key ?? null)
+  writeNullable(writer, record.value)
+  writeHeaders(writer, record.headers ?? [])
 }
 
 function writeNullable(writer: Writer, bytes: Buffer | null): void {

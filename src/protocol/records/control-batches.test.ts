@@ -2,17 +2,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { METADATA_TOPIC_ID } from '../../base/units.ts'
 import { MalformedError } from '../reader.ts'
+import { buildBatch } from './batch-builder.ts'
 import { readBatchHeader } from './batch-header.ts'
-import {
-  controlBatch,
-  controlKey,
-  kraftVersionRecord,
-  kraftVotersRecord,
-  leaderChangeRecord,
-  readControlRecord,
-  snapshotFooter,
-  snapshotHeader,
-} from './control-batches.ts'
+import { controlKey, kraftVersionRecord, kraftVotersRecord, leaderChangeRecord, readControlRecord, snapshotFooter, snapshotHeader } from './control-batches.ts'
 import { decodeRecords } from './records.ts'
 
 const place = { baseOffset: 12, leaderEpoch: 4, timestamp: 1_000 }
@@ -24,7 +16,7 @@ test('each type of control record round-trips', () => {
     endpoints: [{ name: 'CONTROLLER', host: 'a', port: 65_535 }],
     kRaftVersionFeature: { minSupportedVersion: 0, maxSupportedVersion: 1 },
   }
-  const batch = controlBatch(place, [
+  const batch = buildBatch({ ...place, isControl: true }, [
     leaderChangeRecord({ leaderId: 3, voters: [{ voterId: 1 }, { voterId: 3 }], grantingVoters: [{ voterId: 3 }] }),
     snapshotHeader(77),
     snapshotFooter(),

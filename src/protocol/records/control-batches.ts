@@ -1,4 +1,4 @@
-import type { Epoch, Offset, Timestamp } from '../../base/units.ts'
+import type { Timestamp } from '../../base/units.ts'
 import { codec, decode, encode } from '../codec.ts'
 import {
   kRaftVersionRecord,
@@ -41,13 +41,6 @@ export type ControlRecord =
   /** A type from a newer release, which readers skip. */
   | { readonly type: 'UNKNOWN'; readonly number: number }
 
-/** The offset, epoch and timestamp of a control batch. */
-export interface ControlBatchPlace {
-  readonly baseOffset: Offset
-  readonly leaderEpoch: Epoch
-  readonly timestamp: Timestamp
-}
-
 export function controlKey(type: ControlRecordType): Buffer {
   const key = Buffer.alloc(keyBytes)
   key.writeInt16BE(keyVersion, 0)
@@ -77,11 +70,6 @@ export function kraftVersionRecord(kRaftVersion: number): NewRecord {
 
 export function kraftVotersRecord(voters: VotersRecordDraft['voters']): NewRecord {
   return { key: controlKey('KRAFT_VOTERS'), value: encode(votersRecord, currentVersion, { version: currentVersion, voters }) }
-}
-
-/** A control batch as the metadata quorum writes it: no compression, no producer. */
-export function controlBatch(place: ControlBatchPlace, records: readonly NewRecord[]): Buffer {
-  return buildBatch({ ...place, isControl: true }, records)
 }
 
 export interface EndTransactionMarker {
