@@ -51,7 +51,6 @@ export const METADATA_VERSION_LATEST = 33
 const CONTROLLED_SHUTDOWN_SINCE = 7
 const MIGRATION_SINCE = 8
 const EPOCH_STAYS_ON_ISR_SHRINK_SINCE = 12
-const TRANSACTIONS_SINCE = 13
 const CONTROLLER_REGISTRATION_SINCE = 15
 const DIRECTORIES_SINCE = 17
 const ELR_SINCE = 23
@@ -86,11 +85,6 @@ export function hasControllerUnregistration(metadataVersion: number): boolean {
 /** Every node enforces CIDR hosts in ACLs (KIP-1276). An older node compares a range as text, and admits the clients that a DENY names. */
 export function hasHostRanges(metadataVersion: number): boolean {
   return metadataVersion >= HOST_RANGES_SINCE
-}
-
-/** Metadata transactions are available (KIP-868). */
-export function hasTransactions(metadataVersion: number): boolean {
-  return metadataVersion >= TRANSACTIONS_SINCE
 }
 
 /** Before 3.6-IV0 brokers relied on a new leader epoch whenever the controller took a member out of the ISR (KAFKA-15021). */

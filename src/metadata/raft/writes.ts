@@ -27,10 +27,6 @@ export class Writes {
     return this.durable >= this.lastState
   }
 
-  get lastStateWrite(): WriteId {
-    return this.lastState
-  }
-
   isDurable(write: WriteId): boolean {
     return write <= this.durable
   }

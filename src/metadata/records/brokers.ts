@@ -1,18 +1,4 @@
-import {
-  array,
-  bool,
-  type Draft,
-  int16,
-  int32,
-  int64,
-  int8,
-  message,
-  type Message,
-  string,
-  structs,
-  uint16,
-  uuid,
-} from '../../protocol/schema.ts'
+import { array, bool, int16, int32, int64, int8, message, type Message, string, structs, uint16, uuid } from '../../protocol/schema.ts'
 
 export const registerBrokerRecord = message(
   'RegisterBrokerRecord',
@@ -42,7 +28,6 @@ export const registerBrokerRecord = message(
   },
 )
 export type RegisterBrokerRecord = Message<typeof registerBrokerRecord>
-export type RegisterBrokerRecordDraft = Draft<typeof registerBrokerRecord>
 
 export const unregisterBrokerRecord = message(
   'UnregisterBrokerRecord',
@@ -54,7 +39,6 @@ export const unregisterBrokerRecord = message(
   },
 )
 export type UnregisterBrokerRecord = Message<typeof unregisterBrokerRecord>
-export type UnregisterBrokerRecordDraft = Draft<typeof unregisterBrokerRecord>
 
 export const fenceBrokerRecord = message(
   'FenceBrokerRecord',
@@ -66,7 +50,6 @@ export const fenceBrokerRecord = message(
   },
 )
 export type FenceBrokerRecord = Message<typeof fenceBrokerRecord>
-export type FenceBrokerRecordDraft = Draft<typeof fenceBrokerRecord>
 
 export const unfenceBrokerRecord = message(
   'UnfenceBrokerRecord',
@@ -78,7 +61,6 @@ export const unfenceBrokerRecord = message(
   },
 )
 export type UnfenceBrokerRecord = Message<typeof unfenceBrokerRecord>
-export type UnfenceBrokerRecordDraft = Draft<typeof unfenceBrokerRecord>
 
 export const brokerRegistrationChangeRecord = message(
   'BrokerRegistrationChangeRecord',
@@ -94,4 +76,3 @@ export const brokerRegistrationChangeRecord = message(
   },
 )
 export type BrokerRegistrationChangeRecord = Message<typeof brokerRegistrationChangeRecord>
-export type BrokerRegistrationChangeRecordDraft = Draft<typeof brokerRegistrationChangeRecord>

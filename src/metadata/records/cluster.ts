@@ -1,4 +1,4 @@
-import { bool, type Draft, int16, int32, int64, int8, message, type Message, string, structs, uint16, uuid } from '../../protocol/schema.ts'
+import { bool, int16, int32, int64, int8, message, type Message, string, structs, uint16, uuid } from '../../protocol/schema.ts'
 
 export const featureLevelRecord = message(
   'FeatureLevelRecord',
@@ -10,7 +10,6 @@ export const featureLevelRecord = message(
   },
 )
 export type FeatureLevelRecord = Message<typeof featureLevelRecord>
-export type FeatureLevelRecordDraft = Draft<typeof featureLevelRecord>
 
 export const producerIdsRecord = message(
   'ProducerIdsRecord',
@@ -23,11 +22,9 @@ export const producerIdsRecord = message(
   },
 )
 export type ProducerIdsRecord = Message<typeof producerIdsRecord>
-export type ProducerIdsRecordDraft = Draft<typeof producerIdsRecord>
 
 export const noOpRecord = message('NoOpRecord', 20, { versions: '0', flexible: '0+' }, {})
 export type NoOpRecord = Message<typeof noOpRecord>
-export type NoOpRecordDraft = Draft<typeof noOpRecord>
 
 export const registerControllerRecord = message(
   'RegisterControllerRecord',
@@ -51,7 +48,6 @@ export const registerControllerRecord = message(
   },
 )
 export type RegisterControllerRecord = Message<typeof registerControllerRecord>
-export type RegisterControllerRecordDraft = Draft<typeof registerControllerRecord>
 
 export const unregisterControllerRecord = message(
   'UnregisterControllerRecord',
@@ -69,7 +65,6 @@ export const zkMigrationStateRecord = message(
   },
 )
 export type ZkMigrationStateRecord = Message<typeof zkMigrationStateRecord>
-export type ZkMigrationStateRecordDraft = Draft<typeof zkMigrationStateRecord>
 
 export const beginTransactionRecord = message(
   'BeginTransactionRecord',
@@ -80,11 +75,9 @@ export const beginTransactionRecord = message(
   },
 )
 export type BeginTransactionRecord = Message<typeof beginTransactionRecord>
-export type BeginTransactionRecordDraft = Draft<typeof beginTransactionRecord>
 
 export const endTransactionRecord = message('EndTransactionRecord', 24, { versions: '0', flexible: '0+' }, {})
 export type EndTransactionRecord = Message<typeof endTransactionRecord>
-export type EndTransactionRecordDraft = Draft<typeof endTransactionRecord>
 
 export const abortTransactionRecord = message(
   'AbortTransactionRecord',
@@ -95,4 +88,3 @@ export const abortTransactionRecord = message(
   },
 )
 export type AbortTransactionRecord = Message<typeof abortTransactionRecord>
-export type AbortTransactionRecordDraft = Draft<typeof abortTransactionRecord>

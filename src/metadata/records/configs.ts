@@ -12,7 +12,6 @@ export const configRecord = message(
   },
 )
 export type ConfigRecord = Message<typeof configRecord>
-export type ConfigRecordDraft = Draft<typeof configRecord>
 
 export const clientQuotaRecord = message(
   'ClientQuotaRecord',

@@ -1,4 +1,4 @@
-import { array, bytes, type Draft, int32, int64, int8, message, type Message, string, uuid } from '../../protocol/schema.ts'
+import { array, bytes, int32, int64, int8, message, type Message, string, uuid } from '../../protocol/schema.ts'
 
 export const userScramCredentialRecord = message(
   'UserScramCredentialRecord',
@@ -14,7 +14,6 @@ export const userScramCredentialRecord = message(
   },
 )
 export type UserScramCredentialRecord = Message<typeof userScramCredentialRecord>
-export type UserScramCredentialRecordDraft = Draft<typeof userScramCredentialRecord>
 
 export const removeUserScramCredentialRecord = message(
   'RemoveUserScramCredentialRecord',
@@ -26,7 +25,6 @@ export const removeUserScramCredentialRecord = message(
   },
 )
 export type RemoveUserScramCredentialRecord = Message<typeof removeUserScramCredentialRecord>
-export type RemoveUserScramCredentialRecordDraft = Draft<typeof removeUserScramCredentialRecord>
 
 export const accessControlEntryRecord = message(
   'AccessControlEntryRecord',
@@ -44,7 +42,6 @@ export const accessControlEntryRecord = message(
   },
 )
 export type AccessControlEntryRecord = Message<typeof accessControlEntryRecord>
-export type AccessControlEntryRecordDraft = Draft<typeof accessControlEntryRecord>
 
 export const removeAccessControlEntryRecord = message(
   'RemoveAccessControlEntryRecord',
@@ -55,7 +52,6 @@ export const removeAccessControlEntryRecord = message(
   },
 )
 export type RemoveAccessControlEntryRecord = Message<typeof removeAccessControlEntryRecord>
-export type RemoveAccessControlEntryRecordDraft = Draft<typeof removeAccessControlEntryRecord>
 
 export const delegationTokenRecord = message(
   'DelegationTokenRecord',
@@ -72,7 +68,6 @@ export const delegationTokenRecord = message(
   },
 )
 export type DelegationTokenRecord = Message<typeof delegationTokenRecord>
-export type DelegationTokenRecordDraft = Draft<typeof delegationTokenRecord>
 
 export const removeDelegationTokenRecord = message(
   'RemoveDelegationTokenRecord',
@@ -83,4 +78,3 @@ export const removeDelegationTokenRecord = message(
   },
 )
 export type RemoveDelegationTokenRecord = Message<typeof removeDelegationTokenRecord>
-export type RemoveDelegationTokenRecordDraft = Draft<typeof removeDelegationTokenRecord>

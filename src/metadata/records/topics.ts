@@ -1,4 +1,4 @@
-import { array, type Draft, int32, int8, message, type Message, string, uuid } from '../../protocol/schema.ts'
+import { array, int32, int8, message, type Message, string, uuid } from '../../protocol/schema.ts'
 
 export const topicRecord = message(
   'TopicRecord',
@@ -10,7 +10,6 @@ export const topicRecord = message(
   },
 )
 export type TopicRecord = Message<typeof topicRecord>
-export type TopicRecordDraft = Draft<typeof topicRecord>
 
 export const partitionRecord = message(
   'PartitionRecord',
@@ -33,7 +32,6 @@ export const partitionRecord = message(
   },
 )
 export type PartitionRecord = Message<typeof partitionRecord>
-export type PartitionRecordDraft = Draft<typeof partitionRecord>
 
 export const partitionChangeRecord = message(
   'PartitionChangeRecord',
@@ -54,7 +52,6 @@ export const partitionChangeRecord = message(
   },
 )
 export type PartitionChangeRecord = Message<typeof partitionChangeRecord>
-export type PartitionChangeRecordDraft = Draft<typeof partitionChangeRecord>
 
 export const removeTopicRecord = message(
   'RemoveTopicRecord',
@@ -65,7 +62,6 @@ export const removeTopicRecord = message(
   },
 )
 export type RemoveTopicRecord = Message<typeof removeTopicRecord>
-export type RemoveTopicRecordDraft = Draft<typeof removeTopicRecord>
 
 export const clearElrRecord = message(
   'ClearElrRecord',
@@ -76,4 +72,3 @@ export const clearElrRecord = message(
   },
 )
 export type ClearElrRecord = Message<typeof clearElrRecord>
-export type ClearElrRecordDraft = Draft<typeof clearElrRecord>

@@ -19,11 +19,6 @@ export class NetworkFaults {
     network.links.defaultState = plain
   }
 
-  /** At least one link is blocked. */
-  get isAnyLinkBlocked(): boolean {
-    return [...this.faults].some((links) => links.some((link) => link.blocked === true))
-  }
-
   /** Returns an idempotent function that ends the fault. */
   begin(links: readonly LinkFault[]): () => void {
     this.faults.add(links)

@@ -121,10 +121,6 @@ export class ModelEnsemble implements LeaderSide {
     return this.committedTree
   }
 
-  get sessionIds(): readonly bigint[] {
-    return this.sessions.ids
-  }
-
   launchAll(): void {
     for (const { where } of this.members) this.launch(where.at)
   }

@@ -25,10 +25,6 @@ export class ModelSessions {
     this.prng = prng
   }
 
-  get ids(): readonly bigint[] {
-    return [...this.records.keys()]
-  }
-
   get table(): SessionTable {
     return new Map(this.records)
   }

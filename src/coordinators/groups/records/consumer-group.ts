@@ -1,17 +1,4 @@
-import {
-  array,
-  bytes,
-  type Draft,
-  int32,
-  int64,
-  int8,
-  message,
-  type Message,
-  string,
-  struct,
-  structs,
-  uuid,
-} from '../../../protocol/schema.ts'
+import { array, bytes, int32, int64, int8, message, type Message, string, struct, structs, uuid } from '../../../protocol/schema.ts'
 
 export const consumerGroupMetadataKey = message(
   'ConsumerGroupMetadataKey',
@@ -22,7 +9,6 @@ export const consumerGroupMetadataKey = message(
   },
 )
 export type ConsumerGroupMetadataKey = Message<typeof consumerGroupMetadataKey>
-export type ConsumerGroupMetadataKeyDraft = Draft<typeof consumerGroupMetadataKey>
 
 export const consumerGroupMetadataValue = message(
   'ConsumerGroupMetadataValue',
@@ -34,7 +20,6 @@ export const consumerGroupMetadataValue = message(
   },
 )
 export type ConsumerGroupMetadataValue = Message<typeof consumerGroupMetadataValue>
-export type ConsumerGroupMetadataValueDraft = Draft<typeof consumerGroupMetadataValue>
 
 export const consumerGroupPartitionMetadataKey = message(
   'ConsumerGroupPartitionMetadataKey',
@@ -73,7 +58,6 @@ export const consumerGroupMemberMetadataKey = message(
   },
 )
 export type ConsumerGroupMemberMetadataKey = Message<typeof consumerGroupMemberMetadataKey>
-export type ConsumerGroupMemberMetadataKeyDraft = Draft<typeof consumerGroupMemberMetadataKey>
 
 export const consumerGroupMemberMetadataValue = message(
   'ConsumerGroupMemberMetadataValue',
@@ -103,7 +87,6 @@ export const consumerGroupMemberMetadataValue = message(
   },
 )
 export type ConsumerGroupMemberMetadataValue = Message<typeof consumerGroupMemberMetadataValue>
-export type ConsumerGroupMemberMetadataValueDraft = Draft<typeof consumerGroupMemberMetadataValue>
 
 export const consumerGroupTargetAssignmentMetadataKey = message(
   'ConsumerGroupTargetAssignmentMetadataKey',
@@ -114,7 +97,6 @@ export const consumerGroupTargetAssignmentMetadataKey = message(
   },
 )
 export type ConsumerGroupTargetAssignmentMetadataKey = Message<typeof consumerGroupTargetAssignmentMetadataKey>
-export type ConsumerGroupTargetAssignmentMetadataKeyDraft = Draft<typeof consumerGroupTargetAssignmentMetadataKey>
 
 export const consumerGroupTargetAssignmentMetadataValue = message(
   'ConsumerGroupTargetAssignmentMetadataValue',
@@ -126,7 +108,6 @@ export const consumerGroupTargetAssignmentMetadataValue = message(
   },
 )
 export type ConsumerGroupTargetAssignmentMetadataValue = Message<typeof consumerGroupTargetAssignmentMetadataValue>
-export type ConsumerGroupTargetAssignmentMetadataValueDraft = Draft<typeof consumerGroupTargetAssignmentMetadataValue>
 
 export const consumerGroupTargetAssignmentMemberKey = message(
   'ConsumerGroupTargetAssignmentMemberKey',
@@ -138,7 +119,6 @@ export const consumerGroupTargetAssignmentMemberKey = message(
   },
 )
 export type ConsumerGroupTargetAssignmentMemberKey = Message<typeof consumerGroupTargetAssignmentMemberKey>
-export type ConsumerGroupTargetAssignmentMemberKeyDraft = Draft<typeof consumerGroupTargetAssignmentMemberKey>
 
 export const consumerGroupTargetAssignmentMemberValue = message(
   'ConsumerGroupTargetAssignmentMemberValue',
@@ -152,7 +132,6 @@ export const consumerGroupTargetAssignmentMemberValue = message(
   },
 )
 export type ConsumerGroupTargetAssignmentMemberValue = Message<typeof consumerGroupTargetAssignmentMemberValue>
-export type ConsumerGroupTargetAssignmentMemberValueDraft = Draft<typeof consumerGroupTargetAssignmentMemberValue>
 
 export const consumerGroupCurrentMemberAssignmentKey = message(
   'ConsumerGroupCurrentMemberAssignmentKey',
@@ -164,7 +143,6 @@ export const consumerGroupCurrentMemberAssignmentKey = message(
   },
 )
 export type ConsumerGroupCurrentMemberAssignmentKey = Message<typeof consumerGroupCurrentMemberAssignmentKey>
-export type ConsumerGroupCurrentMemberAssignmentKeyDraft = Draft<typeof consumerGroupCurrentMemberAssignmentKey>
 
 const topicPartitions = {
   topicId: uuid('0+'),
@@ -186,7 +164,6 @@ export const consumerGroupCurrentMemberAssignmentValue = message(
   },
 )
 export type ConsumerGroupCurrentMemberAssignmentValue = Message<typeof consumerGroupCurrentMemberAssignmentValue>
-export type ConsumerGroupCurrentMemberAssignmentValueDraft = Draft<typeof consumerGroupCurrentMemberAssignmentValue>
 
 export const consumerGroupRegularExpressionKey = message(
   'ConsumerGroupRegularExpressionKey',
@@ -198,7 +175,6 @@ export const consumerGroupRegularExpressionKey = message(
   },
 )
 export type ConsumerGroupRegularExpressionKey = Message<typeof consumerGroupRegularExpressionKey>
-export type ConsumerGroupRegularExpressionKeyDraft = Draft<typeof consumerGroupRegularExpressionKey>
 
 export const consumerGroupRegularExpressionValue = message(
   'ConsumerGroupRegularExpressionValue',
@@ -211,4 +187,3 @@ export const consumerGroupRegularExpressionValue = message(
   },
 )
 export type ConsumerGroupRegularExpressionValue = Message<typeof consumerGroupRegularExpressionValue>
-export type ConsumerGroupRegularExpressionValueDraft = Draft<typeof consumerGroupRegularExpressionValue>

@@ -1,4 +1,4 @@
-import { bytes, type Draft, int32, int64, message, type Message, string, structs } from '../../../protocol/schema.ts'
+import { bytes, int32, int64, message, type Message, string, structs } from '../../../protocol/schema.ts'
 
 export const groupMetadataKey = message(
   'GroupMetadataKey',
@@ -9,7 +9,6 @@ export const groupMetadataKey = message(
   },
 )
 export type GroupMetadataKey = Message<typeof groupMetadataKey>
-export type GroupMetadataKeyDraft = Draft<typeof groupMetadataKey>
 
 const memberMetadata = {
   memberId: string('0+'),
@@ -36,4 +35,3 @@ export const groupMetadataValue = message(
   },
 )
 export type GroupMetadataValue = Message<typeof groupMetadataValue>
-export type GroupMetadataValueDraft = Draft<typeof groupMetadataValue>

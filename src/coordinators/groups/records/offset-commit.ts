@@ -1,4 +1,4 @@
-import { type Draft, int32, int64, message, type Message, string, uuid } from '../../../protocol/schema.ts'
+import { int32, int64, message, type Message, string, uuid } from '../../../protocol/schema.ts'
 
 export const offsetCommitKey = message(
   'OffsetCommitKey',
@@ -11,7 +11,6 @@ export const offsetCommitKey = message(
   },
 )
 export type OffsetCommitKey = Message<typeof offsetCommitKey>
-export type OffsetCommitKeyDraft = Draft<typeof offsetCommitKey>
 
 export const offsetCommitValue = message(
   'OffsetCommitValue',
@@ -27,4 +26,3 @@ export const offsetCommitValue = message(
   },
 )
 export type OffsetCommitValue = Message<typeof offsetCommitValue>
-export type OffsetCommitValueDraft = Draft<typeof offsetCommitValue>

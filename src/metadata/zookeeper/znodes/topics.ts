@@ -80,12 +80,6 @@ function extrasText(partition: PartitionImage): string {
   )
 }
 
-export function* topicZnodes(topic: TopicImage, controllerEpoch: Epoch): Iterable<Znode> {
-  yield [topicPath(topic.name), topicText(topic)]
-  yield [extrasPath(topic.name), '']
-  for (const partition of topic.partitions) if (partition !== undefined) yield* partitionZnodes(topic.name, partition, controllerEpoch)
-}
-
 /** @throws ZnodeError */
 export function* topicRecords(tree: ZnodeTree): Iterable<MetadataRecord> {
   for (const part of tree.namesBelow(paths.topics)) yield* recordsOfTopic(tree, nameOf(`${paths.topics}/${part}`))

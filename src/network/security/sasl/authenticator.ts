@@ -78,10 +78,6 @@ export class Authenticator {
     return this.state.kind === 'exchanging' ? this.state.mechanism.name : null
   }
 
-  get isAuthenticated(): boolean {
-    return this.state.kind === 'authenticated'
-  }
-
   roleOf(request: RequestKind, now: Millis): FrameRole {
     const { state } = this
     switch (state.kind) {
