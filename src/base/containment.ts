@@ -1,3 +1,4 @@
+import { messageOf } from './log-text.ts'
 import { DiskError, type Log } from './ports.ts'
 
 /**
@@ -20,7 +21,7 @@ export class FatalError extends Error {
   override readonly name = 'FatalError'
 
   constructor(component: string, cause: unknown) {
-    super(`${component}: ${cause instanceof Error ? cause.message : String(cause)}`, { cause })
+    super(`${component}: ${messageOf(cause)}`, { cause })
     this.stack = `FatalError in ${component}: ${stackOf(cause)}`
   }
 }

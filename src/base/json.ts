@@ -1,3 +1,5 @@
+import { messageOf } from './log-text.ts'
+
 /** Null unless `text` is a JSON object. */
 export function jsonObjectOf(text: string): Readonly<Record<string, unknown>> | null {
   try {
@@ -21,7 +23,7 @@ const typingMistakes: readonly (readonly [RegExp, string])[] = [
 /** Names the usual causes of an `error` of JSON.parse, whose own message gives only a position. */
 export function jsonSyntaxProblem(text: string, error: unknown): string {
   const outsideStrings = text.replace(/\\./g, '').replace(/"[^"]*"/g, '""')
-  const message = error instanceof Error ? error.message : String(error)
+  const message = messageOf(error)
   const cause = typingMistakes.find(([pattern]) => pattern.test(outsideStrings))?.[1]
   return cause === undefined ? message : `${cause} (${message})`
 }

@@ -1,5 +1,6 @@
 // Changes that other programs request through ZooKeeper. Each becomes the admin request that a client would send.
 import { grouped } from '../base/grouped.ts'
+import { messageOf } from '../base/log-text.ts'
 import type { TopicPartition } from '../base/units.ts'
 import type { ExternalChange, IgnoredZnode } from '../metadata/external-change.ts'
 import { exactFilterOf } from '../network/security/acls/acl-filter.ts'
@@ -18,7 +19,7 @@ export function submitExternalChange(change: ExternalChange, submit: Submit): Pr
   try {
     command = commandFor(change)
   } catch (error) {
-    return Promise.resolve(`It does not fit a request (${error instanceof Error ? error.message : String(error)}).`)
+    return Promise.resolve(`It does not fit a request (${messageOf(error)}).`)
   }
   return new Promise((resolve) => submit(command, ({ response }) => resolve(refusalIn(response))))
 }

@@ -28,3 +28,7 @@ export interface IgnoredZnode {
   /** The cause and the remedy, as sentences. */
   readonly problem: string
 }
+
+export function aclKey(acl: AclEntry): string {
+  return JSON.stringify([acl.resourceType, acl.resourceName, acl.patternType, acl.principal, acl.host, acl.operation, acl.permissionType])
+}

@@ -1,3 +1,4 @@
+import { sameList } from '../base/lists.ts'
 import type { Epoch, Millis, NodeId, Offset, Timestamp } from '../base/units.ts'
 import type { Degradation } from '../protocol/degradations.ts'
 import type { BrokerImage } from './brokers-image.ts'
@@ -93,7 +94,7 @@ export function partitionTransitions(changes: ClusterChanges): readonly Partitio
   for (const { topic, partition, before, after } of changedPartitions(changes)) {
     if (before === undefined) continue
     const { leader, isr, replicas } = after
-    if (before.leader === leader && isSameList(before.isr, isr) && isSameList(before.replicas, replicas)) continue
+    if (before.leader === leader && sameList(before.isr, isr) && sameList(before.replicas, replicas)) continue
     const isUnclean = leader >= 0 && after.leaderRecoveryState === RECOVERING && !isInIsrOrElr(before, leader)
     transitions.push({
       topic: topic.name,
@@ -130,8 +131,4 @@ export function changesBetween(before: ClusterImage, after: ClusterImage): Clust
     else for (const it of topic.partitions) if (it !== undefined) changes.partitionChanged(topic, old.partitions[it.partition], it)
   }
   return changes
-}
-
-function isSameList(a: readonly NodeId[], b: readonly NodeId[]): boolean {
-  return a === b || (a.length === b.length && a.every((id, at) => id === b[at]))
 }

@@ -25,3 +25,7 @@ export class StartProblem extends Error {
     this.exitCode = exitCode
   }
 }
+
+export function usageProblem(message: string): StartProblem {
+  return new StartProblem(exitCodes.usage, message)
+}

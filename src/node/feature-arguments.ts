@@ -2,11 +2,7 @@
 import { initialLevels, kafkaDefaultLevel, kafkaFeatures } from '../metadata/kafka-features.ts'
 import { METADATA_VERSION_LATEST, type MetadataVersion, metadataVersionName, metadataVersions } from '../metadata/metadata-version.ts'
 import { KRAFT_VERSION, METADATA_VERSION, type UnsupportedLevel } from '../metadata/supported-features.ts'
-import { exitCodes, StartProblem } from './exit-codes.ts'
-
-function invalid(message: string): StartProblem {
-  return new StartProblem(exitCodes.usage, message)
-}
+import { usageProblem } from './exit-codes.ts'
 
 /** Finds a release such as `4.3-IV0`, `4.3` or `4.3.1`, or a feature level. Defaults to the latest. */
 export function findRelease(text: string = String(METADATA_VERSION_LATEST)): MetadataVersion {
@@ -14,13 +10,13 @@ export function findRelease(text: string = String(METADATA_VERSION_LATEST)): Met
   const found = metadataVersions.findLast((it) => it.name === release || it.name.startsWith(`${release}-IV`) || String(it.level) === text)
   if (found !== undefined) return found
   const names = metadataVersions.map((it) => it.name)
-  throw invalid(`Unknown release '${text}'. Supported releases are ${names[0] ?? ''} to ${names.at(-1) ?? ''}.`)
+  throw usageProblem(`Unknown release '${text}'. Supported releases are ${names[0] ?? ''} to ${names.at(-1) ?? ''}.`)
 }
 
 /** Parses `name=level`. */
 export function parseFeature(text: string): readonly [name: string, level: number] {
   const [, name, level] = /^\s*([^=\s]+)\s*=\s*\+?(\d{1,5})\s*$/.exec(text) ?? []
-  if (name === undefined) throw invalid(`Cannot parse --feature '${text}'. Expected name=level, such as group.version=1.`)
+  if (name === undefined) throw usageProblem(`Cannot parse --feature '${text}'. Expected name=level, such as group.version=1.`)
   return [name, Number(level)]
 }
 
@@ -28,9 +24,9 @@ export function parseFeature(text: string): readonly [name: string, level: numbe
 function checkDefined(name: string, level: number): void {
   const levels = kafkaFeatures.get(name)
   if (levels === undefined) {
-    throw invalid(`Unsupported feature: ${name}. Supported features are: ${[METADATA_VERSION, ...kafkaFeatures.keys()].join(', ')}.`)
+    throw usageProblem(`Unsupported feature: ${name}. Supported features are: ${[METADATA_VERSION, ...kafkaFeatures.keys()].join(', ')}.`)
   }
-  if (level > levels.length) throw invalid(`Feature ${name} has no level ${level}. Its levels are 0 to ${levels.length}.`)
+  if (level > levels.length) throw usageProblem(`Feature ${name} has no level ${level}. Its levels are 0 to ${levels.length}.`)
 }
 
 /** The lowest `metadata.version` at which the level can be set, if there is such a limit. */
@@ -43,7 +39,7 @@ export function checkDependencies(levels: ReadonlyMap<string, number>): void {
   for (const [name, level] of levels) {
     const required = requirementOf(name, level) ?? 0
     if (required <= metadataVersion) continue
-    throw invalid(
+    throw usageProblem(
       `${name}=${level} requires ${METADATA_VERSION} ${metadataVersionName(required)} or later, not ${metadataVersionName(metadataVersion)}.`,
     )
   }
@@ -64,7 +60,7 @@ export function initialFeatures(
   const given = new Map(features.map(parseFeature))
   const metadataVersion = given.get(METADATA_VERSION)
   if (metadataVersion !== undefined && releaseVersion !== undefined) {
-    throw invalid(`Use --release-version instead of --feature ${METADATA_VERSION}=${metadataVersion} to avoid ambiguity.`)
+    throw usageProblem(`Use --release-version instead of --feature ${METADATA_VERSION}=${metadataVersion} to avoid ambiguity.`)
   }
   const release = findRelease(metadataVersion?.toString() ?? releaseVersion)
   given.delete(METADATA_VERSION)
@@ -79,7 +75,7 @@ export function initialFeatures(
 /** The type of quorum determines `kraft.version`, so the flag can only confirm it. */
 function checkKraftVersion(level: number | undefined, isDynamicQuorum: boolean): void {
   if (level === undefined || level > 0 === isDynamicQuorum) return
-  throw invalid(
+  throw usageProblem(
     isDynamicQuorum
       ? `Cannot set ${KRAFT_VERSION} to 0 if controller.quorum.voters is empty. Remove the --feature flag for ${KRAFT_VERSION}.`
       : `Cannot set ${KRAFT_VERSION} to ${level} for a static quorum or ZooKeeper. Remove the --feature flag for ${KRAFT_VERSION}, or ` +

@@ -11,7 +11,7 @@ import { MalformedError } from '../protocol/reader.ts'
 import { type BootstrapFile, findBootstrap, writeBootstrapFile } from '../metadata/quorum/bootstrap.ts'
 import { metadataTopic } from '../metadata/quorum/metadata-log.ts'
 import { featureLevelsIn, readStoredFeatures } from '../metadata/quorum/stored-features.ts'
-import { exitCodes, StartProblem } from './exit-codes.ts'
+import { exitCodes, StartProblem, usageProblem } from './exit-codes.ts'
 import { checkDependencies, findRelease, loweringFlags, parseFeature } from './feature-arguments.ts'
 import { hasDynamicQuorum } from './initial-controllers.ts'
 
@@ -98,14 +98,11 @@ export function downgradeBootstrap(
 }
 
 function checkDowngrade(name: string, level: number, current: number | undefined): void {
-  if (name === KRAFT_VERSION) throw new StartProblem(exitCodes.usage, `${KRAFT_VERSION} cannot be lowered. Nothing was changed.`)
+  if (name === KRAFT_VERSION) throw usageProblem(`${KRAFT_VERSION} cannot be lowered. Nothing was changed.`)
   // A feature of a newer Kafka release can be lowered too, if the file sets it.
-  if (current === undefined && !kafkaFeatures.has(name)) throw new StartProblem(exitCodes.usage, `Unknown feature: ${name}.`)
+  if (current === undefined && !kafkaFeatures.has(name)) throw usageProblem(`Unknown feature: ${name}.`)
   if (level > (current ?? 0)) {
-    throw new StartProblem(
-      exitCodes.usage,
-      `Cannot downgrade ${name} from ${current ?? 0} to the higher level ${level}. Nothing was changed.`,
-    )
+    throw usageProblem(`Cannot downgrade ${name} from ${current ?? 0} to the higher level ${level}. Nothing was changed.`)
   }
 }
 

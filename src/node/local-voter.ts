@@ -1,5 +1,5 @@
 import type { Voter } from '../metadata/raft/voters.ts'
-import { exitCodes, StartProblem } from './exit-codes.ts'
+import { exitCodes, StartProblem, usageProblem } from './exit-codes.ts'
 import { readIdentity } from './log-directories.ts'
 import { loadServerConfig } from './server-properties.ts'
 import { systemPorts } from './system/ports.ts'
@@ -10,7 +10,7 @@ export function localVoter(path: string): Omit<Voter, 'kraftVersions'> {
   const log = { write: () => {} }
   const config = loadServerConfig(path, [], log)
   if (!config.processRoles.includes('controller'))
-    throw new StartProblem(exitCodes.usage, `Node ${config.nodeId} is not a controller: ${path} has no controller in process.roles.`)
+    throw usageProblem(`Node ${config.nodeId} is not a controller: ${path} has no controller in process.roles.`)
   const identity = readIdentity(systemPorts(log).disk, config.metadataLogDir)
   if (identity === null)
     throw new StartProblem(exitCodes.directory, `${config.metadataLogDir} is not formatted. Run this command on the controller's machine.`)

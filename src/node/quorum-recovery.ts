@@ -13,7 +13,7 @@ import { QuorumStateError } from '../metadata/quorum/quorum-state.ts'
 import { type Recovery, recoverQuorum } from '../metadata/quorum/recovery/recover.ts'
 import { partitionsOf, remainingCandidates } from '../metadata/quorum/recovery/recovered-records.ts'
 import { readStoredMetadata, type StoredMetadata } from '../metadata/quorum/recovery/stored-metadata.ts'
-import { exitCodes, StartProblem } from './exit-codes.ts'
+import { exitCodes, StartProblem, usageProblem } from './exit-codes.ts'
 import { checkFeatureLevels } from './feature-check.ts'
 import { checkDirectories, type Identities, lockExistingDirectories } from './log-directories.ts'
 import { environmentName, loadServerConfig } from './server-properties.ts'
@@ -60,9 +60,9 @@ export class Survivor {
     this.config = config
     this.source = path ?? environmentName
     this.directory = join(config.metadataLogDir, `${metadataTopic}-0`)
-    if (config.zookeeper !== null) throw refusal('This node stores its metadata in ZooKeeper. Restore the ZooKeeper ensemble instead.')
+    if (config.zookeeper !== null) throw usageProblem('This node stores its metadata in ZooKeeper. Restore the ZooKeeper ensemble instead.')
     if (!config.processRoles.includes('controller'))
-      throw refusal(`Node ${config.nodeId} is not a controller, so it stores no metadata. Run this command on a controller.`)
+      throw usageProblem(`Node ${config.nodeId} is not a controller, so it stores no metadata. Run this command on a controller.`)
     this.identities = checkDirectories(ports.disk, config, this.source)
     const identity = this.identities.get(config.metadataLogDir)
     if (identity === undefined) throw new StartProblem(exitCodes.directory, `${config.metadataLogDir} is not formatted.`)
@@ -87,7 +87,7 @@ export class Survivor {
     const brokers = [...image.brokers.all()].map(({ id }) => id).sort((a, b) => a - b)
     const unknown = excludedBrokers.find((id) => !brokers.includes(id))
     if (unknown !== undefined)
-      throw refusal(`--exclude-broker: broker ${unknown} is not registered. The brokers are ${brokers.join(', ')}.`)
+      throw usageProblem(`--exclude-broker: broker ${unknown} is not registered. The brokers are ${brokers.join(', ')}.`)
     const stranded = partitionsOf(image).filter(
       (it) => remainingCandidates(it, excludedBrokers).length === 0 && remainingCandidates(it, []).length > 0,
     )
@@ -121,7 +121,7 @@ export class Survivor {
     const { controllerQuorumVoters: voters } = this.config
     if (voters.length === 0) return
     const servers = voters.map(addressOf).join(',')
-    throw refusal(
+    throw usageProblem(
       `Recovery creates a dynamic quorum, but ${this.source} sets controller.quorum.voters. Formatted controllers with that setting would form ` +
         `a second quorum. On every node, replace it with controller.quorum.bootstrap.servers=${servers}. Nothing was changed.`,
     )
@@ -134,10 +134,6 @@ export class Survivor {
     const voter = { id: this.config.nodeId, directoryId: this.identity.directoryId, endpoints }
     return recoverQuorum(this.ports, this.stored, { directory: this.directory, voter, excludedBrokers })
   }
-}
-
-function refusal(message: string): StartProblem {
-  return new StartProblem(exitCodes.usage, message)
 }
 
 function readSurviving(disk: Disk, directory: string): StoredMetadata {

@@ -5,7 +5,7 @@ import { encodeRecord } from '../metadata/record-frame.ts'
 import type { UserScramCredentialRecord } from '../metadata/records/security.ts'
 import { scramMechanisms, scramMechanismTypes, storedKeysOf } from '../network/security/sasl/scram-credential.ts'
 import { deriveKeys, iterationsMax, iterationsMin } from '../network/security/sasl/scram-keys.ts'
-import { exitCodes, StartProblem } from './exit-codes.ts'
+import { usageProblem } from './exit-codes.ts'
 
 const keys: readonly string[] = ['name', 'password', 'saltedpassword', 'salt', 'iterations']
 const base64 = /^(?:[A-Za-z\d+/]{4})*(?:[A-Za-z\d+/]{2}(?:==)?|[A-Za-z\d+/]{3}=?)?$/
@@ -19,11 +19,11 @@ const nameBytesMax = 32_767
  */
 export function scramRecords(entropy: Entropy, values: readonly string[], metadataVersion: number): readonly Buffer[] {
   if (values.length > 0 && !hasScram(metadataVersion))
-    throw new StartProblem(exitCodes.usage, 'SCRAM is only supported in metadata.version 3.5-IV2 or later. Nothing was formatted.')
+    throw usageProblem('SCRAM is only supported in metadata.version 3.5-IV2 or later. Nothing was formatted.')
   return values.map((text, at) => {
     const credential = parseCredential(entropy, text)
     if (typeof credential !== 'string') return encodeRecord(newRecord('userScramCredential', metadataVersion, credential))
-    throw new StartProblem(exitCodes.usage, `Invalid --add-scram argument ${at + 1}: ${credential}. Nothing was formatted.`)
+    throw usageProblem(`Invalid --add-scram argument ${at + 1}: ${credential}. Nothing was formatted.`)
   })
 }
 

@@ -5,7 +5,7 @@ import type { ConsoleNode } from '../admin/http/api/context.ts'
 import { isConsoleRequest } from '../admin/http/console-paths.ts'
 import { HttpListener, type HttpListenerDeps, type Respond } from '../admin/http/listener.ts'
 import { routes, type ServedNode } from '../admin/http/routes.ts'
-import { exitCodes, StartProblem } from './exit-codes.ts'
+import { exitCodes, StartProblem, usageProblem } from './exit-codes.ts'
 import { bindAddressOf } from './names/system-lookup.ts'
 import type { NodePorts } from './system/ports.ts'
 
@@ -61,8 +61,7 @@ function bindAdvice(error: NodeJS.ErrnoException, { host, port }: HostPort): str
 /** The HTTP listener shares its certificate with a Kafka listener, and so follows its reloads. Rejects with StartProblem, TlsSettingError. */
 export async function httpsCertificate(ports: NodePorts, config: ServerConfig): Promise<Pick<HttpListenerDeps, 'certificate'>> {
   const settings = httpsSettingsOf(config)
-  if (settings === undefined)
-    throw new StartProblem(exitCodes.usage, "'odradek.http.ssl.enable' needs a certificate. Set 'ssl.keystore.location'.")
+  if (settings === undefined) throw usageProblem("'odradek.http.ssl.enable' needs a certificate. Set 'ssl.keystore.location'.")
   const credentials = await ports.tlsStores.credentialsOf(settings)
   return { certificate: () => credentials.current.serverOptions }
 }

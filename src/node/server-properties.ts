@@ -9,7 +9,7 @@ import type { ConfigProblem, PropertyEntry } from '../config/primitives.ts'
 import { parseWithProviders } from '../config/references.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import { systemProviders } from './config-providers.ts'
-import { exitCodes, StartProblem } from './exit-codes.ts'
+import { usageProblem } from './exit-codes.ts'
 import { readPropertiesFile } from './properties-file.ts'
 import { memoryLimitKey } from '../config/memory-plan.ts'
 import { containerMemoryBytes } from './system/container-memory.ts'
@@ -33,7 +33,7 @@ export function loadServerConfig(
   const { config, problems, warnings } = readServerConfig(path, overrides, variables, jaasFile, source)
   warn(source, warnings, log)
   if (config !== null) return config
-  throw new StartProblem(exitCodes.usage, [`Invalid configuration:`, ...problems.map((it) => `  ${describeProblem(it)}`)].join('\n'))
+  throw usageProblem([`Invalid configuration:`, ...problems.map((it) => `  ${describeProblem(it)}`)].join('\n'))
 }
 
 export interface PlacedProblem extends ConfigProblem {

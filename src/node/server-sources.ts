@@ -8,7 +8,7 @@ import {
   singleNodeProperties,
   type VariableEntry,
 } from '../config/environment.ts'
-import { exitCodes, StartProblem } from './exit-codes.ts'
+import { usageProblem } from './exit-codes.ts'
 
 /** The arguments of `odradek server`. */
 export interface ServerArguments {
@@ -49,8 +49,7 @@ export function sourcesOf(given: ServerArguments, environment: Environment, exis
   if (path !== null || isConfigured || overrides.length > 0) return { path, variables, overrides }
   // A forgotten argument must not open a port on all interfaces.
   if (!given.fromEnv && clusterIdOfEnvironment(environment) === null) {
-    throw new StartProblem(
-      exitCodes.usage,
+    throw usageProblem(
       'No configuration was found. Pass a server.properties file, set KAFKA_PROCESS_ROLES and the other KAFKA_* variables, or add --from-env to run one node with default settings.',
     )
   }

@@ -7,7 +7,7 @@ import { bootstrapSnapshotName, encodeBootstrapSnapshot, type InitialVoter } fro
 import { writeBootstrap } from '../metadata/quorum/bootstrap.ts'
 import { type FormatKind, writeFormattedMarker } from '../metadata/quorum/formatted-marker.ts'
 import { metadataTopic } from '../metadata/quorum/metadata-log.ts'
-import { exitCodes, StartProblem } from './exit-codes.ts'
+import { exitCodes, StartProblem, usageProblem } from './exit-codes.ts'
 import { initialFeatures } from './feature-arguments.ts'
 import { hasDynamicQuorum, type InitialControllers, initialVoters } from './initial-controllers.ts'
 import { directoriesOf, metaPropertiesName, readIdentity } from './log-directories.ts'
@@ -99,8 +99,7 @@ function missingAncestors(disk: StoragePorts['disk'], directory: string): readon
 /** Kafka accepts any text, but clients and tools expect the format that `random-uuid` generates. */
 function checkClusterId(clusterId: string): void {
   if (!/^[A-Za-z0-9_-]{1,64}$/.test(clusterId)) {
-    throw new StartProblem(
-      exitCodes.usage,
+    throw usageProblem(
       `'${clusterId}' is not a valid cluster id. Generate one with 'odradek storage random-uuid', and use it on all nodes.`,
     )
   }

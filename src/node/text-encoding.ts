@@ -1,7 +1,8 @@
 // Decodes the text files and streams that users supply. Notepad writes a byte order mark, and Windows PowerShell writes UTF-16.
 import { isUtf8 } from 'node:buffer'
 import { readFileSync } from 'node:fs'
-import { exitCodes, StartProblem } from './exit-codes.ts'
+import { messageOf } from '../base/log-text.ts'
+import { usageProblem } from './exit-codes.ts'
 
 const headBytes = 4
 const lineFeed = 0x0a
@@ -18,7 +19,7 @@ const signatures = [
 function utf16EncodingOf(source: string, head: Buffer): 'utf-16le' | 'utf-16be' | null {
   const hex = head.toString('hex', 0, 2 * headBytes)
   const encoding = signatures.find(([, signature]) => signature.test(hex))?.[0] ?? null
-  if (encoding === 'utf-32') throw new StartProblem(exitCodes.usage, `Cannot read ${source}: it is encoded as UTF-32. Save it as UTF-8.`)
+  if (encoding === 'utf-32') throw usageProblem(`Cannot read ${source}: it is encoded as UTF-32. Save it as UTF-8.`)
   return encoding
 }
 
@@ -29,10 +30,7 @@ function utf16Converter(source: string, encoding: string): (chunk?: Buffer) => B
     try {
       return Buffer.from(decoder.decode(chunk, { stream: chunk !== undefined }))
     } catch {
-      throw new StartProblem(
-        exitCodes.usage,
-        `Cannot read ${source}: it starts as UTF-16, but is truncated or mixes encodings. Save it as UTF-8.`,
-      )
+      throw usageProblem(`Cannot read ${source}: it starts as UTF-16, but is truncated or mixes encodings. Save it as UTF-8.`)
     }
   }
 }
@@ -97,6 +95,6 @@ export function readUserFile(path: string, subject: string): Buffer {
   try {
     return readFileSync(path)
   } catch (error) {
-    throw new StartProblem(exitCodes.usage, `Cannot read ${subject}: ${error instanceof Error ? error.message : String(error)}.`)
+    throw usageProblem(`Cannot read ${subject}: ${messageOf(error)}.`)
   }
 }

@@ -1,9 +1,9 @@
 // Import this file on first use: it loads the packages of all three formats.
+import { messageOf, truncated } from '../base/log-text.ts'
 import { decodeAvro } from './avro/decoder.ts'
 import { encodeAvro } from './avro/encoder.ts'
 import { parseAvroSchema } from './avro/schema.ts'
 import { type SchemaCodec, SchemaError, type SchemaSource } from './codec.ts'
-import { messageOf, truncated } from './error-text.ts'
 import { jsonSchemaCodec } from './json-schema.ts'
 import { protobufCodec } from './protobuf/codec.ts'
 

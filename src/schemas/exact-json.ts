@@ -1,8 +1,8 @@
 // JSON values whose numbers keep their digits. JSON.parse rounds integers beyond 2^53 and long decimals.
 import { LosslessNumber, parse } from 'lossless-json'
 import { jsonSyntaxProblem } from '../base/json.ts'
+import { truncated } from '../base/log-text.ts'
 import { SchemaError } from './codec.ts'
-import { truncated } from './error-text.ts'
 
 export type ExactJson = null | boolean | string | LosslessNumber | ExactJson[] | ExactObject
 export interface ExactObject {

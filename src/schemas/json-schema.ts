@@ -1,8 +1,8 @@
 // The payload is JSON text. Only encoding validates it: a stored record that violates its schema is still worth reading.
 import { dereference, type OutputUnit, type Schema, type SchemaDraft, validate } from '@cfworker/json-schema'
 import { jsonChildren } from '../base/json-source.ts'
+import { messageOf } from '../base/log-text.ts'
 import { type SchemaCodec, SchemaError, type SchemaSource } from './codec.ts'
-import { messageOf } from './error-text.ts'
 import { isObject, mismatch, parseExact, utf8Text } from './exact-json.ts'
 import { toJavaScriptPattern } from './java-pattern.ts'
 

@@ -1,6 +1,6 @@
 // A few bytes can describe billions of values, such as an Avro array of nulls, so the size of a payload does not bound the work.
+import { messageOf, truncated } from '../base/log-text.ts'
 import { SchemaError } from './codec.ts'
-import { messageOf, truncated } from './error-text.ts'
 
 const depthMax = 100
 const valuesMax = 1_000_000

@@ -1,5 +1,5 @@
 import { assert } from '../base/assert.ts'
-import { containedErrorEvents } from '../base/containment.ts'
+import { containedErrorEvents, stackOf } from '../base/containment.ts'
 import type { Entropy, Log, LogLevel, Ports } from '../base/ports.ts'
 import { Prng } from '../base/prng.ts'
 import { SimulatedProcess } from '../base/simulated-process.ts'
@@ -292,7 +292,7 @@ export class ClusterWorld {
     assert(node.incarnation === null, `node ${id} is already running`)
     const process: SimulatedProcess = new SimulatedProcess(
       { clock: node.clock, network: this.network.from(this.placeOf(id)) },
-      this.options.survivesCrashes === true ? (error) => (incarnation.failure ??= reasonOf(error)) : null,
+      this.options.survivesCrashes === true ? (error) => (incarnation.failure ??= stackOf(error)) : null,
     )
     node.disk.completion = () => {
       const delay = node.diskDelayMs()
@@ -345,7 +345,7 @@ export class ClusterWorld {
       this.hasBroker(id) ? incarnation.broker.start() : null,
     ]).then(
       () => (incarnation.started = true),
-      (error: unknown) => (incarnation.failure ??= reasonOf(error)),
+      (error: unknown) => (incarnation.failure ??= stackOf(error)),
     )
     return incarnation
   }
@@ -538,10 +538,6 @@ export class ClusterWorld {
 function withParents(path: string): readonly string[] {
   const names = path.split('/').filter((name) => name !== '')
   return names.map((_unused, at) => `/${names.slice(0, at).join('/')}`).concat(path)
-}
-
-function reasonOf(error: unknown): string {
-  return error instanceof Error ? (error.stack ?? error.message) : String(error)
 }
 
 function configOf(id: NodeId, properties: Readonly<Record<string, string>>): ServerConfig {

@@ -1,3 +1,4 @@
+import { sum } from '../../base/lists.ts'
 import type { ControllerCommand } from './commands.ts'
 import { recordsPerRequestMax } from './settings.ts'
 import type { ControllerState } from './state.ts'
@@ -16,8 +17,4 @@ function requestedPartitions(state: ControllerState, command: ControllerCommand)
   if (command.api !== 'electLeaders') return 0
   const { topicPartitions } = command.request
   return Math.min(state.index.imbalanced.size, topicPartitions === null ? Infinity : sum(topicPartitions, (it) => it.partitions.length))
-}
-
-function sum<T>(items: readonly T[], countOf: (item: T) => number): number {
-  return items.reduce((total, it) => total + countOf(it), 0)
 }

@@ -112,7 +112,8 @@ export class ServerConnection implements ConnectionContext {
   /** The number of active `holdRequests` calls. */
   private holding = 0
   private mute: { readonly until: Millis; readonly timer: Timer } | null = null
-  private exempt = false
+  /** Set by a Fetch from a registered broker. `Admission.isNode` applies earlier but grants less, because it rests on the client id. */
+  private isFollower = false
   private hasSentBytes = false
   private hasSentRequest = false
   private pausedAt: Millis | null = null
@@ -200,7 +201,7 @@ export class ServerConnection implements ConnectionContext {
   }
 
   countResponse(apiKey: number, response: object): void {
-    this.host.metrics.of(apiKey, this.exempt).onResponse(apiKey, response, this.lastActivity)
+    this.host.metrics.of(apiKey, this.isFollower).onResponse(apiKey, response, this.lastActivity)
   }
 
   get responseMemory(): ResponseMemory {
@@ -262,12 +263,12 @@ export class ServerConnection implements ConnectionContext {
   }
 
   exemptFromBudget(): void {
-    this.exempt = true
+    this.isFollower = true
   }
 
   /** False for other nodes, whose votes, heartbeats and replication must not wait behind client traffic. */
   get isClient(): boolean {
-    return !this.exempt && (this.listenerKind === 'broker' || this.isLoggingIn)
+    return !this.isFollower && (this.listenerKind === 'broker' || this.isLoggingIn)
   }
 
   private onHandshake(peerSubject: string | null): void {
@@ -358,7 +359,7 @@ export class ServerConnection implements ConnectionContext {
 
   private hasMemory(): boolean {
     if (this.reservedBytes > 0) return true
-    if (this.exempt || this.isLoggingIn || this.host.memory.admits(this, this.assembler.claimedBytes)) return true
+    if (this.isFollower || this.isLoggingIn || this.host.memory.admits(this, this.assembler.claimedBytes)) return true
     // A follower's first Fetch must not wait for the produces that wait for it.
     return this.host.admission.isNode(this)
   }
@@ -500,7 +501,7 @@ export class ServerConnection implements ConnectionContext {
 
   private countRequest(slot: Slot, writtenAt: Millis, now: Millis): void {
     // A frame of a SASL exchange may be a bare token, without an API key.
-    if (this.host.handlers.has(slot.apiKey)) this.host.metrics.of(slot.apiKey, this.exempt).onSent(slot, writtenAt, now)
+    if (this.host.handlers.has(slot.apiKey)) this.host.metrics.of(slot.apiKey, this.isFollower).onSent(slot, writtenAt, now)
   }
 
   private chargeUnread(): void {

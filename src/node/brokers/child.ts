@@ -1,7 +1,7 @@
 // A broker process's side of `odradek server --brokers N`.
 import type { NodeId } from '../../base/units.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
-import { exitCodes, StartProblem } from '../exit-codes.ts'
+import { usageProblem } from '../exit-codes.ts'
 import { brokerIdAt, derivedProperties } from './layout.ts'
 
 /** The supervisor sets this variable to `<index>:<node id>`. */
@@ -30,7 +30,7 @@ export function childOfEnvironment(): Child | null {
 export function configOfChild({ index, nodeId }: Child, load: (properties: ReadonlyMap<string, string>) => ServerConfig): ServerConfig {
   const first = load(new Map())
   if (brokerIdAt(first, index) !== nodeId)
-    throw new StartProblem(exitCodes.usage, 'node.id or odradek.server.id.step has changed. Undo the change, or restart odradek server.')
+    throw usageProblem('node.id or odradek.server.id.step has changed. Undo the change, or restart odradek server.')
   return index === 0 ? first : load(derivedProperties(first, index))
 }
 

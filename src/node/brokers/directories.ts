@@ -6,7 +6,7 @@ import { type Disk, DiskError, type Ports } from '../../base/ports.ts'
 import type { NodeId } from '../../base/units.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { parseBrokerDirectoryName, parseFutureName, parsePartitionName } from '../../log/directory-names.ts'
-import { exitCodes, StartProblem } from '../exit-codes.ts'
+import { exitCodes, StartProblem, usageProblem } from '../exit-codes.ts'
 import { directoriesOf, isOnDeadDisk, readIdentity } from '../log-directories.ts'
 import { brokerDirectory, brokerIdAt } from './layout.ts'
 
@@ -47,8 +47,7 @@ export function checkNoBrokerIsLeftOut(disk: Disk, config: ServerConfig): void {
   const running = Array.from({ length: config.serverBrokers.count }, (_, index) => brokerIdAt(config, index))
   const found = findBrokerWithReplicas(disk, config, running)
   if (found === null) return
-  throw new StartProblem(
-    exitCodes.usage,
+  throw usageProblem(
     `Broker ${found.id} would not run, but has replicas such as ${found.replica}. Start with the earlier --brokers and ` +
       `odradek.server.id.step. To retire the broker, then run "odradek node drain ${found.id} --replicas".`,
   )
@@ -58,8 +57,7 @@ export function checkNoBrokerIsLeftOut(disk: Disk, config: ServerConfig): void {
 export function checkOneBrokerForMigration(disk: Disk, config: ServerConfig): void {
   const found = findBrokerWithReplicas(disk, config, [])
   if (found === null) return
-  throw new StartProblem(
-    exitCodes.usage,
+  throw usageProblem(
     `A node with several brokers cannot be migrated, and broker ${found.id} has replicas such as ${found.replica}. ` +
       `Run "odradek node drain ${found.id} --replicas" and lower --brokers to 1 first.`,
   )

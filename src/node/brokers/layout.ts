@@ -9,7 +9,7 @@ import { derivedControllerListener } from '../../config/derived-controller-liste
 import type { HostPort, ListenerAddress } from '../../config/listeners.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { brokerDirectoryName } from '../../log/directory-names.ts'
-import { exitCodes, StartProblem } from '../exit-codes.ts'
+import { usageProblem } from '../exit-codes.ts'
 
 const portMax = 65535
 
@@ -49,7 +49,7 @@ export function derivedProperties(config: ServerConfig, index: number): Readonly
 export function checkLayout(config: ServerConfig): void {
   const { count } = config.serverBrokers
   const refuse = (problem: string): never => {
-    throw new StartProblem(exitCodes.usage, `Cannot run ${count} brokers: ${problem}.`)
+    throw usageProblem(`Cannot run ${count} brokers: ${problem}.`)
   }
   if (!config.processRoles.includes('broker')) refuse('process.roles does not include broker')
   const owners = new Map<number, NodeId>()

@@ -2,7 +2,7 @@ import type { Ports } from '../../base/ports.ts'
 import { singleReplicaProperties } from '../../config/environment.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { freePort } from '../listener-ports.ts'
-import { exitCodes, StartProblem } from '../exit-codes.ts'
+import { usageProblem } from '../exit-codes.ts'
 import { jaasFileOf } from '../jaas-file.ts'
 import { loadServerConfig } from '../server-properties.ts'
 
@@ -28,13 +28,12 @@ export function isSingleNode(properties: Properties): boolean {
 /** Rejects with StartProblem. */
 export async function embeddedConfig({ network, log }: Pick<Ports, 'network' | 'log'>, given: Properties): Promise<ServerConfig> {
   // Kafka's default is under /tmp, which is not durable.
-  if (!('log.dirs' in given || 'log.dir' in given))
-    throw new StartProblem(exitCodes.usage, `${sourceName} needs log.dirs, the directory for the node's data.`)
+  if (!('log.dirs' in given || 'log.dir' in given)) throw usageProblem(`${sourceName} needs log.dirs, the directory for the node's data.`)
   const all = isSingleNode(given) ? withSingleNodeDefaults(given, await freePort(network, { host: loopback, port: 0 })) : given
   const lines = Object.entries(all).map(([name, value]) => `${name}=${value}`)
   const config = loadServerConfig(null, lines, log, [], jaasFileOf(process.env), sourceName)
   if (config.serverBrokers.count > 1)
-    throw new StartProblem(exitCodes.usage, `${sourceName} runs one node. Remove odradek.server.brokers, and call it once per node.`)
+    throw usageProblem(`${sourceName} runs one node. Remove odradek.server.brokers, and call it once per node.`)
   if (isSingleNode(given)) checkControllerProtocol(given, config)
   return config
 }
@@ -43,7 +42,7 @@ export async function embeddedConfig({ network, log }: Pick<Ports, 'network' | '
 function checkControllerProtocol(given: Properties, { listeners }: ServerConfig): void {
   const isChosen = /(?:^|,)\s*CONTROLLER\s*:/i.test(given['listener.security.protocol.map'] ?? '')
   if (isChosen || listeners.every((it) => it.protocol === 'PLAINTEXT')) return
-  throw new StartProblem(exitCodes.usage, `${sourceName} adds a listener CONTROLLER. Set its protocol in listener.security.protocol.map.`)
+  throw usageProblem(`${sourceName} adds a listener CONTROLLER. Set its protocol in listener.security.protocol.map.`)
 }
 
 /** The controller's port may differ between starts, because a static quorum does not store it. */

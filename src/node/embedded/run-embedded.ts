@@ -5,7 +5,7 @@ import type { Millis, NodeId } from '../../base/units.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { checkNoBrokerIsLeftOut } from '../brokers/directories.ts'
 import { withListenerPorts } from '../listener-ports.ts'
-import { exitCodes, StartProblem } from '../exit-codes.ts'
+import { exitCodes, usageProblem } from '../exit-codes.ts'
 import { isLockedByOther } from '../log-directories.ts'
 import { NodeRun } from '../node-run.ts'
 import { clusterIdOfEnsemble } from '../parts.ts'
@@ -72,8 +72,7 @@ async function format(ports: Ports, config: ServerConfig, { properties, clusterI
     const proposed = clusterId ?? ports.entropy.uuid()
     if (config.zookeeper !== null) return clusterIdOfEnsemble(ports, config.zookeeper, proposed)
     if (clusterId !== null || isSingleNode(properties)) return proposed
-    throw new StartProblem(
-      exitCodes.usage,
+    throw usageProblem(
       `${config.metadataLogDir} is not formatted. Pass the same clusterId option to every node; 'odradek storage random-uuid' creates one.`,
     )
   }

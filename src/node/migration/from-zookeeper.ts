@@ -8,7 +8,7 @@ import { encodeRecord } from '../../metadata/record-frame.ts'
 import { snapshotFileName, writeSnapshotFile } from '../../metadata/quorum/snapshot-file.ts'
 import { isTimelineKey } from '../../metadata/timeline.ts'
 import { readStoppedCluster, type StoppedCluster } from '../../metadata/zookeeper/quorum/stopped-cluster.ts'
-import { exitCodes, StartProblem } from '../exit-codes.ts'
+import { exitCodes, StartProblem, usageProblem } from '../exit-codes.ts'
 import { createDurably, lockExistingDirectories } from '../log-directories.ts'
 import { type EnsembleAddress, hasChroot, withEnsemble } from './ensemble.ts'
 import {
@@ -43,10 +43,10 @@ export interface FromZooKeeperOptions extends MigrationOptions {
 export async function fromZooKeeper(ports: Ports, options: FromZooKeeperOptions, print: (line: string) => void): Promise<void> {
   const { config, ensemble, check, acceptUnenforced } = options
   if (config.zookeeper !== null)
-    throw new StartProblem(exitCodes.usage, '--config must be the KRaft configuration: with process.roles and without zookeeper.connect.')
+    throw usageProblem('--config must be the KRaft configuration: with process.roles and without zookeeper.connect.')
   if (config.controllerQuorumVoters.length === 0) {
     const remedy = 'Set controller.quorum.voters on every node. After the migration, run kafka-features upgrade --feature kraft.version=1.'
-    throw new StartProblem(exitCodes.usage, `The migration creates a static quorum. ${remedy}`)
+    throw usageProblem(`The migration creates a static quorum. ${remedy}`)
   }
   const release = lockExistingDirectories(ports.disk, config)
   try {

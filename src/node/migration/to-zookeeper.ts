@@ -13,7 +13,7 @@ import {
   writeCluster,
 } from '../../metadata/zookeeper/quorum/write-cluster.ts'
 import { type ZooKeeper, ZooKeeperError } from '../../metadata/zookeeper/client/zookeeper.ts'
-import { exitCodes, StartProblem } from '../exit-codes.ts'
+import { exitCodes, StartProblem, usageProblem } from '../exit-codes.ts'
 import { lockExistingDirectories } from '../log-directories.ts'
 import { hasChroot, withEnsemble } from './ensemble.ts'
 import type { MigrationOptions } from './from-zookeeper.ts'
@@ -36,8 +36,7 @@ const pollIntervalMs: Millis = 250
  */
 export async function toZooKeeper(ports: Ports, options: MigrationOptions, print: (line: string) => void): Promise<void> {
   const { config, ensemble, check } = options
-  if (config.zookeeper !== null)
-    throw new StartProblem(exitCodes.usage, '--config must be the KRaft configuration that the node has been running with.')
+  if (config.zookeeper !== null) throw usageProblem('--config must be the KRaft configuration that the node has been running with.')
   const release = lockExistingDirectories(ports.disk, config)
   try {
     const directories = readNodeDirectories(ports.disk, config)

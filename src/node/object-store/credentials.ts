@@ -1,6 +1,7 @@
 // The sources of S3 credentials. They read the same environment variables as AWS's SDKs, but only the chosen source is ever tried.
 import { readFile } from 'node:fs/promises'
 import { jsonObjectOf } from '../../base/json.ts'
+import { messageOf } from '../../base/log-text.ts'
 import { type S3Settings, StoreError } from '../../base/object-store.ts'
 import type { Clock } from '../../base/ports.ts'
 import { type Loaded, RefreshedValue } from '../../base/refreshed-value.ts'
@@ -35,7 +36,7 @@ export function credentialsOf(settings: S3Settings['credentials'], context: Cont
     try {
       return settings.source === 'keys' ? permanent(settings) : await sources[settings.source](context)
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error)
+      const reason = messageOf(error)
       throw new StoreError('bad-credentials', `Cannot get S3 credentials from the source '${settings.source}': ${reason}.`)
     }
   })

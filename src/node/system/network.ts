@@ -1,5 +1,6 @@
 import { connect, createServer, isIP, type LookupFunction, type Socket } from 'node:net'
 import { assert } from '../../base/assert.ts'
+import { messageOf } from '../../base/log-text.ts'
 import {
   type Connection,
   type ConnectionBudget,
@@ -86,7 +87,7 @@ export class SystemNetwork implements Network {
       import('../tls/tls-connection.ts'),
       this.tlsStores.credentialsOf(tls),
     ]).catch((error: unknown) => {
-      throw new NetworkError(tlsFailedCode, `dial ${host}:${port}: ${error instanceof Error ? error.message : String(error)}`)
+      throw new NetworkError(tlsFailedCode, `dial ${host}:${port}: ${messageOf(error)}`)
     })
     const deadline = this.clock.mono() + timeoutMs
     const tcp = await this.connect(remote, resolved, timeoutMs, false)

@@ -1,5 +1,6 @@
 import { constants, type X509Certificate } from 'node:crypto'
 import { createSecureContext, rootCertificates, type SecureContext, type SecureContextOptions } from 'node:tls'
+import { messageOf } from '../../base/log-text.ts'
 import { TlsSettingError, type TlsSettings } from '../../base/tls-settings.ts'
 import type { Timestamp } from '../../base/units.ts'
 import { chainOf, extendedKeyUsages, leadsTo } from './certificates.ts'
@@ -44,7 +45,7 @@ export function loadCredentials(settings: TlsSettings, now: Timestamp): Credenti
     return { settings, entries, trusted, trustedIssuers, serverOptions, serverContext, clientContext }
   } catch (error) {
     const setting = keystore === null ? settings.cipherSuites : settingOf(keystore)
-    throw new TlsSettingError(setting, `is rejected by OpenSSL (${error instanceof Error ? error.message : String(error)})`)
+    throw new TlsSettingError(setting, `is rejected by OpenSSL (${messageOf(error)})`)
   }
 }
 

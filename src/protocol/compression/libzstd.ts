@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
+import { messageOf } from '../../base/log-text.ts'
 import { MalformedError } from '../reader.ts'
 import { prepareToLoad } from '../../base/lazy-package.ts'
 import { CodecUnavailableError } from './outcomes.ts'
@@ -60,7 +61,7 @@ function load<T>(name: string, loader: (require: NodeJS.Require) => T): T {
   try {
     return loader(createRequire(import.meta.url))
   } catch (error) {
-    throw new CodecUnavailableError(`the package ${name} cannot be loaded here: ${error instanceof Error ? error.message : String(error)}`)
+    throw new CodecUnavailableError(`the package ${name} cannot be loaded here: ${messageOf(error)}`)
   }
 }
 

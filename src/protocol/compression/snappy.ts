@@ -1,3 +1,4 @@
+import { messageOf } from '../../base/log-text.ts'
 import { MalformedError } from '../reader.ts'
 import { nativePackage } from './native-package.ts'
 import type { Output } from './output.ts'
@@ -61,7 +62,7 @@ function decodeBlock(bytes: Buffer, out: Output): number {
   try {
     uncompressSync(bytes, { asBuffer: true, copyOutputData: true }).copy(target, outAt)
   } catch (error) {
-    throw new MalformedError(`snappy: ${error instanceof Error ? error.message : String(error)}`)
+    throw new MalformedError(`snappy: ${messageOf(error)}`)
   }
   return callCostBytes + bytes.length + length
 }

@@ -4,7 +4,15 @@ import { METADATA_TOPIC_ID } from '../../base/units.ts'
 import { MalformedError } from '../reader.ts'
 import { buildBatch } from './batch-builder.ts'
 import { readBatchHeader } from './batch-header.ts'
-import { controlKey, kraftVersionRecord, kraftVotersRecord, leaderChangeRecord, readControlRecord, snapshotFooter, snapshotHeader } from './control-batches.ts'
+import {
+  controlKey,
+  kraftVersionRecord,
+  kraftVotersRecord,
+  leaderChangeRecord,
+  readControlRecord,
+  snapshotFooter,
+  snapshotHeader,
+} from './control-batches.ts'
 import { decodeRecords } from './records.ts'
 
 const place = { baseOffset: 12, leaderEpoch: 4, timestamp: 1_000 }

@@ -9,8 +9,8 @@ import {
   FileDescriptorSetSchema,
 } from '@bufbuild/protobuf/wkt'
 import protobuf from 'protobufjs'
+import { messageOf } from '../../base/log-text.ts'
 import { SchemaError, type SchemaSource } from '../codec.ts'
-import { messageOf } from '../error-text.ts'
 import { builtInTexts, wellKnownFiles } from './built-in-files.ts'
 import { parseProtoText } from './proto-text.ts'
 

@@ -1,3 +1,4 @@
+import { messageOf } from '../../base/log-text.ts'
 import type { Millis } from '../../base/units.ts'
 import { Violation } from '../violation.ts'
 import { type BugSwitches, noBugs } from './bug-switches.ts'
@@ -91,7 +92,7 @@ function startWhenGone(world: World, member: Member): void {
 
 function errorWithTrace(seed: number, world: World, error: unknown): Error {
   const { scheduler, options } = world
-  const what = error instanceof Error ? error.message : String(error)
+  const what = messageOf(error)
   const lines = [
     `seed ${seed} at ${scheduler.now.toFixed(0)} ms: ${what}`,
     JSON.stringify(options),

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { messageOf } from '../../base/log-text.ts'
 import { Prng } from '../../base/prng.ts'
 import type { Millis, NodeId, Offset } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -294,7 +295,7 @@ export function simulateReplication(seed: number, overrides: Partial<Replication
   try {
     simulation.run()
   } catch (error) {
-    const trace = `seed ${seed} at ${simulation.now.toFixed(1)} ms: ${error instanceof Error ? error.message : String(error)}\n${JSON.stringify(simulation.options)}\n${simulation.checker.trace()}`
+    const trace = `seed ${seed} at ${simulation.now.toFixed(1)} ms: ${messageOf(error)}\n${JSON.stringify(simulation.options)}\n${simulation.checker.trace()}`
     throw new Error(trace, { cause: error })
   }
   return simulation.checker.digest

@@ -1,4 +1,5 @@
 import { Prng } from '../../base/prng.ts'
+import { sleep } from '../../base/time-slices.ts'
 import type { Millis } from '../../base/units.ts'
 import { ManualClock } from '../manual-clock.ts'
 import { MemoryNetwork } from '../memory-network.ts'
@@ -20,7 +21,7 @@ export function simulatedEnsemble(seed: number, onCommitted: (transaction: Trans
   const clock = new ManualClock()
   const network = new MemoryNetwork(clock, { latencyMs: prng.fraction() * 2, pieceBytesMax: prng.between(20, 2_000), seed })
   const model = new ModelEnsemble(network, clock, { seed, lagMsMax: prng.pick([0, 5, 50, 500]), onCommitted })
-  const wait = (ms: Millis): Promise<void> => new Promise((resolve) => void clock.after(ms, resolve))
+  const wait = (ms: Millis): Promise<void> => sleep(clock, ms)
   const ensemble: Ensemble = {
     connect: model.connect,
     ports: { clock, network, entropy: { uint32: () => prng.uint32(), uuid: () => prng.uuid() } },

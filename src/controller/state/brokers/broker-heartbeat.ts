@@ -1,4 +1,5 @@
 import { unreachable } from '../../../base/assert.ts'
+import { sameList } from '../../../base/lists.ts'
 import type { Millis, Offset } from '../../../base/units.ts'
 import { type BrokerImage, isActive } from '../../../metadata/brokers-image.ts'
 import { hasCordonedDirectories } from '../../../metadata/metadata-version.ts'
@@ -9,7 +10,6 @@ import { sessionExtensionField } from '../../../protocol/extended-timeout.ts'
 import { heldBrokerField, historyPositionField, storedPositionField } from '../../../protocol/metadata-history-fields.ts'
 import { holdBroker } from '../cluster/history-conflicts.ts'
 import type { ControllerRequest, ControllerResponse } from '../commands.ts'
-import { sameList } from '../partitions/partition-change.ts'
 import type { ControllerState, RecordBatch } from '../state.ts'
 import { beginControlledShutdown, fenceBroker, removeFromDirectories, unfenceBroker } from './fencing.ts'
 

@@ -1,4 +1,5 @@
 import { AssertionError } from '../../../base/assert.ts'
+import { sameList } from '../../../base/lists.ts'
 import { NO_NODE, type NodeId, type Uuid } from '../../../base/units.ts'
 import { bumpsLeaderEpochOnIsrShrink, hasDirectories, hasEligibleLeaderReplicas } from '../../../metadata/metadata-version.ts'
 import {
@@ -358,8 +359,4 @@ function replicaChange(
     removingReplicas: sameList(goal.removing, partition.removingReplicas) ? null : goal.removing,
     directories: sameList(directories, partition.directories) || !hasDirectories(context.metadataVersion) ? null : directories,
   }
-}
-
-export function sameList<T>(a: readonly T[], b: readonly T[]): boolean {
-  return a === b || (a.length === b.length && a.every((item, at) => item === b[at]))
 }

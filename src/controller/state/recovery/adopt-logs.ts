@@ -1,5 +1,6 @@
 // Changes the topics and partitions of outdated metadata to fit the logs that the brokers hold (decision 0107).
 import { grouped } from '../../../base/grouped.ts'
+import { sameList } from '../../../base/lists.ts'
 import { NO_EPOCH, NO_NODE, type NodeId, type Uuid } from '../../../base/units.ts'
 import { ResourceType } from '../../../metadata/configs-image.ts'
 import {
@@ -16,7 +17,6 @@ import { remoteFolderOf } from '../../../metadata/tiered-topics.ts'
 import { partitionToRecord, type TopicImage } from '../../../metadata/topics-image.ts'
 import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../../protocol/internal-topics.ts'
 import type { StoredTopic, TopicChange } from '../../../protocol/messages/recover-metadata.ts'
-import { sameList } from '../partitions/partition-change.ts'
 import { type ControllerState, isElrEnabled, type RecordBatch } from '../state.ts'
 
 export interface StoredCluster {

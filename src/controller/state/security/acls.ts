@@ -1,5 +1,6 @@
 import { addTo } from '../../../base/grouped.ts'
 import type { Uuid } from '../../../base/units.ts'
+import { aclKey } from '../../../metadata/external-change.ts'
 import {
   type AclBinding,
   type AclFilter,
@@ -43,11 +44,11 @@ export function createAcls(
     const problem = aclProblem(acl)
     if (problem !== null) return refused('INVALID_REQUEST', problem)
     if (isHostRange(host) && !hasHostRanges(image.metadataVersion)) return rangesUnsupported
-    missing.set(keyOf(acl), acl)
+    missing.set(aclKey(acl), acl)
     return created
   })
   const names = new Set([...missing.values()].map((it) => it.resourceName))
-  for (const entry of image.security.accessControlEntries()) if (names.has(entry.resourceName)) missing.delete(keyOf(entry))
+  for (const entry of image.security.accessControlEntries()) if (names.has(entry.resourceName)) missing.delete(aclKey(entry))
   if (exceedsOneBatch([...missing.values()], (it) => [it.resourceName, it.principal, it.host])) return createAclsFailed(request, tooLarge)
   for (const acl of missing.values()) out.add('accessControlEntry', { id: entropy.uuid(), ...acl })
   return { results }
@@ -55,10 +56,6 @@ export function createAcls(
 
 export function createAclsFailed({ creations }: ControllerRequest<'createAcls'>, outcome: Outcome): ControllerResponse<'createAcls'> {
   return { results: creations.map(() => outcome) }
-}
-
-function keyOf(acl: AclBinding): string {
-  return JSON.stringify([acl.resourceType, acl.resourceName, acl.patternType, acl.principal, acl.host, acl.operation, acl.permissionType])
 }
 
 function aclProblem(acl: AclBinding): string | null {

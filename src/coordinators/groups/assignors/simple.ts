@@ -1,4 +1,5 @@
 import { assert } from '../../../base/assert.ts'
+import { addTo } from '../../../base/grouped.ts'
 import type { Uuid } from '../../../base/units.ts'
 import type { GroupAssignment, MemberAssignment } from './assignment.ts'
 
@@ -95,11 +96,7 @@ function hasFreeQuota({ held, quota }: Holder): boolean {
 
 function assignmentOf(partitions: readonly Partition[]): MemberAssignment {
   const byTopic = new Map<Uuid, number[]>()
-  for (const { topicId, index } of partitions) {
-    const indexes = byTopic.get(topicId)
-    if (indexes === undefined) byTopic.set(topicId, [index])
-    else indexes.push(index)
-  }
+  for (const { topicId, index } of partitions) addTo(byTopic, topicId, index)
   for (const indexes of byTopic.values()) indexes.sort((a, b) => a - b)
   return byTopic
 }

@@ -1,3 +1,4 @@
+import { sameList } from '../../../base/lists.ts'
 import type { Millis, Uuid } from '../../../base/units.ts'
 import type { GroupRecordOf, GroupValue } from '../records/group-record.ts'
 
@@ -116,13 +117,9 @@ export function isSameMetadata(one: ConsumerMember, other: ConsumerMember): bool
     one.subscribedTopicRegex === other.subscribedTopicRegex &&
     one.clientId === other.clientId &&
     one.clientHost === other.clientHost &&
-    isSameNames(one.subscribedTopicNames, other.subscribedTopicNames) &&
+    sameList(one.subscribedTopicNames, other.subscribedTopicNames) &&
     isSameClassic(one.classicMemberMetadata, other.classicMemberMetadata)
   )
-}
-
-export function isSameNames(one: readonly string[], other: readonly string[]): boolean {
-  return one === other || (one.length === other.length && one.every((name, at) => name === other[at]))
 }
 
 function isSameClassic(one: ClassicMemberMetadata | null, other: ClassicMemberMetadata | null): boolean {

@@ -1,7 +1,8 @@
+import { sameList } from '../../../base/lists.ts'
 import type { TopicRights } from '../commands.ts'
 import type { GroupTopic } from '../state.ts'
 import { topicsHash } from '../subscriptions/topic-hash.ts'
-import { type ConsumerMember, isSameNames } from './consumer-member.ts'
+import type { ConsumerMember } from './consumer-member.ts'
 import type { GroupDraft } from './group-draft.ts'
 import { refreshRegexes, saveRegex } from './regular-expressions.ts'
 import { preferredAssignor } from './target-assignment.ts'
@@ -30,7 +31,7 @@ export function saveMember(
   const assignor = () => preferredAssignor(draft.membersByAssignor(), draft.state.deps.settings)
   const assignorBefore = assignor()
   draft.putMember(member)
-  const names = !isSameNames(before.subscribedTopicNames, member.subscribedTopicNames)
+  const names = !sameList(before.subscribedTopicNames, member.subscribedTopicNames)
   const regex = saveRegex(draft, before, member, rights)
   const refreshed = refreshRegexes(draft, rights)
   return {

@@ -1,3 +1,4 @@
+import { sum } from '../../../base/lists.ts'
 import type { MemberProtocol } from '../classic/classic-member.ts'
 import type { GroupCommand, GroupRequest } from '../commands.ts'
 import type { KeptOffsets } from '../offsets/kept-offsets.ts'
@@ -148,10 +149,4 @@ function protocolBytes(protocols: readonly MemberProtocol[]): number {
 
 function textBytes(text: string): number {
   return bytesPer.string + 2 * text.length
-}
-
-function sum<T>(items: Iterable<T>, valueOf: (item: T) => number): number {
-  let total = 0
-  for (const item of items) total += valueOf(item)
-  return total
 }

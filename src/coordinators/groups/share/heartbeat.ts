@@ -1,6 +1,7 @@
+import { sameList } from '../../../base/lists.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { ApiReplyOf, GroupRequest } from '../commands.ts'
-import { isSameNames, joinEpoch, leaveEpoch } from '../consumer/consumer-member.ts'
+import { joinEpoch, leaveEpoch } from '../consumer/consumer-member.ts'
 import { isBlank } from '../consumer/heartbeat-validation.ts'
 import { isRefusal, type Refusal, refusal, unknownMember } from '../consumer/refusal.ts'
 import type { ResultBuilder, TicketedCommand } from '../result-builder.ts'
@@ -85,7 +86,7 @@ function handleHeartbeat(
   const { request } = command
   const { groupId, memberId } = request
   const updated = updatedMember(before, command)
-  const resubscribed = !isSameNames(before.subscribedTopicNames, updated.subscribedTopicNames)
+  const resubscribed = !sameList(before.subscribedTopicNames, updated.subscribedTopicNames)
   const plan = group.isUpToDate && !resubscribed ? noRebalance(group) : rebalance(deps, result.now, group, updated, resubscribed)
   const member = reconciled(deps.topics, updated, plan, resubscribed)
   const records = [
@@ -117,7 +118,7 @@ function updatedMember(member: ShareMember, { request, context: { clientId, clie
   const rackId = request.rackId ?? member.rackId
   const names = request.subscribedTopicNames === null ? member.subscribedTopicNames : [...new Set(request.subscribedTopicNames)].sort()
   const isSameClient = rackId === member.rackId && clientId === member.clientId && clientHost === member.clientHost
-  if (isSameClient && isSameNames(names, member.subscribedTopicNames)) return member
+  if (isSameClient && sameList(names, member.subscribedTopicNames)) return member
   return { ...member, rackId, clientId, clientHost, subscribedTopicNames: names }
 }
 

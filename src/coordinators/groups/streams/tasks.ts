@@ -1,3 +1,5 @@
+import { addTo } from '../../../base/grouped.ts'
+
 export const taskRoles = ['active', 'standby', 'warmup'] as const
 export type TaskRole = (typeof taskRoles)[number]
 
@@ -47,9 +49,7 @@ export function bySubtopology(tasks: Tasks, role: TaskRole): [subtopologyId: str
   const grouped = new Map<string, Task[]>()
   for (const task of tasks.values()) {
     if (task.role !== role) continue
-    const known = grouped.get(task.subtopologyId)
-    if (known === undefined) grouped.set(task.subtopologyId, [task])
-    else known.push(task)
+    addTo(grouped, task.subtopologyId, task)
   }
   for (const list of grouped.values()) list.sort((a, b) => a.partition - b.partition)
   return [...grouped].sort(([a], [b]) => compareText(a, b))

@@ -1,3 +1,4 @@
+import { messageOf } from '../../../base/log-text.ts'
 import type { Epoch, NodeId, Uuid } from '../../../base/units.ts'
 import { changedPartitions, type ClusterChanges } from '../../changes.ts'
 import { ClusterImage } from '../../image.ts'
@@ -145,7 +146,7 @@ function pendingRecord(path: string, tree: ZnodeTree): MetadataRecord {
   try {
     return decodeRecord(Buffer.from(tree.get(path) ?? '', 'base64'))
   } catch (error) {
-    throw new ZnodeError(path, error instanceof Error ? error.message : String(error))
+    throw new ZnodeError(path, messageOf(error))
   }
 }
 

@@ -1,3 +1,4 @@
+import { messageOf } from '../../../base/log-text.ts'
 import { METADATA_VERSION_LATEST } from '../../metadata-version.ts'
 import { newRecord } from '../../new-record.ts'
 import { encodeRecord } from '../../record-frame.ts'
@@ -110,7 +111,7 @@ export function recordAt<K extends RecordType>(path: string, type: K, draft: Rec
   try {
     encodeRecord(record)
   } catch (error) {
-    throw new ZnodeError(path, error instanceof Error ? error.message : String(error))
+    throw new ZnodeError(path, messageOf(error))
   }
   return record
 }

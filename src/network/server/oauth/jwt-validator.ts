@@ -1,6 +1,7 @@
 import type * as Jose from 'jose'
 import type { JWTPayload, JWTVerifyGetKey, JWTVerifyOptions } from 'jose'
 import { jsonObjectOf } from '../../../base/json.ts'
+import { messageOf } from '../../../base/log-text.ts'
 import { type Http, NetworkError, type Ports } from '../../../base/ports.ts'
 import { type Loaded, RefreshedValue } from '../../../base/refreshed-value.ts'
 import { type Millis, NEVER, type Timestamp } from '../../../base/units.ts'
@@ -47,7 +48,7 @@ export class JwtValidator {
       if (error instanceof NetworkError) return { cause: `the signing keys are not available: ${error.message}` }
       // jose quotes unknown header parameters in this error, and throws TypeError for an unusable key.
       if (error instanceof this.jose.errors.JOSENotSupported) return { cause: 'the token has an unsupported header' }
-      return { cause: `the token is invalid: ${error instanceof Error ? error.message : String(error)}` }
+      return { cause: `the token is invalid: ${messageOf(error)}` }
     }
   }
 

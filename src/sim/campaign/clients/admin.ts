@@ -1,3 +1,4 @@
+import { messageOf } from '../../../base/log-text.ts'
 import type { Prng } from '../../../base/prng.ts'
 import type { Millis } from '../../../base/units.ts'
 import { Peer } from '../../../network/client/peer.ts'
@@ -5,7 +6,7 @@ import { type Api, apis } from '../../../protocol/apis.ts'
 import { errorName } from '../../../protocol/errors.ts'
 import type { Draft, Message, Schema } from '../../../protocol/schema.ts'
 import { drawAnyTopicSettings, drawLosslessTopicSettings } from '../boundary-settings.ts'
-import { type CampaignClient, type ClientContext, sleep, prngFor, reasonOf } from './client.ts'
+import { type CampaignClient, type ClientContext, sleep, prngFor } from './client.ts'
 
 const requestTimeoutMs: Millis = 3_000
 const pauseMsMax: Millis = 1_500
@@ -117,7 +118,7 @@ export class Admin implements CampaignClient {
       const response = await peer.request(api, api.versionMax, body, { timeoutMs: requestTimeoutMs })
       eventLog.record('client', `admin, at node ${id}: ${what}: ${errorName(errorOf(response) ?? 0)}`, true)
     } catch (error) {
-      eventLog.record('client', `admin, at node ${id}: ${what}: ${reasonOf(error)}`, true)
+      eventLog.record('client', `admin, at node ${id}: ${what}: ${messageOf(error)}`, true)
     } finally {
       peer.close()
     }

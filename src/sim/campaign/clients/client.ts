@@ -37,7 +37,3 @@ export function prngFor(seed: number, name: string): Prng {
   for (const char of name) hash = (Math.imul(hash, 31) + char.charCodeAt(0)) >>> 0
   return new Prng(hash)
 }
-
-export function reasonOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error)
-}

@@ -1,10 +1,11 @@
+import { messageOf } from '../../../base/log-text.ts'
 import type { Prng } from '../../../base/prng.ts'
 import { type Millis, type Offset, partitionName } from '../../../base/units.ts'
 import type { BatchClient } from '../../batch-client.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isCoordinatorError } from '../../groups/clients/coordinator-errors.ts'
-import { type CampaignClient, type ClientContext, sleep, prngFor, reasonOf } from './client.ts'
+import { type CampaignClient, type ClientContext, sleep, prngFor } from './client.ts'
 import { GroupLink } from './group-link.ts'
 
 const fetchTimeoutMs: Millis = 700
@@ -152,7 +153,7 @@ class MemberProcess implements MembershipHost {
       if (last !== undefined) this.positions.set(partition, last.offset + 1)
       recorder.ok(id, world.clock.mono(), { polls })
     } catch (error) {
-      recorder.info(id, world.clock.mono(), reasonOf(error))
+      recorder.info(id, world.clock.mono(), messageOf(error))
     }
   }
 

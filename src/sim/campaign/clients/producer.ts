@@ -1,6 +1,7 @@
+import { messageOf } from '../../../base/log-text.ts'
 import type { Prng } from '../../../base/prng.ts'
 import { type Millis, partitionName } from '../../../base/units.ts'
-import { type CampaignClient, type ClientContext, sleep, prngFor, reasonOf } from './client.ts'
+import { type CampaignClient, type ClientContext, sleep, prngFor } from './client.ts'
 
 const batchMax = 3
 const requestTimeoutMs: Millis = 8_000
@@ -79,7 +80,7 @@ export class Producer implements CampaignClient {
       recorder.ok(id, world.clock.mono(), { offsets })
     } catch (error) {
       logIfSlow('has no response')
-      recorder.info(id, world.clock.mono(), reasonOf(error))
+      recorder.info(id, world.clock.mono(), messageOf(error))
     }
   }
 

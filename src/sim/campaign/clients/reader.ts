@@ -1,6 +1,7 @@
+import { messageOf } from '../../../base/log-text.ts'
 import { type Millis, type Offset, partitionName } from '../../../base/units.ts'
 import type { BatchClient } from '../../batch-client.ts'
-import { type CampaignClient, type ClientContext, sleep, prngFor, reasonOf } from './client.ts'
+import { type CampaignClient, type ClientContext, sleep, prngFor } from './client.ts'
 
 const requestTimeoutMs: Millis = 3_000
 const waitMs: Millis = 60
@@ -62,7 +63,7 @@ export class Reader implements CampaignClient {
       if (last !== undefined) positions.set(partition, last.offset + 1)
       recorder.ok(id, world.clock.mono(), { polls })
     } catch (error) {
-      recorder.info(id, world.clock.mono(), reasonOf(error))
+      recorder.info(id, world.clock.mono(), messageOf(error))
     }
   }
 }

@@ -1,11 +1,12 @@
 import { type Backoff, backoffMs } from '../../../base/backoff.ts'
+import { messageOf } from '../../../base/log-text.ts'
 import type { Prng } from '../../../base/prng.ts'
 import type { Epoch, Millis, NodeId } from '../../../base/units.ts'
 import { brokerError, isRetriableError } from '../../../network/client/admin-error.ts'
 import { Peer, PeerError } from '../../../network/client/peer.ts'
 import { apis } from '../../../protocol/apis.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { type ClientContext, prngFor, reasonOf, sleep } from '../clients/client.ts'
+import { type ClientContext, prngFor, sleep } from '../clients/client.ts'
 
 /** The Java client's `request.timeout.ms`. */
 export const defaultTimeout = { timeoutMs: 30_000 }
@@ -51,7 +52,7 @@ export class DefaultClient {
         throw brokerError(response?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR, `use node ${this.leader}`)
       } catch (error) {
         if (error instanceof PeerError ? finalCodes.has(error.code) : !isRetriableError(error)) throw error
-        this.state = reasonOf(error)
+        this.state = messageOf(error)
         this.context.eventLog.record('client', `${this.name}: ${this.state}`, true)
         await sleep(this.context.world, backoffMs(retryBackoff, failures))
       }

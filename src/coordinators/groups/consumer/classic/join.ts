@@ -1,3 +1,4 @@
+import { sameList } from '../../../../base/lists.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { consumerProtocolType } from '../../classic/group-metadata.ts'
 import { joinError, joinSettings, versionOfRequiredMemberId } from '../../classic/join.ts'
@@ -7,7 +8,7 @@ import type { ResultBuilder, TicketedCommand } from '../../result-builder.ts'
 import type { GroupsState } from '../../state.ts'
 import { type ConsumerProtocolSubscription, parseSubscription } from '../../subscriptions/consumer-protocol.ts'
 import type { ConsumerGroup } from '../consumer-group.ts'
-import { type ConsumerMember, hasRegex, isSameNames, joinEpoch, newMember, updatedMember } from '../consumer-member.ts'
+import { type ConsumerMember, hasRegex, joinEpoch, newMember, updatedMember } from '../consumer-member.ts'
 import { GroupDraft } from '../group-draft.ts'
 import { maxSizeRefusal, replaceMember } from '../membership.ts'
 import { maybeReconcile } from '../reconcile.ts'
@@ -78,7 +79,7 @@ function joinWith(state: GroupsState, result: ResultBuilder, group: ConsumerGrou
       : { ...replaces, memberId, memberEpoch: joinEpoch, previousMemberEpoch: joinEpoch }
   const updated = updatedWith(before, command, joiner.subscription)
   if (replaces !== null) {
-    const isStale = hasRegex(replaces) || !isSameNames(replaces.subscribedTopicNames, updated.subscribedTopicNames)
+    const isStale = hasRegex(replaces) || !sameList(replaces.subscribedTopicNames, updated.subscribedTopicNames)
     const metadata = maybeDowngradeReplacing(state, result, group, { old: replaces, joined: updated, isStale })
     if (metadata !== null) return respond(result, command, memberId, metadata.generation, metadata.protocol)
   }

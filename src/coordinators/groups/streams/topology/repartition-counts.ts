@@ -1,3 +1,4 @@
+import { addTo } from '../../../../base/grouped.ts'
 import { inHashMapOrder } from './hash-order.ts'
 import type { Subtopology } from './topology.ts'
 
@@ -18,9 +19,7 @@ export function repartitionCounts(subtopologies: readonly Subtopology[], sourceC
     for (const topic of subtopology.sourceTopics) node.inputCount = Math.max(node.inputCount, sourceCountOf(topic))
     for (const { name } of subtopology.repartitionSourceTopics) {
       node.inputCount = Math.max(node.inputCount, counts.get(name) ?? 0)
-      const others = readers.get(name)
-      if (others === undefined) readers.set(name, [node])
-      else others.push(node)
+      addTo(readers, name, node)
     }
     return node
   })

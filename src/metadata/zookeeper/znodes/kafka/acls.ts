@@ -55,10 +55,6 @@ export function aclsAt(path: string, text: string): readonly AclEntry[] {
   })
 }
 
-export function aclKey(acl: AclEntry): string {
-  return JSON.stringify([acl.resourceType, acl.resourceName, acl.patternType, acl.principal, acl.host, acl.operation, acl.permissionType])
-}
-
 /** Kafka treats these names as case-insensitive. */
 function idOf(path: string, names: ReadonlyMap<number, string>, text: string): number {
   const found = [...names].find(([, name]) => name.toLowerCase() === text.toLowerCase())
