@@ -1,13 +1,17 @@
-// @tier integration
+// @tier integration, full
 // @seconds 15
 // Sends the same sequences of raw requests to Apache Kafka and to Odradek at each transaction.version, and expects the same responses,
-// markers and records in __transaction_state. Kafka's are stored in kafka-responses.txt, so the test needs no Kafka. To record them:
+// markers and records in __transaction_state. Kafka's are stored in kafka-responses.txt, which the full tier checks. To record them:
 //   CLUSTER=kafka node test/coordinators/transactions/differential.test.mjs --record
 import { describe } from 'node:test'
 import { underTest } from '../../rig/cluster.mjs'
 import { without } from '../../rig/peers.mjs'
+import { runsAllVariants } from '../../rig/variants.mjs'
 import { compareWithRecording } from './differential.mjs'
 
 describe("transaction responses match Kafka's", { skip: underTest === 'kafka' && without('java') }, () => {
   compareWithRecording(underTest, process.argv.includes('--record'))
 })
+
+if (runsAllVariants && underTest !== 'kafka')
+  describe('Kafka gives the recorded responses', { skip: without('java') }, () => compareWithRecording('kafka', false))
