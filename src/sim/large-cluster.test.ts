@@ -1,5 +1,6 @@
-// @tier full
+// @tier integration, full
 // @needs only-cpu
+// @seconds 25
 // One simulated cluster of 30 brokers, three of which are also controllers. It prints the metadata figures that sizing relies on.
 // Simulated time counts timeouts and network round trips of 2 ms, but no CPU time and no disk latency.
 import assert from 'node:assert/strict'
@@ -17,7 +18,7 @@ import { ClusterWorld } from './cluster-world.ts'
 
 const brokerCount = 30
 const controllerCount = 3
-const topicCount = 30
+const topicCount = process.env['ODRADEK_TIER'] === 'integration' ? 2 : 30
 const partitionsPerTopic = 100
 const partitionCount = topicCount * partitionsPerTopic
 const replicationFactor = 3
@@ -157,7 +158,7 @@ async function failAndRestart(cluster: LargeCluster, ids: readonly NodeId[], fai
   )
 }
 
-test('30 brokers with 3,000 partitions keep every record through broker and controller failures', async (context) => {
+test(`30 brokers with ${partitionCount} partitions keep every record through broker and controller failures`, async (context) => {
   const cluster = new LargeCluster()
   const { world, client, requests } = cluster
   await world.startAll()

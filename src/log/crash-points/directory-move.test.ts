@@ -1,5 +1,6 @@
-// @tier full
+// @tier integration, full
 // @needs only-cpu
+// @seconds 15
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { DiskError } from '../../base/ports.ts'
@@ -11,9 +12,8 @@ import { LogDirectory } from '../log-directory.ts'
 import { OpenFiles } from '../open-files.ts'
 import type { PartitionLog } from '../partition-log.ts'
 import { TailBudget } from '../tail.ts'
-import { checkLog, ExpectedLog, topicId } from './fixture.test.ts'
+import { checkLog, ExpectedLog, powerSeeds, recoveryStride, topicId } from './fixture.test.ts'
 
-const powerSeeds = Number(process.env['CRASH_SEEDS'] ?? '3')
 const config = { ...defaultLogConfig, segmentBytes: 2500, indexIntervalBytes: 200 }
 
 /** A log that moves from directory `a` to `b`. As in a broker, the metadata assigns it to `b` before the future log is promoted. */
@@ -176,7 +176,7 @@ test('a log that moves between directories keeps all acknowledged data after a c
       try {
         const world = await again(change, sectors, seed)
         await check(world, seed === null)
-        if (i % 8 === 0) recoveries += await crashInRecovery(change, sectors, seed)
+        if (i % recoveryStride === 0) recoveries += await crashInRecovery(change, sectors, seed)
       } catch (error) {
         throw new Error(`${where}: ${error instanceof Error ? error.message : String(error)}`, { cause: error })
       }

@@ -1,15 +1,11 @@
-// @tier full
+// @tier integration, full
 // @needs only-cpu
+// @seconds 55
 import assert from 'node:assert/strict'
 import { after, describe, test } from 'node:test'
 import { DiskError } from '../../base/ports.ts'
-import { checkLog, CrashWorld } from './fixture.test.ts'
+import { checkLog, CrashWorld, powerSeeds, recoveryStride } from './fixture.test.ts'
 import { type Operation, operations } from './operations.test.ts'
-
-/** The number of random power failures simulated at each crash point. */
-const powerSeeds = Number(process.env['CRASH_SEEDS'] ?? '3')
-/** After every n-th crash point, recovery is also crashed at each of its own points. */
-const recoveryStride = Number(process.env['CRASH_STRIDE'] ?? '6')
 
 interface Point {
   readonly change: number
@@ -145,13 +141,15 @@ async function enumerate(operation: Operation): Promise<Row> {
     inRecovery: 0,
   }
   const seeds: readonly (number | null)[] = [null, ...Array.from({ length: powerSeeds }, (_, i) => i + 1)]
+  // The stride counts from the middle, so that an operation with few points is also recovered from a half-finished state.
+  const middle = points.length >> 1
   for (const [i, point] of points.entries()) {
     for (const seed of seeds) {
       const where = `${operation.name}: ${seed === null ? 'process crash' : `power failure ${seed}`} at change ${point.change}+${point.sectors}`
       const recovery = await withContext(where, () => oneCrash(operation, point, seed, null))
       row.crashes += 1
       // Recovery is crashed only after the process crash and the first power failure.
-      if ((seed !== null && seed > 1) || i % recoveryStride !== 0) continue
+      if ((seed !== null && seed > 1) || (i - middle) % recoveryStride !== 0) continue
       for (const again of recovery) {
         await withContext(`${where}, then ${again.change}+${again.sectors} of the recovery`, () => oneCrash(operation, point, seed, again))
         row.inRecovery += 1

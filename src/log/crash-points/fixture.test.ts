@@ -13,6 +13,12 @@ import { ProducerState } from '../producers/producer-state.ts'
 import { TailBudget } from '../tail.ts'
 
 const identity = { clusterId: 'cluster', nodeId: 1, directoryId: 'DirectoryIdDirectoryIA' }
+const isShort = process.env['ODRADEK_TIER'] === 'integration'
+/** The number of random power failures simulated at each crash point. */
+export const powerSeeds = Number(process.env['CRASH_SEEDS'] ?? (isShort ? 1 : 3))
+/** After every n-th crash point, recovery is also crashed at each of its own points. */
+export const recoveryStride = Number(process.env['CRASH_STRIDE'] ?? (isShort ? 24 : 6))
+
 export const topicId = 'AbCdEfGhIjKlMnOpQrStUv'
 export const otherTopicId = 'BcDeFgHiJkLmNoPqRsTuVw'
 
