@@ -1,4 +1,5 @@
-// @tier full
+// @tier integration
+// @seconds 45
 // Runs Kafka's dump-log on every file of a node that was killed after a busy workload: all codecs, offset commits, compaction, retention
 // and DeleteRecords. That test needs Java and Kafka's jars. A second test runs a node with more segments than file descriptors.
 import assert from 'node:assert/strict'
@@ -6,10 +7,11 @@ import { spawnSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { startCluster, until } from '../rig/cluster.mjs'
-import { buildBatch } from '../rig/build.mjs'
+import { until } from '../rig/cluster.mjs'
+import { buildBatch, recordsOf } from '../rig/build.mjs'
 import { dumpLogSegments, Java } from '../rig/java.mjs'
 import { onPath, without } from '../rig/peers.mjs'
+import { startSteadyCluster } from '../rig/steady-cluster.mjs'
 import { connect } from '../rig/wire.mjs'
 import { SampleData, sampleProperties } from './sample-data.mjs'
 
@@ -39,7 +41,7 @@ function filesOf(data, directories, suffix) {
 
 test("Kafka's dump-log finds no errors in any file of a busy cluster", { skip: without('java') }, async () => {
   const properties = { ...sampleProperties, 'log.retention.check.interval.ms': 200 }
-  const cluster = await startCluster({ kind: 'odradek', nodes: 1, properties })
+  const cluster = await startSteadyCluster({ kind: 'odradek', nodes: 1, properties })
   const java = new Java()
   try {
     const sample = new SampleData(cluster, java)
@@ -76,7 +78,7 @@ test(
   { skip: onPath('prlimit') === undefined && 'needs prlimit' },
   async () => {
     const partitions = 300
-    const cluster = await startCluster({ kind: 'odradek', nodes: 1, start: false })
+    const cluster = await startSteadyCluster({ kind: 'odradek', nodes: 1, start: false })
     const [node] = cluster.nodes
     assert.ok(node !== undefined)
     const limited = async () => {
@@ -88,15 +90,15 @@ test(
     }
     try {
       await limited()
-      const configs = [{ name: 'segment.bytes', value: String(1 << 20) }]
+      const configs = [{ name: 'segment.ms', value: '1' }]
       const topic = { name: 'many', numPartitions: partitions, replicationFactor: 1, assignments: [], configs }
       await cluster.ask('createTopics', 6, { topics: [topic], timeoutMs: 10_000 })
       await cluster.waitInSync('many')
-      // Two such batches do not fit into one segment.
-      const value = Buffer.alloc(600_000, 'v')
+      // The timestamps of a partition's two batches differ by more than segment.ms.
+      const start = Date.now()
       const wire = await connect(node.port)
       for (let i = 0; i < partitions * 2; i += 1) {
-        const records = buildBatch({ timestamp: Date.now() }, [{ key: Buffer.from(String(i)), value }])
+        const records = buildBatch({ timestamp: start + i }, [{ value: Buffer.from(String(i)) }])
         const topicData = [{ name: 'many', partitionData: [{ index: i % partitions, records }] }]
         const { responses } = await wire.call('produce', 11, { acks: -1, timeoutMs: 5000, topicData })
         assert.equal(responses[0].partitionResponses[0].errorCode, 0)
@@ -126,7 +128,8 @@ async function readEverything(port, partitions) {
     for (const fetchOffset of [0, 1]) {
       const topics = [{ topic: 'many', partitions: [{ partition, fetchOffset, partitionMaxBytes: 1 }] }]
       const { responses } = await wire.call('fetch', 12, { maxWaitMs: 0, minBytes: 1, maxBytes: 1 << 20, topics })
-      assert.ok((responses[0].partitions[0].records?.length ?? 0) > 600_000, `many-${partition} at ${fetchOffset}`)
+      const values = recordsOf(responses[0].partitions[0].records).map(({ value }) => String(value))
+      assert.deepEqual(values, [String(fetchOffset * partitions + partition)], `many-${partition} at ${fetchOffset}`)
     }
   }
   wire.close()

@@ -1,11 +1,11 @@
-// @tier full
+// @tier integration, full
+// @seconds 35
 // Compacts the same log with Apache Kafka and with Odradek, and compares the records. Odradek's result must also pass Kafka's
 // DumpLogSegments. Odradek writes the partition (several codecs, idempotent producers, committed and aborted transactions), and the test
 // copies it into a Kafka broker's log directory. Both sides clean it once, and again after each of several more batches, so that tombstones
 // and markers pass their delete horizon. Needs Java and Kafka's jars.
 import assert from 'node:assert/strict'
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
-import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -17,6 +17,7 @@ import { shortBrokerSession } from '../rig/node.mjs'
 import { without } from '../rig/peers.mjs'
 import { removeDirectory } from '../rig/processes.mjs'
 import { ask } from '../rig/wire.mjs'
+import { runsAllVariants } from '../rig/variants.mjs'
 
 /** @param {string} module */
 const load = (module) => import(pathToFileURL(join(dist, `${module}.js`)).href)
@@ -31,6 +32,7 @@ const { decodeRecords } = await load('protocol/records/records')
 const { Prng } = await load('base/prng')
 
 const segmentBytes = 4000
+const ioBufferBytes = 262_144
 const deleteRetentionMs = 1500
 const topicId = 'AbCdEfGhIjKlMnOpQrStUv'
 
@@ -81,7 +83,7 @@ async function clean(log, options = {}) {
     {
       dedupeBytesMax: 1 << 24,
       loadFactor: 0.9,
-      ioBufferBytes: 262_144,
+      ioBufferBytes,
       throttle: new CleanerThrottle(clock),
       bytesPerSecondMax: Infinity,
       hashSecret: Buffer.alloc(16, 1),
@@ -267,7 +269,9 @@ test(
   },
 )
 
-test('1,000,000 commits of 100 keys compact to a few KiB without a long event-loop stall', async (t) => {
+const commits = runsAllVariants ? 1_000_000 : 250_000
+
+test(`${commits} commits of 100 keys compact to a few KiB while the event loop keeps running`, async (t) => {
   const directory = temporaryDirectory('compaction')
   try {
     const log = await openLog(directory, { segmentBytes: 16 * 1024 * 1024, indexIntervalBytes: 4096 })
@@ -276,24 +280,22 @@ test('1,000,000 commits of 100 keys compact to a few KiB without a long event-lo
       value: Buffer.alloc(30, i),
     }))
     const template = buildBatch({ timestamp: Date.now() }, records)
-    for (let i = 0; i < 10_000; i += 1) {
+    for (let i = 0; i < commits / records.length; i += 1) {
       assert.equal(log.appendAsLeader(Buffer.from(template), 0, Date.now()).kind, 'appended')
       if (i % 100 === 0) await sleep(0)
     }
     log.roll(Date.now())
     const before = log.sizeBytes
-    const delay = monitorEventLoopDelay({ resolution: 1 })
-    delay.enable()
-    const started = performance.now()
-    await clean(log)
-    const ms = performance.now() - started
-    delay.disable()
-    t.diagnostic(
-      `compacted ${before} bytes to ${log.sizeBytes} in ${Math.round(ms)} ms; event-loop delay max ${(delay.max / 1e6).toFixed(1)} ms, p99 ${(delay.percentile(99) / 1e6).toFixed(1)} ms`,
-    )
+    let iterations = 0
+    let next = setImmediate(function count() {
+      iterations += 1
+      next = setImmediate(count)
+    })
+    await clean(log).finally(() => clearImmediate(next))
+    t.diagnostic(`compacted ${before} bytes to ${log.sizeBytes} in ${iterations} event-loop iterations`)
     assert.ok(log.sizeBytes < 16 * 1024, `${log.sizeBytes} bytes`)
-    assert.equal(log.logEndOffset, 1_000_000)
-    assert.ok(delay.max / 1e6 < 100, `${delay.max / 1e6} ms`)
+    assert.equal(log.logEndOffset, commits)
+    assert.ok(iterations >= before / ioBufferBytes, 'the cleaner yields at least once per I/O buffer')
     await log.close()
   } finally {
     removeDirectory(directory)

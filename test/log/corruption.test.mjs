@@ -1,5 +1,6 @@
-// @tier full
-// A few rounds of file corruption. `node test/log/rot.mjs` runs thousands of corruptions.
+// @tier integration
+// @seconds 35
+// Corrupts files of a running, a stopped and a killed node. `node test/log/rot.mjs` runs thousands of corruptions.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { underTest } from '../rig/cluster.mjs'
@@ -9,7 +10,13 @@ test(
   'corrupt files on one replica are never served, lose no records, and are repaired',
   { skip: underTest === 'kafka' && 'Kafka serves corrupt data' },
   async (t) => {
-    const report = await runCampaign({ corruptions: 45, seed: 7, partitions: 15, print: (line) => t.diagnostic(line) })
+    const report = await runCampaign({
+      corruptions: 45,
+      seed: 7,
+      partitions: 15,
+      scrubIntervalMs: 2000,
+      print: (line) => t.diagnostic(line),
+    })
     assert.deepEqual(report.problems, [])
     assert.ok(report.corruptions >= 30)
   },

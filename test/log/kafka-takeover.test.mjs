@@ -1,4 +1,5 @@
-// @tier full
+// @tier integration, full
+// @seconds 50
 // Kafka and Odradek alternate on the same data directories and server.properties, including the metadata log. Each must serve the other's
 // data and continue writing to it. One idempotent producer keeps running throughout. Needs Java and Kafka's jars.
 import assert from 'node:assert/strict'
@@ -7,6 +8,7 @@ import { startCluster } from '../rig/cluster.mjs'
 import { Java } from '../rig/java.mjs'
 import { shortBrokerSession } from '../rig/node.mjs'
 import { without } from '../rig/peers.mjs'
+import { runsAllVariants } from '../rig/variants.mjs'
 import { assertSameSnapshot, SampleData, sampleProperties } from './sample-data.mjs'
 
 /** @typedef {'kafka' | 'odradek'} Kind */
@@ -24,11 +26,7 @@ async function alternate({ from, to, signal, nodes }) {
     await sample.run('createTopic', { topic: 'load', partitions: 2, replicationFactor: nodes })
     await sample.run('loadStart', { topic: 'load', partitions: [0, 1], intervalMs: 20 })
     await sample.write()
-    for (const [kind, by] of [
-      [to, signal],
-      [to, other],
-      [from, signal],
-    ]) {
+    for (const [kind, by] of [[to, signal], ...(runsAllVariants ? [[to, other]] : []), [from, signal]]) {
       const before = await sample.snapshot()
       const kafkaRecoversItself = kind === 'kafka' && cluster.nodes[0].kind === 'kafka' && by === 'SIGKILL'
       await cluster.restartAs(kind, by)
@@ -69,7 +67,7 @@ const moreCases = /** @type {const} */ ([
 ])
 
 describe('Kafka and Odradek share data directories', { skip: without('java') }, () => {
-  for (const options of process.env.BOTH_WAYS === 'all' ? [...cases, ...moreCases] : cases) {
+  for (const options of process.env.BOTH_WAYS === 'all' ? [...cases, ...moreCases] : cases.slice(0, runsAllVariants ? undefined : 1)) {
     const { from, to, signal, nodes } = options
     test(`${to} serves, extends and hands back data that ${from} wrote on ${nodes === 1 ? 'one node' : `${nodes} nodes`} before ${signal}`, () =>
       alternate(options))

@@ -1,4 +1,4 @@
-// @tier full
+// @tier integration
 // A node and Java's FileChannel.tryLock, which Kafka uses, exclude each other from a log directory. Needs Java.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'

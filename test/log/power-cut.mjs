@@ -9,12 +9,13 @@ import { pathToFileURL } from 'node:url'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { optionsOf } from '../../scripts/options.mjs'
 import { startCluster } from '../rig/cluster.mjs'
-import { temporaryDirectory } from '../rig/processes.mjs'
+import { temporaryDirectory, until } from '../rig/processes.mjs'
 import { VerifyingProducers } from './verifying-producers.mjs'
 import { clusterClient } from './cluster-client.mjs'
 import { needsLoopDevices, PowerDisks } from './disks.mjs'
 
 const partitions = 6
+const acknowledgedMin = 100
 const topic = 'cut'
 
 const modes = {
@@ -58,6 +59,7 @@ export class PowerRig {
     const producers = new VerifyingProducers(cluster.nodes, name, partitions)
     producers.start()
     await sleep(seconds * 1000)
+    await until('the producers have acknowledgements to lose', () => producers.count >= acknowledgedMin)
     const nodes = cluster.nodes.filter(({ id }) => hits(id))
     const ids = nodes.map(({ id }) => id)
     const begin = performance.now()
@@ -97,7 +99,7 @@ const line = (name, it) =>
 const roundsPerCluster = 30
 
 /** @param {keyof typeof modes} mode @param {number} ones @param {number} alls @param {number} seconds */
-export async function rounds(mode, ones, alls, seconds, print = (/** @type {string} */ _text) => {}) {
+async function rounds(mode, ones, alls, seconds, print = (/** @type {string} */ _text) => {}) {
   const results = { one: [], all: [] }
   for (let done = 0; done < ones; done += roundsPerCluster)
     await someRounds(mode, { ones: Math.min(roundsPerCluster, ones - done), alls: 0, seconds, results, print })

@@ -1,9 +1,11 @@
-// @tier full
+// @tier integration, full
+// @seconds 35
 // A few power cuts. power-cut.mjs runs longer campaigns.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { runsAllVariants } from '../rig/variants.mjs'
 import { needsLoopDevices } from './disks.mjs'
-import { rounds } from './power-cut.mjs'
+import { PowerRig } from './power-cut.mjs'
 
 const skip = needsLoopDevices() ?? false
 const seconds = 1.5
@@ -15,12 +17,15 @@ function assertNoLoss(found) {
   assert.ok(acknowledged > 50, `${acknowledged} acknowledged`)
 }
 
-test('with flush.messages=1, no acknowledged record is lost when one node or all nodes lose power', { skip }, async () => {
-  const { one, all } = await rounds('durable', 1, 2, seconds)
-  for (const found of [...one, ...all]) assertNoLoss(found)
+test('with flush.messages=1, no acknowledged record is lost when one node or all nodes lose power', { skip }, async (t) => {
+  const rig = await PowerRig.start('durable')
+  t.after(() => rig.stop())
+  assertNoLoss(await rig.round(seconds, (id) => id === 1))
+  for (let i = 0; i < (runsAllVariants ? 2 : 1); i += 1) assertNoLoss(await rig.round(seconds, () => true))
 })
 
-test('with default flush settings, no acknowledged record is lost when one node loses power', { skip }, async () => {
-  const { one } = await rounds('default', 1, 0, seconds)
-  for (const found of one) assertNoLoss(found)
+test('with default flush settings, no acknowledged record is lost when one node loses power', { skip }, async (t) => {
+  const rig = await PowerRig.start('default')
+  t.after(() => rig.stop())
+  assertNoLoss(await rig.round(seconds, (id) => id === 1))
 })

@@ -24,12 +24,12 @@ const modes = /** @type {const} */ (['running', 'stopped', 'killed'])
 /** Counts by corruption kind, file type, node state and detection. @typedef {Map<string, number>} Outcomes */
 /** @typedef {{ partition: number, name: string, type: string, kind: string }} Corruption */
 
-/** @param {{ corruptions: number, seed: number, partitions: number, print: (line: string) => void }} options */
-export async function runCampaign({ corruptions, seed, partitions, print }) {
+/** @param {{ corruptions: number, seed: number, partitions: number, scrubIntervalMs?: number, print: (line: string) => void }} options */
+export async function runCampaign({ corruptions, seed, partitions, scrubIntervalMs = 15_000, print }) {
   const random = seededRandom(seed)
   const cluster = await startCluster({
     properties: {
-      'odradek.log.scrub.interval.ms': 15_000,
+      'odradek.log.scrub.interval.ms': scrubIntervalMs,
       'odradek.log.scrub.bytes.per.second': 200_000_000,
       'log.roll.ms': recordsPerSegment * msPerRecord,
       'min.insync.replicas': 2,
@@ -51,7 +51,7 @@ export async function runCampaign({ corruptions, seed, partitions, print }) {
     for (let round = 0; done < corruptions && load.problems.length === 0; round += 1) {
       const began = Date.now()
       const victim = random.pick(cluster.nodes)
-      const mode = random.pick(modes)
+      const mode = modes[round % modes.length]
       const corrupted = await runRound({ cluster, load, victim, mode }, Math.min(partitions, corruptions - done), random, outcomes)
       done += corrupted
       const seconds = ((Date.now() - began) / 1000).toFixed(1)
