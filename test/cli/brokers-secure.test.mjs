@@ -1,4 +1,5 @@
-// @tier full
+// @tier integration
+// @seconds 20
 // `odradek server --brokers N` with SASL_SSL on every listener and an authorizer: two hosts of two brokers each, on loopback.
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'

@@ -1,4 +1,6 @@
-// @tier full
+// @tier integration
+// @alone runs six nodes within the time limits of the demo
+// @seconds 40
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'

@@ -1,4 +1,5 @@
-// @tier full
+// @tier integration
+// @seconds 25
 // `npm run demo` verifies its own result and leaves no process behind.
 import assert from 'node:assert/strict'
 import { join } from 'node:path'

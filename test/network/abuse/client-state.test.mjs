@@ -1,4 +1,5 @@
-// @tier full
+// @tier integration
+// @seconds 45
 // A real node with a small heap and default limits survives floods of every kind of client state, and recovers from its logs.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,6 +1,7 @@
-// @tier full
+// @tier integration, full
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { runsAllVariants } from '../../rig/variants.mjs'
 import { bundle, editedSources } from './bundle.mjs'
 import { runMutant } from './run-mutant.mjs'
 import { mutants } from './mutants.mjs'
@@ -38,7 +39,7 @@ test('no mutant is stale: the text of each edit occurs exactly once in the produ
 
 test('the simulations kill the quick mutants', { timeout: 240_000 }, async (context) => {
   const clean = await bundle(null)
-  for (const name of quick) {
+  for (const name of runsAllVariants ? quick : quick.slice(0, 1)) {
     const mutant = mutants.find((it) => it.name === name)
     assert.ok(mutant !== undefined, name)
     const { outcome, found, why } = await runMutant(mutant, clean)
