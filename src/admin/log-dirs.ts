@@ -14,7 +14,7 @@ import { type RemoteStatus, remoteStatusField } from '../protocol/remote-status.
 import type { Tagged } from '../protocol/schema.ts'
 import { type UnreachableBroker, unreachableBrokersOf } from '../protocol/unreachable-brokers.ts'
 import type { AdminClient, RetryOptions } from '../network/client/admin-client.ts'
-import { check, hasCode } from '../network/client/admin-error.ts'
+import { check, isBrokerUnavailable } from '../network/client/admin-error.ts'
 import type { ClientFinding } from '../protocol/client-findings.ts'
 import { clientFindingsOf } from './health/client-findings.ts'
 import type { LogDirectoryState } from './health/cluster-state.ts'
@@ -75,7 +75,7 @@ export async function describeLogs(
       remote,
     }
   } catch (error) {
-    if (!hasCode(error, 'UNREACHABLE', 'REQUEST_TIMED_OUT', 'BROKER_NOT_AVAILABLE')) throw error
+    if (!isBrokerUnavailable(error)) throw error
     const failure = error.code === 'REQUEST_TIMED_OUT' ? 'The request timed out.' : error.message
     return { failure, directories: [], cannotReach: [], sizes: new Map() }
   }
@@ -99,7 +99,7 @@ export async function listInLogDirs<Item>(
       isWhole: items !== undefined && response.results.every((it) => it.errorCode === ErrorCode.NONE),
     }
   } catch (error) {
-    if (!hasCode(error, 'UNREACHABLE', 'REQUEST_TIMED_OUT', 'BROKER_NOT_AVAILABLE')) throw error
+    if (!isBrokerUnavailable(error)) throw error
     return { items: [], isWhole: false }
   }
 }

@@ -2,7 +2,7 @@
 import type { NodeId } from '../base/units.ts'
 import { apis } from '../protocol/apis.ts'
 import type { AdminClient } from '../network/client/admin-client.ts'
-import { AdminError, check, hasCode } from '../network/client/admin-error.ts'
+import { AdminError, check, isBrokerUnavailable } from '../network/client/admin-error.ts'
 import { type BrokerState, type ClusterState, type HealthState, isReassigning, isUp } from './health/cluster-state.ts'
 import { evaluateStop, partitionList, type StopCheck } from './health/evaluate.ts'
 import { probeTimeoutMs, readClusterState } from './health/read-state.ts'
@@ -118,7 +118,7 @@ export async function findSyncProblem(client: AdminClient, state: HealthState, i
     )
     return lagging(held.map(nameOf).filter((name) => !inSync.has(name)))
   } catch (error) {
-    if (!hasCode(error, 'UNREACHABLE', 'REQUEST_TIMED_OUT', 'BROKER_NOT_AVAILABLE')) throw error
+    if (!isBrokerUnavailable(error)) throw error
     return 'it does not respond'
   }
 }

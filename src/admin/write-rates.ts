@@ -4,7 +4,7 @@ import { type Millis, type NodeId, partitionName, type TopicPartition } from '..
 import { apis } from '../protocol/apis.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import type { AdminClient } from '../network/client/admin-client.ts'
-import { hasCode } from '../network/client/admin-error.ts'
+import { isBrokerUnavailable } from '../network/client/admin-error.ts'
 import { describeLogs } from './log-dirs.ts'
 import { latestTimestamp } from '../network/client/offsets.ts'
 
@@ -45,7 +45,7 @@ export async function sampleLogs(
       for (const it of own) if (it.errorCode === ErrorCode.NONE) offsets.set(partitionName(name, it.partitionIndex), it.offset)
     return { at: client.ports.clock.mono(), offsets, sizes: logs.sizes }
   } catch (error) {
-    if (!hasCode(error, 'UNREACHABLE', 'REQUEST_TIMED_OUT', 'BROKER_NOT_AVAILABLE')) throw error
+    if (!isBrokerUnavailable(error)) throw error
     return null
   }
 }

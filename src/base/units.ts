@@ -36,3 +36,8 @@ export interface TopicPartition {
 export function partitionName(topic: string, partition: number): string {
   return `${topic}-${partition}`
 }
+
+export function byTopicAndPartition(a: TopicPartition, b: TopicPartition): number {
+  if (a.topic === b.topic) return a.partition - b.partition
+  return a.topic < b.topic ? -1 : 1
+}

@@ -1,5 +1,5 @@
 import { grouped } from '../../base/grouped.ts'
-import type { Millis, TopicPartition } from '../../base/units.ts'
+import { byTopicAndPartition, type Millis, type TopicPartition } from '../../base/units.ts'
 import {
   parseAssignment,
   parseSubscription,
@@ -11,7 +11,6 @@ import { AdminError, check, hasCode } from '../../network/client/admin-error.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { JoinGroupResponse } from '../../protocol/messages/join-group.ts'
-import { byTopicAndPartition } from '../groups/group-lag.ts'
 import { assignorNames, assignPartitions } from './assignors.ts'
 
 /** The result of one rebalance. */

@@ -1,4 +1,4 @@
-import { type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
+import { byTopicAndPartition, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import type { ErrorName } from '../../protocol/errors.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
@@ -30,11 +30,6 @@ export interface PartitionLag extends TopicPartition {
 
 /** Version 10 identifies topics only by id. */
 export const offsetFetchByNameMax = 9
-
-export function byTopicAndPartition(a: TopicPartition, b: TopicPartition): number {
-  if (a.topic === b.topic) return a.partition - b.partition
-  return a.topic < b.topic ? -1 : 1
-}
 
 export function lagBehind(endOffset: Offset | null, committed: CommittedOffset | undefined): number | null {
   if (committed === undefined || endOffset === null) return null

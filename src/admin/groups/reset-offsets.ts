@@ -1,5 +1,5 @@
 import { grouped } from '../../base/grouped.ts'
-import { type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
+import { byTopicAndPartition, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Message } from '../../protocol/schema.ts'
@@ -7,7 +7,7 @@ import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, check } from '../../network/client/admin-error.ts'
 import { type Position, resolvePosition, selectPartitions } from '../../network/client/records/positions.ts'
 import { findGroup } from './describe-group.ts'
-import { byTopicAndPartition, committedOffsets } from './group-lag.ts'
+import { committedOffsets } from './group-lag.ts'
 import { alterShareOffsets } from './share-offsets.ts'
 
 export type ResetTarget = Position | { readonly type: 'shift'; readonly by: number }

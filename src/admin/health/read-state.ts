@@ -6,7 +6,7 @@ import { BROKER_HOSTS, parseHosts } from '../../metadata/hosts.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
-import { check, hasCode } from '../../network/client/admin-error.ts'
+import { check, hasCode, isBrokerUnavailable } from '../../network/client/admin-error.ts'
 import { type HealthReport, healthReportOf, healthRequestField } from '../../protocol/health-fields.ts'
 import { describeCluster } from '../cluster.ts'
 import { describeConfigs } from '../../network/client/configs.ts'
@@ -47,7 +47,7 @@ async function readHosts(client: AdminClient, brokers: readonly BrokerState[]): 
       const entry = results[0]?.configs.find((it) => it.name === BROKER_HOSTS)
       if (entry !== undefined) return new Map(parseHosts(entry.value ?? ''))
     } catch (error) {
-      if (!hasCode(error, 'UNREACHABLE', 'REQUEST_TIMED_OUT', 'BROKER_NOT_AVAILABLE')) throw error
+      if (!isBrokerUnavailable(error)) throw error
     }
   }
   return new Map()

@@ -5,7 +5,7 @@ import { detectionOf, fullSyncOf, lossOf, startOf, withoutLeaderOf } from './fig
 import type { EventType, Incident } from './incident.ts'
 import { failedAt, IncidentState, type LeaderLoss, type Outage, type TimedEvent } from './incident-state.ts'
 import { brokersText, capitalized, controllerText, partitionsText, summaryOf, titleOf } from './wording.ts'
-import { grouped } from '../../base/grouped.ts'
+import { addTo, grouped } from '../../base/grouped.ts'
 import { movePurposes } from '../../metadata/repair-state.ts'
 
 export const incidentsMax = 100
@@ -212,9 +212,7 @@ export class IncidentFold {
 
   private note(state: IncidentState, type: PartitionEvent, change: PartitionTransition): void {
     const changes = this.touch(state)
-    const list = changes.get(type)
-    if (list === undefined) changes.set(type, [change])
-    else list.push(change)
+    addTo(changes, type, change)
   }
 
   private addEvent(

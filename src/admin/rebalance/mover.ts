@@ -11,7 +11,7 @@ import { type Millis, NO_NODE, type NodeId, partitionName } from '../../base/uni
 import { added, type Move } from '../../controller/state/balancer/planner.ts'
 import { defaultWaveLimits, type Transfer, Wave, type WaveLimits } from '../../controller/state/balancer/wave.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
-import { AdminError, hasCode } from '../../network/client/admin-error.ts'
+import { AdminError, hasCode, isBrokerUnavailable } from '../../network/client/admin-error.ts'
 import { describeCluster } from '../cluster.ts'
 import { type ClusterState, isUp } from '../health/cluster-state.ts'
 import { describeTopics } from '../topics.ts'
@@ -254,7 +254,7 @@ export class Mover {
 }
 
 export function isOutage(error: unknown): boolean {
-  return hasCode(error, 'UNREACHABLE', 'REQUEST_TIMED_OUT', 'NOT_CONTROLLER', 'BROKER_NOT_AVAILABLE')
+  return isBrokerUnavailable(error) || hasCode(error, 'NOT_CONTROLLER')
 }
 
 function stoppedTarget({ from, to }: Move, running: readonly NodeId[]): NodeId | undefined {

@@ -1,12 +1,11 @@
 // The controller's APIs for reassignments and preferred leader elections.
-import { grouped } from '../../base/grouped.ts'
-import { type NodeId, partitionName, type TopicPartition } from '../../base/units.ts'
+import { chunked, grouped } from '../../base/grouped.ts'
+import { byTopicAndPartition, type NodeId, partitionName, type TopicPartition } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { AdminClient, RetryOptions } from '../../network/client/admin-client.ts'
 import { type AdminError, brokerError, check } from '../../network/client/admin-error.ts'
 import { partitionsByTopic } from '../log-dirs.ts'
-import { byPartition } from '../../controller/state/balancer/planner.ts'
 
 export interface Reassignment extends TopicPartition {
   /** The target replicas, and those that are being removed. */
@@ -43,7 +42,7 @@ export async function listReassignments(client: AdminClient, options: RetryOptio
         removing: [...it.removingReplicas],
       })),
     )
-    .sort(byPartition)
+    .sort(byTopicAndPartition)
 }
 
 /** Returns the errors by partition name. A partition that was deleted, or has nothing left to cancel, is not an error. */
@@ -54,7 +53,7 @@ export async function reassign(
 ): Promise<Map<string, AdminError>> {
   const errors = new Map<string, AdminError>()
   const harmless: readonly number[] = [ErrorCode.NONE, ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]
-  for (const batch of batches(targets)) {
+  for (const batch of chunked(targets, partitionsPerRequestMax)) {
     const topics = [...grouped(batch, (it) => it.topic)].map(([name, own]) => ({
       name,
       partitions: own.map((it) => ({ partitionIndex: it.partition, replicas: it.to })),
@@ -85,7 +84,7 @@ export async function electPreferredLeaders(client: AdminClient, partitions: rea
     ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
   ]
   let elected = 0
-  for (const batch of batches(partitions)) {
+  for (const batch of chunked(partitions, partitionsPerRequestMax)) {
     const body = { electionType: preferredElection, topicPartitions: partitionsByTopic(batch), timeoutMs: client.brokerTimeoutMs }
     const response = await client.toAny(apis.electLeaders, body, topLevelCode)
     check(response.errorCode, 'elect preferred leaders')
@@ -98,8 +97,4 @@ export async function electPreferredLeaders(client: AdminClient, partitions: rea
     }
   }
   return elected
-}
-
-function* batches<T>(items: readonly T[]): Generator<readonly T[]> {
-  for (let at = 0; at < items.length; at += partitionsPerRequestMax) yield items.slice(at, at + partitionsPerRequestMax)
 }

@@ -2,6 +2,7 @@
 // running and its throttle behind, and starts no further wave.
 //
 // running → finished | cancelled | failed. At most one job runs, and a new one replaces it. Only a running job has a client or a timer.
+import { messageOf } from '../../base/log-text.ts'
 import type { Log } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
@@ -54,7 +55,7 @@ export class RebalanceJob {
     }
     this.done = this.run(client, mover).then(
       (state) => end(state, null),
-      (error: unknown) => end('failed', error instanceof Error ? error.message : String(error)),
+      (error: unknown) => end('failed', messageOf(error)),
     )
   }
 

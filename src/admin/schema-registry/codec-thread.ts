@@ -1,5 +1,6 @@
 // The thread of CodecWorker. Only this thread loads the codecs and their packages.
 import { parentPort, workerData } from 'node:worker_threads'
+import { messageOf } from '../../base/log-text.ts'
 import type { Millis } from '../../base/units.ts'
 import type { SchemaCodec } from '../../schemas/codec.ts'
 import { compileSchema } from '../../schemas/compile.ts'
@@ -29,7 +30,7 @@ function attempt<T>(work: () => T): T | Problem {
   try {
     return work()
   } catch (error) {
-    return { problem: (error instanceof Error ? error.message : String(error)).slice(0, problemCharsMax).replace(/\.$/, '') }
+    return { problem: messageOf(error).slice(0, problemCharsMax).replace(/\.$/, '') }
   }
 }
 

@@ -1,5 +1,6 @@
 import { createReadStream } from 'node:fs'
 import { addAbortSignal, type Readable } from 'node:stream'
+import { messageOf } from '../../base/log-text.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { decodeText } from '../../node/text-encoding.ts'
 import { type Context, usageError } from './context.ts'
@@ -28,7 +29,7 @@ async function readLine(stream: Readable, source: string, signal: AbortSignal): 
     }
   } catch (error) {
     if (signal.aborted) throw new AdminError('CANCELLED', 'The operation was cancelled.')
-    throw usageError(`Cannot read the password from ${source}: ${error instanceof Error ? error.message : String(error)}.`)
+    throw usageError(`Cannot read the password from ${source}: ${messageOf(error)}.`)
   }
   const [password = '', ...others] = decodeText(source, bytes).split(/[\r\n]/)
   if (password === '' || others.some((it) => it !== '')) throw usageError(`Expected the password as the only line of ${source}.`)

@@ -1,3 +1,4 @@
+import { messageOf } from '../../base/log-text.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { Producer, RecordRefusedError } from '../../network/client/records/producer.ts'
 import { InvalidRecordError, type RecordToProduce } from '../../network/client/records/topic-record.ts'
@@ -100,7 +101,7 @@ function describeFailure(failure: unknown, lineNumber: number): string {
   if (failure instanceof InvalidRecordError) return `Invalid input on line ${lineNumber}: ${failure.message}.`
   if (failure instanceof RecordRefusedError) return `The broker refused line ${failure.recordId}. ${failure.message}`
   if (failure instanceof AdminError || failure instanceof CommandError || failure instanceof StartProblem) return failure.message
-  return `Cannot produce: ${failure instanceof Error ? failure.message : String(failure)}.`
+  return `Cannot produce: ${messageOf(failure)}.`
 }
 
 function describeCounts({ writtenCount, inDoubtCount }: Producer): string {

@@ -1,10 +1,10 @@
 // The demo load of `odradek dev`. It is imported lazily.
 import { randomBytes } from 'node:crypto'
+import { messageOf } from '../../base/log-text.ts'
 import { AdminClient } from '../../network/client/admin-client.ts'
-import { AdminError, hasCode } from '../../network/client/admin-error.ts'
+import { AdminError, hasCode, isBrokerUnavailable } from '../../network/client/admin-error.ts'
 import { applyReset } from '../../admin/groups/reset-offsets.ts'
 import { Fetcher } from '../../network/client/records/fetcher.ts'
-import { isConnectionFailure } from '../../network/client/records/leader-cache.ts'
 import { partitionForKey } from '../../network/client/records/partitioner.ts'
 import { type ResolvedPosition, resolvePosition, selectPartitions } from '../../network/client/records/positions.ts'
 import { Producer } from '../../network/client/records/producer.ts'
@@ -84,7 +84,7 @@ export class DemoLoad {
       this.phase = 'running'
       await Promise.race([this.produce().then(() => this.catchUp()), this.retrying(() => this.read()), this.commitPeriodically()])
     } catch (error) {
-      if (!this.closed.signal.aborted) this.error = error instanceof Error ? error.message : String(error)
+      if (!this.closed.signal.aborted) this.error = messageOf(error)
     }
     this.endPause()
     this.phase = 'stopped'
@@ -229,7 +229,7 @@ export class DemoLoad {
 function ignoreOutage<T>(error: unknown, fallback: T): T {
   const codes: Readonly<Record<string, number>> = ErrorCode
   const code = error instanceof AdminError ? codes[error.code] : undefined
-  if (isConnectionFailure(error) || (code !== undefined && code !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION && isRetriable(code)))
+  if (isBrokerUnavailable(error) || (code !== undefined && code !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION && isRetriable(code)))
     return fallback
   throw error
 }

@@ -1,3 +1,4 @@
+import { messageOf } from '../../base/log-text.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
 import { adminUser } from '../../node/generated-security.ts'
 import { listenForStop } from '../../node/stop-requests.ts'
@@ -207,7 +208,7 @@ class DevCluster {
     } catch (error) {
       if (this.ending) return
       this.exitCode = exitCodes.failed
-      this.printer.line(`The cluster failed to start: ${error instanceof Error ? error.message : String(error)}`)
+      this.printer.line(`The cluster failed to start: ${messageOf(error)}`)
       await this.quit()
     }
   }

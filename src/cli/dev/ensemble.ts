@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { messageOf } from '../../base/log-text.ts'
 import type { Log } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import { findZooKeeperLogin } from '../../config/zookeeper-login.ts'
@@ -158,7 +159,7 @@ async function startEnsemble(layout: Layout, install: ZooKeeperInstall, steps: E
     return ensemble
   } catch (error) {
     await ensemble.stop()
-    const why = steps.stopped.aborted ? 'the command was interrupted' : error instanceof Error ? error.message : String(error)
+    const why = steps.stopped.aborted ? 'the command was interrupted' : messageOf(error)
     throw new LayoutProblem(`ZooKeeper did not start: ${why}`, exitCodes.failed)
   } finally {
     steps.stopped.removeEventListener('abort', stop)

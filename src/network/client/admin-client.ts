@@ -11,7 +11,7 @@ import { ErrorCode, isRetriable } from '../../protocol/errors.ts'
 import { isFromIsolatedBroker } from '../../protocol/isolated-broker.ts'
 import type { MetadataResponse } from '../../protocol/messages/metadata.ts'
 import type { Message, Schema } from '../../protocol/schema.ts'
-import { AdminError, brokerError, check, hasCode } from './admin-error.ts'
+import { AdminError, brokerError, check, hasCode, isBrokerUnavailable } from './admin-error.ts'
 import { bootstrapError, type BootstrapFailure, requestError } from './connection-errors.ts'
 
 export type { Endpoint } from './connections.ts'
@@ -259,7 +259,7 @@ export class AdminClient {
         try {
           for (const result of await send(leader, own, { timeoutMs, retry: false })) record(result)
         } catch (error) {
-          if (!hasCode(error, 'UNREACHABLE', 'REQUEST_TIMED_OUT', 'BROKER_NOT_AVAILABLE')) throw error
+          if (!isBrokerUnavailable(error)) throw error
           for (const at of own) record(failure(at, ErrorCode.NETWORK_EXCEPTION))
         }
       }

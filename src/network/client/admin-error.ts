@@ -26,6 +26,11 @@ export function hasCode(error: unknown, ...codes: readonly AdminErrorCode[]): er
   return error instanceof AdminError && codes.includes(error.code)
 }
 
+/** Whether the broker is offline, cannot be reached or did not respond in time. */
+export function isBrokerUnavailable(error: unknown): error is AdminError {
+  return hasCode(error, 'UNREACHABLE', 'REQUEST_TIMED_OUT', 'BROKER_NOT_AVAILABLE')
+}
+
 /** Whether a later attempt may succeed, as for a producer or consumer. */
 export function isRetriableError(error: unknown): error is AdminError {
   if (!(error instanceof AdminError)) return false

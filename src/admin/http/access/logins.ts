@@ -1,9 +1,9 @@
+import { quoted } from '../../../base/log-text.ts'
 import { AdminError } from '../../../network/client/admin-error.ts'
 import type { Clock, Log } from '../../../base/ports.ts'
 import { sleep } from '../../../base/time-slices.ts'
 import type { Millis } from '../../../base/units.ts'
 import { printable } from '../../../config/look-alikes.ts'
-import { quotedName } from '../../../network/server/throttling/throttle-log.ts'
 import { ApiError } from '../api/errors.ts'
 import type { Candidate } from './kafka-login.ts'
 
@@ -77,7 +77,7 @@ export class Logins {
 }
 
 export function nameInLog(user: string): string {
-  return printable(quotedName(user))
+  return printable(quoted(user))
 }
 
 /** Null if the login succeeds. */

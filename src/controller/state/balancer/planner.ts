@@ -9,7 +9,7 @@
 //
 // A fenced or cordoned broker gets no replica, and keeps its own unless it is excluded. A partition without a leader cannot be copied.
 import { grouped } from '../../../base/grouped.ts'
-import { type NodeId, partitionName, type TopicPartition } from '../../../base/units.ts'
+import { byTopicAndPartition, type NodeId, partitionName, type TopicPartition } from '../../../base/units.ts'
 import type { ErrorName } from '../../../protocol/errors.ts'
 import { balance, type Item } from './balancer.ts'
 import { balanceBytes } from './byte-balancer.ts'
@@ -114,7 +114,7 @@ export function summarize(brokers: readonly PlannedBroker[], partitions: readonl
   const before = loads(partitions, (it) => it.replicas)
   const after = loads(partitions, (it) => targets.get(partitionName(it.topic, it.partition)) ?? it.replicas)
   return {
-    moves: moves.toSorted(byPartition),
+    moves: moves.toSorted(byTopicAndPartition),
     replicasToCopy: moves.reduce((sum, it) => sum + added(it.from, it.to).length, 0),
     bytesToCopy: moves.reduce((sum, it) => sum + it.bytes, 0),
     brokers: brokers.map(({ id, rack, isUp, isCordoned }) => {
@@ -131,11 +131,6 @@ export function hostLookup(brokers: readonly PlannedBroker[]): (id: NodeId) => N
 /** The brokers that are in `to` and not in `from`. */
 export function added(from: readonly NodeId[], to: readonly NodeId[]): readonly NodeId[] {
   return to.filter((id) => !from.includes(id))
-}
-
-export function byPartition(a: TopicPartition, b: TopicPartition): number {
-  if (a.topic === b.topic) return a.partition - b.partition
-  return a.topic < b.topic ? -1 : 1
 }
 
 const noLoad: BrokerLoad = { replicas: 0, preferredLeaders: 0, bytes: 0 }
@@ -164,7 +159,7 @@ function requireRacks(targets: readonly PlannedBroker[]): void {
 /** Spreads each topic's partitions over the whole list, so that any stretch of it samples all topics. */
 function interleaved(partitions: readonly PlannedPartition[]): readonly PlannedPartition[] {
   const goldenRatio = 0.618033988749895
-  return [...grouped(partitions.toSorted(byPartition), (it) => it.topic).values()]
+  return [...grouped(partitions.toSorted(byTopicAndPartition), (it) => it.topic).values()]
     .flatMap((list, topicIndex) => list.map((it, index) => ({ it, at: (index + ((topicIndex * goldenRatio) % 1)) / list.length })))
     .sort((a, b) => a.at - b.at)
     .map(({ it }) => it)

@@ -10,10 +10,10 @@ import type { FetchResponse } from '../../../protocol/messages/fetch.ts'
 import { MalformedError } from '../../../protocol/reader.ts'
 import { type BatchAt, type BatchHeader, batchHeaders } from '../../../protocol/records/batch-header.ts'
 import type { AdminClient } from '../admin-client.ts'
-import { AdminError, brokerError } from '../admin-error.ts'
+import { AdminError, brokerError, isBrokerUnavailable } from '../admin-error.ts'
 import { possiblyRemote } from '../offsets.ts'
 import { batchRecords } from './batch-records.ts'
-import { isConnectionFailure, LeaderCache, retryBackoffMs, singleAttempt, unavailability } from './leader-cache.ts'
+import { LeaderCache, retryBackoffMs, singleAttempt, unavailability } from './leader-cache.ts'
 import { resolvePosition } from './positions.ts'
 import { ReadEpochs } from './read-epochs.ts'
 import type { ConsumedRecord } from './topic-record.ts'
@@ -219,7 +219,7 @@ export class Fetcher {
       const response = await client.toBroker(leader, apis.fetch, body, { ...attempt, connection: 'fetch' })
       return outcome(response, response.errorCode)
     } catch (error) {
-      if (!isConnectionFailure(error)) throw error
+      if (!isBrokerUnavailable(error)) throw error
       return outcome(null, ErrorCode.NETWORK_EXCEPTION)
     }
   }

@@ -3,7 +3,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFromIsolatedBroker } from '../../../protocol/isolated-broker.ts'
 import type { MetadataResponse } from '../../../protocol/messages/metadata.ts'
 import type { AdminClient, RetryOptions } from '../admin-client.ts'
-import { hasCode } from '../admin-error.ts'
+import { isBrokerUnavailable } from '../admin-error.ts'
 
 export interface Leader {
   /** -1 if there is none. */
@@ -24,10 +24,6 @@ const attemptsPerTimeout = 3
 /** One attempt takes only a part of the client's timeout, so that time remains for a hung broker's successor. */
 export function singleAttempt(client: AdminClient): Required<RetryOptions> {
   return { timeoutMs: Math.ceil(client.options.timeoutMs / attemptsPerTimeout), retry: false }
-}
-
-export function isConnectionFailure(error: unknown): boolean {
-  return hasCode(error, 'UNREACHABLE', 'REQUEST_TIMED_OUT', 'BROKER_NOT_AVAILABLE')
 }
 
 /** Explains the errors that outlast the timeout during an outage. */
@@ -73,7 +69,7 @@ export class LeaderCache {
       try {
         this.update(await this.client.metadata(this.topics, singleAttempt(this.client)))
       } catch (error) {
-        if (!isConnectionFailure(error)) throw error
+        if (!isBrokerUnavailable(error)) throw error
       }
     }
   }

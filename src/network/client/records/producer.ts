@@ -6,9 +6,9 @@ import type { ProduceResponse } from '../../../protocol/messages/produce.ts'
 import { BatchBuilder, buildBatch } from '../../../protocol/records/batch-builder.ts'
 import { addToSequence, type Codec } from '../../../protocol/records/batch-header.ts'
 import type { AdminClient } from '../admin-client.ts'
-import { AdminError, brokerError, check } from '../admin-error.ts'
+import { AdminError, brokerError, check, isBrokerUnavailable } from '../admin-error.ts'
 import { awaitTopic } from './await-topic.ts'
-import { isConnectionFailure, LeaderCache, retryBackoffMs, singleAttempt, unavailability } from './leader-cache.ts'
+import { LeaderCache, retryBackoffMs, singleAttempt, unavailability } from './leader-cache.ts'
 import { partitionForKey } from './partitioner.ts'
 import { noPartition } from './positions.ts'
 import { InvalidRecordError, type RecordToProduce } from './topic-record.ts'
@@ -239,7 +239,7 @@ export class Producer {
       const outcomes = new Map(responses.flatMap((it) => it.partitionResponses).map((it) => [it.index, it]))
       return (partition) => outcomes.get(partition) ?? { errorCode: ErrorCode.UNKNOWN_SERVER_ERROR }
     } catch (error) {
-      if (!isConnectionFailure(error)) throw error
+      if (!isBrokerUnavailable(error)) throw error
       return () => ({ errorCode: ErrorCode.NETWORK_EXCEPTION })
     }
   }

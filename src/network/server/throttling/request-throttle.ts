@@ -1,3 +1,4 @@
+import { quoted } from '../../../base/log-text.ts'
 import type { Clock, Log } from '../../../base/ports.ts'
 import type { Millis } from '../../../base/units.ts'
 import type { QuotaConfigs } from '../../../config/quota-configs.ts'
@@ -7,7 +8,7 @@ import type { ByteRate } from '../../security/quotas/byte-rate.ts'
 import { ClientQuotas, type MeteredQuota } from '../../security/quotas/client-quotas.ts'
 import type { RequestContext } from '../handlers.ts'
 import { isNodeRequest } from './node-requests.ts'
-import { quotedName, ThrottleLog } from './throttle-log.ts'
+import { ThrottleLog } from './throttle-log.ts'
 
 export interface NodeQuotasDeps {
   readonly clock: Clock
@@ -177,7 +178,7 @@ export class RequestThrottle {
       `${key} ${group}`,
       this.now(),
       () =>
-        `Quota violated: throttling user ${quotedName(principal.name)} with client id ${quotedName(clientId)} from ${clientHost} for ` +
+        `Quota violated: throttling user ${quoted(principal.name)} with client id ${quoted(clientId)} from ${clientHost} for ` +
         `${throttleMs} ms, because it exceeds ${key}=${bound}.`,
     )
     return true

@@ -4,7 +4,6 @@ import type { Millis } from '../../../base/units.ts'
 
 const intervalMs: Millis = 60_000
 const linesPerIntervalMax = 20
-const nameCharsMax = 200
 
 /** Reports who is throttled: once a minute for each quota group, and for a limited number of groups. */
 export class ThrottleLog {
@@ -20,9 +19,4 @@ export class ThrottleLog {
     const isLast = this.limiter.isFull
     this.log.write('info', event, `${message()}${isLast ? ' Further lines about throttling are suppressed for up to a minute.' : ''}`)
   }
-}
-
-/** Quotes a name that a client chose. */
-export function quotedName(name: string): string {
-  return JSON.stringify(name.length > nameCharsMax ? `${name.slice(0, nameCharsMax)}…` : name)
 }
