@@ -2,6 +2,7 @@ import { type Backoff, backoffMs } from '../../base/backoff.ts'
 import type { LogEvent } from '../../base/log-events.ts'
 import { assert, AssertionError } from '../../base/assert.ts'
 import type { ContainedErrors } from '../../base/containment.ts'
+import { messageOf } from '../../base/log-text.ts'
 import { type Clock, DiskError, type Log } from '../../base/ports.ts'
 import { yieldToEventLoop } from '../../base/time-slices.ts'
 import { replyTo } from '../../base/reply-to.ts'
@@ -269,7 +270,7 @@ export class CoordinatedPartition<Command, Rec, Reply> implements Sleeper {
   private fail(epoch: Epoch, error: unknown): void {
     this.state = { kind: 'failed', epoch }
     if (error instanceof DiskError) this.options.onDiskError(error)
-    const why = error instanceof Error ? error.message : String(error)
+    const why = messageOf(error)
     this.logEvent(
       'error',
       'coordinator-load-failed',

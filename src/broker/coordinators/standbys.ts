@@ -1,3 +1,4 @@
+import { messageOf } from '../../base/log-text.ts'
 import { type Millis, NEVER, type Offset } from '../../base/units.ts'
 import { FatalError } from '../../base/containment.ts'
 import type { Log } from '../../base/ports.ts'
@@ -88,7 +89,7 @@ export class Standbys<Command, Rec, Reply> {
         if (await this.advance(standby)) isBehind = true
       } catch (error) {
         if (error instanceof FatalError) throw error
-        this.suspend(standby, error instanceof Error ? error.message : String(error))
+        this.suspend(standby, messageOf(error))
       }
     }
     if (isBehind) return 0

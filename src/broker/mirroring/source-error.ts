@@ -1,5 +1,6 @@
+import { messageOf } from '../../base/log-text.ts'
 import type { MirrorProblem } from '../../metadata/mirrors.ts'
-import { AdminError, hasCode } from '../../network/client/admin-error.ts'
+import { AdminError, hasCode, isBrokerUnavailable } from '../../network/client/admin-error.ts'
 import { NoControllerError } from '../channels/controller-channel.ts'
 
 export interface Problem {
@@ -25,13 +26,12 @@ export function isExpected(error: unknown): boolean {
 
 /** An AdminError is attributed to the source. */
 export function problemOf(error: unknown): Problem {
-  return { problem: causeOf(error), detail: error instanceof Error ? error.message : String(error) }
+  return { problem: causeOf(error), detail: messageOf(error) }
 }
 
 function causeOf(error: unknown): MirrorProblem {
   if (error instanceof SourceError) return error.problem
-  if (hasCode(error, 'UNREACHABLE', 'WRONG_PROTOCOL', 'REQUEST_TIMED_OUT', 'BROKER_NOT_AVAILABLE', 'NETWORK_EXCEPTION'))
-    return 'source-unreachable'
+  if (isBrokerUnavailable(error) || hasCode(error, 'WRONG_PROTOCOL', 'NETWORK_EXCEPTION')) return 'source-unreachable'
   if (!(error instanceof AdminError)) return 'local-error'
   if (error.code === 'AUTHENTICATION_FAILED') return 'authentication-failed'
   return error.code.endsWith('_AUTHORIZATION_FAILED') ? 'not-authorized' : 'source-error'

@@ -1,4 +1,5 @@
 import { backoffMs } from '../../base/backoff.ts'
+import { messageOf } from '../../base/log-text.ts'
 import { StoreError } from '../../base/object-store.ts'
 import { DiskError, isOutOfSpace } from '../../base/ports.ts'
 import { type Epoch, type Millis, NO_EPOCH, type Offset, type Uuid } from '../../base/units.ts'
@@ -235,7 +236,7 @@ export class TieredPartition implements TieredReplica {
     if (!isExpected) context.ports.containedErrors.report('task', `${job} of the tiered partition ${hosted.name} will be retried`, error)
     if (!this.isActive) return
     if (error instanceof DiskError && !isOutOfSpace(error)) context.onDiskError(hosted, error)
-    const problem = `${job} failed: ${error instanceof Error ? error.message : String(error)}`
+    const problem = `${job} failed: ${messageOf(error)}`
     const { retryBackoffMs: firstMs, retryBackoffMaxMs: maxMs } = context.settings()
     this.failures.set(job, { problem, retries, retryAt: this.now + backoffMs({ firstMs, maxMs }, retries) })
     context.warn(hosted, problem)

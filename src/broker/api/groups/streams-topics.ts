@@ -1,4 +1,5 @@
 // The topics of a streams group's topology: checks of their names, and creation of the internal ones (KIP-1071).
+import { messageOf } from '../../../base/log-text.ts'
 import type { Millis } from '../../../base/units.ts'
 import type { InternalTopic } from '../../../coordinators/groups/streams/topology/configure.ts'
 import { StatusCode, type StreamsStatus, type Subtopology } from '../../../coordinators/groups/streams/topology/topology.ts'
@@ -115,7 +116,7 @@ export class StreamsTopicCreator {
         else this.onFailure(name, errorMessage ?? errorName(errorCode), backoffMs)
       }
     } catch (error) {
-      for (const { name } of wanted) this.onFailure(name, error instanceof Error ? error.message : String(error), backoffMs)
+      for (const { name } of wanted) this.onFailure(name, messageOf(error), backoffMs)
     } finally {
       for (const { name } of wanted) this.inFlight.delete(name)
     }

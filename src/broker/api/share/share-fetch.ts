@@ -1,3 +1,4 @@
+import { sleep } from '../../../base/time-slices.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Handler, RequestContext, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
 import { closingEpoch, openingEpoch, partitionKeyOf, type ShareSession } from '../../../coordinators/share/sessions/share-sessions.ts'
@@ -34,7 +35,7 @@ export function shareFetchHandler(deps: ShareRequestDeps): Handler<'shareFetch'>
     if ('errorCode' in session) {
       if (session.errorCode === ErrorCode.SHARE_SESSION_LIMIT_REACHED) {
         const pauseMs = Math.min(Math.max(0, request.maxWaitMs), sessionLimitPauseMsMax)
-        await new Promise<void>((resolve) => deps.clock.after(pauseMs, resolve))
+        await sleep(deps.clock, pauseMs)
       }
       return { ...session, acquisitionLockTimeoutMs: 0, responses: [], nodeEndpoints: [] }
     }

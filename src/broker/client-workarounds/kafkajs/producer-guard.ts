@@ -5,6 +5,7 @@ import type { Millis } from '../../../base/units.ts'
 import { usesTls } from '../../../config/tls-configs.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import { accessOf } from '../../../network/server/authorization/access.ts'
+import { deniedResponse } from '../../../network/server/authorization/denials.ts'
 import {
   type Handler,
   type HandlerRequest,
@@ -118,7 +119,8 @@ export class KafkajsProducerGuard implements ClientWorkaround {
       if (connection.role === 'unaffected') return produce(request, context)
       if (!this.maybeRefuse(connection, request, context)) return append(request, context)
       this.refusals += 1
-      return refusalOf(request)
+      const refusal = { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER, errorMessage: null }
+      return deniedResponse('produce', context.apiVersion, request, refusal) as ResponseDraftOf<'produce'>
     }
   }
 
@@ -193,16 +195,6 @@ export class KafkajsProducerGuard implements ClientWorkaround {
     const clients = this.connections.unwrappedProducers().slice(0, reportedProducersMax)
     const producers = clients.map(({ clientId, host }) => ({ clientId: clientId.slice(0, reportedClientIdLengthMax), host }))
     return { results: [], ...kafkajsProducersField.write({ producers }) }
-  }
-}
-
-function refusalOf({ topicData }: HandlerRequest<'produce'>): ResponseDraftOf<'produce'> {
-  const refused = { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER, baseOffset: -1 }
-  return {
-    responses: topicData.map(({ name, partitionData }) => ({
-      name,
-      partitionResponses: partitionData.map(({ index }) => ({ index, ...refused })),
-    })),
   }
 }
 

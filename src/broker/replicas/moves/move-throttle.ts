@@ -1,4 +1,5 @@
 import type { Clock } from '../../../base/ports.ts'
+import { sleep } from '../../../base/time-slices.ts'
 import type { Millis } from '../../../base/units.ts'
 import { ReplicationQuota } from '../replication-quota.ts'
 import type { TopicSettingsCache } from '../../metadata/topic-settings.ts'
@@ -47,7 +48,7 @@ export class MoveThrottle {
   }
 
   pause(ms: Millis): Promise<void> {
-    return new Promise((resolve) => void this.clock.after(ms, resolve))
+    return sleep(this.clock, ms)
   }
 
   /** Kafka's default is one thread per directory. */
