@@ -1,7 +1,7 @@
 import type { Millis, NodeId } from '../base/units.ts'
 import type { AdminClient, RetryOptions } from '../network/client/admin-client.ts'
 import { AdminError } from '../network/client/admin-error.ts'
-import { hasApplied, type ResourceChanges } from '../network/client/configs.ts'
+import { alterConfigs, hasApplied, type ResourceChanges } from '../network/client/configs.ts'
 
 const propagationMsMax: Millis = 2_000
 
@@ -27,7 +27,8 @@ export async function awaitPropagation(
     .catch(ignoreFailure)
 }
 
-/** Waits until the brokers describe a resource's altered properties. */
-export function awaitConfigs(client: AdminClient, resource: ResourceChanges): Promise<void> {
-  return awaitPropagation(client, (broker, attempt) => hasApplied(client, broker, resource, attempt))
+/** Alters a resource's properties, and waits until the brokers describe them. */
+export async function changeConfigs(client: AdminClient, resource: ResourceChanges, { validateOnly = false } = {}): Promise<void> {
+  await alterConfigs(client, [resource], { validateOnly })
+  if (!validateOnly) await awaitPropagation(client, (broker, attempt) => hasApplied(client, broker, resource, attempt))
 }

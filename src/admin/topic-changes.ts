@@ -59,15 +59,19 @@ function known(count: number): number | null {
   return count < 0 ? null : count
 }
 
-async function sendCreation(client: AdminClient, topic: NewTopic, validateOnly: boolean) {
+/** The topic's entry in a CreateTopics request. */
+export function creatableTopic(topic: NewTopic) {
   const { name, partitions = serverDefault, replicationFactor = serverDefault, assignment = [], configs = [] } = topic
-  const action = `create topic ${name}`
   const assignments = assignment.map((brokerIds, partitionIndex) => ({ partitionIndex, brokerIds }))
   const restore = topic.restore && { replicationFactor: invalidReplicationFactor, ...restoreTopicField.write(topic.restore) }
-  const topics = [{ name, numPartitions: partitions, replicationFactor, assignments, configs, ...restore }]
+  return { name, numPartitions: partitions, replicationFactor, assignments, configs, ...restore }
+}
+
+async function sendCreation(client: AdminClient, topic: NewTopic, validateOnly: boolean) {
+  const action = `create topic ${topic.name}`
   const response = await client.toController(
     apis.createTopics,
-    { topics, validateOnly, timeoutMs: client.brokerTimeoutMs },
+    { topics: [creatableTopic(topic)], validateOnly, timeoutMs: client.brokerTimeoutMs },
     { errorCodes: (it) => it.topics.map(({ errorCode }) => errorCode) },
   )
   const result = onlyResult(response.topics, action)

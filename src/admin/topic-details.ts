@@ -1,14 +1,14 @@
 import { grouped } from '../base/grouped.ts'
 import { type Millis, type Offset, partitionName } from '../base/units.ts'
 import type { AdminClient } from '../network/client/admin-client.ts'
-import { hasCode, onlyResult } from '../network/client/admin-error.ts'
+import { hasCode } from '../network/client/admin-error.ts'
 import { briefWait } from './brief-wait.ts'
 import { type ConfigEntry, describeConfigs } from '../network/client/configs.ts'
 import { describeLogs } from './log-dirs.ts'
 import { earliestTimestamp, latestTimestamp, listOffsets } from '../network/client/offsets.ts'
 import type { RemoteStatus } from '../protocol/remote-status.ts'
 import { totalOf } from './paging.ts'
-import { describeTopics, type PartitionDescription, type TopicDescription } from './topics.ts'
+import { describeTopic, type PartitionDescription, type TopicDescription } from './topics.ts'
 
 export interface TopicSummary {
   readonly name: string
@@ -76,7 +76,7 @@ export interface TopicDetails extends TopicDescription {
 }
 
 export async function describeTopicDetails(client: AdminClient, name: string): Promise<TopicDetails> {
-  const topic = onlyResult(await describeTopics(client, [name]), `describe topic ${name}`)
+  const topic = await describeTopic(client, name)
   const all = topic.partitions.map(({ partition }) => ({ topic: name, partition }))
   const options = { ...briefWait(client), waitForLeaders: false }
   const [configs, starts, ends, sizes] = await Promise.all([

@@ -1,6 +1,6 @@
 import type { NodeId } from '../base/units.ts'
 import type { AdminClient } from '../network/client/admin-client.ts'
-import { check } from '../network/client/admin-error.ts'
+import { check, onlyResult } from '../network/client/admin-error.ts'
 
 export interface PartitionDescription {
   readonly partition: number
@@ -36,4 +36,8 @@ export async function describeTopics(client: AdminClient, names: readonly string
     return { name, id: topic.topicId, isInternal: topic.isInternal, partitions: partitions.sort((a, b) => a.partition - b.partition) }
   })
   return described.sort((a, b) => (a.name < b.name ? -1 : 1))
+}
+
+export async function describeTopic(client: AdminClient, name: string): Promise<TopicDescription> {
+  return onlyResult(await describeTopics(client, [name]), `describe topic ${name}`)
 }

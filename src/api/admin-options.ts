@@ -1,48 +1,43 @@
-import * as v from 'valibot'
+import { optional } from '../admin/arguments/checks.ts'
 import { parseAddresses } from '../base/address.ts'
-import type { Millis } from '../base/units.ts'
 import { type ClientSecurity, parseClientProperties } from '../config/client-security.ts'
 import { withJavaNames } from '../config/librdkafka-properties.ts'
 import type { AdminClientOptions } from '../network/client/admin-client.ts'
 import { readClientProperties } from '../node/client-properties.ts'
 import { StartProblem } from '../node/exit-codes.ts'
 import { decodeText, readUserFile } from '../node/text-encoding.ts'
-import { checked, integer, invalidArgument, optionsOf, properties, text } from './arguments.ts'
+import { check } from './arguments.ts'
 import type { AdminOptions } from './index.ts'
 
-const timeoutMsDefault: Millis = 30_000
 const securityKey = /^(?:ssl\.|sasl\.|security\.protocol$)/
 
-const adminOptions = optionsOf({
-  bootstrapServers: v.union([v.string(), v.array(v.string())]),
-  config: v.optional(properties),
-  configFile: v.optional(text),
-  timeoutMs: v.optional(integer(1), timeoutMsDefault),
-})
-
 export function clientOptionsOf(options: AdminOptions): AdminClientOptions {
-  const { bootstrapServers, config, configFile, timeoutMs } = checked('options', adminOptions, options)
-  const bootstrap = parseAddresses([bootstrapServers].flat().join())
-  if (bootstrap === null) throw invalidArgument('options.bootstrapServers: expected one or more host:port addresses.')
-  if (config !== undefined && configFile !== undefined) throw invalidArgument('Pass either config or configFile, not both.')
+  const given = check.options('the options of connectAdmin', options, ['bootstrapServers', 'config', 'configFile', 'timeoutMs'])
+  const config = optional(given.config, (it) => check.properties('options.config', it))
+  const configFile = optional(given.configFile, (it) => check.string('options.configFile', it))
+  const timeoutMs = Math.ceil(check.timeout(given.timeoutMs, 1))
+  const servers = [given.bootstrapServers].flat()
+  const bootstrap = servers.every((it) => typeof it === 'string') ? parseAddresses(servers.join()) : null
+  if (bootstrap === null) throw check.error('options.bootstrapServers: expected one or more host:port addresses.')
+  if (config !== undefined && configFile !== undefined) throw check.error('Pass either config or configFile, not both.')
   try {
     return { bootstrap, timeoutMs, security: configFile === undefined ? securityOf(config ?? {}) : readSecurity(configFile) }
   } catch (error) {
-    throw error instanceof StartProblem ? invalidArgument(error.message) : error
+    throw error instanceof StartProblem ? check.error(error.message) : error
   }
 }
 
 function readSecurity(path: string): ClientSecurity {
-  return readClientProperties(path, process.env, { warn: (message) => process.emitWarning(message), errorOf: invalidArgument }).security
+  return readClientProperties(path, process.env, { warn: (message) => process.emitWarning(message), errorOf: check.error }).security
 }
 
 function securityOf(config: Readonly<Record<string, string>>): ClientSecurity {
   const entries = Object.entries(config).map(([name, value]) => ({ name, value, line: 0 }))
   const other = entries.find((it) => !securityKey.test(it.name))
-  if (other !== undefined) throw invalidArgument(`options.config takes security.protocol, ssl.* and sasl.*, but not ${other.name}.`)
+  if (other !== undefined) throw check.error(`options.config takes security.protocol, ssl.* and sasl.*, but not ${other.name}.`)
   // Otherwise, TLS settings would silently give a plaintext connection.
-  if (entries.length > 0 && !('security.protocol' in config)) throw invalidArgument('options.config needs security.protocol.')
+  if (entries.length > 0 && !('security.protocol' in config)) throw check.error('options.config needs security.protocol.')
   const parsed = parseClientProperties(withJavaNames(entries, ({ name, value }) => decodeText(value, readUserFile(value, name))))
   if ('security' in parsed) return parsed.security
-  throw invalidArgument(parsed.problems.map((it) => `options.config: ${it.name} ${it.message}.`).join(' '))
+  throw check.error(parsed.problems.map((it) => `options.config: ${it.name} ${it.message}.`).join(' '))
 }

@@ -1,5 +1,6 @@
 // The public API of `odradek`. The declarations of this file are published alone, so its types must not refer to other files.
 /// <reference types="node" preserve="true" />
+import { OdradekError as ErrorClass } from '../base/odradek-error.ts'
 
 /**
  * Starts a durable node in a child process, and resolves when it serves clients. The node shuts down when this process ends. Without
@@ -24,7 +25,10 @@ export async function connectAdmin(options: AdminOptions): Promise<Admin> {
   return (await import('./admin.ts')).openAdmin(options)
 }
 
-/** Kafka configuration by key, such as `{ 'retention.ms': 60_000 }`. */
+/** Milliseconds, or text with a unit, such as `'30s'` or `'7d'`. */
+export type Duration = number | `${number}${'ms' | 's' | 'm' | 'h' | 'd' | 'w'}`
+
+/** Kafka configuration by key, such as `{ 'retention.ms': '7d' }`. */
 export type Properties = Readonly<Record<string, string | number | boolean>>
 
 /** Compare `code`, which is stable. Messages may change. */
@@ -32,6 +36,9 @@ export interface OdradekError extends Error {
   /** Kafka's error name, such as `TOPIC_ALREADY_EXISTS`, or a local cause, such as `UNREACHABLE` or `PORT_UNAVAILABLE`. */
   readonly code: string
 }
+
+/** `instanceof` matches the errors of `odradek` and of `odradek/testing`, whether imported or required. */
+export const OdradekError: new (code: string, message: string) => OdradekError = ErrorClass
 
 export interface NodeOptions {
   /** The id with which empty directories are formatted. A new KRaft node with `process.roles` requires it. */
@@ -74,7 +81,7 @@ export interface AdminOptions {
   /** Reads `config` from a file, as `--command-config` does. */
   readonly configFile?: string | undefined
   /** The time for one request, including its retries. Default: 30,000. */
-  readonly timeoutMs?: number | undefined
+  readonly timeoutMs?: Duration | undefined
 }
 
 /** The operations of the command line. They reject with an {@link OdradekError}. */
@@ -206,8 +213,8 @@ export interface PartitionLag {
 }
 
 export interface ResetOptions {
-  /** A number is an offset. The result is limited to each partition's log. */
-  readonly to: 'start' | 'end' | number | Date
+  /** An offset, a Date, or text as for `odradek group reset --to`: `'start'`, `'end'`, `'15m'`. The result is limited to each log. */
+  readonly to: string | number | Date
   /** Default: the partitions that have a committed offset. */
   readonly topics?: readonly string[] | undefined
   /** Returns the changes without applying them. */

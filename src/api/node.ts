@@ -3,14 +3,15 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import * as v from 'valibot'
+import { optional } from '../admin/arguments/checks.ts'
 import { asyncDispose } from '../base/async-dispose.ts'
+import { OdradekError } from '../base/odradek-error.ts'
 import type { Millis } from '../base/units.ts'
 import type { StartedNode, StartRequest } from '../node/embedded/run-embedded.ts'
 import { exitCodes } from '../node/exit-codes.ts'
 import { textLine } from '../node/system/log-lines.ts'
-import { checked, optionsOf, properties, text } from './arguments.ts'
-import type { LogEntry, NodeOptions, OdradekError, Properties, RunningNode } from './index.ts'
+import { check } from './arguments.ts'
+import type { LogEntry, NodeOptions, Properties, RunningNode } from './index.ts'
 
 /** The limit on time without progress. A node abandons its own shutdown earlier, so only a hung process reaches this limit. */
 const stopMsMax: Millis = 30_000
@@ -23,21 +24,18 @@ const errorCodes: ReadonlyMap<number | null, string> = new Map([
 /** At level `error`, these events give the reason for an exit. */
 const finalEvents: ReadonlySet<string> = new Set(['node-cannot-start', 'node-failed', 'node-stopped'])
 
-const nodeOptions = optionsOf({ clusterId: v.optional(text), onLog: v.optional(v.function()), signal: v.optional(v.instance(AbortSignal)) })
-
-class NodeError extends Error implements OdradekError {
+class NodeError extends OdradekError {
   override readonly name = 'NodeError'
-  readonly code: string
-  constructor(code: string, message: string) {
-    super(message)
-    this.code = code
-  }
 }
 
 /** `entryUrl` is the URL of the module that the caller imported. */
 export async function spawnNode(given: Properties, options: NodeOptions | undefined, entryUrl: string): Promise<RunningNode> {
-  const { clusterId = null, onLog = printProblem, signal } = checked('options', nodeOptions, options ?? {})
-  const request = { properties: checked('properties', properties, given), clusterId }
+  check.options('the options of startNode', options ?? {}, ['clusterId', 'onLog', 'signal'])
+  const { onLog = printProblem, signal } = options ?? {}
+  if (typeof onLog !== 'function') throw check.invalid('options.onLog', 'a function', onLog)
+  if (signal !== undefined && !(signal instanceof AbortSignal)) throw check.invalid('options.signal', 'an AbortSignal', signal)
+  const clusterId = optional(options?.clusterId, (it) => check.string('options.clusterId', it)) ?? null
+  const request = { properties: check.properties('properties', given), clusterId }
   throwIfCancelled(signal)
   const node = new NodeProcess(entryUrl, onLog)
   signal?.addEventListener('abort', node.kill)

@@ -16,6 +16,12 @@ export function closestName(name: string, candidates: Iterable<string>): string 
   return best
 }
 
+/** A sentence to append to the message about an unknown name, or nothing if no candidate is close. */
+export function suggestion(name: string, candidates: Iterable<string>): string {
+  const close = closestName(name, candidates)
+  return close === undefined ? '' : ` Did you mean ${JSON.stringify(close)}?`
+}
+
 /** Levenshtein distance, computed row by row. */
 function editDistance(a: string, b: string): number {
   if (a.length > nameLengthMax) return a.length

@@ -1,16 +1,25 @@
 import { InvalidArgumentError, Option } from 'commander'
-import type { Millis } from '../base/units.ts'
+import { readPosition } from '../admin/arguments/positions.ts'
+import { ranges, readDuration, readInteger, readRate, Refusal } from '../admin/arguments/values.ts'
 
-export function integerParser(low: number, high: number): (text: string) => number {
+function parserOf<T>(read: (text: string) => T | Refusal): (text: string) => T {
   return (text) => {
-    const value = Number(text)
-    if (text.trim() === '' || !Number.isInteger(value) || value < low || value > high)
-      throw new InvalidArgumentError(`Expected an integer from ${low} to ${high}.`)
-    return value
+    const result = read(text)
+    if (result instanceof Refusal) throw new InvalidArgumentError(result.message)
+    return result
   }
 }
 
-export const parsePartition = integerParser(0, 2 ** 31 - 1)
+export function integerParser(min: number, max: number): (text: string) => number {
+  return parserOf((text) => readInteger(text.trim() === '' ? NaN : Number(text), min, max))
+}
+
+export const parseNodeId = integerParser(...ranges.nodeId)
+export const parsePartition = integerParser(...ranges.partition)
+export const parsePosition = parserOf((text) => readPosition(text, Date.now()))
+export const parseRate = parserOf(readRate)
+/** A number without a unit is in milliseconds, as in Kafka's tools. */
+export const parseDuration = parserOf((text) => readDuration(/\d$/.test(text) ? `${text}ms` : text, 1))
 
 /** For a repeatable option whose value is a comma-separated list. */
 export function parsePartitions(text: string, before: readonly number[] | undefined): number[] {
@@ -36,17 +45,4 @@ export function parseDeclaredTopics(text: string, before: readonly DeclaredTopic
 /** A repeatable option whose values the command validates. */
 export function listOption(flags: string, description: string): Option {
   return new Option(flags, description).argParser((text, before: readonly string[] | undefined) => [...(before ?? []), text])
-}
-
-const unitsMs: Readonly<Record<string, Millis>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 }
-/** The limit of timers and of the protocol's timeout fields. */
-const durationMsMax = 2 ** 31 - 1
-
-/** A number without a unit is in milliseconds, as in Kafka's tools. */
-export function parseDuration(text: string): Millis {
-  const [, amount, unit = 'ms'] = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)?$/.exec(text) ?? []
-  const value = Math.ceil(Number(amount) * (unitsMs[unit] ?? 1))
-  if (!(value >= 1 && value <= durationMsMax))
-    throw new InvalidArgumentError('Expected a duration from 1ms to 24d, such as 500ms, 30s or 5m.')
-  return value
 }

@@ -18,11 +18,20 @@ const sizeUnits: ReadonlyMap<string, number> = new Map([
 
 /** Converts `7d` to milliseconds or `10GiB` to bytes, rounded up, if the key has that unit. Returns any other value unchanged. */
 export function withoutUnit(name: string, value: string): string {
-  const [, whole = '', fraction = '', unit = ''] = /^(\d{1,19})(?:\.(\d{1,9}))? ?([a-z]+)$/i.exec(value) ?? []
-  const factor = factorOf(name, unit)
-  if (factor === undefined) return value
+  if (durationKey.test(name)) return String(scaled(value, durationUnits) ?? value)
+  return sizeKey.test(name) ? String(scaled(value.toLowerCase(), sizeUnits) ?? value) : value
+}
+
+/** Both return NaN unless the text is a number with a unit. */
+export const millisOf = (text: string): number => Number(scaled(text, durationUnits))
+export const bytesOf = (text: string): number => Number(scaled(text.toLowerCase(), sizeUnits))
+
+function scaled(value: string, units: ReadonlyMap<string, number>): bigint | undefined {
+  const [, whole = '', fraction = '', unit = ''] = /^(\d{1,19})(?:\.(\d{1,30}))? ?([a-z]+)$/i.exec(value) ?? []
+  const factor = units.get(unit)
+  if (factor === undefined) return undefined
   const divisor = 10n ** BigInt(fraction.length)
-  return String((BigInt(whole + fraction) * BigInt(factor) + divisor - 1n) / divisor)
+  return (BigInt(whole + fraction) * BigInt(factor) + divisor - 1n) / divisor
 }
 
 /** Null unless the value is a number with a unit that `withoutUnit` does not know for this duration or size. */
@@ -31,9 +40,4 @@ export function unitProblem(name: string, value: string): string | null {
   if (durationKey.test(name)) return `${name} takes milliseconds, or one of the units ms, s, m, h, d and w, as in 7d.`
   // Some rates are doubles, for which Java accepts `1e9` and `100d`.
   return name.endsWith('.bytes') ? `${name} takes bytes, or a unit from kB to PB or from KiB to PiB, as in 10GiB.` : null
-}
-
-function factorOf(name: string, unit: string): number | undefined {
-  if (durationKey.test(name)) return durationUnits.get(unit)
-  return sizeKey.test(name) ? sizeUnits.get(unit.toLowerCase()) : undefined
 }

@@ -1,6 +1,7 @@
 // The public API of `odradek/testing`. The declarations of this file are published alone, so its types must not refer to other files.
 /// <reference types="node" preserve="true" />
 import type { Buffer } from 'node:buffer'
+import { OdradekError as ErrorClass } from '../base/odradek-error.ts'
 import { openCluster } from './facade/cluster.ts'
 
 /**
@@ -17,6 +18,9 @@ export function startCluster(options?: ClusterOptions): Promise<Cluster>
 export function startCluster(options?: ClusterOptions): Promise<Cluster> {
   return openCluster(options, import.meta.url)
 }
+
+/** Milliseconds, or text with a unit, such as `'30s'` or `'7d'`. */
+export type Duration = number | `${number}${'ms' | 's' | 'm' | 'h' | 'd' | 'w'}`
 
 /** Kafka configuration by key, such as `{ 'min.insync.replicas': 2 }`. */
 export type Config = Readonly<Record<string, string | number | boolean>>
@@ -50,8 +54,10 @@ export interface TopicOptions {
   readonly partitions?: number | undefined
   /** Default: `default.replication.factor`. */
   readonly replicationFactor?: number | undefined
-  /** Topic configuration. */
+  /** Topic configuration, such as `{ 'retention.ms': '7d' }`. */
   readonly config?: Config | undefined
+  /** Leaves an existing topic unchanged, instead of rejecting with `TOPIC_ALREADY_EXISTS`. */
+  readonly ifNotExists?: boolean | undefined
 }
 
 export interface RecordsOptions {
@@ -66,7 +72,7 @@ export interface RecordsOptions {
 
 export interface WaitOptions {
   /** The time until the call rejects with `TIMEOUT`. Neither fake timers nor `advanceClock` affect it. Default: 30,000. */
-  readonly timeoutMs?: number | undefined
+  readonly timeoutMs?: Duration | undefined
 }
 
 /** A running cluster. Its methods fail with a {@link ClusterError}. */
@@ -126,12 +132,12 @@ export interface Cluster {
    */
   failNext(api: KafkaApiName, options: RequestFilter & { readonly error: KafkaErrorName }): Promise<Injection>
   /** Executes the next matching request `ms` later. Later requests on its connection wait behind it. */
-  delayNext(api: KafkaApiName, options: RequestFilter & { readonly ms: number }): Promise<Injection>
+  delayNext(api: KafkaApiName, options: RequestFilter & { readonly ms: Duration }): Promise<Injection>
   /** Executes the next matching request, waits for its result, and then closes the connection instead of responding. */
   dropNextResponse(api: KafkaApiName, options?: RequestFilter): Promise<Injection>
 
   /** Moves the clock of all nodes forward, for retention, expiry and transaction timeouts. The clocks of clients do not move. */
-  advanceClock(ms: number): Promise<void>
+  advanceClock(ms: Duration): Promise<void>
   /** Undoes all faults and cancels all injections. Resolves when every partition has a leader and a full ISR. */
   heal(options?: WaitOptions): Promise<void>
   /**
@@ -197,7 +203,7 @@ export interface Broker {
   /** Undoes `isolate()`. */
   reconnect(): Promise<void>
   /** Delays everything that the broker sends to clients and other brokers. 0 removes the latency. */
-  setLatency(ms: number): Promise<void>
+  setLatency(ms: Duration): Promise<void>
 }
 
 /**
@@ -340,7 +346,14 @@ export type ClusterErrorCode =
   | 'CLUSTER_FAILED'
 
 /** Compare `code`, which is stable. Messages may change. */
-export interface ClusterError extends Error {
+export interface OdradekError extends Error {
+  readonly code: string
+}
+
+/** `instanceof` matches the errors of `odradek` and of `odradek/testing`, whether imported or required. */
+export const OdradekError: new (code: string, message: string) => OdradekError = ErrorClass
+
+export interface ClusterError extends OdradekError {
   readonly name: 'ClusterError'
   readonly code: ClusterErrorCode
   readonly cause?: unknown

@@ -1,4 +1,5 @@
 // The messages between the facade and the cluster's worker thread. They arrive in order, so an event precedes the result that follows it.
+import type { TopicRequest } from '../admin/arguments/checks.ts'
 import type { Millis, NodeId, Offset, TopicPartition } from '../base/units.ts'
 import type {
   ClusterErrorCode,
@@ -10,7 +11,6 @@ import type {
   RecordPosition,
   RequestFilter,
   TopicDescription,
-  TopicOptions,
   TopicRecord,
 } from './index.ts'
 
@@ -20,12 +20,8 @@ export interface StartOptions extends Omit<ClusterOptions, 'topics' | 'console'>
   readonly brokers: number
   readonly consolePort: number | undefined
   readonly listenerPort?: number
-  readonly topics: readonly NamedTopic[]
+  readonly topics: readonly TopicRequest[]
   readonly timeoutMs: Millis
-}
-
-export interface NamedTopic extends TopicOptions {
-  readonly name: string
 }
 
 /** A call of failNext, delayNext or dropNextResponse. The names of the API and the error are unchecked. */
@@ -74,7 +70,7 @@ export interface Operations {
   waitUntilFired(id: number, times: number | undefined, timeoutMs: Millis): Promise<void>
   cancelInjection(id: number): void
   heal(timeoutMs: Millis): Promise<void>
-  createTopic(topic: NamedTopic, timeoutMs: Millis): Promise<void>
+  createTopic(topic: TopicRequest, timeoutMs: Millis): Promise<void>
   createUser(username: string, password: string | undefined, timeoutMs: Millis): Promise<Login>
   describeTopic(name: string): TopicDescription
   produce(topic: string, records: readonly EncodedRecord[], timeoutMs: Millis): Promise<RecordPosition[]>

@@ -57,13 +57,13 @@ test('resets the offsets of a group, reports its lag and deletes it', async () =
 
 test('refuses invalid arguments', async () => {
   const refuses = (call, message) => assert.rejects(call, { code: 'INVALID_ARGUMENT', message })
-  await refuses(admin.resetOffsets('billing', { to: 'end', dryrun: true }), /options\.dryrun: unknown option/)
+  await refuses(admin.resetOffsets('billing', { to: 'end', dryrun: true }), /Unknown option "dryrun" .* Did you mean "dryRun"/)
   await refuses(admin.resetOffsets('billing', { to: 'end', topics: [] }), /options\.topics/)
   await refuses(admin.resetOffsets('billing', { to: new Date(NaN) }), /options\.to/)
-  await refuses(admin.createTopic('audit', { partitions: 1.5 }), /options\.partitions/)
+  await refuses(admin.createTopic('audit', { partitions: 1.5 }), /partitions of topic "audit"/)
   await refuses(admin.deleteTopic(), /name/)
-  await refuses(admin.alterTopicConfig('orders', new Map([['retention.ms', 1]])), /changes: must be an object/)
-  await refuses(connect({ config: Promise.resolve(config) }), /options\.config: must be an object/)
+  await refuses(admin.alterTopicConfig('orders', new Map([['retention.ms', 1]])), /changes must be an object/)
+  await refuses(connect({ config: Promise.resolve(config) }), /options\.config must be an object/)
   await refuses(connect({ bootstrapServers: [] }), /host:port/)
   await refuses(connect({ config: { 'ssl.ca.pem': cluster.admin.ca } }), /needs security\.protocol/)
   await refuses(connect({ configFile: join(temporaryDirectory('admin'), 'missing') }), /missing/)

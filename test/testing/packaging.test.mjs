@@ -59,12 +59,13 @@ test('the declarations compile alone, for import and require, with and without t
   const { directory } = project(t, ['dist/testing/index.d.ts', 'dist/app/testing.d.cts'])
   mkdirSync(join(directory, 'node_modules', '@types'))
   symlinkSync(join(root, 'node_modules', '@types', 'node'), join(directory, 'node_modules', '@types', 'node'), 'junction')
-  const source = (declaration) => `import { type ClusterError, startCluster } from 'odradek/testing'
+  const source = (declaration) => `import { type ClusterError, OdradekError, startCluster } from 'odradek/testing'
     export async function use(error: ClusterError): Promise<unknown[]> {
       ${declaration} cluster = await startCluster({ brokers: 3, topics: { orders: { partitions: 3 } } })
       const servers: string[] = cluster.bootstrapServers
       const leader: number | null = (await cluster.events.next('leader-changed')).to
       for await (const event of cluster.events) if (event.type === 'broker-fenced') await cluster.broker(event.broker).restart()
+      await cluster.advanceClock('7d').catch((it: unknown) => it instanceof OdradekError && it.code)
       // @ts-expect-error: the option does not exist
       await startCluster({ broker: 3 })
       return [servers, leader, error.code === 'TIMEOUT', (await cluster.records('orders'))[0]?.value?.toString('hex')]

@@ -6,7 +6,7 @@ import { check, onlyResult } from '../../network/client/admin-error.ts'
 import { briefWait } from '../brief-wait.ts'
 import { latestTimestamp, listOffsets } from '../../network/client/offsets.ts'
 import { firstTimestamps } from '../records/read-records.ts'
-import { type GroupDescription, groupErrorCodes } from './describe-group.ts'
+import { describeGroup, type GroupDescription, groupErrorCodes } from './describe-group.ts'
 import { shareOffsets } from './share-offsets.ts'
 
 /** For a share group, the start offset. */
@@ -88,4 +88,11 @@ export async function groupLag(client: AdminClient, group: GroupDescription, { s
     const timestamp = row.lag === 0 || timestamps.get(name) === null ? now : Number(timestamps.get(name) ?? -1)
     return { ...row, lagSeconds: timestamp < 0 ? null : Math.round(Math.max(0, now - timestamp)) / 1000 }
   })
+}
+
+/** The group's `lag` is the sum over the partitions whose lag is known. */
+export async function describeGroupWithLag(client: AdminClient, groupId: string) {
+  const group = await describeGroup(client, groupId)
+  const partitions = await groupLag(client, group)
+  return { ...group, lag: partitions.reduce((sum, it) => sum + (it.lag ?? 0), 0), partitions }
 }

@@ -3,7 +3,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander'
 import { defaultPort, parseAddresses } from '../../base/address.ts'
 import type { Millis } from '../../base/units.ts'
 import type { Endpoint } from '../../network/client/connections.ts'
-import { integerParser, parseDuration } from '../option-parsers.ts'
+import { parseDuration, parseNodeId } from '../option-parsers.ts'
 import type { Context } from './context.ts'
 
 export interface ClusterFlags {
@@ -20,8 +20,6 @@ export type Run = (command: Command, work: (context: Context) => Promise<number 
 
 export const defaultBootstrap: readonly Endpoint[] = [{ host: '127.0.0.1', port: defaultPort }]
 const timeoutMsDefault: Millis = 15_000
-
-export const parseNodeId = integerParser(0, 0x7fff_ffff)
 
 export function parseEndpoints(text: string): Endpoint[] {
   const endpoints = parseAddresses(text)

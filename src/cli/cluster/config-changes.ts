@@ -1,5 +1,6 @@
 // Configuration changes as the `topic` and `config` commands take and report them.
-import { unitProblem, withoutUnit } from '../../config/value-units.ts'
+import { settingOf } from '../../admin/arguments/values.ts'
+import { unitProblem } from '../../config/value-units.ts'
 import { type ConfigChange, type ResourceChanges, resourceLabel } from '../../network/client/configs.ts'
 import { type Context, usageError } from './context.ts'
 
@@ -10,9 +11,8 @@ export function settingsOf(context: Context, texts: readonly string[]): Required
     if (name === undefined) throw usageError(`'${text}' has no value. Write name=value.`)
     const value = written.trim().replace(/^\[([^[\]]*)\]$/, '$1')
     const problem = unitProblem(name, value)
-    // Only the broker refuses a value: a plugin's property may have units of its own.
     if (problem !== null) context.note(problem)
-    return { name, operation: 'set', value: withoutUnit(name, value) }
+    return settingOf(name, value)
   })
 }
 

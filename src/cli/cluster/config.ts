@@ -1,19 +1,18 @@
 import { type Command, Option } from 'commander'
-import { integerParser } from '../option-parsers.ts'
+import { parseNodeId } from '../option-parsers.ts'
 import { clusterCommand, dryRunOption, type Run } from './command.ts'
 import type { ChangeFlags, DescribeFlags } from './config-actions.ts'
 import type { CheckFlags } from './config-check-action.ts'
 
 const actions = () => import('./config-actions.ts')
-const nodeId = integerParser(0, 2 ** 31 - 1)
 
 function resourceCommand(config: Command, name: string, description: string): Command {
   const options = [
     new Option('--topic <topic>', 'a topic'),
-    new Option('--broker <id>', 'one broker').argParser(nodeId),
+    new Option('--broker <id>', 'one broker').argParser(parseNodeId),
     new Option('--cluster', 'the defaults of all brokers'),
     new Option('--group <group>', 'a consumer group'),
-    new Option('--broker-logger <id>', "a broker's log levels").argParser(nodeId),
+    new Option('--broker-logger <id>', "a broker's log levels").argParser(parseNodeId),
   ]
   const command = clusterCommand(config, name, description)
   for (const option of options) command.addOption(option.helpGroup('Resource (exactly one):'))

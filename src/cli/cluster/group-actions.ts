@@ -1,7 +1,7 @@
 import { AdminError } from '../../network/client/admin-error.ts'
 import { deleteGroup } from '../../admin/groups/delete-group.ts'
-import { describeGroup, type GroupMember } from '../../admin/groups/describe-group.ts'
-import { groupLag, type PartitionLag } from '../../admin/groups/group-lag.ts'
+import type { GroupMember } from '../../admin/groups/describe-group.ts'
+import { describeGroupWithLag, type PartitionLag } from '../../admin/groups/group-lag.ts'
 import { listGroups } from '../../admin/groups/list-groups.ts'
 import { applyReset, planReset, type ResetTarget, type TopicSelection } from '../../admin/groups/reset-offsets.ts'
 import type { Position } from '../../network/client/records/positions.ts'
@@ -38,9 +38,8 @@ export async function list(context: Context, flags: ListFlags): Promise<void> {
 }
 
 export async function describe(context: Context, groupId: string): Promise<void> {
-  const group = await describeGroup(context.client, groupId)
-  const partitions = await groupLag(context.client, group)
-  const lag = partitions.reduce((sum, it) => sum + (it.lag ?? 0), 0)
+  const group = await describeGroupWithLag(context.client, groupId)
+  const { lag, partitions } = group
   const clientIds = new Map(group.members.map((it) => [it.memberId, it.clientId]))
   const section = (lines: readonly string[]): string[] => (lines.length > 1 ? ['', ...lines] : [])
   const isShare = group.type === 'share'
@@ -49,7 +48,7 @@ export async function describe(context: Context, groupId: string): Promise<void>
       ? group.members.filter((it) => it.assignment.some((own) => own.topic === topic && own.partitions.includes(partition))).length
       : (clientIds.get(memberId ?? '') ?? null)
   const unknownCount = partitions.filter((it) => it.lag === null).length
-  context.print({ ...group, lag, partitions }, () => [
+  context.print(group, () => [
     ...table(
       [],
       [

@@ -1,8 +1,7 @@
 import { type Command, Option } from 'commander'
-import { integerParser, listOption } from '../option-parsers.ts'
+import { integerParser, listOption, parsePosition } from '../option-parsers.ts'
 import { clusterCommand, type Run, yesOption } from './command.ts'
 import type { ListFlags, ResetFlags } from './group-actions.ts'
-import { positionParser } from './positions.ts'
 
 const actions = () => import('./group-actions.ts')
 
@@ -20,7 +19,7 @@ export function addGroupCommands(program: Command, run: Run): void {
 
   clusterCommand(group, 'reset', 'move the committed offsets of a group that has no members')
     .argument('<group>', 'id of the group')
-    .option('--to <position>', 'start, end, an offset, -N for N offsets before the end, or a time', positionParser)
+    .option('--to <position>', 'start, end, an offset, -N for N offsets before the end, or a time', parsePosition)
     .addOption(
       new Option('--shift-by <n>', 'add this number, which may be negative, to each offset')
         .argParser(integerParser(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER))

@@ -1,9 +1,8 @@
 import { type Command, Option } from 'commander'
 import { addressOf } from '../../base/address.ts'
-import { listOption, parseDuration } from '../option-parsers.ts'
+import { listOption, parseDuration, parseRate } from '../option-parsers.ts'
 import { clusterCommand, dryRunOption, parseEndpoints, type Run, yesOption } from './command.ts'
 import type { MirrorFlags } from './mirror-actions.ts'
-import { parseRate } from './rebalance.ts'
 
 const actions = () => import('./mirror-actions.ts')
 

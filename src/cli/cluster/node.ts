@@ -1,10 +1,10 @@
 import type { Command } from 'commander'
 import type { NodeId } from '../../base/units.ts'
-import { parseDuration } from '../option-parsers.ts'
+import { parseDuration, parseNodeId } from '../option-parsers.ts'
 import { clusterCommand, type Run, yesOption } from './command.ts'
 import { waitOption } from './health.ts'
 import type { DrainFlags } from './node-actions.ts'
-import { moveOptions, parseNodeId, rackOption } from './rebalance.ts'
+import { moveOptions, rackOption } from './rebalance.ts'
 import type { WaitFlags } from './wait.ts'
 
 const actions = () => import('./node-actions.ts')

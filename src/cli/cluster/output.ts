@@ -1,5 +1,7 @@
 import { printable } from '../../config/look-alikes.ts'
 
+export { counted } from '../../admin/counted.ts'
+
 /** Shows control and invisible characters as `\uXXXX`. Every string from the cluster passes it before it reaches a terminal. */
 export const escapeText: (text: string) => string = printable
 
@@ -33,9 +35,4 @@ export function formatBytes(bytes: number): string {
   const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB']
   const power = Math.min(units.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10))
   return `${(bytes / 1024 ** power).toFixed(power === 0 ? 0 : 1)} ${units[power]}`
-}
-
-/** `1 partition`, `2 partitions`. */
-export function counted(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? '' : 's'}`
 }

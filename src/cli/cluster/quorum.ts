@@ -1,5 +1,6 @@
 import { type Command, Option } from 'commander'
-import { clusterCommand, dryRunOption, excludeBrokerOption, parseEndpoints, parseNodeId, type Run, yesOption } from './command.ts'
+import { parseNodeId } from '../option-parsers.ts'
+import { clusterCommand, dryRunOption, excludeBrokerOption, parseEndpoints, type Run, yesOption } from './command.ts'
 import type { AddFlags, RemoveFlags } from './quorum-actions.ts'
 import type { RecoverFlags } from './quorum-recover.ts'
 

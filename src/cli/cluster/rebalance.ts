@@ -1,19 +1,9 @@
-import { type Command, InvalidArgumentError, Option } from 'commander'
-import { integerParser, listOption } from '../option-parsers.ts'
+import { type Command, Option } from 'commander'
+import { listOption, parseNodeId, parseRate } from '../option-parsers.ts'
 import { clusterCommand, type Run, yesOption } from './command.ts'
 import type { ApplyFlags, PlanFlags } from './rebalance-actions.ts'
 
 const actions = () => import('./rebalance-actions.ts')
-
-export const parseNodeId = integerParser(0, 2 ** 31 - 1)
-
-/** Bytes per second. `MB` is 1000² bytes and `MiB` is 1024². */
-export function parseRate(text: string): number {
-  const [, amount, prefix = '', binary] = /^(\d+(?:\.\d+)?)(?:([kmg])(i)?)?b?(?:\/s)?$/.exec(text.toLowerCase()) ?? []
-  const rate = Math.round(Number(amount) * (binary === undefined ? 1000 : 1024) ** ['', 'k', 'm', 'g'].indexOf(prefix))
-  if (!Number.isSafeInteger(rate) || rate < 1) throw new InvalidArgumentError('Expected bytes per second, such as 500KB, 10MB or 1GiB.')
-  return rate
-}
 
 export function moveOptions(): Option[] {
   return [

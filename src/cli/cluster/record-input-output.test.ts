@@ -2,7 +2,6 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { LineSplitter } from './lines.ts'
-import { parsePosition } from './positions.ts'
 import { RecordReader } from './record-reader.ts'
 import { recordText } from './record-text.ts'
 
@@ -29,29 +28,6 @@ test('the text of any bytes has no control that a terminal acts on', () => {
   })
   fc.assert(property, { seed: 1, numRuns: 300 })
   assert.deepEqual(recordText(Buffer.from('{"a":"\\n\u00a0"}')), { text: '{"a":"\\n\u00a0"}', isEscaped: false })
-})
-
-test('a time is UTC unless it has a zone, and an impossible one is refused', () => {
-  const times = { '1970-01-02': 86_400_000, '1970-01-01 02:00+01:00': 3_600_000, '1970-01-01T00:00:01.5': 1_500, '@7': 7, '2s': 8_000 }
-  for (const [text, timestamp] of Object.entries(times)) assert.deepEqual(parsePosition(text, 10_000), { type: 'time', timestamp })
-  for (const text of ['', '1.5', '2026-02-30', '2026-13-01', '2026-01-01T25:00', '1969-12-31', 'May 5'])
-    assert.equal(parsePosition(text, 0), null, text)
-})
-
-test('a time may have the form that date, Python or PowerShell prints, and a doubtful epoch needs its unit', () => {
-  const timestamp = 1_769_860_800_000
-  for (const text of [
-    '@1769860800s',
-    '@1769860800000',
-    '2026-01-31T13:00:00+0100',
-    '2026-01-31T12:00:00.0000000Z',
-    '2026-01-31 12:00:00,000 UTC',
-  ])
-    assert.deepEqual(parsePosition(text, 0), { type: 'time', timestamp }, text)
-  assert.throws(() => parsePosition('@1769860800', 0), /Write @1769860800s/)
-  assert.throws(() => parsePosition('@1769860800000000', 0), /microseconds/)
-  const isAmbiguous = (text: string) => 'ambiguity' in (parsePosition(text, timestamp) ?? {})
-  assert.deepEqual(['1769860800', '1769860800000', '20260131', '10000000', '9999999999'].map(isAmbiguous), [true, true, true, false, false])
 })
 
 /** The values, warnings and error of an input, in order. */

@@ -1,4 +1,5 @@
 import { isUtf8 } from 'node:buffer'
+import { likelyEpochUnit } from '../../admin/arguments/positions.ts'
 import type { FieldName } from '../../admin/records/decoded-record.ts'
 import { parseJsonRecord } from '../../admin/records/record-json.ts'
 import { InvalidRecordError, type RawHeader, type RecordToProduce } from '../../network/client/records/topic-record.ts'
@@ -6,7 +7,6 @@ import { withoutByteOrderMark } from '../../node/text-encoding.ts'
 import { usageError } from './context.ts'
 import { JsonSplitter } from './json-splitter.ts'
 import { LineSplitter } from './lines.ts'
-import { likelyEpochUnit } from './positions.ts'
 
 export interface InputFlags {
   readonly input: 'text' | 'json'

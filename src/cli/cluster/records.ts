@@ -1,8 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import { integerParser, listOption, parseDuration, parsePartition, parsePartitions } from '../option-parsers.ts'
+import { integerParser, listOption, parseDuration, parsePartition, parsePartitions, parsePosition } from '../option-parsers.ts'
 import { clusterCommand, type Run } from './command.ts'
 import type { ConsumeFlags } from './consume-action.ts'
-import { positionParser } from './positions.ts'
 import type { ProduceFlags } from './produce-action.ts'
 
 function parseSeparator(text: string): string {
@@ -55,7 +54,7 @@ export function addRecordCommands(program: Command, run: Run): void {
     .option(
       '--from <position>',
       'start, end, an offset, -N for the last N offsets, or a time (default: end; start with --to-end)',
-      positionParser,
+      parsePosition,
     )
     .addOption(new Option('--from-beginning', 'same as --from start').conflicts('from'))
     .option('-n, --max-records <n>', 'exit after this many records', integerParser(1, Number.MAX_SAFE_INTEGER))

@@ -1,4 +1,5 @@
 import type { Command } from 'commander'
+import { ranges } from '../../admin/arguments/values.ts'
 import { integerParser, listOption } from '../option-parsers.ts'
 import { clusterCommand, dryRunOption, type Run, yesOption } from './command.ts'
 import type { BucketRestoreFlags } from './restore-action.ts'
@@ -13,7 +14,7 @@ export function addRestoreCommand(program: Command, run: Run): void {
     .option(
       '-r, --replication-factor <n>',
       'replicas of each partition (default: as before, at most one per broker)',
-      integerParser(1, 2 ** 15 - 1),
+      integerParser(...ranges.replicationFactor),
     )
     .addOption(listOption('-c, --config <name=value>', 'override a topic property (repeatable)'))
     .option(

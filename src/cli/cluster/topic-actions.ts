@@ -1,8 +1,8 @@
+import { changeConfigs } from '../../admin/propagation.ts'
 import { hasCode } from '../../network/client/admin-error.ts'
-import { alterConfigs } from '../../network/client/configs.ts'
 import { createPartitions, createTopic, deleteTopic } from '../../admin/topic-changes.ts'
 import { describeTopicDetails, type RemoteTier, summarizeTopic, topicSizes } from '../../admin/topic-details.ts'
-import { describeTopics, type TopicDescription } from '../../admin/topics.ts'
+import { describeTopic, describeTopics, type TopicDescription } from '../../admin/topics.ts'
 import { type DeletedTopic, listDeletedTopics, purgeDeletedTopic } from '../../admin/restore/deleted-topics.ts'
 import { changeLines, deletionsOf, settingsOf } from './config-changes.ts'
 import { CommandError, type Context, usageError } from './context.ts'
@@ -129,7 +129,7 @@ export async function alter(context: Context, name: string, flags: AlterFlags): 
     throw new CommandError(`Cannot alter topic ${name}: it has ${before.partitions} partitions, and partitions cannot be removed.`)
   const resource = { type: 'topic', name, changes } as const
   const apply = async (validateOnly: boolean): Promise<void> => {
-    if (changes.length > 0) await alterConfigs(client, [resource], { validateOnly })
+    if (changes.length > 0) await changeConfigs(client, resource, { validateOnly })
     if (partitions > before.partitions) await createPartitions(client, name, partitions, { validateOnly })
   }
   // Validating first keeps a bad value from leaving the topic half changed. New partitions get the replication factor of the others.
@@ -185,7 +185,7 @@ async function existingTopics(context: Context, names: readonly string[], { ifEx
   const topics: TopicDescription[] = []
   for (const name of new Set(names)) {
     try {
-      topics.push(...(await describeTopics(context.client, [name])))
+      topics.push(await describeTopic(context.client, name))
     } catch (error) {
       if (!hasCode(error, 'UNKNOWN_TOPIC_OR_PARTITION')) throw error
       if (!ifExists) throw new CommandError(`Topic ${name} does not exist (UNKNOWN_TOPIC_OR_PARTITION).`)

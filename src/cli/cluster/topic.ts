@@ -1,15 +1,14 @@
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import { integerParser, listOption, parsePartitions } from '../option-parsers.ts'
+import { ranges } from '../../admin/arguments/values.ts'
+import { integerParser, listOption, parsePartitions, parsePosition, parseRate } from '../option-parsers.ts'
 import { clusterCommand, dryRunOption, type Run, yesOption } from './command.ts'
-import { positionParser } from './positions.ts'
-import { parseRate } from './rebalance.ts'
 import type { AlterFlags, CreateFlags, DeleteFlags, ListFlags } from './topic-actions.ts'
 import type { DeleteRecordsFlags } from './topic-delete-records.ts'
 import type { RestoreFlags } from './topic-restore.ts'
 
 const actions = () => import('./topic-actions.ts')
-const partitionCount = integerParser(1, 2 ** 31 - 1)
-const replicaCount = integerParser(1, 2 ** 15 - 1)
+const partitionCount = integerParser(...ranges.partitionCount)
+const replicaCount = integerParser(...ranges.replicationFactor)
 
 function parseAssignment(text: string): number[][] {
   if (!/^\d{1,9}(?: *[:,] *\d{1,9})*$/.test(text))
@@ -67,7 +66,7 @@ export function addTopicCommands(program: Command, run: Run): void {
 
   clusterCommand(topic, 'delete-records', "delete a topic's records before an offset or a time; asks first")
     .argument('<topic>', 'name of the topic')
-    .requiredOption('--before <position>', 'an offset, a time, an age such as 7d, -N to keep the last N offsets, or end', positionParser)
+    .requiredOption('--before <position>', 'an offset, a time, an age such as 7d, -N to keep the last N offsets, or end', parsePosition)
     .option('-p, --partition <n,…>', 'partitions to delete from (repeatable; default: all)', parsePartitions)
     .addOption(dryRunOption())
     .addOption(yesOption())

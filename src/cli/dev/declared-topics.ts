@@ -1,6 +1,6 @@
 // `odradek dev --topic`. It is imported lazily.
 import { createPartitions, createTopic } from '../../admin/topic-changes.ts'
-import { describeTopics } from '../../admin/topics.ts'
+import { describeTopic } from '../../admin/topics.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { hasCode } from '../../network/client/admin-error.ts'
 import type { DeclaredTopic } from '../option-parsers.ts'
@@ -25,7 +25,7 @@ export async function declareTopics(layout: Layout, topics: readonly DeclaredTop
 
 async function maybeAddPartitions(client: AdminClient, { name, partitions }: DeclaredTopic, printer: EventPrinter): Promise<void> {
   if (partitions === undefined) return
-  const count = (await describeTopics(client, [name])).flatMap((it) => it.partitions).length
+  const count = (await describeTopic(client, name)).partitions.length
   if (count < partitions) {
     await createPartitions(client, name, partitions)
     printer.note(`topic ${name} grew from ${count} to ${partitions} partitions, so keys may map to other partitions`, 'yellow')

@@ -1,3 +1,4 @@
+import { OdradekError } from '../../base/odradek-error.ts'
 import { ErrorCode, errorName, type ErrorName, isRetriable } from '../../protocol/errors.ts'
 
 /** Kafka's error name if a broker returned the error; otherwise a cause on the client's side. */
@@ -13,13 +14,8 @@ export type AdminErrorCode =
   | 'CANCELLED'
 
 /** An expected failure of an operation. The message is complete, and may contain unescaped text from the cluster. */
-export class AdminError extends Error {
+export class AdminError extends OdradekError<AdminErrorCode> {
   override readonly name = 'AdminError'
-  readonly code: AdminErrorCode
-  constructor(code: AdminErrorCode, message: string) {
-    super(message)
-    this.code = code
-  }
 }
 
 export function hasCode(error: unknown, ...codes: readonly AdminErrorCode[]): error is AdminError {

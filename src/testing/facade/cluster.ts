@@ -1,21 +1,11 @@
+import { optional, timeoutMsDefault } from '../../admin/arguments/checks.ts'
+import { int32Max, ranges } from '../../admin/arguments/values.ts'
 import { asyncDispose } from '../../base/async-dispose.ts'
 import type { TopicPartition } from '../../base/units.ts'
 import { ClusterError } from '../cluster-error.ts'
 import type { Broker, Cluster, ClusterEvents, SecureCluster } from '../index.ts'
 import type { Login, Started } from '../messages.ts'
-import {
-  checkInteger,
-  checkMillis,
-  checkOptions,
-  checkPartitionIndex,
-  checkString,
-  checkTimeout,
-  int32Max,
-  invalid,
-  optional,
-  timeoutMsDefault,
-  timeoutOf,
-} from './checks.ts'
+import { check, timeoutOf } from './checks.ts'
 import { clientSettings } from './client-settings.ts'
 import { ClusterWorker } from './cluster-worker.ts'
 import { EventHistory } from './event-history.ts'
@@ -45,7 +35,7 @@ export async function openCluster(options: unknown, entryUrl: string): Promise<C
 function createCluster(worker: ClusterWorker, started: Started, events: ClusterEvents): Cluster {
   const brokers = started.brokers.map(({ id, address }) => createBroker(worker, id, address))
   const broker = (id: unknown): Broker => {
-    if (typeof id !== 'number') throw invalid('The broker id', 'a number', id)
+    if (typeof id !== 'number') throw check.invalid('The broker id', 'a number', id)
     const found = brokers.find((it) => it.id === id)
     if (found !== undefined) return found
     throw new ClusterError('UNKNOWN_BROKER', `There is no broker ${id}. The broker ids are ${brokers.map((it) => it.id).join(', ')}.`)
@@ -59,33 +49,33 @@ function createCluster(worker: ClusterWorker, started: Started, events: ClusterE
     events,
     broker,
     createTopic: async (name, options) => worker.call('createTopic', checkTopic(name, options, brokers.length), timeoutMsDefault),
-    describeTopic: async (name) => worker.call('describeTopic', checkString('topic', name)),
+    describeTopic: async (name) => worker.call('describeTopic', check.string('topic', name)),
     leaderOf: async (topic, partition) => worker.call('waitForLeader', checkPartition(topic, partition), undefined, timeoutMsDefault),
     ...recordMethods(worker),
     waitForAssignment: async (group, options) => {
-      const { members, timeoutMs } = checkOptions('the options of waitForAssignment', options, ['members', 'timeoutMs'])
-      const count = optional(members, (it) => checkInteger('members', it, 1, int32Max))
-      return worker.call('waitForAssignment', checkString('group', group), count, checkTimeout(timeoutMs))
+      const { members, timeoutMs } = check.options('the options of waitForAssignment', options, ['members', 'timeoutMs'])
+      const count = optional(members, (it) => check.integer('members', it, 1, int32Max))
+      return worker.call('waitForAssignment', check.string('group', group), count, check.timeout(timeoutMs))
     },
     waitForLeader: async (topic, partition, options) => {
-      const { not, timeoutMs } = checkOptions('the options of waitForLeader', options, ['not', 'timeoutMs'])
-      return worker.call('waitForLeader', checkPartition(topic, partition), optional(not, broker)?.id, checkTimeout(timeoutMs))
+      const { not, timeoutMs } = check.options('the options of waitForLeader', options, ['not', 'timeoutMs'])
+      return worker.call('waitForLeader', checkPartition(topic, partition), optional(not, broker)?.id, check.timeout(timeoutMs))
     },
     waitForIsr: async (topic, partition, size, options) => {
       const at = checkPartition(topic, partition)
-      return worker.call('waitForIsr', at, checkInteger('size', size, 0, brokers.length), timeoutOf('waitForIsr', options))
+      return worker.call('waitForIsr', at, check.integer('size', size, 0, brokers.length), timeoutOf('waitForIsr', options))
     },
     waitForCommittedOffset: async (group, topic, partition, offset, options) =>
       worker.call(
         'waitForCommittedOffset',
-        checkString('group', group),
+        check.string('group', group),
         checkPartition(topic, partition),
-        checkInteger('offset', offset, 0, Number.MAX_SAFE_INTEGER),
+        check.integer('offset', offset, 0, Number.MAX_SAFE_INTEGER),
         timeoutOf('waitForCommittedOffset', options),
       ),
     ...injectionMethods(worker, broker),
     ...(started.admin === null ? {} : secureMembers(worker, started.admin)),
-    advanceClock: async (ms) => worker.call('advanceClock', checkMillis('ms', ms, advanceMsMax)),
+    advanceClock: async (ms) => worker.call('advanceClock', check.duration('ms', ms, 0, advanceMsMax)),
     heal: async (options) => worker.call('heal', timeoutOf('heal', options)),
     stop,
     [asyncDispose]: stop,
@@ -96,8 +86,8 @@ function secureMembers(worker: ClusterWorker, admin: Login): Omit<SecureCluster,
   return {
     admin: clientSettings(admin),
     createUser: async (username, password) => {
-      const checked = optional(password, (it) => checkString('password', it))
-      return clientSettings(await worker.call('createUser', checkString('username', username), checked, timeoutMsDefault))
+      const checked = optional(password, (it) => check.string('password', it))
+      return clientSettings(await worker.call('createUser', check.string('username', username), checked, timeoutMsDefault))
     },
   }
 }
@@ -113,10 +103,10 @@ function createBroker(worker: ClusterWorker, id: number, address: string): Broke
     resume: () => worker.call('fault', id, 'resume'),
     isolate: () => worker.call('fault', id, 'isolate'),
     reconnect: () => worker.call('fault', id, 'reconnect'),
-    setLatency: async (ms) => worker.call('setLatency', id, checkMillis('ms', ms)),
+    setLatency: async (ms) => worker.call('setLatency', id, check.duration('ms', ms)),
   }
 }
 
 function checkPartition(topic: unknown, partition: unknown): TopicPartition {
-  return { topic: checkString('topic', topic), partition: checkPartitionIndex(partition) }
+  return { topic: check.string('topic', topic), partition: check.integer('partition', partition, ...ranges.partition) }
 }

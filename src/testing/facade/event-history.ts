@@ -1,6 +1,6 @@
 import type { ClusterEvent, ClusterEvents, ClusterEventType } from '../index.ts'
 import type { ErrorData } from '../messages.ts'
-import { checkOneOf, checkOptions, checkTimeout } from './checks.ts'
+import { check } from './checks.ts'
 import type { ClusterWorker, WorkerListener } from './cluster-worker.ts'
 import { captureCallSite } from './realm.ts'
 
@@ -71,13 +71,13 @@ export class EventHistory implements WorkerListener {
   }
 
   private ofType<Type extends ClusterEventType>(type: Type): ClusterEvent<Type>[] {
-    checkOneOf('The event type', type, eventTypes)
+    check.oneOf('The event type', type, eventTypes)
     return this.latest().flatMap((event): ClusterEvent<Type>[] => (hasType(event, type) ? [event] : []))
   }
 
   private async next<Type extends ClusterEventType>(worker: Caller, type: Type, options: unknown): Promise<ClusterEvent<Type>> {
-    checkOneOf('The event type', type, eventTypes)
-    const timeoutMs = checkTimeout(checkOptions('the options of events.next', options, ['timeoutMs']).timeoutMs)
+    check.oneOf('The event type', type, eventTypes)
+    const timeoutMs = check.timeout(check.options('the options of events.next', options, ['timeoutMs']).timeoutMs)
     const start = this.end
     await worker.call('waitForEvent', type, this.received, timeoutMs)
     for (let at = start.following; at !== null; at = at.position.following) if (hasType(at.event, type)) return at.event

@@ -1,7 +1,8 @@
-import { ClusterError } from '../cluster-error.ts'
+import { optional } from '../../admin/arguments/checks.ts'
+import { int32Max, ranges } from '../../admin/arguments/values.ts'
 import type { Broker, Cluster, Injection } from '../index.ts'
 import type { InjectionRequest } from '../messages.ts'
-import { checkInteger, checkMillis, checkOptions, checkString, checkTimeout, int32Max, invalid, optional } from './checks.ts'
+import { check } from './checks.ts'
 import type { ClusterWorker } from './cluster-worker.ts'
 
 const filterKeys = ['times', 'topic', 'partition', 'broker', 'clientId'] as const
@@ -13,32 +14,31 @@ export function injectionMethods(
   broker: (id: unknown) => Broker,
 ): Pick<Cluster, 'failNext' | 'delayNext' | 'dropNextResponse'> {
   const arm = async (api: unknown, action: InjectionRequest['action'], filter: Filter): Promise<Injection> => {
-    if (filter.partition !== undefined && filter.topic === undefined)
-      throw new ClusterError('INVALID_ARGUMENT', 'The option partition requires the option topic.')
+    if (filter.partition !== undefined && filter.topic === undefined) throw check.error('The option partition requires the option topic.')
     const id = await worker.call('inject', {
-      api: checkString('The API name', api),
+      api: check.string('The API name', api),
       action,
       times: optional(filter.times, checkTimes) ?? 1,
-      topic: optional(filter.topic, (it) => checkString('topic', it)),
-      partition: optional(filter.partition, (it) => checkInteger('partition', it, 0, int32Max)),
+      topic: optional(filter.topic, (it) => check.string('topic', it)),
+      partition: optional(filter.partition, (it) => check.integer('partition', it, ...ranges.partition)),
       broker: optional(filter.broker, broker)?.id,
-      clientId: optional(filter.clientId, (it) => (it === '' ? it : checkString('clientId', it))),
+      clientId: optional(filter.clientId, (it) => (it === '' ? it : check.string('clientId', it))),
     })
     return createInjection(worker, id)
   }
   return {
     failNext: async (api, options) => {
-      const checked = checkOptions('the options of failNext', options, ['error', ...filterKeys])
+      const checked = check.options('the options of failNext', options, ['error', ...filterKeys])
       if (typeof checked.error !== 'string')
-        throw invalid('error', "the name of a Kafka error, such as 'NOT_ENOUGH_REPLICAS'", checked.error)
+        throw check.invalid('error', "the name of a Kafka error, such as 'NOT_ENOUGH_REPLICAS'", checked.error)
       return arm(api, { kind: 'fail', error: checked.error }, checked)
     },
     delayNext: async (api, options) => {
-      const checked = checkOptions('the options of delayNext', options, ['ms', ...filterKeys])
-      return arm(api, { kind: 'delay', ms: checkMillis('ms', checked.ms) }, checked)
+      const checked = check.options('the options of delayNext', options, ['ms', ...filterKeys])
+      return arm(api, { kind: 'delay', ms: check.duration('ms', checked.ms) }, checked)
     },
     dropNextResponse: async (api, options) =>
-      arm(api, { kind: 'drop' }, checkOptions('the options of dropNextResponse', options, filterKeys)),
+      arm(api, { kind: 'drop' }, check.options('the options of dropNextResponse', options, filterKeys)),
   }
 }
 
@@ -46,9 +46,9 @@ function createInjection(worker: ClusterWorker, id: number): Injection {
   return {
     timesFired: () => worker.call('timesFired', id),
     waitUntilFired: async (options) => {
-      const { times, timeoutMs } = checkOptions('the options of waitUntilFired', options, ['times', 'timeoutMs'])
-      const count = optional(times, (it) => checkInteger('times', it, 1, int32Max))
-      return worker.call('waitUntilFired', id, count, checkTimeout(timeoutMs))
+      const { times, timeoutMs } = check.options('the options of waitUntilFired', options, ['times', 'timeoutMs'])
+      const count = optional(times, (it) => check.integer('times', it, 1, int32Max))
+      return worker.call('waitUntilFired', id, count, check.timeout(timeoutMs))
     },
     cancel: () => worker.call('cancelInjection', id),
   }
@@ -56,5 +56,5 @@ function createInjection(worker: ClusterWorker, id: number): Injection {
 
 function checkTimes(value: unknown): number {
   if (typeof value === 'number' && value >= 1 && (Number.isInteger(value) || value === Infinity)) return value
-  throw invalid('times', 'a positive integer or Infinity', value)
+  throw check.invalid('times', 'a positive integer or Infinity', value)
 }

@@ -1,3 +1,6 @@
+import type { TopicRequest } from '../../admin/arguments/checks.ts'
+import { offsetFetchByNameMax } from '../../admin/groups/group-lag.ts'
+import { creatableTopic } from '../../admin/topic-changes.ts'
 import { passwordRequest } from '../../admin/users.ts'
 import { sleep } from '../../base/time-slices.ts'
 import type { Millis, NodeId, Offset, TopicPartition } from '../../base/units.ts'
@@ -16,7 +19,7 @@ import { scramMechanismTypes } from '../../network/security/sasl/scram-credentia
 import { ClusterError } from '../cluster-error.ts'
 import type { ClusterHost } from '../host/cluster-host.ts'
 import type { ClusterErrorCode, GroupMember, RecordPosition, TopicRecord } from '../index.ts'
-import type { EncodedRecord, NamedTopic } from '../messages.ts'
+import type { EncodedRecord } from '../messages.ts'
 import { readyMembers } from './assignment.ts'
 import { ClusterView } from './cluster-view.ts'
 import { type Deadline, Pending } from './deadline.ts'
@@ -33,12 +36,8 @@ const requestMsMin: Millis = 1_000
 const replicationMsMax: Millis = 1_000
 /** After this time, a request is repeated with the brokers that are reachable then. */
 const requestMsMax: Millis = 5_000
-/** Version 10 identifies topics only by id. */
-const offsetFetchByNameMax = 9
 /** A test may read any batch that a broker accepts. */
 const decompressedBytesMax = 2 ** 31 - 1
-/** In a CreateTopics request, selects the server's default. */
-const serverDefault = -1
 
 /**
  * The requests of one call, over the Kafka protocol. Each attempt goes to brokers that are reachable at that time. The operations of
@@ -54,24 +53,23 @@ export class ClusterAdmin {
     this.deadline = deadline
   }
 
-  async createTopic({ name, partitions = serverDefault, replicationFactor = serverDefault, config = {} }: NamedTopic): Promise<void> {
-    const configs = Object.entries(config).map(([key, value]) => ({ name: key, value: String(value) }))
-    const topics = [{ name, numPartitions: partitions, replicationFactor, assignments: [], configs }]
+  async createTopic(topic: TopicRequest): Promise<void> {
+    const { name, ifNotExists } = topic
     let attempts = 0
     const create: Send<void> = async (client, options) => {
       attempts += 1
-      const response = await client.toAny(apis.createTopics, { topics, timeoutMs: options.timeoutMs }, options)
+      const response = await client.toAny(apis.createTopics, { topics: [creatableTopic(topic)], timeoutMs: options.timeoutMs }, options)
       for (const { errorCode, errorMessage } of response.topics) check(errorCode, `create topic ${name}`, errorMessage)
     }
     const exists = (): boolean => this.host.image().topics.byName(name) !== undefined
     const alreadyExists = new ClusterError('TOPIC_ALREADY_EXISTS', `Topic ${JSON.stringify(name)} already exists.`)
-    if (exists()) throw alreadyExists
+    if (exists() && !ifNotExists) throw alreadyExists
     try {
       await this.deadline.until(() => (exists() ? undefined : this.attempt(create)))
     } catch (error) {
       if (!(error instanceof AdminError)) throw error
       // An attempt that timed out may have created the topic.
-      if (error.code === 'TOPIC_ALREADY_EXISTS' && attempts > 1) return
+      if (error.code === 'TOPIC_ALREADY_EXISTS' && (ifNotExists || attempts > 1)) return
       if (error.code === 'TOPIC_ALREADY_EXISTS') throw alreadyExists
       throw refusal(error.code === 'INVALID_REPLICATION_FACTOR' ? 'INVALID_STATE' : 'INVALID_ARGUMENT', error)
     }

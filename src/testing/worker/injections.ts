@@ -1,6 +1,7 @@
+import { counted } from '../../admin/counted.ts'
 import { assert } from '../../base/assert.ts'
 import { apis } from '../../protocol/apis.ts'
-import { ClusterError, counted } from '../cluster-error.ts'
+import { ClusterError } from '../cluster-error.ts'
 import { FailureInjector, type InjectorDeps } from '../injection/failure-injector.ts'
 import type { Rule } from '../injection/rule.ts'
 import { isInternalClient, toRuleSpec } from '../injection/rule-spec.ts'

@@ -1,8 +1,10 @@
+import type { TopicRequest } from '../../admin/arguments/checks.ts'
+import { counted } from '../../admin/counted.ts'
 import { assert } from '../../base/assert.ts'
 import { type Millis, type NodeId, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
 import { adminUser, generatePassword } from '../../node/generated-security.ts'
 import { internalTopics, OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
-import { ClusterError, counted } from '../cluster-error.ts'
+import { ClusterError } from '../cluster-error.ts'
 import { ClusterHost } from '../host/cluster-host.ts'
 import { UsageError } from '../host/usage-error.ts'
 import type { ClusterEventType, GroupMember, RecordPosition, TopicDescription, TopicRecord } from '../index.ts'
@@ -13,7 +15,6 @@ import {
   type InjectionRequest,
   type FromWorker,
   type Login,
-  type NamedTopic,
   type Operations,
   type RecordSelection,
   type Started,
@@ -139,7 +140,7 @@ export class RunningCluster implements Operations {
     await deadline.until(() => this.view().health())
   }
 
-  async createTopic(topic: NamedTopic, timeoutMs: Millis): Promise<void> {
+  async createTopic(topic: TopicRequest, timeoutMs: Millis): Promise<void> {
     const deadline = this.deadline(timeoutMs, `the creation of topic ${JSON.stringify(topic.name)}`)
     await this.withAdmin(deadline, (admin) => admin.createTopic(topic))
     await deadline.until(() => this.view().readiness([topic.name]))

@@ -1,8 +1,8 @@
 import * as v from 'valibot'
 import type { NodeId } from '../../../base/units.ts'
-import { alterConfigs, type ResourceChanges } from '../../../network/client/configs.ts'
+import type { ResourceChanges } from '../../../network/client/configs.ts'
 import { describeBrokerSettings, liveBrokers, mayBeSecret, previewBrokerChanges } from '../../broker-settings.ts'
-import { awaitConfigs } from '../../propagation.ts'
+import { changeConfigs } from '../../propagation.ts'
 import { commandLine } from './command.ts'
 import { changesOf, configAlteration, configChanges } from './config-changes.ts'
 import type { RequestContext } from './context.ts'
@@ -87,9 +87,7 @@ export const brokerConfigRoutes = [
       return { command: commandOf(context, body), ...impact }
     },
     async apply(context, { body }) {
-      const resource = await resourceOf(context, body)
-      await alterConfigs(context.admin, [resource])
-      await awaitConfigs(context.admin, resource)
+      await changeConfigs(context.admin, await resourceOf(context, body))
       return { broker: body.broker }
     },
   }),

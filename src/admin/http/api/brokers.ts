@@ -1,5 +1,6 @@
 // Whether brokers are safe to stop, and moving leadership off and back to one.
 import * as v from 'valibot'
+import { ranges } from '../../arguments/values.ts'
 import { type HealthState, isInMaintenance } from '../../health/cluster-state.ts'
 import { evaluateStop, type StopCheck } from '../../health/evaluate.ts'
 import { readHealthState, waitForVoterFetches } from '../../health/read-state.ts'
@@ -11,9 +12,9 @@ import { commandLine } from './command.ts'
 import type { RequestContext } from './context.ts'
 import { ApiError } from './errors.ts'
 import { impatientAdmin, uninterrupted } from './maintenance-clients.ts'
-import { change, integerParam, type Route, route, type Shape } from './route.ts'
+import { change, integerParam, route, type Route, type Shape } from './route.ts'
 
-const params = v.object({ id: integerParam(0, 2 ** 31 - 1) })
+const params = v.object({ id: integerParam(...ranges.nodeId) })
 
 const verdict = v.object({
   safeToStop: v.boolean(),

@@ -1,11 +1,11 @@
 // The body and the preview of a change to the properties of a topic or broker.
 import * as v from 'valibot'
-import { withoutUnit } from '../../../config/value-units.ts'
 import { AdminError } from '../../../network/client/admin-error.ts'
 import type { ConfigChange } from '../../../network/client/configs.ts'
+import { settingOf } from '../../arguments/values.ts'
 import { protocolText, type Shape } from './route.ts'
 
-export const settings = v.optional(v.array(v.object({ name: protocolText, value: protocolText })), [])
+export const settings = v.optional(v.array(v.object({ name: protocolText, value: v.union([protocolText, v.number(), v.boolean()]) })), [])
 export const configChanges = v.object({ set: settings, delete: v.optional(v.array(protocolText), []) })
 
 export const configAlteration = v.object({
@@ -21,15 +21,12 @@ export const configAlteration = v.object({
 })
 export type ConfigAlteration = Shape<typeof configAlteration>
 
-export function withoutUnits(all: Shape<typeof settings>): Shape<typeof settings> {
-  return all.map(({ name, value }) => ({ name, value: withoutUnit(name, value) }))
+export function settingsOf(all: Shape<typeof settings>): Required<ConfigChange>[] {
+  return all.map(({ name, value }) => settingOf(name, value))
 }
 
 export function changesOf(body: Shape<typeof configChanges>): ConfigChange[] {
-  const changes = [
-    ...withoutUnits(body.set).map((it) => ({ ...it, operation: 'set' as const })),
-    ...body.delete.map((it) => ({ name: it, operation: 'delete' as const })),
-  ]
+  const changes = [...settingsOf(body.set), ...body.delete.map((name) => ({ name, operation: 'delete' as const }))]
   if (changes.length === 0) throw new AdminError('INVALID_ARGUMENT', 'Nothing to alter. Name a property in set or delete.')
   return changes
 }

@@ -1,18 +1,20 @@
 import * as v from 'valibot'
 import type { AdminClient } from '../../../network/client/admin-client.ts'
 import { AdminError } from '../../../network/client/admin-error.ts'
+import { readPosition } from '../../arguments/positions.ts'
+import { ranges } from '../../arguments/values.ts'
 import { deleteGroup } from '../../groups/delete-group.ts'
 import { describeGroup } from '../../groups/describe-group.ts'
-import { committedOffsets, groupLag } from '../../groups/group-lag.ts'
+import { committedOffsets, describeGroupWithLag } from '../../groups/group-lag.ts'
 import { groupSortKeys, listGroupPage } from '../../groups/group-page.ts'
-import { applyReset, planReset, type ResetPlan, type ResetTarget } from '../../groups/reset-offsets.ts'
+import { applyReset, planReset, type ResetPlan } from '../../groups/reset-offsets.ts'
 import { stringBytesMax } from '../../../protocol/writer.ts'
 import { commandLine, withOperand } from './command.ts'
-import { change, pageParams, route, type Shape } from './route.ts'
+import { accepted } from './input.ts'
+import { change, described, integerField, pageParams, route, type Shape } from './route.ts'
 import { topicName } from './topics.ts'
 
-/** The command takes at most 15 digits. */
-const resetValueMax = 10 ** 15 - 1
+const positionCharsMax = 100
 
 const params = v.object({ groupId: v.pipe(v.string(), v.maxBytes(stringBytesMax)) })
 const numberOrNull = v.nullable(v.number())
@@ -40,6 +42,7 @@ const group = v.object({
   state: v.string(),
   protocolType: v.string(),
   assignor: v.nullable(v.string()),
+  lag: described(v.number(), 'In records, summed over the partitions whose lag is known.'),
   members: v.array(
     v.object({
       memberId: v.string(),
@@ -71,14 +74,14 @@ export type Group = Shape<typeof group>
 const misspellingOf = (field: string) => v.pipe(v.optional(v.never(`Use '${field}'`)), v.description(`Refused. Use \`${field}\`.`))
 
 const resetRequest = v.object({
-  to: v.picklist(['start', 'end', 'offset', 'time', 'shift']),
+  to: described(
+    v.union([v.pipe(v.string(), v.maxLength(positionCharsMax)), v.number()]),
+    'A position as for `odradek group reset --to`, such as start, end, 1200 or 15m. Or offset, time or shift, with `value`.',
+  ),
   value: v.optional(
-    v.pipe(
-      v.number(),
-      v.integer(),
-      v.minValue(-resetValueMax),
-      v.maxValue(resetValueMax),
-      v.description('The offset, the time in milliseconds since 1970, or the number to add to each committed offset.'),
+    described(
+      integerField(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER),
+      'The offset, the time in milliseconds since 1970, or the number to add to each committed offset.',
     ),
   ),
   topic: misspellingOf('topics'),
@@ -88,7 +91,7 @@ const resetRequest = v.object({
         v.object({
           topic: topicName,
           partition: misspellingOf('partitions'),
-          partitions: v.optional(v.pipe(v.array(v.pipe(v.number(), v.integer(), v.minValue(0))), v.minLength(1))),
+          partitions: v.optional(v.pipe(v.array(integerField(...ranges.partition)), v.minLength(1))),
         }),
       ),
       v.description('Default: the partitions with committed offsets.'),
@@ -118,22 +121,22 @@ export type OffsetReset = Shape<typeof offsetReset>
 const groupDeletion = v.object({ command: v.string(), offsetCount: v.number(), topics: v.array(v.string()) })
 export type GroupDeletion = Shape<typeof groupDeletion>
 
-/** The target, and the command's options for it. */
-function targetOf({ to, value }: Shape<typeof resetRequest>): [ResetTarget, string[]] {
-  if (to === 'start' || to === 'end') return [{ type: to }, ['--to', to]]
+/** The value of the command's `--to` or `--shift-by`. */
+function targetOf({ to, value }: Shape<typeof resetRequest>): string | number {
+  if (to !== 'offset' && to !== 'time' && to !== 'shift') return to
   if (value === undefined) throw new AdminError('INVALID_ARGUMENT', `A reset with to=${to} needs a value.`)
-  if (to === 'shift') return [{ type: to, by: value }, [`--shift-by=${value}`]]
-  if (value < 0) throw new AdminError('INVALID_ARGUMENT', `The ${to} must not be negative.`)
-  return to === 'offset' ? [{ type: to, offset: value }, ['--to', String(value)]] : [{ type: to, timestamp: value }, ['--to', `@${value}`]]
+  if (value < 0 && to !== 'shift') throw new AdminError('INVALID_ARGUMENT', `The ${to} must not be negative.`)
+  return to === 'time' ? `@${value}` : value
 }
 
 function resetOptions(body: Shape<typeof resetRequest>): string[] {
   const selections = body.topics.flatMap(({ topic, partitions }) => ['--topic', partitions ? `${topic}:${partitions.join(',')}` : topic])
-  return [...targetOf(body)[1], ...selections]
+  return [...(body.to === 'shift' ? [`--shift-by=${targetOf(body)}`] : ['--to', String(targetOf(body))]), ...selections]
 }
 
 function plan(admin: AdminClient, groupId: string, body: Shape<typeof resetRequest>): Promise<ResetPlan> {
-  return planReset(admin, groupId, targetOf(body)[0], body.topics)
+  if (body.to === 'shift') return planReset(admin, groupId, { type: 'shift', by: Number(targetOf(body)) }, body.topics)
+  return planReset(admin, groupId, accepted('to', readPosition(targetOf(body), admin.ports.clock.wall())), body.topics)
 }
 
 function resultOf(reset: ResetPlan): Shape<typeof resetResult> {
@@ -166,10 +169,7 @@ export const groupRoutes = [
     summary: "Describe a group's members, and its lag on each partition.",
     params,
     response: group,
-    handle: async ({ admin }, { params: { groupId } }) => {
-      const described = await describeGroup(admin, groupId)
-      return { ...described, partitions: await groupLag(admin, described) }
-    },
+    handle: ({ admin }, { params: { groupId } }) => describeGroupWithLag(admin, groupId),
   }),
   change({
     id: 'resetGroupOffsets',

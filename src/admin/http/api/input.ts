@@ -1,5 +1,6 @@
 // Reads and validates the path parameters, query and body of a request.
 import * as v from 'valibot'
+import { Refusal } from '../../arguments/values.ts'
 import type { HttpContext } from './context.ts'
 import { ApiError } from './errors.ts'
 
@@ -19,6 +20,12 @@ export function parse<S extends v.GenericSchema>(schema: S, value: unknown, part
   const problem = path !== null && issue.input === undefined ? 'A value is required' : issue.message.replace(/\.$/, '')
   const message = `Invalid ${path === null ? part : `'${path}' in the ${part}`}. ${problem}`
   throw new ApiError(400, 'INVALID_REQUEST', `${message.slice(0, messageLengthMax)}.`)
+}
+
+/** Unwraps the result of a reader of `admin/arguments`. */
+export function accepted<T>(field: string, result: T | Refusal): T {
+  if (result instanceof Refusal) throw new ApiError(400, 'INVALID_REQUEST', `Invalid '${field}' in the body. ${result.message}`)
+  return result
 }
 
 /** Unknown parameters are errors, because a misspelled `dryRun` would otherwise apply the change. */

@@ -1,6 +1,7 @@
 // Plans a rebalance, and starts, reports, throttles and cancels reassignments.
 import * as v from 'valibot'
 import { hasCode } from '../../../network/client/admin-error.ts'
+import { ranges, readRate } from '../../arguments/values.ts'
 import { type ClusterState, isUp } from '../../health/cluster-state.ts'
 import { readClusterState } from '../../health/read-state.ts'
 import { formatPlanFile, remainingPlan } from '../../rebalance/plan-file.ts'
@@ -15,23 +16,26 @@ import type { NodeId } from '../../../base/units.ts'
 import { commandLine } from './command.ts'
 import { perNode, type RequestContext } from './context.ts'
 import { ApiError } from './errors.ts'
+import { accepted } from './input.ts'
 import { impatientAdmin, uninterrupted } from './maintenance-clients.ts'
 import { planInWorker } from './planner-worker.ts'
-import { booleanParam, change, integerParam, type Route, route, type Shape } from './route.ts'
+import { booleanParam, change, integerField, integerParam, protocolText, route, type Route, type Shape } from './route.ts'
 
 /** About 50,000 moves. */
 const planBytesMax = 4 * 1024 * 1024
-const idMax = 2 ** 31 - 1
 
-const id = v.pipe(v.number(), v.integer(), v.minValue(0), v.maxValue(idMax))
 const ids = v.array(v.number())
 const replicaList = v.pipe(
-  v.array(id),
+  v.array(integerField(...ranges.nodeId)),
   v.minLength(1),
   v.check((it) => new Set(it).size === it.length, 'The broker ids must be distinct'),
 )
-const rate = v.pipe(v.number(), v.safeInteger(), v.minValue(1), v.description('The limit for the copying of each broker.'))
-const move = v.object({ topic: v.string(), partition: id, from: replicaList, to: replicaList })
+const rate = v.pipe(
+  v.union([v.number(), protocolText]),
+  v.description('The limit for the copying of each broker: a number, or text such as 10MB.'),
+  v.transform((it) => accepted('bytesPerSecond', readRate(it))),
+)
+const move = v.object({ topic: v.string(), partition: integerField(...ranges.partition), from: replicaList, to: replicaList })
 const load = v.object({ replicas: v.number(), preferredLeaders: v.number(), bytes: v.number() })
 const keptRates = v.pipe(ids, v.description('Brokers with a throttle rate of their own, which applies instead.'))
 
@@ -190,7 +194,7 @@ export const reassignmentRoutes: readonly Route[] = [
     summary: 'Compute the moves that balance the cluster, or that drain one broker',
     query: v.object({
       topics: v.pipe(v.optional(v.string()), v.description('Considers only these topics, separated by commas.')),
-      drain: v.pipe(v.optional(integerParam(0, idMax)), v.description('Moves all replicas off this broker, and no others.')),
+      drain: v.pipe(v.optional(integerParam(...ranges.nodeId)), v.description('Moves all replicas off this broker, and no others.')),
       disableRackAware: v.optional(booleanParam),
     }),
     response: plan,

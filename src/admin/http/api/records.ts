@@ -3,6 +3,7 @@ import * as v from 'valibot'
 import { partitionForKey } from '../../../network/client/records/partitioner.ts'
 import { selectPartitions } from '../../../network/client/records/positions.ts'
 import { Producer } from '../../../network/client/records/producer.ts'
+import { ranges } from '../../arguments/values.ts'
 import { exportRecords } from '../../records/export.ts'
 import { parseFieldCondition } from '../../records/json-field.ts'
 import type { RecordFilter } from '../../records/record-filter.ts'
@@ -17,7 +18,7 @@ import { commandLine, withOperand } from './command.ts'
 import { perNode, type RequestContext } from './context.ts'
 import { ApiError } from './errors.ts'
 import type { EventStream } from './event-stream.ts'
-import { change, described, integerParam, route, type Route, type Shape, streamRoute } from './route.ts'
+import { change, described, integerField, integerParam, route, type Route, type Shape, streamRoute } from './route.ts'
 import { decoderOf, encodeOptions, encodeRecord, encodeRequest, fieldSchema } from './schemas.ts'
 import { topicParams } from './topics.ts'
 
@@ -35,7 +36,6 @@ const exportBytesMax = 256 * 1024 * 1024
 const exportDurationMsMax: Millis = 300_000
 const filterCharsMax = 256
 const exactFilterCharsMax = 1_024
-const partitionMax = 2 ** 31 - 1
 
 const bytesExcerpt = v.object({
   sizeBytes: described(v.number(), 'The size before truncation.'),
@@ -74,7 +74,7 @@ const decodeParam = described(
 )
 const readQuery = {
   decode: decodeParam,
-  partition: described(v.optional(v.array(integerParam(0, partitionMax))), 'Repeatable. Default: all.'),
+  partition: described(v.optional(v.array(integerParam(...ranges.partition))), 'Repeatable. Default: all.'),
   filter: described(
     v.optional(v.pipe(v.string(), v.maxLength(filterCharsMax)), ''),
     'Text in the key, the value or a header, in any case.',
@@ -112,7 +112,7 @@ const newRecord = v.strictObject({
   key: v.optional(v.nullable(jsonBytes)),
   value: described(v.nullable(jsonBytes), 'Null is a tombstone.'),
   headers: v.optional(v.array(v.strictObject({ key: jsonBytes, value: v.nullable(jsonBytes) }))),
-  partition: described(v.optional(v.pipe(v.number(), v.integer(), v.minValue(0), v.maxValue(partitionMax))), 'Default: by key.'),
+  partition: described(v.optional(integerField(...ranges.partition)), 'Default: by key.'),
   encode: described(v.optional(encodeRequest), 'The fields whose text is JSON, to be encoded with the subject TOPIC-key or TOPIC-value.'),
 })
 
@@ -251,7 +251,7 @@ export const recordRoutes: readonly Route[] = [
     method: 'GET',
     path: '/topics/{topic}/partitions/{partition}/records/{offset}',
     summary: 'Read one record',
-    params: v.object({ ...topicParams.entries, partition: integerParam(0, partitionMax), offset: integerParam(0) }),
+    params: v.object({ ...topicParams.entries, partition: integerParam(...ranges.partition), offset: integerParam(0) }),
     query: v.object({ decode: decodeParam }),
     response: recordExcerpt,
     handle: async (context, { params: { topic, partition, offset }, query }) => {

@@ -54,6 +54,11 @@ export function described<S extends Schema>(schema: S, description: string) {
   return v.pipe(schema, v.description<v.InferOutput<S>, string>(description))
 }
 
+/** A value in a body. */
+export function integerField(min: number, max: number) {
+  return v.pipe(v.number(), v.integer(), v.minValue(min), v.maxValue(max))
+}
+
 /** A path or query value. */
 export function integerParam(min: number, max = Number.MAX_SAFE_INTEGER) {
   const digits = v.regex(/^-?\d+$/, 'It must be an integer')

@@ -10,7 +10,7 @@ import { RegistryError } from '../../schema-registry/registry-error.ts'
 import type { FieldEncoding, SchemaRegistry } from '../../schema-registry/schema-registry.ts'
 import { type ConsoleNode, perNode } from './context.ts'
 import { ApiError } from './errors.ts'
-import { described, route, type Route, type Shape } from './route.ts'
+import { described, integerField, route, type Route, type Shape } from './route.ts'
 import { topicParams } from './topics.ts'
 
 /** Per node: the requests that look up a subject or encode a record. */
@@ -24,7 +24,7 @@ export const fieldSchema = described(
 
 const encoding = v.optional(
   v.strictObject({
-    version: described(v.optional(v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(999_999_999))), 'Default: the latest.'),
+    version: described(v.optional(integerField(1, 999_999_999)), 'Default: the latest.'),
     message: described(v.optional(v.string()), 'The Protobuf message. Default: the first.'),
   }),
 )

@@ -1,24 +1,23 @@
 import * as v from 'valibot'
-import type { AdminClient } from '../../../network/client/admin-client.ts'
-import { AdminError, onlyResult } from '../../../network/client/admin-error.ts'
+import { AdminError } from '../../../network/client/admin-error.ts'
 import { alterConfigs, describeConfigs, type ResourceChanges } from '../../../network/client/configs.ts'
+import { ranges } from '../../arguments/values.ts'
 import { listGroupPage } from '../../groups/group-page.ts'
 import { totalOf } from '../../paging.ts'
-import { awaitConfigs } from '../../propagation.ts'
+import { changeConfigs } from '../../propagation.ts'
 import { createPartitions, createTopic, deleteTopic, previewTopic } from '../../topic-changes.ts'
 import { describeTopicDetails, summarizeTopic, topicSizes } from '../../topic-details.ts'
 import { configWarning, movedKeyShare, toleratedFailures } from '../../topic-impact.ts'
-import { describeTopics, type TopicDescription } from '../../topics.ts'
+import { describeTopic } from '../../topics.ts'
 import { commandLine, withOperand } from './command.ts'
-import { changesOf, configAlteration, configChanges, settings, withoutUnits } from './config-changes.ts'
-import { change, type Shape } from './route.ts'
+import { changesOf, configAlteration, configChanges, settings, settingsOf } from './config-changes.ts'
+import { change, integerField, type Shape } from './route.ts'
 import { remoteSize, topicName, topicParams } from './topics.ts'
 
 /** The preview of a deletion names this many groups, and counts the rest. */
 const namedGroupsMax = 10
 
-const countUpTo = (max: number) => v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(max))
-const partitionCount = countUpTo(2 ** 31 - 1)
+const partitionCount = integerField(...ranges.partitionCount)
 const createdTopic = v.object({ name: v.string(), partitions: v.nullable(v.number()), replicationFactor: v.nullable(v.number()) })
 
 const topicCreation = v.object({
@@ -61,10 +60,6 @@ export type TopicDeletion = Shape<typeof topicDeletion>
 const option = (name: string, value: number | undefined): string[] => (value === undefined ? [] : [name, String(value)])
 const configOptions = (all: Shape<typeof settings>): string[] => all.flatMap(({ name, value }) => ['--config', `${name}=${value}`])
 
-async function describeTopic(admin: AdminClient, name: string): Promise<TopicDescription> {
-  return onlyResult(await describeTopics(admin, [name]), `describe topic ${name}`)
-}
-
 function resourceOf(name: string, body: Shape<typeof configChanges>): ResourceChanges {
   return { type: 'topic', name, changes: changesOf(body) }
 }
@@ -78,14 +73,14 @@ export const topicChangeRoutes = [
     body: v.object({
       name: topicName,
       partitions: v.optional(partitionCount),
-      replicationFactor: v.optional(countUpTo(2 ** 15 - 1)),
+      replicationFactor: v.optional(integerField(...ranges.replicationFactor)),
       configs: settings,
     }),
     audit: ({ body }) => body.name,
     impact: topicCreation,
     response: createdTopic,
     preview: async (context, { body }) => {
-      const topic = await previewTopic(context.admin, { ...body, configs: withoutUnits(body.configs) })
+      const topic = await previewTopic(context.admin, { ...body, configs: settingsOf(body.configs) })
       const { replicationFactor: replicas, minInsyncReplicas: minIsr } = topic
       const options = [
         ...option('--partitions', body.partitions),
@@ -98,7 +93,7 @@ export const topicChangeRoutes = [
         toleratedFailures: replicas === null || minIsr === null ? null : toleratedFailures(replicas, minIsr),
       }
     },
-    apply: ({ admin }, { body }) => createTopic(admin, { ...body, configs: withoutUnits(body.configs) }),
+    apply: ({ admin }, { body }) => createTopic(admin, { ...body, configs: settingsOf(body.configs) }),
   }),
   change({
     id: 'alterTopicConfigs',
@@ -129,9 +124,7 @@ export const topicChangeRoutes = [
       }
     },
     apply: async ({ admin }, { params: { topic }, body }) => {
-      const resource = resourceOf(topic, body)
-      await alterConfigs(admin, [resource])
-      await awaitConfigs(admin, resource)
+      await changeConfigs(admin, resourceOf(topic, body))
       return { name: topic }
     },
   }),

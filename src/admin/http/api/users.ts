@@ -8,6 +8,7 @@ import { deleteCredentials, listUsers, planPassword, setPasswords, type UserCred
 import { commandLine, withOperand } from './command.ts'
 import type { RequestContext } from './context.ts'
 import { ApiError } from './errors.ts'
+import { uninterrupted } from './maintenance-clients.ts'
 import { requireAlterCluster, requireLoginIfSecured } from './permissions.ts'
 import { change, described, protocolText, route, type Shape } from './route.ts'
 
@@ -31,12 +32,6 @@ async function credentialsOf(admin: AdminClient, user: string): Promise<UserCred
   const credentials = await listUsers(admin, user)
   if (credentials.length === 0) throw new ApiError(404, 'RESOURCE_NOT_FOUND', `User ${user} does not exist.`)
   return credentials
-}
-
-/** Each mechanism takes one request. The end of the HTTP request must not leave one of them with the old password. */
-async function uninterrupted({ caller, node }: RequestContext, run: (admin: AdminClient) => Promise<void>): Promise<void> {
-  const admin = caller.createAdmin(node.stopped)
-  await run(admin).finally(() => admin.close())
 }
 
 function lockOutWarnings({ caller, broker }: RequestContext, user: string): string[] {
@@ -84,6 +79,7 @@ export const userRoutes = [
     },
     async apply(context, { params: { user }, body }) {
       const { credentials } = await planPassword(context.admin, user)
+      // Each mechanism takes one request. The end of the HTTP request must not leave one of them with the old password.
       await uninterrupted(context, (admin) => setPasswords(admin, credentials, body.password))
       return { name: user }
     },

@@ -1,8 +1,9 @@
-import { InvalidArgumentError } from 'commander'
+import { isDate } from 'node:util/types'
+import { millisOf } from '../../config/value-units.ts'
 import type { Position } from '../../network/client/records/positions.ts'
 import type { Millis, Timestamp } from '../../base/units.ts'
+import { Refusal } from './values.ts'
 
-const unitMs: Readonly<Record<string, Millis>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 }
 const isoTime = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:[.,]\d{1,9})?)?) ?(?:Z|UTC|([+-]\d\d)(?::?(\d\d))?)?)?$/i
 const yearMs: Millis = 365 * 86_400_000
 /** A bare number looks like a time if it lies at most this far in the past. */
@@ -16,12 +17,12 @@ export function likelyEpochUnit(value: number): 'seconds' | 'milliseconds' | 'mi
   return value >= 1e8 && value < 1e11 ? 'seconds' : 'milliseconds'
 }
 
-/** @throws InvalidArgumentError if the unit is missing and unlikely to be milliseconds */
-function parseEpoch(amount: string, unit: string | undefined): Timestamp | null {
+/** Refuses a number without a unit that is unlikely to be milliseconds. */
+function parseEpoch(amount: string, unit: string | undefined): Timestamp | Refusal | null {
   const likely = likelyEpochUnit(Number(amount))
   if (unit === undefined && likely !== 'milliseconds') {
-    const remedy = likely === 'seconds' ? `Write @${amount}s for seconds, or @${amount}ms` : `Write @${amount.slice(0, 13)}`
-    throw new InvalidArgumentError(`@ takes milliseconds since 1970, but this looks like ${likely}. ${remedy}.`)
+    const remedy = likely === 'seconds' ? `write @${amount}s for seconds, or @${amount}ms` : `write @${amount.slice(0, 13)}`
+    return new Refusal(`milliseconds since 1970 after @ (this looks like ${likely}; ${remedy})`)
   }
   const timestamp = Math.round(Number(amount) * (unit === 's' ? 1_000 : 1))
   return Number.isSafeInteger(timestamp) ? timestamp : null
@@ -33,21 +34,22 @@ function ambiguityOf(digits: string, now: Timestamp): string | null {
   const readings = [
     [`@${digits}ms`, 'milliseconds since 1970'],
     [`@${digits}s`, 'seconds since 1970'],
+    [`@${digits.slice(0, -3)}ms`, 'microseconds since 1970'],
     [date, 'a date'],
   ] as const
   const found = readings.find(([text]) => {
     const timestamp = parseTime(text, now)
-    return timestamp !== null && timestamp > now - plausibleAgeMs && timestamp < now + yearMs
+    return typeof timestamp === 'number' && timestamp > now - plausibleAgeMs && timestamp < now + yearMs
   })
   return found === undefined ? null : `If you mean ${found[1]}, write ${found[0]}. For the end, write end.`
 }
 
 /** Parses one of `timeForms`; null for other text. As in Kafka's tools, a time without a zone is UTC. */
-function parseTime(text: string, now: Timestamp): Timestamp | null {
+function parseTime(text: string, now: Timestamp): Timestamp | Refusal | null {
   const [, epoch, epochUnit] = /^@(\d+(?:\.\d+)?)(ms|s)?$/.exec(text) ?? []
   if (epoch !== undefined) return parseEpoch(epoch, epochUnit)
-  const [, amount, unit = ''] = /^-?(\d{1,9})(ms|s|m|h|d)$/.exec(text) ?? []
-  if (amount !== undefined) return Math.max(0, now - Number(amount) * (unitMs[unit] ?? 1))
+  const age = millisOf(text.replace(/^-/, ''))
+  if (age >= 0) return Math.max(0, now - age)
   const [, date, time = '00:00', zoneHours = '+00', zoneMinutes = '00'] = isoTime.exec(text) ?? []
   if (date === undefined) return null
   const timestamp = Date.parse(`${date}T${time.replace(',', '.')}${zoneHours}:${zoneMinutes}`)
@@ -55,21 +57,22 @@ function parseTime(text: string, now: Timestamp): Timestamp | null {
   return timestamp >= 0 && new Date(date).toISOString().startsWith(date) ? timestamp : null
 }
 
-/** Parses `start`, `end`, an offset, `-N` or a time; null for other text. @throws InvalidArgumentError for an ambiguous time */
-export function parsePosition(text: string, now: Timestamp): Position | null {
+/** Reads `start`, `end`, an offset, `-N` or a time. A number is an offset, and a Date is a time. */
+export function readPosition(value: unknown, now: Timestamp): Position | Refusal {
+  const text = textOf(value)
   if (['start', 'beginning', 'earliest'].includes(text)) return { type: 'start' }
   if (['end', 'latest'].includes(text)) return { type: 'end' }
-  if (/^\d{1,15}$/.test(text)) {
+  if (/^\d+$/.test(text) && Number.isSafeInteger(Number(text))) {
     const ambiguity = ambiguityOf(text, now)
     return { type: 'offset', offset: Number(text), ...(ambiguity === null ? {} : { ambiguity }) }
   }
   if (/^-\d{1,15}$/.test(text)) return { type: 'before-end', count: -Number(text) }
-  const timestamp = parseTime(text, now)
-  return timestamp === null ? null : { type: 'time', timestamp }
+  const timestamp = parseTime(text, now) ?? new Refusal(`start, end, an offset, '-N', ${timeForms}`)
+  return timestamp instanceof Refusal ? timestamp : { type: 'time', timestamp }
 }
 
-export function positionParser(text: string): Position {
-  const position = parsePosition(text, Date.now())
-  if (position === null) throw new InvalidArgumentError(`Expected start, end, an offset, -N, ${timeForms}.`)
-  return position
+function textOf(value: unknown): string {
+  if (isDate(value)) return `@${value.getTime()}ms`
+  // A negative number is not `-N`, because Kafka's clients use -1 for the end and -2 for the start.
+  return typeof value === 'string' || (typeof value === 'number' && value >= 0) ? String(value) : ''
 }
