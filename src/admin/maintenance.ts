@@ -9,9 +9,8 @@ import { type HealthState, isInMaintenance } from './health/cluster-state.ts'
 import { describeLogs } from './log-dirs.ts'
 import { restoreLeaders } from './nodes.ts'
 import { awaitPropagation } from './propagation.ts'
-import { nameOf } from './rebalance/reassignments.ts'
 import { metadataDelayMs, requireBroker } from './rebalance/rebalance.ts'
-import { describeTopics } from './topics.ts'
+import { describeTopics, nameOf } from './topics.ts'
 
 /** Puts the broker into maintenance and waits for the controller to move its leadership. Returns the partitions that it still leads. */
 export async function startMaintenance(client: AdminClient, state: HealthState, id: NodeId): Promise<string[]> {

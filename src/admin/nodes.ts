@@ -7,9 +7,9 @@ import { type BrokerState, type ClusterState, type HealthState, isReassigning, i
 import { evaluateStop, partitionList, type StopCheck } from './health/evaluate.ts'
 import { probeTimeoutMs, readClusterState } from './health/read-state.ts'
 import type { Move } from '../controller/state/balancer/planner.ts'
-import { electPreferredLeaders, nameOf, reassign } from './rebalance/reassignments.ts'
+import { electPreferredLeaders, reassign } from './rebalance/reassignments.ts'
 import { metadataDelayMs } from './rebalance/rebalance.ts'
-import { describeTopics } from './topics.ts'
+import { describeTopics, nameOf } from './topics.ts'
 
 export interface NodeSummary extends Omit<BrokerState, 'report'> {
   readonly controller: 'active' | 'voter' | null

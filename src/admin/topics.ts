@@ -1,4 +1,4 @@
-import type { NodeId } from '../base/units.ts'
+import { type NodeId, partitionName, type TopicPartition } from '../base/units.ts'
 import type { AdminClient } from '../network/client/admin-client.ts'
 import { check, onlyResult } from '../network/client/admin-error.ts'
 
@@ -40,4 +40,8 @@ export async function describeTopics(client: AdminClient, names: readonly string
 
 export async function describeTopic(client: AdminClient, name: string): Promise<TopicDescription> {
   return onlyResult(await describeTopics(client, [name]), `describe topic ${name}`)
+}
+
+export function nameOf({ topic, partition }: TopicPartition): string {
+  return partitionName(topic, partition)
 }

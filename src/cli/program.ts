@@ -6,6 +6,7 @@ import { exitCodes } from '../node/exit-codes.ts'
 import { clusterCommand } from './cluster/command.ts'
 import { addClusterCommands, runOn } from './cluster/commands.ts'
 import { processTerminal } from './cluster/terminal.ts'
+import type { LayoutOptions } from './dev/layout.ts'
 import type { FromZooKeeperFlags, MigrateFlags } from './migrate-command.ts'
 import { type DeclaredTopic, integerParser, listOption, parseDeclaredTopics } from './option-parsers.ts'
 import type { FormatFlags } from './storage-command.ts'
@@ -80,20 +81,9 @@ function addDevCommand(program: Command, mainPath: string): void {
     })
 }
 
-interface DevFlags {
-  readonly nodes: number
-  readonly port: number
-  readonly httpPort?: number
-  readonly data: string
-  readonly memory: boolean
-  readonly fresh: boolean
-  readonly secure: boolean
-  readonly tiered: boolean
+interface DevFlags extends Omit<LayoutOptions, 'withZookeeper'> {
   readonly topic?: readonly DeclaredTopic[]
   readonly withZookeeper?: number | true
-  readonly zookeeperHome?: string
-  readonly zookeeper?: string
-  readonly set: readonly string[]
 }
 
 function addServerCommand(program: Command): void {

@@ -1,3 +1,4 @@
+// @tier integration
 // The command line, the HTTP API, `odradek` and `odradek/testing` accept and refuse the same values.
 import assert from 'node:assert/strict'
 import { createRequire } from 'node:module'
@@ -15,7 +16,10 @@ let cluster, admin
 before(async () => {
   cluster = await testing.startCluster({ console: true, config: { 'log.retention.ms': '2w' }, topics: { orders: {} } })
   admin = await api.connectAdmin({ bootstrapServers: cluster.bootstrapServers })
-  await cluster.produce('orders', [5, 3, 1].map((hours) => ({ value: 'v', timestamp: now - hours * hourMs })))
+  await cluster.produce(
+    'orders',
+    [5, 3, 1].map((hours) => ({ value: 'v', timestamp: now - hours * hourMs })),
+  )
   await admin.resetOffsets('billing', { to: 1, topics: ['orders'] })
 })
 
@@ -84,10 +88,12 @@ compare('epoch times', { ...resets, 'http with value': (text) => resetOverHttp({
 compare("Kafka's negative offsets", { http: resets.http, node: resets.node }, refusing(-1, -2))
 
 let topicCount = 0
-const creating = (create) => async ({ name = `topic-${topicCount++}`, ...options }) => {
-  await create(name, { partitions: 1, replicationFactor: 1, config: {}, ...options })
-  return Object.values((await admin.describeTopic(name)).config).sort((a, b) => a.localeCompare(b))
-}
+const creating =
+  (create) =>
+  async ({ name = `topic-${topicCount++}`, ...options }) => {
+    await create(name, { partitions: 1, replicationFactor: 1, config: {}, ...options })
+    return Object.values((await admin.describeTopic(name)).config).sort((a, b) => a.localeCompare(b))
+  }
 const configFlags = (config) => Object.entries(config).flatMap((it) => ['-c', it.join('=')])
 const configList = (config) => Object.entries(config).map(([name, value]) => ({ name, value }))
 
@@ -122,7 +128,13 @@ compare(
   'rates',
   {
     cli: accepting((it) => cli('topic', 'alter', 'orders', '-p', 1, '--dry-run', '--throttle', it)),
-    http: accepting((bytesPerSecond) => http('POST', '/reassignments?dryRun=true', { clusterId: cluster.clusterId, moves: [{ topic: 'orders', partition: 0, from: [1], to: [1] }], bytesPerSecond })),
+    http: accepting((bytesPerSecond) =>
+      http('POST', '/reassignments?dryRun=true', {
+        clusterId: cluster.clusterId,
+        moves: [{ topic: 'orders', partition: 0, from: [1], to: [1] }],
+        bytesPerSecond,
+      }),
+    ),
   },
   [...[1000, '10MB', '10m', '1.5GiB/s', '2Ki'].map((it) => [it, true]), ...refusing(0, -1, '7d', 'MB', '')],
 )

@@ -1,12 +1,13 @@
 // The lag of many groups at once: one request for offsets per coordinator and batch, and one ListOffsets per leader.
 import { grouped } from '../../base/grouped.ts'
-import { type NodeId, partitionName, type TopicPartition } from '../../base/units.ts'
+import type { NodeId } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { briefWait, isUnavailable } from '../brief-wait.ts'
 import { latestTimestamp, listOffsets } from '../../network/client/offsets.ts'
 import { matching, pageOf, type PageQuery, totalOf } from '../paging.ts'
+import { nameOf } from '../topics.ts'
 import { type CommittedOffset, lagBehind, offsetFetchByNameMax } from './group-lag.ts'
 import { type GroupListing, listAvailableGroups } from './list-groups.ts'
 import { shareOffsetsIn } from './share-offsets.ts'
@@ -103,7 +104,6 @@ async function withLag(
   groups: readonly GroupListing[],
   offsets: ReadonlyMap<string, readonly CommittedOffset[]>,
 ): Promise<GroupRow[]> {
-  const nameOf = (at: TopicPartition): string => partitionName(at.topic, at.partition)
   const partitions = [...new Map([...offsets.values()].flat().map((it) => [nameOf(it), it])).values()]
   const listed = await listOffsets(client, partitions, latestTimestamp, { ...briefWait(client), retry: false })
   const ends = new Map(listed.map((it) => [nameOf(it), it.offset]))

@@ -6,6 +6,7 @@ import type { Message } from '../../protocol/schema.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError, check } from '../../network/client/admin-error.ts'
 import { type Position, resolvePosition, selectPartitions } from '../../network/client/records/positions.ts'
+import { nameOf } from '../topics.ts'
 import { findGroup } from './describe-group.ts'
 import { committedOffsets } from './group-lag.ts'
 import { alterShareOffsets } from './share-offsets.ts'
@@ -57,7 +58,6 @@ export async function planReset(
     throw new AdminError('INVALID_ARGUMENT', `Group ${groupId} is a ${group.type} group, not a share group.`)
   const committed = group === null ? [] : await committedOffsets(client, group)
   const chosen = await Promise.all(topics.map((it) => selectPartitions(client, it.topic, it.partitions)))
-  const nameOf = (at: TopicPartition): string => partitionName(at.topic, at.partition)
   const partitions = [...new Map((topics.length === 0 ? committed : chosen.flat()).map((it) => [nameOf(it), it])).values()]
   if (partitions.length === 0) {
     const reason = group === null ? 'it does not exist' : 'it has no committed offsets'

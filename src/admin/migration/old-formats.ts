@@ -6,6 +6,7 @@ import { MAGIC, magicAtByte } from '../../protocol/records/batch-header.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { earliestTimestamp, listOffsets } from '../../network/client/offsets.ts'
+import { nameOf } from '../topics.ts'
 import type { MigrationFinding } from './findings.ts'
 import { listing } from './topic-findings.ts'
 
@@ -45,10 +46,6 @@ export async function oldFormatFindings(client: AdminClient, partitions: readonl
       outcome === 'TOPIC_AUTHORIZATION_FAILED' ? 'Give this user READ on the topics.' : 'Run the check again, with a longer --timeout.'
     return listing('unchecked', 'message-format', names, `The message format of these partitions could not be read (${outcome})`, remedy)
   })
-}
-
-function nameOf({ topic, partition }: TopicPartition): string {
-  return partitionName(topic, partition)
 }
 
 async function readFirstBatches(

@@ -24,10 +24,6 @@ const partitionsPerRequestMax = 1000
 const preferredElection = 0
 const topLevelCode = { errorCodes: ({ errorCode }: { readonly errorCode: number }) => [errorCode] }
 
-export function nameOf({ topic, partition }: TopicPartition): string {
-  return partitionName(topic, partition)
-}
-
 export async function listReassignments(client: AdminClient, options: RetryOptions = {}): Promise<Reassignment[]> {
   const body = { topics: null, timeoutMs: client.brokerTimeoutMs }
   const response = await client.toAny(apis.listPartitionReassignments, body, { ...options, ...topLevelCode })

@@ -5,9 +5,10 @@ import { AdminError, hasCode } from '../../network/client/admin-error.ts'
 import { type ClusterState, isReassigning } from '../health/cluster-state.ts'
 import { readMinIsr } from '../health/read-state.ts'
 import { describeLogs } from '../log-dirs.ts'
+import { nameOf } from '../topics.ts'
 import { plannedBrokers, targetOf } from './plan-file.ts'
 import { added, type Move, type Plan, PlanError, type PlanOptions, planRebalance } from '../../controller/state/balancer/planner.ts'
-import { listReassignments, nameOf, reassign, type Reassignment } from './reassignments.ts'
+import { listReassignments, reassign, type Reassignment } from './reassignments.ts'
 import { maybeReleaseThrottles, type Released } from './throttles.ts'
 
 export interface RebalanceScope extends PlanOptions {

@@ -4,8 +4,8 @@ import type { AdminClient } from '../../network/client/admin-client.ts'
 import { hasCode } from '../../network/client/admin-error.ts'
 import { describeCluster } from '../cluster.ts'
 import { alterConfigs, describeConfigs } from '../../network/client/configs.ts'
-import { describeTopics } from '../topics.ts'
-import { electPreferredLeaders, listReassignments, nameOf } from './reassignments.ts'
+import { describeTopics, nameOf } from '../topics.ts'
+import { electPreferredLeaders, listReassignments } from './reassignments.ts'
 import {
   type CurrentThrottles,
   distinctEntries,

@@ -1,11 +1,12 @@
 import { readFile, writeFile } from 'node:fs/promises'
+import { nameOf } from '../../admin/topics.ts'
 import { hasCode } from '../../network/client/admin-error.ts'
 import type { ClusterState } from '../../admin/health/cluster-state.ts'
 import { partitionList } from '../../admin/health/evaluate.ts'
 import { readClusterState } from '../../admin/health/read-state.ts'
 import { formatPlanFile, parsePlanFile, remainingPlan } from '../../admin/rebalance/plan-file.ts'
 import { added, type Move, type Plan } from '../../controller/state/balancer/planner.ts'
-import { electPreferredLeaders, listReassignments, nameOf } from '../../admin/rebalance/reassignments.ts'
+import { electPreferredLeaders, listReassignments } from '../../admin/rebalance/reassignments.ts'
 import {
   cancelMoves,
   isPartialRebalance,

@@ -1,5 +1,6 @@
 import type { TopicRequest } from '../../admin/arguments/checks.ts'
 import { counted } from '../../admin/counted.ts'
+import { nameOf } from '../../admin/topics.ts'
 import { assert } from '../../base/assert.ts'
 import { type Millis, type NodeId, type Offset, partitionName, type TopicPartition } from '../../base/units.ts'
 import { adminUser, generatePassword } from '../../node/generated-security.ts'
@@ -269,10 +270,6 @@ export class RunningCluster implements Operations {
 
 function refuseInternal(topic: string): void {
   if (internalTopics.has(topic)) throw new ClusterError('INVALID_ARGUMENT', `Topic ${topic} is internal. Only the brokers change it.`)
-}
-
-function nameOf({ topic, partition }: TopicPartition): string {
-  return partitionName(topic, partition)
 }
 
 function messageOf(error: unknown): string {

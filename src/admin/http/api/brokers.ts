@@ -1,7 +1,7 @@
 // Whether brokers are safe to stop, and moving leadership off and back to one.
 import * as v from 'valibot'
 import { ranges } from '../../arguments/values.ts'
-import { type HealthState, isInMaintenance } from '../../health/cluster-state.ts'
+import { type HealthState, isInMaintenance, isVoter } from '../../health/cluster-state.ts'
 import { evaluateStop, type StopCheck } from '../../health/evaluate.ts'
 import { readHealthState, waitForVoterFetches } from '../../health/read-state.ts'
 import { checkMaintenance, endMaintenance, hasSuccessor, startMaintenance } from '../../maintenance.ts'
@@ -60,8 +60,7 @@ async function readStateOf(context: RequestContext, id: NodeId): Promise<HealthS
   const admin = impatientAdmin(context)
   await waitForVoterFetches(admin)
   const state = await readHealthState(admin)
-  const { quorum } = state
-  if (quorum.kind === 'zookeeper' || (quorum.kind === 'kraft' && !quorum.voters.some((it) => it.id === id))) requireBroker(state, id)
+  if (state.quorum.kind !== 'unavailable' && !isVoter(state, id)) requireBroker(state, id)
   return state
 }
 
@@ -100,6 +99,20 @@ async function undrain(context: RequestContext, id: NodeId, { dryRun }: { readon
   return { command: commandLine(context, ['node', 'undrain', String(id)]), leadersMoved }
 }
 
+function brokerChange(id: string, action: string, result: typeof drained | typeof restored, run: typeof restore, summary: string): Route {
+  return change({
+    id,
+    method: 'POST',
+    path: `/brokers/{id}/${action}`,
+    summary,
+    params,
+    impact: result,
+    response: result,
+    preview: (context, input) => run(context, input.params.id, { dryRun: true }),
+    apply: (context, input) => run(context, input.params.id, { dryRun: false }),
+  })
+}
+
 export const brokerRoutes: readonly Route[] = [
   route({
     id: 'listBrokers',
@@ -132,48 +145,8 @@ export const brokerRoutes: readonly Route[] = [
       return verdictOf(check)
     },
   }),
-  change({
-    id: 'drainBroker',
-    method: 'POST',
-    path: '/brokers/{id}/drain',
-    summary: 'Move leadership off a broker',
-    params,
-    impact: drained,
-    response: drained,
-    preview: (context, input) => drain(context, input.params.id, { dryRun: true }),
-    apply: (context, input) => drain(context, input.params.id, { dryRun: false }),
-  }),
-  change({
-    id: 'holdBroker',
-    method: 'POST',
-    path: '/brokers/{id}/hold',
-    summary: 'Put a broker into maintenance, which keeps leadership off it',
-    params,
-    impact: drained,
-    response: drained,
-    preview: (context, input) => hold(context, input.params.id, { dryRun: true }),
-    apply: (context, input) => hold(context, input.params.id, { dryRun: false }),
-  }),
-  change({
-    id: 'undrainBroker',
-    method: 'POST',
-    path: '/brokers/{id}/undrain',
-    summary: 'End the maintenance of a broker, and give it back its leaderships',
-    params,
-    impact: restored,
-    response: restored,
-    preview: (context, input) => undrain(context, input.params.id, { dryRun: true }),
-    apply: (context, input) => undrain(context, input.params.id, { dryRun: false }),
-  }),
-  change({
-    id: 'restoreLeaders',
-    method: 'POST',
-    path: '/brokers/{id}/restore-leaders',
-    summary: 'Give a broker that is in sync back its leaderships',
-    params,
-    impact: restored,
-    response: restored,
-    preview: (context, input) => restore(context, input.params.id, { dryRun: true }),
-    apply: (context, input) => restore(context, input.params.id, { dryRun: false }),
-  }),
+  brokerChange('drainBroker', 'drain', drained, drain, 'Move leadership off a broker'),
+  brokerChange('holdBroker', 'hold', drained, hold, 'Put a broker into maintenance, which keeps leadership off it'),
+  brokerChange('undrainBroker', 'undrain', restored, undrain, 'End the maintenance of a broker, and give it back its leaderships'),
+  brokerChange('restoreLeaders', 'restore-leaders', restored, restore, 'Give a broker that is in sync back its leaderships'),
 ]
