@@ -170,6 +170,14 @@ function bundleForCodeCache(build, entry, exports) {
 /** The directories of `odradek`, `odradek/kafkajs` and `odradek/testing`. */
 const libraries = ['api', 'kafkajs', 'testing']
 
+/** A library's declarations as one file, because CommonJS declarations cannot import those of an ES module. */
+function declarationsOf(library) {
+  const read = (name) => readFileSync(join(dist, library, `${name}.d.ts`), 'utf8')
+  return read('index').replaceAll(/^(import|export) type .* from '\.\/types\.[jt]s';$/gm, (_, kind) =>
+    kind === 'export' ? read('types') : '',
+  )
+}
+
 /**
  * Bundles the program into a few files, because loading 250 modules one by one takes a third of a node's start-up time. Unit tests and
  * profiles use the unbundled modules.
@@ -177,7 +185,8 @@ const libraries = ['api', 'kafkajs', 'testing']
 function bundle() {
   const app = join(dist, 'app')
   mkdirSync(app)
-  for (const name of libraries) copyFileSync(join(dist, name, 'index.d.ts'), join(app, `${name}.d.cts`))
+  for (const name of libraries) writeFileSync(join(app, `${name}.d.cts`), declarationsOf(name))
+  copyFileSync(join(app, 'testing.d.cts'), join(app, 'testing.d.ts'))
   const build = (entries, options) =>
     esbuild().buildSync({
       absWorkingDir: root,

@@ -254,9 +254,9 @@ ${sections.join('\n')}`
 }
 
 /** The declarations of `odradek/testing` are published alone, so they spell out the names of the API table. */
-function testingEntry() {
+function testingTypes() {
   const members = [...clientApis.keys()].map((name) => `  | '${name}'\n`).join('')
-  return readFileSync(join(root, 'src/testing/index.ts'), 'utf8').replace(/(?<=type KafkaApiName =\n)(?: {2}\| .*\n)+/, members)
+  return readFileSync(join(root, 'src/testing/types.ts'), 'utf8').replace(/(?<=type KafkaApiName =\n)(?: {2}\| .*\n)+/, members)
 }
 
 const files = {
@@ -266,7 +266,7 @@ const files = {
   'docs/reference/cli.md': cliPage,
   'docs/reference/log-events.md': logEventsPage,
   'docs/reference/metrics.md': metricsPage,
-  'src/testing/index.ts': testingEntry,
+  'src/testing/types.ts': testingTypes,
 }
 let stale = 0
 for (const [name, generate] of Object.entries(files)) {

@@ -1,8 +1,9 @@
-// Project rules that no linter checks: layers, I/O classes, banned globals, links in docs and unused files. Prints each violation with its
-// location, and exits 1 if there is any.
+// Project rules that no linter checks: layers, import cycles, I/O classes, banned globals, links in docs and unused files. Prints each
+// violation with its location, and exits 1 if there is any.
 import { execFileSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join, relative, resolve, sep } from 'node:path'
+import { importCycles } from './import-cycles.mjs'
 import { missingPlatforms } from './lock.mjs'
 import { root } from './prepare.mjs'
 
@@ -73,6 +74,8 @@ const BROKER_ORDER = [
   'api',
   'client-workarounds',
 ]
+/** The most files that may import each other, directly or indirectly. Type imports and dynamic imports count. */
+const CYCLE_FILES_MAX = 8
 /** Globals that pure and ported code must not use: the pattern, a description and the replacement. */
 const BANNED = [
   [
@@ -145,6 +148,7 @@ const sources = walk(src, (name) => name.endsWith('.ts'))
 const importPattern =
   /(?:^|\n)\s*(?:(?:import|export)\s[^'"`;]*?from|import)\s+['"]([^'"]+)['"]|\bimport\(\s*['"]([^'"]+)['"]\s*\)|new URL\(\s*['"](\.[^'"]+)['"]/g
 const imported = new Set()
+const importsByFile = new Map(sources.map((file) => [file, []]))
 
 /** The position of a file in BROKER_ORDER; -1 in an unlisted directory, and undefined outside src/broker. */
 function brokerRankOf(file) {
@@ -175,6 +179,8 @@ for (const file of sources) {
       const path = resolve(dirname(file), target)
       if (!isTest) imported.add(path.replace(/\.js$/, '.ts'))
       if (sourceName(path).startsWith('../') || isTest) continue
+      // A URL names the entry point of another thread, which is not an import.
+      if (match[3] === undefined) importsByFile.get(file).push(path)
       if (rank >= 0 && brokerRankOf(path) > rank)
         report(file, line, `${sourceName(path)} comes later in BROKER_ORDER: move the shared code down, or declare an interface here`)
       const other = directoryOf(path)
@@ -197,6 +203,11 @@ for (const file of sources) {
         report(file, at + 1, `${what} in ${rules.ioClass} code; instead: ${instead}`)
     }
   })
+}
+
+for (const cycle of importCycles(importsByFile)) {
+  if (cycle.length > CYCLE_FILES_MAX)
+    report(cycle[0], 0, `import cycle of ${cycle.length} files (limit ${CYCLE_FILES_MAX}): ${cycle.map(sourceName).join(', ')}`)
 }
 
 // Unused files. Entry points are started by name, so nothing imports them.

@@ -12,7 +12,7 @@ import type {
   RequestFilter,
   TopicDescription,
   TopicRecord,
-} from './index.ts'
+} from './types.ts'
 
 export type Fault = 'kill' | 'stop' | 'restart' | 'pause' | 'resume' | 'isolate' | 'reconnect'
 

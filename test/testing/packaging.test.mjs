@@ -56,7 +56,7 @@ test('a cluster starts without the bundle', async (t) => {
 })
 
 test('the declarations compile alone, for import and require, with and without the disposable library', (t) => {
-  const { directory } = project(t, ['dist/testing/index.d.ts', 'dist/app/testing.d.cts'])
+  const { directory } = project(t, ['dist/app/testing.d.ts', 'dist/app/testing.d.cts'])
   mkdirSync(join(directory, 'node_modules', '@types'))
   symlinkSync(join(root, 'node_modules', '@types', 'node'), join(directory, 'node_modules', '@types', 'node'), 'junction')
   const source = (declaration) => `import { type ClusterError, OdradekError, startCluster } from 'odradek/testing'

@@ -1,4 +1,4 @@
-import type { ClientSettings } from '../index.ts'
+import type { ClientSettings } from '../types.ts'
 import type { Login } from '../messages.ts'
 
 export function clientSettings({ ca, username, password }: Login): ClientSettings {

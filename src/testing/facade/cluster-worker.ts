@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Worker } from 'node:worker_threads'
-import type { ClusterEvent } from '../index.ts'
+import type { ClusterEvent } from '../types.ts'
 import { type Calls, type ErrorData, failureData, type FromWorker, type ToWorker } from '../messages.ts'
 import { captureCallSite, toLocalRealm } from './realm.ts'
 

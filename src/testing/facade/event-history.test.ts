@@ -1,7 +1,7 @@
 // @needs own-process
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { ClusterEvents } from '../index.ts'
+import type { ClusterEvents } from '../types.ts'
 import { EventHistory, historyEventsMax } from './event-history.ts'
 
 function open(): { history: EventHistory; events: ClusterEvents } {

@@ -1,4 +1,4 @@
-import type { ClusterEvent, ClusterEvents, ClusterEventType } from '../index.ts'
+import type { ClusterEvent, ClusterEvents, ClusterEventType } from '../types.ts'
 import type { ErrorData } from '../messages.ts'
 import { check } from './checks.ts'
 import type { ClusterWorker, WorkerListener } from './cluster-worker.ts'

@@ -1,5 +1,5 @@
 // A test may pass a server's settings, so HTTP keys that a test cluster cannot apply cause a warning and never an error.
-import type { Config } from '../index.ts'
+import type { Config } from '../types.ts'
 
 const listenerKey = 'odradek.http.listener'
 const sslKey = 'odradek.http.ssl.enable'

@@ -1,6 +1,6 @@
 import { optional } from '../../admin/arguments/checks.ts'
 import { int32Max, ranges } from '../../admin/arguments/values.ts'
-import type { Broker, Cluster, Injection } from '../index.ts'
+import type { Broker, Cluster, Injection } from '../types.ts'
 import type { InjectionRequest } from '../messages.ts'
 import { check } from './checks.ts'
 import type { ClusterWorker } from './cluster-worker.ts'

@@ -3,7 +3,7 @@ import { committedOffsets } from '../../admin/groups/group-lag.ts'
 import { partitionName } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { resolvePosition } from '../../network/client/records/positions.ts'
-import type { GroupMember } from '../index.ts'
+import type { GroupMember } from '../types.ts'
 import { Pending } from './deadline.ts'
 import type { FetchPositions } from './fetch-positions.ts'
 

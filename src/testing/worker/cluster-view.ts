@@ -5,7 +5,7 @@ import type { PartitionImage } from '../../metadata/partition-image.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
 import { ClusterError } from '../cluster-error.ts'
 import type { ClusterHost } from '../host/cluster-host.ts'
-import type { PartitionDescription } from '../index.ts'
+import type { PartitionDescription } from '../types.ts'
 import { Pending } from './deadline.ts'
 
 /** Compares the controller's metadata with the state of the brokers. Valid for one synchronous check, because it caches. */

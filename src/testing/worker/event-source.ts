@@ -2,7 +2,7 @@ import type { NodeId, Uuid } from '../../base/units.ts'
 import { internalTopics } from '../../protocol/internal-topics.ts'
 import type { PartitionImage } from '../../metadata/partition-image.ts'
 import type { BrokerState, ClusterHost } from '../host/cluster-host.ts'
-import type { ClusterEvent, ClusterEventFields, ClusterEventType } from '../index.ts'
+import type { ClusterEvent, ClusterEventFields, ClusterEventType } from '../types.ts'
 import { describePartition } from './cluster-view.ts'
 
 type Change = { [Type in ClusterEventType]: { type: Type } & ClusterEventFields[Type] }[ClusterEventType]

@@ -5,7 +5,7 @@ import { Producer, type ProducerOptions, RecordRefusedError } from '../../networ
 import { InvalidRecordError, type RecordToProduce } from '../../network/client/records/topic-record.ts'
 import type { Timestamp } from '../../base/units.ts'
 import { ClusterError } from '../cluster-error.ts'
-import type { RecordPosition } from '../index.ts'
+import type { RecordPosition } from '../types.ts'
 import type { EncodedRecord } from '../messages.ts'
 import { Pending } from './deadline.ts'
 

@@ -8,7 +8,7 @@ import { internalTopics, OFFSETS_TOPIC } from '../../protocol/internal-topics.ts
 import { ClusterError } from '../cluster-error.ts'
 import { ClusterHost } from '../host/cluster-host.ts'
 import { UsageError } from '../host/usage-error.ts'
-import type { ClusterEventType, GroupMember, RecordPosition, TopicDescription, TopicRecord } from '../index.ts'
+import type { ClusterEventType, GroupMember, RecordPosition, TopicDescription, TopicRecord } from '../types.ts'
 import {
   type EncodedRecord,
   failureData,
