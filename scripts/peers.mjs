@@ -1,11 +1,13 @@
 // Fetches and builds the stock clients for the integration tests: Kafka's jars (Maven), the Java programs (javac), the franz-go program
-// (Go), the Python clients (pip), two Node clients (npm, g++), MinIO and Kubernetes (micromamba). Exits 1 if any step fails.
-//   node scripts/peers.mjs [--tier=full]     the full tier also needs the jars of Kafka 4.3.1, and a schema registry
+// (Go), the Python clients (pip), two Node clients (npm, g++), a schema registry (Maven), MinIO and Kubernetes (micromamba), and a minimal
+// Debian (debootstrap). Exits 1 if any step fails.
+//   node scripts/peers.mjs
 //   node scripts/peers.mjs --download        leaves out the Java builds, which need no network
 import { existsSync } from 'node:fs'
 import {
   apicurioJar,
   classArchive,
+  debianRoot,
   fetchApicurio,
   fetchJars,
   fetchKafka43Jars,
@@ -21,6 +23,7 @@ import {
   kubernetesComplete,
   createPythonEnvironment,
   minioBinary,
+  missingTool,
   nodeClientsComplete,
   oldPythonRequirements,
   onPath,
@@ -54,15 +57,13 @@ await step("Kafka's jars", () => {
 await step("Kafka 3.9's jars, for its znode decoders and clients", () => {
   if (!zkDataJarsComplete()) fetchZkDataJars()
 })
-if (process.argv.includes('--tier=full')) {
-  await step("Kafka 4.3.1's jars, for mixed clusters", () => {
-    if (!kafka43JarsComplete()) fetchKafka43Jars()
-  })
-  await step("Apicurio Registry and Confluent's Python serializers", () => {
-    if (!existsSync(apicurioJar)) fetchApicurio()
-    if (python(schemaPythonRequirements) === undefined) createPythonEnvironment(schemaPythonRequirements)
-  })
-}
+await step("Kafka 4.3.1's jars, for mixed clusters", () => {
+  if (!kafka43JarsComplete()) fetchKafka43Jars()
+})
+await step("Apicurio Registry and Confluent's Python serializers", () => {
+  if (!existsSync(apicurioJar)) fetchApicurio()
+  if (python(schemaPythonRequirements) === undefined) createPythonEnvironment(schemaPythonRequirements)
+})
 await step('the jars of Kafka Streams', () => {
   if (!streamsJarsComplete()) fetchStreamsJars()
 })
@@ -82,6 +83,7 @@ await step("Kubernetes's API server", () => {
 await step('Node clients of test/rig/node-clients', () => {
   if (!nodeClientsComplete()) installNodeClients()
 })
+if (missingTool('buildah') === undefined) await step('a minimal Debian, the base of the image', () => debianRoot())
 if (!process.argv.includes('--download')) {
   await step('Java programs of test/rig/java', () => javaClassPath())
   await step('Kafka Streams application of test/rig/java/streams', () => streamsClassPath())

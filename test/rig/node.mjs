@@ -67,10 +67,12 @@ function odradek(main) {
  * Measurements run Kafka with the collector of its own scripts. In a test Kafka lives for seconds, and the optimizing JIT compiler would
  * cost a third of that time for no gain.
  */
-const javaTuning = isTestRun ? [...shortLivedJvm, ...classArchiveFlags] : ['-XX:+UseG1GC', '-XX:MaxGCPauseMillis=20']
+const javaTuning = isTestRun ? shortLivedJvm : ['-XX:+UseG1GC', '-XX:MaxGCPauseMillis=20']
 
 function java(heap, logging, classPath) {
-  return ['java', `-Xmx${heap}`, `-Xms${heap}`, ...javaTuning, `-Dlog4j2.configurationFile=${log4j(logging)}`, '-cp', classPath]
+  // With an archive of other jars, the JVM would not use the JDK's own archive either.
+  const archive = classPath.startsWith(jarsDirectory()) ? classArchiveFlags : []
+  return ['java', `-Xmx${heap}`, `-Xms${heap}`, ...javaTuning, ...archive, `-Dlog4j2.configurationFile=${log4j(logging)}`, '-cp', classPath]
 }
 
 /** One process of the cluster. */

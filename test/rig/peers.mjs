@@ -68,7 +68,7 @@ export const zkDataJarsComplete = () => process.env.KAFKA39_JARS !== undefined |
 
 export const fetchZkDataJars = () => fetchWithMaven(join(root, 'test', 'metadata', 'zookeeper', 'zkdata', 'pom.xml'), zkDataJars())
 
-/** The directory of the jars of Kafka 4.3.1: KAFKA43_JARS, or the one that `scripts/peers.mjs --tier=full` fills. */
+/** The directory of the jars of Kafka 4.3.1: KAFKA43_JARS, or the one that scripts/peers.mjs fills. */
 export const kafka43Jars = () => process.env.KAFKA43_JARS ?? join(cache, 'test-jars-4.3.1')
 
 export const kafka43JarsComplete = () => process.env.KAFKA43_JARS !== undefined || existsSync(join(kafka43Jars(), '.complete'))
@@ -173,6 +173,19 @@ export function fetchApicurio() {
   runOrThrow('mvn', ['-q', '-B', 'dependency:copy', `-Dartifact=${artifact}`, `-DoutputDirectory=${draft}`])
   runOrThrow('tar', ['xzf', `apicurio-registry-app-${apicurioVersion}-all.tar.gz`], { cwd: draft })
   renameSync(draft, apicurioDirectory)
+}
+
+/** The directory of a minimal Debian: ODRADEK_DEBIAN_ROOT, or one that the first call fills from ODRADEK_DEBIAN_MIRROR. Needs root. */
+export function debianRoot() {
+  const directory = process.env.ODRADEK_DEBIAN_ROOT ?? join(cache, 'debian-bookworm')
+  if (!existsSync(directory)) {
+    const draft = `${directory}.${process.pid}`
+    runOrThrow('debootstrap', ['--variant=minbase', 'bookworm', draft, process.env.ODRADEK_DEBIAN_MIRROR ?? 'http://deb.debian.org/debian'])
+    // buildah copies the whole directory for each stage of a build.
+    for (const path of ['var/cache/apt', 'usr/share/doc', 'usr/share/locale']) rmSync(join(draft, path), { recursive: true })
+    renameSync(draft, directory)
+  }
+  return directory
 }
 
 /** The class path of MirrorMaker 2. Only a benchmark needs its jars, so the first call fetches them. */
@@ -300,7 +313,7 @@ export const log4j = (file) => join(javaDirectory, file)
 
 const missing = {
   zkdata: () => (zkDataJarsComplete() ? undefined : `needs the jars of Apache Kafka 3.9; ${FETCH}`),
-  kafka43: () => (kafka43JarsComplete() ? undefined : `needs the jars of Apache Kafka 4.3.1; ${FETCH} --tier=full`),
+  kafka43: () => (kafka43JarsComplete() ? undefined : `needs the jars of Apache Kafka 4.3.1; ${FETCH}`),
   streams: () => (streamsJarsComplete() ? undefined : `needs the jar of Kafka Streams; ${FETCH}`),
   java() {
     if (onPath('java') === undefined || onPath('javac') === undefined) return 'needs a Java 17 JDK (java, javac)'
@@ -317,7 +330,7 @@ const missing = {
   },
   schemaRegistry() {
     const isInstalled = existsSync(apicurioJar) && python(schemaPythonRequirements) !== undefined
-    return isInstalled ? undefined : `needs Apicurio Registry and Confluent's Python serializers; ${FETCH} --tier=full`
+    return isInstalled ? undefined : `needs Apicurio Registry and Confluent's Python serializers; ${FETCH}`
   },
   nodeClients() {
     if (nodeClientsComplete()) return undefined

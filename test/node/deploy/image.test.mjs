@@ -1,14 +1,14 @@
-// @tier full
+// @tier integration
 // @needs npm-registry
+// @seconds 150
 // Builds the real Dockerfile with buildah and runs the image in a chroot, on the host's network. No container registry is contacted: the base
-// is a minimal Debian with this machine's Node, and npm installs from its cache. ODRADEK_DEBIAN_MIRROR selects the mirror, and
-// ODRADEK_DEBIAN_ROOT a directory that debootstrap has filled.
+// is a minimal Debian with this machine's Node, and npm installs from its cache.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { chmodSync, chownSync, copyFileSync, existsSync, readdirSync, readFileSync, realpathSync, renameSync, writeFileSync } from 'node:fs'
+import { chmodSync, chownSync, copyFileSync, readdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { before, describe, test } from 'node:test'
-import { onPath, root, runOrThrow, without } from '../../rig/peers.mjs'
+import { debianRoot, onPath, root, runOrThrow, without } from '../../rig/peers.mjs'
 import { produceAndConsume, stockClient } from '../../rig/plain-server.mjs'
 import { spawnBound, temporaryDirectory, until } from '../../rig/processes.mjs'
 import { Network, writeKeyStore } from './containers.mjs'
@@ -19,16 +19,6 @@ const storage = temporaryDirectory('images')
 const flags = ['--root', join(storage, 'root'), '--runroot', join(storage, 'run'), '--storage-driver', 'vfs']
 const env = { ...process.env, BUILDAH_ISOLATION: 'chroot', BUILDAH_FORMAT: 'docker' }
 const buildah = (...args) => runOrThrow('buildah', [...flags, ...args], { env, maxBuffer: 64 * 1024 * 1024 }).trim()
-
-function debianRoot() {
-  const directory = process.env.ODRADEK_DEBIAN_ROOT ?? join(root, '.build', 'debian-root')
-  if (!existsSync(directory)) {
-    const draft = `${directory}.${process.pid}`
-    runOrThrow('debootstrap', ['--variant=minbase', 'bookworm', draft, process.env.ODRADEK_DEBIAN_MIRROR ?? 'http://deb.debian.org/debian'])
-    renameSync(draft, directory)
-  }
-  return directory
-}
 
 /** Stands in for the official Node image: Debian, Node, npm and the user `node`. */
 function buildBase() {

@@ -1,4 +1,6 @@
-// @tier full
+// @tier integration
+// @needs little-cpu
+// @seconds 15
 // Checks that faults of virtual hosts affect real packets as specified. Skipped unless run as root.
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'

@@ -1,5 +1,6 @@
-// @tier full
+// @tier integration
 // @needs little-cpu
+// @seconds 12
 // Runs Kafka's unmodified tools against three dedicated controllers and four brokers in two racks.
 import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'

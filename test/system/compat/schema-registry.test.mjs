@@ -1,5 +1,6 @@
-// @tier full
+// @tier integration
 // @needs little-cpu
+// @seconds 25
 // Records travel from Confluent's Python serializers through `consume` and `produce` to its deserializers, with a real Apicurio registry.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'

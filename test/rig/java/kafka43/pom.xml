@@ -1,5 +1,5 @@
 <project xmlns="http://maven.apache.org/POM/4.0.0">
-  <!-- The broker of Kafka 4.3.1, for the mixed-cluster test of the full tier. scripts/peers.mjs copies the jars into the user's cache directory. -->
+  <!-- The broker of Kafka 4.3.1, for the mixed-cluster tests. scripts/peers.mjs copies the jars into the user's cache directory. -->
   <modelVersion>4.0.0</modelVersion>
   <groupId>odradek.test</groupId>
   <artifactId>kafka43-jars</artifactId>
