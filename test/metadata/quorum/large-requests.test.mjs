@@ -1,4 +1,6 @@
-// @tier full
+// @tier integration
+// @alone forbids elections and fencing
+// @seconds 12
 // The largest allowed CreateTopics request, on three combined nodes. The work must not stall the quorum or the broker heartbeats.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,4 +1,6 @@
-// @tier full
+// @tier integration
+// @alone forbids fencing
+// @seconds 30
 // The kernel may block a broker's append for longer than the session timeout. Under load, the broker is fenced only if the stall persists
 // (decision 0027).
 import assert from 'node:assert/strict'

@@ -1,4 +1,5 @@
-// @tier full
+// @tier integration
+// @seconds 20
 // Odradek and Apache Kafka take turns on a directory that was formatted with `--standalone`. Needs Java and Kafka's jars.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

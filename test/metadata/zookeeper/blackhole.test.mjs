@@ -1,4 +1,6 @@
-// @tier full
+// @tier integration
+// @alone uses short ZooKeeper sessions
+// @seconds 12
 // The TCP link between the client and a real ensemble silently drops all traffic. The client must detect that before its session expires.
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
@@ -9,40 +11,39 @@ import { ports, startEnsemble, withoutZooKeeper, ZooKeeperClient } from './ensem
 
 const sessionTimeoutMs = 3_000
 
-describe('a black hole between a client and the ensemble', { skip: withoutZooKeeper() }, () => {
+describe('a black hole between a client and the ensemble', { skip: withoutZooKeeper(), concurrency: true }, () => {
   /** @type {Awaited<ReturnType<typeof startEnsemble>>} */
   let ensemble
-  /** @type {FaultyProxy[]} */
-  let proxies
 
   before(async () => {
     ensemble = await startEnsemble()
+  })
+  after(() => ensemble?.remove())
+
+  /** Each client has its own proxies, so that the tests can wait for their timeouts together. @param {import('node:test').TestContext} t */
+  const connect = async (t) => {
     const found = await freePorts(3)
-    proxies = ensemble.members.map(
+    const proxies = ensemble.members.map(
       ({ clientPort }, at) => new FaultyProxy({ name: `zk-${at}`, port: found[at] ?? 0, targetPort: clientPort, seed: at }),
     )
-    for (const proxy of proxies) proxy.start()
+    for (const proxy of proxies) {
+      proxy.start()
+      t.after(() => proxy.stop())
+    }
     await until('the proxies listen', () => proxies.every((it) => it.isListening))
-  })
-  after(async () => {
-    for (const proxy of proxies ?? []) proxy.stop()
-    await ensemble?.remove()
-  })
-
-  const connect = async () => {
     const states = []
     const zk = new ZooKeeperClient(ports, { connect: proxies.map((it) => `127.0.0.1:${it.port}`).join(','), sessionTimeoutMs })
     zk.start({ onSession: (state) => states.push({ state, at: performance.now() }), onWatch: () => {} })
     await zk.exists('/')
-    return { zk, states, proxy: proxies.find((it) => [...it.connections].some(({ near }) => !near.destroyed)) }
+    return { zk, states, proxies, proxy: proxies.find((it) => [...it.connections].some(({ near }) => !near.destroyed)) }
   }
 
   for (const direction of /** @type {const} */ (['both', 'forward', 'backward'])) {
     test(
       `${direction}: the client detects it within two thirds of the session timeout and continues on another server`,
       { timeout: 60_000 },
-      async () => {
-        const { zk, states, proxy } = await connect()
+      async (t) => {
+        const { zk, states, proxy } = await connect(t)
         assert.ok(proxy !== undefined)
         const { sessionId } = zk
         await zk.create(`/hole-${direction}`, Buffer.alloc(0), 'ephemeral')
@@ -71,8 +72,8 @@ describe('a black hole between a client and the ensemble', { skip: withoutZooKee
   test(
     "with all links blocked, the client's local deadline passes before a server reports the session as expired",
     { timeout: 60_000 },
-    async () => {
-      const { zk, states } = await connect()
+    async (t) => {
+      const { zk, states, proxies } = await connect(t)
       for (const proxy of proxies) proxy.freeze()
       for (const proxy of proxies) proxy.isClosedToNew = true
       await until('the local session deadline has passed', () => performance.now() > zk.expiresAt, { timeoutMs: sessionTimeoutMs * 2 })

@@ -1,11 +1,12 @@
-// @tier full
+// @tier integration
+// @seconds 50
 // `odradek dev` in ZooKeeper mode, with a managed ensemble and with an existing one. Startup errors must name a cause and a remedy.
 import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { DevProcess, freeDevPort, processesOf } from '../../cli/dev-process.mjs'
-import { removeDirectory, temporaryDirectory, until } from '../../rig/processes.mjs'
+import { freePorts, removeDirectory, temporaryDirectory, until } from '../../rig/processes.mjs'
 import { ask } from '../../rig/wire.mjs'
 import { ports, startEnsemble, withoutZooKeeper, ZooKeeperClient } from './ensemble.mjs'
 
@@ -84,7 +85,7 @@ describe('an existing ensemble', { skip: withoutZooKeeper(), timeout }, () => {
   let ensemble
 
   before(async () => {
-    ensemble = await startEnsemble()
+    ensemble = await startEnsemble({ size: 1 })
   })
   after(() => ensemble?.remove())
 
@@ -116,7 +117,7 @@ describe('an existing ensemble', { skip: withoutZooKeeper(), timeout }, () => {
     try {
       await zk.create('/cluster', Buffer.alloc(0), 'persistent')
       await zk.create('/cluster/id', Buffer.from('{"version":"1","id":"a"}'), 'persistent')
-      const args = ['--data', join(directory, 'theirs'), '--zookeeper', `${ensemble.connect}/theirs`]
+      const args = ['--data', join(directory, 'theirs'), '--port', String(await freeDevPort()), '--zookeeper', `${ensemble.connect}/theirs`]
       await assertRefused(args, 70, /holds an Apache Kafka cluster.*--zookeeper \S+\/theirs\/odradek/)
       assert.deepEqual(await zk.children('/'), ['cluster'])
     } finally {
@@ -129,12 +130,14 @@ describe('startup errors name a remedy', () => {
   test('a missing installation, invalid flags and an unreachable ensemble', async () => {
     const empty = join(directory, 'empty')
     mkdirSync(empty)
-    const args = ['--data', join(directory, 'none'), '--with-zookeeper']
+    const port = ['--port', String(await freeDevPort())]
+    const unused = `127.0.0.1:${(await freePorts(1))[0]}`
+    const args = ['--data', join(directory, 'none'), ...port, '--with-zookeeper']
     await assertRefused(args, 64, /empty contains no ZooKeeper.*Correct ZOOKEEPER_HOME/, { ZOOKEEPER_HOME: empty })
     await assertRefused([...args, '--zookeeper-home', empty], 64, /empty contains no ZooKeeper.*Choose the directory of a ZooKeeper/)
     await assertRefused([...args, '2'], 64, /1 or 3/)
-    await assertRefused([...args, '--zookeeper', '127.0.0.1:1'], 64, /Use only one of them/)
-    const unreachable = ['--data', join(directory, 'unreachable'), '--zookeeper', '127.0.0.1:1']
-    await assertRefused(unreachable, 70, /No ZooKeeper server at 127\.0\.0\.1:1 responded within 10 s.*--with-zookeeper/)
+    await assertRefused([...args, '--zookeeper', unused], 64, /Use only one of them/)
+    const unreachable = ['--data', join(directory, 'unreachable'), ...port, '--zookeeper', unused]
+    await assertRefused(unreachable, 70, new RegExp(`No ZooKeeper server at ${unused} responded within 10 s.*--with-zookeeper`))
   })
 })

@@ -1,4 +1,5 @@
-// @tier full
+// @tier integration
+// @seconds 15
 // `odradek migrate` takes a dynamic quorum to ZooKeeper, and refuses to create one. Needs ZooKeeper.
 import assert from 'node:assert/strict'
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'

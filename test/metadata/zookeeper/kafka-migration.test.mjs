@@ -1,4 +1,5 @@
-// @tier full
+// @tier integration
+// @seconds 100
 // Migrates an Apache Kafka 3.9 cluster in ZooKeeper mode to Odradek with KRaft, in the same log directories and under a running producer.
 import assert from 'node:assert/strict'
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
@@ -9,7 +10,7 @@ import { Java } from '../../rig/java.mjs'
 import { without } from '../../rig/peers.mjs'
 import { until } from '../../rig/processes.mjs'
 import { startEnsemble } from './ensemble.mjs'
-import { Kafka39, kafka39Tool } from './kafka39.mjs'
+import { Kafka39 } from './kafka39.mjs'
 import { configuration, migrate, longTimeouts, startOn, writeBothConfigurations } from './migrating.mjs'
 
 const kafkaProperties = {
@@ -18,6 +19,8 @@ const kafkaProperties = {
   'default.replication.factor': 3,
   'offsets.topic.replication.factor': 3,
   'min.insync.replicas': 2,
+  // The brokers stop together, so some find no controller and retry.
+  'controlled.shutdown.retry.backoff.ms': 100,
 }
 
 describe('three brokers of Apache Kafka 3.9', { skip: without('java', 'zookeeper', 'zkdata'), timeout: 900_000 }, () => {
@@ -91,12 +94,12 @@ describe('three brokers of Apache Kafka 3.9', { skip: without('java', 'zookeeper
     await run('produceMany', { topic: 'kept', count: 500, size: 40 })
     await run('alterGroupOffsets', { group: 'readers', offsets: { 'kept-0': { offset: 10, leaderEpoch: 0, metadata: 'here' } } })
     const acl = ['--add', '--allow-principal', 'User:alice', '--operation', 'Read', '--topic', 'kept']
-    const added = await kafka39Tool('kafka.admin.AclCommand', '--bootstrap-server', cluster.bootstrap, ...acl)
-    assert.equal(added.code, 0, added.out)
+    const added = await java.tool('acls', '--bootstrap-server', cluster.bootstrap, ...acl)
+    assert.equal(added.status, 0, added.out + added.err)
     const user = ['--bootstrap-server', cluster.bootstrap, '--user', 'CN=a b/c,O=*']
     for (const config of ['SCRAM-SHA-512=[iterations=8192,password=secret]', 'producer_byte_rate=1024']) {
-      const altered = await kafka39Tool('kafka.admin.ConfigCommand', ...user, '--alter', '--add-config', config)
-      assert.equal(altered.code, 0, altered.out)
+      const altered = await java.tool('configs', ...user, '--alter', '--add-config', config)
+      assert.equal(altered.status, 0, altered.out + altered.err)
     }
     const props = { ...longTimeouts, 'max.in.flight.requests.per.connection': '1' }
     await run('loadStart', { topic: 'load', partitions: [0, 1], intervalMs: 20, props })

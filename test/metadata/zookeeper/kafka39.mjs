@@ -63,16 +63,3 @@ export class Kafka39 {
     return this.gone
   }
 }
-
-/**
- * Runs a Kafka 3.9 tool. @param {string} name the main class @param {...string} args @returns {Promise<{ code: number | null, out: string
- * }>}
- */
-export function kafka39Tool(name, ...args) {
-  const child = spawnBound(['java', '-Xmx128m', '-XX:TieredStopAtLevel=1', '-cp', `${zkDataJars()}/*`, name, ...args], {
-    stdio: ['ignore', 'pipe', 'pipe'],
-  })
-  let out = ''
-  for (const stream of [child.stdout, child.stderr]) stream?.on('data', (chunk) => (out += String(chunk)))
-  return new Promise((resolve) => child.once('close', (code) => resolve({ code, out })))
-}

@@ -1,4 +1,5 @@
-// @tier full
+// @tier integration
+// @seconds 30
 // Nodes that authenticate each other with SCRAM start from `--add-scram` in both modes. ACLs, users and quotas survive crashes, controller
 // failovers and both directions of the migration.
 import assert from 'node:assert/strict'

@@ -1,4 +1,5 @@
-// @tier full
+// @tier integration, full
+// @seconds 18
 // Several clients run a random workload on a real ensemble while their connections break and servers are killed or paused. The simulation's
 // checker verifies their history.
 import assert from 'node:assert/strict'
@@ -7,6 +8,7 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { dist } from '../../rig/build.mjs'
+import { runsAllVariants } from '../../rig/variants.mjs'
 import { startEnsemble, scenarioEnsemble, withoutZooKeeper } from './ensemble.mjs'
 
 const { runWorkload } = await import(pathToFileURL(join(dist, 'sim/zookeeper/workload.js')).href)
@@ -36,7 +38,7 @@ describe('a random workload on a real ensemble', { skip: withoutZooKeeper() }, (
   /** Whether the faults affected the clients. A fault goes unnoticed if no client has a request pending on that server. */
   const wasAffected = (result) => result.done > 50 && result.lost + result.expired > 0
 
-  for (const seed of [1, 2]) {
+  for (const seed of runsAllVariants ? [1, 2] : [1]) {
     test(
       `seed ${seed}: registers are linearizable, sessions keep their order, and watch events precede later reads`,
       { timeout: 300_000 },
