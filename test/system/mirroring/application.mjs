@@ -21,8 +21,9 @@ export const clientNames = Object.keys(programs)
 const roundPauseMs = 50
 
 export class Application {
-  /** @param {keyof typeof programs} name also the name of the group */
-  constructor(name) {
+  /** @param {keyof typeof programs} program @param {string} [name] of the group, and the prefix of the topics */
+  constructor(program, name = program) {
+    this.program = program
     this.name = name
     this.topics = { idempotent: `${name}-idempotent`, transactional: `${name}-transactional`, output: `${name}-output` }
     this.round = 0
@@ -31,7 +32,7 @@ export class Application {
   /** Starts the client's process, and new lists of acknowledged values. @param {import('../../rig/sites.mjs').Site} site */
   connect(site) {
     const { bootstrap } = site.cluster
-    const client = new CommandProcess(programs[this.name](bootstrap))
+    const client = new CommandProcess(programs[this.program](bootstrap))
     this.site = site
     this.client = client
     this.driver = (step, options) => client.run('transaction', { step, bootstrap, ...options })

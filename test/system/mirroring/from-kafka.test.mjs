@@ -1,24 +1,24 @@
-// @tier full
+// @tier integration, full
+// @seconds 80
 // Failover and promotion with Apache Kafka as the source.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { without } from '../../rig/peers.mjs'
-import { startSite } from '../../rig/sites.mjs'
-import { steadyGroups } from '../../rig/steady-cluster.mjs'
-import { createTopics, quickTransactions } from '../../rig/transaction-scenario.mjs'
-import { Application } from './application.mjs'
-import { testSiteLoss } from './site-loss.mjs'
+import { createTopics } from '../../rig/transaction-scenario.mjs'
+import { runsAllVariants } from '../../rig/variants.mjs'
+import { Application, clientNames } from './application.mjs'
+import { startSites, testSiteLoss } from './site-loss.mjs'
 
-test('the loss of a Kafka cluster', { skip: without('java', 'python') }, (t) => testSiteLoss(t, { source: 'kafka' }))
+test('a Kafka cluster as the source', { skip: without('java', 'python') }, async (t) => {
+  const sites = await startSites(t, { source: 'kafka' })
+  await t.test('a planned move keeps every record and group offset', (step) => testPlannedMove(step, sites))
+  await testSiteLoss(t, sites, runsAllVariants ? clientNames : ['java'])
+})
 
-test('a planned move from Kafka keeps every record and group offset', { skip: without('java') }, async (t) => {
-  const options = { quorum: 'kraft', isSecured: false, properties: { ...quickTransactions, ...steadyGroups } }
-  const application = new Application('java')
+/** @param {import('node:test').TestContext} t @param {import('../../rig/sites.mjs').Site[]} sites */
+async function testPlannedMove(t, [east, west]) {
+  const application = new Application('java', 'moved')
   t.after(() => application.kill())
-  const east = await startSite('east', { ...options, kind: 'kafka' })
-  t.after(() => east.stop())
-  const west = await startSite('west', options)
-  t.after(() => west.stop())
   const writeTo = async (site) => {
     application.connect(site)
     application.startLoad()
@@ -28,7 +28,7 @@ test('a planned move from Kafka keeps every record and group offset', { skip: wi
   }
 
   await createTopics(east.cluster, ...Object.values(application.topics))
-  await west.cli.ok(`mirror create east ${east.from} --topics java-.*`)
+  await west.cli.ok(`mirror create east ${east.from} --topics moved-.*`)
   const before = await writeTo(east)
   await application.consume(before.transactional.length * 3)
   await application.kill()
@@ -41,4 +41,4 @@ test('a planned move from Kafka keeps every record and group offset', { skip: wi
   for (const kind of ['idempotent', 'transactional'])
     await application.waitForValues(kind, Array(3).fill([...before[kind], ...after[kind]]))
   await application.assertGroupResumes()
-})
+}

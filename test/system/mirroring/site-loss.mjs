@@ -14,22 +14,31 @@ const kinds = /** @type {const} */ (['idempotent', 'transactional'])
 const inDoubt = ({ name }) => `${name} in doubt`
 
 /**
- * Runs the steps as subtests, until one fails.
- * @param {import('node:test').TestContext} t @param {{ source?: 'odradek' | 'kafka', destinationQuorum?: 'kraft' | 'zookeeper' }} [options]
+ * Starts the two sites, which stop when the test ends.
+ * @param {import('node:test').TestContext} t @param {{ source?: 'odradek' | 'kafka', destinationQuorum?: 'kraft' | 'zookeeper' }} options
  */
-export async function testSiteLoss(t, { source = 'odradek', destinationQuorum = 'kraft' } = {}) {
+export async function startSites(t, { source = 'odradek', destinationQuorum = 'kraft' }) {
   const sites = []
-  const applications = clientNames.map((name) => new Application(name))
-  t.after(() => Promise.all([...applications.map((it) => it.kill()), ...sites.map((it) => it.stop())]))
+  t.after(() => Promise.all(sites.map((it) => it.stop())))
   sites.push(await startSite('east', { kind: source, quorum: 'kraft', properties }))
   sites.push(await startSite('west', { quorum: destinationQuorum, properties }))
-  const scenario = new SiteLoss(sites[0], sites[1], applications)
+  return sites
+}
+
+/**
+ * Runs the steps as subtests, until one fails.
+ * @param {import('node:test').TestContext} t @param {import('../../rig/sites.mjs').Site[]} sites @param {string[]} [clients]
+ */
+export async function testSiteLoss(t, sites, clients = clientNames) {
+  const [east, west] = sites
+  const applications = clients.map((name) => new Application(name))
+  const scenario = new SiteLoss(east, west, applications)
   const steps = {
     'records and group offsets are mirrored while nodes of both sites restart': () => scenario.mirror(),
     'a failover loses only the records that were not mirrored': () => scenario.failOver(),
     'new writes are kept, and groups resume at their offsets': () => scenario.resume(),
     // Kafka cannot be a destination.
-    ...(source === 'odradek' && {
+    ...(east.cluster.node(1).kind === 'odradek' && {
       'a failback sets the diverging records aside, and both sites agree': () => scenario.failBack(),
       'a promotion under load returns to the first site, and loses nothing': () => scenario.promote(),
     }),
@@ -40,8 +49,12 @@ export async function testSiteLoss(t, { source = 'odradek', destinationQuorum = 
       await step()
       hasPassed = true
     })
-    if (!hasPassed) return t.diagnostic(sites.map(({ cluster }) => cluster.logTails()).join('\n'))
+    if (!hasPassed) {
+      t.diagnostic(sites.map(({ cluster }) => cluster.logTails()).join('\n'))
+      break
+    }
   }
+  await scenario.forAll((it) => it.kill())
 }
 
 class SiteLoss {
@@ -63,7 +76,7 @@ class SiteLoss {
   async mirror() {
     const { east, west, topics } = this
     await createTopics(east.cluster, ...topics)
-    await west.cli.ok(`mirror create east ${east.from} --topics .*-(idempotent|transactional|output)`)
+    await west.cli.ok(`mirror create east ${east.from} --topics (${clientNames.join('|')})-(idempotent|transactional|output)`)
     await west.cluster.waitInSync(...topics)
     // This raises the source's leader epochs above the destination's.
     await east.cluster.swap(east.cluster.node(1), east.cluster.node(1).kind)

@@ -1,9 +1,16 @@
-// @tier integration
+// @tier integration, full
 // @alone keeps both cores busy
-// @seconds 45
-// Failover, failback and promotion between two KRaft clusters.
+// @seconds 60
+// Failover, failback and promotion between two clusters. The first uses KRaft, and each is the source once.
 import { test } from 'node:test'
 import { without } from '../../rig/peers.mjs'
-import { testSiteLoss } from './site-loss.mjs'
+import { runsAllVariants } from '../../rig/variants.mjs'
+import { startSites, testSiteLoss } from './site-loss.mjs'
 
-test('the loss of a site', { skip: without('java', 'python') }, (t) => testSiteLoss(t))
+const skip = without('java', 'python', 'zookeeper')
+
+for (const destinationQuorum of runsAllVariants ? ['zookeeper', 'kraft'] : ['zookeeper']) {
+  test(`the loss of a site whose mirror uses ${destinationQuorum}`, { skip }, async (t) => {
+    await testSiteLoss(t, await startSites(t, { destinationQuorum }))
+  })
+}

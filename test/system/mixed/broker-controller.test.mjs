@@ -1,4 +1,6 @@
-// @tier full
+// @tier integration
+// @needs little-cpu
+// @seconds 85
 // A broker of one program under a controller of the other, with default heartbeat settings. Node 1 is the only controller and also a broker.
 // Node 2, the broker under test, has two log directories. The cases of a cluster depend on each other.
 import assert from 'node:assert/strict'

@@ -1,4 +1,5 @@
-// @tier full
+// @tier integration
+// @seconds 50
 // One node of Kafka 3.9 with two Odradek nodes. All three are brokers and voters.
 // Kafka 3.9 in KRaft mode lacks pre-vote, and the newest versions of Fetch, ListOffsets, BrokerHeartbeat and WriteTxnMarkers.
 import assert from 'node:assert/strict'

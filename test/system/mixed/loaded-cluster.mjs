@@ -80,6 +80,12 @@ export class LoadedCluster {
     await this.rejoin(node, step)
   }
 
+  /** The active controller goes last, so that it serves the other program's brokers. @param {Node['kind']} kind */
+  async swapAll(kind) {
+    const controller = await this.cluster.activeController()
+    for (const node of [...this.cluster.nodes.filter((it) => it !== controller), controller]) await this.swap(node, kind)
+  }
+
   /**
    * Kills a node, waits for the clients to make progress without it, and starts `kind` on its directories.
    * @param {Node} node @param {string} role for messages @param {Node['kind']} kind

@@ -1,4 +1,5 @@
-// @tier full
+// @tier integration
+// @seconds 50
 // An Odradek broker joins a Kafka cluster, and the CLI moves every partition to it and back, under groups of all four types and
 // transactions. The tests are the steps of one scenario, and share a cluster.
 import assert from 'node:assert/strict'

@@ -1,4 +1,5 @@
-// @tier full
+// @tier integration
+// @seconds 70
 // Odradek and Kafka controllers in one quorum, with Kafka's default timeouts. Controllers and brokers are separate processes. Needs Java.
 import assert from 'node:assert/strict'
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'

@@ -1,23 +1,51 @@
-// @tier full
+// @tier integration, full
+// @alone keeps both cores busy
+// @seconds 120
 // A Kafka cluster with default timeouts becomes an Odradek cluster and then Kafka again, one node at a time, on the same directories and
-// server.properties. swap-short.test.mjs is the form for CI.
+// server.properties.
+import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { ErrorCode } from '../../rig/build.mjs'
 import { without } from '../../rig/peers.mjs'
+import { runsAllVariants } from '../../rig/variants.mjs'
 import { LoadedCluster } from './loaded-cluster.mjs'
 
-const cases = /** @type {const} */ ([
+const options = { skip: without('java', 'kafka43'), timeout: 600_000 }
+const upgradeType = 1
+const levelsOfKafka44 = [
+  { feature: 'metadata.version', maxVersionLevel: 33, upgradeType },
+  { feature: 'share.version', maxVersionLevel: 2, upgradeType },
+]
+
+test(
+  'Kafka 4.3.1 with SASL_SSL and ACLs becomes Odradek under load, and a node can go back until the features are upgraded',
+  options,
+  (t) =>
+    LoadedCluster.run(t, { kinds: ['kafka43', 'kafka43', 'kafka43'], security: 'sasl_ssl' }, async (loaded) => {
+      const { cluster } = loaded
+      const upgrade = () => cluster.ask('updateFeatures', 2, { timeoutMs: 30_000, featureUpdates: levelsOfKafka44 })
+      await loaded.swapAll('odradek')
+
+      await loaded.swap(cluster.node(1), 'kafka43')
+      assert.equal((await upgrade()).errorCode, ErrorCode.INVALID_UPDATE_VERSION)
+
+      await loaded.swap(cluster.node(1), 'odradek')
+      const { errorCode, errorMessage } = await upgrade()
+      assert.equal(errorCode, ErrorCode.NONE, errorMessage)
+      await loaded.report('the upgrade of the feature levels')
+    }),
+)
+
+const variants = /** @type {const} */ ([
   ['in plaintext, with a dynamic quorum', { security: 'plaintext', dynamicQuorum: true }],
   ['with SASL_SSL and ACLs, and a static quorum', { security: 'sasl_ssl' }],
 ])
 
-for (const [name, options] of cases) {
-  test(`three Kafka nodes become Odradek and then Kafka again under load, ${name}`, { skip: without('java'), timeout: 600_000 }, (t) =>
-    LoadedCluster.run(t, { kinds: ['kafka', 'kafka', 'kafka'], ...options }, async (loaded) => {
-      for (const kind of /** @type {const} */ (['odradek', 'kafka'])) {
-        // The active controller goes last, so that each program's controller serves the other program's brokers.
-        const controller = await loaded.cluster.activeController()
-        for (const node of [...loaded.cluster.nodes.filter((it) => it !== controller), controller]) await loaded.swap(node, kind)
-      }
+for (const [name, settings] of runsAllVariants ? variants : []) {
+  test(`three Kafka nodes become Odradek and then Kafka again under load, ${name}`, options, (t) =>
+    LoadedCluster.run(t, { kinds: ['kafka', 'kafka', 'kafka'], ...settings }, async (loaded) => {
+      await loaded.swapAll('odradek')
+      await loaded.swapAll('kafka')
     }),
   )
 }
