@@ -20,6 +20,7 @@ test('a time may have the form that date, Python or PowerShell prints, and a dou
     '2026-01-31 12:00:00,000 UTC',
   ])
     assert.deepEqual(readPosition(text, 0), { type: 'time', timestamp }, text)
+  assert.match(JSON.stringify(readPosition('1769860800s', 0)), /write @1769860800s/)
   assert.match(JSON.stringify(readPosition('@1769860800', 0)), /write @1769860800s/)
   assert.match(JSON.stringify(readPosition('@1769860800000000', 0)), /microseconds/)
   const isAmbiguous = (text: string) => 'ambiguity' in readPosition(text, timestamp)

@@ -49,6 +49,7 @@ function parseTime(text: string, now: Timestamp): Timestamp | Refusal | null {
   const [, epoch, epochUnit] = /^@(\d+(?:\.\d+)?)(ms|s)?$/.exec(text) ?? []
   if (epoch !== undefined) return parseEpoch(epoch, epochUnit)
   const age = millisOf(text.replace(/^-/, ''))
+  if (age >= 0 && /\d{10}/.test(text)) return new Refusal(`an age of at most 9 digits (for a time since 1970, write @${text})`)
   if (age >= 0) return Math.max(0, now - age)
   const [, date, time = '00:00', zoneHours = '+00', zoneMinutes = '00'] = isoTime.exec(text) ?? []
   if (date === undefined) return null

@@ -1,7 +1,7 @@
 import * as v from 'valibot'
 import type { AdminClient } from '../../../network/client/admin-client.ts'
 import { AdminError } from '../../../network/client/admin-error.ts'
-import { readPosition } from '../../arguments/positions.ts'
+import { likelyEpochUnit, readPosition } from '../../arguments/positions.ts'
 import { ranges } from '../../arguments/values.ts'
 import { deleteGroup } from '../../groups/delete-group.ts'
 import { describeGroup } from '../../groups/describe-group.ts'
@@ -126,7 +126,11 @@ function targetOf({ to, value }: Shape<typeof resetRequest>): string | number {
   if (to !== 'offset' && to !== 'time' && to !== 'shift') return to
   if (value === undefined) throw new AdminError('INVALID_ARGUMENT', `A reset with to=${to} needs a value.`)
   if (value < 0 && to !== 'shift') throw new AdminError('INVALID_ARGUMENT', `The ${to} must not be negative.`)
-  return to === 'time' ? `@${value}` : value
+  if (to !== 'time') return value
+  const unit = likelyEpochUnit(value)
+  if (unit !== 'milliseconds')
+    throw new AdminError('INVALID_ARGUMENT', `The time must be milliseconds since 1970, but ${value} looks like ${unit}.`)
+  return `@${value}`
 }
 
 function resetOptions(body: Shape<typeof resetRequest>): string[] {
