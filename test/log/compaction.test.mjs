@@ -286,16 +286,21 @@ test(`${commits} commits of 100 keys compact to a few KiB while the event loop k
     }
     log.roll(Date.now())
     const before = log.sizeBytes
-    let iterations = 0
-    let next = setImmediate(function count() {
-      iterations += 1
-      next = setImmediate(count)
+    const bytesByIteration = [0]
+    let next = setImmediate(function nextIteration() {
+      if (bytesByIteration[0] > 0) bytesByIteration.unshift(0)
+      next = setImmediate(nextIteration)
     })
-    await clean(log).finally(() => clearImmediate(next))
-    t.diagnostic(`compacted ${before} bytes to ${log.sizeBytes} in ${iterations} event-loop iterations`)
+    const spend = (bytes) => {
+      bytesByIteration[0] += bytes
+      return 0
+    }
+    await clean(log, { throttle: { spend } }).finally(() => clearImmediate(next))
+    const bytesMax = Math.max(...bytesByIteration)
+    t.diagnostic(`compacted ${before} bytes to ${log.sizeBytes}, with at most ${bytesMax} bytes of I/O per event-loop iteration`)
     assert.ok(log.sizeBytes < 16 * 1024, `${log.sizeBytes} bytes`)
     assert.equal(log.logEndOffset, commits)
-    assert.ok(iterations >= before / ioBufferBytes, 'the cleaner yields at least once per I/O buffer')
+    assert.ok(bytesMax > 0 && bytesMax <= 8 * ioBufferBytes, `${bytesMax} bytes in one iteration`)
     await log.close()
   } finally {
     removeDirectory(directory)

@@ -18,6 +18,8 @@ test('kill -9 of a leader and of the active controller of each program loses not
     const lastKafka = cluster.nodes.find(({ kind }) => kind === 'kafka')
     await loaded.kill(lastKafka, 'a leader', 'kafka')
     await loaded.kill(await cluster.activeController(), 'the active controller', 'kafka')
+    // This completes a rollback to Kafka.
+    for (const node of cluster.nodes.filter(({ kind }) => kind === 'odradek')) await loaded.swap(node, 'kafka')
   }),
 )
 
