@@ -74,12 +74,12 @@ function runOrExit(what, { command, args, shell = false }) {
   process.stderr.write(`${what}: ${((Date.now() - started) / 1000).toFixed(1)} s\n`)
 }
 
-/** Without this, the output of deleted and renamed sources would be packed. */
-function removeStaleOutput() {
-  rmSync(join(dist, 'app'), { recursive: true, force: true })
+/** The output of a deleted or renamed source could still be imported, and would be packed. @param {Set<string>} sources */
+function removeStaleOutput(sources) {
+  if (!existsSync(dist)) return
   for (const name of readdirSync(dist, { recursive: true, encoding: 'utf8' })) {
     const source = name.replace(/\.(js|js\.map|d\.ts)$/, '.ts')
-    if (source !== name && !name.startsWith('console') && !existsSync(join(root, 'src', source))) rmSync(join(dist, name))
+    if (source !== name && !/^(app|console)\b/.test(name) && !sources.has(source)) rmSync(join(dist, name))
   }
 }
 
@@ -99,7 +99,9 @@ function compileChangedSources() {
   const mtimeOf = (path) => statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? -1
   const settingsFile = join(root, 'tsconfig.json')
   const [settings, settingsMs] = [readFileSync(settingsFile, 'utf8'), mtimeOf(settingsFile)]
-  for (const name of readdirSync(join(root, 'src'), { recursive: true, encoding: 'utf8' })) {
+  const sources = new Set(readdirSync(join(root, 'src'), { recursive: true, encoding: 'utf8' }))
+  removeStaleOutput(sources)
+  for (const name of sources) {
     if (!name.endsWith('.ts') || name.endsWith('.d.ts')) continue
     const [source, output] = [join(root, 'src', name), join(dist, name.replace(/ts$/, 'js'))]
     const mtimeMs = Math.max(mtimeOf(source), settingsMs)
@@ -184,6 +186,7 @@ function declarationsOf(library) {
  */
 function bundle() {
   const app = join(dist, 'app')
+  rmSync(app, { recursive: true, force: true })
   mkdirSync(app)
   for (const name of libraries) writeFileSync(join(app, `${name}.d.cts`), declarationsOf(name))
   copyFileSync(join(app, 'testing.d.cts'), join(app, 'testing.d.ts'))
@@ -234,7 +237,6 @@ function buildProgram() {
   compile()
   if (isCurrent(stampFile, stamp)) return
   rmSync(stampFile, { force: true })
-  removeStaleOutput()
   checkTypes()
   bundle()
   writeFileSync(stampFile, stamp)

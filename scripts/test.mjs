@@ -77,7 +77,7 @@ function succeeds(script, ...args) {
 async function fetchPeers() {
   for (const delayMs of [0, ...fetchRetryDelaysMs]) {
     await sleep(delayMs)
-    if (succeeds('scripts/peers.mjs', `--tier=${tier}`)) return
+    if (succeeds('scripts/peers.mjs')) return
   }
   process.stdout.write('\nSome clients or tools could not be fetched. The tests that need them will fail.\n')
 }

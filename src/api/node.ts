@@ -120,10 +120,10 @@ function printProblem({ level, event, message }: LogEntry): void {
   if (level !== 'info') process.stderr.write(`${textLine(new Date().toISOString(), level, event, message)}\n`)
 }
 
-/** The entry module is in dist/api or in dist/app. The bundle is missing on platforms where esbuild does not run. */
+/** The entry module is in dist/api or in dist/app. */
 function programFile(entryUrl: string): string {
   const dist = dirname(dirname(fileURLToPath(entryUrl)))
-  const found = ['app', 'cli'].map((it) => join(dist, it, 'embedded-node.js')).find((it) => existsSync(it))
-  if (found !== undefined) return found
+  const file = join(dist, 'app', 'embedded-node.js')
+  if (existsSync(file)) return file
   throw new NodeError('NODE_FAILED', `The node's program is missing from ${dist}. In a bundler, mark the package odradek as external.`)
 }

@@ -1,4 +1,3 @@
-import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Worker } from 'node:worker_threads'
@@ -135,9 +134,8 @@ export class ClusterWorker {
   }
 }
 
-/** The entry module is in dist/testing or in dist/app. The bundle is missing on platforms where esbuild does not run. */
+/** The entry module is in dist/testing or in dist/app. */
 function threadFile(entryUrl: string): string {
   const dist = dirname(dirname(fileURLToPath(entryUrl)))
-  const bundled = join(dist, 'app', 'cluster-thread.js')
-  return existsSync(bundled) ? bundled : join(dist, 'testing', 'cluster-thread.js')
+  return join(dist, 'app', 'cluster-thread.js')
 }
