@@ -208,7 +208,8 @@ async function fetch(plan) {
   const fetches = new Fetches()
   const loops = await consumers(plan, fetches)
   for (const loop of loops) loop.sendFetch()
-  await sleep(plan.warmUpSeconds * 1000)
+  // Even a sleep of 0 ms would leave the first responses out of the count.
+  if (plan.warmUpSeconds > 0) await sleep(plan.warmUpSeconds * 1000)
   const cpu = process.cpuUsage()
   const from = { ms: now(), requests: fetches.requests, records: fetches.records, bytes: fetches.bytes }
   emit({ event: 'measuring' })

@@ -1,10 +1,12 @@
-// @tier full
+// @tier integration
+// @seconds 20
 import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { generate } from '../../../bench/generator/generator.mjs'
 import { Meter } from '../../../bench/meter.mjs'
 import { Subject } from '../../../bench/subject.mjs'
-import { startCluster, until } from '../../rig/cluster.mjs'
+import { freePorts, until } from '../../rig/processes.mjs'
+import { startSteadyCluster } from '../../rig/steady-cluster.mjs'
 
 const timeLimitSeconds = 240
 const limits = { maxWaitMs: 100, maxBytes: 10_000_000, partitionMaxBytes: 1_000_000 }
@@ -48,7 +50,7 @@ const reading = (where) => ({
 
 describe('the load generator against one node', { skip }, () => {
   before(async () => {
-    subject = new Subject('odradek', await startCluster({ kind: 'odradek', nodes: 1 }))
+    subject = new Subject('odradek', await startSteadyCluster({ kind: 'odradek', nodes: 1 }))
   })
   after(() => subject.stop())
 
@@ -74,7 +76,8 @@ describe('the load generator against one node', { skip }, () => {
 
   test('at a fixed rate, every due request is counted, however slow the machine is', async () => {
     const where = await createUnreplicatedTopic('open')
-    const load = await generate({ ...producing(where), ratePerSecond: 50, seconds: 2, bytesMax: 1e9 })
+    // The warm-up covers the delay before the first request is due.
+    const load = await generate({ ...producing(where), ratePerSecond: 50, warmUpSeconds: 0.2, seconds: 2, bytesMax: 1e9 })
     assert.deepEqual(load.errors, {})
     assert.ok(Math.abs(load.latency.count - 100) <= 4, `${load.latency.count}`)
   })
@@ -94,8 +97,9 @@ describe('the load generator against one node', { skip }, () => {
   })
 
   test('an unreachable broker fails the run with the reason', async () => {
+    const [port] = await freePorts(1)
     await assert.rejects(
-      generate(producing({ topic: 't', leaders: [{ partition: 0, port: 1 }] })),
+      generate(producing({ topic: 't', leaders: [{ partition: 0, port }] })),
       /the load generator failed: .*ECONNREFUSED/,
     )
   })

@@ -1,4 +1,4 @@
-// @tier full
+// @tier integration
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { busySecondsOf, cpuSecondsOf, Meter, numberIn, BackgroundCpu } from '../../../bench/meter.mjs'

@@ -1,4 +1,4 @@
-// @tier full
+// @tier integration
 import assert from 'node:assert/strict'
 import { createServer } from 'node:net'
 import { test } from 'node:test'

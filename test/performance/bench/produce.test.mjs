@@ -1,4 +1,4 @@
-// @tier full
+// @tier integration
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FetchConnection, Fetches } from '../../../bench/generator/fetch.mjs'

@@ -1,4 +1,4 @@
-// @tier full
+// @tier integration
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { timesIn } from '../../../bench/profile.mjs'

@@ -1,4 +1,4 @@
-// @tier full
+// @tier integration
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { costsOf, estimate } from '../../../bench/sizing.mjs'

@@ -1,4 +1,4 @@
-// @tier full
+// @tier integration
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { baselineSupports } from '../../../bench/baseline/baseline.mjs'
