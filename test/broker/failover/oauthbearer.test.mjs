@@ -1,4 +1,6 @@
-// @tier full
+// @tier integration
+// @alone forbids elections
+// @seconds 20
 // Brokers, controllers and a Java client all log in with OAUTHBEARER, with tokens that expire during the test.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,5 +1,6 @@
-// @tier full
+// @tier integration
 // @zookeeper full
+// @seconds 35
 // Automatic replica repair on real processes, under a stock Java producer.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

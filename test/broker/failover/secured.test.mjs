@@ -1,4 +1,6 @@
-// @tier full
+// @tier integration
+// @alone limits an outage
+// @seconds 25
 // Failover with SASL_SSL on every listener, an authorizer, and sessions so short that every connection re-authenticates throughout.
 // ODRADEK_SECURITY=sasl_ssl runs all cases of failover.test.mjs on a secured cluster.
 import assert from 'node:assert/strict'

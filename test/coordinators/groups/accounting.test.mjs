@@ -1,4 +1,5 @@
-// @tier full
+// @tier integration, full
+// @seconds 80
 // A producer runs while members consume and commit. Other members join, leave, are killed and are paused beyond their session, and the
 // coordinator is killed. Every record must be delivered at least once and in order, no partition may have two owners at once, and no
 // committed offset may be lost or move back. Covers both protocols; each member is an unmodified Java consumer in its own process.
@@ -10,12 +11,15 @@ import { Java } from '../../rig/java.mjs'
 import { without } from '../../rig/peers.mjs'
 import { WorkloadHistory } from './workload-history.mjs'
 import { coordinatorOf, readOffsets } from '../../rig/raw-groups.mjs'
+import { runsAllVariants } from '../../rig/variants.mjs'
 import { fastBrokerProperties, MemberProcess, nowMicros, protocols } from './workload.mjs'
 
 const partitions = [0, 1, 2, 3, 4, 5]
 const intervalMs = 10
 const sessionMs = 3000
 const watchEveryMs = 100
+/** Further members, which join a stable group and stay to the end. Each costs a JVM. */
+const others = runsAllVariants ? ['dora', 'emil'] : []
 /** After a fault, partitions must be reassigned within the session, one rebalance and a margin (G-6). */
 const settleTimeoutMs = 25_000
 
@@ -139,28 +143,28 @@ describe('a consume-and-commit workload under faults', { skip: without('java') }
       try {
         await load.start()
         load.watch()
-        await load.join('anna', 'bert', 'carl')
-        await load.shared('anna', 'bert', 'carl')
-        await load.join('dora')
-        await load.shared('anna', 'bert', 'carl', 'dora')
-        await load.process('anna').close()
-        await load.shared('bert', 'carl', 'dora')
+        await load.join('anna', 'bert')
+        await load.shared('anna', 'bert')
+        await load.join(...others)
+        await load.shared('anna', 'bert', ...others)
         await load.process('bert').kill()
-        await load.join('emil')
-        await load.shared('carl', 'dora', 'emil')
+        await load.join('carl')
+        await load.shared('anna', 'carl', ...others)
         load.process('carl').pause()
-        await load.shared('dora', 'emil')
-        await sleep(sessionMs)
+        await load.shared('anna', ...others)
+        if (runsAllVariants) await sleep(sessionMs)
         load.process('carl').resume()
-        await load.shared('carl', 'dora', 'emil')
+        await load.shared('anna', 'carl', ...others)
         const coordinator = await coordinatorOf(cluster, load.group)
         cluster.signal(coordinator, 'SIGKILL')
         await coordinator.waitDown()
-        await load.shared('carl', 'dora', 'emil')
+        await load.shared('anna', 'carl', ...others)
         await coordinator.restart()
-        await load.shared('carl', 'dora', 'emil')
+        await load.shared('anna', 'carl', ...others)
+        await load.process('anna').close()
+        await load.shared('carl', ...others)
         const produced = await load.drain()
-        for (const name of ['carl', 'dora', 'emil']) await load.process(name).close()
+        for (const name of ['carl', ...others]) await load.process(name).close()
         const read = await readOffsets(cluster, load.group, load.topic, partitions)
         load.history.take({ event: 'read', member: 'watch', ...read })
         t.diagnostic(

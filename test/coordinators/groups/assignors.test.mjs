@@ -1,4 +1,4 @@
-// @tier full
+// @tier integration
 // Compares the consumer protocol's assignors with Kafka's on random groups. `range` must give the same assignment. `uniform` must be as
 // balanced as Kafka's and move no more partitions. Each group is assigned, changed and assigned again, each side starting from its own
 // first result.
@@ -65,6 +65,13 @@ const lineOf = (name, { topics, members }, assignment) =>
     ...members.map(({ id, instance, topics: of }) => [id, instance, of.join(','), textOf(assignment.get(id) ?? new Map())].join('|')),
   ].join(';')
 
+/** Runs both of Kafka's assignors in one JVM. Each starts from its own result in `previous`. */
+function assignWithKafka(groups, previous) {
+  const lines = ['range', 'uniform'].flatMap((name) => groups.map((group, at) => lineOf(name, group, previous?.[name][at] ?? new Map())))
+  const assignments = runJava('Assignors', [], lines, 'coordinators/groups').map(parse)
+  return { range: assignments.slice(0, groups.length), uniform: assignments.slice(groups.length) }
+}
+
 const inputOf = ({ topics, members }, assignment) => ({
   partitionCounts: new Map(topics.map(({ id, count }) => [id, count])),
   members: new Map(
@@ -103,6 +110,8 @@ describe("assignors compared with Kafka's", { skip }, () => {
   let assign
   let first
   let second
+  /** Kafka's assignments in each round, by assignor. */
+  let kafkaRounds
 
   before(async () => {
     ;({ assign } = await load('coordinators', 'groups', 'assignors', 'assign.js'))
@@ -110,24 +119,18 @@ describe("assignors compared with Kafka's", { skip }, () => {
     const prng = new Prng(seed)
     first = Array.from({ length: groupsMax }, () => randomGroup(prng))
     second = first.map((group) => changed(prng, group))
+    const initial = assignWithKafka(first)
+    kafkaRounds = [initial, assignWithKafka(second, initial)]
   })
 
-  /** Runs both rounds on both implementations. */
+  /** The results of both rounds on both implementations. */
   function assignBoth(name) {
-    const nothing = first.map(() => new Map())
-    const run = (groups, assignments) =>
-      runJava(
-        'Assignors',
-        [],
-        groups.map((group, at) => lineOf(name, group, assignments[at])),
-        'coordinators/groups',
-      ).map(parse)
-    const kafkaFirst = run(first, nothing)
+    const [kafkaFirst, kafkaSecond] = kafkaRounds.map((round) => round[name])
     const oursFirst = first.map((group) => assign(name, inputOf(group, new Map())))
     return {
       kafkaFirst,
       oursFirst,
-      kafkaSecond: run(second, kafkaFirst),
+      kafkaSecond,
       oursSecond: second.map((group, at) => assign(name, inputOf(group, oursFirst[at]))),
       oursFromKafka: second.map((group, at) => assign(name, inputOf(group, kafkaFirst[at]))),
     }

@@ -1,13 +1,15 @@
-// @tier full
+// @tier integration
+// @seconds 15
 // Rebalances 100 members and runs 200 groups side by side. Durations are reported but not checked, because that needs an idle machine.
 // `node test/coordinators/groups/scale.mjs` measures larger sizes.
 import { after, before, describe, test } from 'node:test'
-import { startCluster, underTest } from '../../rig/cluster.mjs'
+import { underTest } from '../../rig/cluster.mjs'
 import { without } from '../../rig/peers.mjs'
+import { startSteadyCluster } from '../../rig/steady-cluster.mjs'
 import { LargeClassicGroup, LargeConsumerGroup, createTopic, ManyGroups } from './large-groups.mjs'
 
 describe('groups at scale', { skip: underTest === 'kafka' && without('java') }, () => {
-  /** @type {Awaited<ReturnType<typeof startCluster>>} */
+  /** @type {Awaited<ReturnType<typeof startSteadyCluster>>} */
   let cluster
   before(async () => {
     const properties = {
@@ -15,7 +17,7 @@ describe('groups at scale', { skip: underTest === 'kafka' && without('java') }, 
       'group.consumer.min.heartbeat.interval.ms': 100,
       'offsets.topic.num.partitions': 5,
     }
-    cluster = await startCluster({ properties })
+    cluster = await startSteadyCluster({ properties })
     await createTopic(cluster, 'crowd', 200)
     await createTopic(cluster, 'single', 1)
   })
