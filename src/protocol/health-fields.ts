@@ -51,6 +51,8 @@ export const tieredTopicsField = new PrivateField('TieredTopics', 20_499, {
     uploadLagMs: int64('0+'),
     /** The failure of one replica; empty if none fails. */
     problem: string('0+'),
+    /** The problem puts records at risk. It takes precedence over the problems of other replicas. */
+    isUnsafe: bool('0+', { tag: 0 }),
   }),
 })
 export type TieredTopicHealth = Message<typeof tieredTopicsField.schema>['topics'][number]

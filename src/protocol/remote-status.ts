@@ -16,5 +16,7 @@ export const remoteStatusField = new PrivateField('RemoteStatus', 20_490, {
   uploadLagMs: int64('0+'),
   /** Empty if there is none. */
   problem: string('0+'),
+  /** The problem puts records at risk, so `health` fails. Its text says what to do. */
+  isUnsafe: bool('0+', { tag: 0 }),
 })
 export type RemoteStatus = Message<typeof remoteStatusField.schema>

@@ -177,3 +177,11 @@ test('a failing store and late uploads are warnings, which name no hidden topic'
   assert.deepEqual(summarizeTiering(state), { topics: 2, uploadLagBytes: 30, uploadLagMs: 900_000 })
   assert.equal(summarizeTiering(cluster({})), null)
 })
+
+test('remote records at risk fail the check, once for each visible topic', () => {
+  const tieredTopics = ['a', 'hidden'].map((name) => ({ name, uploadLagBytes: 0, uploadLagMs: 0, problem: 'x is corrupt', isUnsafe: true }))
+  const brokers = [broker(1, { tieredTopics }), broker(2, { tieredTopics }), broker(3)]
+  const { problems, warnings } = evaluateHealth(cluster({ brokers, partitions: [partition(0, [1, 2, 3])] }))
+  const message = 'Tiered storage of a: x is corrupt.'
+  assert.deepEqual([problems, warnings], [[{ kind: 'remote-storage-unsafe', message, nodes: [1, 2], partitions: [] }], []])
+})

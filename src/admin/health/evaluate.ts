@@ -10,7 +10,7 @@ import { diskFindings } from './disk-findings.ts'
 import { conflictProblems } from './history-findings.ts'
 import { mirrorWarnings } from './mirror-findings.ts'
 import { certificateFindings, isDegraded, maintenanceWarnings, nodeFindings } from './report-findings.ts'
-import { tieringWarnings } from './tiering-findings.ts'
+import { tieringProblems, tieringWarnings } from './tiering-findings.ts'
 
 export const problemKinds = [
   'quorum-unavailable',
@@ -44,6 +44,7 @@ export const problemKinds = [
   'mirror-paused',
   'mirror-lag',
   'mirror-fenced',
+  'remote-storage-unsafe',
   'remote-storage-failing',
   'remote-upload-lag',
   'recovery-in-progress',
@@ -107,6 +108,7 @@ export function evaluateHealth(state: HealthState): Health {
       'under-replicated',
     ),
     ...clients.problems,
+    ...tieringProblems(state),
     ...(state.blockedRepairs ?? []).map((it) => problem('repair-blocked', it.brokers, it.message)),
   ]
   return {

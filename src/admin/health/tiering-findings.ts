@@ -1,4 +1,5 @@
-// The warnings about tiered storage. They leave the cluster healthy, because a failing store delays no local traffic. Pure.
+// The findings about tiered storage. A failing store is only a warning, because it delays no local traffic and loses nothing. Pure.
+import { grouped } from '../../base/grouped.ts'
 import type { Millis } from '../../base/units.ts'
 import { abbreviated } from '../abbreviated.ts'
 import type { ClusterState } from './cluster-state.ts'
@@ -6,6 +7,7 @@ import type { Problem, ProblemKind } from './evaluate.ts'
 
 /** The threshold of the alert KafkaRemoteUploadLag. */
 const lagWarningMs: Millis = 300_000
+const causesPerTopicMax = 3
 
 export interface TieringSummary {
   readonly topics: number
@@ -24,6 +26,19 @@ export function summarizeTiering({ brokers }: ClusterState): TieringSummary | nu
   }
 }
 
+/** One problem for each topic in `partitions` whose remote records are damaged, missing or in doubt. */
+export function tieringProblems({ brokers, partitions }: ClusterState): Problem[] {
+  const visible = new Set(partitions.map((it) => it.topic))
+  const unsafe = brokers
+    .flatMap(({ id, tieredTopics = [] }) => tieredTopics.map((it) => ({ id, ...it })))
+    .filter((it) => it.isUnsafe === true && visible.has(it.name))
+  return [...grouped(unsafe, (it) => it.name)].map(([topic, reports]) => {
+    const causes = new Set(reports.map((it) => it.problem.replace(/\.?$/, '.')))
+    const message = `Tiered storage of ${topic}: ${[...causes].slice(0, causesPerTopicMax).join(' ')}`
+    return { kind: 'remote-storage-unsafe', message, nodes: reports.map((it) => it.id), partitions: [] }
+  })
+}
+
 /** Names only the topics in `partitions`, which the user may describe. */
 export function tieringWarnings({ brokers, partitions }: ClusterState): Problem[] {
   const visible = new Set(partitions.map((it) => it.topic))
@@ -31,7 +46,7 @@ export function tieringWarnings({ brokers, partitions }: ClusterState): Problem[
   for (const { id, tieredTopics = [] } of brokers) {
     const warn = (kind: ProblemKind, message: string) => warnings.push({ kind, message, nodes: [id], partitions: [] })
     const topics = tieredTopics.filter((it) => visible.has(it.name))
-    const failing = topics.filter((it) => it.problem !== '')
+    const failing = topics.filter((it) => it.problem !== '' && it.isUnsafe !== true)
     if (failing[0] !== undefined) {
       const cause = failing[0].problem.replace(/\.$/, '')
       warn('remote-storage-failing', `Tiered storage fails on broker ${id} for ${namesOf(failing)}: ${cause}. Run "odradek doctor".`)

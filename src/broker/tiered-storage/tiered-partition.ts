@@ -126,6 +126,7 @@ export class TieredPartition implements TieredReplica {
     const { chain, isComplete } = this.listing
     const [failure] = this.failures.values()
     const readProblem = this.now < this.readFailure.until ? this.readFailure.problem : null
+    const unsafeProblem = this.folderProblem()
     return {
       isLeader,
       isListed: isComplete,
@@ -134,7 +135,8 @@ export class TieredPartition implements TieredReplica {
       logStartOffset: log.logStartOffset,
       localLogStartOffset: log.localLogStartOffset,
       ...this.uploader.lag(),
-      problem: this.folderProblem() ?? failure?.problem ?? readProblem ?? (isLeader ? lostHistoryProblem(this) : null) ?? '',
+      isUnsafe: unsafeProblem !== null,
+      problem: unsafeProblem ?? failure?.problem ?? readProblem ?? (isLeader ? lostHistoryProblem(this) : null) ?? '',
     }
   }
 

@@ -9,12 +9,14 @@ export function withTieredTopics<R extends Tagged>(response: R, directories: rea
     for (const partition of directory.partitions) {
       const status = directory.remoteStatus?.(partition)
       if (status === undefined) continue
-      const { uploadLagBytes = 0, uploadLagMs = 0, problem = '' } = topics.get(partition.topic) ?? {}
+      const { uploadLagBytes = 0, uploadLagMs = 0, problem = '', isUnsafe = false } = topics.get(partition.topic) ?? {}
+      const isFirstUnsafe = !isUnsafe && status.isUnsafe === true
       topics.set(partition.topic, {
         name: partition.topic,
         uploadLagBytes: uploadLagBytes + status.uploadLagBytes,
         uploadLagMs: Math.max(uploadLagMs, status.uploadLagMs),
-        problem: problem === '' ? status.problem : problem,
+        problem: problem === '' || isFirstUnsafe ? status.problem : problem,
+        isUnsafe: isUnsafe || isFirstUnsafe,
       })
     }
   }
