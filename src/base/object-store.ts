@@ -35,15 +35,30 @@ export interface ObjectStore {
   /** Without credentials. */
   readonly url: string
   /** The object appears whole and durable, or not at all. An error of `body` is passed on. */
-  put(key: string, body: Buffer | StreamedBody): Promise<void>
+  put(key: string, body: Buffer | StreamedBody): Promise<{ readonly etag: Etag }>
   /** The whole object, or exactly the range. */
-  get(key: string, range?: { readonly start: number; readonly length: number }): Promise<Buffer>
+  get(key: string, range?: ObjectRange): Promise<Buffer>
   /** One page, in key order. With `isShallow`, the keys below each further `/` appear as one entry that ends with it. */
   list(prefix: string, options?: { readonly after?: string | undefined; readonly isShallow?: boolean }): Promise<ObjectPage>
   /** Missing keys are ignored. */
   delete(keys: readonly string[]): Promise<void>
   /** Fails the calls in progress. */
   close(): void
+}
+
+/**
+ * Opaque. It changes when an object is written with other bytes. It may also change when the same bytes are written again or copied, and
+ * it does not reveal corruption of the store's disks. Empty for a folder, and if a server lists none.
+ */
+export type Etag = string
+
+export interface ObjectRange {
+  readonly start: number
+  readonly length: number
+  /** At least `length` bytes. The result is a view of its start. The store does not write to it after the call has ended. */
+  readonly into?: Buffer | undefined
+  /** Cancels the download, which then rejects with the problem `unavailable`. */
+  readonly signal?: AbortSignal | undefined
 }
 
 export interface StreamedBody {
@@ -53,12 +68,14 @@ export interface StreamedBody {
 }
 
 export interface ObjectPage {
-  readonly objects: readonly { readonly key: string; readonly sizeBytes: number; readonly modifiedAt: Timestamp }[]
+  readonly objects: readonly { readonly key: string; readonly sizeBytes: number; readonly modifiedAt: Timestamp; readonly etag: Etag }[]
   /** The `after` of the next page, or null. */
   readonly next: string | null
 }
 
-export type StoreProblem = 'no-object' | 'no-bucket' | 'access-denied' | 'bad-credentials' | 'throttled' | 'unavailable' | 'corrupt'
+/** An `archived` object exists, but an operator must restore it from an archive tier before it can be read. */
+export type StoreProblem =
+  'no-object' | 'archived' | 'no-bucket' | 'access-denied' | 'bad-credentials' | 'throttled' | 'unavailable' | 'corrupt'
 
 export class StoreError extends Error {
   override readonly name = 'StoreError'

@@ -43,6 +43,25 @@ export function testStoreContract(open: () => Promise<ObjectStore>): void {
     assert.equal((await store.get('a/data')).length, 0)
   })
 
+  check('lists the ETag that the upload returned, which changes with the bytes', async (store) => {
+    const first = await store.put('a', Buffer.from('one'))
+    assert.equal((await store.list('a')).objects[0]?.etag, first.etag)
+    const second = await store.put('a', streamed(Buffer.from('other')))
+    assert.equal((await store.list('a')).objects[0]?.etag, second.etag)
+    assert.notEqual(first.etag, second.etag)
+  })
+
+  check("reads into the caller's buffer, unless the read is cancelled", async (store) => {
+    await store.put('a', Buffer.from('abcdef'))
+    const into = Buffer.from('.....')
+    const reading = new AbortController()
+    const cancelled = store.get('a', { start: 0, length: 5, into, signal: reading.signal })
+    reading.abort()
+    await assert.rejects(cancelled, { problem: 'unavailable' })
+    assert.equal(String(await store.get('a', { start: 1, length: 3, into })), 'bcd')
+    assert.equal(String(into), 'bcd..')
+  })
+
   check('stores nothing if the body fails after its last byte', async (store) => {
     const error = new Error('checksum mismatch')
     await assert.rejects(store.put('a/data', streamed(Buffer.alloc(800_000), error)), (it) => it === error)

@@ -116,8 +116,8 @@ async function readToken(path: string): Promise<string> {
 
 /** An error has only the response's code, because its text may repeat a token. */
 async function call({ signal }: Context, method: string, url: URL, headers: Record<string, string>, form = ''): Promise<string> {
-  const options = { method, headers: { ...headers, 'content-length': form.length }, agent: false, signal }
-  const { status, body } = await exchange({ url, options, body: slicesOf(Buffer.from(form)), ...limits })
+  const options = { method, headers: { ...headers, 'content-length': form.length }, agent: false }
+  const { status, body } = await exchange({ url, options, signals: [signal], body: slicesOf(Buffer.from(form)), ...limits })
   const text = body.toString().trim()
   if (status !== 200) throw new Error(`${url.origin} responded with HTTP ${status} ${textOf(text, 'Code').slice(0, 60)}`.trim())
   return text

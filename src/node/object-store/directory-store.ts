@@ -1,8 +1,17 @@
 import { randomUUID } from 'node:crypto'
+import type { Stats } from 'node:fs'
 import { type FileHandle, mkdir, open, readdir, rename, rmdir, stat, unlink } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { type ObjectPage, type ObjectStore, StoreError, type StreamedBody, uploadMaxMs } from '../../base/object-store.ts'
+import {
+  type Etag,
+  type ObjectPage,
+  type ObjectRange,
+  type ObjectStore,
+  StoreError,
+  type StreamedBody,
+  uploadMaxMs,
+} from '../../base/object-store.ts'
 import type { Millis } from '../../base/units.ts'
 import { unsupportedCodes } from '../system/directory-sync.ts'
 import { slicesOf, wholeObjectBytesMax } from './body.ts'
@@ -25,6 +34,8 @@ export class DirectoryStore implements ObjectStore {
   private readonly marker: string
   private readonly reads: FileCalls
   private readonly writes: FileCalls
+  /** A read that has timed out may still fill its buffer, so it never gets the caller's. Reads run one at a time. */
+  private scratch = Buffer.alloc(0)
   private hasSeenMarker = false
   private nextSweepAt: Millis = 0
 
@@ -36,7 +47,7 @@ export class DirectoryStore implements ObjectStore {
     this.writes = new FileCalls(url, 'writes', stallTimeoutMs)
   }
 
-  async put(key: string, body: Buffer | StreamedBody): Promise<void> {
+  async put(key: string, body: Buffer | StreamedBody): Promise<{ etag: Etag }> {
     const path = this.pathOf(key)
     await this.checkMounted()
     if (!this.hasSeenMarker) await this.writes.run(() => mkdir(this.marker, { recursive: true }))
@@ -45,27 +56,32 @@ export class DirectoryStore implements ObjectStore {
     const draft = join(this.marker, randomUUID())
     try {
       await this.writeDraft(draft, body)
+      const etag = etagOf(await this.writes.run(() => stat(draft)))
       await this.publish(draft, path)
+      return { etag }
     } catch (error) {
       this.writes.enqueue(() => unlink(draft))
       throw error
     }
   }
 
-  async get(key: string, range?: { readonly start: number; readonly length: number }): Promise<Buffer> {
+  async get(key: string, range?: ObjectRange): Promise<Buffer> {
     const path = this.pathOf(key)
+    let into = range?.into
     const read = async (file: FileHandle): Promise<Buffer> => {
+      if (range?.signal?.aborted === true) throw new StoreError('unavailable', `The read of ${path} was cancelled.`)
       const { start, length } = range ?? { start: 0, length: (await file.stat()).size }
       if (range === undefined && length > wholeObjectBytesMax) throw new StoreError('corrupt', `${path} is too large: ${length} bytes.`)
-      const bytes = Buffer.allocUnsafeSlow(length)
+      if (into !== undefined && this.scratch.length < length) this.scratch = Buffer.allocUnsafeSlow(length)
+      const bytes = into === undefined ? Buffer.allocUnsafeSlow(length) : this.scratch
       for (let at = 0; at < length;) {
         const { bytesRead } = await file.read(bytes, at, length - at, start + at)
         if (bytesRead === 0) throw new StoreError('corrupt', `${path} is shorter than ${start + length} bytes.`)
         at += bytesRead
       }
-      return bytes
+      return into?.subarray(0, bytes.copy(into, 0, 0, length)) ?? bytes
     }
-    const bytes = await unlessMissing(this.reads.run(() => withFile(path, read)))
+    const bytes = await unlessMissing(this.reads.run(() => withFile(path, read))).finally(() => (into = undefined))
     if (bytes !== null) return bytes
     await this.checkMounted()
     throw new StoreError('no-object', `${path} does not exist.`)
@@ -166,11 +182,15 @@ export class DirectoryStore implements ObjectStore {
     for (const key of keys.sort()) {
       if (!key.endsWith('/')) {
         const stats = await unlessMissing(this.reads.run(() => stat(this.pathOf(key))))
-        if (stats !== null) yield { key, sizeBytes: stats.size, modifiedAt: Math.floor(stats.mtimeMs) }
+        if (stats !== null) yield { key, sizeBytes: stats.size, modifiedAt: Math.floor(stats.mtimeMs), etag: etagOf(stats) }
       } else if (!isShallow) yield* this.walk(key, after, false)
-      else if ((await this.walk(key, '', false).next()).done !== true) yield { key, sizeBytes: 0, modifiedAt: 0 }
+      else if ((await this.walk(key, '', false).next()).done !== true) yield { key, sizeBytes: 0, modifiedAt: 0, etag: '' }
     }
   }
+}
+
+function etagOf({ size, mtimeMs }: Stats): Etag {
+  return `${size}-${mtimeMs}`
 }
 
 async function unlessMissing<T>(call: Promise<T>): Promise<T | null> {

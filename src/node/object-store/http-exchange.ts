@@ -9,6 +9,10 @@ export interface Exchange {
   readonly options: RequestOptions
   readonly body?: AsyncIterable<Buffer> | undefined
   readonly responseBytesMax: number
+  /** Receives the body of a successful response, and holds `responseBytesMax`. It is not written after the exchange has ended. */
+  readonly into?: Buffer | undefined
+  /** Each cancels the exchange. `AbortSignal.any` would leak memory with a long-lived signal in Node 20. */
+  readonly signals: readonly (AbortSignal | undefined)[]
   /** Excludes the time spent waiting for `body` or for a free connection. */
   readonly stallTimeoutMs: Millis
   readonly timeoutMs: Millis
@@ -24,10 +28,15 @@ export interface Reply {
 const errorBytesMax = 64 * 1024
 
 /** Sends one request and reads its whole response. Never follows a redirect. Rejects with NetworkError, or with the error of `body`. */
-export async function exchange({ url, options, body, responseBytesMax, stallTimeoutMs, timeoutMs, onSocket }: Exchange): Promise<Reply> {
+export async function exchange(settings: Exchange): Promise<Reply> {
+  const { url, options, body, signals, stallTimeoutMs, timeoutMs, onSocket } = settings
+  if (signals.some((it) => it?.aborted === true)) throw cancellation()
   const request = createRequest(url, options)
   const timers: { stall?: NodeJS.Timeout; total?: NodeJS.Timeout } = {}
   let isAwaitingBody = false
+  // `destroy` reports nothing while the request waits for a connection.
+  const cancel = (): void => void request.emit('error', cancellation())
+  for (const it of signals) it?.addEventListener('abort', cancel)
   const onProgress = (): void => void timers.stall?.refresh()
 
   const sendBody = async (): Promise<void> => {
@@ -48,7 +57,7 @@ export async function exchange({ url, options, body, responseBytesMax, stallTime
       const fail = (error: unknown): void => reject(networkErrorOf(error))
       const timeOut = (message: string): void => reject(new NetworkError('ETIMEDOUT', message))
       timers.total = setTimeout(timeOut, timeoutMs, `no complete response within ${Math.round(timeoutMs)} ms`)
-      request.on('error', fail).on('response', (response) => void readReply(response, responseBytesMax, onProgress).then(resolve, fail))
+      request.on('error', fail).on('response', (response) => void readReply(response, settings, onProgress).then(resolve, fail))
       request.once('socket', (socket) => {
         onSocket?.(socket)
         timers.stall = setTimeout(() => (isAwaitingBody ? onProgress() : timeOut(`no progress for ${stallTimeoutMs} ms`)), stallTimeoutMs)
@@ -59,9 +68,11 @@ export async function exchange({ url, options, body, responseBytesMax, stallTime
     if (!request.writableEnded) request.destroy()
     return reply
   } catch (error) {
+    // This also removes the response's `data` listeners.
     request.destroy()
     throw error
   } finally {
+    for (const it of signals) it?.removeEventListener('abort', cancel)
     clearTimeout(timers.stall)
     clearTimeout(timers.total)
   }
@@ -86,10 +97,10 @@ function write(request: ClientRequest, bytes: Buffer): Promise<boolean> {
   })
 }
 
-function readReply(response: IncomingMessage, successBytesMax: number, onProgress: () => void): Promise<Reply> {
+function readReply(response: IncomingMessage, { responseBytesMax, into }: Exchange, onProgress: () => void): Promise<Reply> {
   const { statusCode: status = 0, headers } = response
-  const bytesMax = status < 300 ? successBytesMax : errorBytesMax
-  let body = Buffer.allocUnsafeSlow(Math.min(Number(headers['content-length'] ?? 0), bytesMax))
+  const bytesMax = status < 300 ? responseBytesMax : errorBytesMax
+  let body = (status < 300 ? into : undefined) ?? Buffer.allocUnsafeSlow(Math.min(Number(headers['content-length'] ?? 0), bytesMax))
   let bytes = 0
   return new Promise((resolve, reject) => {
     response.on('data', (chunk: Buffer) => {
@@ -102,6 +113,10 @@ function readReply(response: IncomingMessage, successBytesMax: number, onProgres
     response.on('error', () => reject(new NetworkError('ECONNRESET', `the response was truncated after ${bytes} bytes`)))
     response.on('end', () => resolve({ status, headers, body: body.subarray(0, bytes) }))
   })
+}
+
+function cancellation(): NetworkError {
+  return new NetworkError('ABORT_ERR', 'the request was cancelled')
 }
 
 function networkErrorOf(error: unknown): NetworkError {

@@ -28,7 +28,7 @@ const backoff = { firstMs: 200, maxMs: 2_000 }
 const stallTimeoutsPerRequest = 8
 const documentBytesMax = 8 * 1024 ** 2
 /** Each kind of request has its own connections, so reads never wait behind uploads. */
-const connectionsMax = { reads: 32, uploads: 16, others: 16 }
+const connectionsMax = { reads: 64, uploads: 16, others: 16 }
 /** Closes an idle connection before the server is likely to. */
 const idleMsMax = 4_000
 
@@ -47,6 +47,8 @@ export interface S3Request {
   readonly headers?: Readonly<Record<string, string>>
   readonly body?: Buffer | StreamedBody
   readonly responseBytesMax?: number
+  readonly into?: Buffer | undefined
+  readonly signal?: AbortSignal | undefined
   /** The start of the time limit, if it is shared with earlier requests. */
   readonly startedAt?: Millis
   /** An error status that the caller handles. */
@@ -82,6 +84,7 @@ export class S3Client {
     for (let attempt = 1; !this.closing.signal.aborted; attempt += 1) {
       const outcome = await this.attempt(request, deadline)
       if ('status' in outcome) return outcome
+      if (request.signal?.aborted === true) throw this.errorOf(request, 'unavailable', 'the request was cancelled')
       const delayMs = backoffMs(backoff, attempt - 1) * Math.random()
       if (!outcome.isRetriable || attempt === attemptsMax || this.clock.mono() + delayMs >= deadline)
         throw this.errorOf(request, outcome.problem, outcome.reason)
@@ -107,7 +110,9 @@ export class S3Client {
     try {
       const reply = await exchange({
         url,
-        options: { method, path, headers, agent: this.agentOf(request), ca: this.readAuthorities(request), signal: this.closing.signal },
+        options: { method, path, headers, agent: this.agentOf(request), ca: this.readAuthorities(request) },
+        signals: [this.closing.signal, request.signal],
+        into: request.into,
         body: body === undefined ? undefined : slicesOf(body),
         responseBytesMax,
         stallTimeoutMs: this.settings.stallTimeoutMs,

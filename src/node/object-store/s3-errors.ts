@@ -37,6 +37,10 @@ export function failureOf({ status, headers, body }: Reply, action: S3Action, ad
     return { problem, reason: `${text.replace(/\.$/, '')} (${code || `HTTP ${status}`})`, isRetriable }
   }
   if (code === 'NoSuchKey') return failure('no-object', 'the object does not exist')
+  if (code === 'InvalidObjectState') {
+    const tier = field('AccessTier') || field('StorageClass') || 'an archive tier'
+    return failure('archived', `the object is archived in ${tier}. Restore it, and exclude the prefix from the bucket's archiving rules`)
+  }
   if (code === 'NoSuchBucket')
     return failure('no-bucket', `the bucket ${address.bucket} does not exist. Create it, or correct ${keys.url.name}`)
   if (region !== address.region && (status === 301 || status === 307 || /Malformed|Region|Location/.test(code)))

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import type { ObjectPage, ObjectStore, ObjectStoreSettings, StreamedBody } from '../../base/object-store.ts'
+import type { Etag, ObjectPage, ObjectRange, ObjectStore, ObjectStoreSettings, StreamedBody } from '../../base/object-store.ts'
 import type { Clock } from '../../base/ports.ts'
 import { slicesOf, wholeObjectBytesMax } from './body.ts'
 import type { Reply } from './http-exchange.ts'
@@ -26,24 +26,29 @@ export class S3Store implements ObjectStore {
   }
 
   /** The ETag verifies a streamed upload in one pass. If it cannot, the server gets the checksum in advance, which takes a second pass. */
-  async put(key: string, body: Buffer | StreamedBody): Promise<void> {
+  async put(key: string, body: Buffer | StreamedBody): Promise<{ etag: Etag }> {
     const request: S3Request = { action: 'PutObject', method: 'PUT', key, body, startedAt: this.clock.mono() }
-    if (Buffer.isBuffer(body)) {
-      this.onVerifiedPut(request, await this.client.send(request), await md5Of(body))
-      return
-    }
+    if (Buffer.isBuffer(body)) return this.onVerifiedPut(request, await this.client.send(request), await md5Of(body))
     const hashed = new HashedBody(body)
-    if (this.isEtagMd5 && hasEtag(await this.client.send({ ...request, body: hashed }), hashed.md5)) return
+    if (this.isEtagMd5) {
+      const reply = await this.client.send({ ...request, body: hashed })
+      if (hasEtag(reply, hashed.md5)) return { etag: etagOf(reply.headers.etag) }
+    }
     const md5 = hashed.md5 ?? (await md5Of(body))
-    this.onVerifiedPut(request, await this.client.send({ ...request, headers: { 'content-md5': md5.toString('base64') } }), md5)
+    return this.onVerifiedPut(request, await this.client.send({ ...request, headers: { 'content-md5': md5.toString('base64') } }), md5)
   }
 
-  async get(key: string, range?: { readonly start: number; readonly length: number }): Promise<Buffer> {
+  async get(key: string, range?: ObjectRange): Promise<Buffer> {
     const request: S3Request = { action: 'GetObject', method: 'GET', key, responseBytesMax: range?.length ?? wholeObjectBytesMax }
     if (range === undefined) return (await this.client.send(request)).body
-    const { start, length } = range
+    const { start, length, into, signal } = range
     if (length === 0) return Buffer.alloc(0)
-    const { headers, body } = await this.client.send({ ...request, headers: { range: `bytes=${start}-${start + length - 1}` } })
+    const { headers, body } = await this.client.send({
+      ...request,
+      into,
+      signal,
+      headers: { range: `bytes=${start}-${start + length - 1}` },
+    })
     const [, first = 0, size = headers['content-length']] = /^bytes (\d+)-\d+\/(.+)$/.exec(headers['content-range'] ?? '') ?? []
     if (Number(first) === start && body.length === length) return body
     if (Number(first) === start && Number(size) < start + length)
@@ -83,10 +88,11 @@ export class S3Store implements ObjectStore {
     this.client.close()
   }
 
-  private onVerifiedPut(request: S3Request, reply: Reply, md5: Buffer): void {
+  private onVerifiedPut(request: S3Request, reply: Reply, md5: Buffer): { etag: Etag } {
     if (reply.headers.etag === undefined)
       throw this.client.errorOf(request, 'unavailable', 'the response has no ETag, so it is not from S3')
     this.isEtagMd5 = hasEtag(reply, md5)
+    return { etag: etagOf(reply.headers.etag) }
   }
 
   /** Returns false if the server does not support DeleteObjects. */
@@ -132,8 +138,13 @@ async function md5Of(body: Buffer | StreamedBody): Promise<Buffer> {
   return hash.digest()
 }
 
+/** Servers differ in where they quote an ETag. */
+function etagOf(text = ''): Etag {
+  return text.replaceAll('"', '')
+}
+
 function hasEtag({ headers }: Reply, md5: Buffer | null): boolean {
-  return md5 !== null && headers.etag?.replaceAll('"', '').toLowerCase() === md5.toString('hex')
+  return md5 !== null && etagOf(headers.etag).toLowerCase() === md5.toString('hex')
 }
 
 function entriesOf(xml: string, root: string): ObjectPage['objects'] {
@@ -143,7 +154,8 @@ function entriesOf(xml: string, root: string): ObjectPage['objects'] {
     key: keyOf(it, 'Key'),
     sizeBytes: Number(textOf(it, 'Size')),
     modifiedAt: Date.parse(textOf(it, 'LastModified')),
+    etag: Buffer.from(etagOf(textOf(it, 'ETag'))).toString(),
   }))
-  const folders = elementsOf(xml, 'CommonPrefixes').map((it) => ({ key: keyOf(it, 'Prefix'), sizeBytes: 0, modifiedAt: 0 }))
+  const folders = elementsOf(xml, 'CommonPrefixes').map((it) => ({ key: keyOf(it, 'Prefix'), sizeBytes: 0, modifiedAt: 0, etag: '' }))
   return [...objects, ...folders].sort((a, b) => (a.key < b.key ? -1 : 1))
 }

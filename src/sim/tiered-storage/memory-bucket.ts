@@ -1,7 +1,8 @@
 import { assert } from '../../base/assert.ts'
-import { type ObjectPage, type ObjectStore, StoreError, type StoreProblem, type StreamedBody } from '../../base/object-store.ts'
+import { type Etag, type ObjectPage, type ObjectStore, StoreError, type StoreProblem, type StreamedBody } from '../../base/object-store.ts'
 import type { Clock } from '../../base/ports.ts'
 import type { Millis, NodeId, Timestamp } from '../../base/units.ts'
+import { crc32c } from '../../protocol/records/crc32c.ts'
 
 export interface StoreRequest {
   readonly operation: 'put' | 'get' | 'list' | 'delete'
@@ -48,12 +49,21 @@ export class MemoryBucket {
     const pending = new Set<(error: StoreError) => void>()
     let isClosed = false
     const closedError = () => new StoreError('unavailable', `${url} is closed.`)
-    const call = <T>(operation: StoreRequest['operation'], key: string, effect: (fault: StoreFault) => T | StoreError) =>
+    const call = <T>(
+      operation: StoreRequest['operation'],
+      key: string,
+      effect: (fault: StoreFault) => T | StoreError,
+      signal?: AbortSignal,
+    ) =>
       new Promise<T>((resolve, reject) => {
         if (isClosed) return reject(closedError())
+        const cancel = () => reject(new StoreError('unavailable', `The request for ${key} was cancelled.`))
+        if (signal?.aborted === true) return cancel()
+        signal?.addEventListener('abort', cancel)
         pending.add(reject)
         this.serve({ operation, key, node }, clientClock, effect, (result) => {
           pending.delete(reject)
+          signal?.removeEventListener('abort', cancel)
           if (result instanceof StoreError) reject(result)
           else resolve(result)
         })
@@ -65,8 +75,12 @@ export class MemoryBucket {
         await call('put', key, ({ damage }) => {
           if (damage !== 'missing') this.change(key, damage === 'truncated' ? bytes.subarray(0, -1) : bytes, node)
         })
+        return { etag: etagOf(bytes) }
       },
-      get: (key, range) => call('get', key, (fault) => this.read(key, range, fault)),
+      get: async (key, range) => {
+        const bytes = await call('get', key, (fault) => this.read(key, range, fault), range?.signal)
+        return range?.into?.subarray(0, bytes.copy(range.into)) ?? bytes
+      },
       list: (prefix, { after = '', isShallow = false } = {}) => call('list', prefix, () => this.page(prefix, after, isShallow)),
       delete: async (keys) => {
         // S3 promises no order within one request.
@@ -124,10 +138,24 @@ export class MemoryBucket {
     const keys = [...new Set(this.keys(prefix).map(entryOf))].filter((it) => it > after)
     const objects = keys.slice(0, this.pageObjectsMax).map((key) => {
       const stored = this.objects.get(key)
-      return { key, sizeBytes: stored?.bytes.length ?? 0, modifiedAt: stored?.modifiedAt ?? 0 }
+      return {
+        key,
+        sizeBytes: stored?.bytes.length ?? 0,
+        modifiedAt: stored?.modifiedAt ?? 0,
+        etag: stored === undefined ? '' : etagOf(stored.bytes),
+      }
     })
     return { objects, next: keys.length > objects.length ? (objects.at(-1)?.key ?? null) : null }
   }
+}
+
+const etags = new WeakMap<Buffer, Etag>()
+
+/** A buffer that is changed in place keeps its ETag, like an object on a corrupt disk. */
+function etagOf(bytes: Buffer): Etag {
+  const etag = etags.get(bytes) ?? `${bytes.length}-${crc32c(bytes)}`
+  etags.set(bytes, etag)
+  return etag
 }
 
 async function copyOf(body: Buffer | StreamedBody): Promise<Buffer> {
