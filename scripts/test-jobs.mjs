@@ -1,7 +1,8 @@
 // Runs test processes side by side, and collects their results. The default export is the node:test reporter of those processes.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { SourceMap } from 'node:module'
 import { constants, setPriority, tmpdir } from 'node:os'
 import { join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -42,6 +43,16 @@ export default async function* reportOutcomes(events) {
   }
 }
 
+/** Rewrites positions in dist/ to those in src/. Node's own `--enable-source-maps` costs a simulation a quarter more CPU time. */
+export function withSourcePositions(text) {
+  return text.replaceAll(/\bdist([\\/][\w\\/.-]+)\.js:(\d+):(\d+)/g, (position, path, line, column) => {
+    const mapFile = join(root, 'dist', `${path}.js.map`)
+    if (!existsSync(mapFile)) return position
+    const { originalLine, originalColumn } = new SourceMap(JSON.parse(readFileSync(mapFile, 'utf8'))).findEntry(line - 1, column - 1)
+    return originalLine === undefined ? position : `src${path}.ts:${originalLine + 1}:${originalColumn + 1}`
+  })
+}
+
 /** Prints the job's output in one piece when it ends, unless `isLive`. @param {Job} job @returns {Promise<JobResult>} */
 async function runJob(job, isLive) {
   const started = performance.now()
@@ -51,6 +62,7 @@ async function runJob(job, isLive) {
   const output = openSync(outputFile, 'a')
   const reporter = (name, destination) => [`--test-reporter=${name}`, `--test-reporter-destination=${destination}`]
   const flags = [...reporter('spec', 'stdout'), ...reporter(import.meta.url, outcomesFile), ...(job.nodeFlags ?? [])]
+  if (isLive) flags.push('--enable-source-maps')
   const child = spawn(process.execPath, [...flags, ...job.args], {
     cwd: root,
     env: { ...process.env, ...job.env },
@@ -67,7 +79,8 @@ async function runJob(job, isLive) {
   const [status, signal] = await once(child, 'exit')
 
   const ms = performance.now() - started
-  process.stdout.write(`\n── ${job.name}: ${(ms / 1000).toFixed(1)} s\n${readFileSync(outputFile, 'utf8').replace(totalsOfProcess, '')}`)
+  const printed = withSourcePositions(readFileSync(outputFile, 'utf8').replace(totalsOfProcess, ''))
+  process.stdout.write(`\n── ${job.name}: ${(ms / 1000).toFixed(1)} s\n${printed}`)
   const lines = readFileSync(outcomesFile, 'utf8').split('\n').slice(0, -1)
   const outcomes = lines.map((line) => JSON.parse(line))
   if (child.killed) outcomes.push({ name: 'the process timed out', file: job.name, result: 'failed' })

@@ -41,6 +41,7 @@ export function parseTestFile(path, text) {
     else if (tag === 'seconds') file.seconds = Number(value) > 0 ? Number(value) : refuse('@seconds needs a positive number')
     else refuse(`@${tag} is not a tag`)
   }
+  if (file.tiers.every((name) => name === 'full')) refuse('CI must run every file; the full tier only adds seeds and variants')
   return file
 }
 

@@ -63,12 +63,6 @@ function maybeSkip(job) {
   return reason !== undefined
 }
 
-/** Source maps slow the start of a process down, so a whole tier loads them only for unit tests. */
-function nodeFlagsOf(job) {
-  const flags = !isWholeTier || job.args.at(-1).startsWith('dist/') ? ['--enable-source-maps'] : []
-  return namePattern === undefined ? flags : [...flags, `--test-name-pattern=${namePattern}`]
-}
-
 function succeeds(script, ...args) {
   const options = { cwd: root, stdio: ['ignore', 'inherit', 'inherit'] }
   return spawnSync(process.execPath, [join(root, script), ...args], options).status === 0
@@ -126,7 +120,8 @@ async function runTests(jobs) {
   process.stdout.write(`Running tests in ${jobs.length} ${jobs.length === 1 ? 'process' : 'processes'} …\n`)
   // An exit stops the running jobs.
   for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1))
-  const results = await runJobs(jobs.filter((job) => !maybeSkip(job)).map((job) => ({ ...job, nodeFlags: nodeFlagsOf(job) })))
+  const nodeFlags = namePattern === undefined ? [] : [`--test-name-pattern=${namePattern}`]
+  const results = await runJobs(jobs.filter((job) => !maybeSkip(job)).map((job) => ({ ...job, nodeFlags })))
   for (const { job, outcomes: ofJob } of results) outcomes.push(...(isBatch(job) ? ofJob : ofJob.map((it) => ({ ...it, file: job.name }))))
   if (isWholeTier && tier === 'full' && shard.index === 1) {
     const file = 'scripts/sabotage.mjs'

@@ -2,8 +2,11 @@
 // The tags of test files, and the options of scripts/test.mjs.
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { test } from 'node:test'
 import { root } from '../../scripts/prepare.mjs'
+import { withSourcePositions } from '../../scripts/test-jobs.mjs'
 import { jobsFor, shardsOf } from '../../scripts/test-plan.mjs'
 import { parseTestFile, testFiles } from '../../scripts/test-tiers.mjs'
 
@@ -26,6 +29,7 @@ test('a wrong or misplaced tag is refused', () => {
   for (const [text, problem] of [
     ['// @tier integraton\n', /"integraton" is not one of/],
     ['// @teir integration\n', /@teir is not a tag/],
+    ['// @tier full\n', /CI must run every file/],
     ['// @alone\n', /needs a reason/],
     ['// @seconds many\n', /positive number/],
     ['// A comment.\n// @tier integration\n', /first lines/],
@@ -41,6 +45,15 @@ test('shards hold every job once, and about equal work', () => {
   const work = shards.map((shard) => shard.reduce((sum, job) => sum + job.seconds * job.load, 0))
   assert.ok(Math.max(...work) < 1.1 * Math.min(...work))
   assert.equal(run('--shard', '5/4').status, 64)
+})
+
+test('a position in dist/ is printed as the same place in src/', () => {
+  const positionIn = (file) => {
+    const lines = readFileSync(join(root, file), 'utf8').split('\n')
+    return `${file}:${lines.findIndex((line) => line.startsWith('export function backoffMs')) + 1}:17`
+  }
+  assert.equal(withSourcePositions(`at (${positionIn('dist/base/backoff.js')})`), `at (${positionIn('src/base/backoff.ts')})`)
+  assert.equal(withSourcePositions('dist/app/main.js:1:1'), 'dist/app/main.js:1:1')
 })
 
 test('a name filter runs only the matching tests, and fails if there are none', () => {
