@@ -63,7 +63,8 @@ async function runJob(job, isLive) {
   const reporter = (name, destination) => [`--test-reporter=${name}`, `--test-reporter-destination=${destination}`]
   const flags = [...reporter('spec', 'stdout'), ...reporter(import.meta.url, outcomesFile), ...(job.nodeFlags ?? [])]
   if (isLive) flags.push('--enable-source-maps')
-  const child = spawn(process.execPath, [...flags, ...job.args], {
+  const node = (job.isBackground && process.env.ODRADEK_SIMULATION_NODE) || process.execPath
+  const child = spawn(node, [...flags, ...job.args], {
     cwd: root,
     env: { ...process.env, ...job.env },
     stdio: isLive ? ['ignore', 'inherit', 'inherit'] : ['ignore', output, output],
