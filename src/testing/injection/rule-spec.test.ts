@@ -6,7 +6,7 @@ import type { InjectionRequest } from '../messages.ts'
 import { clientApis, errorNames, toRuleSpec } from './rule-spec.ts'
 
 test('the public types list every served API and every error', () => {
-  const declarations = readFileSync(new URL('../index.d.ts', import.meta.url), 'utf8')
+  const declarations = readFileSync(new URL('../types.d.ts', import.meta.url), 'utf8')
   const members = (type: string) => new RegExp(`type ${type} =([^;]*);`).exec(declarations)?.[1]?.match(/\w+/g)?.sort()
   assert.deepEqual(members('KafkaApiName'), [...clientApis.keys()].sort())
   assert.deepEqual(members('KafkaErrorName'), [...errorNames].sort())
