@@ -127,6 +127,7 @@ export const logEvents = {
   },
   'Tiered storage': {
     'remote-segment-copied': 'A closed segment was uploaded.',
+    'remote-segment-damaged': 'A remote segment is corrupt or was removed. A replica that has its records uploads them again.',
     'remote-local-segments-deleted': 'Local retention deleted segments whose records are in remote storage.',
     'remote-log-start-raised': 'Total retention raised the log start offset of a tiered partition.',
     'remote-segments-deleted': 'Remote segments below the log start offset were deleted.',

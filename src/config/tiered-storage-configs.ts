@@ -11,6 +11,8 @@ export interface TieredStorageConfigs {
   readonly taskIntervalMs: Millis
   readonly retryBackoffMs: Millis
   readonly retryBackoffMaxMs: Millis
+  readonly scrubBytesPerSecond: number
+  readonly scrubIntervalMs: Millis
   readonly uploadsMax: number
   readonly downloadsMax: number
   readonly copyMaxBytesPerSecond: number
@@ -26,6 +28,8 @@ export function tieredStorageConfigsOf(values: ServerValues): TieredStorageConfi
     taskIntervalMs: values.number('remote.log.manager.task.interval.ms'),
     retryBackoffMs: values.number('remote.log.manager.task.retry.backoff.ms'),
     retryBackoffMaxMs: values.number('remote.log.manager.task.retry.backoff.max.ms'),
+    scrubBytesPerSecond: values.number('odradek.remote.scrub.bytes.per.second'),
+    scrubIntervalMs: values.number('odradek.remote.scrub.interval.ms'),
     uploadsMax: values.number('remote.log.manager.copier.thread.pool.size'),
     downloadsMax: values.number('remote.log.reader.threads'),
     copyMaxBytesPerSecond: values.number('remote.log.manager.copy.max.bytes.per.second'),

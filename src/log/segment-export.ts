@@ -30,11 +30,11 @@ export class SegmentGoneError extends Error {
 
 /** Reads one closed segment and its state for an upload. Every method may fail with SegmentGoneError, CorruptLogError or DiskError. */
 export class SegmentExport {
+  readonly sizeBytes: number
   private readonly log: LocalLog
   private readonly reader: LogReader
   private readonly repair: TransactionIndexRepair
   private readonly segment: Segment
-  private readonly sizeBytes: number
   private readonly endOffset: Offset
 
   constructor(log: LocalLog, reader: LogReader, repair: TransactionIndexRepair, baseOffset: Offset) {
@@ -61,6 +61,11 @@ export class SegmentExport {
       position += read.sizeBytes
       offset = read.endOffset
     }
+  }
+
+  /** Reads without checking the batches, so corruption does not take the log offline. Returns the byte count. */
+  readUnverified(position: number, into: Buffer): Promise<number> {
+    return this.whilePresent(() => this.log.options.shared.files.pinned(this.segment.logPath, (file) => file.readAsync(position, into)))
   }
 
   /** Includes the transactions whose markers are in later segments. The segment must lie below the last stable offset. */

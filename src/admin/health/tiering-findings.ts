@@ -31,7 +31,7 @@ export function tieringProblems({ brokers, partitions }: ClusterState): Problem[
   const visible = new Set(partitions.map((it) => it.topic))
   const unsafe = brokers
     .flatMap(({ id, tieredTopics = [] }) => tieredTopics.map((it) => ({ id, ...it })))
-    .filter((it) => it.isUnsafe === true && visible.has(it.name))
+    .filter((it) => it.isUnsafe && visible.has(it.name))
   return [...grouped(unsafe, (it) => it.name)].map(([topic, reports]) => {
     const causes = new Set(reports.map((it) => it.problem.replace(/\.?$/, '.')))
     const message = `Tiered storage of ${topic}: ${[...causes].slice(0, causesPerTopicMax).join(' ')}`
@@ -46,7 +46,7 @@ export function tieringWarnings({ brokers, partitions }: ClusterState): Problem[
   for (const { id, tieredTopics = [] } of brokers) {
     const warn = (kind: ProblemKind, message: string) => warnings.push({ kind, message, nodes: [id], partitions: [] })
     const topics = tieredTopics.filter((it) => visible.has(it.name))
-    const failing = topics.filter((it) => it.problem !== '' && it.isUnsafe !== true)
+    const failing = topics.filter((it) => it.problem !== '' && !it.isUnsafe)
     if (failing[0] !== undefined) {
       const cause = failing[0].problem.replace(/\.$/, '')
       warn('remote-storage-failing', `Tiered storage fails on broker ${id} for ${namesOf(failing)}: ${cause}. Run "odradek doctor".`)

@@ -6,7 +6,7 @@ import type { TieringCounters } from './context.ts'
 import type { TieredPartition } from './tiered-partition.ts'
 
 const summedByTopic = ['remoteBytes', 'remoteSegments', 'uploadLagBytes', 'uploadLagSegments'] as const
-const counted = ['copyBytes', 'copyRequests', 'copyErrors', 'deleteRequests', 'deleteErrors'] as const
+const counted = ['copyBytes', 'copyRequests', 'copyErrors', 'deleteRequests', 'deleteErrors', 'damagedSegments'] as const
 
 export function collectTiering(
   writer: MetricWriter,
@@ -28,6 +28,7 @@ export function collectTiering(
       writer.add(families[name], total, pairs)
     }
     writer.add(families.uploadLagSeconds, leaders.reduce((max, it) => Math.max(max, it.uploadLagMs), 0) / 1000, pairs)
+    writer.add(families.unsafe, statuses.filter((it) => it.isUnsafe).length, pairs)
     writer.add(families.failing, statuses.filter((it) => it.problem !== '').length, pairs)
   }
 }

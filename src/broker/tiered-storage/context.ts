@@ -1,10 +1,11 @@
 import { type ObjectStore, uploadMaxMs } from '../../base/object-store.ts'
-import type { Millis, Uuid } from '../../base/units.ts'
+import type { Millis } from '../../base/units.ts'
 import type { TieredStorageConfigs } from '../../config/tiered-storage-configs.ts'
 import type { Slots } from '../../log/descriptors/slots.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import type { HostedPartition, OnDiskError } from '../replicas/hosted-partition.ts'
 import type { PartitionListing } from './partition-listing.ts'
+import type { RemoteDamage } from './remote-damage.ts'
 import type { UploadThrottle } from './upload-throttle.ts'
 
 export interface TieringTiming {
@@ -22,6 +23,7 @@ export class TieringCounters {
   copyErrors = 0
   deleteRequests = 0
   deleteErrors = 0
+  damagedSegments = 0
 }
 
 /** The state that the tiered partitions of one broker share. */
@@ -33,6 +35,12 @@ export interface TieringContext {
   readonly uploads: UploadThrottle
   /** Limits the partitions that list or delete at once. */
   readonly maintenance: Slots
+  /** Limits the local segments that are compared with the store at once. */
+  readonly comparisons: Slots
+  /** Limits the remote segments that are scrubbed at once. */
+  readonly scrubs: Slots
+  /** The earliest start of another routine scrub, by the broker's byte rate. */
+  nextScrubAt: Millis
   settings(): TieredStorageConfigs
   hasLease(): boolean
   warn(partition: HostedPartition, problem: string): void
@@ -44,8 +52,9 @@ export interface TieredReplica {
   readonly context: TieringContext
   readonly hosted: HostedPartition
   readonly listing: PartitionListing
-  /** Segments that the leader could not read. It uploads their offsets again while it has them. */
-  readonly damagedIds: Set<Uuid>
+  readonly damage: RemoteDamage
+  /** The replica is a ready leader or an in-sync follower, so it may mark and replace damaged segments. */
+  readonly mayRepair: boolean
   /** The replica is online, and still tiered into this folder. */
   readonly isActive: boolean
   /** The replica leads with a valid lease, and has listed the whole folder in this leader epoch. */

@@ -2,12 +2,14 @@ import { type ObjectPage, type ObjectStore, StoreError } from '../../base/object
 import type { Offset, Timestamp, Uuid } from '../../base/units.ts'
 import { Slots } from '../../log/descriptors/slots.ts'
 import { type Chain, chainOf, type History, needsEpochs } from '../../log/remote/chain.ts'
+import { type Damage, parseDamageKey } from '../../log/remote/damage.ts'
 import {
   completeSegments,
   keyBefore,
   type LostHistory,
   parseObjectKey,
   type RemoteSegment,
+  segmentKeys,
   type Upload,
 } from '../../log/remote/object-names.ts'
 import { loadManifest } from '../../log/remote/segment-objects.ts'
@@ -17,6 +19,10 @@ type ListedObjects = ObjectPage['objects']
 
 export interface ListedSegment extends RemoteSegment {
   readonly modifiedAt: Timestamp
+  /** Changes when one of the three objects is written again. */
+  readonly etags: string
+  /** An object is newer than the manifest that committed it. */
+  readonly isRewritten: boolean
 }
 
 /** An object that is not part of a complete segment. Its upload may still be running. */
@@ -28,6 +34,7 @@ export interface Orphan extends Upload {
 /** Each list is in key order. */
 export interface FolderContents {
   readonly segments: readonly ListedSegment[]
+  readonly damages: readonly Damage[]
   readonly orphans: readonly Orphan[]
   readonly logStarts: readonly StoredLogStart[]
   readonly lostHistories: readonly LostHistory[]
@@ -39,7 +46,7 @@ export class PartitionListing {
   readonly folder: string
   /** The whole folder has been listed at least once. */
   isComplete = false
-  private current: FolderContents = { segments: [], orphans: [], logStarts: [], lostHistories: [], hasConflictMarker: false }
+  private current: FolderContents = { segments: [], damages: [], orphans: [], logStarts: [], lostHistories: [], hasConflictMarker: false }
   private endOffset: Offset = 0
   private cached: { readonly history: string; readonly chain: Chain } | null = null
   private readonly foreignIds = new Set<Uuid>()
@@ -88,6 +95,7 @@ export class PartitionListing {
       if (this.current.hasConflictMarker && !hasConflictMarker) this.foreignIds.clear()
       this.update({
         hasConflictMarker,
+        damages: parts.flatMap((it) => it.damages),
         lostHistories: parts.flatMap((it) => it.lostHistories),
         segments: this.current.segments.filter(isEarlier).concat(listed),
         orphans: this.current.orphans.filter(isEarlier).concat(parts.flatMap((it) => it.orphans)),
@@ -146,7 +154,7 @@ export class PartitionListing {
     for (const [at, segment] of segments.entries()) {
       if (!needsEpochs(segment, { epochs, logStartOffset, logEndOffset })) continue
       try {
-        segments[at] = loaded.get(segment.id) ?? { ...segment, epochs: (await loadManifest(this.store, segment)).epochs }
+        segments[at] = { ...segment, epochs: loaded.get(segment.id)?.epochs ?? (await loadManifest(this.store, segment)).epochs }
       } catch (error) {
         if (!isDamage(error)) throw error
       }
@@ -160,8 +168,16 @@ export function isDamage(error: unknown): error is StoreError {
   return error instanceof StoreError && (error.problem === 'corrupt' || error.problem === 'no-object')
 }
 
+function listedSegment(segment: RemoteSegment, modifiedAt: Timestamp, byKey: ReadonlyMap<string, ListedObjects[number]>): ListedSegment {
+  const objects = Object.values(segmentKeys(segment)).flatMap((key) => byKey.get(key) ?? [])
+  const etags = objects.map((it) => (it.etag === '' ? it.modifiedAt : it.etag)).join()
+  return { ...segment, modifiedAt, etags, isRewritten: objects.some((it) => it.modifiedAt > modifiedAt) }
+}
+
 function contentsOf(objects: ListedObjects): FolderContents {
   const completeIds = new Set(completeSegments(objects).map((it) => it.id))
+  const byKey = new Map(objects.map((it) => [it.key, it]))
+  const damages = objects.flatMap(({ key }) => parseDamageKey(key) ?? [])
   const segments: ListedSegment[] = []
   const orphans: Orphan[] = []
   const logStarts: StoredLogStart[] = []
@@ -176,8 +192,8 @@ function contentsOf(objects: ListedObjects): FolderContents {
     else {
       const upload = object.kind === 'manifest' ? object.segment : object.upload
       if (!completeIds.has(upload.id)) orphans.push({ ...upload, key, modifiedAt })
-      else if (object.kind === 'manifest') segments.push({ ...object.segment, modifiedAt })
+      else if (object.kind === 'manifest') segments.push(listedSegment(object.segment, modifiedAt, byKey))
     }
   }
-  return { segments, orphans, logStarts, lostHistories, hasConflictMarker }
+  return { segments, damages, orphans, logStarts, lostHistories, hasConflictMarker }
 }

@@ -100,8 +100,9 @@ test('TS-2: a failing store keeps the local segments and shows as lag; afterward
   await until(() => localStarts() === '3,3,3')
   assert.deepEqual([status().problem, status().uploadLagMs, status().remoteBytes], ['', 0, 3 * batchBytes])
   const requests = { ...bucket.requests }
-  await world.clock.advance(2_000)
-  assert.deepEqual(bucket.requests, requests, 'an idle partition sends no requests')
+  await world.clock.advance(4_000)
+  assert.deepEqual({ ...bucket.requests, list: 0 }, { ...requests, list: 0 })
+  assert.ok(bucket.requests.list - requests.list <= 6, 'idle replicas list once in 20 task intervals')
   assert.equal(textsOf((await read(0)).records)[0], '0')
 })
 
@@ -188,13 +189,17 @@ test('a long history is not listed again for each segment, and expires in steps 
   assert.deepEqual([status().logStartOffset, keys(/\.log$/).length], [2_400, 101])
 })
 
-test('TS-9: a lost response leaves an orphan until the grace period ends, and no duplicate segment', async () => {
+test('TS-9: a lost response leaves no second copy, and an orphan stays until the grace period ends', async () => {
   const { world, bucket, addSegments, status, until, keys } = await setUp()
   const lost = new Set(['indexes', 'manifest'])
   bucket.fault = ({ key }) => (lost.delete(key.split('.').at(-1) ?? '') ? { problem: 'unavailable', effectAfterMs: 1 } : null)
   await world.clock.advance(7_000)
   await addSegments(1)
-  await world.clock.advance(5_000)
+  await until(() => status().remoteSegments === 1)
+  const [data = '', ...copies] = keys(/\.log$/)
+  assert.deepEqual(copies, [])
+  await world.run(bucket.open().put(data.replace(/.{4}\.log$/, 'lost.log'), Buffer.alloc(1)))
+  await world.clock.advance(4_000)
   assert.deepEqual([keys(/\.log$/).length, keys(/manifest$/).length], [2, 1])
   await until(() => keys(/\.(log|indexes)$/).length === 2)
   assert.equal(status().remoteSegments, 1)

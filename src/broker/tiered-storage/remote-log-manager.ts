@@ -26,6 +26,8 @@ type Context = Pick<BrokerContext, 'ports' | 'config' | 'identity' | 'view' | 's
 
 const reconcileIntervalMs: Millis = 1_000
 const maintenanceRequestsMax = 8
+/** Each holds about 9 MiB of buffers. */
+const comparisonsMax = 4
 const warningIntervalMs: Millis = 60_000
 const warningsPerInterval = 10
 
@@ -65,6 +67,9 @@ export class RemoteLogManager {
       counters: new TieringCounters(),
       uploads: new UploadThrottle(ports.clock, settings),
       maintenance: new Slots(maintenanceRequestsMax),
+      comparisons: new Slots(comparisonsMax),
+      scrubs: new Slots(1),
+      nextScrubAt: -Infinity,
       hasLease: () => deps.metadata.leaseUntil > ports.clock.mono(),
       warn: (partition, problem) => this.warn(partition, problem),
       onDiskError: deps.onDiskError,

@@ -27,8 +27,9 @@ export class SegmentRoller {
     // The other half of the delay is for the upload.
     const isDue = hasDeadline && now - this.active.since >= config.remoteUploadMaxDelayMs / 2
     const isExpired = log.logStartOffset === log.logEndOffset || log.localRetentionOffset(clock.wall()) > baseOffset
+    const isWanted = this.tiered.damage.view.wanted.some((it) => it.endOffset > baseOffset && it.startOffset < log.logEndOffset)
     // Without a pause, a very short local retention would put each batch into its own segment.
-    if (!isDue && !(isExpired && now - this.rolledAt >= context.settings().taskIntervalMs)) return
+    if (!isDue && !((isExpired || isWanted) && now - this.rolledAt >= context.settings().taskIntervalMs)) return
     log.roll(clock.wall())
     this.rolledAt = now
   }

@@ -2,19 +2,38 @@ import { StoreError } from '../../base/object-store.ts'
 import { DiskError } from '../../base/ports.ts'
 import type { Millis, Offset } from '../../base/units.ts'
 import { CorruptLogError } from '../../log/outcomes.ts'
-import { uploadSegment } from '../../log/remote/segment-objects.ts'
+import { overlaps } from '../../log/remote/damage.ts'
+import { dataKey, type Upload } from '../../log/remote/object-names.ts'
+import { corruptRangeOf, readBack } from '../../log/remote/read-back.ts'
+import { type Chunk, ChunkBuilder, encodeIndexes, SegmentIndexes } from '../../log/remote/segment-indexes.ts'
+import { type SegmentSource, uploadSegment } from '../../log/remote/segment-objects.ts'
+import type { SegmentExport } from '../../log/segment-export.ts'
 import type { TieredReplica } from './context.ts'
+import { isDamage } from './partition-listing.ts'
 import { dueUploads, type Extent } from './tiering-rules.ts'
 
 const readChunkBytes = 1024 * 1024
+/** Each follower waits this many task intervals longer than the one before, so that usually one replica repairs a segment. */
+const repairStaggerIntervals = 3
+const replacementIntervalsMax = 1_024
 
-/** Copies a leader's closed segments to the store, oldest first. */
+/** All attempts write the same bytes to the same keys, so they leave one copy, and a late write changes nothing. */
+interface PendingUpload {
+  /** Identifies the local segment and the leader epoch. */
+  readonly subject: string
+  /** Later attempts use new keys, because the old objects could be deleted as orphans during the upload. */
+  readonly expiresAt: Millis
+  readonly description: Omit<SegmentSource, 'data'>
+}
+
+/** Copies closed segments to the store, oldest first. A follower uploads only to replace damaged segments. */
 export class SegmentUploader {
   private readonly tiered: TieredReplica
   /** When each pending upload was first seen to be due, by base offset. */
   private dueSince = new Map<Offset, Millis>()
   /** The start of an upload that no listing has followed. It may have succeeded although it failed. */
   private unlistedOffset: Offset | null = null
+  private pending: PendingUpload | null = null
 
   constructor(tiered: TieredReplica) {
     this.tiered = tiered
@@ -56,44 +75,54 @@ export class SegmentUploader {
   }
 
   private next(): Extent | undefined {
-    const { log, replica } = this.tiered.hosted
+    const { log, replica, isLeader } = this.tiered.hosted
     const [segment] = this.observeDue()
-    if (segment === undefined || !this.tiered.isReadyLeader) return undefined
+    if (segment === undefined || !(isLeader ? this.tiered.isReadyLeader : this.tiered.mayRepair)) return undefined
+    if (this.isDelayed(segment)) return undefined
     return segment.endOffset <= log.lastStableOffset(replica.highWatermark) ? segment : undefined
   }
 
+  /** A store that corrupts every upload must not collect a copy in each task interval. */
+  private isDelayed({ baseOffset, endOffset }: Extent): boolean {
+    const { hosted, damage, context } = this.tiered
+    const { isr, leader, options } = hosted.replica
+    const rank = isr.filter((id) => id !== leader).indexOf(options.brokerId) + 1
+    const copies = damage.view.corrupt.filter(({ segment }) => segment.startOffset === baseOffset && segment.endOffset === endOffset)
+    const intervals = rank * repairStaggerIntervals + (copies.length < 2 ? 0 : Math.min(2 ** copies.length, replacementIntervalsMax))
+    return context.ports.clock.mono() < (this.dueSince.get(baseOffset) ?? Infinity) + intervals * context.settings().taskIntervalMs
+  }
+
   private observeDue(): Extent[] {
-    const { hosted, listing, damagedIds, context, isActive } = this.tiered
+    const { hosted, damage, context, isActive } = this.tiered
     const { log } = hosted
     const { clock } = context.ports
-    if (!isActive || !hosted.isLeader || log.config.remoteLogCopyDisable) {
+    if (!isActive || !(hosted.isLeader || damage.view.wanted.length > 0) || log.config.remoteLogCopyDisable) {
       this.dueSince.clear()
       return []
     }
     const local = { closed: log.closedSegments(), sizeBytes: log.sizeBytes, logStartOffset: log.logStartOffset }
-    const due = dueUploads(local, listing.chainWithout(damagedIds), log.config, clock.wall())
+    const { intactChain, wanted } = damage.view
+    const isWanted = ({ baseOffset, endOffset }: Extent) => wanted.some((it) => overlaps(it, { startOffset: baseOffset, endOffset }))
+    const due = hosted.isLeader
+      ? dueUploads(local, intactChain, log.config, clock.wall())
+      : dueUploads(local, intactChain, { ...log.config, remoteUploadMaxDelayMs: 0 }, clock.wall()).filter(isWanted)
     this.dueSince = new Map(due.map(({ baseOffset }) => [baseOffset, this.dueSince.get(baseOffset) ?? clock.mono()]))
     return due
   }
 
-  private async upload({ baseOffset, endOffset, sizeBytes }: Extent): Promise<void> {
+  private async upload(segment: Extent): Promise<void> {
+    const { baseOffset, endOffset, sizeBytes } = segment
     const { hosted, listing, context } = this.tiered
     const { store, ports, counters } = context
     const source = hosted.log.exportSegment(baseOffset)
-    const uploaderEpoch = hosted.replica.leaderEpoch
+    const description = await this.describe(segment, source)
     // Otherwise a power cut could leave a sole replica behind its own remote segments, whose offsets it would use again.
     if (hosted.log.flushedOffset < endOffset) await hosted.log.flushRolled()
     counters.copyRequests += 1
     this.unlistedOffset = baseOffset
     const { id } = await uploadSegment(store, {
-      folder: listing.folder,
-      id: ports.entropy.uuid(),
-      uploaderEpoch,
-      startOffset: baseOffset,
-      endOffset,
-      epochs: source.epochs(),
-      aborted: await source.abortedTransactions(),
-      producerSnapshot: await source.producerSnapshot(),
+      ...description,
+      storedChunks: await this.storedChunks(description, source),
       data: { sizeBytes, chunks: () => source.chunks(readChunkBytes) },
       beforeCommit: () => {
         if (!this.tiered.isActive) throw new StoreError('unavailable', `${hosted.name} is no longer tiered on this broker`)
@@ -107,9 +136,49 @@ export class SegmentUploader {
     ports.log.write('info', 'remote-segment-copied', `${hosted.name}: copied ${offsets} (${sizeBytes} bytes) to remote storage`)
   }
 
+  private async describe({ baseOffset, endOffset, sizeBytes }: Extent, source: SegmentExport): Promise<PendingUpload['description']> {
+    const { hosted, listing, damage, context } = this.tiered
+    const { clock, entropy } = context.ports
+    const { pending } = this
+    const uploaderEpoch = hosted.replica.leaderEpoch
+    const subject = [uploaderEpoch, baseOffset, endOffset, sizeBytes].join()
+    const isCorrupt = damage.view.corrupt.some((it) => it.segment.id === pending?.description.id)
+    if (pending?.subject === subject && clock.mono() < pending.expiresAt && !isCorrupt) return pending.description
+    const description = {
+      folder: listing.folder,
+      id: entropy.uuid(),
+      uploaderEpoch,
+      startOffset: baseOffset,
+      endOffset,
+      epochs: source.epochs(),
+      aborted: await source.abortedTransactions(),
+      producerSnapshot: await source.producerSnapshot(),
+    }
+    this.pending = { subject, description, expiresAt: clock.mono() + context.timing.orphanGraceMs / 3 }
+    return description
+  }
+
+  /** The store may have kept the data of an attempt without confirming it in time. A download then replaces the confirmation. */
+  private async storedChunks(upload: Upload, source: SegmentExport): Promise<readonly Chunk[] | undefined> {
+    const { listing, context } = this.tiered
+    if (!listing.contents.orphans.some((it) => it.key === dataKey(upload))) return undefined
+    const builder = new ChunkBuilder()
+    for await (const piece of source.chunks(readChunkBytes)) builder.add(piece)
+    const chunks = builder.finish()
+    const indexes = new SegmentIndexes(encodeIndexes(chunks, []))
+    const stored = readBack(context.store, context.ports.clock, upload, indexes, { startOffset: upload.startOffset, endOffset: Infinity })
+    try {
+      return (await context.comparisons.run(() => corruptRangeOf(stored))) === null ? chunks : undefined
+    } catch (error) {
+      if (isDamage(error)) return undefined
+      throw error
+    }
+  }
+
   private async listLastUpload(): Promise<void> {
     if (this.unlistedOffset === null) return
     await this.tiered.listing.refresh(this.unlistedOffset)
     this.unlistedOffset = null
+    if (this.tiered.listing.contents.segments.some((it) => it.id === this.pending?.description.id)) this.pending = null
   }
 }

@@ -2,7 +2,7 @@ import { backoffMs } from '../../base/backoff.ts'
 import { messageOf } from '../../base/log-text.ts'
 import { StoreError } from '../../base/object-store.ts'
 import { DiskError, isOutOfSpace } from '../../base/ports.ts'
-import { type Epoch, type Millis, NO_EPOCH, type Offset, type Uuid } from '../../base/units.ts'
+import { type Epoch, type Millis, NO_EPOCH, type Offset } from '../../base/units.ts'
 import type { LogConfig } from '../../log/log-config.ts'
 import { CorruptLogError } from '../../log/outcomes.ts'
 import { type Chain, type ChainLink, copiesAt } from '../../log/remote/chain.ts'
@@ -15,7 +15,9 @@ import type { TieredReplica, TieringContext } from './context.ts'
 import { lostHistoryProblem, markConflict, markLostHistory } from './deletion-guards.ts'
 import { deleteLocalSegments } from './local-retention.ts'
 import { isDamage, PartitionListing } from './partition-listing.ts'
+import { RemoteDamage } from './remote-damage.ts'
 import { deleteExpiredSegments, deleteOrphans, hasLaterLeader, missingRange, raiseLogStart } from './remote-retention.ts'
+import { RemoteScrubber } from './remote-scrubber.ts'
 import { SegmentRoller } from './segment-roller.ts'
 import { SegmentUploader } from './segment-uploader.ts'
 
@@ -33,20 +35,24 @@ type Job =
   | 'Conflict check'
   | 'Rolling'
   | 'Upload'
+  | 'Scrubbing'
+  | 'Marking damage'
   | 'Retention'
   | 'Local retention'
   | 'Remote deletion'
   | 'Orphan deletion'
 
-/** Schedules the tiering jobs of one replica, and is its view for remote reads. Uploads have their own task, because they take long. */
+/** Schedules the tiering jobs of one replica, and is its view for remote reads. Uploads and scrubbing take long, so each has a task. */
 export class TieredPartition implements TieredReplica {
   readonly context: TieringContext
   readonly hosted: HostedPartition
   readonly listing: PartitionListing
-  readonly damagedIds = new Set<Uuid>()
+  readonly damage: RemoteDamage = new RemoteDamage(this)
   private readonly isCurrent: () => boolean
   private readonly roller: SegmentRoller
   private readonly uploader: SegmentUploader
+  private readonly scrubber: RemoteScrubber
+  private readonly scrubTask: RepeatingTask
   private readonly uploadTask: RepeatingTask
   private readonly maintenanceTask: RepeatingTask
   private readonly failures = new Map<Job, { readonly problem: string; readonly retries: number; readonly retryAt: Millis }>()
@@ -64,6 +70,8 @@ export class TieredPartition implements TieredReplica {
     this.listing = new PartitionListing(context.store, folder, () => hosted.log)
     this.roller = new SegmentRoller(this)
     this.uploader = new SegmentUploader(this)
+    this.scrubber = new RemoteScrubber(this)
+    this.scrubTask = new RepeatingTask(context.ports, `Scrubbing ${hosted.name}`, () => this.scrub())
     this.uploadTask = new RepeatingTask(context.ports, `Uploading ${hosted.name}`, () => this.upload())
     this.maintenanceTask = new RepeatingTask(context.ports, `Tiering ${hosted.name}`, () => this.maintain())
   }
@@ -75,6 +83,11 @@ export class TieredPartition implements TieredReplica {
   get isReadyLeader(): boolean {
     const { isLeader, replica } = this.hosted
     return isLeader && this.lastListing.leaderEpoch === replica.leaderEpoch && this.context.hasLease() && this.isActive
+  }
+
+  get mayRepair(): boolean {
+    const isReadyFollower = this.hosted.replica.isInSyncFollower && this.listing.isComplete && this.context.hasLease() && this.isActive
+    return (this.isReadyLeader || isReadyFollower) && !this.listing.hasConflict
   }
 
   /** Runs the jobs early after an election, a configuration change or a roll, and while the disk is full. */
@@ -90,15 +103,17 @@ export class TieredPartition implements TieredReplica {
   wake(): void {
     this.maintenanceTask.wake()
     this.uploadTask.wake()
+    this.scrubTask.wake()
   }
 
   stop(): void {
     this.uploadTask.stop()
+    this.scrubTask.stop()
     this.maintenanceTask.stop()
   }
 
   chain(): Chain | null {
-    return this.listing.isComplete ? this.listing.chain : null
+    return this.listing.isComplete ? this.damage.view.readableChain : null
   }
 
   copiesAt(offset: Offset): ChainLink[] {
@@ -112,12 +127,13 @@ export class TieredPartition implements TieredReplica {
   }
 
   onReadFailure(segment: RemoteSegment, error: StoreError): void {
-    const { log, isLeader } = this.hosted
+    const { log } = this.hosted
     if (!this.isActive || segment.endOffset <= log.logStartOffset) return
     this.readFailure = { problem: `A remote read failed: ${error.message}`, until: this.now + readProblemMs }
     this.context.warn(this.hosted, this.readFailure.problem)
     if (!isDamage(error)) return
-    if (isLeader && segment.endOffset > log.localLogStartOffset) this.damagedIds.add(segment.id)
+    this.scrubber.suspect(segment)
+    this.scrubTask.wake()
     this.onUncovered()
   }
 
@@ -126,7 +142,7 @@ export class TieredPartition implements TieredReplica {
     const { chain, isComplete } = this.listing
     const [failure] = this.failures.values()
     const readProblem = this.now < this.readFailure.until ? this.readFailure.problem : null
-    const unsafeProblem = this.folderProblem()
+    const unsafeProblem = this.folderProblem() ?? this.damage.problem()
     return {
       isLeader,
       isListed: isComplete,
@@ -172,6 +188,13 @@ export class TieredPartition implements TieredReplica {
     return Math.min(this.delayMs(), remoteUploadMaxDelayMs < 0 ? Infinity : Math.max(intervalMsMin, remoteUploadMaxDelayMs / 8))
   }
 
+  private async scrub(): Promise<Millis> {
+    await this.attempt('Scrubbing', () => this.scrubber.step())
+    await this.attempt('Marking damage', () => this.damage.storeMarkers())
+    const mayContinue = this.isActive && this.listing.isComplete && !this.failures.has('Scrubbing')
+    return Math.min(this.delayMs(), mayContinue ? this.scrubber.delayMs : Infinity)
+  }
+
   private async maintain(): Promise<Millis> {
     await this.attempt('Listing', () => this.maybeListAll())
     await this.attempt('Marker listing', async () => {
@@ -179,7 +202,9 @@ export class TieredPartition implements TieredReplica {
     })
     await this.attempt('Retention', () => raiseLogStart(this))
     if (this.listing.isComplete) {
-      await this.attempt('Local retention', () => deleteLocalSegments(this))
+      await this.attempt('Local retention', async () => {
+ if (await deleteLocalSegments(this)) this.maintenanceTask.wake()
+ })
       await this.attempt('Conflict check', () => this.checkForConflict())
       await this.attempt('Remote deletion', () => deleteExpiredSegments(this))
     }
@@ -198,7 +223,6 @@ export class TieredPartition implements TieredReplica {
     if (!isDue && !(this.isListingRequested && ageMs >= Math.min(relistMsMin, context.settings().taskIntervalMs))) return
     const startedAt = context.ports.clock.wall()
     await context.maintenance.run(() => this.listing.refresh())
-    if (leaderEpoch !== lastListing.leaderEpoch) this.damagedIds.clear()
     await markLostHistory(this)
     this.lastListing = { leaderEpoch, at: this.now }
     this.isListingRequested = false

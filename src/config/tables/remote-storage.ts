@@ -7,6 +7,16 @@ export const remoteStorageRows: readonly ConfigKey[] = [
     mode: 'cluster-wide',
     does: 'An empty follower of a tiered partition copies only the records that are not yet uploaded.',
   }),
+  long('odradek.remote.scrub.bytes.per.second', 1048576, 'low', {
+    mode: 'cluster-wide',
+    valid: atLeast(0),
+    does: 'Average rate at which a broker downloads remote segments to detect silent corruption. 0 disables these downloads.',
+  }),
+  long('odradek.remote.scrub.interval.ms', 604800000, 'low', {
+    mode: 'cluster-wide',
+    valid: atLeast(1),
+    does: 'Time after its upload or its last check at which a remote segment is due for scrubbing.',
+  }),
   long('odradek.remote.upload.max.delay.ms', -1, 'medium', {
     mode: 'cluster-wide',
     valid: atLeast(-1),

@@ -19,13 +19,15 @@ export interface SegmentSource extends Upload {
   readonly epochs: readonly EpochStart[]
   readonly aborted: readonly AbortedTransaction[]
   readonly producerSnapshot: Buffer
+  /** Set if an earlier attempt has stored the data object. */
+  readonly storedChunks?: readonly Chunk[] | undefined
   /** Called before the manifest is written. It throws to abandon the upload. */
   beforeCommit?(): void
 }
 
 export async function uploadSegment(store: ObjectStore, source: SegmentSource): Promise<RemoteSegment> {
   const { folder, startOffset, uploaderEpoch, id, endOffset, data, producerSnapshot } = source
-  const chunks = await uploadData(store, source)
+  const chunks = source.storedChunks ?? await uploadData(store, source)
   const indexes = encodeIndexes(chunks, source.aborted)
   await store.put(indexesKey(source), Buffer.concat([indexes, producerSnapshot]))
   const epochs = source.epochs.filter((it) => it.startOffset < endOffset)
@@ -78,12 +80,13 @@ export async function loadIndexes(store: ObjectStore, segment: RemoteSegment): P
 }
 
 /** Checks the whole indexes object with one request. */
-export async function verifyIndexes(store: ObjectStore, segment: RemoteSegment, manifest: Manifest): Promise<void> {
+export async function verifyIndexes(store: ObjectStore, segment: RemoteSegment, manifest: Manifest): Promise<SegmentIndexes> {
   const { snapshotPosition, indexesCrc, snapshotCrc } = manifest
   const key = indexesKey(segment)
   const bytes = await store.get(key, { start: 0, length: segment.indexesBytes })
   if (crc32c(bytes.subarray(0, snapshotPosition)) !== indexesCrc) throw checksumError(key, 0)
   if (crc32c(bytes.subarray(snapshotPosition)) !== snapshotCrc) throw checksumError(key, snapshotPosition)
+  return new SegmentIndexes(bytes.subarray(0, snapshotPosition))
 }
 
 /** The producer state at the segment's end, for `decodeProducers`. */

@@ -7,6 +7,8 @@ const byTopic = (name: string, help: string): MetricFamily => gauge(`kafka_serve
 export const tieredStorageFamilies = {
   uploadLagSeconds: gauge('odradek_remote_upload_lag_seconds', 'Time for which the oldest pending upload has been due.', ['topic']),
   failing: gauge('odradek_remote_partitions_failing', 'Replicas with a tiered storage problem. `odradek health` names it.', ['topic']),
+  unsafe: gauge('odradek_remote_partitions_unsafe', 'Replicas whose remote records are corrupt, missing or in doubt.', ['topic']),
+  damagedSegments: counter('odradek_remote_segments_damaged_total', 'Remote segments that were found corrupt or removed.'),
   uploadLagBytes: byTopic('remotecopylagbytes', 'Bytes of the closed segments that are due for upload.'),
   uploadLagSegments: byTopic('remotecopylagsegments', 'Closed segments that are due for upload.'),
   remoteBytes: byTopic('remotelogsizebytes', 'Retained bytes in remote storage. Each offset counts once.'),

@@ -10,7 +10,7 @@ export function withTieredTopics<R extends Tagged>(response: R, directories: rea
       const status = directory.remoteStatus?.(partition)
       if (status === undefined) continue
       const { uploadLagBytes = 0, uploadLagMs = 0, problem = '', isUnsafe = false } = topics.get(partition.topic) ?? {}
-      const isFirstUnsafe = !isUnsafe && status.isUnsafe === true
+      const isFirstUnsafe = !isUnsafe && status.isUnsafe
       topics.set(partition.topic, {
         name: partition.topic,
         uploadLagBytes: uploadLagBytes + status.uploadLagBytes,
