@@ -156,7 +156,7 @@ test('mirroring gives one warning for each cause, and leaves the cluster healthy
 })
 
 test('a failing store and late uploads are warnings, which name no hidden topic', () => {
-  const topic = (name: string, uploadLagMs: number, problem = '') => ({ name, uploadLagBytes: 10, uploadLagMs, problem })
+  const topic = (name: string, uploadLagMs: number, problem = '') => ({ name, uploadLagBytes: 10, uploadLagMs, problem, isUnsafe: false })
   const state = cluster({
     brokers: [
       broker(1, { tieredTopics: [topic('hidden', 900_000, 'hidden is corrupt'), topic('a', 600_000, 'Access denied.')] }),

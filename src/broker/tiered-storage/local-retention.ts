@@ -102,7 +102,12 @@ async function isStored(tiered: TieredReplica, local: ClosedSegment, isUnchanged
 }
 
 /** A copy of this cluster uses the same leader epochs for other records. */
-async function matchesLocalLog(tiered: TieredReplica, link: ChainLink, range: OffsetRange, comparison: SegmentComparison): Promise<boolean> {
+async function matchesLocalLog(
+  tiered: TieredReplica,
+  link: ChainLink,
+  range: OffsetRange,
+  comparison: SegmentComparison,
+): Promise<boolean> {
   const { store, ports } = tiered.context
   const { segment } = link
   const epochs = [...tiered.hosted.log.epochs]

@@ -1,6 +1,6 @@
 import type { Uuid } from '../../base/units.ts'
 import { type Chain, coveredUntil } from '../../log/remote/chain.ts'
-import { type Damage, damageKey, type OffsetRange } from '../../log/remote/damage.ts'
+import { type Damage, damageKey, markerIdOf, type OffsetRange } from '../../log/remote/damage.ts'
 import { dataKey, type RemoteSegment } from '../../log/remote/object-names.ts'
 import { corruptRangeOf, readBack } from '../../log/remote/read-back.ts'
 import { loadManifest, verifyIndexes } from '../../log/remote/segment-objects.ts'
@@ -67,7 +67,7 @@ export class RemoteDamage {
     // Retention may have deleted the segment meanwhile.
     await listing.refresh(segment.startOffset)
     if (!listing.contents.segments.some((it) => it.id === id)) return
-    this.unstored.set(id, range && { ...range, id })
+    this.unstored.set(markerIdOf(segment), range && { ...range, id: markerIdOf(segment) })
     this.cached = null
     if (range !== null && known === undefined) this.report(this.describe(segment, range))
   }
@@ -106,18 +106,21 @@ export class RemoteDamage {
   private currentMarkers(): Damage[] {
     const { listing, hosted } = this.tiered
     const { logStartOffset, localLogStartOffset } = hosted.log
-    const listedIds = new Set(this.view.corrupt.map((it) => it.segment.id))
+    const listedIds = new Set(this.view.corrupt.map((it) => markerIdOf(it.segment)))
     const corrupt = this.markers().filter((it) => it.id !== null && (listedIds.has(it.id) || it.endOffset > logStartOffset))
     const missing = missingRange(this.tiered)
     if (missing === null) return corrupt
-    const endOffset = listing.chain.reduceRight((end, it) => (it.endOffset >= end ? Math.min(end, it.startOffset) : end), localLogStartOffset)
+    const endOffset = listing.chain.reduceRight(
+      (end, it) => (it.endOffset >= end ? Math.min(end, it.startOffset) : end),
+      localLogStartOffset,
+    )
     return [...corrupt, { startOffset: missing.first, endOffset, id: null }]
   }
 
   private computeView(): DamageView {
     const { listing, hosted } = this.tiered
     const markers = this.markers()
-    const byId = new Map(markers.length === 0 ? [] : listing.contents.segments.map((it) => [it.id, it]))
+    const byId = new Map(markers.length === 0 ? [] : listing.contents.segments.map((it) => [markerIdOf(it), it]))
     const corrupt = markers.flatMap(({ id, ...range }) => {
       const segment = byId.get(id ?? '')
       return segment === undefined ? [] : [{ ...range, segment }]
@@ -135,7 +138,10 @@ export class RemoteDamage {
       intactChain,
       unrepaired: corrupt.filter(needsCopy),
       readableChain: without(corrupt.filter((it) => !needsCopy(it.segment))),
-      wanted: [...corrupt.map((it) => it.segment).filter(needsCopy), ...markers.filter((it) => it.id === null && firstLacking(it) < it.endOffset)],
+      wanted: [
+        ...corrupt.map((it) => it.segment).filter(needsCopy),
+        ...markers.filter((it) => it.id === null && firstLacking(it) < it.endOffset),
+      ],
     }
   }
 

@@ -14,7 +14,7 @@ import { remoteStatusField } from '../../protocol/remote-status.ts'
 import { batchAt } from '../../sim/boundaries/requests.ts'
 import { ask, batchOf, createTopic, fetchRaw, produceRaw, textsOf } from '../../sim/cluster-requests.ts'
 import { ClusterWorld } from '../../sim/cluster-world.ts'
-import { MemoryBucket } from '../../sim/tiered-storage/memory-bucket.ts'
+import { damageKinds, MemoryBucket } from '../../sim/tiered-storage/memory-bucket.ts'
 
 const properties = {
   'remote.log.storage.system.enable': 'true',
@@ -173,7 +173,7 @@ test('a long history is not listed again for each segment, and expires in steps 
   bucket.pageObjectsMax = 1_000
   for (let at = 0; at < count; at++) {
     const segment = { ...real, id: `${at}`, startOffset: at, endOffset: at + 1, sizeBytes: 1, indexesBytes: 1 }
-    for (const key of Object.values(segmentKeys(segment))) bucket.objects.set(key, { bytes: Buffer.alloc(1), modifiedAt: 0 })
+    for (const key of Object.values(segmentKeys(segment))) bucket.objects.set(key, { bytes: Buffer.alloc(1), modifiedAt: real.modifiedAt })
   }
   await world.run(listing.refresh())
   let listings = 0
@@ -216,6 +216,98 @@ test('TS-2: segments with a missing, cut or corrupt object are uploaded again be
   await configure('local.retention.ms', '1')
   await until(() => status().localLogStartOffset === 3)
   for (const offset of [0, 1, 2]) assert.equal(textsOf((await read(offset)).records)[0], `${offset}`)
+})
+
+for (const kind of damageKinds) {
+  test(`TS-2: a ${kind} data object is uploaded again before replicas with other segment boundaries delete theirs`, async () => {
+    const { bucket, addSegments, hosted, status, until, configure, read, keys, events } = await setUp({}, { nodes: 2 })
+    await addSegments(3)
+    await until(() => status().remoteSegments === 3)
+    bucket.damage(keys(/\.log$/)[1] ?? '', kind)
+    await configure('local.retention.ms', '1')
+    await until(() => [1, 2].every((node) => hosted(node).log.localLogStartOffset === 3) && status().problem === '')
+    for (const offset of [0, 1, 2]) assert.equal(textsOf((await read(offset)).records)[0], `${offset}`)
+    assert.equal(status().problem, '', 'no read has tried the damaged copy')
+    await until(() => events.has('remote-segment-damaged'))
+  })
+
+  test(`TS-10: a ${kind} object is found without a consumer, and replaced from a follower's active segment`, async () => {
+    const broker = kind === 'corrupted' ? { 'odradek.remote.scrub.interval.ms': '1000' } : {}
+    const { world, bucket, addSegments, hosted, leader, status, until, read, keys } = await setUp({}, { nodes: 2, broker })
+    await addSegments(2)
+    await until(() => status().remoteSegments === 2)
+    const records = world.bytesOf(leader(), 't', 0)
+    await world.run(hosted().log.deleteLocalSegmentsBelow(2))
+    bucket.damage(keys(/\.log$/)[1] ?? '', kind)
+    await until(() => status().isUnsafe)
+    await until(() => status().problem === '')
+    assert.deepEqual(textsOf((await read(1)).records), ['1'])
+
+    const other = new ClusterWorld(1, 2, {}, { quorum: 'kraft' })
+    for (const [key, object] of bucket.objects) other.bucket.objects.set(key, object)
+    await other.startAll()
+    const [client, store] = [other.admin(), other.bucket.open()]
+    assert.deepEqual((await other.run(runRestore(client, store, await other.run(planRestore(client, store))), 120_000)).failed, [])
+    assert.deepEqual(other.bytesOf(1, 't', 0, 2), records)
+  })
+}
+
+test('TS-10: damage to the only copy is reported across a restart, until the object is put back or its records are deleted', async () => {
+  const { world, bucket, addSegments, status, until, keys, deleteRecords } = await setUp(remoteOnly)
+  await addSegments(2)
+  await until(() => status().localLogStartOffset === 2)
+  const [first = '', second = ''] = keys(/\.log$/)
+  const original = bucket.objects.get(second) ?? assert.fail('no object')
+  await world.stop(1)
+  for (const key of [first, second]) bucket.damage(key, 'replaced')
+  await world.startAll()
+  await until(() => keys(/damaged/).length === 2)
+  await world.stop(1)
+  await world.startAll()
+  await until(() => status().isListed)
+  assert.equal(status().isUnsafe, true)
+  await world.clock.advance(65_000)
+  assert.match(status().problem, /^Offsets 0 to 0 are corrupt.*before offset 1$/)
+  await deleteRecords(1)
+  assert.match(status().problem, /^Offsets 1 to 1 are corrupt/)
+  bucket.objects.set(second, original)
+  await until(() => status().problem === '' && keys(/damaged/).length === 0)
+})
+
+test('objects that are written again with the same bytes are read, and raise no alarm', async () => {
+  const { world, bucket, addSegments, status, until, keys, events } = await setUp()
+  await addSegments(1)
+  await until(() => status().remoteSegments === 1)
+  const [key = ''] = keys(/\.log$/)
+  await world.run(bucket.open().put(key, bucket.objects.get(key)?.bytes ?? assert.fail('no object')))
+  await until(() => bucket.downloadedKeys.has(key))
+  await world.clock.advance(1_000)
+  assert.deepEqual([status().problem, events.has('remote-segment-damaged'), keys(/\.log$/)], ['', false, [key]])
+})
+
+test('a corrupt local segment is deleted in favour of its intact remote copy', async () => {
+  const { world, addSegments, status, until, configure, read, keys } = await setUp()
+  await addSegments(1)
+  await until(() => status().remoteSegments === 1)
+  const file = world.node(1).disk.open(`/data/1/t-0/${'0'.repeat(20)}.log`, { create: false })
+  file.write(batchBytes - 2, [Buffer.from('x')])
+  file.close()
+  await configure('local.retention.ms', '1')
+  await until(() => status().localLogStartOffset === 1)
+  assert.deepEqual([textsOf((await read(0)).records), keys(/\.log$|damaged|conflict/).length], [['0'], 1])
+})
+
+test('a store that never confirms a data object in time receives it once, and the segment is committed', async () => {
+  const { bucket, addSegments, status, until } = await setUp(remoteOnly)
+  let writes = 0
+  bucket.fault = ({ operation, key }) => {
+    if (operation !== 'put' || !key.endsWith('.log')) return null
+    writes += 1
+    return { problem: 'unavailable', effectAfterMs: 1 }
+  }
+  await addSegments(1)
+  await until(() => status().localLogStartOffset === 1)
+  assert.equal(writes, 1)
 })
 
 test('an emptied bucket is reported, keeps the log start, and recovers when the objects return', async () => {

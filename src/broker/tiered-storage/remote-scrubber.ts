@@ -130,7 +130,8 @@ export class RemoteScrubber {
     const { corrupt } = damage.view
     const retained = listing.contents.segments.filter((it) => it.endOffset > hosted.log.logStartOffset && !this.suspects.has(it.id))
     const doubtful = retained.filter((it) => !this.checkedAt.has(it.id) && (it.isRewritten || corrupt.some((other) => overlaps(it, other))))
-    const due = doubtful.length > 0 ? doubtful : retained.filter((it) => wall - (this.checkedAt.get(it.id) ?? it.modifiedAt) >= scrubIntervalMs)
+    const due =
+      doubtful.length > 0 ? doubtful : retained.filter((it) => wall - (this.checkedAt.get(it.id) ?? it.modifiedAt) >= scrubIntervalMs)
     // Progress is not stored. An arbitrary order lets frequent restarts reach every segment.
     const segment = due[Math.floor(wall) % due.length]
     if (segment === undefined) return null

@@ -203,8 +203,8 @@ export class TieredPartition implements TieredReplica {
     await this.attempt('Retention', () => raiseLogStart(this))
     if (this.listing.isComplete) {
       await this.attempt('Local retention', async () => {
- if (await deleteLocalSegments(this)) this.maintenanceTask.wake()
- })
+        if (await deleteLocalSegments(this)) this.maintenanceTask.wake()
+      })
       await this.attempt('Conflict check', () => this.checkForConflict())
       await this.attempt('Remote deletion', () => deleteExpiredSegments(this))
     }

@@ -11,8 +11,15 @@ export interface OffsetRange {
 
 /** From the first unreadable offset to the last. */
 export interface Damage extends OffsetRange {
-  /** Null if the segments are missing from the listing. */
+  /** The `markerIdOf` the corrupt segment. Null if the segments are missing from the listing. */
   readonly id: Uuid | null
+}
+
+const uuidLength = 22
+
+/** The random part of a segment's id. */
+export function markerIdOf(segment: { readonly id: Uuid }): Uuid {
+  return segment.id.slice(0, uuidLength)
 }
 
 export function damageKey(folder: string, { startOffset, endOffset, id }: Damage): string {

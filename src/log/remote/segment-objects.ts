@@ -27,7 +27,7 @@ export interface SegmentSource extends Upload {
 
 export async function uploadSegment(store: ObjectStore, source: SegmentSource): Promise<RemoteSegment> {
   const { folder, startOffset, uploaderEpoch, id, endOffset, data, producerSnapshot } = source
-  const chunks = source.storedChunks ?? await uploadData(store, source)
+  const chunks = source.storedChunks ?? (await uploadData(store, source))
   const indexes = encodeIndexes(chunks, source.aborted)
   await store.put(indexesKey(source), Buffer.concat([indexes, producerSnapshot]))
   const epochs = source.epochs.filter((it) => it.startOffset < endOffset)

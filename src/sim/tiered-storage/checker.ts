@@ -13,6 +13,8 @@ interface StoredSegment {
   readonly partition: number
   readonly keys: readonly string[]
   readonly batches: readonly KnownBatch[]
+  /** A fault has changed this object, so the segment counts as no copy. */
+  damagedKey?: string
 }
 
 /** Compares the replicas and the bucket with the history. It reads the objects' bytes, and uses no broker's chain. Methods throw Violation. */
@@ -22,6 +24,7 @@ export class TieringChecker {
   /** The segments whose three objects are whole, by manifest key. */
   private readonly segments = new Map<string, StoredSegment>()
   private readonly copies = new Map<KnownBatch, number>()
+  private readonly damagedBatches = new Set<KnownBatch>()
 
   constructor(options: TieringOptions, site: ObservedSite) {
     this.site = site
@@ -50,10 +53,32 @@ export class TieringChecker {
   }
 
   /** Call before the change takes effect. */
-  onBucketChange(key: string, isDeletion: boolean): void {
+  onBucketChange(key: string, bytes: Buffer | null): void {
     this.observe()
-    if (!isDeletion) return this.onWrite(key)
+    if (bytes !== null) return this.onWrite(key, bytes)
     for (const [manifest, segment] of this.segments) if (segment.keys.includes(key)) this.onSegmentDeleted(manifest, segment)
+  }
+
+  /** The objects of the segments that every replica still has, and that none has begun to compare. Their damage must lose nothing. */
+  replaceableKeys(): string[] {
+    const { site } = this
+    const isReplaceable = ({ partition, keys, batches: [first], damagedKey }: StoredSegment): boolean =>
+      damagedKey === undefined &&
+      !keys.some((key) => site.world.bucket.downloadedKeys.has(key)) &&
+      site
+        .replicas()
+        .every(({ hosted }) => hosted.partition !== partition || hosted.log.localLogStartOffset <= (first?.header.baseOffset ?? -1))
+    return site.isHealthy ? [...this.segments.values()].filter(isReplaceable).flatMap((it) => it.keys) : []
+  }
+
+  onDamage(key: string): void {
+    const segment = [...this.segments.values()].find((it) => it.keys.includes(key))
+    assert(segment !== undefined, 'the object belongs to a segment')
+    segment.damagedKey = key
+    for (const batch of segment.batches) {
+      this.copies.set(batch, (this.copies.get(batch) ?? 0) - 1)
+      this.damagedBatches.add(batch)
+    }
   }
 
   checkReplicas(): void {
@@ -100,14 +125,17 @@ export class TieringChecker {
     return isKept(object.segment, markers)
   }
 
-  private onWrite(key: string): void {
+  /** Attempts at one segment share their keys, so any of its objects can be the last to arrive. */
+  private onWrite(written: string, bytes: Buffer): void {
+    const { bucket } = this.site.world
+    const bytesOf = (key: string) => (key === written ? bytes : bucket.objects.get(key)?.bytes)
+    const key = bucket.keys(written.replace(/(log|indexes)$/, '')).find((it) => it.endsWith('.manifest')) ?? written
     const object = parseObjectKey(key)
-    if (object?.kind !== 'manifest' || this.segments.has(key)) return
-    const { objects } = this.site.world.bucket
+    if (object?.kind !== 'manifest' || (this.segments.has(key) && this.segments.get(key)?.damagedKey !== written)) return
     const { segment } = object
     const keys = segmentKeys(segment)
-    const data = objects.get(keys.data)?.bytes
-    if (data?.length !== segment.sizeBytes || objects.get(keys.indexes)?.bytes.length !== segment.indexesBytes) return
+    const data = bytesOf(keys.data)
+    if (data?.length !== segment.sizeBytes || bytesOf(keys.indexes)?.length !== segment.indexesBytes) return
     const partition = Number(key.split('/').at(-2))
     const batches = [...batchHeaders(data)].map(({ at, header }) => {
       const known = this.history(partition).find(header)
@@ -119,8 +147,9 @@ export class TieringChecker {
     this.segments.set(key, { partition, keys: Object.values(keys), batches })
   }
 
-  private onSegmentDeleted(manifest: string, { partition, batches }: StoredSegment): void {
+  private onSegmentDeleted(manifest: string, { partition, batches, damagedKey }: StoredSegment): void {
     this.segments.delete(manifest)
+    if (damagedKey !== undefined) return
     const logStart = this.durableLogStart(manifest.slice(0, manifest.lastIndexOf('/') + 1))
     for (const batch of batches) {
       this.copies.set(batch, (this.copies.get(batch) ?? 0) - 1)
@@ -134,6 +163,14 @@ export class TieringChecker {
   private durableLogStart(folder: string): Offset {
     const objects = this.site.world.bucket.keys(folder).map(parseObjectKey)
     return Math.max(0, ...objects.map((it) => (it?.kind === 'log-start' ? it.offset : 0)))
+  }
+
+  /** A rebuilt follower skips records without comparing them, so another replica may have to repair them. */
+  private mayBeLocal(partition: number, offset: Offset): boolean {
+    return (
+      !this.site.isHealthy ||
+      this.site.replicas().some(({ hosted }) => hosted.partition === partition && hosted.log.localLogStartOffset <= offset)
+    )
   }
 
   private checkReplica(node: NodeId, hosted: HostedPartition): void {
@@ -152,7 +189,13 @@ export class TieringChecker {
         continue
       }
       const isStored = baseOffset >= log.localLogStartOffset || this.isInBucket(batch)
-      checkRule(isStored || !isRetained, 'TS-2', () => `${name} has deleted offset ${baseOffset}, which the bucket lacks`)
+      if (this.damagedBatches.has(batch))
+        checkRule(
+          isStored || !isRetained || this.mayBeLocal(hosted.partition, baseOffset),
+          'TS-10',
+          () => `${name} has deleted offset ${baseOffset}, whose only other copy is damaged`,
+        )
+      else checkRule(isStored || !isRetained, 'TS-2', () => `${name} has deleted offset ${baseOffset}, which the bucket lacks`)
       const epoch = log.epochForOffset(baseOffset)
       checkRule(epoch === leaderEpoch, 'TS-6', () => `${name} has epoch ${epoch} at offset ${baseOffset}, not ${leaderEpoch}`)
       if (!isControl) lastOfProducer.set(producerId, batch)

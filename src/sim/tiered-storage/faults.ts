@@ -7,11 +7,13 @@ import type { NetworkFaults } from '../campaign/network-faults.ts'
 import { transactionalTopic } from '../campaign/transactions/context.ts'
 import { beginNodeFault, type Fault } from '../mirroring/faults.ts'
 import type { ObservedSite } from '../mirroring/observed-site.ts'
-import type { StoreFault, StoreRequest } from './memory-bucket.ts'
+import type { TieringChecker } from './checker.ts'
+import { damageKinds, type StoreFault, type StoreRequest } from './memory-bucket.ts'
 import type { NodeFaultKind, StoreFaultKind, TieringOptions } from './options.ts'
 
 const problems: readonly StoreProblem[] = ['unavailable', 'throttled', 'bad-credentials', 'access-denied', 'no-bucket']
 const operations = ['put', 'get', 'list', 'delete'] as const
+const diskKeepingFaults: readonly NodeFaultKind[] = ['kill', 'freeze', 'stop', 'isolate']
 const slowMsMax: Millis = 600
 const hangMs: Millis = 2_500
 const lateMsMax: Millis = 4_000
@@ -32,10 +34,12 @@ export class TieringFaults {
   private readonly site: ObservedSite
   private readonly network: NetworkFaults
   private readonly eventLog: EventLog
+  private readonly checker: TieringChecker
   private readonly prng: Prng
   private readonly resumeAt = new Map<Script, Millis>()
 
-  constructor(options: TieringOptions, site: ObservedSite, network: NetworkFaults, eventLog: EventLog) {
+  constructor(options: TieringOptions, site: ObservedSite, network: NetworkFaults, eventLog: EventLog, checker: TieringChecker) {
+    this.checker = checker
     this.options = options
     this.site = site
     this.network = network
@@ -46,6 +50,8 @@ export class TieringFaults {
   start(): void {
     const { nodeFaults, storeFaults } = this.options
     const scripts = [this.repeat(nodeFaults, (it) => this.disturbNode(it)), this.repeat(storeFaults, (it) => this.disturbStore(it))]
+    if (this.options.hasLateDamage && nodeFaults.every((it) => diskKeepingFaults.includes(it)))
+      scripts.push(this.repeat(damageKinds, (it) => this.damageObject(it)))
     for (const script of scripts) this.resumeAt.set(script, 0)
   }
 
@@ -118,6 +124,16 @@ export class TieringFaults {
       nodes.start(id)
     }
     return { description: `${losesPower ? 'power loss' : 'crash'} of node ${id} at change ${left} of the tiered logs`, end }
+  }
+
+  private *damageObject(kind: (typeof damageKinds)[number]): Script {
+    const { checker, prng } = this
+    const { bucket } = this.site.world
+    while (checker.replaceableKeys().length === 0) yield 0
+    const key = prng.pick(checker.replaceableKeys())
+    checker.onDamage(key)
+    bucket.damage(key, kind, prng.below(1_000) / 1_000)
+    yield* this.hold('lateDamage', { description: `${key} is ${kind}`, end: () => {} }, 0)
   }
 
   private *disturbStore(kind: StoreFaultKind): Script {

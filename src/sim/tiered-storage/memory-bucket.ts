@@ -24,11 +24,15 @@ export interface StoreFault {
   readonly damage?: 'missing' | 'truncated'
 }
 
+/** `corrupted` keeps the object's ETag and time. */
+export const damageKinds = ['corrupted', 'replaced', 'removed'] as const
+
 /** A simulated bucket. A request that has been sent takes effect even if its process dies. */
 export class MemoryBucket {
   /** Tests may remove or corrupt objects here. */
   readonly objects = new Map<string, { readonly bytes: Buffer; readonly modifiedAt: Timestamp }>()
   readonly requests = { put: 0, get: 0, list: 0, delete: 0 }
+  readonly downloadedKeys = new Set<string>()
   pageObjectsMax = 1_000
   latencyMs: Millis = 2
   fault: (request: StoreRequest) => StoreFault | null = () => null
@@ -42,6 +46,18 @@ export class MemoryBucket {
 
   keys(prefix = ''): string[] {
     return [...this.objects.keys()].filter((it) => it.startsWith(prefix)).sort()
+  }
+
+  /** Removes an object, or flips a bit at a fraction of its length. It does not call `onChange`. */
+  damage(key: string, kind: (typeof damageKinds)[number], at = 0.99): void {
+    const stored = this.objects.get(key)
+    assert(stored !== undefined, 'the object exists')
+    const bytes = Buffer.from(stored.bytes)
+    const position = Math.floor(at * bytes.length)
+    bytes.writeUInt8(bytes.readUInt8(position) ^ 1, position)
+    if (kind === 'corrupted') etags.set(bytes, etagOf(stored.bytes))
+    if (kind === 'removed') this.objects.delete(key)
+    else this.objects.set(key, { bytes, modifiedAt: kind === 'corrupted' ? stored.modifiedAt : this.clock.wall() })
   }
 
   /** Responses arrive on `clientClock`, so a killed process gets none. */
@@ -121,6 +137,7 @@ export class MemoryBucket {
   }
 
   private read(key: string, range: Parameters<ObjectStore['get']>[1], { wrongByteAt }: StoreFault): Buffer | StoreError {
+    this.downloadedKeys.add(key)
     const stored = this.objects.get(key)?.bytes
     if (stored === undefined) return new StoreError('no-object', `${key} does not exist.`)
     const { start, length } = range ?? { start: 0, length: stored.length }

@@ -31,6 +31,8 @@ export interface TieringOptions {
   readonly isFinalReadSlow: boolean
   /** The longest asynchronous disk call. */
   readonly diskDelayMsMax: Millis
+  /** Committed objects are corrupted, replaced or removed, unless a node fault can destroy the local copy as well. */
+  readonly hasLateDamage: boolean
 }
 
 export function drawOptions(seed: number, overrides: Partial<TieringOptions> = {}): TieringOptions {
@@ -56,6 +58,7 @@ export function drawOptions(seed: number, overrides: Partial<TieringOptions> = {
     pageObjectsMax: prng.pick([7, 1_000, 1_000]),
     isFinalReadSlow: prng.chance(0.1),
     diskDelayMsMax: prng.pick([0, 0, 5]),
+    hasLateDamage: prng.chance(0.6),
     ...overrides,
   }
 }

@@ -54,12 +54,12 @@ export class TieringRun {
     for (const node of world.nodes.values()) node.diskDelayMs = () => world.prng.below(options.diskDelayMsMax + 1)
     const networkFaults = new NetworkFaults(network)
     this.site = new ObservedSite('tiered', world, networkFaults, this.eventLog)
-    this.faults = new TieringFaults(options, this.site, networkFaults, this.eventLog)
     this.checker = new TieringChecker(options, this.site)
+    this.faults = new TieringFaults(options, this.site, networkFaults, this.eventLog, this.checker)
     world.bucket.pageObjectsMax = options.pageObjectsMax
     world.bucket.onChange = (key, bytes, node) => {
       this.eventLog.record('cluster', `node ${node} ${bytes === null ? 'deletes' : 'writes'} ${key}`, true)
-      this.checker.onBucketChange(key, bytes === null)
+      this.checker.onBucketChange(key, bytes)
     }
   }
 
