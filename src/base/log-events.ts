@@ -132,6 +132,9 @@ export const logEvents = {
     'remote-log-start-raised': 'Total retention raised the log start offset of a tiered partition.',
     'remote-segments-deleted': 'Remote segments below the log start offset were deleted.',
     'remote-history-diverged': 'After an unclean election or the loss of every replica, the bucket has records that the leader lacks.',
+    'remote-log-recovered':
+      'After an unclean election, the leader continued at the end of the bucket, or wrote a lost transaction marker again.',
+    'remote-group-offsets-kept': 'The cluster has lost committed offsets. The bucket keeps them for `odradek restore --offsets-only`.',
     'remote-orphans-deleted': 'The objects of interrupted uploads or deletions were deleted.',
     'remote-storage-problem': 'A request to the store failed and is retried, or objects are missing, corrupt or from another cluster.',
     'remote-topic-deleted': 'The remote objects of a topic were deleted, because the topic was deleted or its tiering was turned off.',

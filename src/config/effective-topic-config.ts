@@ -60,6 +60,7 @@ export function topicConfigOf(topic: ConfigLayer, broker: ConfigLayer): TopicCon
     segmentMs: number('segment.ms'),
     uncleanLeaderElectionEnable: value('unclean.leader.election.enable') === true,
     remoteStorageEnable: isTiered,
+    remoteRecoveryEnable: value('odradek.remote.recovery.enable') === true,
     remoteLogCopyDisable: value('remote.log.copy.disable') === true,
     localRetentionMs,
     localRetentionBytes,

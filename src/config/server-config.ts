@@ -195,6 +195,7 @@ export interface TopicTiering {
 
 /** The effective, typed configuration of one topic. */
 export interface TopicConfig extends TopicTiering {
+  readonly remoteRecoveryEnable: boolean
   readonly cleanupPolicy: readonly CleanupPolicy[]
   readonly compressionType: CompressionType
   readonly compressionGzipLevel: number

@@ -45,6 +45,7 @@ export const topicSynonyms: ReadonlyMap<string, readonly TopicSynonym[]> = new M
   ['min.cleanable.dirty.ratio', same('log.cleaner.min.cleanable.ratio')],
   ['min.compaction.lag.ms', same('log.cleaner.min.compaction.lag.ms')],
   ['min.insync.replicas', same('min.insync.replicas')],
+  ['odradek.remote.recovery.enable', same('odradek.remote.recovery.enable')],
   ['odradek.remote.upload.max.delay.ms', same('odradek.remote.upload.max.delay.ms')],
   ['preallocate', same('log.preallocate')],
   ['remote.copy.lag.bytes', same('log.remote.copy.lag.bytes')],

@@ -2,7 +2,7 @@
 // @seconds 10
 // `odradek restore` from a directory into a cluster with an authorizer.
 import assert from 'node:assert/strict'
-import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
@@ -13,10 +13,10 @@ import { temporaryDirectory, until } from '../rig/processes.mjs'
 const store = temporaryDirectory('store')
 const url = pathToFileURL(store).href
 const restore = `restore --from ${url}`
-const objects = (pattern) =>
-  readdirSync(store, { recursive: true, encoding: 'utf8' })
+const objects = (pattern, root = store) =>
+  readdirSync(root, { recursive: true, encoding: 'utf8' })
     .filter((it) => pattern.test(it))
-    .map((it) => join(store, it))
+    .map((it) => join(root, it))
 const clusters = []
 let cli
 
@@ -78,6 +78,31 @@ test('--store-config names mistakes in the keys that it uses', async () => {
   await fails(withLines(`${key}.url=${url}`, `${key}.s3.endpont=x`), 64, /:2: .* closest is \S+\.endpoint/)
   await fails(withLines(`${key}.url="${url}"`), 64, /:1: .* includes the quotes/)
   await fails(withLines('node.id=1'), 64, /does not set odradek\.remote\.storage\.url/)
+})
+
+test('--offsets-only commits the stored offset of a group that has none, and can be repeated', async () => {
+  const own = temporaryDirectory('store')
+  const command = `restore --offsets-only --from ${pathToFileURL(own).href}`
+  const live = temporaryDirectory('store')
+  const same = await start({
+    'remote.log.storage.system.enable': 'true',
+    'odradek.remote.storage.url': pathToFileURL(live).href,
+    'remote.log.manager.task.interval.ms': 300,
+  })
+  await same.ok('topic create events -p 1 -c remote.storage.enable=true')
+  await same.ok('produce events', { input: 'a\n' })
+  await same.ok('group reset readers --topic events --to 1 --execute')
+  const topicObject = () => objects(/topic\.json$/, live).find((it) => readFileSync(it, 'utf8').includes('readers'))
+  await until('the offsets are stored', () => topicObject() !== undefined)
+  // The cluster would remove the deleted group from its own store.
+  cpSync(topicObject(), topicObject().replace(live, own))
+  await same.ok('group delete readers --yes')
+  assert.equal(await same.ok(`${command} --dry-run`), 'Group readers, events-0: no offset -> 1\n')
+  assert.equal(await same.ok(`${command} --yes`), 'Restored 1 offset.\n')
+  assert.match(await same.ok(`${command} --yes`), /no lost offsets/)
+  await fails(`${restore} --group readers`, 64, /--group needs --offsets-only/)
+  await fails(`${command} -r 1`, 64, /cannot be used with/)
+  await fails(command, 1, /has no cluster/)
 })
 
 test('lost objects need --allow-data-loss', async () => {

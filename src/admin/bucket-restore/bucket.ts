@@ -2,14 +2,22 @@ import { type Backoff, backoffMs } from '../../base/backoff.ts'
 import { type ObjectPage, type ObjectStore, StoreError, type StoreProblem } from '../../base/object-store.ts'
 import type { Epoch, Uuid } from '../../base/units.ts'
 import { Slots } from '../../log/descriptors/slots.ts'
-import { type History, needsEpochs } from '../../log/remote/chain.ts'
-import { completeSegments, parseObjectKey, partitionFolder, type RemoteSegment } from '../../log/remote/object-names.ts'
+import { chainOf, type History, needsEpochs } from '../../log/remote/chain.ts'
+import { decidingElection, type Election, electionsIn, hasWholeSegment, loadElection, newestFirst } from '../../log/remote/elections.ts'
+import { completeSegments, keyBefore, parseObjectKey, partitionFolder, type RemoteSegment } from '../../log/remote/object-names.ts'
 import { loadManifest } from '../../log/remote/segment-objects.ts'
-import { decodeTopicObject, deletionMarkerKey, type TopicObject, topicObjectKey } from '../../log/remote/topic-object.ts'
+import {
+  decodeTopicObject,
+  deletionMarkerKey,
+  newestTopicObject,
+  type TopicObject,
+  topicObjectKey,
+  topicVersionsFolder,
+} from '../../log/remote/topic-object.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { AdminError } from '../../network/client/admin-error.ts'
 import { abbreviated } from '../abbreviated.ts'
-import { historyOf, newestFirst, type PartitionHistory } from './history.ts'
+import { historyOf, type PartitionHistory } from './history.ts'
 
 export interface BucketTopic {
   readonly clusterId: string
@@ -22,6 +30,7 @@ export interface BucketTopic {
   readonly object: TopicObject | null
 }
 
+const noHistory: History = { epochs: [], logStartOffset: 0, logEndOffset: 0 }
 const foldersAtOnce = 16
 const retryBackoff: Backoff = { firstMs: 100, maxMs: 5_000 }
 /** A download can be corrupt although the object is not. */
@@ -58,6 +67,30 @@ export class Bucket {
     return Promise.all(Array.from({ length }, (_, partition) => this.slots.run(() => this.history(folder, partition, lostEpoch))))
   }
 
+  /**
+   * The stored offsets and the lost ones. Each is at most the start of the unclean elections since it was last read from the cluster,
+   * because the group has not seen their records.
+   */
+  async offsets({ folder, object }: BucketTopic) {
+    const { groupOffsets = [], lostOffsets = [], topicUncleanEpochs = [] } = object ?? {}
+    const partitions = [...new Set([...groupOffsets, ...lostOffsets].map((it) => it.partition))]
+    const starts = new Map(
+      await Promise.all(
+        partitions.map((it) => this.slots.run(async () => [it, await this.electionStarts(partitionFolder(folder, it))] as const)),
+      ),
+    )
+    const capped = <T extends (typeof groupOffsets)[number]>(entry: T, epoch: Epoch = Infinity): T => {
+      const later = starts.get(entry.partition)?.filter((it) => it.epoch > epoch) ?? []
+      return { ...entry, offset: Math.min(entry.offset, ...later.map((it) => it.startOffset)) }
+    }
+    const keyOf = (it: (typeof groupOffsets)[number]): string => [it.group, it.partition, it.offset].join()
+    const lostEpochs = new Map(lostOffsets.map((it) => [keyOf(it), it.topicUncleanEpoch]))
+    return {
+      groupOffsets: groupOffsets.map((it) => capped(it, lostEpochs.get(keyOf(it)) ?? topicUncleanEpochs[it.partition])),
+      lostOffsets: lostOffsets.map((it) => capped(it, it.topicUncleanEpoch)),
+    }
+  }
+
   /** Null if an object is missing or corrupt. */
   read<T>(load: (store: ObjectStore) => Promise<T>): Promise<T | null> {
     return this.retrying(load).catch((error: unknown) => {
@@ -71,18 +104,32 @@ export class Bucket {
     if (id === undefined) return null
     const entries = await this.entries(folder)
     if (entries.includes(deletionMarkerKey(folder))) return null
-    const object = await this.read(async (store) => {
-      const decoded = decodeTopicObject(await store.get(topicObjectKey(folder)))
-      if (decoded === null || decoded.partitionCount > partitionsMax)
-        throw new StoreError('corrupt', `${topicObjectKey(folder)} is corrupt`)
-      return decoded
-    })
+    const versions = entries.includes(topicVersionsFolder(folder)) ? await this.entries(topicVersionsFolder(folder)) : []
+    const object = await newestTopicObject(await this.topicObject(topicObjectKey(folder)), versions, (key) => this.topicObject(key))
     // A new partition's first segment can precede the update of the topic object.
     const partitionCount = entries.reduce(
       (max, it) => Math.max(max, Number(/\/(\d{1,5})\/$/.exec(it)?.[1] ?? -1) + 1),
       object?.partitionCount ?? 0,
     )
     return partitionCount === 0 ? null : { clusterId, folder, name: object?.name ?? name, id, partitionCount, object }
+  }
+
+  private async electionStarts(folder: string): Promise<History['epochs']> {
+    const starts: History['epochs'][number][] = []
+    for (const election of electionsIn(await this.list(folder, false, keyBefore(folder, Number.MAX_SAFE_INTEGER)))) {
+      const log = await this.read((store) => loadElection(store, election))
+      if (log !== null)
+        starts.push({ epoch: log.uncleanEpoch, startOffset: log.epochs.find((it) => it.epoch >= log.uncleanEpoch)?.startOffset ?? 0 })
+    }
+    return starts
+  }
+
+  private topicObject(key: string): Promise<TopicObject | null> {
+    return this.read(async (store) => {
+      const decoded = decodeTopicObject(await store.get(key))
+      if (decoded === null || decoded.partitionCount > partitionsMax) throw new StoreError('corrupt', `${key} is corrupt`)
+      return decoded
+    })
   }
 
   private async history(topicFolder: string, partition: number, lostEpoch: Epoch): Promise<PartitionHistory> {
@@ -95,7 +142,10 @@ export class Bucket {
       .flatMap((it) => (it.kind === 'manifest' ? it.segment : []))
       .filter(isSelected)
       .sort(newestFirst)
-    const newest = await this.firstReadable(committed)
+    const election = lost === undefined ? decidingElection(committed[0], electionsIn(listed), lostHistories) : null
+    const dropping = await this.droppingElection(election, committed[0])
+    const elected = dropping === null || dropping.leaderEpoch >= lostEpoch ? null : dropping.history
+    const newest = elected ?? (await this.firstReadable(committed))
     const segments: RemoteSegment[] = []
     for (const segment of completeSegments(listed).filter(isSelected)) {
       const manifest = needsEpochs(segment, newest) ? await this.read((store) => loadManifest(store, segment)) : null
@@ -106,7 +156,19 @@ export class Bucket {
         ? objects.filter((it) => it.kind === 'log-start')
         : [{ leaderEpoch: lost.beforeEpoch, offset: lost.logStartOffset }]
     const lostEpochs = lostHistories.map((it) => it.beforeEpoch)
-    return historyOf({ partition, segments, logStarts, lostEpochs, listedEndOffset: committed[0]?.endOffset ?? 0 }, newest)
+    if (dropping !== null && lostEpochs.every((it) => it <= (committed[0]?.lastEpoch ?? 0))) lostEpochs.push(dropping.leaderEpoch)
+    const listing = { partition, segments, logStarts, lostEpochs, listedEndOffset: committed[0]?.endOffset ?? 0 }
+    if (elected === null || elected === noHistory) return historyOf(listing, newest)
+    const logEndOffset = chainOf([...segments, ...committed], elected).at(-1)?.endOffset ?? 0
+    return historyOf({ ...listing, listedEndOffset: logEndOffset }, { ...elected, logEndOffset })
+  }
+
+  /** Null if the elected leader kept the newest segment. If its log is unknown, every record may be dropped, and counts as a hole. */
+  private async droppingElection(election: Election | 'unknown' | null, newest: RemoteSegment | undefined) {
+    if (election === null || newest === undefined) return null
+    if (election === 'unknown') return { leaderEpoch: newest.lastEpoch + 1, history: noHistory }
+    const history = (await this.read((store) => loadElection(store, election))) ?? noHistory
+    return hasWholeSegment(history, newest) ? null : { leaderEpoch: election.leaderEpoch, history }
   }
 
   private async firstReadable(segments: readonly RemoteSegment[]): Promise<History> {
@@ -114,16 +176,16 @@ export class Bucket {
       const manifest = await this.read((store) => loadManifest(store, segment))
       if (manifest !== null) return { epochs: manifest.epochs, logStartOffset: 0, logEndOffset: segment.endOffset }
     }
-    return { epochs: [], logStartOffset: 0, logEndOffset: 0 }
+    return noHistory
   }
 
   private async entries(folder: string): Promise<string[]> {
     return (await this.list(folder, true)).map((it) => it.key)
   }
 
-  private async list(prefix: string, isShallow: boolean): Promise<ObjectPage['objects']> {
+  private async list(prefix: string, isShallow: boolean, start?: string): Promise<ObjectPage['objects']> {
     const pages: ObjectPage[] = []
-    for (let after = pages.at(-1)?.next; after !== null; after = pages.at(-1)?.next) {
+    for (let after: string | null | undefined = start; after !== null; after = pages.at(-1)?.next) {
       const options = { after, isShallow }
       pages.push(await this.retrying((store) => store.list(prefix, options)))
       this.hasResponded = true

@@ -34,12 +34,7 @@ export interface PartitionListing {
   readonly listedEndOffset: Offset
 }
 
-/** The epoch counts first, because an unclean election can leave a longer, abandoned history. */
-export function newestFirst(a: RemoteSegment, b: RemoteSegment): number {
-  return b.lastEpoch - a.lastEpoch || b.endOffset - a.endOffset || b.uploaderEpoch - a.uploaderEpoch
-}
-
-/** `newest` comes from the newest readable manifest. */
+/** `newest` comes from the newest readable manifest, or from a later election. */
 export function historyOf(listing: PartitionListing, newest: History): PartitionHistory {
   const { partition, segments, lostEpochs, listedEndOffset } = listing
   const logStartOffset = logStartOf(listing, newest)

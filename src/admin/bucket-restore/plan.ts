@@ -46,7 +46,7 @@ interface NewCluster {
 
 const systemKey = 'remote.log.storage.system.enable'
 /** These describe the old cluster's brokers, or would keep the whole history on the new disks. */
-const droppedKey = /\.replication\.throttled\.replicas$|^remote\.log\.copy\.disable$/
+const droppedKey = /\.replication\.throttled\.replicas$|^remote\.log\.copy\.disable$|^odradek\.remote\.recovery\.enable$/
 const tieringKey = /^(?:odradek\.)?remote\.|^local\.retention\./
 const lostSettings = Object.entries({ 'remote.storage.enable': 'true', 'retention.ms': '-1', 'retention.bytes': '-1' }).map(
   ([name, value]) => ({ name, value }),
@@ -65,7 +65,8 @@ export async function planRestore(client: AdminClient, store: ObjectStore, optio
     const plan = planTopic(topic, await bucket.histories(topic, options.lostHistory), cluster, options)
     const warnings = [...warningsOf(plan, topic, cluster), ...lostHistoryWarnings(plan.partitions, options)]
     if (otherIds.length > 0) warnings.push(`Selected id ${topic.id}. Other topics of this name, for --id: ${otherIds.join(', ')}.`)
-    return { ...plan, warnings }
+    const { groupOffsets } = options.lostHistory === undefined ? await bucket.offsets(topic) : plan
+    return { ...plan, groupOffsets, warnings }
   })
   return { clusterId, topics: await Promise.all(planned) }
 }

@@ -35,13 +35,9 @@ async function requestRestore(client: AdminClient, action: string, fields: { res
 }
 
 /** Returns the groups that refused because they have members. A new cluster first has to create `__consumer_offsets`. */
-export async function commitOffsets(
-  client: AdminClient,
-  { name, version }: MirrorTopic,
-  offsets: readonly GroupOffset[],
-): Promise<string[]> {
+export async function commitOffsets(client: AdminClient, mirror: MirrorTopic | null, offsets: readonly GroupOffset[]): Promise<string[]> {
   const attempt = () =>
-    commitCopiedOffsets(client, new Map([[name, version]]), offsets, { retry: false }).catch((error: unknown) => {
+    commitCopiedOffsets(client, mirror && new Map([[mirror.name, mirror.version]]), offsets, { retry: false }).catch((error: unknown) => {
       if (isRetriableError(error) || hasCode(error, 'INVALID_UPDATE_VERSION')) return error
       throw error
     })

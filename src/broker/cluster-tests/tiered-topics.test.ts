@@ -152,7 +152,10 @@ test('the objects of a deleted topic stay while a cluster with the same id write
   clock.wallShiftMs += 3_600_000
   world.bucket.objects.set(`${folder}0/original`, { bytes: Buffer.from('x'), modifiedAt: clock.wall() })
   await world.clock.advance(1000)
-  assert.deepEqual(world.bucket.keys(folder), [`${folder}0/original`, topicObjectKey(folder)])
+  assert.deepEqual(
+    world.bucket.keys(folder).filter((it) => !it.includes('/topic-versions/')),
+    [`${folder}0/original`, topicObjectKey(folder)],
+  )
   assert.equal(world.lines.filter((it) => it.includes('Keeping the remote objects')).length, 1)
   clock.wallShiftMs += 7 * 24 * 3_600_000
   await untilDeleted(1000)
@@ -164,7 +167,10 @@ test('the objects of a deleted topic stay while a conflict marker exists', async
   await world.run(store.put(marker, Buffer.alloc(0)))
   await world.run(deleteTopic(world.admin(), { name: 't', id }))
   await world.until(() => world.lines.some((it) => it.includes(`anyway, delete ${marker}`)), 7000)
-  assert.deepEqual(world.bucket.keys(folder), [marker, topicObjectKey(folder)])
+  assert.deepEqual(
+    world.bucket.keys(folder).filter((it) => !it.includes('/topic-versions/')),
+    [marker, topicObjectKey(folder)],
+  )
   await world.run(store.delete([marker]))
   await untilDeleted(1000)
 })

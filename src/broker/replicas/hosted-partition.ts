@@ -12,7 +12,7 @@ import type { PartitionLog } from '../../log/partition-log.ts'
 import { isFetching, type TopicMirror } from '../../metadata/mirrors.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { baseOffsetAt, batchHeaderBytes, lastOffsetAt } from '../../protocol/records/batch-header.ts'
-import { endTransactionBatch } from '../../protocol/records/control-batches.ts'
+import { endTransactionBatch, type EndTransactionMarker } from '../../protocol/records/control-batches.ts'
 import type { TouchKind } from '../replication/fetch-sessions.ts'
 import {
   type PartitionAssignment,
@@ -90,6 +90,8 @@ export class HostedPartition implements Sleeper {
   move: { readonly future: PartitionLog | null; truncated(): void } | null = null
   /** Null unless the topic is tiered. */
   remote: RemoteLog | null = null
+  /** This broker was elected uncleanly. The replica acts as if it had no leader until tiered storage has compared it with the bucket. */
+  awaitsBucket = false
   private currentLog: PartitionLog
   private currentDirectory: LogDirectory
   private readonly groupCommit: GroupCommit
@@ -294,6 +296,17 @@ export class HostedPartition implements Sleeper {
     const outcome = this.appendAsLeader(endTransactionBatch(marker, now), now, false, origin)
     if (outcome.kind !== 'refused') this.verificationGuards?.onMarker(marker)
     return outcome
+  }
+
+  /** Ends an open transaction before this broker leads, so that no request sees it open. @throws DiskError, with nothing changed */
+  appendLostMarker(marker: EndTransactionMarker): void {
+    assert(this.awaitsBucket, `this broker is not about to lead ${this.name}`)
+    this.requireFreeSpace()
+    const now = this.deps.clock.wall()
+    const origin = { kind: 'coordinator', transactionVersion: 0 } as const
+    const outcome = this.log.appendAsLeader(endTransactionBatch(marker, now), this.replica.leaderEpoch, now, false, origin)
+    assert(outcome.kind === 'appended', `${this.name} refused a marker with its producer's own epochs`)
+    this.stepAppended()
   }
 
   /**

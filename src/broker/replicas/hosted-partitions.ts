@@ -1,6 +1,6 @@
 import { assert } from '../../base/assert.ts'
 import { DiskError, isOutOfSpace, type Log, type OnBurst, type Timer } from '../../base/ports.ts'
-import { type Millis, type NodeId, partitionName, type TopicPartition, type Uuid } from '../../base/units.ts'
+import { type Millis, NO_NODE, type NodeId, type Offset, partitionName, type TopicPartition, type Uuid } from '../../base/units.ts'
 import { lowersRetention } from '../../log/log-config.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import { CorruptLogError } from '../../log/outcomes.ts'
@@ -9,13 +9,14 @@ import { changedPartitions, type ClusterChanges } from '../../metadata/changes.t
 import { ResourceType } from '../../metadata/configs-image.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { mirrorOf } from '../../metadata/mirrors.ts'
-import { DIRECTORY_LOST, directoryOf, isInIsrOrElr, type PartitionImage } from '../../metadata/partition-image.ts'
+import { DIRECTORY_LOST, directoryOf, isInIsrOrElr, type PartitionImage, RECOVERING } from '../../metadata/partition-image.ts'
 import type { TopicImage } from '../../metadata/topics-image.ts'
 import type { LeaderRecoveryState, PartitionReplicaOptions } from '../replication/partition-replica.ts'
 import { HostedPartition, type PartitionDeps } from './hosted-partition.ts'
 import { logOpenFailure } from '../log-dirs/log-loading.ts'
 import type { DirectoryAssignments } from '../log-dirs/directory-assignments.ts'
 import { AssignmentQueue } from './assignment-queue.ts'
+import { followsSource } from './mirror-rules.ts'
 import { OpenQueue } from './open-queue.ts'
 import { RemovalQueue } from './removal-queue.ts'
 import { quarantineUnopenedLog, discardOrphanedFutures } from './leftover-logs.ts'
@@ -210,6 +211,7 @@ export class HostedPartitions {
     const settings = this.options.settings.of(partition.topic)
     if (lowersRetention(partition.log.config, settings.log)) this.retentionLoweredAt.set(partition, this.options.deps.clock.mono())
     partition.configure(settings.log, settings.topic.minInsyncReplicas)
+    if (partition.awaitsBucket) this.assignCurrent(partition)
   }
 
   onBrokersChanged(): void {
@@ -269,15 +271,47 @@ export class HostedPartitions {
     }
   }
 
-  private assign(hosted: HostedPartition, state: PartitionImage): void {
+  /** Lets a replica that has waited for the bucket lead. The bucket has its records below `uploadedOffset`. */
+  resumeLeader(hosted: HostedPartition, uploadedOffset: Offset): void {
+    const state = this.assignedState(hosted.topicId, hosted.partition)
+    if (state?.leaderEpoch !== hosted.replica.leaderEpoch) return
+    this.assign(hosted, state, uploadedOffset)
+    this.maybeReportRecovered(hosted)
+  }
+
+  /** A leader otherwise ends RECOVERING with its next ISR change. A sole replica has none, so all its later elections would look unclean. */
+  maybeReportRecovered(hosted: HostedPartition): void {
+    const state = this.assignedState(hosted.topicId, hosted.partition)
+    if (state?.leaderRecoveryState === RECOVERING && state.partitionEpoch === hosted.replica.partitionEpoch)
+      hosted.step({ type: 'recovered' })
+  }
+
+  /** Only an unclean election can choose a leader that lacks uploaded records. */
+  private mustAwaitBucket(hosted: HostedPartition, state: PartitionImage): boolean {
+    const { brokerId, settings, image } = this.options
+    if (state.leaderRecoveryState !== RECOVERING || state.leader !== brokerId) return false
+    if (hosted.isLeader && hosted.replica.leaderEpoch === state.leaderEpoch) return false
+    const { remoteStorageEnable, remoteRecoveryEnable } = settings.of(hosted.topic).topic
+    return remoteStorageEnable && remoteRecoveryEnable && !followsSource(mirrorOf(image, hosted.topic))
+  }
+
+  private assign(hosted: HostedPartition, state: PartitionImage, uploadedOffset?: Offset): void {
     if (this.quarantineStep(hosted, state) === 'quarantine') return this.replaceLog(hosted, state)
     this.reportDirectory(hosted, state)
+    const awaitsBucket = uploadedOffset === undefined && this.mustAwaitBucket(hosted, state)
+    let storedHighWatermark = hosted.directory.checkpointedHighWatermark(hosted.topic, hosted.partition)
+    if (hosted.awaitsBucket && !awaitsBucket) {
+      storedHighWatermark = Math.max(hosted.replica.highWatermark, uploadedOffset ?? 0)
+      // The replica would ignore an assignment with the same partition epoch.
+      hosted.unassign()
+    }
+    hosted.awaitsBucket = awaitsBucket
     const assignment = {
       topicId: state.topicId,
       replicas: state.replicas,
       isr: state.isr,
       isReplaced: this.resynced.delete(hosted),
-      leader: state.leader,
+      leader: awaitsBucket ? NO_NODE : state.leader,
       leaderEpoch: state.leaderEpoch,
       partitionEpoch: state.partitionEpoch,
       leaderRecoveryState: state.leaderRecoveryState as LeaderRecoveryState,
@@ -287,7 +321,7 @@ export class HostedPartitions {
       logEndOffset: hosted.log.logEndOffset,
       durableOffset: hosted.durableOffset,
       logStartOffset: hosted.log.logStartOffset,
-      storedHighWatermark: hosted.directory.checkpointedHighWatermark(hosted.topic, hosted.partition),
+      storedHighWatermark,
     }
     hosted.assign(assignment, mirrorOf(this.options.image, hosted.topic))
   }

@@ -170,6 +170,10 @@ export class Leadership {
     return !wasProposed && this.isEligible(follower) && !this.options.brokers.isKafka(brokerId)
   }
 
+  reportRecovered(): void {
+    if (this.proposal === null && this.backOffUntil === NEVER) this.propose(this.isr)
+  }
+
   /** A broker may have become eligible or ineligible for the ISR. */
   brokersChanged(now: Millis): void {
     this.proposeExpansion(now)

@@ -112,6 +112,8 @@ export type PartitionInput =
     }
   /** A fetch response arrived from the leader of `leaderEpoch`. Send this after appending the response's records. */
   | { readonly type: 'leaderResponded'; readonly leaderEpoch: Epoch; readonly highWatermark: Offset }
+  /** The leader reports the end of RECOVERING without waiting for an ISR change. Repeat it until the metadata changes. */
+  | { readonly type: 'recovered' }
   /** The result of the `proposeIsr` effect with the number `proposal`. */
   | { readonly type: 'isrResponse'; readonly proposal: number; readonly response: IsrResponse }
 
@@ -143,7 +145,7 @@ export type PartitionEffect =
 
 type LeaderInput = Extract<
   PartitionInput,
-  { readonly type: 'followerFetched' | 'isrResponse' | 'configured' | 'brokersChanged' | 'logStartMoved' | 'flushed' }
+  { readonly type: 'followerFetched' | 'isrResponse' | 'configured' | 'brokersChanged' | 'logStartMoved' | 'flushed' | 'recovered' }
 >
 
 export type PartitionRole = 'none' | 'leader' | 'follower'
@@ -348,6 +350,9 @@ export class PartitionReplica implements Machine<PartitionInput, PartitionEffect
         return
       case 'flushed':
         leadership.onDurable(now, input.durableOffset)
+        return
+      case 'recovered':
+        leadership.reportRecovered()
         return
       case 'configured':
         leadership.configure(now, input.minInsyncReplicas)

@@ -4,6 +4,7 @@ import type { TieredStorageConfigs } from '../../config/tiered-storage-configs.t
 import type { Slots } from '../../log/descriptors/slots.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import type { HostedPartition, OnDiskError } from '../replicas/hosted-partition.ts'
+import type { HostedPartitions } from '../replicas/hosted-partitions.ts'
 import type { PartitionListing } from './partition-listing.ts'
 import type { RemoteDamage } from './remote-damage.ts'
 import type { UploadThrottle } from './upload-throttle.ts'
@@ -30,6 +31,7 @@ export class TieringCounters {
 export interface TieringContext {
   readonly ports: BrokerContext['ports']
   readonly store: ObjectStore
+  readonly replicas: Pick<HostedPartitions, 'image' | 'resumeLeader'>
   readonly timing: TieringTiming
   readonly counters: TieringCounters
   readonly uploads: UploadThrottle

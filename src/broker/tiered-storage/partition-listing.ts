@@ -3,6 +3,7 @@ import type { Offset, Timestamp, Uuid } from '../../base/units.ts'
 import { Slots } from '../../log/descriptors/slots.ts'
 import { type Chain, chainOf, type History, needsEpochs } from '../../log/remote/chain.ts'
 import { type Damage, parseDamageKey } from '../../log/remote/damage.ts'
+import { type Election, electionsIn } from '../../log/remote/elections.ts'
 import {
   completeSegments,
   keyBefore,
@@ -36,6 +37,7 @@ export interface FolderContents {
   readonly segments: readonly ListedSegment[]
   readonly damages: readonly Damage[]
   readonly orphans: readonly Orphan[]
+  readonly elections: readonly Election[]
   readonly logStarts: readonly StoredLogStart[]
   readonly lostHistories: readonly LostHistory[]
   readonly hasConflictMarker: boolean
@@ -46,7 +48,15 @@ export class PartitionListing {
   readonly folder: string
   /** The whole folder has been listed at least once. */
   isComplete = false
-  private current: FolderContents = { segments: [], damages: [], orphans: [], logStarts: [], lostHistories: [], hasConflictMarker: false }
+  private current: FolderContents = {
+    segments: [],
+    damages: [],
+    orphans: [],
+    elections: [],
+    logStarts: [],
+    lostHistories: [],
+    hasConflictMarker: false,
+  }
   private endOffset: Offset = 0
   private cached: { readonly history: string; readonly chain: Chain } | null = null
   private readonly foreignIds = new Set<Uuid>()
@@ -99,6 +109,7 @@ export class PartitionListing {
         lostHistories: parts.flatMap((it) => it.lostHistories),
         segments: this.current.segments.filter(isEarlier).concat(listed),
         orphans: this.current.orphans.filter(isEarlier).concat(parts.flatMap((it) => it.orphans)),
+        elections: parts.flatMap((it) => it.elections),
         logStarts: parts.flatMap((it) => it.logStarts),
       })
       this.isComplete ||= from === 0
@@ -195,5 +206,5 @@ function contentsOf(objects: ListedObjects): FolderContents {
       else if (object.kind === 'manifest') segments.push(listedSegment(object.segment, modifiedAt, byKey))
     }
   }
-  return { segments, damages, orphans, logStarts, lostHistories, hasConflictMarker }
+  return { segments, damages, orphans, elections: electionsIn(objects), logStarts, lostHistories, hasConflictMarker }
 }

@@ -325,7 +325,9 @@ test('an emptied bucket is reported, keeps the log start, and recovers when the 
 })
 
 test('the history of a partition that lost every disk outlasts retention and a restart, and can be restored and released', async () => {
-  const { world, bucket, addSegments, status, until, keys, events, deleteRecords } = await setUp()
+  const { world, bucket, addSegments, status, until, keys, events, deleteRecords } = await setUp({
+    'odradek.remote.recovery.enable': 'false',
+  })
   await addSegments(3)
   await deleteRecords(1)
   await until(() => status().remoteSegments === 2 && keys(/log-start/).length === 1 && keys(/manifest$/).length === 2)

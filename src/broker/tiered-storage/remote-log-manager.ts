@@ -9,6 +9,7 @@ import { partitionFolder } from '../../log/remote/object-names.ts'
 import { RemoteReader } from '../../log/remote/remote-reader.ts'
 import { topicFolder } from '../../log/remote/topic-object.ts'
 import { remoteFolderOf } from '../../metadata/tiered-topics.ts'
+import { OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import type { MetadataManager } from '../lifecycle/metadata-manager.ts'
 import { RepeatingTask } from '../scheduling/repeating-task.ts'
@@ -63,6 +64,7 @@ export class RemoteLogManager {
       ports,
       store,
       settings,
+      replicas: deps.replicas.hosted,
       timing: { ...defaultTiming, ...deps.timing },
       counters: new TieringCounters(),
       uploads: new UploadThrottle(ports.clock, settings),
@@ -129,7 +131,12 @@ export class RemoteLogManager {
 
   private reconcile(): Millis {
     for (const partition of this.partitions.values()) if (!partition.isActive) this.remove(partition)
-    for (const hosted of this.deps.replicas.hosted.all()) this.partitionOf(hosted)?.wakeIfChanged()
+    for (const hosted of this.deps.replicas.hosted.all()) {
+      const partition = this.partitionOf(hosted)
+      partition?.wakeIfChanged()
+      // The stored group offsets also depend on telling clean elections from unclean ones.
+      if (partition !== undefined || hosted.topic === OFFSETS_TOPIC) this.deps.replicas.hosted.maybeReportRecovered(hosted)
+    }
     return Math.min(reconcileIntervalMs, this.context.settings().taskIntervalMs)
   }
 

@@ -13,6 +13,7 @@ import { RepeatingTask } from '../scheduling/repeating-task.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import type { TieredReplica, TieringContext } from './context.ts'
 import { lostHistoryProblem, markConflict, markLostHistory } from './deletion-guards.ts'
+import { maybeRecordElection, recoverLeader, recoveryProblem } from './leader-recovery.ts'
 import { deleteLocalSegments } from './local-retention.ts'
 import { isDamage, PartitionListing } from './partition-listing.ts'
 import { RemoteDamage } from './remote-damage.ts'
@@ -30,7 +31,9 @@ const staleLeaderMsMax: Millis = 300_000
 const intervalMsMin: Millis = 100
 
 type Job =
+  | 'Recovery'
   | 'Listing'
+  | 'Election upload'
   | 'Marker listing'
   | 'Conflict check'
   | 'Rolling'
@@ -142,7 +145,7 @@ export class TieredPartition implements TieredReplica {
     const { chain, isComplete } = this.listing
     const [failure] = this.failures.values()
     const readProblem = this.now < this.readFailure.until ? this.readFailure.problem : null
-    const unsafeProblem = this.folderProblem() ?? this.damage.problem()
+    const unsafeProblem = recoveryProblem(this, this.failures.get('Recovery')?.problem) ?? this.folderProblem() ?? this.damage.problem()
     return {
       isLeader,
       isListed: isComplete,
@@ -196,7 +199,10 @@ export class TieredPartition implements TieredReplica {
   }
 
   private async maintain(): Promise<Millis> {
+    await this.attempt('Recovery', () => recoverLeader(this))
+    if (this.hosted.awaitsBucket) return this.delayMs()
     await this.attempt('Listing', () => this.maybeListAll())
+    await this.attempt('Election upload', () => maybeRecordElection(this))
     await this.attempt('Marker listing', async () => {
       if (this.isReadyLeader && lostHistoryProblem(this) !== null) await this.context.maintenance.run(() => this.listing.refreshMarkers())
     })

@@ -1,6 +1,9 @@
+import { planLostOffsets } from '../../admin/bucket-restore/lost-offsets.ts'
 import { isPending, type PlanOptions, planRestore } from '../../admin/bucket-restore/plan.ts'
 import { runRestore } from '../../admin/bucket-restore/restore.ts'
+import { commitOffsets } from '../../admin/bucket-restore/topic-steps.ts'
 import type { ObjectStore } from '../../base/object-store.ts'
+import { AdminError } from '../../network/client/admin-error.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
 import { openObjectStore } from '../../node/object-store/open.ts'
 import { settingsOf } from './config-changes.ts'
@@ -12,13 +15,38 @@ import { readStoreConfig, type StoreFlags } from './store-config.ts'
 export interface BucketRestoreFlags extends Omit<PlanOptions, 'topics' | 'configs'>, StoreFlags {
   readonly config?: readonly string[]
   readonly allowDataLoss?: boolean
+  readonly offsetsOnly?: boolean
+  readonly group?: readonly string[]
   readonly dryRun: boolean
 }
 
 export async function restore(context: Context, topics: readonly string[], flags: BucketRestoreFlags): Promise<number> {
+  const { offsetsOnly = false, group = [] } = flags
+  if (group.length > 0 && !offsetsOnly) throw new AdminError('INVALID_ARGUMENT', '--group needs --offsets-only.')
   const store = await openObjectStore(readStoreConfig(flags, context.terminal.env, (it) => context.note(it)))
   context.signal.addEventListener('abort', () => store.close())
-  return restoreFrom(store, context, topics, flags).finally(() => store.close())
+  return (offsetsOnly ? restoreOffsets : restoreFrom)(store, context, topics, flags).finally(() => store.close())
+}
+
+async function restoreOffsets(store: ObjectStore, context: Context, topics: readonly string[], flags: BucketRestoreFlags): Promise<number> {
+  const plan = await planLostOffsets(context.client, store, { topics, groups: flags.group ?? [] })
+  const { offsets, movedGroups } = plan
+  const preview = offsets.map(
+    (it) => `Group ${it.group}, ${it.topic}-${it.partition}: ${it.current < 0 ? 'no offset' : it.current} -> ${it.offset}`,
+  )
+  for (const group of movedGroups)
+    context.note(`Group ${group} has committed since the loss. To replace those offsets, pass --group ${group}.`)
+  if (flags.dryRun || offsets.length === 0) {
+    context.print({ ...plan, activeGroups: [] }, () => (offsets.length === 0 ? ['There are no lost offsets to restore.'] : preview))
+    return exitCodes.ok
+  }
+  for (const line of preview) context.note(line)
+  await context.confirm(`Commit ${counted(offsets.length, 'offset')}?`)
+  const activeGroups = await commitOffsets(context.client, null, offsets)
+  const committed = offsets.filter((it) => !activeGroups.includes(it.group))
+  context.print({ ...plan, activeGroups }, () => [`Restored ${counted(committed.length, 'offset')}.`])
+  for (const group of activeGroups) context.note(`Group ${group} has members. Stop them, and repeat the command.`)
+  return activeGroups.length > 0 ? exitCodes.failed : exitCodes.ok
 }
 
 async function restoreFrom(store: ObjectStore, context: Context, topics: readonly string[], flags: BucketRestoreFlags): Promise<number> {

@@ -1,4 +1,4 @@
-import type { Command } from 'commander'
+import { type Command, Option } from 'commander'
 import { ranges } from '../../admin/arguments/values.ts'
 import { integerParser, listOption } from '../option-parsers.ts'
 import { clusterCommand, dryRunOption, type Run, yesOption } from './command.ts'
@@ -23,6 +23,17 @@ export function addRestoreCommand(program: Command, run: Run): void {
       integerParser(0, 2 ** 31 - 1),
     )
     .option('--allow-data-loss', 'skip offsets whose objects are missing or corrupt')
+    .addOption(
+      new Option('--offsets-only', 'commit the group offsets that this cluster has lost, and restore no topic').conflicts([
+        'clusterId',
+        'id',
+        'replicationFactor',
+        'config',
+        'lostHistory',
+        'allowDataLoss',
+      ]),
+    )
+    .addOption(listOption('--group <id>', 'with --offsets-only: restore this group, even if it has committed since the loss (repeatable)'))
     .addOption(dryRunOption())
     .addOption(yesOption())
     .action((names: string[], flags: BucketRestoreFlags, command: Command) =>

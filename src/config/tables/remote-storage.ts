@@ -17,6 +17,10 @@ export const remoteStorageRows: readonly ConfigKey[] = [
     valid: atLeast(1),
     does: 'Time after its upload or its last check at which a remote segment is due for scrubbing.',
   }),
+  boolean('odradek.remote.recovery.enable', true, 'low', {
+    mode: 'cluster-wide',
+    does: 'After an unclean election, the leader of a tiered partition waits for the store, and continues after the last uploaded record. Topics can override it.',
+  }),
   long('odradek.remote.upload.max.delay.ms', -1, 'medium', {
     mode: 'cluster-wide',
     valid: atLeast(-1),

@@ -84,6 +84,10 @@ export const topicRows: readonly ConfigKey[] = [
     internal: true,
     does: 'Maximum time before the segment with a record of a tiered topic is rolled and uploaded. -1 means no limit.',
   }),
+  boolean('odradek.remote.recovery.enable', true, 'low', {
+    internal: true,
+    does: 'After an unclean election, the leader of a tiered partition waits for the store, and continues after the last uploaded record.',
+  }),
   boolean('preallocate', false, 'medium'),
   long('remote.copy.lag.bytes', -1, 'medium', {
     valid: atLeast(-1),

@@ -1,4 +1,4 @@
-// Commits group offsets that come from another cluster.
+// Commits group offsets that come from another cluster, or from the bucket.
 import { chunked, grouped } from '../../base/grouped.ts'
 import type { NodeId, Offset, TopicPartition } from '../../base/units.ts'
 import { apis } from '../../protocol/apis.ts'
@@ -26,7 +26,7 @@ export interface GroupOffset extends TopicPartition {
  */
 export async function commitCopiedOffsets(
   client: AdminClient,
-  mirrorVersions: ReadonlyMap<string, number>,
+  mirrorVersions: ReadonlyMap<string, number> | null,
   offsets: readonly GroupOffset[],
   attempt: RetryOptions,
 ): Promise<string[]> {
@@ -53,10 +53,15 @@ export async function commitCopiedOffsets(
   return activeGroups
 }
 
-function commitRequest(groupId: string, offsets: readonly GroupOffset[], versions: ReadonlyMap<string, number>) {
+function commitRequest(groupId: string, offsets: readonly GroupOffset[], versions: ReadonlyMap<string, number> | null) {
   const topics = [...grouped(offsets, (it) => it.topic)].map(([name, own]) => ({
     name,
     partitions: own.map((it) => ({ partitionIndex: it.partition, committedOffset: it.offset, committedMetadata: it.metadata })),
   }))
-  return { groupId, memberId: '', topics, ...mirroredOffsetsField.write({ versions: topics.map((it) => versions.get(it.name) ?? -1) }) }
+  return {
+    groupId,
+    memberId: '',
+    topics,
+    ...(versions && mirroredOffsetsField.write({ versions: topics.map((it) => versions.get(it.name) ?? -1) })),
+  }
 }

@@ -3,7 +3,7 @@ import { runRestore } from '../../admin/bucket-restore/restore.ts'
 import { batchHeaders } from '../../protocol/records/batch-header.ts'
 import { allPartitions, keyOf, transactionalTopic } from '../campaign/transactions/context.ts'
 import type { ClusterWorld } from '../cluster-world.ts'
-import { copyBatch, type LoggedBatch } from '../mirroring/committed-log.ts'
+import { copyBatch } from '../mirroring/committed-log.ts'
 import { checkRule } from '../violation.ts'
 import type { TieringChecker } from './checker.ts'
 
@@ -24,12 +24,8 @@ export async function checkRestore(world: ClusterWorld, checker: TieringChecker)
       if (restored.get(baseOffset)?.bytes.equals(batch.bytes) === true) restored.delete(baseOffset)
       else checkRule(lastOffset < logStart || !checker.isInBucket(batch), 'restore', () => `${keyOf(partition)} lacks offset ${baseOffset}`)
     }
-    // The bucket shows an unclean election only after an upload from the new history.
-    const uploadedEpoch = batches.findLast((it) => checker.isInBucket(it))?.header.leaderEpoch ?? -1
-    const isExcused = ({ header }: LoggedBatch) =>
-      header.leaderEpoch >= uploadedEpoch && checker.history(partition).find(header)?.isLost === true
     // The restore ends with markers of its own.
-    const extra = [...restored.values()].find((it) => it.records.length > 0 && !isExcused(it))
+    const extra = [...restored.values()].find((it) => it.records.length > 0)
     checkRule(extra === undefined, 'restore', () => `offset ${extra?.header.baseOffset} of ${keyOf(partition)} is from another history`)
   }
 }

@@ -4,8 +4,6 @@ import type { ConfigLayer } from '../../../config/primitives.ts'
 import type { TopicObject } from '../../../log/remote/topic-object.ts'
 import { withoutControllerKeys } from '../../../metadata/controller-keys.ts'
 
-type Offsets = TopicObject['groupOffsets']
-
 /** Stored even if the topic inherits them, because the defaults of another cluster could delete or reject restored records. */
 const inheritedKeys = [
   'retention.ms',
@@ -19,12 +17,4 @@ const inheritedKeys = [
 export function configsToStore(topic: ConfigLayer, broker: ConfigLayer): TopicObject['configs'] {
   const own = [...withoutControllerKeys(topic).keys()].filter((name) => !name.endsWith('.throttled.replicas'))
   return [...new Set([...own, ...inheritedKeys])].sort().map((name) => ({ name, value: topicText(topic, broker, name) ?? '' }))
-}
-
-/** Later entries replace earlier ones. The result is sorted, so that equal offsets give an equal object. */
-export function mergeOffsets(offsets: Offsets): Offsets {
-  const byKey = new Map(
-    offsets.map(({ group, partition, offset, metadata }) => [`${group}:${partition}`, { group, partition, offset, metadata }]),
-  )
-  return [...byKey.keys()].sort().flatMap((key) => byKey.get(key) ?? [])
 }

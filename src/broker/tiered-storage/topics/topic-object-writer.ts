@@ -1,14 +1,24 @@
 import { grouped } from '../../../base/grouped.ts'
 import { type ObjectStore, StoreError } from '../../../base/object-store.ts'
-import type { Millis } from '../../../base/units.ts'
+import type { Millis, Timestamp } from '../../../base/units.ts'
 import { interBrokerSecurity } from '../../../config/client-security.ts'
-import { decodeTopicObject, encodeTopicObject, topicFolder, type TopicObject, topicObjectKey } from '../../../log/remote/topic-object.ts'
+import {
+  decodeTopicObject,
+  encodeTopicObject,
+  newestTopicObject,
+  topicFolder,
+  type TopicObject,
+  topicObjectKey,
+  topicVersionKey,
+  topicVersionsFolder,
+} from '../../../log/remote/topic-object.ts'
 import { remoteFolderOf } from '../../../metadata/tiered-topics.ts'
 import { AdminClient } from '../../../network/client/admin-client.ts'
 import { AdminError } from '../../../network/client/admin-error.ts'
 import type { BrokerContext } from '../../context/broker-context.ts'
 import { readGroupOffsets } from '../../mirroring/sync/group-offsets.ts'
-import { configsToStore, mergeOffsets } from './topic-description.ts'
+import { nextOffsets, type OffsetsSource } from './stored-offsets.ts'
+import { configsToStore } from './topic-description.ts'
 import { apis } from '../../../protocol/apis.ts'
 
 type Context = Pick<BrokerContext, 'ports' | 'config' | 'identity' | 'view' | 'settings'>
@@ -17,8 +27,19 @@ const describeOperationBit = 1 << 8
 const requestTimeoutMs: Millis = 10_000
 /** Stored objects are read again at this interval, which repairs one that was deleted, or replaced by a late write. */
 const verifyIntervalMs: Millis = 3_600_000
+const versionsKept = 3
+
+interface Stored {
+  readonly object: TopicObject | null
+  /** `topic.json` has this version. */
+  readonly isCurrent: boolean
+  readonly versionKeys: readonly string[]
+  readonly absent: ReadonlySet<string>
+}
 
 export interface CommittedOffsets {
+  readonly source: OffsetsSource
+  readonly readAt: Timestamp
   readonly byTopic: ReadonlyMap<string, TopicObject['groupOffsets']>
   /** Why groups may be missing. Their stored offsets are then kept. */
   readonly problem: string | null
@@ -29,7 +50,7 @@ export class TopicObjectWriter {
   private readonly context: Context
   private readonly store: ObjectStore
   private readonly client: AdminClient
-  private readonly stored = new Map<string, TopicObject>()
+  private readonly stored = new Map<string, Stored>()
   private verifyAt: Millis = 0
 
   constructor(context: Context, store: ObjectStore) {
@@ -50,8 +71,10 @@ export class TopicObjectWriter {
   }
 
   async readOffsets(topics: readonly string[]): Promise<CommittedOffsets> {
-    const coordinators = () => this.context.view.image.topics.byName('__consumer_offsets')?.partitions.map((it) => it?.leader ?? -1) ?? []
+    const offsetsTopic = () => this.context.view.image.topics.byName('__consumer_offsets')
+    const coordinators = () => offsetsTopic()?.partitions.map((it) => (it === undefined || it.leader < 0 ? -1 : it.leaderEpoch)) ?? []
     const before = coordinators()
+    const readAt = Math.floor(this.context.ports.clock.wall())
     const { offsets, error } = await this.readAllGroups(topics).catch((failure: unknown) => {
       if (!(failure instanceof AdminError)) throw failure
       return { offsets: [], error: failure }
@@ -59,6 +82,11 @@ export class TopicObjectWriter {
     // No broker lists the groups of a coordinator that is offline or moving.
     const isStable = !before.includes(-1) && before.join() === coordinators().join()
     return {
+      readAt,
+      source: {
+        offsetsTopicId: offsetsTopic()?.id ?? '',
+        uncleanEpochs: offsetsTopic()?.partitions.map((it) => it?.uncleanEpoch ?? -1) ?? [],
+      },
       byTopic: grouped(offsets, (it) => it.topic),
       problem: error?.message ?? (isStable ? null : 'a group coordinator is not available'),
     }
@@ -71,23 +99,43 @@ export class TopicObjectWriter {
     const first = topic?.partitions[0]
     if (topic === undefined || folder === null || first === undefined) return
     const configs = configsToStore(view.image.configs.ofTopic(name), this.context.settings.ofBroker())
-    const key = topicObjectKey(topicFolder(identity.clusterId, folder))
-    const before = await this.storedObject(key)
-    const kept = offsets.problem === null ? [] : (before?.groupOffsets ?? [])
+    const path = topicFolder(identity.clusterId, folder)
+    const stored = await this.storedIn(path)
+    const before = stored.object
+    const { absent, newlyLost, ...groups } = nextOffsets(before, {
+      ...offsets,
+      offsets: offsets.byTopic.get(name) ?? [],
+      topicUncleanEpochs: topic.partitions.map((it) => it?.uncleanEpoch ?? -1),
+      isComplete: offsets.problem === null,
+      absentBefore: stored.absent,
+      retentionMs: view.config.offsetsRetentionMs,
+    })
     const object: TopicObject = {
       name,
       topicId: topic.id,
       partitionCount: topic.partitions.length,
       replicationFactor: first.replicas.length - first.addingReplicas.length,
-      writtenAt: Math.floor(ports.clock.wall()),
+      writtenAt: Math.max(offsets.readAt, (before?.writtenAt ?? 0) + 1),
       configs,
-      groupOffsets: mergeOffsets([...kept, ...(offsets.byTopic.get(name) ?? [])]),
+      ...groups,
     }
     const bytes = encodeTopicObject(object)
-    // A failed write leaves the stored object unknown.
-    this.stored.delete(key)
-    if (before === null || !bytes.equals(encodeTopicObject({ ...before, writtenAt: object.writtenAt }))) await this.store.put(key, bytes)
-    this.stored.set(key, object)
+    if (before !== null && stored.isCurrent && bytes.equals(encodeTopicObject({ ...before, writtenAt: object.writtenAt })))
+      return void this.stored.set(path, { ...stored, absent })
+    // A failed write leaves the stored objects unknown.
+    this.stored.delete(path)
+    const versionKey = topicVersionKey(path, object.writtenAt)
+    await this.store.put(versionKey, bytes)
+    await this.store.put(topicObjectKey(path), bytes)
+    if (newlyLost.length > 0) {
+      const message =
+        `The cluster has lost offsets of ${newlyLost.length} group(s) for topic ${name}, such as ${newlyLost[0]}. To get them back, stop ` +
+        `the consumers and run "odradek restore ${name} --offsets-only --from ${this.store.url}".`
+      ports.log.write('warn', 'remote-group-offsets-kept', message)
+    }
+    const versionKeys = [...stored.versionKeys.filter((it) => it !== versionKey), versionKey]
+    if (versionKeys.length > versionsKept) await this.store.delete(versionKeys.slice(0, -versionsKept))
+    this.stored.set(path, { object, isCurrent: true, versionKeys: versionKeys.slice(-versionsKept), absent })
   }
 
   private async readAllGroups(topics: readonly string[]): ReturnType<typeof readGroupOffsets> {
@@ -102,15 +150,24 @@ export class TopicObjectWriter {
     )
   }
 
-  /** Null if the object is missing or unreadable. */
-  private async storedObject(key: string): Promise<TopicObject | null> {
+  private async storedIn(folder: string): Promise<Stored> {
     const now = this.context.ports.clock.mono()
     if (now >= this.verifyAt) {
       this.stored.clear()
       this.verifyAt = now + verifyIntervalMs
     }
+    const known = this.stored.get(folder)
+    if (known !== undefined) return known
+    const versionKeys = (await this.store.list(topicVersionsFolder(folder))).objects.map((it) => it.key)
+    const latest = await this.load(topicObjectKey(folder))
+    const object = await newestTopicObject(latest, versionKeys, (key) => this.load(key))
+    return { object, isCurrent: object === latest, versionKeys, absent: new Set() }
+  }
+
+  /** Null if the object is missing or unreadable. */
+  private async load(key: string): Promise<TopicObject | null> {
     try {
-      return this.stored.get(key) ?? decodeTopicObject(await this.store.get(key))
+      return decodeTopicObject(await this.store.get(key))
     } catch (error) {
       if (error instanceof StoreError && error.problem === 'no-object') return null
       throw error

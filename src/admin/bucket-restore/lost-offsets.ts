@@ -1,0 +1,90 @@
+// Finds the group offsets that a cluster has lost, and that its own bucket still has.
+import { grouped } from '../../base/grouped.ts'
+import type { ObjectStore } from '../../base/object-store.ts'
+import { NO_OFFSET, type Offset, partitionName } from '../../base/units.ts'
+import type { AdminClient } from '../../network/client/admin-client.ts'
+import { AdminError, check } from '../../network/client/admin-error.ts'
+import type { GroupOffset } from '../../network/client/copied-offsets.ts'
+import { latestTimestamp, listOffsets } from '../../network/client/offsets.ts'
+import { apis } from '../../protocol/apis.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import { Bucket, type BucketTopic } from './bucket.ts'
+
+export interface LostOffsetsPlan {
+  /** `current` is -1 if the group has no offset. */
+  readonly offsets: readonly (GroupOffset & { readonly current: Offset })[]
+  /** These groups have committed since the loss, and keep those offsets. */
+  readonly movedGroups: readonly string[]
+}
+
+/** An empty list selects all. A selected group gets its lost offsets even if it has committed since. */
+interface Selection {
+  readonly topics: readonly string[]
+  readonly groups: readonly string[]
+}
+
+/** Rejects with AdminError or StoreError. */
+export async function planLostOffsets(client: AdminClient, store: ObjectStore, { topics, groups }: Selection): Promise<LostOffsetsPlan> {
+  const bucket = new Bucket(store, client)
+  const candidates: Awaited<ReturnType<typeof candidatesOf>>[] = []
+  for (const topic of await ownTopics(client, bucket, topics)) candidates.push(await candidatesOf(client, bucket, topic))
+  const byGroup = grouped(candidates.flat(), (it) => it.group)
+  const unknown = groups.find((it) => !byGroup.has(it))
+  if (unknown !== undefined) throw new AdminError('GROUP_ID_NOT_FOUND', `The bucket has no offsets of group ${unknown}.`)
+  const offsets: LostOffsetsPlan['offsets'][number][] = []
+  const movedGroups = new Set<string>()
+  for (const group of groups.length > 0 ? new Set(groups) : byGroup.keys()) {
+    const committed = await committedOffsets(client, group)
+    for (const { topic, partition, offset, metadata, staleOffset } of byGroup.get(group) ?? []) {
+      const current = committed.get(partitionName(topic, partition)) ?? NO_OFFSET
+      if (current === offset || (staleOffset === null && current !== NO_OFFSET)) continue
+      if (current === NO_OFFSET || current === staleOffset || groups.length > 0)
+        offsets.push({ group, topic, partition, offset, metadata, current })
+      else movedGroups.add(group)
+    }
+  }
+  return { offsets, movedGroups: [...movedGroups] }
+}
+
+async function ownTopics(client: AdminClient, bucket: Bucket, names: readonly string[]): Promise<BucketTopic[]> {
+  const { clusterId, topics } = await client.metadata(null)
+  const ids = new Map(topics.map((it) => [it.name, it.topicId]))
+  const own = (await bucket.topics(clusterId ?? undefined)).filter((it) => it.object !== null && ids.get(it.name) === it.object.topicId)
+  const unknown = names.find((name) => !own.some((it) => it.name === name))
+  if (unknown !== undefined) throw new AdminError('UNKNOWN_TOPIC_OR_PARTITION', `The bucket has no topic ${unknown} of this cluster.`)
+  return own.filter((it) => names.length === 0 || names.includes(it.name))
+}
+
+/** `staleOffset` is null unless a broker has noticed a loss. */
+async function candidatesOf(client: AdminClient, bucket: Bucket, stored: BucketTopic) {
+  const topic = stored.name
+  const { groupOffsets, lostOffsets } = await bucket.offsets(stored)
+  const entries = [...groupOffsets.map((it) => ({ ...it, staleOffset: null })), ...lostOffsets]
+  const partitions = [...new Set(entries.map((it) => it.partition))].map((partition) => ({ topic, partition }))
+  const ends = new Map<number, Offset>()
+  for (const { partition, offset, error } of await listOffsets(client, partitions, latestTimestamp)) {
+    if (offset === null)
+      throw new AdminError(error ?? 'OFFSET_NOT_AVAILABLE', `${partitionName(topic, partition)} is not available. Run "odradek health".`)
+    ends.set(partition, offset)
+  }
+  return [...new Map(entries.map((it) => [`${it.group}:${it.partition}`, it])).values()].map((it) => ({
+    ...it,
+    topic,
+    offset: Math.min(it.offset, ends.get(it.partition) ?? 0),
+  }))
+}
+
+async function committedOffsets(client: AdminClient, groupId: string): Promise<ReadonlyMap<string, Offset>> {
+  const request = { groups: [{ groupId, topics: null }] }
+  // Later versions identify topics by id.
+  const { groups } = await client.toCoordinator(groupId, apis.offsetFetch, request, {
+    versionMax: 9,
+    errorCodes: (it) => it.groups.map(({ errorCode }) => errorCode),
+  })
+  for (const { errorCode } of groups)
+    if (errorCode !== ErrorCode.GROUP_ID_NOT_FOUND) check(errorCode, `fetch the offsets of group ${groupId}`)
+  const topics = groups.flatMap((it) => it.topics)
+  return new Map(
+    topics.flatMap(({ name, partitions }) => partitions.map((it) => [partitionName(name, it.partitionIndex), it.committedOffset] as const)),
+  )
+}
