@@ -7,3 +7,15 @@ export function sum<T>(items: Iterable<T>, valueOf: (item: T) => number): number
   for (const item of items) total += valueOf(item)
   return total
 }
+
+/** Binary search: the first index for which `isBefore` is false, or `length`. All indexes for which it is true must come first. */
+export function bisect(length: number, isBefore: (index: number) => boolean): number {
+  let low = 0
+  let high = length
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if (isBefore(middle)) low = middle + 1
+    else high = middle
+  }
+  return low
+}

@@ -1,5 +1,6 @@
 // Reads set-aside records as a read-committed consumer would, except that it also returns transactions whose outcome is unknown.
 import { addTo } from '../../base/grouped.ts'
+import { bisect } from '../../base/lists.ts'
 import type { Offset } from '../../base/units.ts'
 import type { AdminClient } from '../../network/client/admin-client.ts'
 import { batchRecords } from '../../network/client/records/batch-records.ts'
@@ -123,11 +124,6 @@ export class TransactionOutcomes {
 }
 
 function firstAfter(markers: readonly Marker[], offset: Offset): Marker | undefined {
-  let [low, high] = [0, markers.length]
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if ((markers[middle]?.offset ?? Infinity) > offset) high = middle
-    else low = middle + 1
-  }
-  return markers[low]
+  const index = bisect(markers.length, (at) => (markers[at]?.offset ?? Infinity) <= offset)
+  return markers[index]
 }

@@ -1,4 +1,5 @@
 import { addTo } from '../../base/grouped.ts'
+import { bisect } from '../../base/lists.ts'
 import type { Offset } from '../../base/units.ts'
 import type { BatchHeader } from '../../protocol/records/batch-header.ts'
 import { type AbortedTransaction, CorruptLogError } from '../outcomes.ts'
@@ -37,14 +38,8 @@ export class TransactionEnds {
     if (!header.isTransactional) return false
     const ended = this.aborted.get(header.producerId)
     if (ended === undefined) return false
-    let low = 0
-    let high = ended.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if ((ended[middle]?.lastOffset ?? Infinity) <= header.lastOffset) low = middle + 1
-      else high = middle
-    }
-    return (ended[low]?.firstOffset ?? Infinity) <= header.baseOffset
+    const index = bisect(ended.length, (at) => (ended[at]?.lastOffset ?? Infinity) <= header.lastOffset)
+    return (ended[index]?.firstOffset ?? Infinity) <= header.baseOffset
   }
 }
 

@@ -1,3 +1,4 @@
+import { bisect } from '../../base/lists.ts'
 import type { Offset } from '../../base/units.ts'
 import { crc32c } from '../../protocol/records/crc32c.ts'
 
@@ -24,14 +25,8 @@ export class IndexBlocks {
 
   /** The first block with a marker at or above `offset`, or null if there is none. */
   find(offset: Offset): number | null {
-    let low = 0
-    let high = this.blocks.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if ((this.blocks[middle]?.lastOffset ?? Infinity) < offset) low = middle + 1
-      else high = middle
-    }
-    return low < this.blocks.length ? low : null
+    const index = bisect(this.blocks.length, (at) => (this.blocks[at]?.lastOffset ?? Infinity) < offset)
+    return index < this.blocks.length ? index : null
   }
 
   matches(block: number, entries: Buffer): boolean {

@@ -1,3 +1,4 @@
+import { bisect } from '../../base/lists.ts'
 import type { Epoch, Offset } from '../../base/units.ts'
 import type { BatchHeader } from '../../protocol/records/batch-header.ts'
 
@@ -19,13 +20,8 @@ export class BatchChecksums {
 
   /** The checksum of the batch that holds `offset`; undefined if that batch is unknown or has another epoch. */
   at(offset: Offset, epoch: Epoch): number | undefined {
-    let [low, high] = [0, this.entries.length]
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if ((this.entries[middle]?.lastOffset ?? offset) < offset) low = middle + 1
-      else high = middle
-    }
-    const found = this.entries[low]
+    const index = bisect(this.entries.length, (at) => (this.entries[at]?.lastOffset ?? offset) < offset)
+    const found = this.entries[index]
     return found !== undefined && found.baseOffset <= offset && found.leaderEpoch === epoch ? found.crc : undefined
   }
 }

@@ -1,4 +1,5 @@
 import { assert } from '../../base/assert.ts'
+import { bisect } from '../../base/lists.ts'
 import type { Clock, Disk, Log } from '../../base/ports.ts'
 import type { Epoch, Offset, Timestamp } from '../../base/units.ts'
 import { defaultLogConfig } from '../../log/log-config.ts'
@@ -270,14 +271,7 @@ export class MetadataLog {
   /** The index in `batches` of the batch that contains `offset`; null if that batch is not in memory. */
   private indexOf(offset: Offset): number | null {
     if (offset < (this.batches[0]?.header.baseOffset ?? this.end)) return null
-    let low = 0
-    let high = this.batches.length
-    while (low < high) {
-      const middle = (low + high) >> 1
-      if ((this.batches[middle]?.header.lastOffset ?? Infinity) < offset) low = middle + 1
-      else high = middle
-    }
-    return low
+    return bisect(this.batches.length, (at) => (this.batches[at]?.header.lastOffset ?? Infinity) < offset)
   }
 
   private *batchesFrom(index: number): Generator<MetadataBatch> {

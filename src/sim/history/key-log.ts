@@ -1,3 +1,4 @@
+import { bisect } from '../../base/lists.ts'
 import type { Offset } from '../../base/units.ts'
 import { none } from './history.ts'
 
@@ -44,15 +45,9 @@ export class KeyLog {
   /** The first position whose offset is not below `offset`. */
   lowerBound(offset: Offset): number {
     if (this.offsets[this.hint] === offset) return this.hint
-    let low = 0
-    let high = this.offsets.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if ((this.offsets[middle] ?? 0) < offset) low = middle + 1
-      else high = middle
-    }
-    this.hint = low + 1
-    return low
+    const index = bisect(this.offsets.length, (at) => (this.offsets[at] ?? 0) < offset)
+    this.hint = index + 1
+    return index
   }
 
   /** Adds a value at a position. Returns false if the position already has that value. */

@@ -1,4 +1,5 @@
 import { assert } from '../../../base/assert.ts'
+import { bisect } from '../../../base/lists.ts'
 import { RecordState, type DeadLetterCause } from './types.ts'
 
 /** Consecutive offsets with one state. */
@@ -92,14 +93,7 @@ export class InFlightRecords {
 
   /** The index of the first range that ends at or after `offset`. */
   private indexOf(offset: number): number {
-    let low = 0
-    let high = this.ranges.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if ((this.ranges[middle]?.lastOffset ?? offset) < offset) low = middle + 1
-      else high = middle
-    }
-    return low
+    return bisect(this.ranges.length, (at) => (this.ranges[at]?.lastOffset ?? offset) < offset)
   }
 }
 

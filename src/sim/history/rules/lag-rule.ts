@@ -1,3 +1,4 @@
+import { bisect } from '../../../base/lists.ts'
 import type { Millis, Offset } from '../../../base/units.ts'
 import { NumberColumn } from '../columns.ts'
 import type { Findings } from '../findings.ts'
@@ -19,14 +20,8 @@ class Frontier {
 
   /** The time at which a record after `offset` became known; Infinity if none is known. */
   knownAfter(offset: Offset): Millis {
-    let low = 0
-    let high = this.offsets.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (this.offsets.at(middle) <= offset) low = middle + 1
-      else high = middle
-    }
-    return low < this.times.length ? this.times.at(low) : Infinity
+    const index = bisect(this.offsets.length, (at) => this.offsets.at(at) <= offset)
+    return index < this.times.length ? this.times.at(index) : Infinity
   }
 }
 
