@@ -1,4 +1,5 @@
 import type { Disk } from '../base/ports.ts'
+import { withFile } from '../base/with-file.ts'
 
 /**
  * Creates or atomically replaces a small file, without fsync. Use it only for files that can be rebuilt after a power failure, and whose
@@ -13,11 +14,8 @@ export function writeSmall(disk: Disk, path: string, content: Buffer | string): 
 }
 
 function writeInto(disk: Disk, path: string, content: Buffer | string): void {
-  const file = disk.open(path, { create: true })
-  try {
+  withFile(disk, path, { create: true }, (file) => {
     file.truncate(0)
     file.write(0, [Buffer.from(content)])
-  } finally {
-    file.close()
-  }
+  })
 }

@@ -1,6 +1,7 @@
 import { assert } from '../base/assert.ts'
 import { DiskError } from '../base/ports.ts'
 import { NO_UUID, type Uuid } from '../base/units.ts'
+import { withFile } from '../base/with-file.ts'
 import { CheckpointError, formatPartitionMetadata, parsePartitionMetadata } from './checkpoints.ts'
 import { type LogPorts, partitionMetadataName, type PartitionLogOptions } from './options.ts'
 
@@ -9,12 +10,8 @@ export function initTopicId(ports: LogPorts, options: PartitionLogOptions, isNew
   const path = `${options.directory}/${partitionMetadataName}`
   if (isNew && options.topicId !== null) {
     assert(options.topicId !== NO_UUID, 'a topic has an id')
-    const file = ports.disk.open(path, { create: true })
-    try {
-      file.write(0, [Buffer.from(formatPartitionMetadata(options.topicId))])
-    } finally {
-      file.close()
-    }
+    const content = Buffer.from(formatPartitionMetadata(options.topicId))
+    withFile(ports.disk, path, { create: true }, (file) => file.write(0, [content]))
     return options.topicId
   }
   try {

@@ -1,6 +1,7 @@
 import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
 import { DiskError, type Ports, type Timer } from '../../base/ports.ts'
 import { type Millis, NO_OFFSET, type Offset } from '../../base/units.ts'
+import { withFile } from '../../base/with-file.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import { formatPosition, type HistoryPosition, parsePosition } from '../../metadata/timeline.ts'
 import { crc32c } from '../../protocol/records/crc32c.ts'
@@ -55,12 +56,7 @@ export class PositionFile {
   write(position: HistoryPosition): void {
     if (this.isClosed || this.directory.failure !== null) return
     try {
-      const file = this.ports.disk.open(this.path, { create: true })
-      try {
-        file.write(0, [Buffer.from(contentOf(position))])
-      } finally {
-        file.close()
-      }
+      withFile(this.ports.disk, this.path, { create: true }, (file) => file.write(0, [Buffer.from(contentOf(position))]))
     } catch (error) {
       return this.onFailed(error)
     }

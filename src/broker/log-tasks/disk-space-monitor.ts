@@ -1,5 +1,6 @@
 import { type Clock, type Disk, DiskError, type Log, type Timer } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
+import { withFile } from '../../base/with-file.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import type { LogDirectory } from '../../log/log-directory.ts'
 import type { HostedPartition } from '../replicas/hosted-partition.ts'
@@ -118,12 +119,7 @@ export class DiskSpaceMonitor {
     const path = `${directory.path}/${probeFileName}`
     const { clock, disk, log } = this.ports
     const succeeded = succeeds(() => {
-      const file = disk.open(path, { create: true })
-      try {
-        file.write(0, [Buffer.alloc(probeBytes, 1)])
-      } finally {
-        file.close()
-      }
+      withFile(disk, path, { create: true }, (file) => file.write(0, [Buffer.alloc(probeBytes, 1)]))
     })
     const removed = succeeds(() => disk.remove(path))
     space.onProbed(clock.mono(), succeeded && removed)

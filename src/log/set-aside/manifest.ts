@@ -1,6 +1,7 @@
 // Describes a set-aside directory. The manifest saves a scan, and holds what the segments cannot: the whole topic name and the start offset.
 import type { Disk } from '../../base/ports.ts'
 import { NO_EPOCH, NO_UUID, type TopicPartition, type Uuid } from '../../base/units.ts'
+import { withFile } from '../../base/with-file.ts'
 import { int64, message, type Message } from '../../protocol/schema.ts'
 import { type SetAsideRange, setAsideRangeFields } from '../../protocol/set-aside.ts'
 import { CheckpointError, parsePartitionMetadata } from '../checkpoints.ts'
@@ -66,12 +67,7 @@ function scanToEnd(disk: Disk, directory: string, { base, size }: { base: number
     end = { endOffset: header.lastOffset + 1, lastEpoch: header.leaderEpoch }
     return 'continue'
   })
-  const file = disk.open(segmentPath(directory, base), { create: false })
-  try {
-    runNow(scan, file)
-  } finally {
-    file.close()
-  }
+  withFile(disk, segmentPath(directory, base), { create: false }, (file) => runNow(scan, file))
   return end
 }
 
@@ -79,12 +75,7 @@ function lastIndexedPosition(disk: Disk, directory: string, base: number): numbe
   const path = segmentPath(directory, base, 'index')
   const position = Buffer.alloc(4)
   if (!disk.exists(path) || disk.sizeOf(path) < position.length) return 0
-  const file = disk.open(path, { create: false })
-  try {
-    file.read(file.size() - position.length, position)
-  } finally {
-    file.close()
-  }
+  withFile(disk, path, { create: false }, (file) => file.read(file.size() - position.length, position))
   return position.readUInt32BE()
 }
 

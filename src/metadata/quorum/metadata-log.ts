@@ -2,6 +2,7 @@ import { assert } from '../../base/assert.ts'
 import { bisect } from '../../base/lists.ts'
 import type { Clock, Disk, Log } from '../../base/ports.ts'
 import type { Epoch, Offset, Timestamp } from '../../base/units.ts'
+import { withFile } from '../../base/with-file.ts'
 import { defaultLogConfig } from '../../log/log-config.ts'
 import { OpenFiles } from '../../log/open-files.ts'
 import { CorruptLogError } from '../../log/outcomes.ts'
@@ -376,12 +377,7 @@ export class MetadataLog {
   private writePart(id: OffsetAndEpoch, position: number, bytes: Buffer): void {
     const path = `${this.pathOf(id)}.part`
     if (position === 0) this.ports.disk.remove(path)
-    const file = this.ports.disk.open(path, { create: true })
-    try {
-      file.write(position, [bytes])
-    } finally {
-      file.close()
-    }
+    withFile(this.ports.disk, path, { create: true }, (file) => file.write(position, [bytes]))
   }
 
   /**
@@ -401,12 +397,7 @@ export class MetadataLog {
 
   private installOnDisk(disk: PartitionLog, id: OffsetAndEpoch, syncNames: () => void): void {
     const path = this.pathOf(id)
-    const file = this.ports.disk.open(`${path}.part`, { create: false })
-    try {
-      file.syncNow()
-    } finally {
-      file.close()
-    }
+    withFile(this.ports.disk, `${path}.part`, { create: false }, (file) => file.syncNow())
     this.ports.disk.rename(`${path}.part`, path)
     syncNames()
     disk.truncateFullyAndStartAt(id.offset)

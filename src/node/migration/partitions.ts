@@ -2,6 +2,7 @@ import { join } from 'node:path'
 import { abbreviated } from '../../admin/abbreviated.ts'
 import type { Disk } from '../../base/ports.ts'
 import { type NodeId, partitionName, type Uuid } from '../../base/units.ts'
+import { withFile } from '../../base/with-file.ts'
 import { CheckpointError, parsePartitionMetadata } from '../../log/checkpoints.ts'
 import { parsePartitionName } from '../../log/directory-names.ts'
 import type { MetadataRecord } from '../../metadata/record-types.ts'
@@ -69,13 +70,10 @@ function hasOldFormat(disk: Disk, path: string): boolean {
   return disk
     .list(path)
     .filter((name) => name.endsWith('.log'))
-    .some((name) => {
-      const file = disk.open(join(path, name), { create: false })
-      try {
+    .some((name) =>
+      withFile(disk, join(path, name), { create: false }, (file) => {
         const start = Buffer.alloc(magicAtByte + 1)
         return file.read(0, start) === start.length && start.readInt8(magicAtByte) < MAGIC
-      } finally {
-        file.close()
-      }
-    })
+      }),
+    )
 }

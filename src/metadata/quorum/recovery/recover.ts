@@ -1,5 +1,6 @@
 import type { Disk, Ports } from '../../../base/ports.ts'
 import { NO_NODE, type NodeId } from '../../../base/units.ts'
+import { withFile } from '../../../base/with-file.ts'
 import { recoveryGaps } from '../../quorum-recovery.ts'
 import { encodeRecord } from '../../record-frame.ts'
 import type { MetadataRecord } from '../../record-types.ts'
@@ -98,18 +99,12 @@ function backUp(disk: Disk, directory: string, now: number): string {
 }
 
 function copyFile(disk: Disk, from: string, to: string): void {
-  const source = disk.open(from, { create: false })
-  try {
-    const target = disk.open(to, { create: true })
-    try {
+  withFile(disk, from, { create: false }, (source) => {
+    withFile(disk, to, { create: true }, (target) => {
       const chunk = Buffer.allocUnsafe(copyBytes)
       for (let position = 0, read = source.read(0, chunk); read > 0; position += read, read = source.read(position, chunk))
         target.write(position, [chunk.subarray(0, read)])
       target.syncNow()
-    } finally {
-      target.close()
-    }
-  } finally {
-    source.close()
-  }
+    })
+  })
 }
