@@ -1,3 +1,4 @@
+import { countBy } from '../../base/grouped.ts'
 import { type LoggerLevel, loggerLevels, rootLogger } from '../../base/log-levels.ts'
 import type { Log } from '../../base/ports.ts'
 import type { NodeId } from '../../base/units.ts'
@@ -40,8 +41,7 @@ export function withBrokerLoggers(node: LoggingNode, next: AlterConfigs): AlterC
   return async (request, context) => {
     const own = request.resources.filter(isLogger)
     if (own.length === 0) return next(request, context)
-    const counts = new Map<string, number>()
-    for (const { resourceName } of own) counts.set(resourceName, (counts.get(resourceName) ?? 0) + 1)
+    const counts = countBy(own, (it) => it.resourceName)
     const results = own.map((resource): Result => {
       const { resourceType, resourceName } = resource
       const refusal = counts.get(resourceName) === 1 ? refusalOf(node, resource) : invalidRequest('Each resource must appear at most once.')

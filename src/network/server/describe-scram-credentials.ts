@@ -1,4 +1,4 @@
-import { addTo } from '../../base/grouped.ts'
+import { addTo, countBy } from '../../base/grouped.ts'
 import type { ClusterImage } from '../../metadata/image.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Handler } from './handlers.ts'
@@ -8,9 +8,8 @@ export function describeUserScramCredentialsHandler(image: () => ClusterImage): 
   return ({ users }) => {
     const stored = new Map<string, { mechanism: number; iterations: number }[]>()
     for (const { name, mechanism, iterations } of image().security.scramCredentials()) addTo(stored, name, { mechanism, iterations })
-    const timesNamed = new Map<string, number>()
     const names = users === null || users.length === 0 ? stored.keys() : users.map((it) => it.name)
-    for (const name of names) timesNamed.set(name, (timesNamed.get(name) ?? 0) + 1)
+    const timesNamed = countBy(names, (name) => name)
     const results = [...timesNamed].map(([user, times]) => {
       const failed = (errorCode: ErrorCode, text: string) => ({ user, errorCode, errorMessage: `${text}: ${user}`, credentialInfos: [] })
       if (times > 1)

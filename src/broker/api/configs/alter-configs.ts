@@ -1,3 +1,4 @@
+import { countBy } from '../../../base/grouped.ts'
 import { applyAlterOp, AlterOp, isAlterOp, isResourceType, ResourceType, validateBrokerConfigs } from '../../../config/alter.ts'
 import { CORDONED_LOG_DIRS, cordonedLogDirsProblem } from '../../../config/cordoned-log-dirs.ts'
 import { reconfigurationProblem } from '../../../config/reconfiguration.ts'
@@ -65,8 +66,7 @@ function refusalsOf<R extends Resource>(
   resources: readonly R[],
   validate: (resource: R) => Refusal | null,
 ): ReadonlyMap<Resource, Refusal> {
-  const counts = new Map<string, number>()
-  for (const resource of resources) counts.set(keyOf(resource), (counts.get(keyOf(resource)) ?? 0) + 1)
+  const counts = countBy(resources, keyOf)
   const refusals = new Map<Resource, Refusal>()
   for (const resource of resources) {
     const twice = (counts.get(keyOf(resource)) ?? 0) > 1

@@ -1,3 +1,4 @@
+import { countBy } from '../../../base/grouped.ts'
 import { CORDONED_LOG_DIRS, cordonedEntries } from '../../../config/cordoned-log-dirs.ts'
 import { maintenanceKey } from '../../../config/tables/maintenance.ts'
 import { type ConfigResource, ResourceType } from '../../../metadata/configs-image.ts'
@@ -59,9 +60,8 @@ function eachResource<C>(
   requested: readonly Requested<C>[],
   outcomeOf: (one: { readonly resource: ConfigResource; readonly configs: readonly C[] }) => Outcome,
 ): Response[] {
-  const timesNamed = new Map<string, number>()
   const keyOf = ({ resourceType, resourceName }: Requested<C>): string => `${resourceType}:${resourceName}`
-  for (const one of requested) timesNamed.set(keyOf(one), (timesNamed.get(keyOf(one)) ?? 0) + 1)
+  const timesNamed = countBy(requested, keyOf)
   return requested.map((one) => {
     const { resourceType, resourceName, configs } = one
     const twice = (timesNamed.get(keyOf(one)) ?? 0) > 1

@@ -1,3 +1,4 @@
+import { countBy } from '../../../base/grouped.ts'
 import { isWritable, mirrorOf } from '../../../metadata/mirrors.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import type { ControllerRequest, ControllerResponse, RequestContext } from '../commands.ts'
@@ -14,8 +15,7 @@ type Topic = Request['topics'][number]
 
 /** CreatePartitions (37) v0–3. The partition count can only increase. */
 export function createPartitions(state: ControllerState, request: Request, context: RequestContext, out: RecordBatch): Response {
-  const timesNamed = new Map<string, number>()
-  for (const { name } of request.topics) timesNamed.set(name, (timesNamed.get(name) ?? 0) + 1)
+  const timesNamed = countBy(request.topics, (it) => it.name)
   let left = partitionsPerRequestMax
   const results = [...new Map(request.topics.map((topic) => [topic.name, topic])).values()].map((topic) => {
     if ((timesNamed.get(topic.name) ?? 0) > 1) return { name: topic.name, ...refused('INVALID_REQUEST', 'Duplicate topic name.') }

@@ -1,3 +1,4 @@
+import { countBy } from '../../../base/grouped.ts'
 import type { Uuid } from '../../../base/units.ts'
 import type { AssignmentInput, AssignmentMember, GroupAssignment, MemberAssignment } from './assignment.ts'
 import { reuseIfUnchanged } from './partition-owners.ts'
@@ -27,8 +28,7 @@ export function assignRanges(input: AssignmentInput): GroupAssignment {
 
 /** Keyed by the identity of the topic set: members that share a set also share the list. */
 function rangesBySubscription({ members, partitionCounts }: AssignmentInput): Map<ReadonlySet<Uuid>, Ranges[]> {
-  const membersOf = new Map<ReadonlySet<Uuid>, number>()
-  for (const { topicIds } of members.values()) membersOf.set(topicIds, (membersOf.get(topicIds) ?? 0) + 1)
+  const membersOf = countBy(members.values(), (it) => it.topicIds)
   const topics = new Map<Uuid, Ranges>()
   const bySubscription = new Map<ReadonlySet<Uuid>, Ranges[]>()
   for (const [topicIds, count] of membersOf) {
