@@ -30,7 +30,7 @@ import { raftObserver } from '../metadata/quorum/raft-observer.ts'
 import { observerFor, quorumFor } from '../metadata/zookeeper/quorum/for-node.ts'
 import { DescriptorBudget } from '../network/server/descriptor-budget.ts'
 import type { Handlers } from '../network/server/handlers.ts'
-import { ManualClock } from './manual-clock.ts'
+import { hasSettled, ManualClock } from './manual-clock.ts'
 import { MemoryDisk } from './memory-disk.ts'
 import { MemoryNetwork, type MemoryNetworkOptions } from './memory-network.ts'
 import type { Place } from './network-links.ts'
@@ -42,7 +42,6 @@ import { ModelEnsemble, type ModelOptions } from './zookeeper/model-ensemble.ts'
 const brokerPort = 9_000
 const controllerPort = 9_100
 const internalPort = 9_200
-const step: Millis = 1
 const zookeeperSessionMs: Millis = 1_500
 const linesKept = 60
 /** A simulated node's metadata log is small. */
@@ -507,23 +506,13 @@ export class ClusterWorld {
   }
 
   /** Advances time until `done` returns true. Returns the elapsed time. */
-  async until(done: () => boolean, limitMs: Millis): Promise<Millis> {
-    const start = this.clock.mono()
-    while (!done()) {
-      if (this.clock.mono() - start > limitMs) throw new Error(`timed out after ${limitMs} ms\n${this.describe()}`)
-      await this.clock.advance(step)
-    }
-    return this.clock.mono() - start
+  until(done: () => boolean, limitMs: Millis): Promise<Millis> {
+    return this.clock.until(done, limitMs, () => this.describe())
   }
 
   /** Advances time until `work` settles. */
   async run<T>(work: Promise<T>, limitMs: Millis = 30_000): Promise<T> {
-    let settled = false
-    const settle = (): void => {
-      settled = true
-    }
-    work.then(settle, settle)
-    await this.until(() => settled, limitMs)
+    await this.until(hasSettled(work), limitMs)
     return work
   }
 

@@ -1,4 +1,3 @@
-import { assert } from '../base/assert.ts'
 import type { Log, Ports } from '../base/ports.ts'
 import { Prng } from '../base/prng.ts'
 import type { Millis } from '../base/units.ts'
@@ -6,7 +5,7 @@ import type { QuorumLeader } from '../metadata/quorum/metadata-quorum.ts'
 import { apiVersionsHandler } from '../network/server/api-versions.ts'
 import { type Handlers, type HandlerTable, handlerTable } from '../network/server/handlers.ts'
 import { type Server, serve } from '../network/server/serve.ts'
-import { ManualClock } from './manual-clock.ts'
+import { hasSettled, ManualClock } from './manual-clock.ts'
 import { MemoryDisk } from './memory-disk.ts'
 import { MemoryNetwork } from './memory-network.ts'
 
@@ -56,14 +55,7 @@ export class FakeControllers {
 
   /** Advances time until `work` settles. */
   async run<T>(work: Promise<T>, limitMs: Millis = 20_000): Promise<T> {
-    let settled = false
-    const settle = (): void => {
-      settled = true
-    }
-    work.then(settle, settle)
-    for (const start = this.clock.mono(); !settled; await this.clock.advance(1)) {
-      assert(this.clock.mono() - start <= limitMs, `timed out after ${limitMs} ms: ${this.lines.join('\n')}`)
-    }
+    await this.clock.until(hasSettled(work), limitMs, () => this.lines.join('\n'))
     return work
   }
 }

@@ -62,6 +62,16 @@ export class ManualClock implements Clock {
     await new Promise((resolve) => void setImmediate(resolve))
   }
 
+  /** Advances time in steps of 1 ms until `done` returns true. Returns the elapsed time. `describe` explains a timeout. */
+  async until(done: () => boolean, limitMs: Millis, describe: () => string): Promise<Millis> {
+    const start = this.mono()
+    while (!done()) {
+      if (this.mono() - start > limitMs) throw new Error(`timed out after ${limitMs} ms\n${describe()}`)
+      await this.advance(1)
+    }
+    return this.mono() - start
+  }
+
   private async finishIteration(): Promise<void> {
     for (;;) {
       // A tick scheduled from a microtask runs after all microtasks, and is much cheaper than an immediate.
@@ -72,4 +82,12 @@ export class ManualClock implements Clock {
       for (const run of runs) run()
     }
   }
+}
+
+/** A condition for `until` that holds once `work` has resolved or rejected. */
+export function hasSettled(work: Promise<unknown>): () => boolean {
+  let isSettled = false
+  const settle = () => (isSettled = true)
+  work.then(settle, settle)
+  return () => isSettled
 }

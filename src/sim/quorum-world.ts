@@ -63,7 +63,6 @@ export interface QuorumMember {
 
 const host = '127.0.0.1'
 const firstPort = 9190
-const step: Millis = 1
 
 /** Raft nodes with their listeners on one simulated network, each with its own disk. */
 export class QuorumWorld {
@@ -196,13 +195,8 @@ export class QuorumWorld {
   }
 
   /** Advances time until `done` returns true. Returns the elapsed time. */
-  async until(done: () => boolean, limitMs: Millis): Promise<Millis> {
-    const start = this.clock.mono()
-    while (!done()) {
-      if (this.clock.mono() - start > limitMs) throw new Error(`timed out after ${limitMs} ms\n${this.describe()}`)
-      await this.clock.advance(step)
-    }
-    return this.clock.mono() - start
+  until(done: () => boolean, limitMs: Millis): Promise<Millis> {
+    return this.clock.until(done, limitMs, () => this.describe())
   }
 
   describe(): string {

@@ -11,6 +11,7 @@ import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import type { Draft, Message, Schema } from '../../protocol/schema.ts'
 import { fetchOver, produceOver } from '../cluster-requests.ts'
 import { ClusterWorld, InvalidPropertiesError } from '../cluster-world.ts'
+import { hasSettled } from '../manual-clock.ts'
 import { batchAt, boundaryRequest, clientApis } from './requests.ts'
 
 export type Settings = Readonly<Record<string, string>>
@@ -182,10 +183,7 @@ class ScenarioRun {
     const peer = this.world.peer(node)
     try {
       const response = send(peer)
-      let isSettled = false
-      const onSettled = (): void => void (isSettled = true)
-      response.then(onSettled, onSettled)
-      await this.waitFor('a response', () => isSettled, responseMs)
+      await this.waitFor('a response', hasSettled(response), responseMs)
       return await response
     } finally {
       peer.close()

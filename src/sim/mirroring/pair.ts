@@ -8,6 +8,7 @@ import { EventLog } from '../campaign/event-log.ts'
 import { falseAlarmIn } from '../campaign/false-alarms.ts'
 import { between, NetworkFaults } from '../campaign/network-faults.ts'
 import type { LogLine } from '../cluster-world.ts'
+import { hasSettled } from '../manual-clock.ts'
 import { checkRule } from '../violation.ts'
 import { cleanedTopic, cleanupProperties } from './cleaned-topic.ts'
 import { PairFaults } from './faults.ts'
@@ -71,10 +72,7 @@ export class Pair {
   }
 
   async run<T>(rule: string, goal: string, work: Promise<T>): Promise<T> {
-    let isSettled = false
-    const settle = () => (isSettled = true)
-    work.then(settle, settle)
-    await this.until(rule, goal, () => isSettled)
+    await this.until(rule, goal, hasSettled(work))
     return work
   }
 
