@@ -35,6 +35,7 @@ import { MemoryDisk } from './memory-disk.ts'
 import { MemoryNetwork, type MemoryNetworkOptions } from './memory-network.ts'
 import type { Place } from './network-links.ts'
 import { delayedObserver, type MetadataTap, tappedObserver } from './observer-wrappers.ts'
+import { readSegmentFiles } from './segment-files.ts'
 import { SkewedClock } from './skewed-clock.ts'
 import { MemoryBucket } from './tiered-storage/memory-bucket.ts'
 import { ModelEnsemble, type ModelOptions } from './zookeeper/model-ensemble.ts'
@@ -500,9 +501,7 @@ export class ClusterWorld {
   private wholeLog(id: NodeId, topic: string, partition: number): Buffer {
     const { disk, config } = this.node(id)
     const directory = config.logDirs.map((it) => `${it}/${topic}-${partition}`).find((it) => disk.exists(it))
-    if (directory === undefined) return Buffer.alloc(0)
-    const segments = disk.list(directory).filter((name) => name.endsWith('.log'))
-    return Buffer.concat(segments.map((name) => disk.readSmall(`${directory}/${name}`)))
+    return directory === undefined ? Buffer.alloc(0) : readSegmentFiles(disk, directory)
   }
 
   /** Advances time until `done` returns true. Returns the elapsed time. */

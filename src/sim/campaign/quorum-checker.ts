@@ -1,6 +1,7 @@
 import type { Epoch, NodeId, Offset } from '../../base/units.ts'
 import { batchHeaders } from '../../protocol/records/batch-header.ts'
 import type { ClusterWorld, NodeIncarnation } from '../cluster-world.ts'
+import { readSegmentFiles } from '../segment-files.ts'
 import { checkRule } from '../violation.ts'
 
 interface Committed {
@@ -74,8 +75,5 @@ export class QuorumChecker {
 /** The segments of a controller's metadata log. */
 export function metadataLogOf(world: ClusterWorld, id: NodeId): Buffer {
   const { disk, config } = world.node(id)
-  const directory = `${config.metadataLogDir}/__cluster_metadata-0`
-  if (!disk.exists(directory)) return Buffer.alloc(0)
-  const segments = disk.list(directory).filter((name) => name.endsWith('.log'))
-  return Buffer.concat(segments.map((name) => disk.readSmall(`${directory}/${name}`)))
+  return readSegmentFiles(disk, `${config.metadataLogDir}/__cluster_metadata-0`)
 }

@@ -4,6 +4,7 @@ import type { HostedPartition } from '../../broker/replicas/hosted-partition.ts'
 import { type PartitionImage, RECOVERED } from '../../metadata/partition-image.ts'
 import { batchCrcIsValid, batchHeaders } from '../../protocol/records/batch-header.ts'
 import type { ClusterWorld } from '../cluster-world.ts'
+import { readSegmentFiles } from '../segment-files.ts'
 import { checkRule } from '../violation.ts'
 import { type CorruptionTracker, directoryOf } from './corruption-tracker.ts'
 import { before, difference, wasCleaned } from './compare-logs.ts'
@@ -103,11 +104,7 @@ export class ReplicaChecker {
 
   /** Excludes the bytes that an unfinished long append has written, because they are not part of the log yet. */
   private bytesOf(id: NodeId, hosted: HostedPartition): Buffer {
-    const { disk } = this.world.node(id)
-    const directory = directoryOf(hosted)
-    if (!disk.exists(directory)) return Buffer.alloc(0)
-    const segments = disk.list(directory).filter((name) => name.endsWith('.log'))
-    return Buffer.concat(segments.map((name) => disk.readSmall(`${directory}/${name}`))).subarray(0, hosted.log.sizeBytes)
+    return readSegmentFiles(this.world.node(id).disk, directoryOf(hosted)).subarray(0, hosted.log.sizeBytes)
   }
 
   /** Checks only the bytes appended since the last check, unless the earlier bytes have changed. */

@@ -4,6 +4,7 @@ import { type BatchAt, type BatchHeader, batchHeaders } from '../../../protocol/
 import { decodeRecords } from '../../../protocol/records/records.ts'
 import { decodeTransactionRecord } from '../../../coordinators/transactions/records.ts'
 import type { ClusterWorld } from '../../cluster-world.ts'
+import { readSegmentFiles } from '../../segment-files.ts'
 import { checkRule } from '../../violation.ts'
 import { wasCleaned } from '../compare-logs.ts'
 import { type CorruptionTracker, directoryOf } from '../corruption-tracker.ts'
@@ -137,13 +138,8 @@ export class TransactionChecker {
     })
   }
 
-  /** Concatenates the files of the segments that hold offset `from` and later ones. */
   private read({ node, hosted }: Replica, suffix: string, from: Offset = 0): Buffer {
-    const { disk } = this.world.node(node)
-    const directory = directoryOf(hosted)
-    const names = disk.exists(directory) ? disk.list(directory).filter((name) => name.endsWith(suffix)) : []
-    const needed = names.filter((_unused, at) => !(Number.parseInt(names[at + 1] ?? '', 10) <= from))
-    return Buffer.concat(needed.map((name) => disk.readSmall(`${directory}/${name}`)))
+    return readSegmentFiles(this.world.node(node).disk, directoryOf(hosted), suffix, from)
   }
 
   /** Never parses the bytes after `end`, which may be left from a failed append. */
