@@ -377,10 +377,15 @@ export class CoordinatedPartition<Command, Rec, Reply> implements Sleeper {
     this.reloadIfWriteFailed()
   }
 
+  /** Like `submit`, but resolves with the reply. */
+  request(command: Command): Promise<Reply> {
+    return replyTo((resolve) => this.submit(command, resolve))
+  }
+
   /** Submits a command, and waits for its response and for the deadlines that are due after it. */
   async runToCompletion(command: Command): Promise<void> {
     const { clock } = this.options
-    await replyTo((resolve) => this.submit(command, resolve))
+    await this.request(command)
     while (this.canWrite() && this.wakeAt() <= clock.mono()) await yieldToEventLoop(clock)
   }
 

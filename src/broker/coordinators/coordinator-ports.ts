@@ -1,3 +1,4 @@
+import type { Millis } from '../../base/units.ts'
 import type { ApiCommandOf, GroupApi, GroupResponse, TransactionMarker } from '../../coordinators/groups/commands.ts'
 import type { ShareStateReply, ShareStateRequest } from '../../coordinators/share/state/commands.ts'
 import type {
@@ -11,6 +12,14 @@ import type { ErrorCode } from '../../protocol/errors.ts'
 import type { MemberConnections } from './member-connections.ts'
 import type { ProducerIds } from './producer-ids.ts'
 import type { Client } from '../client-state/clients.ts'
+import type { OnDiskError } from '../replicas/hosted-partition.ts'
+
+/** The callbacks that the broker gives to every coordinator. */
+export interface CoordinatorOptions {
+  /** The end of the broker's lease from the controller. Until then, no other broker can take over its leader partitions. */
+  leaseUntil(): Millis
+  readonly onDiskError: OnDiskError
+}
 
 export type ResponseTo<Command extends TransactionCommand> = TransactionResponses[Command['api']]
 

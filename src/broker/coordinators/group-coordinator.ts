@@ -23,12 +23,12 @@ import { type ClusterChanges, changedPartitions } from '../../metadata/changes.t
 import type { OffsetsRestore, StagedOnBroker } from '../../protocol/deleted-topics.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { type BatchHeader, type Codec, codecOf } from '../../protocol/records/batch-header.ts'
-import type { HostedPartition, OnDiskError } from '../replicas/hosted-partition.ts'
+import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import { OFFSETS_TOPIC } from '../../protocol/internal-topics.ts'
 import type { WakeQueue } from '../scheduling/wake-queue.ts'
 import { CoordinatedPartition, type CoordinatorKind } from './coordinated-partition.ts'
 import { CoordinatedPartitions } from './coordinated-partitions.ts'
-import type { GroupCoordinatorPort } from './coordinator-ports.ts'
+import type { CoordinatorOptions, GroupCoordinatorPort } from './coordinator-ports.ts'
 import { GroupEventLog } from './group-event-log.ts'
 import { encodeGroupBatch, decodeGroupBatch } from './group-log.ts'
 import { type BrokerView, BrokerGroupsContext } from './groups-context.ts'
@@ -38,15 +38,12 @@ import { ShareStateChanges, type ShareStateChangesDeps } from './share-state-cha
 import { Standbys } from './standbys.ts'
 import type { ClientStateLimits } from '../client-state/client-state-limits.ts'
 
-export interface GroupCoordinatorOptions extends BrokerView {
+export interface GroupCoordinatorOptions extends BrokerView, CoordinatorOptions {
   readonly log: Log
   readonly clientState: ClientStateLimits
   readonly containedErrors: ContainedErrors
   readonly wakeQueue: WakeQueue
   readonly persister: ShareStateChangesDeps['persister']
-  /** The end of the broker's lease from the controller. Until then, no other broker can take over its leader partitions. */
-  leaseUntil(): Millis
-  readonly onDiskError: OnDiskError
 }
 
 type Coordinated = CoordinatedPartition<GroupCommand, GroupLogRecord, GroupReply>
@@ -240,7 +237,7 @@ export class GroupCoordinator implements GroupCoordinatorPort {
   private submitTo(groupId: string, command: GroupCommand): Promise<GroupReply> {
     const coordinated = this.partitions.get(this.partitionFor(groupId))
     if (coordinated === undefined) return Promise.resolve(refusedReply(command, 'NOT_COORDINATOR'))
-    return replyTo((resolve) => coordinated.submit(command, resolve))
+    return coordinated.request(command)
   }
 
   async submitToAll(command: ApiCommandOf<'listGroups'>): Promise<readonly GroupResponse<'listGroups'>[]> {
@@ -257,7 +254,7 @@ export class GroupCoordinator implements GroupCoordinatorPort {
   private async stageIn(partition: number, restore: OffsetsRestore): Promise<StagedOnBroker['groups'] | null> {
     const coordinated = this.partitions.get(partition)
     if (coordinated === undefined) return null
-    const reply = await replyTo<GroupReply>((resolve) => coordinated.submit({ api: 'stageOffsets', restore }, resolve))
+    const reply = await coordinated.request({ api: 'stageOffsets', restore })
     assert(reply.api === 'stageOffsets', `stageOffsets got a response for ${reply.api}`)
     const { errorCode, isComplete, groups } = reply.response
     if (errorCode !== ErrorCode.NONE) return null
@@ -273,7 +270,7 @@ export class GroupCoordinator implements GroupCoordinatorPort {
   async completeTransaction(partition: number, marker: TransactionMarker): Promise<ErrorCode> {
     const coordinated = this.partitions.get(partition)
     if (coordinated === undefined) return ErrorCode.NOT_LEADER_OR_FOLLOWER
-    const reply = await replyTo<GroupReply>((resolve) => coordinated.submit({ api: 'completeTransaction', marker }, resolve))
+    const reply = await coordinated.request({ api: 'completeTransaction', marker })
     assert(reply.api === 'completeTransaction', `completeTransaction got a response for ${reply.api}`)
     return unavailableErrors.has(reply.response) ? ErrorCode.NOT_LEADER_OR_FOLLOWER : reply.response
   }

@@ -1,5 +1,4 @@
 import { DiskError } from '../../base/ports.ts'
-import { replyTo } from '../../base/reply-to.ts'
 import { type Millis, NEVER, type Offset } from '../../base/units.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { SHARE_STATE_TOPIC } from '../../protocol/internal-topics.ts'
@@ -16,19 +15,13 @@ import { decodeShareStateRecord, encodeShareStateRecord, type ShareStateRecord }
 import { ShareStateMachine } from '../../coordinators/share/state/share-state-machine.ts'
 import { coordinatorKeyOf } from '../../coordinators/share/state/share-state.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
-import type { HostedPartition, OnDiskError } from '../replicas/hosted-partition.ts'
+import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import { CoordinatedPartition, type CoordinatorKind } from './coordinated-partition.ts'
 import { CoordinatedPartitions } from './coordinated-partitions.ts'
 import { partitionOfKey } from '../metadata/partition-of-key.ts'
-import type { ShareCoordinatorPort } from './coordinator-ports.ts'
+import type { CoordinatorOptions, ShareCoordinatorPort } from './coordinator-ports.ts'
 
 type Context = Pick<BrokerContext, 'ports' | 'config' | 'view' | 'settings' | 'wakeQueue'>
-
-export interface ShareCoordinatorOptions {
-  /** The end of the broker's lease from the controller. Until then, no other broker can take over its leader partitions. */
-  leaseUntil(): Millis
-  readonly onDiskError: OnDiskError
-}
 
 type Coordinated = CoordinatedPartition<ShareStateCommand, ShareStateRecord, ShareStateReply>
 type Kind = CoordinatorKind<ShareStateCommand, ShareStateRecord, ShareStateReply>
@@ -42,7 +35,7 @@ export const recordsPerPrune = 4096
  */
 export class ShareCoordinator implements ShareCoordinatorPort {
   private readonly context: Context
-  private readonly options: ShareCoordinatorOptions
+  private readonly options: CoordinatorOptions
   private readonly partitions: CoordinatedPartitions<ShareStateCommand, ShareStateRecord, ShareStateReply>
   /** The replicas that are being pruned. */
   private readonly pruning = new Set<HostedPartition>()
@@ -51,7 +44,7 @@ export class ShareCoordinator implements ShareCoordinatorPort {
   private isTopicCheckScheduled = false
   private hasLoggedUnknownRecord = false
 
-  constructor(context: Context, options: ShareCoordinatorOptions) {
+  constructor(context: Context, options: CoordinatorOptions) {
     this.context = context
     this.options = options
     this.partitions = new CoordinatedPartitions(SHARE_STATE_TOPIC, context.ports.clock, (hosted) => this.coordinate(hosted))
@@ -79,7 +72,7 @@ export class ShareCoordinator implements ShareCoordinatorPort {
     const topic = this.context.view.image.topics.byName(SHARE_STATE_TOPIC)
     const coordinated = topic && this.partitions.get(partitionOfKey(coordinatorKeyOf(request.key), topic.partitions.length))
     if (coordinated === undefined) return Promise.resolve(refusal('NOT_COORDINATOR'))
-    return replyTo((resolve) => coordinated.submit(request, resolve))
+    return coordinated.request(request)
   }
 
   wakeAt(): Millis {
@@ -207,7 +200,7 @@ async function moveLogStart(hosted: HostedPartition, coordinated: Coordinated): 
   const epoch = hosted.replica.leaderEpoch
   const isDue = (offset: Offset): boolean =>
     coordinated.isActive && hosted.replica.leaderEpoch === epoch && offset > hosted.log.logStartOffset
-  const { errorCode, pruneOffset } = await replyTo<ShareStateReply>((resolve) => coordinated.submit({ api: 'findPruneOffset' }, resolve))
+  const { errorCode, pruneOffset } = await coordinated.request({ api: 'findPruneOffset' })
   if (errorCode !== ErrorCode.NONE || !isDue(pruneOffset)) return
   await hosted.flush()
   if (isDue(pruneOffset)) hosted.moveLogStart(pruneOffset)

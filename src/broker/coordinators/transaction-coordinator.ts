@@ -24,11 +24,11 @@ import { decodeTransactionRecord, encodeTransactionRecord, type TransactionRecor
 import { errorReply } from '../../coordinators/transactions/replies.ts'
 import { invalidRequestReply, TransactionStateMachine } from '../../coordinators/transactions/transaction-state-machine.ts'
 import type { ProducerIds } from './producer-ids.ts'
-import type { ResponseTo, TransactionCoordinatorPort } from './coordinator-ports.ts'
+import type { CoordinatorOptions, ResponseTo, TransactionCoordinatorPort } from './coordinator-ports.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
 import { TRANSACTIONS_TOPIC } from '../../protocol/internal-topics.ts'
 import { BrokerChannel } from '../channels/broker-channel.ts'
-import type { HostedPartition, OnDiskError } from '../replicas/hosted-partition.ts'
+import type { HostedPartition } from '../replicas/hosted-partition.ts'
 import { CoordinatedPartition, type CoordinatorKind } from './coordinated-partition.ts'
 import { CoordinatedPartitions } from './coordinated-partitions.ts'
 import { Standbys } from './standbys.ts'
@@ -38,11 +38,8 @@ import type { Client } from '../client-state/clients.ts'
 
 type Context = Pick<BrokerContext, 'ports' | 'config' | 'view' | 'links' | 'settings' | 'wakeQueue' | 'clientState'>
 
-export interface TransactionCoordinatorOptions {
+export interface TransactionCoordinatorOptions extends CoordinatorOptions {
   readonly producerIds: ProducerIds
-  /** The end of the broker's lease from the controller. Until then, no other broker can take over its leader partitions. */
-  leaseUntil(): Millis
-  readonly onDiskError: OnDiskError
   /** This broker's WriteTxnMarkers handler. */
   writeMarkers(request: WriteTxnMarkersRequest): Promise<WriteTxnMarkersResponseDraft>
 }

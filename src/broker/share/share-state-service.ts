@@ -2,7 +2,8 @@ import { SHARE_STATE_TOPIC } from '../../protocol/internal-topics.ts'
 import { AutoTopicCreator } from '../channels/auto-topics.ts'
 import type { ControllerRequests } from '../channels/controller-channel.ts'
 import type { BrokerContext } from '../context/broker-context.ts'
-import { ShareCoordinator, type ShareCoordinatorOptions } from '../coordinators/share-coordinator.ts'
+import type { CoordinatorOptions } from '../coordinators/coordinator-ports.ts'
+import { ShareCoordinator } from '../coordinators/share-coordinator.ts'
 import { BrokerChannel } from '../channels/broker-channel.ts'
 import { CoordinatorPersister } from './coordinator-persister.ts'
 import { sendStateRequests } from './state-requests.ts'
@@ -15,7 +16,7 @@ export class ShareStateService {
   readonly persister: CoordinatorPersister
   private readonly channel: BrokerChannel
 
-  constructor(context: Context, controller: ControllerRequests, options: ShareCoordinatorOptions) {
+  constructor(context: Context, controller: ControllerRequests, options: CoordinatorOptions) {
     const { ports, config, view } = context
     const topicCreator = new AutoTopicCreator({
       ...ports,
