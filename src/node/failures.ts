@@ -37,16 +37,21 @@ export function failureOf(error: unknown): Failure {
 /** The error messages of Network.listen begin with `listen host:port`. */
 function networkAdvice(error: NetworkError): string {
   const [, address = 'the address', port = ''] = /^listen (\S*:(\d+)):/.exec(error.message) ?? []
-  switch (error.code) {
+  return bindAdvice(error.code, 'listeners', address, port) ?? `Network error: ${error.message}.`
+}
+
+/** Explains why the listener of a configuration key cannot bind. Null if the error code has no specific advice. */
+export function bindAdvice(code: string | undefined, key: string, address: string, port: number | string): string | null {
+  switch (code) {
     case 'EADDRINUSE':
-      return `Port ${port} is in use. Stop the process that listens on it (see ss -ltnp 'sport = :${port}'), or choose another port in 'listeners'.`
+      return `Port ${port} is in use. Stop the process that listens on it (see ss -ltnp 'sport = :${port}'), or choose another port in '${key}'.`
     case 'EADDRNOTAVAIL':
     case 'ENOTFOUND':
-      return `${address} is not an address of this machine. Correct 'listeners' (an empty host binds to all interfaces).`
+      return `${address} is not an address of this machine. Correct '${key}' (an empty host binds to all interfaces).`
     case 'EACCES':
-      return `This user may not listen on port ${port} (ports below 1024 require privileges). Choose another port in 'listeners'.`
+      return `This user may not listen on port ${port} (ports below 1024 require privileges). Choose another port in '${key}'.`
     default:
-      return `Network error: ${error.message}.`
+      return null
   }
 }
 

@@ -6,6 +6,7 @@ import { isConsoleRequest } from '../admin/http/console-paths.ts'
 import { HttpListener, type HttpListenerDeps, type Respond } from '../admin/http/listener.ts'
 import { routes, type ServedNode } from '../admin/http/routes.ts'
 import { exitCodes, StartProblem, usageProblem } from './exit-codes.ts'
+import { bindAdvice } from './failures.ts'
 import { bindAddressOf } from './names/system-lookup.ts'
 import type { NodePorts } from './system/ports.ts'
 
@@ -36,26 +37,13 @@ export async function serveHttp(
       return listen(0)
     })
     .catch((error: NodeJS.ErrnoException) => {
-      throw new StartProblem(exitCodes.port, bindAdvice(error, address))
+      const advice = bindAdvice(error.code, 'odradek.http.listener', address.host, address.port)
+      throw new StartProblem(exitCodes.port, advice ?? `Cannot listen on the address in 'odradek.http.listener': ${error.message}.`)
     })
   const host = address.host.includes(':') ? `[${address.host}]` : address.host || '0.0.0.0'
   const scheme = deps.certificate === undefined ? 'http' : 'https'
   deps.log.write('info', 'http-listening', `Serving metrics and health endpoints at ${scheme}://${host}:${port}`, { port, scheme })
   return port
-}
-
-function bindAdvice(error: NodeJS.ErrnoException, { host, port }: HostPort): string {
-  switch (error.code) {
-    case 'EADDRINUSE':
-      return `Port ${port} is in use. Stop the process that listens on it (see ss -ltnp 'sport = :${port}'), or choose another port in 'odradek.http.listener'.`
-    case 'EADDRNOTAVAIL':
-    case 'ENOTFOUND':
-      return `${host} is not an address of this machine. Correct 'odradek.http.listener' (an empty host binds to all interfaces).`
-    case 'EACCES':
-      return `This user may not listen on port ${port} (ports below 1024 require privileges). Choose another port in 'odradek.http.listener'.`
-    default:
-      return `Cannot listen on the address in 'odradek.http.listener': ${error.message}.`
-  }
 }
 
 /** The HTTP listener shares its certificate with a Kafka listener, and so follows its reloads. Rejects with StartProblem, TlsSettingError. */
