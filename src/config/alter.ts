@@ -6,7 +6,7 @@ import type { ConfigLayer } from './primitives.ts'
 import { isDynamicSaslKey, saslUpdateProblem } from './sasl-settings.ts'
 import { securityRows } from './tables/security.ts'
 import { clientMetricsConfigs, groupConfigs, topicConfigs } from './topic-configs.ts'
-import { parseValue, validateValue } from './values.ts'
+import { validateValue, valueIfValid } from './values.ts'
 
 /** The ids of Kafka's ConfigResource.Type. All but BROKER_LOGGER are stored in the cluster metadata. */
 export const ResourceType = { TOPIC: 2, BROKER: 4, BROKER_LOGGER: 8, CLIENT_METRICS: 16, GROUP: 32 } as const
@@ -113,11 +113,8 @@ function compactionLagProblem(configs: ConfigLayer): string | null {
 
 /** Exact: as numbers, all values above 2^53 would compare as equal. */
 function longOverride(configs: ConfigLayer, name: string): bigint | undefined {
-  const key = topicConfigs.get(name)
-  const text = configs.get(name)
-  if (key === undefined || text === undefined) return undefined
-  const parsed = parseValue(key, text)
-  return 'value' in parsed && typeof parsed.value === 'bigint' ? parsed.value : undefined
+  const value = valueIfValid(topicConfigs.get(name), configs.get(name))
+  return typeof value === 'bigint' ? value : undefined
 }
 
 export const perListenerOnly: ReadonlySet<string> = new Set(

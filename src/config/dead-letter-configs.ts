@@ -2,7 +2,7 @@ import { brokerConfigs } from './broker-configs.ts'
 import type { ConfigKey } from './config-key.ts'
 import type { ConfigLayer } from './primitives.ts'
 import { groupConfigs, keyOf, topicConfigs } from './topic-configs.ts'
-import { type ConfigValue, parseValue } from './values.ts'
+import { type ConfigValue, valueIfValid } from './values.ts'
 
 export const deadLetterKeys = {
   topicName: 'errors.deadletterqueue.topic.name',
@@ -47,6 +47,5 @@ export function deadLetterTopicProblem(group: ConfigLayer): string | null {
 /** Null for a stored value that cannot be parsed, which must not stop the broker. */
 function valueOf(table: ReadonlyMap<string, ConfigKey>, layer: ConfigLayer, name: string): ConfigValue | null {
   const key = keyOf(table, name)
-  const parsed = parseValue(key, layer.get(name) ?? key.default ?? '')
-  return 'value' in parsed ? parsed.value : null
+  return valueIfValid(key, layer.get(name) ?? key.default ?? '') ?? null
 }

@@ -3,7 +3,7 @@ import { deadLetterTopicProblem } from './dead-letter-configs.ts'
 import { brokerText } from './layers.ts'
 import type { ConfigLayer } from './primitives.ts'
 import { groupConfigs } from './topic-configs.ts'
-import { asList, asNumber, type ConfigValue, parseValue, validateValue } from './values.ts'
+import { asList, asNumber, validateValue, valueIfValid } from './values.ts'
 
 /** The group types that have a session timeout and a heartbeat interval. */
 const groupTypes = ['consumer', 'share', 'streams']
@@ -74,28 +74,18 @@ function sessionProblem(configs: ConfigLayer, broker: ConfigLayer): string | nul
 
 /** A group's integer override, or undefined if it is not set or cannot be parsed. */
 export function groupOverride(configs: ConfigLayer, name: string): number | undefined {
-  const value = parsedOverride(configs, name)
+  const value = valueIfValid(groupConfigs.get(name), configs.get(name))
   return typeof value === 'number' || typeof value === 'bigint' ? asNumber(value) : undefined
 }
 
 /** Like `groupOverride`, for a list. */
 export function groupListOverride(configs: ConfigLayer, name: string): readonly string[] | undefined {
-  const value = parsedOverride(configs, name)
+  const value = valueIfValid(groupConfigs.get(name), configs.get(name))
   return value === undefined ? undefined : asList(value)
-}
-
-function parsedOverride(configs: ConfigLayer, name: string): ConfigValue | undefined {
-  const key = groupConfigs.get(name)
-  const text = configs.get(name)
-  if (key === undefined || text === undefined) return undefined
-  const parsed = parseValue(key, text)
-  return 'value' in parsed ? parsed.value : undefined
 }
 
 function brokerNumber(broker: ConfigLayer, name: string): number | undefined {
   const key = brokerConfigs.get(name)
-  const text = key === undefined ? null : brokerText(broker, name)
-  if (key === undefined || text === null) return undefined
-  const parsed = parseValue(key, text)
-  return 'value' in parsed ? asNumber(parsed.value) : undefined
+  const value = key && valueIfValid(key, brokerText(broker, name))
+  return value === undefined ? undefined : asNumber(value)
 }

@@ -22,6 +22,13 @@ export function parseValue(key: ConfigKey, text: string): Parsed {
   return checkValidator(key, validator, value) ?? { value }
 }
 
+/** Undefined if the key is unknown, or if the text is missing or invalid. */
+export function valueIfValid(key: ConfigKey | undefined, text: string | null | undefined): ConfigValue | undefined {
+  if (key === undefined || text === undefined || text === null) return undefined
+  const parsed = parseValue(key, text)
+  return 'value' in parsed ? parsed.value : undefined
+}
+
 /** Returns null if the value is valid. */
 export function validateValue(key: ConfigKey, text: string): string | null {
   const parsed = parseValue(key, text)
@@ -91,14 +98,14 @@ function checkValidator(key: ConfigKey, validator: Validator, value: ConfigValue
       return checkRange(key, validator, value)
     case 'gzipLevel':
       if (value === -1 || (typeof value === 'number' && value >= 1 && value <= 9)) return undefined
-      return invalidValue(key, value, 'Value must be between 1 and 9 or equal to -1')
+      return invalueIfValid(key, value, 'Value must be between 1 and 9 or equal to -1')
     case 'oneOf':
       return checkOneOf(key, validator, String(value))
     case 'list':
     case 'listOf':
       return checkList(key, validator, asList(value))
     case 'nonEmpty':
-      return String(value) === '' ? invalidValue(key, value, 'String must be non-empty') : undefined
+      return String(value) === '' ? invalueIfValid(key, value, 'String must be non-empty') : undefined
     case 'throttledReplicas':
       return checkThrottledReplicas(key, Array.isArray(value) ? value : [])
     case 'offsetReset':
@@ -108,15 +115,15 @@ function checkValidator(key: ConfigKey, validator: Validator, value: ConfigValue
   }
 }
 
-function invalidValue(key: ConfigKey, value: ConfigValue, why: string): { readonly problem: string } {
+function invalueIfValid(key: ConfigKey, value: ConfigValue, why: string): { readonly problem: string } {
   const displayValue = Array.isArray(value) ? `[${value.join(', ')}]` : canonical(value, key.type)
   return { problem: `Invalid value ${displayValue} for configuration ${key.name}: ${why}` }
 }
 
 function checkRange(key: ConfigKey, range: { readonly min?: number; readonly max?: number }, value: ConfigValue): Problem {
   if (typeof value !== 'number' && typeof value !== 'bigint') return undefined
-  if (range.min !== undefined && value < range.min) return invalidValue(key, value, `Value must be at least ${range.min}`)
-  if (range.max !== undefined && value > range.max) return invalidValue(key, value, `Value must be no more than ${range.max}`)
+  if (range.min !== undefined && value < range.min) return invalueIfValid(key, value, `Value must be at least ${range.min}`)
+  if (range.max !== undefined && value > range.max) return invalueIfValid(key, value, `Value must be no more than ${range.max}`)
   return undefined
 }
 
@@ -126,9 +133,9 @@ function checkOneOf(key: ConfigKey, validator: { readonly values: readonly strin
   if (anyCase === true) {
     const upper = value.toUpperCase()
     if (values.some((it) => it.toUpperCase() === upper)) return undefined
-    return invalidValue(key, value, `String must be one of (case insensitive): ${values.join(', ')}`)
+    return invalueIfValid(key, value, `String must be one of (case insensitive): ${values.join(', ')}`)
   }
-  return invalidValue(key, value, `String must be one of: ${values.join(', ')}`)
+  return invalueIfValid(key, value, `String must be one of: ${values.join(', ')}`)
 }
 
 function checkList(
@@ -144,19 +151,19 @@ function checkList(
   const unexpected = items.find((item) => item === '' || values?.includes(item) === false)
   if (unexpected === undefined) return undefined
   if (unexpected === '') return { problem: `Configuration '${key.name}' values must not be empty.` }
-  return invalidValue(key, unexpected, `String must be one of: ${values?.join(', ') ?? ''}`)
+  return invalueIfValid(key, unexpected, `String must be one of: ${values?.join(', ') ?? ''}`)
 }
 
 function checkThrottledReplicas(key: ConfigKey, items: readonly string[]): Problem {
   if (items.every((item) => /^\d+:\d+$/.test(item)) || (items.length === 1 && items[0] === '*')) return undefined
   const form = `the literal '*' or a list of replicas in the following format: [partitionId]:[brokerId],[partitionId]:[brokerId],...`
-  return invalidValue(key, items, `${key.name} must be ${form}`)
+  return invalueIfValid(key, items, `${key.name} must be ${form}`)
 }
 
 function checkOffsetReset(key: ConfigKey, value: string): Problem {
   if (parseOffsetReset(value) !== null) return undefined
   const form = `The value must be either 'earliest', 'latest' or of the format 'by_duration:<PnDTnHnMn.nS>'.`
-  return invalidValue(key, value, `Invalid value \`${value}\` for configuration ${key.name}. ${form}`)
+  return invalueIfValid(key, value, `Invalid value \`${value}\` for configuration ${key.name}. ${form}`)
 }
 
 /** Formats a value as Kafka returns it (ConfigDef.convertToString). */

@@ -1,7 +1,7 @@
 import type { Entropy } from '../../base/ports.ts'
 import type { NodeId, Offset, Uuid } from '../../base/units.ts'
 import type { ConfigKey } from '../../config/config-key.ts'
-import { type ConfigValue, parseValue } from '../../config/values.ts'
+import { type ConfigValue, valueIfValid } from '../../config/values.ts'
 import { uncleanRecoveryKey } from '../../config/tables/unclean-recovery.ts'
 import { ResourceType } from '../../metadata/configs-image.ts'
 import { hostOf } from '../../metadata/hosts.ts'
@@ -156,9 +156,9 @@ export function directoryFor(state: ControllerState, broker: NodeId): Uuid {
 /** The value of a cluster-wide key: the dynamic default, else this node's static value, else the key's default. */
 export function clusterSetting({ image, settings }: ControllerState, key: ConfigKey): ConfigValue | null {
   for (const text of [image.configs.clusterDefaults().get(key.name), settings.staticConfig.get(key.name), String(key.default)]) {
-    const parsed = text === undefined ? null : parseValue(key, text)
+    const value = valueIfValid(key, text)
     // A controller that does not know the key stores any value.
-    if (parsed !== null && 'value' in parsed) return parsed.value
+    if (value !== undefined) return value
   }
   return null
 }
