@@ -25,7 +25,7 @@ import type { SlicedFailover } from './brokers/sliced-failover.ts'
 import type { HistoryReports } from './cluster/history-conflicts.ts'
 import type { ConfigRules } from './configs/config-rules.ts'
 import type { ChangeContext } from './partitions/partition-change.ts'
-import type { PartitionIndex, PartitionKey } from './partitions/partition-index.ts'
+import { type PartitionIndex, type PartitionKey } from './partitions/partition-index.ts'
 import type { ControllerSettings } from './settings.ts'
 import type { OpenRestores } from './topics/open-restores.ts'
 import type { ReportedLogs } from './unclean-recovery/reported-logs.ts'
@@ -193,4 +193,13 @@ export function topicRules(state: ControllerState, { name }: TopicImage): TopicR
   }
   state.topicRules.set(name, found)
   return found
+}
+
+/** Looks up the keys of a `PartitionIndex` in the image, one at a time. Skips the partitions that the image lacks. */
+export function* partitionsAt(state: ControllerState, keys: Iterable<PartitionKey>) {
+  for (const key of keys) {
+    const topic = state.image.topics.byId(key.topicId)
+    const partition = topic?.partitions[key.partition]
+    if (topic !== undefined && partition !== undefined) yield { key, topic, partition }
+  }
 }

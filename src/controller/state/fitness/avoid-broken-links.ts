@@ -2,7 +2,7 @@ import { NO_NODE, type NodeId } from '../../../base/units.ts'
 import type { PartitionImage } from '../../../metadata/partition-image.ts'
 import type { RecordDraft } from '../../../metadata/record-types.ts'
 import type { BrokenLinks } from './broken-links.ts'
-import { changeContext, type ControllerState } from '../state.ts'
+import { changeContext, type ControllerState, partitionsAt } from '../state.ts'
 import { type ChangeContext, partitionChange } from '../partitions/partition-change.ts'
 import type { Changes } from './demotion.ts'
 
@@ -16,10 +16,8 @@ import type { Changes } from './demotion.ts'
 export function* avoidBrokenLinks(state: ControllerState): Changes {
   const { links } = state.fitness
   for (const broker of links.affected()) {
-    for (const key of state.index.inIsrOf(broker)) {
-      const topic = state.image.topics.byId(key.topicId)
-      const partition = topic?.partitions[key.partition]
-      if (topic === undefined || partition?.leader !== broker || !links.shouldAvoid(broker, topic.name)) continue
+    for (const { topic, partition } of partitionsAt(state, state.index.inIsrOf(broker))) {
+      if (partition.leader !== broker || !links.shouldAvoid(broker, topic.name)) continue
       const draft = changeOf(links, partition, changeContext(state, topic, partition))
       if (draft !== null && draft.leader !== NO_NODE) yield draft
     }

@@ -5,7 +5,7 @@ import type { RecordDraft } from '../../../metadata/record-types.ts'
 import type { TopicImage } from '../../../metadata/topics-image.ts'
 import { successorOf } from '../partitions/maintenance-drain.ts'
 import { type ChangeContext, partitionChange } from '../partitions/partition-change.ts'
-import { changeContext, type ControllerState } from '../state.ts'
+import { changeContext, type ControllerState, partitionsAt } from '../state.ts'
 
 export type Changes = Generator<RecordDraft<'partitionChange'>>
 
@@ -37,22 +37,14 @@ export function* restoreLeaderships(state: ControllerState, broker: NodeId): Cha
 }
 
 /** The partitions that prefer the broker and have another leader. */
-export function* awaitingLeader(
-  { index, image }: ControllerState,
-  broker: NodeId,
-): Generator<{ topic: TopicImage; partition: PartitionImage }> {
-  for (const key of index.imbalanced.all()) {
-    const topic = image.topics.byId(key.topicId)
-    const partition = topic?.partitions[key.partition]
-    if (topic !== undefined && partition?.replicas[0] === broker) yield { topic, partition }
+export function* awaitingLeader(state: ControllerState, broker: NodeId): Generator<{ topic: TopicImage; partition: PartitionImage }> {
+  for (const { topic, partition } of partitionsAt(state, state.index.imbalanced.all())) {
+    if (partition.replicas[0] === broker) yield { topic, partition }
   }
 }
 
 function* inIsrOf(state: ControllerState, broker: NodeId): Generator<{ partition: PartitionImage; context: ChangeContext }> {
-  for (const key of state.index.inIsrOf(broker)) {
-    const topic = state.image.topics.byId(key.topicId)
-    const partition = topic?.partitions[key.partition]
-    if (topic !== undefined && partition !== undefined && partition.isr.length > 1)
-      yield { partition, context: changeContext(state, topic, partition) }
+  for (const { topic, partition } of partitionsAt(state, state.index.inIsrOf(broker))) {
+    if (partition.isr.length > 1) yield { partition, context: changeContext(state, topic, partition) }
   }
 }

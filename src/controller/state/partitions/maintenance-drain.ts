@@ -2,7 +2,7 @@ import { type Millis, NEVER, type NodeId } from '../../../base/units.ts'
 import { brokersInMaintenance } from '../../../metadata/maintenance.ts'
 import type { PartitionImage } from '../../../metadata/partition-image.ts'
 import { electionsPerRoundMax } from '../settings.ts'
-import { changeContext, type ControllerState, type RecordBatch } from '../state.ts'
+import { changeContext, type ControllerState, partitionsAt, type RecordBatch } from '../state.ts'
 import { type ChangeContext, partitionChange } from './partition-change.ts'
 
 const roundIntervalMs: Millis = 500
@@ -53,11 +53,8 @@ export class MaintenanceDrain {
 
   /** Omits partitions without an in-sync follower. */
   private leaderPartitions(broker: NodeId) {
-    return [...this.state.index.inIsrOf(broker)].flatMap((key) => {
-      const topic = this.state.image.topics.byId(key.topicId)
-      const partition = topic?.partitions[key.partition]
-      return topic !== undefined && partition?.leader === broker && partition.isr.length > 1 ? [{ topic, partition }] : []
-    })
+    const inIsr = [...partitionsAt(this.state, this.state.index.inIsrOf(broker))]
+    return inIsr.filter(({ partition }) => partition.leader === broker && partition.isr.length > 1)
   }
 }
 

@@ -11,7 +11,7 @@ import type { ApiCommand, ApiReply } from '../commands.ts'
 import { partitionChange } from '../partitions/partition-change.ts'
 import type { PartitionKey } from '../partitions/partition-index.ts'
 import { electionsPerRoundMax } from '../settings.ts'
-import { changeContext, clusterSetting, type ControllerState, type RecordBatch, uncleanElectionAllowed } from '../state.ts'
+import { changeContext, clusterSetting, type ControllerState, partitionsAt, type RecordBatch, uncleanElectionAllowed } from '../state.ts'
 import { electByLogs } from './elect-by-logs.ts'
 import { adviceFor, awaitedReplicas, type Obstacle, obstaclesOf } from './obstacles.ts'
 import type { ReportedLog } from './reported-logs.ts'
@@ -102,10 +102,7 @@ export class UncleanRecovery {
     const { state } = this
     const unreported = new Map<NodeId, PartitionKey[]>()
     const waiting = new Map<string, Waiting>()
-    for (const key of state.index.withoutCandidates.all()) {
-      const topic = state.image.topics.byId(key.topicId)
-      const partition = topic?.partitions[key.partition]
-      if (topic === undefined || partition === undefined) continue
+    for (const { key, topic, partition } of partitionsAt(state, state.index.withoutCandidates.all())) {
       const awaited = awaitedReplicas(state, partition)
       for (const broker of awaited) addTo(unreported, broker, key)
       const obstacles = obstaclesOf(state, partition, awaited)
