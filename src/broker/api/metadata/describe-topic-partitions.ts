@@ -6,7 +6,7 @@ import { accessOf } from '../../../network/server/authorization/access.ts'
 import type { Handler, RequestOf, ResponseDraftOf } from '../../../network/server/handlers.ts'
 import { isInternalTopic } from '../../../protocol/internal-topics.ts'
 import type { HandlerContext } from '../context.ts'
-import { absentTopicError, operationsOmitted, partitionEntry } from './topic-entries.ts'
+import { absentEntry, absentTopicError, partitionEntry } from './topic-entries.ts'
 
 type TopicEntry = NonNullable<ResponseDraftOf<'describeTopicPartitions'>['topics']>[number]
 type Cursor = { readonly topicName: string; readonly partitionIndex: number }
@@ -19,7 +19,7 @@ type Cursor = { readonly topicName: string; readonly partitionIndex: number }
 export function describeTopicPartitionsHandler(broker: HandlerContext): Handler<'describeTopicPartitions'> {
   return (request, context) => {
     if (!isCursorValid(request)) {
-      return { topics: request.topics.map(({ name }) => absentEntry(name, ErrorCode.INVALID_REQUEST)), nextCursor: null }
+      return { topics: request.topics.map(({ name }) => absentEntry(name, NO_UUID, ErrorCode.INVALID_REQUEST)), nextCursor: null }
     }
     const all = request.topics.length === 0
     const access = accessOf(context)
@@ -35,7 +35,7 @@ export function describeTopicPartitionsHandler(broker: HandlerContext): Handler<
       if (!page.add(name, from, all)) break
     }
     const topics = page.topics.map((it) => ({ ...it, topicAuthorizedOperations: access.operations('Topic', it.name ?? '') }))
-    const refused = [...denied].map((name) => ({ ...absentEntry(name, ErrorCode.TOPIC_AUTHORIZATION_FAILED), isInternal: false }))
+    const refused = [...denied].map((name) => ({ ...absentEntry(name, NO_UUID, ErrorCode.TOPIC_AUTHORIZATION_FAILED), isInternal: false }))
     return { topics: [...topics, ...refused], nextCursor: page.nextCursor }
   }
 }
@@ -74,7 +74,7 @@ class Page {
     }
     const topic = this.broker.image.topics.byName(name)
     if (topic === undefined) {
-      if (!skipAbsent) this.topics.push(absentEntry(name, absentTopicError(name)))
+      if (!skipAbsent) this.topics.push(absentEntry(name, NO_UUID, absentTopicError(name)))
       return true
     }
     const partitions = topic.partitions.slice(from, from + this.left).flatMap((it) => (it === undefined ? [] : [this.partition(it)]))
@@ -95,16 +95,5 @@ class Page {
   private partition(state: PartitionImage): NonNullable<TopicEntry['partitions']>[number] {
     const entry = partitionEntry(this.broker.image, state, { listener: this.listener, onlyReachable: false, reportsMissingListener: true })
     return { ...entry, eligibleLeaderReplicas: state.eligibleLeaderReplicas, lastKnownElr: state.lastKnownElr }
-  }
-}
-
-function absentEntry(name: string, errorCode: ErrorCode): TopicEntry {
-  return {
-    errorCode,
-    name,
-    topicId: NO_UUID,
-    isInternal: isInternalTopic(name),
-    partitions: [],
-    topicAuthorizedOperations: operationsOmitted,
   }
 }

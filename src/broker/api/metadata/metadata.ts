@@ -9,7 +9,7 @@ import { isInternalTopic } from '../../../protocol/internal-topics.ts'
 import { toolClientId } from '../../fitness/isolated-handlers.ts'
 import type { AutoTopicCreator } from '../../channels/auto-topics.ts'
 import type { HandlerContext } from '../context.ts'
-import { absentTopicError, advertisedController, brokersOf, operationsOmitted, partitionEntry } from './topic-entries.ts'
+import { absentEntry, absentTopicError, advertisedController, brokersOf, operationsOmitted, partitionEntry } from './topic-entries.ts'
 
 type TopicEntry = NonNullable<ResponseDraftOf<'metadata'>['topics']>[number]
 
@@ -134,16 +134,5 @@ function topicEntry(broker: HandlerContext, topic: TopicImage, request: RequestO
     isInternal: isInternalTopic(topic.name),
     partitions: topic.partitions.filter((it) => it !== undefined).map((partition) => partitionEntry(image, partition, options)),
     topicAuthorizedOperations: operationsOn(topic.name, request, context),
-  }
-}
-
-function absentEntry(name: string | null, topicId: string, errorCode: ErrorCode): TopicEntry {
-  return {
-    errorCode,
-    name,
-    topicId,
-    isInternal: name !== null && isInternalTopic(name),
-    partitions: [],
-    topicAuthorizedOperations: operationsOmitted,
   }
 }

@@ -3,6 +3,7 @@ import type { BrokerImage, EndpointImage } from '../../../metadata/brokers-image
 import type { ClusterImage } from '../../../metadata/image.ts'
 import { DIRECTORY_LOST, directoryOf, isReservedDirectory, type PartitionImage } from '../../../metadata/partition-image.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { isInternalTopic } from '../../../protocol/internal-topics.ts'
 import { isValidTopicName } from '../../../protocol/topic-names.ts'
 
 /** A broker as the clients of one listener see it (org.apache.kafka.metadata.KRaftMetadataCache). */
@@ -103,4 +104,16 @@ function hasDirectory(broker: BrokerImage, directory: Uuid | undefined): boolean
   if (directory === DIRECTORY_LOST) return false
   if (isReservedDirectory(directory) || broker.logDirs.length === 0) return true
   return broker.logDirs.includes(directory)
+}
+
+/** The entry of a topic that is missing or refused. */
+export function absentEntry(name: string | null, topicId: Uuid, errorCode: ErrorCode) {
+  return {
+    errorCode,
+    name,
+    topicId,
+    isInternal: name !== null && isInternalTopic(name),
+    partitions: [],
+    topicAuthorizedOperations: operationsOmitted,
+  }
 }
