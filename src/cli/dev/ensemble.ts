@@ -4,6 +4,7 @@ import { messageOf } from '../../base/log-text.ts'
 import type { Log } from '../../base/ports.ts'
 import type { Millis } from '../../base/units.ts'
 import { findZooKeeperLogin } from '../../config/zookeeper-login.ts'
+import { getOrNull, textOf } from '../../metadata/zookeeper/quorum/znode-load.ts'
 import { exitCodes } from '../../node/exit-codes.ts'
 import { jaasFileOf } from '../../node/jaas-file.ts'
 import { systemPorts } from '../../node/system/ports.ts'
@@ -79,20 +80,11 @@ async function inspectEnsemble(quorum: MetadataQuorum): Promise<EnsembleCluster 
 
 async function clusterIn(zk: ZooKeeper, chroot: string, connect: string): Promise<string | null> {
   const isOurs = (await zk.exists(chroot + paths.log)) !== null
-  const id = await textAt(zk, chroot + paths.clusterId)
-  if (id === null || isOurs) return id === null ? null : clusterIdIn(id)
+  const id = await getOrNull(zk, chroot + paths.clusterId)
+  if (id === null || isOurs) return id === null ? null : clusterIdIn(textOf(id))
   throw new LayoutProblem(
     `The ensemble at ${connect} holds an Apache Kafka cluster. Use a separate chroot: --zookeeper ${connect.split('/')[0]}${chroot}/odradek`,
   )
-}
-
-async function textAt(zk: ZooKeeper, path: string): Promise<string | null> {
-  try {
-    return (await zk.get(path)).data.toString('utf8')
-  } catch (error) {
-    if (error instanceof ZooKeeperError && error.code === 'noNode') return null
-    throw error
-  }
 }
 
 async function withTimeout<T>(response: Promise<T>, connect: string): Promise<T> {
